@@ -2,6 +2,9 @@ package token
 
 import (
 	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -103,15 +106,40 @@ func between(from, to time.Time) string {
 
 func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// start returns when the validity of a new token with these claims begins; nil if the token they come from does not say.
-func (c *Claims) start(now time.Time) *jwt.NumericDate {
+// start returns when the validity of a new token with these claims begins, in seconds; 0 if the token they come from does not say.
+func (c *Claims) start(now time.Time) int64 {
 	switch {
 	case c.Expires.IsZero(): // the claims come from no token
-		return jwt.NewNumericDate(now)
+		return now.Unix()
 	case c.NotBefore.IsZero():
-		return nil
+		return 0
 	}
-	return jwt.NewNumericDate(c.NotBefore)
+	return c.NotBefore.Unix()
+}
+
+// minted is the payload of a new token. Its times take the place of those in wire, which are slow to encode.
+type minted struct {
+	wire
+	ExpiresAt int64 `json:"exp"`
+	NotBefore int64 `json:"nbf,omitempty"`
+	IssuedAt  int64 `json:"iat"`
+}
+
+// header is the first part of every new token.
+var header = base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256","typ":"JWT"}`)) + "."
+
+// sign returns the compact form of a token (RFC 7515 §7.1).
+func sign(m *minted, secret string) (string, error) {
+	payload, err := json.Marshal(m)
+	if err != nil {
+		return "", err
+	}
+	encoding := base64.RawURLEncoding
+	raw := make([]byte, 0, len(header)+encoding.EncodedLen(len(payload))+len(".")+encoding.EncodedLen(sha256.Size))
+	raw = encoding.AppendEncode(append(raw, header...), payload)
+	mac := hmac.New(sha256.New, []byte(secret))
+	mac.Write(raw)
+	return string(encoding.AppendEncode(append(raw, '.'), mac.Sum(payload[:0]))), nil
 }
 
 // Mint signs c with an API key's secret. The token is valid from now for ttl, or for DefaultTTL if ttl is not positive. Claims of
@@ -125,32 +153,26 @@ func Mint(key, secret string, c Claims, ttl time.Duration, now time.Time) (strin
 		ttl = DefaultTTL
 	}
 	w := wire{
-		RegisteredClaims: jwt.RegisteredClaims{
-			Issuer:    key,
-			Subject:   string(c.Identity),
-			IssuedAt:  jwt.NewNumericDate(now),
-			NotBefore: c.start(now),
-			ExpiresAt: jwt.NewNumericDate(now.Add(ttl)),
-		},
-		Identity:    string(c.Identity),
-		Name:        c.Name,
-		Kind:        c.Kind,
-		KindDetails: c.KindDetails,
-		Video:       &c.Grant,
-		SIP:         c.SIP,
-		Agent:       c.Agent,
-		RoomConfig:  c.RoomConfig,
-		RoomPreset:  c.RoomPreset,
-		SHA256:      c.SHA256,
-		Metadata:    c.Metadata,
-		Profile:     c.profile,
-		Participant: string(c.Participant),
-		Rejoins:     c.Rejoins,
-		Version:     c.Version,
-		Moves:       c.Moves,
-		Attributes:  c.Attributes,
+		RegisteredClaims: jwt.RegisteredClaims{Issuer: key, Subject: string(c.Identity)},
+		Identity:         string(c.Identity),
+		Name:             c.Name,
+		Kind:             c.Kind,
+		KindDetails:      c.KindDetails,
+		Video:            &c.Grant,
+		SIP:              c.SIP,
+		Agent:            c.Agent,
+		RoomConfig:       c.RoomConfig,
+		RoomPreset:       c.RoomPreset,
+		SHA256:           c.SHA256,
+		Metadata:         c.Metadata,
+		Profile:          c.profile,
+		Participant:      string(c.Participant),
+		Rejoins:          c.Rejoins,
+		Version:          c.Version,
+		Moves:            c.Moves,
+		Attributes:       c.Attributes,
 	}
-	raw, err := jwt.NewWithClaims(jwt.SigningMethodHS256, w).SignedString([]byte(secret))
+	raw, err := sign(&minted{wire: w, ExpiresAt: now.Add(ttl).Unix(), NotBefore: c.start(now), IssuedAt: now.Unix()}, secret)
 	if err != nil {
 		return "", fmt.Errorf("token: sign: %w", err)
 	}
