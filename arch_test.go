@@ -14,7 +14,7 @@ import (
 const module = "github.com/meridian-sfu/meridian/"
 
 // leaves are packages without imports from this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/srtp", "internal/token", "internal/udpbatch", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce"}
+var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/srtp", "internal/token", "internal/udpbatch", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers"}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here and
 // in ARCHITECTURE.md.
@@ -84,6 +84,7 @@ var allowed = map[string][]string{
 	"internal/userinput":  {},
 	"internal/wait":       {},
 	"internal/logonce":    {},
+	"internal/workers":    {},
 	"internal/meshnet":    {},
 	"internal/testnet":    {},
 	"internal/netns":      {},
@@ -184,6 +185,8 @@ var exclusive = map[string][]string{
 	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos"},                                                                                // takes a context; gorilla's needs a lock and deadlines
 	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput"},                                                                                                                                 // the maintained successor of yaml.v3, strict
 	"golang.org/x/time":               {"node/agents"},                                                                                                                                                        // the Go project's own rate limiter
+	"github.com/go-json-experiment/":  {"calls", "calls/call", "calls/peers", "bench/rings"},                                                                                                                  // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
+	"github.com/hashicorp/golang-lru": {"calls/auth"},                                                                                                                                                         // a cache of a fixed size; Raft's libraries use it too
 	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                     // checks algorithms strictly
 	"modernc.org/":                    {"calls/store"},                                                                                                                                                        // SQLite without a C compiler
 	"github.com/jackc/":               {"calls/store", "internal/testdb"},                                                                                                                                     // the maintained driver of PostgreSQL

@@ -85,12 +85,12 @@ func (e *entry) note(r receipt) bool {
 func (b *board) put(r *call.Record) (e *entry, old *call.Record) {
 	if e = b.calls[r.ID]; e == nil {
 		e = new(entry)
+		b.calls[r.ID] = e
 	} else {
 		old = e.record
-		b.remove(e)
+		b.unlist(e)
 	}
 	e.record, e.storedAt = r, time.Time{}
-	b.calls[r.ID] = e
 	set, of := b.live, b.liveOf
 	if r.State == call.Ended {
 		set, of = b.unstored, b.endedOf
@@ -106,12 +106,16 @@ func (b *board) put(r *call.Record) (e *entry, old *call.Record) {
 
 func (b *board) remove(e *entry) {
 	delete(b.calls, e.record.ID)
-	delete(b.live, e.record.ID)
-	delete(b.unstored, e.record.ID)
-	of := b.liveOf
+	b.unlist(e)
+}
+
+// unlist takes a call out of the sets for its state.
+func (b *board) unlist(e *entry) {
+	set, of := b.live, b.liveOf
 	if e.record.State == call.Ended {
-		of = b.endedOf
+		set, of = b.unstored, b.endedOf
 	}
+	delete(set, e.record.ID)
 	for _, i := range e.record.Invitations {
 		of.remove(i.User, e)
 	}

@@ -181,7 +181,7 @@ func (s *Service) changeLocked(e *entry, change func(*changing)) {
 
 // publishLocked announces a record that this node has decided. old is nil for a new call.
 func (s *Service) publishLocked(r, old *call.Record) {
-	s.peers.Broadcast(notice{Calls: []*call.Record{r}})
+	s.peers.Broadcast(callNotice{r})
 	s.applyLocked(r, now())
 	s.metrics.count(r, old)
 	if old != nil {

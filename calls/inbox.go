@@ -48,6 +48,7 @@ type Inbox struct {
 	wake   chan struct{}
 
 	person    *person
+	notify    func() // may be nil
 	queue     []Message
 	unacked   map[string]time.Time // time of each event, by its ID
 	forgotten time.Time            // of the oldest event that did not fit into unacked; zero if none
@@ -189,6 +190,10 @@ func (in *Inbox) addLocked(m Message) {
 }
 
 func (in *Inbox) signal() {
+	if in.notify != nil {
+		in.notify()
+		return
+	}
 	select {
 	case in.wake <- struct{}{}:
 	default:
@@ -197,6 +202,14 @@ func (in *Inbox) signal() {
 
 // Ready has a value when Take may have something new.
 func (in *Inbox) Ready() <-chan struct{} { return in.wake }
+
+// Notify has f called now, and whenever Take may have something new, in place of Ready. f must neither block nor use the service.
+func (in *Inbox) Notify(f func()) {
+	in.s.mu.Lock()
+	defer in.s.mu.Unlock()
+	in.notify = f
+	f()
+}
 
 // Take returns the waiting messages, or why the inbox has to be closed.
 func (in *Inbox) Take() (messages []Message, err error) {

@@ -2,8 +2,9 @@ package calls
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
+
+	"github.com/go-json-experiment/json"
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/peers"
@@ -23,6 +24,15 @@ type notice struct {
 	Receipts []receipt      `json:"receipts,omitempty"`
 	Stored   []string       `json:"stored,omitempty"` // IDs of ended calls
 	Room     *roomNews      `json:"room,omitempty"`
+}
+
+// callNotice is a notice with one call.
+type callNotice struct{ record *call.Record }
+
+// Encode implements peers.Encoder.
+func (n callNotice) Encode() []byte {
+	const usualBytes = 768
+	return append(n.record.AppendRecord(append(make([]byte, 0, usualBytes), `{"calls":[`...)), "]}"...)
 }
 
 // request asks a node for one thing.

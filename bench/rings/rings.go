@@ -70,8 +70,8 @@ type Result struct {
 // run is the state of one run.
 type run struct {
 	Config
-	client  *http.Client
-	backend string // token
+	clients []*client // by node
+	backend string    // token
 	users   []*caller
 	absent  []*caller // reached by push
 	wg      sync.WaitGroup
@@ -86,8 +86,12 @@ type run struct {
 // Run measures. progress gets a line for each stage.
 func Run(ctx context.Context, cfg Config, progress func(string)) (res Result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
-	r := &run{Config: cfg, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1000, MaxConnsPerHost: 1000}, Timeout: time.Minute}}
-	defer r.client.CloseIdleConnections()
+	r := &run{Config: cfg}
+	for _, url := range cfg.Nodes {
+		c := newClient(url)
+		defer c.close()
+		r.clients = append(r.clients, c)
+	}
 	defer r.wg.Wait()
 	defer cancel()
 	service := &testpush.Service{Origin: "http://" + cfg.Push.Addr().String(), Deliver: func(d testpush.Delivery) { r.pushed(ctx, d) }}
@@ -128,8 +132,8 @@ func (r *run) call(ctx context.Context) (calls int) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	half := len(r.users) / 2
-	for began, ticks := time.Now(), 0; time.Since(began) < r.Duration && ctx.Err() == nil; ticks++ {
-		for ; float64(calls) < r.Rate*time.Since(began).Seconds(); calls++ {
+	for began, ticks, elapsed := time.Now(), 0, time.Duration(0); elapsed < r.Duration && ctx.Err() == nil; ticks++ {
+		for elapsed = min(time.Since(began), r.Duration); float64(calls) < r.Rate*elapsed.Seconds(); calls++ {
 			from, to := r.users[calls%half], r.users[half+(calls+calls/half)%half]
 			if r.PushEvery > 0 && calls%r.PushEvery == 0 {
 				to = r.absent[calls/r.PushEvery%len(r.absent)]

@@ -2,9 +2,7 @@ package rings
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/go-json-experiment/json"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -89,13 +88,17 @@ func (r *run) listen(ctx context.Context, u *caller, conn *websocket.Conn) error
 	defer context.AfterFunc(ctx, func() { _ = conn.CloseNow() })()
 	ctx, outer := context.WithoutCancel(ctx), ctx // a context that can end costs time in each read
 	for {
-		_, text, err := conn.Read(ctx)
+		_, body, err := conn.Reader(ctx)
 		var m struct {
-			Type, ID string
-			Call     struct{ ID, From string }
+			Type string `json:"type"`
+			ID   string `json:"id"`
+			Call struct {
+				ID   string `json:"id"`
+				From string `json:"from"`
+			} `json:"call"`
 		}
 		if err == nil {
-			err = json.Unmarshal(text, &m)
+			err = json.UnmarshalRead(body, &m)
 		}
 		if err == nil {
 			err = conn.Write(ctx, websocket.MessageText, []byte(`{"type":"ack","id":"`+m.ID+`"}`))
@@ -123,28 +126,15 @@ func (r *run) pushed(ctx context.Context, d testpush.Delivery) {
 
 // do sends a request of a user to the user's node. into gets the JSON of the response, or its text if it is a *string. It may be nil.
 func (r *run) do(ctx context.Context, u *caller, method, path, body string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, method, r.Nodes[u.node]+path, strings.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Authorization", "Bearer "+u.token)
-	res, err := r.client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	text, err := io.ReadAll(res.Body)
-	switch plain, _ := into.(*string); {
-	case err != nil:
-		return err
-	case res.StatusCode >= http.StatusMultipleChoices:
-		return fmt.Errorf("%s %s: %s", method, path, strings.TrimSpace(string(text)))
-	case plain != nil:
-		*plain = string(text)
-	case into != nil:
-		return json.Unmarshal(text, into)
-	}
-	return nil
+	return r.clients[u.node].do(ctx, method, path, u.token, body, func(text []byte) error {
+		switch plain, _ := into.(*string); {
+		case plain != nil:
+			*plain = string(text)
+		case into != nil:
+			return json.Unmarshal(text, into)
+		}
+		return nil
+	})
 }
 
 // usage is what the nodes have used so far.
@@ -174,7 +164,9 @@ func (r *run) usage(ctx context.Context) (u usage, err error) {
 }
 
 func (r *run) stored(ctx context.Context) (int, error) {
-	var sum struct{ Calls int }
+	var sum struct {
+		Calls int `json:"calls"`
+	}
 	err := r.do(ctx, &caller{token: r.backend}, http.MethodGet, "/v1/statistics?last=1000d", "", &sum)
 	return sum.Calls, err
 }

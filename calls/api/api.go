@@ -6,7 +6,7 @@
 //
 // # Goroutines
 //
-// The handler of an inbox writes its messages; one more goroutine reads. Both end when the inbox is closed.
+// One reads each inbox, until that is closed. Another runs while there are messages to write, and one for each ping.
 //
 // # Units and limits
 //
@@ -14,6 +14,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -23,6 +24,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls"
@@ -30,6 +32,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/internal/workers"
 )
 
 const (
@@ -56,6 +59,8 @@ type API struct {
 	cfg  auth.Config
 	auth *auth.Authenticator
 	mux  *http.ServeMux
+
+	senders workers.Pool // write to inboxes
 }
 
 // access says who may use a route.
@@ -262,7 +267,21 @@ func (r *request) context() context.Context { return context.WithoutCancel(r.Con
 func respond(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
+	if c, ok := body.(callBody); ok {
+		c.write(w)
+		return
+	}
 	_ = json.NewEncoder(w).Encode(body) // fails only if the client is gone
+}
+
+// buffers holds the memory of messages while they are read or written, so that an idle device has none.
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// takeBuffer returns an empty buffer, to be put back into buffers.
+func takeBuffer() *bytes.Buffer {
+	b := buffers.Get().(*bytes.Buffer)
+	b.Reset()
+	return b
 }
 
 func refuse(w http.ResponseWriter, err error) {

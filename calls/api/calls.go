@@ -1,8 +1,10 @@
 package api
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"time"
 
@@ -30,9 +32,20 @@ type Connection struct {
 
 // callBody is a call in a response.
 type callBody struct {
-	*call.Call
+	Call *call.Call `json:"-"` // write adds its fields
 	Connection
 	Quality []call.Quality `json:"quality,omitempty"`
+}
+
+func (c callBody) write(w io.Writer) {
+	text := takeBuffer()
+	defer buffers.Put(text)
+	_ = json.NewEncoder(text).Encode(c) // plain data
+	if text.Truncate(text.Len() - len("}\n")); text.Len() > len("{") {
+		text.WriteByte(',')
+	}
+	text.Write(append(c.Call.AppendFields(text.AvailableBuffer()), "}\n"...))
+	_, _ = text.WriteTo(w) // fails only if the client is gone
 }
 
 // connection returns an edge and a token for a user's participant. One that waits while it rings is hidden and gets no media. It may negotiate
@@ -100,7 +113,8 @@ func (a *API) act(r *request, verb calls.Verb) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return do(body)
+	c, err := do(body)
+	return callBody{Call: c}, err
 }
 
 func (a *API) get(r *request) (any, error) {

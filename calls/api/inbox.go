@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -19,6 +21,7 @@ const (
 	maxDeviceMessage = 1 << 10
 	pingInterval     = 30 * time.Second // proxies and NATs close connections that are idle for a minute
 	deviceTimeout    = 15 * time.Second // for a pong, and for taking a message
+	never            = math.MaxInt64
 )
 
 // Close codes of an inbox besides those of RFC 6455.
@@ -27,28 +30,33 @@ const (
 	closeErased  websocket.StatusCode = 4410
 )
 
-// message is what an inbox sends.
+// message is what an inbox sends. send adds its call.
 type message struct {
 	Type      string         `json:"type"`
 	ID        string         `json:"id,omitempty"`
 	At        time.Time      `json:"at,omitzero"`
-	Call      *call.Call     `json:"call,omitempty"`
+	Call      *call.Call     `json:"-"`
 	User      string         `json:"user,omitempty"`      // who answered
 	Elsewhere bool           `json:"elsewhere,omitempty"` // it was another device of this user
 	Prepare   Connection     `json:"prepare,omitzero"`
 	Presence  *user.Presence `json:"presence,omitempty"`
 }
 
-// socket is the WebSocket of one device.
+// socket is the WebSocket of one device. Only its reader is a lasting goroutine, because the garbage collector scans the stacks of all devices.
 type socket struct {
 	api               *API
 	conn              *websocket.Conn
 	inbox             *calls.Inbox
 	user, device, key string
 	edge              func(room string) string
+	expires           time.Time
+
+	wakeUps atomic.Int32 // since flush has last looked; flush runs unless it is 0
+	pings   *time.Timer  // calls ping
+	stalled *time.Timer  // closes the connection if a message is not taken
 }
 
-// inbox serves a device until it disconnects. The inbox is open before the WebSocket is, so a device that sees it open can be called.
+// inbox connects a device. The inbox is open before the WebSocket is, so a device that sees it open can be called.
 func (a *API) inbox(r *request) (any, error) {
 	device := r.URL.Query().Get("device")
 	if err := user.CheckID("the parameter device, which names this installation,", device); err != nil {
@@ -61,65 +69,77 @@ func (a *API) inbox(r *request) (any, error) {
 	if err != nil {
 		return nil, calls.Invalid(err)
 	}
-	s := &socket{api: a, user: r.who.User, device: device, key: r.id.Key, edge: edge}
-	if s.inbox, err = a.Calls.Connect(r.context(), r.who, device); err != nil {
+	s := &socket{api: a, user: r.who.User, device: strings.Clone(device), key: r.id.Key, edge: edge, expires: r.id.Expires}
+	if s.inbox, err = a.Calls.Connect(r.context(), r.who, s.device); err != nil {
 		return nil, err
 	}
-	defer s.inbox.Close()
-	if s.conn, err = websocket.Accept(r.w, r.Request, &websocket.AcceptOptions{InsecureSkipVerify: true}); err == nil { // any origin: the token decides
-		s.serve(r.context(), r.id.Expires)
+	if s.conn, err = websocket.Accept(r.w, r.Request, &websocket.AcceptOptions{InsecureSkipVerify: true}); err != nil { // any origin: the token decides
+		s.inbox.Close()
+		return written{}, nil //nolint:nilerr // Accept has answered
 	}
-	return written{}, nil // Accept has answered a failure
+	s.start()
+	return written{}, nil
 }
 
-func (s *socket) serve(ctx context.Context, expires time.Time) {
+// start serves the device until it disconnects or its inbox is closed.
+func (s *socket) start() {
 	s.conn.SetReadLimit(maxDeviceMessage)
-	read := make(chan struct{})
+	s.stalled = time.AfterFunc(never, func() { _ = s.conn.CloseNow() })
+	s.pings = time.AfterFunc(never, s.ping)
+	s.pings.Reset(min(pingInterval, time.Until(s.expires)))
+	flush := s.flush
+	s.inbox.Notify(func() {
+		if s.wakeUps.Add(1) == 1 {
+			s.api.senders.Go(flush)
+		}
+	})
 	go func() {
-		defer close(read)
 		defer s.inbox.Close()
-		s.read(ctx)
+		s.read()
 	}()
-	code, reason := s.write(ctx, expires)
-	s.inbox.Close()
-	_ = s.conn.Close(code, reason) // the device may be gone
-	<-read
 }
 
-// write sends messages and pings, and returns why it has to stop.
-func (s *socket) write(ctx context.Context, expires time.Time) (websocket.StatusCode, string) {
-	timer := time.NewTimer(min(pingInterval, time.Until(expires)))
-	defer timer.Stop()
-	for {
-		select {
-		case <-s.inbox.Ready():
-		case <-timer.C:
-			if !time.Now().Before(expires) {
-				return closeExpired, "the token has expired: connect with a new one"
-			}
-			go s.ping(ctx) // ends with the connection
-			timer.Reset(min(pingInterval, time.Until(expires)))
-			continue
-		}
+// flush sends the waiting messages. It closes the connection after the inbox, and then never runs again.
+func (s *socket) flush() {
+	for n := s.wakeUps.Load(); n > 0; n = s.wakeUps.Add(-n) {
 		messages, err := s.inbox.Take()
 		for _, m := range messages {
 			if err == nil {
-				err = s.send(ctx, s.describe(m))
+				s.stalled.Reset(deviceTimeout)
+				err = s.send(context.Background(), s.describe(m))
 			}
 		}
-		switch {
-		case errors.Is(err, calls.ErrErased):
-			return closeErased, err.Error()
-		case errors.Is(err, calls.ErrStopping), errors.Is(err, calls.ErrBehind):
-			return websocket.StatusTryAgainLater, err.Error()
-		case err != nil:
-			return websocket.StatusGoingAway, ""
+		if s.stalled.Stop(); err != nil {
+			s.close(err)
+			return
 		}
 	}
 }
 
-func (s *socket) ping(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, deviceTimeout)
+func (s *socket) close(why error) {
+	s.pings.Stop()
+	s.inbox.Close()
+	code, reason := websocket.StatusGoingAway, ""
+	switch {
+	case errors.Is(why, calls.ErrErased):
+		code, reason = closeErased, why.Error()
+	case errors.Is(why, calls.ErrStopping), errors.Is(why, calls.ErrBehind):
+		code, reason = websocket.StatusTryAgainLater, why.Error()
+	case !time.Now().Before(s.expires):
+		code, reason = closeExpired, "the token has expired: connect with a new one"
+	}
+	_ = s.conn.Close(code, reason) // the device may be gone
+}
+
+// ping checks that the device is still there, and its token still valid.
+func (s *socket) ping() {
+	left := time.Until(s.expires)
+	if left <= 0 || s.inbox.Err() != nil {
+		s.inbox.Close()
+		return
+	}
+	s.pings.Reset(min(pingInterval, left))
+	ctx, cancel := context.WithTimeout(context.Background(), deviceTimeout)
 	defer cancel()
 	if s.conn.Ping(ctx) != nil {
 		_ = s.conn.CloseNow()
@@ -129,13 +149,18 @@ func (s *socket) ping(ctx context.Context) {
 }
 
 func (s *socket) send(ctx context.Context, m *message) error {
-	text, err := json.Marshal(m)
-	if err != nil {
+	text := takeBuffer()
+	defer buffers.Put(text)
+	if err := json.NewEncoder(text).Encode(m); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, deviceTimeout)
-	defer cancel()
-	return s.conn.Write(ctx, websocket.MessageText, text)
+	text.Truncate(text.Len() - len("}\n"))
+	if m.Call != nil {
+		text.WriteString(`,"call":{`)
+		text.Write(append(m.Call.AppendFields(text.AvailableBuffer()), '}'))
+	}
+	text.WriteByte('}')
+	return s.conn.Write(ctx, websocket.MessageText, text.Bytes())
 }
 
 func (s *socket) describe(m calls.Message) *message {
@@ -154,18 +179,10 @@ func (s *socket) describe(m calls.Message) *message {
 }
 
 // read handles the messages of the device. Those of unknown types are ignored.
-func (s *socket) read(ctx context.Context) {
+func (s *socket) read() {
 	for {
-		_, text, err := s.conn.Read(ctx)
-		if err != nil {
-			return
-		}
-		var m struct {
-			Type, ID string
-			Away     bool
-		}
-		if json.Unmarshal(text, &m) != nil {
-			_ = s.conn.Close(websocket.StatusInvalidFramePayloadData, `messages are JSON, such as {"type":"ack","id":"…"}`)
+		m, ok := s.receive()
+		if !ok {
 			return
 		}
 		if m.Type == "ack" && s.inbox.Acknowledge(m.ID) {
@@ -179,9 +196,35 @@ func (s *socket) read(ctx context.Context) {
 		case "presence":
 			s.inbox.SetAway(m.Away)
 		case "ping": // pages cannot see the pings of a WebSocket
-			if s.send(ctx, &message{Type: "pong"}) != nil {
+			ctx, cancel := context.WithTimeout(context.Background(), deviceTimeout)
+			err := s.send(ctx, &message{Type: "pong"})
+			if cancel(); err != nil {
 				return
 			}
 		}
 	}
+}
+
+// deviceMessage is what a device sends.
+type deviceMessage struct {
+	Type, ID string
+	Away     bool
+}
+
+// receive waits for the next message of the device. It returns false when the connection has ended.
+func (s *socket) receive() (m deviceMessage, ok bool) {
+	_, body, err := s.conn.Reader(context.Background())
+	if err != nil {
+		return m, false
+	}
+	text := takeBuffer()
+	defer buffers.Put(text)
+	if _, err := text.ReadFrom(body); err != nil {
+		return m, false
+	}
+	if json.Unmarshal(text.Bytes(), &m) != nil {
+		_ = s.conn.Close(websocket.StatusInvalidFramePayloadData, `messages are JSON, such as {"type":"ack","id":"…"}`)
+		return m, false
+	}
+	return m, true
 }

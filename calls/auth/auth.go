@@ -6,12 +6,15 @@ package auth
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -50,11 +53,22 @@ var ErrUnavailable = errors.New("the identity provider does not answer")
 type Authenticator struct {
 	keys     func() token.Keys
 	provider *provider // nil unless configured
+	verified *lru.Cache[[sha256.Size]byte, verifiedToken]
+}
+
+// maxVerified is the number of tokens of the application that are remembered. A device sends the same one with each request.
+const maxVerified = 50_000
+
+// verifiedToken is valid until its identity expires, while its API key has the same secret.
+type verifiedToken struct {
+	Identity
+	secret string
 }
 
 // New returns an Authenticator. keys returns the API keys in force.
 func New(cfg Config, keys func() token.Keys) *Authenticator {
 	a := &Authenticator{keys: keys}
+	a.verified, _ = lru.New[[sha256.Size]byte, verifiedToken](maxVerified) // fails only for a size below 1
 	if cfg.OIDC.Issuer != "" {
 		a.provider = newProvider(cfg.OIDC)
 	}
@@ -63,9 +77,13 @@ func New(cfg Config, keys func() token.Keys) *Authenticator {
 
 // Identify returns whose token raw is. Errors never contain the token; ErrUnavailable is one of them.
 func (a *Authenticator) Identify(ctx context.Context, raw string) (id Identity, err error) {
+	keys, sum := a.keys(), sha256.Sum256([]byte(raw))
+	if t, ok := a.verified.Get(sum); ok && keys[t.Key] == t.secret && time.Now().Before(t.Expires) {
+		return t.Identity, nil
+	}
 	switch alg := algorithm(raw); {
 	case alg == "" || alg == "HS256":
-		id, err = a.ofApplication(raw)
+		id, err = ofApplication(keys, raw)
 	case a.provider == nil:
 		err = fmt.Errorf("the token is signed with %.16q, not with an API key, and this mesh has no auth.oidc", alg)
 	default:
@@ -74,13 +92,15 @@ func (a *Authenticator) Identify(ctx context.Context, raw string) (id Identity, 
 	if err == nil && (!id.Backend || id.User != "") {
 		err = user.CheckID("the token's user", id.User)
 	}
-	id.Name = user.CleanName(id.Name)
+	if id.Name = user.CleanName(id.Name); err == nil && id.Key != "" {
+		a.verified.Add(sum, verifiedToken{id, keys[id.Key]})
+	}
 	return id, err
 }
 
 // ofApplication takes a token without grants as a user's. A token for a room is none: guests get those, and may choose their identity.
-func (a *Authenticator) ofApplication(raw string) (Identity, error) {
-	c, err := token.Verify(a.keys(), raw, time.Now())
+func ofApplication(keys token.Keys, raw string) (Identity, error) {
+	c, err := token.Verify(keys, raw, time.Now())
 	if err != nil {
 		return Identity{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -52,6 +53,28 @@ func TestTokensOfTheApplication(t *testing.T) {
 	}
 	_, err = identify("another secret", nil)
 	require.ErrorContains(t, err, "signature")
+}
+
+func TestAKnownTokenEndsWithItsTimeAndItsKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		current := keys()
+		a := New(Config{}, func() token.Keys { return current })
+		raw, err := token.Mint("app", secret, token.Claims{Identity: "alice"}, time.Hour, time.Now())
+		require.NoError(t, err)
+		identify := func() error {
+			_, err := a.Identify(t.Context(), raw)
+			return err
+		}
+		require.NoError(t, identify())
+		current = token.Keys{"app": "another " + secret}
+		require.ErrorContains(t, identify(), "signature")
+		current = token.Keys{"other": secret}
+		require.ErrorIs(t, identify(), token.ErrUnknownKey)
+		current = keys()
+		require.NoError(t, identify())
+		time.Sleep(time.Hour + token.Leeway)
+		require.ErrorIs(t, identify(), token.ErrExpired)
+	})
 }
 
 func TestTokensOfAProvider(t *testing.T) {

@@ -39,8 +39,14 @@ const (
 	maxBodyBytes = 32 << 20
 )
 
+// Encoder is a message that makes its JSON itself.
+type Encoder interface{ Encode() []byte }
+
 func encodeLater(v any) func() []byte {
 	return sync.OnceValue(func() []byte {
+		if e, ok := v.(Encoder); ok {
+			return e.Encode()
+		}
 		b, err := json.Marshal(v)
 		if err != nil {
 			panic("peers: " + err.Error()) // messages are plain data
@@ -67,16 +73,18 @@ func (f frame) write(w *bufio.Writer) error {
 	return err
 }
 
-// readFrame reads the next frame. Memory grows with the data that arrives, whatever the length says.
-func readFrame(r io.Reader) (k kind, id uint64, body []byte, err error) {
-	var head [headBytes]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
+// readFrame reads the next frame. Memory grows with the data that arrives, whatever the length says. The body of a notice is valid until the next read.
+func readFrame(r *bufio.Reader) (k kind, id uint64, body []byte, err error) {
+	head, err := next(r, headBytes)
+	if err != nil {
 		return 0, 0, nil, err
 	}
 	k, id = kind(head[0]), binary.BigEndian.Uint64(head[1:])
 	switch n := int64(binary.BigEndian.Uint32(head[9:])); {
 	case n > maxBodyBytes:
 		err = fmt.Errorf("peers: a frame of %d bytes, at most %d are allowed", n, maxBodyBytes)
+	case k == kindNotice && n <= int64(r.Size()):
+		body, err = next(r, int(n))
 	case n <= 64<<10:
 		body = make([]byte, n)
 		_, err = io.ReadFull(r, body)
@@ -86,4 +94,11 @@ func readFrame(r io.Reader) (k kind, id uint64, body []byte, err error) {
 		body = b.Bytes()
 	}
 	return k, id, body, err
+}
+
+// next reads n bytes, at most the size of r's buffer, without copying them.
+func next(r *bufio.Reader, n int) ([]byte, error) {
+	b, err := r.Peek(n)
+	_, _ = r.Discard(len(b)) // they are buffered
+	return b, err
 }

@@ -13,7 +13,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add([]byte("\x02\x00\x00\x00\x00\x00\x00\x00\x07\x01\xff\xff\xffshort"))
 	f.Add([]byte("\x02\x00\x00\x00\x00\x00\x00\x00\x07\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		k, id, body, err := readFrame(bytes.NewReader(in))
+		k, id, body, err := readFrame(bufio.NewReaderSize(bytes.NewReader(in), 32))
 		if err != nil {
 			return
 		}

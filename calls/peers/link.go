@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	maxQueued  = 200_000
-	firstRetry = 100 * time.Millisecond
-	maxRetry   = 10 * time.Second // nodes of earlier releases are asked this often
+	maxQueued   = 200_000
+	maxExpected = 256 // frames for which a queue has room from the start
+	firstRetry  = 100 * time.Millisecond
+	maxRetry    = 10 * time.Second // nodes of earlier releases are asked this often
 	// writePause follows each write. A busy stream then carries many frames in a packet, and both nodes wake up less often.
 	writePause = 2 * time.Millisecond
 )
@@ -195,7 +196,7 @@ func (l *link) serve() error {
 			return context.Cause(ctx)
 		}
 		l.mu.Lock()
-		frames, l.queue = l.queue, nil
+		frames, l.queue = l.queue, make([]frame, 0, min(len(l.queue), maxExpected))
 		l.mu.Unlock()
 	}
 }

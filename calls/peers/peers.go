@@ -3,7 +3,6 @@ package peers
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/go-json-experiment/json"
+
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/workers"
 )
 
 const (
@@ -36,7 +38,7 @@ type Network interface {
 type Handler interface {
 	// Greet is called when a new stream to the peer is ready. What was sent before may not have arrived.
 	Greet(peer mesh.NodeID)
-	// Notice gets the messages of one peer in order. It must not block.
+	// Notice gets the messages of one peer in order. It must neither block nor keep body.
 	Notice(peer mesh.NodeID, body []byte)
 	// Lost is called when the stream of a peer has ended, before anything of its next one.
 	Lost(peer mesh.NodeID)
@@ -46,14 +48,15 @@ type Handler interface {
 
 // Peers exchanges messages with the other nodes. Values that it is given are encoded later, and must not be changed afterwards.
 type Peers struct {
-	service  string
-	net      Network
-	members  func() []mesh.NodeID
-	handler  Handler
-	log      *slog.Logger
-	requests chan struct{} // has an element for each request being served
-	lastID   atomic.Uint64
-	wg       sync.WaitGroup
+	service   string
+	net       Network
+	members   func() []mesh.NodeID
+	handler   Handler
+	log       *slog.Logger
+	requests  chan struct{} // has an element for each request being served
+	answering workers.Pool
+	lastID    atomic.Uint64
+	wg        sync.WaitGroup
 
 	mu    sync.RWMutex
 	ctx   context.Context       //nolint:containedctx // guarded by mu; that of Run, nil before and after it
@@ -104,6 +107,7 @@ func (p *Peers) Run(ctx context.Context) {
 	p.ctx = nil
 	p.mu.Unlock()
 	p.wg.Wait()
+	p.answering.Close()
 }
 
 // linkLocked returns the link to a node, which it starts if necessary; nil for this node, or unless Run runs.
@@ -267,7 +271,9 @@ func (p *Peers) handle(l *link, k kind, id uint64, body []byte) {
 	case kindRequest:
 		select {
 		case p.requests <- struct{}{}:
-			p.wg.Go(func() {
+			p.wg.Add(1)
+			p.answering.Go(func() {
+				defer p.wg.Done()
 				defer func() { <-p.requests }()
 				l.add(frame{kind: kindAnswer, id: id, body: encodeLater(p.handler.Answer(l.ctx, l.id, body))})
 			})

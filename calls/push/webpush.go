@@ -73,9 +73,11 @@ func deriveVAPID(secret string) vapid {
 	}
 }
 
+var anyBase64 = strings.NewReplacer("+", "-", "/", "_", "=", "")
+
 // decodeKey decodes both alphabets of base64, with or without padding. It returns nil for other text.
 func decodeKey(text string) []byte {
-	b, err := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(strings.TrimSpace(text)))
+	b, err := base64.RawURLEncoding.DecodeString(anyBase64.Replace(strings.TrimSpace(text)))
 	if err != nil {
 		return nil
 	}

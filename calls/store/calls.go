@@ -34,12 +34,14 @@ type Query struct {
 
 func (s session) save(j *Journal) error {
 	var calls, users, qualities [][]any
+	var record []byte
 	for _, r := range j.Calls {
 		answered, talked := int64(0), int64(0)
 		if !r.AnsweredAt.IsZero() {
 			answered, talked = 1, max(0, millis(r.EndedAt)-millis(r.AnsweredAt))
 		}
-		calls = append(calls, []any{r.ID, r.Revision(), millis(r.ChangedAt), string(r.Outcome), string(r.Cause), answered, talked, encode(r)})
+		record = r.AppendRecord(record[:0])
+		calls = append(calls, []any{r.ID, r.Revision(), millis(r.ChangedAt), string(r.Outcome), string(r.Cause), answered, talked, string(record)})
 		for _, i := range r.Invitations {
 			if i.User != "" {
 				users = append(users, []any{i.User, r.ID})

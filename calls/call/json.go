@@ -1,0 +1,76 @@
+package call
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// AppendFields appends the call's JSON without its braces, so that the caller can add fields. A ring encodes its call nine times, and reflection
+// takes five times as long as this. A test compares both.
+func (c *Call) AppendFields(b []byte) []byte {
+	o := object(b).text(`"id":`, c.ID).text(`,"state":`, string(c.State)).text(`,"room":`, c.Room).text(`,"from":`, c.From)
+	o = o.flag(`,"video":`, c.Video).flag(`,"direct":`, c.Direct).text(`,"region":`, c.Region)
+	o = append(o, `,"invitations":[`...)
+	for n := range c.Invitations {
+		if n > 0 {
+			o = append(o, ',')
+		}
+		o = o.invitation(&c.Invitations[n])
+	}
+	o = o.time(`],"started_at":`, c.StartedAt).optionalTime(`,"answered_at":`, c.AnsweredAt).optionalTime(`,"ended_at":`, c.EndedAt)
+	o = o.time(`,"changed_at":`, c.ChangedAt).optionalText(`,"outcome":`, string(c.Outcome)).optionalText(`,"cause":`, string(c.Cause))
+	return o.number(`,"version":`, c.Version)
+}
+
+// AppendRecord appends the JSON of the record.
+func (r *Record) AppendRecord(b []byte) []byte {
+	o := object(r.AppendFields(append(b, '{'))).text(`,"node":`, r.Node)
+	if r.Epoch != 0 {
+		o = o.number(`,"epoch":`, r.Epoch)
+	}
+	return append(o, '}')
+}
+
+// object is JSON that is being written. Its methods append a key, with the punctuation around it, and a value.
+type object []byte
+
+func (o object) invitation(i *Invitation) object {
+	o = o.text(`{"user":`, i.User).optionalText(`,"name":`, i.Name).text(`,"state":`, string(i.State)).optionalText(`,"invited_by":`, i.By)
+	if i.Round != 0 {
+		o = o.number(`,"round":`, i.Round)
+	}
+	o = o.optionalTime(`,"rang_at":`, i.RangAt).optionalTime(`,"rings_until":`, i.RingsUntil).optionalTime(`,"decided_at":`, i.DecidedAt)
+	o = o.optionalTime(`,"left_at":`, i.LeftAt).optionalText(`,"device_tag":`, i.Device).optionalText(`,"identity":`, i.Identity)
+	return append(o, '}')
+}
+
+func (o object) text(key, v string) object {
+	o, _ = jsontext.AppendQuote(append(o, key...), v) // invalid UTF-8 is replaced, as by encoding/json
+	return o
+}
+
+func (o object) optionalText(key, v string) object {
+	if v == "" {
+		return o
+	}
+	return o.text(key, v)
+}
+
+func (o object) flag(key string, v bool) object { return strconv.AppendBool(append(o, key...), v) }
+
+func (o object) number(key string, v uint32) object {
+	return strconv.AppendUint(append(o, key...), uint64(v), 10)
+}
+
+func (o object) time(key string, v time.Time) object {
+	return append(v.AppendFormat(append(append(o, key...), '"'), time.RFC3339Nano), '"')
+}
+
+func (o object) optionalTime(key string, v time.Time) object {
+	if v.IsZero() {
+		return o
+	}
+	return o.time(key, v)
+}
