@@ -60,44 +60,64 @@ const (
 //
 // The load penalty grows like a queue, l/(1−l): avoiding an idle nearby node gains nothing, avoiding one at 95 % gains much.
 func Rank(q Query, edges []Edge) []RankedEdge {
-	type candidate struct {
-		RankedEdge
-		tier   int
-		pinned bool
-		guess  int // used if the location is unknown
-		hash   uint64
-	}
 	list := make([]candidate, 0, len(edges))
 	for _, e := range edges {
-		if !e.Healthy {
-			continue
+		if e.Healthy {
+			list = append(list, newCandidate(q, e))
 		}
-		c := candidate{RankedEdge: score(q, e), hash: rendezvous(q.Client, e.ID)}
-		c.guess = guess(q, c.RankedEdge)
-		c.pinned = q.Region != "" && e.Region == q.Region
-		switch {
-		case e.Draining:
-			c.tier = tierDraining
-		case c.Load >= 1:
-			c.tier = tierFull
-		}
-		list = append(list, c)
 	}
-	slices.SortFunc(list, func(a, b candidate) int {
-		return cmp.Or(
-			cmp.Compare(a.tier, b.tier),
-			compareBool(b.pinned, a.pinned),
-			cmp.Compare(a.guess, b.guess),
-			cmp.Compare(a.Score/scoreStep, b.Score/scoreStep),
-			cmp.Compare(b.hash, a.hash),
-			cmp.Compare(a.ID, b.ID),
-		)
-	})
+	slices.SortFunc(list, compareCandidates)
 	ranked := make([]RankedEdge, len(list))
 	for i, c := range list {
 		ranked[i] = c.RankedEdge
 	}
 	return ranked
+}
+
+// Best returns the first edge of Rank, without allocating. ok is false if none is healthy.
+func Best(q Query, edges []Edge) (_ RankedEdge, ok bool) {
+	var best candidate
+	for _, e := range edges {
+		if !e.Healthy {
+			continue
+		}
+		if c := newCandidate(q, e); !ok || compareCandidates(c, best) < 0 {
+			best, ok = c, true
+		}
+	}
+	return best.RankedEdge, ok
+}
+
+// candidate is an edge with all that decides its rank.
+type candidate struct {
+	RankedEdge
+	tier   int
+	pinned bool
+	guess  int // used if the location is unknown
+	hash   uint64
+}
+
+func newCandidate(q Query, e Edge) candidate {
+	c := candidate{RankedEdge: score(q, e), hash: rendezvous(q.Client, e.ID), pinned: q.Region != "" && e.Region == q.Region}
+	c.guess = guess(q, c.RankedEdge)
+	switch {
+	case e.Draining:
+		c.tier = tierDraining
+	case c.Load >= 1:
+		c.tier = tierFull
+	}
+	return c
+}
+
+func compareCandidates(a, b candidate) int {
+	return cmp.Or(
+		cmp.Compare(a.tier, b.tier),
+		compareBool(b.pinned, a.pinned),
+		cmp.Compare(a.guess, b.guess),
+		cmp.Compare(a.Score/scoreStep, b.Score/scoreStep),
+		cmp.Compare(b.hash, a.hash),
+		cmp.Compare(a.ID, b.ID),
+	)
 }
 
 // guess returns how suitable an edge is for a client of unknown location, based on the node it asked; 0 is best. A nearly full node

@@ -38,6 +38,21 @@ func order(ranked []RankedEdge) (ids []string) {
 	return ids
 }
 
+func TestBestIsFirstOfRank(t *testing.T) {
+	for name, place := range cities {
+		for sick := range 4 {
+			q, edges := Query{Place: place, Known: true}, mesh3()
+			for i := range sick {
+				edges[i].Healthy = false
+			}
+			best, ok := Best(q, edges)
+			if require.Equal(t, sick < len(edges), ok); ok {
+				require.Equal(t, Rank(q, edges)[0], best, name)
+			}
+		}
+	}
+}
+
 func TestDistance(t *testing.T) {
 	for _, tc := range []struct {
 		from, to string

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	callsapi "github.com/meridian-sfu/meridian/calls/api"
 	"github.com/meridian-sfu/meridian/calls/push"
+	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node/directory"
@@ -41,17 +43,42 @@ func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 }
 
 func (n *Node) callsAPI() *callsapi.API {
-	return callsapi.New(n.cfg.Auth, callsapi.Deps{Calls: n.calls, Keys: n.apiKeys, Edges: n.edgesOfClient, Operator: n.api.MayReadStatus, Audit: n.audit.Add})
+	recent := &recentEdges{list: n.candidates}
+	return callsapi.New(n.cfg.Auth, callsapi.Deps{
+		Calls: n.calls, Keys: n.apiKeys, Operator: n.api.MayReadStatus, Audit: n.audit.Add,
+		Edges: func(r *http.Request) (func(string) string, error) { return n.edgesOfClient(r, recent) },
+	})
+}
+
+// edgesMaxAge is half the interval at which links probe their nodes, which is how a failure is noticed.
+const edgesMaxAge = 50 * time.Millisecond
+
+// recentEdges shares one list of the mesh's nodes between the rings of a moment.
+type recentEdges struct {
+	list func() []geo.Edge
+
+	mu    sync.Mutex
+	edges []geo.Edge // guarded by mu; replaced, never changed
+	at    time.Time  // guarded by mu
+}
+
+func (r *recentEdges) get() []geo.Edge {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.at) > edgesMaxAge {
+		r.edges, r.at = r.list(), time.Now()
+	}
+	return r.edges
 }
 
 // edgesOfClient returns a function that names the nearest edge of a request's client for a room: this node, if none is healthy.
-func (n *Node) edgesOfClient(r *http.Request) (func(room string) string, error) {
+func (n *Node) edgesOfClient(r *http.Request, recent *recentEdges) (func(room string) string, error) {
 	q, err := n.api.EdgeQueryOf(r)
 	return func(room string) string {
 		q := q
 		q.Room = mesh.RoomName(room)
-		if list := n.edges(context.Background(), q); len(list.Edges) > 0 {
-			return list.Edges[0].ClientURL
+		if best, ok := geo.Best(n.locate(q), recent.get()); ok {
+			return best.ClientURL
 		}
 		return n.cfg.HTTP.clientURL()
 	}, err

@@ -14,8 +14,8 @@ import (
 	"github.com/meridian-sfu/meridian/node/room"
 )
 
-// edges ranks the nodes of the mesh for a client.
-func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
+// locate adds what this node knows of a client's place and room.
+func (n *Node) locate(q api.EdgeQuery) geo.Query {
 	place, known := n.geo.Lookup(q.Client)
 	query := geo.Query{Client: q.Client, Place: place, Known: known, Region: q.Region}
 	query.Asked, _ = n.gossip.Lookup(n.cfg.ID)
@@ -32,6 +32,13 @@ func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
 			}
 		}
 	}
+	return query
+}
+
+// edges ranks the nodes of the mesh for a client.
+func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
+	query := n.locate(q)
+	place, known := query.Place, query.Known
 	list := api.EdgeList{Client: api.ClientPlace{
 		Known: known, Country: place.Country, City: place.City, Latitude: place.Latitude, Longitude: place.Longitude,
 	}}
