@@ -27,11 +27,14 @@ import (
 // Garbage collection targets, in percent of the memory in use (debug.SetGCPercent). Media causes very little garbage, so half of
 // Go's default costs no processor time and saves a quarter of the memory, and so does half of that while nobody joins. With many
 // clients the collection itself becomes expensive: while it marks objects, packets have to wait. It then runs half as often, and
-// half as often again while few clients come and go, if the machine has enough memory.
+// half as often again while few clients come and go, if the machine has enough memory. A node with fewer clients that makes much garbage,
+// as rings do, would spend a fifth of its time on collecting it, and gets about as much room as one with many.
 const (
 	percentIdle        = 25
 	percentFewClients  = 50
 	percentManyClients = 100
+	percentBusy        = 150
+	busyHeap           = 48 << 20  // bytes in use from which a node can be busy
 	byMemoryLimit      = -1        // no percentage, because with one Go collects at least every two minutes; see limitFactor
 	limitFactor        = 2         // garbage allowed, as a multiple of the memory in use
 	manyClientsHeap    = 128 << 20 // bytes in use from which the node has many clients; it has few again below three quarters of this
@@ -39,6 +42,7 @@ const (
 	checkInterval      = 5 * time.Second
 	idleCollections    = 1 // maximum number of collections between two checks while few or no clients join; at rest twice as many are allowed …
 	idleEndCollections = 4 // … and more if many join
+	busyCollections    = 6 // minimum between two checks from which a node is busy
 	idleChecks         = 2 // checks; media of new publishers is cached during the first seconds
 )
 
@@ -114,6 +118,8 @@ func (g *policy) update(live, cycles uint64) bool {
 		g.percent = byMemoryLimit
 	case many:
 		g.percent = percentManyClients
+	case live >= busyHeap && (cycles >= busyCollections || before == percentBusy && g.calm < idleChecks):
+		g.percent = percentBusy
 	case g.calm >= idleChecks, before == percentIdle && cycles <= idleEndCollections:
 		g.percent = percentIdle
 	default:

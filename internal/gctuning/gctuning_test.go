@@ -28,7 +28,12 @@ func TestPolicy(t *testing.T) {
 		{120, 0, byMemoryLimit},
 		{95, 0, percentIdle},
 		{100, 1, percentIdle},
-		{100, 9, percentFewClients},
+		{40, 9, percentFewClients},
+		{100, 9, percentBusy},
+		{100, 1, percentBusy},
+		{100, 2, percentBusy},
+		{100, 0, percentBusy},
+		{100, 0, percentIdle},
 		{4000, 9, percentManyClients},
 	} {
 		before := g.percent
