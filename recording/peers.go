@@ -125,7 +125,8 @@ func valid(r *Recording) bool {
 // peerHandler implements peers.Handler.
 type peerHandler Service
 
-// Greet tells a node of all open recordings. It answers those that it knows a later state of.
+// Greet tells a node of all open recordings, and of the ended ones that it has just called open: the stream from that node may be ready before the one
+// to it, and the answer of Notice is lost then.
 func (h *peerHandler) Greet(peer mesh.NodeID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -134,6 +135,12 @@ func (h *peerHandler) Greet(peer mesh.NodeID) {
 			h.peers.Send(peer, notice{Recording: r})
 		}
 	}
+	for id := range h.missed[peer] {
+		if r := h.ended[id]; r != nil {
+			h.peers.Send(peer, notice{Recording: r})
+		}
+	}
+	delete(h.missed, peer)
 }
 
 func (h *peerHandler) Notice(peer mesh.NodeID, body []byte) {
@@ -158,6 +165,12 @@ func (h *peerHandler) Notice(peer mesh.NodeID, body []byte) {
 		if !s.paused[r.ID] {
 			s.peers.Send(peer, notice{Recording: old})
 		}
+		if old.Ended() {
+			if s.missed[peer] == nil {
+				s.missed[peer] = map[string]bool{}
+			}
+			s.missed[peer][r.ID] = true
+		}
 		return
 	case old != nil && old.Node == s.self && r.Node != s.self && !old.Records() && r.Records() && s.ctx != nil:
 		ctx := s.ctx
@@ -176,7 +189,11 @@ func (s *Service) repeatStop(ctx context.Context, id string) {
 	}
 }
 
-func (*peerHandler) Lost(mesh.NodeID) {}
+func (h *peerHandler) Lost(peer mesh.NodeID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.missed, peer) // it greets again
+}
 
 func (h *peerHandler) Answer(ctx context.Context, _ mesh.NodeID, body []byte) any {
 	var q request

@@ -38,11 +38,12 @@ type Service struct {
 	wg        sync.WaitGroup
 
 	mu     sync.Mutex
-	ctx    context.Context       //nolint:containedctx // guarded by mu; that of Run, nil before and after it
-	open   map[string]*Recording // guarded by mu; of all nodes, not ended
-	ended  map[string]*Recording // guarded by mu; of this node, and recent ones of others
-	jobs   map[string]*job       // guarded by mu
-	paused map[string]bool       // guarded by mu; open ones of this node without a job, which it is about to go on with
+	ctx    context.Context                 //nolint:containedctx // guarded by mu; that of Run, nil before and after it
+	open   map[string]*Recording           // guarded by mu; of all nodes, not ended
+	ended  map[string]*Recording           // guarded by mu; of this node, and recent ones of others
+	jobs   map[string]*job                 // guarded by mu
+	paused map[string]bool                 // guarded by mu; open ones of this node without a job, which it is about to go on with
+	missed map[mesh.NodeID]map[string]bool // guarded by mu; ended ones that a node has called open since it was greeted
 }
 
 // New reads the list of this node's recordings. cfg has been validated.
@@ -52,6 +53,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
 		composers: make(chan struct{}, cfg.Composers), streamers: make(chan struct{}, cfg.Composers),
 		open: map[string]*Recording{}, ended: map[string]*Recording{}, jobs: map[string]*job{}, paused: map[string]bool{},
+		missed: map[mesh.NodeID]map[string]bool{},
 	}
 	var err error
 	if s.store, err = storage.Open(s.storage); err != nil {
