@@ -28,6 +28,8 @@
 // are not whole. Names have at most 700 bytes. A request that stalls is given up after 15 s, and uploads retry at least every 5 s, for
 // ever.
 //
+// Writes go through the page cache. For a call of six, O_DIRECT takes two to three times the processor time, and RWF_DONTCACHE twice.
+//
 // In a bucket, Salvage and the first reading of a growing video cost about one request for each second of it.
 //
 // Encryption hides content, not names or sizes. It detects changes within a file, and a missing end of a whole one. It does not bind a
