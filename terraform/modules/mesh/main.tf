@@ -106,7 +106,8 @@ locals {
     { for section, keys in c : section => keys if !can(keys(keys)) },
     { for section in distinct(concat([for s, keys in c : s if can(keys(keys))], keys(var.settings))) : section => {
       for k, v in merge(try(c[section], {}), try(var.settings[section], {})) : k => try({ for kk in keys(v) : kk => v[kk] if v[kk] != null }, v) if v != null
-    } }
+    } if section != "webhooks" },
+    { for section, list in var.settings : section => list if section == "webhooks" },
   ) }
   yaml = { for name, c in local.merged : name => join("", [
     "# ${c.node.id} of the mesh ${var.name}, written by Terraform. deploy/meridian.yaml explains every key.\n",

@@ -61,9 +61,11 @@ locals {
     "/etc/meridian/${s}" => s == "issuer.pem" ? var.issuer : local.shared_secrets[n.region][s]
   } }
 
+  composes = contains(keys(var.settings), "recording") && try(var.settings.recording.compose, "node") == "node"
+
   user_data = { for name, n in local.machines : name => "#cloud-config\n${yamlencode({
     package_update = true
-    packages       = ["ca-certificates", "curl"]
+    packages       = concat(["ca-certificates", "curl"], local.composes ? ["ffmpeg"] : [])
     write_files = [for path, text in merge(
       local.public_files[name],
       contains(keys(local.stores), local.regions[n.region].cloud) ? {} : local.secret_files[name],

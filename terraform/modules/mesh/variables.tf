@@ -235,13 +235,13 @@ variable "tls" {
 }
 
 variable "settings" {
-  description = "Further configuration of the nodes, by sections of deploy/meridian.yaml: `{ rooms = { max_participants = 50 } }`. It overrides this module's values."
+  description = "Further configuration of the nodes, by sections of deploy/meridian.yaml: `{ rooms = { max_participants = 50 } }`. It overrides this module's values, and is part of the machines' user data. With `recording` they install ffmpeg, unless workers compose."
   type        = any
   default     = {}
 
   validation {
-    condition     = alltrue([for s in keys(var.settings) : contains(["node", "mesh", "http", "media", "dns", "geo", "rooms", "log"], s)])
-    error_message = "settings: sections are node, mesh, http, media, dns, geo, rooms and log (deploy/meridian.yaml explains them)."
+    condition     = alltrue([for s in keys(var.settings) : contains(["node", "mesh", "http", "dns", "media", "turn", "geo", "rooms", "webhooks", "calls", "auth", "recording", "limits", "log", "audit", "trace"], s)])
+    error_message = "settings: sections are node, mesh, http, dns, media, turn, geo, rooms, webhooks, calls, auth, recording, limits, log, audit and trace (deploy/meridian.yaml explains them)."
   }
 }
 

@@ -241,4 +241,28 @@ run "settings_override" {
     condition     = yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).mesh.listen == "0.0.0.0:7946"
     error_message = "a section in settings keeps its other keys"
   }
+  assert {
+    condition     = !contains(yamldecode(output.user_data["eu-west-1"]).packages, "ffmpeg")
+    error_message = "a node that does not record has no ffmpeg"
+  }
+}
+
+run "calls_recordings_and_webhooks" {
+  command = plan
+  variables {
+    settings = {
+      calls     = { database_node = "eu-west-1" }
+      recording = { storage = { s3 = { bucket = "calls", instance_role = true } } }
+      webhooks  = [{ url = "https://app.example.org/events" }]
+    }
+  }
+
+  assert {
+    condition     = yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).recording.storage.s3.bucket == "calls" && yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).webhooks[0].url == "https://app.example.org/events"
+    error_message = "nested sections and the list of webhooks are written as they are"
+  }
+  assert {
+    condition     = contains(yamldecode(output.user_data["eu-west-1"]).packages, "ffmpeg")
+    error_message = "a node that composes has ffmpeg"
+  }
 }
