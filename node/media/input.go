@@ -94,6 +94,7 @@ func (s *Sender) changeInput(next *nextInput, now time.Duration) {
 		return
 	}
 	before := s.input.Swap(&next.input)
+	s.media = next.media
 	s.rewriter.Restart()
 	s.choice.askedAt = 0
 	s.replays.pictureDropped = true

@@ -36,6 +36,7 @@ type Sender struct {
 
 	mu       sync.Mutex
 	closed   bool               // guarded by mu
+	media    *rtpstream.Source  // guarded by mu; that of input, which would be another cache line for each packet
 	rewriter rtpstream.Rewriter // guarded by mu
 	choice   selection          // guarded by mu; layer choice
 	replays  replayState        // guarded by mu; replay of the past
@@ -119,7 +120,7 @@ func (g *Downlink) NewSender(cfg SenderConfig) *Sender {
 		rewriting.Dependencies = info.DependencyDescriptor
 	}
 	s := &Sender{
-		id: cfg.Source.ID, kind: cfg.Source.Kind, cname: cfg.CNAME, down: g, metrics: g.forwarder.metrics,
+		id: cfg.Source.ID, media: cfg.Media, kind: cfg.Source.Kind, cname: cfg.CNAME, down: g, metrics: g.forwarder.metrics,
 		choice: selection{
 			Choice:  layers.New(cfg.Source, info.Encodings, cfg.Wanted, g.forwarder.Now()),
 			passing: rtpstream.AllLayers, hiding: layers.Hiding{Adaptive: cfg.AdaptiveStream && !info.Audio},
@@ -269,7 +270,7 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 	}
 	buf.out.open(out)
 	s.mu.Lock()
-	if s.closed || p.Stream.Source() != s.input.Load().media { // the latter around UseMedia
+	if s.closed || p.Stream.Source() != s.media { // the latter around UseMedia
 		s.mu.Unlock()
 		return
 	}

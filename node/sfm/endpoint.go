@@ -198,7 +198,7 @@ func (e *Endpoint) loop() {
 		e.runArrival(r.Handover)
 	}
 	e.startNegotiation()
-	tick := time.NewTicker(demandTick)
+	tick := time.NewTimer(e.untilDemandTick())
 	defer tick.Stop()
 	for {
 		select {
@@ -210,6 +210,7 @@ func (e *Endpoint) loop() {
 			e.reportDemand()
 			e.reportPaused()
 		case <-tick.C:
+			tick.Reset(e.untilDemandTick())
 			e.reportDemand()
 			e.reportPaused()
 			e.checkDoubtedPath()
@@ -219,6 +220,13 @@ func (e *Endpoint) loop() {
 			e.negotiate()
 		}
 	}
+}
+
+// untilDemandTick returns the time to the next tick. Endpoints tick in ten groups: a wake-up for each would cost more than the work, and one for all
+// would hold up media.
+func (e *Endpoint) untilDemandTick() time.Duration {
+	const step = demandTick / 10
+	return demandTick - e.sfm.now()%step
 }
 
 // shutdown closes everything at the end of the loop.

@@ -1,6 +1,7 @@
 package signal
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -59,7 +60,7 @@ var errTooBig = errors.New("signal: message is too large")
 
 func (c *Conn) readFrame() (frame []byte, text bool, err error) {
 	c.touch()
-	typ, r, err := c.ws.Reader(c.ctx)
+	typ, r, err := c.ws.Reader(context.Background()) // keepalive closes the socket when c.ctx ends; watching that here would cost time for each message
 	if err != nil {
 		return nil, false, err
 	}
