@@ -75,7 +75,22 @@ most twice, by the same rule for all. Progress goes to stderr; Ctrl-C keeps the 
 
 cpu_us_per_packet is the contestant's own processor time in both nodes per received packet: the measured time (…_gross) minus that of the
 harness (baseline.harness_us_per_packet: scheduling, building and counting packets, measured without a link). The path runs in a separate
-process and is not included. bench/README.md explains every field.`,
+process and is not included.
+
+The QUIC connection has a queue of 64 datagrams, and UDP no repair. Encoders do not adapt, so packets that Meridian withholds count as lost.
+
+Results (column, JSON field):
+  lost, +60 ms (residual_loss)            not received within the one-way delay + 60 ms: lost, late or never sent
+  lost, +RTT+60 ms (residual_loss_late)   the same with another round trip; never_arrived: at any time
+  delay                                   from the sender's write to the receiver's sink, in steps of 0.5 ms; the path's + 1 ms means none was added
+  overhead                                UDP payload beyond the RTP bytes: 20 a datagram, 6 to 10 a packet, repair (repair_overhead), probes, reports
+  CPU (cpu_us_per_packet)                 mostly wake-ups at low rates: compare at 60 Mbit/s, with --bare
+  disturbed                               the machine was late or dropped datagrams in all three attempts: delays and losses are not reliable
+  impossible (run.doubts)                 a measuring error
+
+A bottleneck (--bottleneck 10M --warmup 3s) makes a link withhold layers: see withheld, delay_p99_ms, wire_overflow and link. With
+--bottleneck-from and --bottleneck-to, step_down_ms and recovery_ms are the times until the traffic fits, and until all layers arrive again
+(null: never).`,
 		Example: `  meridian bench trunk --rtt 150ms --loss 2% --rate 20M --duration 20s
   meridian bench trunk --rtt 150ms --loss 5% --burst 4 --rate 20M --json
   meridian bench trunk --out bench/results`,

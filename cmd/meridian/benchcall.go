@@ -40,12 +40,20 @@ over a LiveKit server in the first place, which people in the other place reach 
 Meridian has a single node too, and the path is the access link of the people in the other place.
 
 Reports how long pictures were frozen, the longest freeze, the share of concealed audio, the delay from camera to screen, the time until a
-person was visible, and the traffic on the path. bench/README.md explains how to read it. With 3 people, two are in the first place. With
+person was visible, and the traffic on the path. With 3 people, two are in the first place. With
 more there are only two browsers, because two processors cannot run more: the load generator publishes the others, half of them in the
 other place.
 
 A turn takes about 10s longer than --duration. Progress goes to stderr; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun,
-the ip command, Node and Chromium, and the packages of web/ ('make bench-call' installs them).`,
+the ip command, Node and Chromium, and the packages of web/ ('make bench-call' installs them).
+
+Results are the median and the worst over all rounds and people. A round starts 3 s after all have seen each other. Cameras have 640×360, or
+1280×720 with --where access. Rounds on an overloaded machine are omitted, and listed below the table.
+  frozen                  total time of pauses and of freezes (webrtc-stats: three times the usual gap, and at least 150 ms longer)
+  longest still picture   70 to 90 ms without a problem
+  sound made up           concealed by the browser (concealedSamples)
+  first picture           since the later of both started to join
+  over the path           all IP packets in that direction, including lost ones`,
 		Example: `  meridian bench call --loss 5% --burst 4
   meridian bench call --rtt 150ms --loss 2% --peer .tools/livekit-server-v1.13.3 --out bench/results/call.json
   meridian bench call --outage 300ms --outage-every 10s --rounds 3

@@ -30,7 +30,11 @@ longest time without a packet of video and of audio, after the failure and after
 Progress goes to stderr; Ctrl-C prints the results so far.
 
 The scenarios "resume" (a client's signalling is cut), "takeover" (its node is killed) and "drain" (its node drains) measure what two people in
-browsers see of each other while one of them resumes, on the same node or on another. They need Node, Chromium and the packages of web/.`,
+browsers see of each other while one of them resumes, on the same node or on another. They need Node, Chromium and the packages of web/.
+
+Regions are 40 to 150 ms of round trip apart, and a black hole lasts 2 s. Without a failure the longest gap is 33 ms for video and 20 for audio,
+and 40 ms in browsers. After a black hole it takes 150 ms until the link is suspected, then 80 to 300 ms of round trips. Audio is sent by two
+routes if a third region costs at most 80 ms more round trip. On a small machine use --parallel 3.`,
 		Example: `  meridian bench failover
   meridian bench failover --scenario blackhole --trials 50 --json
   meridian bench failover --scenario resume,takeover,drain`,

@@ -31,7 +31,14 @@ func newBenchFairnessCommand() *cobra.Command {
 		Long: `Runs Meridian's link between two node processes and connections of the kernel's TCP, which send as fast as they can, through one
 bottleneck with one queue between two network namespaces. Reports the share of each: TCP alone, media joining it, media alone, TCP joining
 media, TCP alone again. Progress goes to stderr. Needs Linux, root, /dev/net/tun and the ip command. It takes about a minute and a half;
-Ctrl-C stops it. The namespaces are removed in either case.`,
+Ctrl-C stops it. The namespaces are removed in either case.
+
+Results:
+  share             of the goodput of both; least: in the worst five seconds
+  queue             delay of media beyond the path's own. With a loss-based TCP it is TCP's queue
+  audio lost        never arrived; late: later than a full queue and 60 ms
+  link              mean estimate, and the share of time in which the link attributes the queue to another sender
+  not fair enough   media or TCP has less than 0.4 of an even share, more than 1 % of audio is lost, or media alone has a queue of 60 ms at p99`,
 		Example: `  meridian bench fairness
   meridian bench fairness --rtt 150ms --queue bdp --offered 40M --tcp bbr
   meridian bench fairness --flows 4 --json`,

@@ -28,8 +28,8 @@ func newBenchJoinCommand() *cobra.Command {
 joins again late, and finally publishes. With --peer, they also meet over a LiveKit server; the two alternate.
 
 Reports when the first picture was on screen, counted from connect() of the person who joined, or from publishTrack() of the newcomer. With --rtt,
-the last person is in another region, where Meridian has a second node; the peer has a single server in the first region. bench/README.md explains
-the situations.
+the last person is in another region, where Meridian has a second node; the peer has a single server in the first region.
+--json has each step. A note below the table names rounds in which other programs used the machine.
 
 A meeting takes about 4s. Progress goes to stderr; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium,
 and the packages of web/ ('make bench-join' installs them).`,

@@ -34,7 +34,21 @@ func newBenchLoadCommand() *cobra.Command {
 		Long: `Joins rooms of a running mesh, or of any server that supports LiveKit client SDKs, as many publishers and subscribers. Reports loss,
 delay, bit rate, freezes and time to the first frame, and the server's processor time and memory if its PID is given. With --joins,
 subscribers join one after the other and leave again, and the keyframe requests that reach the publisher are counted. The traffic goes to
-the servers you name, so use only your own. Progress goes to stderr.`,
+the servers you name, so use only your own. Progress goes to stderr.
+
+A camera sends three simulcast encodings of 2 Mbit/s, 500 and 125 kbit/s in packets of 1100 bytes, a microphone 50 packets of 100 bytes a
+second. --room NAME --subscribers 0 publishes for browsers in that room. To load a server's core from one other, --unread 0.9 discards the
+media of 90 % of the subscribers unread; garbage collection then delays packets by up to 100 ms, so run for minutes.
+
+Results:
+  CPU µs/packet   the servers' processor time for each packet received. Pin server and generator to different cores (taskset). Servers need
+                  10 to 25 % less with this generator than with a process for each client
+  loss            packets that never arrived; repaired: those that arrived after newer ones
+  freezes         gaps between frames of three times the usual one, or 150 ms longer, unless the server announced a pause
+  complete        the share that arrived of microphones and best encodings; lower if a server sends smaller pictures or fewer speakers
+  delay           from the publisher's write to the subscriber's read, without what a late generator sent in a burst (delay_left_out);
+                  delay_by_cpu_cores groups it by the server's load
+  first frame     from the first byte of signalling to the last packet of a complete keyframe`,
 		Example: `  meridian bench load --url ws://127.0.0.1:7880 --key devkey --secret S --server-pid 4711 --subscribers 200 --duration 20s
   meridian bench load --url ws://127.0.0.1:7880 --key devkey --secret S --media audio --publishers 10 --subscribers 50
   meridian bench load --url ws://127.0.0.1:7880 --key devkey --secret S --server-pid 4711 --sessions 2000 --session-rate 100
