@@ -21,6 +21,15 @@ const cell = (places) => {
   return failed.length ? `differs on ${failed.join(' and ')}` : 'works'
 }
 
-console.log(`| feature | ${sdks.map((s) => (s === 'livekit-client, a year old' ? s : `\`${s.split(' ')[0]}\`${s.slice(s.split(' ')[0].length)}`)).join(' | ')} | test |`)
+const groups = new Map() // features with the same results share a row
+for (const [feature, row] of rows) {
+  const cells = sdks.map((sdk) => cell(row[sdk])).join(' | ')
+  const group = groups.get(cells) ?? { features: [], tests: new Set() }
+  groups.set(cells, group)
+  group.features.push(feature)
+  for (const test of row.tests) group.tests.add(test)
+}
+
+console.log(`| features | ${sdks.map((s) => (s === 'livekit-client, a year old' ? s : `\`${s.split(' ')[0]}\`${s.slice(s.split(' ')[0].length)}`)).join(' | ')} | tests |`)
 console.log(`|${'---|'.repeat(sdks.length + 2)}`)
-for (const [feature, row] of rows) console.log(`| ${feature} | ${sdks.map((sdk) => cell(row[sdk])).join(' | ')} | ${[...row.tests].map((t) => `\`${t}\``).join(', ')} |`)
+for (const [cells, { features, tests }] of groups) console.log(`| ${features.join('; ')} | ${cells} | ${[...tests].map((t) => `\`${t}\``).join(', ')} |`)
