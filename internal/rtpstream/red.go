@@ -11,7 +11,7 @@ const (
 	maxREDOffset  = 1<<14 - 1 // in timestamp units: a third of a second of Opus
 	maxREDPayload = 1100      // for the payloads built here: longer packets do not pass every network
 
-	redDistance = 3 // distance in packets between a block and its second copy
+	redDistance = 3 // earlier packets that a packet repeats
 )
 
 // ParseRED reads a payload with redundancy and returns its primary (newest) block and the payload type of that block.
@@ -62,46 +62,52 @@ func redReach(payload []byte) (reach uint32) {
 	return reach
 }
 
-// AppendRED appends an audio payload for receivers that lose packets. It contains the payloads of the previous packet and of the
-// third last one, if these are still cached. A burst of losses seldom hits all three, and browsers buffer about as much audio
-// (libwebrtc accepts up to 32 blocks of any age: modules/audio_coding/neteq/red_payload_splitter.cc).
+// AppendRED appends an audio payload for receivers that lose packets. It contains the payloads of the three previous packets, if these
+// are still cached: the first packet after a burst of losses then has all that a browser can still play (libwebrtc accepts up to 32
+// blocks of any age: modules/audio_coding/neteq/red_payload_splitter.cc).
 //
-// If the packet already has redundancy, only the older block is added. A payload that cannot be parsed is left alone, because the
+// If the packet already has redundancy, only older blocks are added. A payload that cannot be parsed is left alone, because the
 // application may have encrypted it. Blocks that are too long, or too old for the offset field, as after a silence, are left out.
 func AppendRED(b []byte, p *Packet, payloadType uint8) []byte {
-	near, far := p.Stream.cache.Get(p.ExtSeq-1), p.Stream.cache.Get(p.ExtSeq-redDistance)
-	before, sinceBefore := olderBlock(near, p)
-	heads, older, primary := []byte(nil), []byte(nil), p.Payload()
-	reach := sinceBefore
+	var added [redDistance]struct { // the newest first
+		block []byte
+		since uint32
+	}
+	var from [redDistance]*Packet
+	defer func() {
+		for _, q := range from {
+			q.release()
+		}
+	}()
+	for i := range added {
+		from[i] = p.Stream.cache.Get(p.ExtSeq - 1 - uint64(i))
+		added[i].block, added[i].since = olderBlock(from[i], p)
+	}
+	heads, older, primary, reach := []byte{payloadType}, []byte(nil), p.Payload(), uint32(0)
 	if p.isRED() {
 		var ok bool
 		heads, older, primary, _, ok = splitRED(p.Payload())
-		if ok = ok && len(before) > 0 && bytes.HasSuffix(older, before); !ok {
-			far.release()
-			near.release()
+		if before := added[0].block; !ok || len(before) == 0 || !bytes.HasSuffix(older, before) {
 			return append(b, p.Payload()...)
 		}
-		before, reach = nil, redReach(heads)
+		reach = redReach(heads)
 	}
-	long, since := olderBlock(far, p)
-	room := maxREDPayload - len(heads) - len(older) - len(primary) - 1
-	if len(before)+4 > room {
-		before = nil
+	room := maxREDPayload - len(heads) - len(older) - len(primary)
+	for i := range added {
+		if x := &added[i]; len(x.block) == 0 || len(x.block)+4 > room || x.since <= reach {
+			x.block = nil
+		} else {
+			room, reach = room-len(x.block)-4, x.since
+		}
 	}
-	if len(before) > 0 {
-		room -= len(before) + 4
+	for i := len(added) - 1; i >= 0; i-- {
+		b = appendREDHead(b, added[i].block, added[i].since, payloadType)
 	}
-	if len(long)+4 > room || since <= reach {
-		long = nil
+	b = append(b, heads...)
+	for i := len(added) - 1; i >= 0; i-- {
+		b = append(b, added[i].block...)
 	}
-	b = appendREDHead(appendREDHead(b, long, since, payloadType), before, sinceBefore, payloadType)
-	if heads == nil {
-		b = append(b, payloadType)
-	}
-	b = append(append(append(append(append(b, heads...), long...), before...), older...), primary...)
-	far.release()
-	near.release()
-	return b
+	return append(append(b, older...), primary...)
 }
 
 // olderBlock returns the audio of packet q and its age relative to p in timestamp units, or nothing if the age does not fit into

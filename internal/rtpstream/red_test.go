@@ -95,7 +95,7 @@ func TestAppendRED(t *testing.T) {
 		want        []byte
 	}{
 		"one after the other":    {"old", "new", 960, 0, red("new", "old")},
-		"after a loss":           {"old", "new", 1920, 1, red("new")},
+		"after a loss":           {"old", "new", 1920, 1, []byte("\xef\x1e\x00\x03\x6foldnew")},
 		"after a silence":        {"old", "new", 19200, 0, red("new")},
 		"after padding":          {"", "new", 960, 0, red("new")},
 		"after a long block":     {long, "new", 960, 0, red("new", long)},
@@ -116,7 +116,7 @@ func TestAppendRED(t *testing.T) {
 	}
 }
 
-// With a distance between copies, a burst of two losses hits a packet and its first copy, but not the second.
+// The packet after a burst of up to three losses has them all.
 func TestAppendREDWithDistance(t *testing.T) {
 	for name, tc := range map[string]struct {
 		comes func(i int) (payloadType uint8, payload string)
@@ -124,11 +124,11 @@ func TestAppendREDWithDistance(t *testing.T) {
 	}{
 		"plain": {
 			func(i int) (uint8, string) { return 111, string(rune('a' + i)) },
-			"\xef\x2d\x00\x01\xef\x0f\x00\x01\x6fbde",
+			string(red("e", "b", "c", "d")),
 		},
 		"with redundancy": {
 			func(i int) (uint8, string) { return 63, string(red(string(rune('a'+i)), string(rune('a'+i-1)))) },
-			"\xef\x2d\x00\x01\xef\x0f\x00\x01\x6fbde",
+			string(red("e", "b", "c", "d")),
 		},
 		"already with distance": {
 			func(i int) (uint8, string) {

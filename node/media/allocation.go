@@ -191,9 +191,9 @@ func (s *Sender) audioRate(now time.Duration) bwe.Bitrate {
 	switch b := s.bound.Load(); {
 	case b == nil || !b.RED.added:
 	case b.RED.From != 0:
-		rate += rate / 2
+		rate *= 2
 	default:
-		rate *= 3
+		rate *= 4
 	}
 	if now-s.sentAt > audioSilent {
 		return minAudioRate

@@ -25,6 +25,7 @@ type bandwidth struct {
 	remb    atomic.Bool  // the client sends REMB instead
 	pace    atomic.Int64 // bits per second of the pacer; 0 is no pacing
 	probing atomic.Bool  // a probe is in progress
+	lossy   atomic.Bool  // the client has sent a NACK for video (lossypath.go)
 	padding atomic.Int32 // bytes of padding in each packet of the probe
 
 	clock   clock
@@ -40,6 +41,7 @@ type bandwidth struct {
 	unconfirmedBytes int            // guarded by mu; sent on streams that the client may not know yet
 	probe            probe          // guarded by mu
 	divided          divided        // guarded by mu
+	numbered         *numbered      // guarded by mu; nil unless lossy
 }
 
 // clock is implemented by Forwarder. An interface value takes less memory per client than a method value, which is a separate
@@ -106,6 +108,9 @@ func (w *bandwidth) assignNumbers(plain []byte, list []staged) {
 		default:
 			n := w.takeNumberLocked(s.size()+srtp.MaxTagBytes, now)
 			binary.BigEndian.PutUint16(plain[s.twccOffset:], n)
+			if w.numbered != nil {
+				w.numbered.add(n, plain[s.head:])
+			}
 		}
 	}
 }

@@ -37,6 +37,7 @@
 //     than it takes, for one that comes and goes is worse than none.
 //   - Retransmissions leave at the pacer's pace, ahead of new pictures, once in a round trip: answers to each of a client's
 //     questions would fill a path that has just become narrow.
+//   - On a path that loses packets and has no queue they leave twice, and also without a question (lossypath.go).
 //   - Until a path is known 7 kB at most are under way, and everybody begins with the smallest picture. Pictures become larger
 //     one after the other below 30 Mbit/s. None begins a larger encoding with a quarter of its frames, shared screens excepted.
 //   - The last picture of a client outlives the estimate by a second: a browser without a processor looks like a path that
@@ -74,12 +75,12 @@
 //   - Redundant audio (RED) travels as it was published, also where it cannot be read: an application may encrypt without saying
 //     so. Safari and Firefox get plain Opus. RED is agreed to only where Opus is payload type 111, because blocks name their
 //     codec by that.
-//   - A client that reports loss gets the third packet before as well, for 30 seconds after the last loss. Not further back:
+//   - A client that reports loss gets the three packets before with each, for 30 seconds after the last loss. Not further back:
 //     browsers hold 40 to 80 ms. Where a microphone takes more than a tenth of what the path carries no redundancy is made.
 //   - Lost audio is sent again over round trips of up to 80 ms; beyond, it comes too late and makes Chromium hold back more.
 //   - Publishers are asked for lost audio while answers come within 70 ms. What comes again counts as lost in what the publisher
-//     is told, else Chromium leaves out the error correction of Opus. Early NACKs pause when packets were merely late, so that a
-//     growing queue is not filled up.
+//     is told, else Chromium leaves out the error correction of Opus. Early NACKs for audio pause when packets were merely late,
+//     and those for video wait longer, so that a growing queue is not filled up.
 //   - Who is heard is decided by the node of the microphone, from levels (RFC 6464): no round trip stands before a first
 //     syllable. The sound of a shared screen takes no part.
 //
@@ -89,7 +90,7 @@
 //     packet's count of references: one camera with thousands of viewers keeps ten to twenty cores busy before that goroutine is
 //     the limit. More than two cores were not tried.
 //   - Of the video layers allocation rates, sizes and spatial layers are not used. A publisher is asked for a lost packet again
-//     every 100 ms, whatever its round trip.
+//     every 100 ms at least, whatever its round trip.
 //   - Spatial layers are chosen by wanted size alone; with independent layers (S3T3) all below the wanted one are sent. A larger
 //     one waits for a keyframe even where it could start from what is kept. A relay that knows an AV1 stream without its
 //     dependency descriptor lets temporal layers rise at once.

@@ -157,7 +157,7 @@ func (g *Downlink) releaseDelayed() {
 
 // hasDelayed reports whether something must be sent later: a backlog, paced packets, retransmissions or a probe.
 func (g *Downlink) hasDelayed() bool {
-	return len(g.backlogged) > 0 || g.pacer.hasQueued() || g.bandwidth.probing.Load() || g.nacks.nonEmpty.Load()
+	return len(g.backlogged) > 0 || g.pacer.hasQueued() || g.bandwidth.probing.Load() || g.nacks.nonEmpty.Load() || len(g.nacks.copies) > 0
 }
 
 // sendOrHold sends a packet from the queue, or holds it behind a replay or in the pacer. It consumes the reference.

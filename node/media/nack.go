@@ -21,11 +21,13 @@ import (
 const maxAudioNACKRoundTrip = 80 * time.Millisecond
 
 // Packets behind a missing one wait for its retransmission (reorderedPacket), so a publisher has to answer quickly. One
-// that answers too late twice in a row, or does not answer three NACKs, gets no NACKs for audio for a while.
+// that answers too late twice in a row, or does not answer three NACKs, gets no NACKs for audio for a while: unless it
+// has just answered in time, since one long burst of losses has the same effect.
 const (
 	audioNACKPause   = 10 * time.Second
 	maxLateResponses = 2
 	maxUnanswered    = 3
+	responsiveFor    = 5 * time.Second
 )
 
 // maxAudioGap is the longest silence after which missing audio is still requested. After a longer one it would be too
@@ -47,12 +49,14 @@ func (in *Uplink) takeAudio(s *inStream, p *rtpstream.Packet, now time.Duration)
 		}
 	}
 	switch {
-	case asked > loss.AudioResponseTimeout:
+	case asked > 0 && asked <= loss.AudioResponseTimeout:
+		s.lateResponses, s.responsiveUntil = 0, now+responsiveFor
+	case now < s.responsiveUntil:
+		l.Unanswered = 0
+	case asked > 0:
 		if s.lateResponses++; s.lateResponses >= maxLateResponses {
 			s.audioNACKsPausedUntil = now + audioNACKPause
 		}
-	case asked > 0:
-		s.lateResponses = 0
 	case l.Unanswered >= maxUnanswered:
 		l.Unanswered, s.audioNACKsPausedUntil = 0, now+audioNACKPause
 	}
@@ -71,13 +75,20 @@ func (in *Uplink) takeAudio(s *inStream, p *rtpstream.Packet, now time.Duration)
 	return asked > 0, asked > loss.AudioResponseTimeout
 }
 
-// NACKPolicy returns how NACKs are sent for the stream. For audio there is no time for more than a few.
+// losingNACKInterval is the most time between NACKs to a client that keeps losing packets, on a short path. NACKs and their responses get lost there,
+// which also makes the response time seem longer than it is.
+const losingNACKInterval = 35 * time.Millisecond
+
+// nackPolicy returns how NACKs are sent for the stream. For audio there is no time for more than a few.
 func (s *inStream) nackPolicy(losing bool) loss.NACKPolicy {
 	if s.receiver != nil && s.receiver.Source.Kind == mesh.Audio {
 		return loss.NACKPolicy{Attempts: loss.AudioNACKAttempts, Interval: loss.NACKRepeatDelay}
 	}
 	interval := s.losses.RetryInterval()
 	if losing {
+		if response := s.losses.ResponseTime; response > 0 && response < loss.MaxNACKInterval {
+			interval = min(interval, losingNACKInterval)
+		}
 		return loss.NACKPolicy{Attempts: 2 * uint8(loss.NACKTimeout/interval), Interval: interval, Repeated: true}
 	}
 	return loss.NACKPolicy{Attempts: uint8(loss.NACKTimeout / interval), Interval: interval}
@@ -135,7 +146,10 @@ func (s *inStream) releaseReordered() {
 func (s *inStream) nackEarly(now time.Duration, audio bool, out []uint16) []uint16 {
 	t, n, newest := &s.timing, &s.losses.Early, s.losses.Newest
 	due := t.Overdue()
-	if due == 0 || now < due || now < s.earlyNACKsPausedUntil || now-t.At > loss.OverdueFor || t.Index != newest {
+	if due == 0 || now < due || now-t.At > loss.OverdueFor || t.Index != newest {
+		return out
+	}
+	if now < s.earlyNACKsPausedUntil && (audio || now < due+time.Duration(s.uselessEarlyNACKs)*loss.EarlyPatience) {
 		return out
 	}
 	count, step := uint64(loss.MaxEarlyNACKs), time.Duration(0)

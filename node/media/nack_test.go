@@ -1,6 +1,7 @@
 package media
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -89,7 +90,7 @@ func TestUplinkSendsNACKsForAudio(t *testing.T) {
 	require.Equal(t, []uint16{6}, due(), "the question may be lost")
 	now += loss.MaxNACKInterval
 	require.Empty(t, due(), "twice is enough")
-	now += time.Second
+	now += responsiveFor
 	send(10, 111)
 	require.Empty(t, asked(), "long silence: it is not wanted any more")
 
@@ -112,7 +113,7 @@ func TestUplinkSendsNACKsForAudio(t *testing.T) {
 		}
 	}
 	require.Len(t, asked(), 1, "it may have come nearer")
-	require.Less(t, now, audioNACKPause+2*time.Second)
+	require.Less(t, now, responsiveFor+audioNACKPause+time.Second+time.Second/2)
 }
 
 // Packets behind a missing audio packet wait for its retransmission, up to loss.AudioResponseTimeout, so subscribers get them in
@@ -146,17 +147,19 @@ func TestAudioComesInOrder(t *testing.T) {
 	now += loss.AudioResponseTimeout
 	b.in.dueFeedback(now)
 	require.Equal(t, []uint16{1, 2, 3, 4, 5, 7}, got(), "6 is given up")
-	for number := uint16(9); number < 15; number += 2 {
+	now += responsiveFor
+	send(8)
+	for number := uint16(10); number < 18; number += 2 {
 		send(number)
 		b.in.dueFeedback(now)
 		now += loss.AudioResponseTimeout
 		b.in.dueFeedback(now)
 	}
 	before := len(got())
-	send(16, 17)
+	send(19, 20)
 	require.Len(t, got(), before+2, "who never answers is not waited for")
 	now += audioNACKPause
-	send(18, 20)
+	send(21, 23)
 	require.Len(t, b.in.stream(11).reordered, 1)
 	r.Close()
 	require.Empty(t, b.in.stream(11).reordered)
@@ -304,4 +307,49 @@ func TestEarlyNACKForAudio(t *testing.T) {
 	}
 	next()
 	require.Equal(t, x.now+2*loss.EarlyPause, x.in.stream(11).earlyNACKsPausedUntil, "twice as long when it happens again")
+}
+
+// One long burst of losses makes several responses late. That does not show that the client is far away.
+func TestNACKsForAudioGoOnAfterALongBurst(t *testing.T) {
+	x := newLossyUplink(t)
+	x.audio(1)
+	x.audio(3)
+	_, _ = x.asked(11, 40*time.Millisecond)
+	x.audio(2)
+	x.audio(7)
+	_, _ = x.asked(11, 10*time.Millisecond)
+	x.now += loss.AudioResponseTimeout
+	for _, number := range []uint16{4, 5, 6, 9} {
+		x.audio(number)
+	}
+	require.Equal(t, 3, x.drops(dropNACKLate))
+	numbers, _ := x.asked(11, 10*time.Millisecond)
+	require.Equal(t, []uint16{8}, numbers)
+}
+
+// After an early NACK for a picture that was only late, the next one has to be later. NACKs for missing packets are repeated often.
+func TestEarlyNACKsForVideoWaitLonger(t *testing.T) {
+	x := newLossyUplink(t)
+	for i := range uint16(loss.LosingGaps) {
+		x.picture(i, 0, 2)
+		_, _ = x.asked(20, 10*time.Millisecond)
+		x.again(i, 3*i+1, false)
+		x.now += 38 * time.Millisecond
+	}
+	overdueAfter := func(picture uint16) time.Duration {
+		x.picture(picture, 0)
+		began := x.now
+		for numbers := []uint16(nil); len(numbers) == 0 && x.now-began < time.Second; {
+			numbers, _ = x.asked(20, loss.WatchEvery)
+		}
+		defer x.picture(picture, 1, 2)
+		return x.now - began
+	}
+	first := overdueAfter(4)
+	require.InDelta(t, first+loss.EarlyPatience, overdueAfter(5), float64(2*loss.WatchEvery))
+
+	x.in.stream(20).losses.ResponseTime = 90 * time.Millisecond
+	x.picture(6, 1, 2)
+	numbers, _ := x.asked(20, 3*losingNACKInterval)
+	require.GreaterOrEqual(t, len(slices.DeleteFunc(numbers, func(n uint16) bool { return n != 18 })), 5)
 }

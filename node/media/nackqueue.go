@@ -20,12 +20,25 @@ type nackQueue struct {
 	nonEmpty atomic.Bool // list is not empty
 	mu       sync.Mutex
 	list     []nackedPacket // guarded by mu
+
+	copies []nackedPacket // owned by the worker; retransmissions that leave once more, with the time of the first
+}
+
+// add queues a packet, unless too many wait.
+func (a *nackQueue) add(x nackedPacket) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.list) < maxNACKed {
+		a.list = append(a.list, x)
+		a.nonEmpty.Store(true)
+	}
 }
 
 // nackedPacket is one packet to retransmit.
 type nackedPacket struct {
 	sender         *Sender
 	sequenceNumber uint16        // in the client's numbering
+	unasked        bool          // feedback has reported it as lost
 	askedAt        time.Duration // when the NACK arrived
 }
 
@@ -38,6 +51,9 @@ func (g *Downlink) queueNACK(ssrc uint32, pairs []byte, now time.Duration) {
 	}
 	tooMany := 0
 	s.again.nackedAt.Store(int64(now))
+	if s.kind == mesh.Video {
+		g.bandwidth.expectLosses()
+	}
 	a := &g.nacks
 	a.mu.Lock()
 	for ; len(pairs) >= 4; pairs = pairs[4:] {
@@ -46,7 +62,7 @@ func (g *Downlink) queueNACK(ssrc uint32, pairs []byte, now time.Duration) {
 			switch {
 			case bits&1 == 0:
 			case len(a.list) < maxNACKed:
-				a.list = append(a.list, nackedPacket{s, first + i, now})
+				a.list = append(a.list, nackedPacket{sender: s, sequenceNumber: first + i, askedAt: now})
 			default:
 				tooMany++
 			}
@@ -65,6 +81,9 @@ func (g *Downlink) queueNACK(ssrc uint32, pairs []byte, now time.Duration) {
 // the pacer.
 func (g *Downlink) answerNACKs(now time.Duration, buf *scratch) {
 	a := &g.nacks
+	if len(a.copies) > 0 {
+		defer g.sendCopies(now, buf)
+	}
 	if !a.nonEmpty.Load() {
 		return
 	}
@@ -76,11 +95,12 @@ func (g *Downlink) answerNACKs(now time.Duration, buf *scratch) {
 	}
 	a.nonEmpty.Store(false)
 	a.mu.Unlock()
-	flight, left := g.bandwidth.feedbackDelay(), buf.nacked[:0]
+	flight, free, left := g.bandwidth.feedbackDelay(), g.bandwidth.isFree(), buf.nacked[:0]
 	for _, x := range buf.nacked {
 		switch {
 		case x.sender.kind == mesh.Video && !g.pacer.ready():
 			left = append(left, x)
+		case x.unasked && x.sender.again.recent.has(x.sequenceNumber):
 		case x.sender.kind == mesh.Audio && x.sender.roundTrip() > maxAudioNACKRoundTrip:
 			g.forwarder.metrics.nacksReceived.Inc()
 			g.forwarder.metrics.drops[dropNACKLate].Inc()
@@ -88,7 +108,11 @@ func (g *Downlink) answerNACKs(now time.Duration, buf *scratch) {
 			g.forwarder.metrics.nacksReceived.Inc()
 			g.forwarder.metrics.drops[dropNACKEarly].Inc()
 		default:
-			g.pacer.debt += x.sender.retransmit(x.sequenceNumber, buf.out)
+			bytes := x.sender.retransmit(x.sequenceNumber, buf.out)
+			if g.pacer.debt += bytes; bytes > 0 && free && x.sender.hasVideoRTX() && len(a.copies) < maxCopies {
+				x.askedAt = now
+				a.copies = append(a.copies, x)
+			}
 		}
 	}
 	if len(left) > 0 {
@@ -107,6 +131,11 @@ type recentRetransmits struct{ latest *[64]recentRetransmit }
 type recentRetransmit struct {
 	sequenceNumber uint16
 	at             time.Duration
+}
+
+// has reports whether a packet is among those retransmitted last.
+func (r *recentRetransmits) has(sequenceNumber uint16) bool {
+	return r.latest != nil && r.latest[sequenceNumber%64].at != 0 && r.latest[sequenceNumber%64].sequenceNumber == sequenceNumber
 }
 
 // tooSoon reports whether a packet was retransmitted so recently that the client cannot have known when it sent the

@@ -175,7 +175,6 @@ func (s *Sender) retransmitPadding(sequenceNumber uint16, b *Binding, to *outBat
 		return 0, true
 	}
 	s.total.Retransmits++
-	s.metrics.nacksAnswered.Inc()
 	return to.pad(b.TWCCID, p) + srtp.MaxTagBytes, true
 }
 

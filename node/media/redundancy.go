@@ -8,7 +8,7 @@ import (
 
 // This file handles redundant audio (RED, RFC 2198): each packet repeats the previous one, so a single loss is
 // inaudible. Packets are forwarded as the publisher sent them, also to other nodes. Clients that did not negotiate RED
-// get only the primary block. For a client that loses packets, the node adds more redundancy, including the third packet
+// get only the primary block. For a client that loses packets, the node adds more redundancy, up to the third packet
 // before, because losses come in bursts.
 
 // Redundancy says how RED packets are forwarded to a client.

@@ -69,7 +69,7 @@ func TestRedundancyIsAddedForLosses(t *testing.T) {
 		stats, _ := x.s.Stats()
 		require.Equal(t, redundant, stats.Redundant, why)
 		if redundant {
-			require.Equal(t, "\xef\x2d\x00\x05\xef\x0f\x00\x05\x6f"+last[0]+last[2]+payload, string(p.Payload), why)
+			require.Equal(t, "\xef\x2d\x00\x05\xef\x1e\x00\x05\xef\x0f\x00\x05\x6f"+last[0]+last[1]+last[2]+payload, string(p.Payload), why)
 			require.EqualValues(t, 63, p.PayloadType, why)
 		} else {
 			require.Equal(t, payload, string(p.Payload), why)

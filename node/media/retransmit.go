@@ -82,6 +82,14 @@ func (r *reportState) due(now time.Duration, ssrc, clockRate uint32) (sr rtcp.Se
 // approximate size. Only the downlink's worker calls it.
 func (s *Sender) retransmit(sequenceNumber uint16, to *outBatch) (bytes int) {
 	s.metrics.nacksReceived.Inc()
+	if bytes = s.resend(sequenceNumber, to); bytes > 0 {
+		s.metrics.nacksAnswered.Inc()
+	}
+	return bytes
+}
+
+// resend is retransmit without counting a NACK.
+func (s *Sender) resend(sequenceNumber uint16, to *outBatch) (bytes int) {
 	b, out := s.bound.Load(), s.writer.Load()
 	if b == nil || out == nil {
 		return 0
@@ -123,7 +131,6 @@ func (s *Sender) retransmit(sequenceNumber uint16, to *outBatch) (bytes int) {
 	}
 	s.total.Retransmits++
 	s.mu.Unlock()
-	s.metrics.nacksAnswered.Inc()
 	return bytes
 }
 

@@ -65,6 +65,7 @@ func (in *Uplink) takeRTCPPacket(b []byte, now time.Duration) bool {
 	feedback := kind == rtcp.TypeTransportSpecificFeedback || kind == rtcp.TypePayloadSpecificFeedback
 	if feedback && format == rtcp.FormatTCC { // REMB has the same format number
 		g.bandwidth.takeFeedback(b)
+		g.queueReportedLosses(b, now)
 		return true
 	}
 	if b[0]&0x20 != 0 { // padding, its last byte is its length

@@ -79,6 +79,7 @@ type inStream struct {
 	earlyNACKsPausedUntil time.Duration     // no early NACKs until then
 	uselessEarlyNACKs     uint8             // early NACKs in a row for packets that were merely late
 	audioNACKsPausedUntil time.Duration     // no NACKs for audio until then
+	responsiveUntil       time.Duration     // after a retransmission of audio that came in time
 	lateResponses         uint8             // responses to NACKs in a row that were too late
 	reordered             []reorderedPacket // audio packets behind a missing one
 	reception             reception

@@ -176,6 +176,7 @@ const (
 	MaxEarlyNACKs   = 17                     // sequence numbers in an early NACK: as many as one pair names
 	slowestPictures = 100 * time.Millisecond // streams with more time between pictures get no early NACKs: a shared page may stay as it is
 	EarlyPause      = time.Second            // pause after an early NACK for a packet that was only late, and so arrives twice
+	EarlyPatience   = 15 * time.Millisecond  // video does not pause, but has to be later by this much for each such NACK in a row
 	EarlyPauses     = 5                      // how often the pause doubles if that happens again
 )
 

@@ -123,6 +123,19 @@ func (f *feedback) next() (arrival time.Duration, n int, received bool) {
 	return f.arrival, n, f.symbol != symbolLost
 }
 
+// EachLoss calls f for the sequence numbers that transport-wide feedback reports as not received, at most limit times. It ignores a malformed
+// message.
+func EachLoss(raw []byte, limit int, f func(number uint16)) {
+	m, _ := parseFeedback(raw) // without packets after an error
+	for number := m.base; m.count > 0; {
+		_, n, received := m.next()
+		for i := 0; !received && i < n && limit > 0; i, limit = i+1, limit-1 {
+			f(number + uint16(i))
+		}
+		number += uint16(n)
+	}
+}
+
 // chunks reads the symbols of a message.
 type chunks struct {
 	rest []byte

@@ -111,7 +111,16 @@ func FuzzFeedback(f *testing.F) {
 	f.Add([]byte("\x8f\xcd\x00\x05\x00\x00\x00\x01\x00\x00\x00\x02\x00\x00\xff\xff\xff\xff\xff\x00\x1f\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		// The estimator accepts the same messages as the parser, and its estimate stays within the bounds.
-		_, at, err := arrivals(t, raw)
+		base, at, err := arrivals(t, raw)
+		var want, lost []uint16
+		for i := range at {
+			if at[i] == never && len(want) < 100 {
+				want = append(want, base+uint16(i))
+			}
+		}
+		if EachLoss(raw, 100, func(number uint16) { lost = append(lost, number) }); !slices.Equal(lost, want) {
+			t.Fatalf("lost %v, want %v", lost, want)
+		}
 		e := New(DefaultConfig())
 		e.Wish(5_000_000, 0)
 		now := time.Duration(0)
