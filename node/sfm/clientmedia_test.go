@@ -295,7 +295,7 @@ func TestRedundancyIsAddedForClients(t *testing.T) {
 	require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{report}))
 	latest := func(track string) string { return string(bob.got[track][bob.count(track)-1].payload) }
 	bob.eventually("redundancy", func() bool {
-		return latest("TR_A") == "\xef\x16\x80\x03\xef\x07\x80\x03\x6f\x01\x02\x03\x01\x02\x03\x01\x02\x03"
+		return latest("TR_A") == "\xef\x16\x80\x03\xef\x0f\x00\x03\xef\x07\x80\x03\x6f"+strings.Repeat("\x01\x02\x03", 4)
 	})
 	bob.mu.Lock()
 	defer bob.mu.Unlock()
