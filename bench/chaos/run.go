@@ -26,15 +26,15 @@ const (
 // run is the state of one run.
 type run struct {
 	Config
-	stage      *stage.Stage
-	client     *http.Client // in the host of the application
-	nodes      []*node
-	home, away *browser
-	crowd      *browser // nil until it is needed
-	owners     owners
-	backend    *backend // nil with a peer
-	translated bool     // the host at home is behind a NAT
-	wg         sync.WaitGroup
+	stage           *stage.Stage
+	client          *http.Client // in the host of the application
+	nodes           []*node
+	home, away      *browser
+	listening, idle *browser // of the crowd; nil until they are needed
+	owners          owners
+	backend         *backend // nil with a peer
+	translated      bool     // the host at home is behind a NAT
+	wg              sync.WaitGroup
 }
 
 // Run runs the schedule. progress is called after each trial. With an error, the report has the trials so far.

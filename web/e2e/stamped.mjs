@@ -4,9 +4,11 @@
 //   {"do":"listen","caller":0,"url":"ws://…","token":"…","hears":true}   receives at most the sound of caller-2, and does not decode it
 //   {"do":"look","restart":true}                                         see stamps.mjs
 //   {"do":"explain"}                                                     adds what the browser itself has counted of each track
+//   {"do":"yield"}                                                       from now on the browser gets only the processor time that others leave
 //   {"do":"leave"}                                                       all callers
 //
 // The answer has the callers with what each knows of the room, and their streams, or an error.
+import { existsSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { addHelper } from './helper.mjs'
 import { openSDKPage } from './sdkpage.mjs'
@@ -19,11 +21,21 @@ const page = await openSDKPage().catch((err) => {
 await addHelper(page)
 for (const define of [defineStamps, defineCallers]) await page.evaluate(define)
 for await (const line of createInterface({ input: process.stdin })) {
-  const answer = await page.evaluate((command) => window.obey(command), JSON.parse(line)).catch((err) => ({ error: err.message.split('\n')[0] }))
+  const command = JSON.parse(line)
+  const answer = await (command.do === 'yield' ? yieldProcessors() : page.evaluate((c) => window.obey(c), command)).catch((err) => ({ error: err.message.split('\n')[0] }))
   process.stdout.write(`${JSON.stringify(answer)}\n`)
 }
 await page.context().browser().close()
 process.exit()
+
+/** Linux shares the processors between sessions, and the browser is one (sched(7), "The autogroup feature"). */
+async function yieldProcessors() {
+  const session = await page.context().browser().newBrowserCDPSession()
+  const { processInfo } = await session.send('SystemInfo.getProcessInfo')
+  const group = `/proc/${processInfo.find((p) => p.type === 'browser').id}/autogroup`
+  if (existsSync(group)) writeFileSync(group, '19')
+  return {}
+}
 
 /** Defines window.obey(command). A page function. */
 async function defineCallers() {
