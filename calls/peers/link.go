@@ -18,8 +18,9 @@ const (
 	maxExpected = 256 // frames for which a queue has room from the start
 	firstRetry  = 100 * time.Millisecond
 	maxRetry    = 10 * time.Second // nodes of earlier releases are asked this often
-	// writePause follows each write. A busy stream then carries many frames in a packet, and both nodes wake up less often.
-	writePause = 2 * time.Millisecond
+	// A pause follows each write, longer after more frames. A busy stream then carries many frames in a packet, and both nodes wake up less often.
+	pausePerFrame = 2 * time.Millisecond
+	maxPause      = 10 * time.Millisecond
 )
 
 var (
@@ -187,7 +188,7 @@ func (l *link) serve() error {
 		if !l.silent() && ctx.Err() == nil && !l.up.Swap(true) {
 			l.peers.handler.Greet(l.id)
 		}
-		wait.For(ctx, writePause)
+		wait.For(ctx, min(time.Duration(len(frames))*pausePerFrame, maxPause))
 		select {
 		case <-l.wake:
 		case <-beats:
