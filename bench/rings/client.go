@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -21,8 +22,9 @@ const (
 // client sends HTTP requests to one node, each in the goroutine of its caller. The load shares the processors with the nodes, and net/http's client,
 // with its two goroutines for each connection, would take a third of what they need.
 type client struct {
-	host  string
-	slots chan struct{} // has an element for each request in progress
+	host   string
+	secure bool          // by TLS
+	slots  chan struct{} // has an element for each request in progress
 
 	mu   sync.Mutex
 	idle []*connection // guarded by mu; the one used last is taken first
@@ -36,7 +38,8 @@ type connection struct {
 }
 
 func newClient(url string) *client {
-	return &client{host: strings.TrimPrefix(url, "http://"), slots: make(chan struct{}, maxConnections)}
+	scheme, host, _ := strings.Cut(url, "://")
+	return &client{host: host, secure: scheme == "https", slots: make(chan struct{}, maxConnections)}
 }
 
 // do sends a request, and passes the body of a successful response to take, which must not keep it.
@@ -82,7 +85,14 @@ func (c *client) connection(ctx context.Context) (*connection, error) {
 		_ = conn.Close()
 	}
 	c.mu.Unlock()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.host)
+	dial, port := new(net.Dialer).DialContext, ":80"
+	if c.secure {
+		dial, port = new(tls.Dialer).DialContext, ":443"
+	}
+	if _, _, err := net.SplitHostPort(c.host); err == nil {
+		port = ""
+	}
+	conn, err := dial(ctx, "tcp", c.host+port)
 	return &connection{Conn: conn, in: bufio.NewReader(conn)}, err
 }
 
