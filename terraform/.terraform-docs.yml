@@ -9,7 +9,6 @@ settings:
   required: true
   sensitive: true
   lockfile: false
-  type: true
 sort:
   enabled: true
   by: required
