@@ -8,6 +8,20 @@ import { useMesh } from './scene.mjs'
 
 const callSeconds = Number(process.env.MERIDIAN_CALL_SECONDS ?? 15)
 
+/** Runs in the page before all other scripts: the first request to add a track is lost, and the SDK reconnects. */
+function reconnectWhilePublishing() {
+  const waiting = setInterval(() => {
+    const engine = window.__meridian?.room.engine
+    if (!engine) return
+    clearInterval(waiting)
+    engine.client.sendAddTrack = () => {
+      delete engine.client.sendAddTrack
+      window.interrupted = true
+      engine.reconnect()
+    }
+  })
+}
+
 describe('a call across regions', () => {
   const scene = useMesh('call-mesh')
   after(reportFirstFrames)
@@ -163,6 +177,12 @@ describe('a call across regions', () => {
     console.log(`full reconnect: ${took} ms`)
     await ada.connected()
     await allMeet([ada, grace])
+  })
+
+  scene('camera and microphone are sent although a full reconnect interrupts their announcement', async ({ us, eu, join }) => {
+    const [ada, grace] = await Promise.all([join(us, 'Ada', { before: [reconnectWhilePublishing] }), join(eu, 'Grace')])
+    await allMeet([ada, grace])
+    assert.ok(await ada.page.evaluate(() => window.interrupted))
   })
 
   scene('clients with one and with two peer connections', async ({ us, eu, join }) => {

@@ -8,6 +8,8 @@ import { directHasFailed, directIsBetter, pingEveryMs, Pings } from './pings'
 const topic = 'meridian.direct'
 /** After the two are alone, so that their first pictures come first. */
 const startAfterMs = 1500
+/** An offer may get lost: livekit-client 2.23 drops reliable data for two seconds after a full reconnect (attemptingReconnect in RTCEngine.ts). */
+const offerAgainAfterMs = 1500
 const decideWithinMs = 15_000
 /** The direct picture stays this long, until the mesh has sent one again. */
 const handOverMs = 1200
@@ -107,7 +109,9 @@ export class Direct {
     const { path } = this
     if (!this.peer) return
     if (s.type === 'ping') return this.signal({ type: 'pong', id: s.id })
-    if (s.type === 'ready' && this.offers && !path && performance.now() > this.notBefore) {
+    const unanswered = path && !path.pc.remoteDescription && performance.now() - path.began > offerAgainAfterMs
+    if (s.type === 'ready' && this.offers && (!path || unanswered) && performance.now() > this.notBefore) {
+      path?.pc.close()
       const { pc } = this.open()
       for (const kind of ['audio', 'video']) pc.addTransceiver(kind)
       return this.describe(pc)

@@ -261,9 +261,14 @@ export class Session {
 
   /** Waits until the others see the participant. Resolves to false if that takes too long, and to true if the session has ended. */
   private admitted(): Promise<boolean> {
+    return this.until(() => this.phase === 'ended' || this.room.localParticipant.permissions?.hidden === false, admissionTimeoutMs)
+  }
+
+  /** Waits for a snapshot at which holds is true. Resolves to false after timeoutMs. */
+  private until(holds: () => boolean, timeoutMs?: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const check = () => (this.phase === 'ended' || this.room.localParticipant.permissions?.hidden === false) && done(true)
-      const timer = setTimeout(() => done(false), admissionTimeoutMs)
+      const check = () => holds() && done(true)
+      const timer = timeoutMs && setTimeout(() => done(false), timeoutMs)
       const unsubscribe = this.subscribe(check)
       const done = (result: boolean) => {
         clearTimeout(timer)
@@ -368,11 +373,19 @@ export class Session {
           await this.room.localParticipant.publishTrack(track)
         } catch {
           track?.stop()
-          this.notify({ title: `Your ${what} could not be sent`, text: `Switch the ${what} off and on again.` })
+          await this.publishAgain(what).catch(() => this.notify({ title: `Your ${what} could not be sent`, text: `Switch the ${what} off and on again.` }))
         }
       }),
     )
     this.changed()
+  }
+
+  /** The library gives up a track whose announcement is interrupted by a reconnect. A move to another edge publishes all tracks itself. */
+  private async publishAgain(source: Track.Source): Promise<void> {
+    await this.until(() => this.phase !== 'reconnecting')
+    if (this.phase !== 'connected') return
+    const me = this.room.localParticipant
+    await (source === Track.Source.Camera ? me.setCameraEnabled(this.wantCamera) : me.setMicrophoneEnabled(this.wantMic))
   }
 
   private async guard(device: Device, f: () => Promise<unknown>): Promise<void> {
