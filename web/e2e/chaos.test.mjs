@@ -10,7 +10,7 @@ const skip = process.env.MERIDIAN_NO_NETNS === '1' && 'no network namespaces her
 
 it('a call, its recording, a ring and all events survive a killed node', { skip }, () => {
   const web = fileURLToPath(new URL('..', import.meta.url))
-  const run = spawnSync(binary, ['chaos', 'kill', '--trials', '1', '--web', web, '--logs', `${results}chaos`], { encoding: 'utf8', timeout: 300_000 })
+  const run = spawnSync(binary, ['chaos', 'kill', '--trials', '1', '--web', web, '--logs', `${results}chaos`], { encoding: 'utf8', timeout: 300_000, killSignal: 'SIGKILL' })
   console.log(run.stdout)
   assert.equal(run.status, 0, run.stderr)
   assert.match(run.stdout, /1 egress_ended, 4 participant_joined, 4 participant_left, (1 ring, )?1 upload/)

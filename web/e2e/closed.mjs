@@ -4,7 +4,7 @@ import { createHmac } from 'node:crypto'
 import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { binary, launch, results } from './mesh.mjs'
+import { binary, launch, results, stopperOf } from './mesh.mjs'
 import { until } from './people.mjs'
 
 /** An access token that expired an hour ago, signed with the key of `meridian dev`. The program itself cannot create expired tokens. */
@@ -26,10 +26,9 @@ export async function startClosedNode(name) {
   const log = createWriteStream(`${results}${name}.log`)
   const node = spawn(binary, ['serve', '--config', config], { stdio: ['ignore', 'ignore', 'pipe'] })
   node.stderr.pipe(log)
-  const exited = new Promise((resolve) => node.once('exit', resolve))
+  const stopNode = stopperOf(node)
   const stop = async () => {
-    node.kill('SIGINT')
-    await exited
+    await stopNode()
     rmSync(dir, { recursive: true, force: true })
   }
   const token = (...args) => execFileSync(binary, ['token', ...args], { encoding: 'utf8' }).trim()

@@ -11,6 +11,22 @@ export const delays = 'us-east:eu-west=40ms,eu-west:ap-south=65ms,us-east:ap-sou
 const readyTimeoutMs = 60_000
 const stopTimeoutMs = 15_000
 
+// The test runner ends a file that takes too long with SIGTERM, on which Playwright only closes its browsers.
+process.once('SIGTERM', () => process.exit(143))
+
+/** Returns a function that ends a child process, and waits for it. The child also ends with this process, since it holds ports of later tests. */
+export function stopperOf(child) {
+  const interrupt = () => child.kill('SIGINT')
+  process.once('exit', interrupt)
+  const exited = new Promise((resolve) => child.once('exit', (code, signal) => resolve({ code, signal })).once('error', (error) => resolve({ error })))
+  return async () => {
+    process.off('exit', interrupt)
+    interrupt()
+    const timer = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs)
+    return exited.finally(() => clearTimeout(timer))
+  }
+}
+
 /**
  * Starts a mesh and waits for its ready line. Logs go to test-results/<name>.log.
  * regions: [{ name, url, http, metrics, pid }] in the order us-east, eu-west, ap-south.
@@ -35,7 +51,7 @@ export async function launch(name, args, program = binary) {
   mkdirSync(results, { recursive: true })
   const log = createWriteStream(`${results}${name}.log`)
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
-  const exited = new Promise((resolve) => child.once('exit', (code, signal) => resolve({ code, signal })))
+  const stopChild = stopperOf(child)
   let tail = ''
   child.stderr.on('data', (chunk) => {
     log.write(chunk)
@@ -50,7 +66,7 @@ export async function launch(name, args, program = binary) {
       reject(new Error(`${why}\n${tail}`))
     }
     child.once('error', (err) => fail(`${binary}: ${err.message}`))
-    void exited.then(({ code, signal }) => fail(`meridian ${args[0]} ended early (${signal ?? code})`))
+    child.once('exit', (code, signal) => fail(`meridian ${args[0]} ended early (${signal ?? code})`))
     lines.once('line', (text) => {
       clearTimeout(timer)
       try {
@@ -64,14 +80,7 @@ export async function launch(name, args, program = binary) {
   })
   lines.on('line', (text) => log.write(text + '\n'))
 
-  const stop = async () => {
-    if (child.exitCode === null && child.signalCode === null) child.kill('SIGINT')
-    const timer = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs)
-    const how = await exited
-    clearTimeout(timer)
-    log.end()
-    return how
-  }
+  const stop = () => stopChild().finally(() => log.end())
 
   try {
     return { ready: await line, stop }
