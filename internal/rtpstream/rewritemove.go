@@ -33,6 +33,9 @@ func (r *Rewriter) Resume(p Position, now time.Duration) {
 	r.started, r.moved, r.forgotten = p.Started, p.Started, p.ExtSeq+1
 }
 
+// Moved reports whether the stream has gone on from elsewhere, and nothing was sent since.
+func (r *Rewriter) Moved() bool { return r.moved }
+
 // repeats reports whether audio was sent already, when it came the former way. Timestamps a second apart are those of another encoder.
 func (r *Rewriter) repeats(p *Packet) bool {
 	return r.moved && r.cfg.Audio && r.last.captured-p.Timestamp < r.cfg.ClockRate

@@ -14,6 +14,9 @@ import (
 const (
 	inputStopped  = 200 * time.Millisecond // without a packet for this long, the former media has ended
 	inputPatience = 700 * time.Millisecond // then the sender changes in any case
+
+	// Audio that comes a shorter way after a move is ahead of what was sent. The packets between are sent, too, up to this age.
+	maxCatchUp = 120 * time.Millisecond
 )
 
 // input is the media that a sender forwards.
@@ -68,7 +71,7 @@ func (s *Sender) changeInputIfDue(now time.Duration) (waits bool) {
 }
 
 // changeInputAt changes to the next input if p is a packet of it with which the stream can go on. Only the worker calls it.
-func (s *Sender) changeInputAt(next *nextInput, p *rtpstream.Packet, now time.Duration) {
+func (s *Sender) changeInputAt(next *nextInput, p *rtpstream.Packet, now time.Duration, buf *scratch) {
 	if p.Stream.Source() != next.media || p.Past {
 		return
 	}
@@ -77,7 +80,15 @@ func (s *Sender) changeInputAt(next *nextInput, p *rtpstream.Packet, now time.Du
 	s.mu.Unlock()
 	switch {
 	case int(p.Stream.Encoding) != current:
-	case s.kind == mesh.Audio || p.Keyframe:
+	case s.kind == mesh.Audio:
+		s.changeInput(next, now)
+		for _, earlier := range p.Stream.Recent(now - maxCatchUp) { // the rewriter leaves out what came the former way
+			if earlier.ExtSeq < p.ExtSeq && !earlier.Skippable {
+				s.forward(earlier, now, buf)
+			}
+			earlier.Release()
+		}
+	case p.Keyframe:
 		s.changeInput(next, now)
 	case !next.asked:
 		next.asked = true

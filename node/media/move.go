@@ -3,6 +3,7 @@ package media
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
@@ -120,4 +121,18 @@ func (s *Sender) Continue(w *Writer, o Outgoing, p Position) {
 		s.announce.sent = announcements
 	}
 	s.writer.Store(w)
+}
+
+// catchUp queues the audio that has arrived while neither node sent. The rewriter leaves out what the former one did.
+func (s *Sender) catchUp(now time.Duration) {
+	s.mu.Lock()
+	media, moved := s.media, s.rewriter.Moved()
+	s.mu.Unlock()
+	if s.kind != mesh.Audio || !moved {
+		return
+	}
+	for _, p := range media.Stream(0).Recent(now - maxCatchUp) {
+		s.WritePacket(p)
+		p.Release()
+	}
 }

@@ -45,6 +45,21 @@ func TestAudioGoesOnUntilItComesFromThePublishersNewNode(t *testing.T) {
 	require.Zero(t, former.Subscribers())
 }
 
+func TestNoAudioIsSkippedIfTheNewWayIsShorter(t *testing.T) {
+	x := newBench(t, mesh.Audio, 1, Binding{SSRC: 7, PayloadType: 111})
+	former, next := x.media, rtpstream.NewSource(x.media.Info, x.feedback)
+	x.say(former, 1)
+	x.say(former, 2)
+	for number := range uint16(4) {
+		x.say(next, 1+number)
+	}
+	x.s.UseMedia(next, x.now)
+	x.say(next, 5)
+	x.say(former, 3)
+	x.say(next, 6)
+	requireOneStream(t, x.sent(), 1, 2, 3, 4, 5, 6)
+}
+
 func TestVideoChangesItsInputAtAKeyframe(t *testing.T) {
 	x := newBench(t, mesh.Video, 1, Binding{SSRC: 7, PayloadType: 96})
 	asked := &fakeFeedback{}
@@ -122,11 +137,14 @@ func TestAnotherNodeContinuesAStream(t *testing.T) {
 	w := srtpTo(y.w, &y.g.bandwidth)
 	w.Continue(release)
 	require.False(t, y.s.UseWriter(w), "the SSRC cannot start anew")
-	y.s.Continue(w, stream, release.Positions[0])
-	y.s.Activate(y.now)
-	for number := range uint16(3) {
+	for number := range uint16(3) { // while neither node sends
 		y.say(y.media, 2+number)
 	}
+	y.s.Continue(w, stream, release.Positions[0])
+	y.s.Activate(y.now)
+	y.drain(y.now)
 	requireOneStream(t, y.sent(), 1, 2, 3, 4)
+	y.say(y.media, 5)
+	requireOneStream(t, y.sent(), 1, 2, 3, 4, 5)
 	require.False(t, y.s.again.sealed.Take(uint64(x.w.list[0].header.SequenceNumber)))
 }

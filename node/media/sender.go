@@ -205,6 +205,7 @@ func (s *Sender) Activate(now time.Duration) {
 	if s.retarget(now) {
 		s.down.wake()
 	}
+	s.catchUp(now)
 }
 
 // RefreshPicture requests a keyframe for a client that may have missed the first one.
@@ -266,7 +267,7 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 		return
 	}
 	if next := s.next.Load(); next != nil {
-		s.changeInputAt(next, p, now)
+		s.changeInputAt(next, p, now, buf)
 	}
 	buf.out.open(out)
 	s.mu.Lock()
