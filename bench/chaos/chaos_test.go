@@ -135,3 +135,18 @@ func TestTableNamesMissedBounds(t *testing.T) {
 	require.NoError(t, xml.Unmarshal(figure.Bytes(), new(struct{})))
 	require.Equal(t, 60, bytes.Count(figure.Bytes(), []byte("h0")), "a dot for each trial and kind of caller")
 }
+
+func TestTrialsOnAStalledMachineAreShownApart(t *testing.T) {
+	require.True(t, (&Trial{Fault: "drain", Stall: 21}).stalled())
+	require.False(t, (&Trial{Fault: "drain", Stall: 20, Helper: Gap{Audio: 900}}).stalled(), "the result does not decide")
+	require.False(t, (&Trial{Fault: "kill", Stall: 90}).stalled())
+
+	r := Report{Trials: []Trial{
+		{Fault: "drain", Helper: Gap{Audio: 190}, Stall: 50, Repeated: true, Violations: []string{"a frame came twice"}},
+		{Fault: "drain", Helper: Gap{Audio: 120}, Stall: 3},
+	}}
+	var table bytes.Buffer
+	require.NoError(t, WriteTable(&table, r))
+	require.Contains(t, table.String(), "| drain | 1 | 120/120/120 |  |  |  | 0 | 0 | 3/3/3 | sound p99 120 > 100 |\n| drain, repeated | 1 | 190/190/190 |")
+	require.Len(t, r.AllViolations(), 1)
+}

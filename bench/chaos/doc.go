@@ -6,7 +6,8 @@
 //	host "app"    also takes webhooks and uploads, rings a user, records the call, and asks every node for its status
 //
 // Each trial has a room of its own, which the victim owns. It ends when the mesh is whole and everybody hears and sees everybody. The
-// seed chooses victims and moments, and the faults of a random schedule.
+// seed chooses victims and moments, and the faults of a random schedule. A drain or an upgrade during which the machine itself stalls for more than
+// 20 ms is repeated, up to three times. Its gaps are reported apart, and its violations count.
 //
 // # What is checked
 //
@@ -24,7 +25,7 @@
 //
 // # Goroutines
 //
-// Those of package stage; one that polls each node, one for the inbox, two for each connection by the name, and those of the webhook server and the bucket. Run waits for them.
+// Those of package stage and of a machine.Watchdog; one that polls each node, one for the inbox, two for each connection by the name, and those of the webhook server and the bucket. Run waits for them.
 //
 // # Units and limits
 //

@@ -23,6 +23,7 @@ type Fault struct {
 	Name, Text string
 
 	anyServer bool                                // it needs nothing of Meridian
+	brief     bool                                // its gaps are about as short as stalls of a machine
 	prepare   func(context.Context, *trial) error // before the callers join; may be nil
 	gather    func(context.Context, *trial) error // after they have; may be nil
 	cause     func(context.Context, *trial) error // returns when the call may be whole again
@@ -48,9 +49,9 @@ func Faults() []Fault {
 		{Name: "full-disk", Text: "the victim's disk is full", cause: fullDisk},
 		{Name: "slow-disk", Text: "the victim's disk takes up to two seconds for a write", cause: slowDisk},
 		{Name: "clock", Text: "the victim's clock jumps an hour ahead or back, and returns", cause: jumpClock},
-		{Name: "drain", Text: "the victim drains", cause: drain, mend: undrain, bounds: moved},
-		{Name: "crowd", Text: "the victim drains with 50 participants, of whom 8 only listen and 40 have no media", gather: gatherCrowd, cause: drainCrowd, mend: dismissCrowd, bounds: moved},
-		{Name: "upgrade", Text: "each node in turn gets SIGTERM, and starts anew", prepare: downgrade, cause: upgrade, bounds: moved},
+		{Name: "drain", Text: "the victim drains", cause: drain, mend: undrain, brief: true, bounds: moved},
+		{Name: "crowd", Text: "the victim drains with 50 participants, of whom 8 only listen and 40 have no media", gather: gatherCrowd, cause: drainCrowd, mend: dismissCrowd, brief: true, bounds: moved},
+		{Name: "upgrade", Text: "each node in turn gets SIGTERM, and starts anew", prepare: downgrade, cause: upgrade, brief: true, bounds: moved},
 		{
 			Name: "address", Text: "the callers at home get another address", anyServer: true, prepare: firstNetwork, cause: readdress,
 			bounds: []bound{{"helper", helperMedia, 95, 1500}, {"plain SDK", plainMedia, 95, 3500}},

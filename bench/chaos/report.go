@@ -25,10 +25,11 @@ type Trial struct {
 
 	Listeners []float64 `json:"listeners_ms,omitempty"` // the longest gap in the sound of each, in the fault "crowd"
 
-	NewOwner   float64  `json:"new_owner_ms"` // from the start of the fault; 0 if the owner stayed
-	Whole      float64  `json:"whole_ms"`     // from the end of the fault until there is one room in which all media flows
-	Stall      float64  `json:"stall_ms"`     // the longest time for which the machine ran no timer
-	Kept       bool     `json:"kept"`         // all participants kept their IDs, and no track ended for anybody
+	NewOwner   float64  `json:"new_owner_ms"`       // from the start of the fault; 0 if the owner stayed
+	Whole      float64  `json:"whole_ms"`           // from the end of the fault until there is one room in which all media flows
+	Stall      float64  `json:"stall_ms"`           // the longest time for which a processor did not run the thread of highest priority
+	Repeated   bool     `json:"repeated,omitempty"` // because the machine stalled; the trial then has a row of its own
+	Kept       bool     `json:"kept"`               // all participants kept their IDs, and no track ended for anybody
 	Violations []string `json:"violations,omitempty"`
 
 	FalseStarts []string `json:"false_starts,omitempty"` // why the callers had to join again before the fault
@@ -88,13 +89,16 @@ func rowsOf(reports []Report) (rows []row) {
 			to := map[bool]*row{false: &own, true: &peer}[r.Peer]
 			to.trials = append(to.trials, slices.DeleteFunc(slices.Clone(r.Trials), func(t Trial) bool { return t.Fault != f.Name })...)
 		}
+		stalled := row{name: f.Name + ", repeated"}
+		stalled.trials = slices.DeleteFunc(slices.Clone(own.trials), func(t Trial) bool { return !t.Repeated })
+		own.trials = slices.DeleteFunc(own.trials, func(t Trial) bool { return t.Repeated })
 		crowd := row{name: f.Name + ", listeners", bounds: f.bounds, plain: true}
 		for _, t := range own.trials {
 			for _, gap := range t.Listeners {
 				crowd.trials = append(crowd.trials, Trial{Plain: Gap{Audio: gap}, Kept: t.Kept})
 			}
 		}
-		rows = append(rows, own, crowd, peer)
+		rows = append(rows, own, crowd, stalled, peer)
 	}
 	return slices.DeleteFunc(rows, func(r row) bool { return len(r.trials) == 0 })
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/testnet"
@@ -23,6 +24,11 @@ const (
 	awayHost = "away"
 )
 
+const (
+	watchEvery = 5 * time.Millisecond
+	maxRepeats = 3 // of a trial during which the machine stalled
+)
+
 // run is the state of one run.
 type run struct {
 	Config
@@ -31,6 +37,7 @@ type run struct {
 	nodes           []*node
 	home, away      *browser
 	listening, idle *browser // of the crowd; nil until they are needed
+	watchdog        *machine.Watchdog
 	owners          owners
 	backend         *backend // nil with a peer
 	translated      bool     // the host at home is behind a NAT
@@ -50,7 +57,8 @@ func Run(ctx context.Context, cfg Config, progress func(done, total int, t Trial
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &run{Config: cfg}
+	r := &run{Config: cfg, watchdog: machine.Watch(watchEvery)}
+	defer r.watchdog.Close()
 	if r.stage, err = stage.Up(ctx, cfg.topology(), cfg.Nice); err != nil {
 		return report, err
 	}
@@ -64,12 +72,16 @@ func Run(ctx context.Context, cfg Config, progress func(done, total int, t Trial
 	}
 	steps := cfg.schedule()
 	for i, s := range steps {
-		t, err := r.trial(ctx, i, s)
-		if err != nil {
-			return report, fmt.Errorf("trial %d, %s of %s: %w", i+1, s.fault, r.nodes[s.victim].ID, err)
+		for repeats, again := 0, true; again; repeats++ {
+			t, err := r.trial(ctx, len(report.Trials), s)
+			if err != nil {
+				return report, fmt.Errorf("trial %d, %s of %s: %w", len(report.Trials)+1, s.fault, r.nodes[s.victim].ID, err)
+			}
+			again = t.stalled() && repeats < maxRepeats
+			t.Repeated = again
+			report.Trials = append(report.Trials, t)
+			progress(i+1, len(steps), t)
 		}
-		report.Trials = append(report.Trials, t)
-		progress(i+1, len(steps), t)
 	}
 	if !cfg.Peer {
 		report.Beside, report.Violations = r.conclude(ctx)
@@ -135,24 +147,6 @@ func (r *run) start(ctx context.Context, dir string) error {
 	}
 	r.away, err = r.startBrowser(awayHost, awayHost)
 	return err
-}
-
-// watchStalls measures how late a timer of this process is, until the returned function is called. A machine that stalls causes gaps of its own.
-func (r *run) watchStalls(ctx context.Context) (longest func() time.Duration) {
-	const step = 10 * time.Millisecond
-	ctx, cancel := context.WithCancel(ctx)
-	result := make(chan time.Duration, 1)
-	r.wg.Go(func() {
-		var most time.Duration
-		for before := time.Now(); wait.For(ctx, step); before = time.Now() {
-			most = max(most, time.Since(before)-step)
-		}
-		result <- most
-	})
-	return func() time.Duration {
-		cancel()
-		return <-result
-	}
 }
 
 // until polls a condition, which returns what is still wrong. It returns that as an error after the time limit.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -70,7 +71,7 @@ func (r *run) trial(ctx context.Context, number int, s step) (Trial, error) {
 	if err != nil {
 		return t.Trial, err
 	}
-	began, stalled := time.Now(), r.watchStalls(ctx)
+	began := time.Now()
 	t.backend.ring(ctx, t.others[0])
 	if err := f.cause(ctx, t); err != nil {
 		return t.Trial, err
@@ -81,7 +82,8 @@ func (r *run) trial(ctx context.Context, number int, s step) (Trial, error) {
 		t.violate(broken)
 	}
 	t.Whole, t.NewOwner = milliseconds(whole.Sub(ended)), milliseconds(r.owners.firstAfter(t.room, began))
-	t.Stall = milliseconds(stalled())
+	stall, _ := r.watchdog.Stalls(began, time.Now())
+	t.Stall = milliseconds(stall)
 	t.evaluate(before, after)
 	t.Violations = append(t.Violations, r.owners.takeConflicts()...)
 	leaving := time.Now()
@@ -210,6 +212,12 @@ func (t *Trial) evaluate(before, after view) {
 	t.Kept = !slices.ContainsFunc(before.Callers, func(b caller) bool {
 		return !slices.ContainsFunc(after.Callers, func(a caller) bool { return a.ID == b.ID && a.Ended == b.Ended })
 	})
+}
+
+// stalled reports whether the machine itself may have caused a gap that is large for the trial's bounds.
+func (t *Trial) stalled() bool {
+	f, _ := faultNamed(t.Fault)
+	return f.brief && t.Stall > milliseconds(machine.StallLimit)
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Milliseconds()) }

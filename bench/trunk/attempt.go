@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 )
 
 const (
-	// stallLimit is the longest time the machine may stall in a valid trial.
-	stallLimit = 20 * time.Millisecond
+	stallLimit = machine.StallLimit
+	watchEvery = 2 * time.Millisecond
 	// disturbedShare is the largest share of packets that a machine fit for measuring may delay.
 	disturbedShare = 0.0005
 )
@@ -52,10 +54,7 @@ func (b *Bench) attempt(ctx context.Context, name string, cell Cell, base Baseli
 // again repeats the trials that the machine disturbed, up to Config.Attempts times, and keeps the least disturbed trial of each
 // contestant.
 func (b *Bench) again(ctx context.Context, res *Result, progress Progress) error {
-	stop, err := b.watch()
-	if err != nil {
-		return err
-	}
+	stop := b.watch()
 	defer stop()
 	for _, name := range b.cfg.Contestants {
 		for range b.cfg.Attempts - 1 {
@@ -89,25 +88,23 @@ func (r *Result) judge() {
 }
 
 // watch starts the watchdog, or shares the running one. The caller must call stop once.
-func (b *Bench) watch() (stop func(), err error) {
+func (b *Bench) watch() (stop func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.watchers == 0 {
-		if b.dog, err = newWatchdog(); err != nil {
-			return nil, err
-		}
+		b.dog = machine.Watch(watchEvery)
 	}
 	b.watchers++
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.watchers--; b.watchers == 0 {
-			b.dog.close()
+			b.dog.Close()
 		}
-	}, nil
+	}
 }
 
-func (b *Bench) watching() *watchdog {
+func (b *Bench) watching() *machine.Watchdog {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.dog

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
@@ -68,7 +69,7 @@ type Bench struct {
 
 	mu        sync.Mutex
 	baselines map[int64]Baseline // guarded by mu; by rate: the cost of a packet does not depend on the duration
-	dog       *watchdog          // guarded by mu; runs while watchers > 0
+	dog       *machine.Watchdog  // guarded by mu; runs while watchers > 0
 	watchers  int                // guarded by mu
 	turn      int                // guarded by mu; where the next nodes' processors begin
 }
@@ -149,10 +150,7 @@ func (b *Bench) once(ctx context.Context, cell Cell, progress Progress) (Result,
 	if res.Baseline, err = b.baseline(ctx, cell, progress); err != nil {
 		return Result{}, err
 	}
-	stop, err := b.watch()
-	if err != nil {
-		return Result{}, err
-	}
+	stop := b.watch()
 	defer stop()
 	for _, name := range b.cfg.Contestants {
 		progress(fmt.Sprintf("%v: %s", cell, name), b.takes(cell))
@@ -173,10 +171,7 @@ func (b *Bench) baseline(ctx context.Context, cell Cell, progress Progress) (Bas
 	if known {
 		return base, nil
 	}
-	stop, err := b.watch()
-	if err != nil {
-		return base, err
-	}
+	stop := b.watch()
 	defer stop()
 	cell = baselineCell(cell)
 	least := -1.0

@@ -23,7 +23,7 @@
 //
 // # Goroutines
 //
-// Run owns a goroutine per process, which reads its messages, and the watchdog's, one per processor. All end before Run returns.
+// Run owns a goroutine per process, which reads its messages, and those of a machine.Watchdog, one per processor. All end before Run returns.
 // Node owns the contestant's: for UDP and QUIC a receive loop, for QUIC a send loop, for Meridian those of meshnet and cascade. The
 // path emulator is one goroutine with its own thread.
 //

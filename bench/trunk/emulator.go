@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -179,7 +180,7 @@ func (n *node) runEmulator(ctx context.Context) error {
 // run makes a pass every grid until ctx ends. Its thread stays locked and ends with it.
 func (o *emulator) run(ctx context.Context, c clock, starts <-chan int64, reports chan<- report) {
 	runtime.LockOSThread()
-	prefer(emulatorPriority)
+	machine.Prefer(emulatorPriority)
 	var start, from, to int64
 	var used, spent usage
 	const before, counting, counted, over = 0, 1, 2, 3

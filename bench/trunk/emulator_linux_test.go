@@ -163,25 +163,6 @@ func TestEmulatorMarks(t *testing.T) {
 	require.Equal(t, 3, x.arrived())
 }
 
-func TestWatchdog(t *testing.T) {
-	w, err := newWatchdog()
-	require.NoError(t, err)
-	w.close()
-	w.stalls = nil
-	for i := range int64(watchKeep) + 10 {
-		w.note(stall{i * 1e9, i*1e9 + 5e6})
-	}
-	w.note(stall{100e9, 100e9 + 12e6})
-	w.note(stall{101e9, 101e9 + 30e6})
-	require.Len(t, w.stalls, watchKeep)
-	longest, sum := w.stallTimes(99e9, 102e9)
-	require.Equal(t, 30*time.Millisecond, longest)
-	require.Equal(t, 42*time.Millisecond, sum, "sum of the stalls longer than 10 ms")
-	longest, sum = w.stallTimes(200e9+6e6, 200e9+7e6)
-	require.Zero(t, longest)
-	require.Zero(t, sum)
-}
-
 // Every packet is followed by a wake-up of the sender, however late the emulator is.
 func TestEmulatorWakesSender(t *testing.T) {
 	r, w, err := os.Pipe()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 )
 
 // trial runs one contestant in one cell.
@@ -56,8 +58,11 @@ func (b *Bench) trial(ctx context.Context, name string, cell Cell) (*trial, erro
 
 // measure starts a prepared trial and collects its reports.
 func (b *Bench) measure(ctx context.Context, cell Cell, o, r, s *process) (*trial, error) {
-	dog := b.watching()
-	begin := (dog.clock.now()/int64(grid) + 1) * int64(grid)
+	c, err := newClock()
+	if err != nil {
+		return nil, err
+	}
+	begin := (c.now()/int64(grid) + 1) * int64(grid)
 	begin += int64(200 * time.Millisecond)
 	now := order{Start: begin}
 	if err := errors.Join(o.tell(now), r.tell(now), s.tell(now)); err != nil {
@@ -79,7 +84,7 @@ func (b *Bench) measure(ctx context.Context, cell Cell, o, r, s *process) (*tria
 		}
 		*p.into = m.Report
 	}
-	t.stallMax, t.stallSum = dog.stallTimes(begin, dog.clock.now())
+	t.stallMax, t.stallSum = b.watching().Stalls(time.Now().Add(c.until(begin)), time.Now())
 	t.steal = readSteal() - stolen
 	return t, nil
 }
@@ -126,7 +131,7 @@ func introduce(ctx context.Context, o, r, s *process) error {
 
 // places returns the processors of the next sender and receiver; negative: any.
 func (b *Bench) places() (sender, receiver int) {
-	cpus := processors()
+	cpus := machine.Processors()
 	if len(cpus) < 2 {
 		return -1, -1
 	}

@@ -108,7 +108,9 @@ func (f *flags) run(cmd *cobra.Command) error {
 	report, err := chaos.Run(cmd.Context(), f.Config, func(done, total int, t chaos.Trial) {
 		cmd.PrintErrf("%d of %d, %s of %s: sound/pictures missing with the helper %.0f/%.0f ms, plain SDK %.0f/%.0f, others %.0f/%.0f; whole after %.0f; machine stalled %.0f %s\n",
 			done, total, t.Fault, t.Victim, t.Helper.Audio, t.Helper.Video, t.Plain.Audio, t.Plain.Video, t.Others.Audio, t.Others.Video, t.Whole, t.Stall, strings.Join(t.Violations, "; "))
-		if done == total && !f.Config.Peer {
+		if t.Repeated {
+			cmd.PrintErrln("the machine stalled: repeating the trial")
+		} else if done == total && !f.Config.Peer {
 			cmd.PrintErrln("waiting for the last events, and for the rooms to end")
 		}
 	})
