@@ -62,6 +62,7 @@ func Run(ctx context.Context, cfg Config, progress func(done, total int, t Trial
 	if r.stage, err = stage.Up(ctx, cfg.topology(), cfg.Nice); err != nil {
 		return report, err
 	}
+	r.stage.OwnSessions = true
 	defer func() {
 		cancel()
 		r.wg.Wait()

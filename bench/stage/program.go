@@ -28,6 +28,9 @@ func (s *Stage) Start(host, name string, command []string, hear func(line []byte
 	cmd := s.Net.Host(host).Command(s.ctx, command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+s.dir) // killed browsers leave their profiles there
 	cmd.Stderr = &p.last
+	if s.OwnSessions {
+		osprocess.OwnSession(cmd.SysProcAttr)
+	}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return fail(err)

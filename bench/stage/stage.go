@@ -17,7 +17,11 @@ const patience = 2 * time.Minute
 
 // Stage is a network with programs in its hosts. It is safe for concurrent use.
 type Stage struct {
-	Net  *wan.Net
+	Net *wan.Net
+	// OwnSessions makes each program a session. Linux shares the processors between sessions first (sched(7), "The autogroup feature"), and a
+	// browser is always one: otherwise all servers and the network together get the share of one browser. Set it before the first Start.
+	OwnSessions bool
+
 	ctx  context.Context // ends all programs
 	end  context.CancelFunc
 	dir  string // temporary files of the programs

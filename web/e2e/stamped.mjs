@@ -43,27 +43,35 @@ async function defineCallers() {
   const number = (participant) => Number(participant.identity.split('-')[1])
   let callers = []
 
+  // All rooms share one AudioContext: each further one would be an output stream with a thread of real-time priority.
   const audio = new AudioContext({ sampleRate: 48000 })
-  const tone = new OscillatorNode(audio, { type: 'sawtooth', frequency: 140 })
-  const microphone = new MediaStreamAudioDestinationNode(audio, { channelCount: 1 })
-  tone.connect(new GainNode(audio, { gain: 0.1 })).connect(microphone)
-  tone.start()
+  const newRoom = (options) => new Room({ webAudioMix: { audioContext: audio }, ...options })
   await audio.resume()
 
   // Pictures are small and nothing is played, so that a few processors can run several callers and a mesh without causing gaps themselves.
-  const [width, height, rate] = [160, 90, 20]
-  const camera = new window.MediaStreamTrackGenerator({ kind: 'video' })
-  const frames = camera.writable.getWriter()
-  const picture = new Uint8Array(width * height * 1.5)
-  setInterval(() => {
-    const bar = width * (Math.floor(performance.now() / 50) % height)
-    picture.fill(128).fill(220, bar, bar + width)
-    if (frames.desiredSize > 0) frames.write(new window.VideoFrame(picture, { format: 'I420', codedWidth: width, codedHeight: height, timestamp: performance.now() * 1000 }))
-  }, 1000 / rate)
+  let devices
+  function openDevices() {
+    const tone = new OscillatorNode(audio, { type: 'sawtooth', frequency: 140 })
+    const microphone = new MediaStreamAudioDestinationNode(audio, { channelCount: 1 })
+    tone.connect(new GainNode(audio, { gain: 0.1 })).connect(microphone)
+    tone.start()
+
+    const [width, height, rate] = [160, 90, 20]
+    const camera = new window.MediaStreamTrackGenerator({ kind: 'video' })
+    const frames = camera.writable.getWriter()
+    const picture = new Uint8Array(width * height * 1.5)
+    setInterval(() => {
+      const bar = width * (Math.floor(performance.now() / 50) % height)
+      picture.fill(128).fill(220, bar, bar + width)
+      if (frames.desiredSize > 0) frames.write(new window.VideoFrame(picture, { format: 'I420', codedWidth: width, codedHeight: height, timestamp: performance.now() * 1000 }))
+    }, 1000 / rate)
+    return { microphone, camera }
+  }
 
   const commands = {
     async join({ caller, url, token, helper }) {
-      const room = new Room({ stopLocalTrackOnUnpublish: false })
+      const { microphone, camera } = (devices ??= openDevices())
+      const room = newRoom({ stopLocalTrackOnUnpublish: false })
       const me = { caller, room, ended: 0 }
       callers.push(me)
       room.on('trackSubscribed', (track, _, from) => track.kind === 'video' && window.watchPictures(caller, number(from), track.mediaStreamTrack))
@@ -77,7 +85,7 @@ async function defineCallers() {
     },
     async listen({ caller, url, token, hears }) {
       window.LivekitClient.setLogLevel('error')
-      const room = new Room()
+      const room = newRoom()
       callers.push({ caller, room, ended: 0 })
       await room.connect(url, token, { autoSubscribe: false, rtcConfig: { caller, discards: true, encodedInsertableStreams: true } })
       if (hears) room.getParticipantByIdentity('caller-2').getTrackPublication(Track.Source.Microphone).setSubscribed(true)

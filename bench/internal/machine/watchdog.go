@@ -21,7 +21,8 @@ const (
 type stall struct{ from, to time.Time }
 
 // Watchdog detects stalls of the machine itself. For each processor a thread, with the highest permitted priority, repeatedly
-// sleeps for a moment and records when that took longer. Programs that keep the processors busy do not delay it.
+// sleeps for a moment and records when that took longer. Busy programs delay it only if they starve this process,
+// whose other threads run Go's scheduler.
 type Watchdog struct {
 	stop  chan struct{}
 	wg    sync.WaitGroup
