@@ -65,9 +65,7 @@ func (r *room) report(to mesh.NodeID, epoch uint64, snapshot bool, records []mes
 	}
 	batches(records, func(batch []*pb.Participant, first, more bool) {
 		rep := &pb.Report{Snapshot: snapshot && first, More: more, Participants: batch}
-		if snapshot {
-			rep.Announced = r.announcer.names(batch)
-		}
+		rep.Announced = r.announcer.names(batch) // not only in a snapshot: an owner that has restarted first gets the reports that waited
 		if !more {
 			rep.Number = number
 		}

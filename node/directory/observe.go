@@ -155,10 +155,10 @@ func (a *announcer) confirmed(number uint64) {
 	}
 }
 
-// names returns the IDs of the given participants that were announced, and those of their sources.
+// names returns the IDs of the given participants that were announced and have not left, and those of their sources.
 func (a *announcer) names(records []*pb.Participant) (ids []string) {
 	for _, p := range records {
-		if k := a.known[mesh.ParticipantID(p.GetId())]; k != nil {
+		if k := a.known[mesh.ParticipantID(p.GetId())]; k != nil && mesh.ParticipantState(p.GetState()) != mesh.StateDisconnected {
 			ids = append(ids, p.GetId())
 			for _, s := range k.sources {
 				ids = append(ids, string(s.ID))

@@ -142,6 +142,20 @@ func TestRestartedOwnerContinuesEvents(t *testing.T) {
 	})
 }
 
+// The owner's participant resumes elsewhere, and the report of that waits until the owner has restarted.
+func TestRestartedOwnerDoesNotTakeAMoveForAJoin(t *testing.T) {
+	withCall(t, func(c *cluster, b *node, _ func(uint64)) {
+		c.quorum(false, "b", "c")
+		c.kill("a")
+		b.takeOver("alice")
+		c.pass(400 * time.Millisecond)
+		a := c.start("a")
+		c.pass(10 * time.Second)
+		a.sees("alice", "bob", "carol")
+		require.Empty(t, slices.DeleteFunc(a.announced(), func(e string) bool { return e == "started" }))
+	})
+}
+
 func count(list []string, s string) (n int) {
 	for ; slices.Contains(list, s); n++ {
 		list = list[slices.Index(list, s)+1:]

@@ -459,7 +459,7 @@ type Report struct {
 	Known         *Room                  `protobuf:"bytes,4,opt,name=known,proto3" json:"known,omitempty"`           // the edge's view of the room, so that a new owner can restore it
 	Remembered    []*Participant         `protobuf:"bytes,5,rep,name=remembered,proto3" json:"remembered,omitempty"` // in a snapshot: last state of participants who left and may return
 	Number        uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`        // of this report, if it has changes to announce: see Update.announced
-	Announced     []string               `protobuf:"bytes,7,rep,name=announced,proto3" json:"announced,omitempty"`   // in a snapshot: IDs of this node's participants and sources that an owner has announced to observers
+	Announced     []string               `protobuf:"bytes,7,rep,name=announced,proto3" json:"announced,omitempty"`   // IDs of the reported participants and their sources that an owner has announced to observers
 	Departed      []*Participant         `protobuf:"bytes,8,rep,name=departed,proto3" json:"departed,omitempty"`     // in a snapshot: participants of any node who were announced, and whose departure may not have been
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
