@@ -1,6 +1,9 @@
 package rtpstream
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Limits for continuing a stream that arrives over another route, or again after an interruption.
 const (
@@ -69,6 +72,20 @@ func (s *Stream) Since(number uint16, maxBytes int, out []*Packet) (_ []*Packet,
 		return out[:n], false
 	}
 	return out, true
+}
+
+// Recent returns the newest cached packets that arrived at or after a time, oldest first and without gaps. Each is retained for the caller.
+func (s *Stream) Recent(arrival time.Duration) (out []*Packet) {
+	newest, _, _ := s.latest()
+	for p := s.cache.Get(newest); p != nil; p = s.cache.Get(p.ExtSeq - 1) {
+		if p.Arrival < arrival {
+			p.Release()
+			break
+		}
+		out = append(out, p)
+	}
+	slices.Reverse(out)
+	return out
 }
 
 // latest returns the highest sequence number and the arrival time of the latest packet.

@@ -1,7 +1,6 @@
 package rtpstream
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -113,22 +112,6 @@ func (s *Stream) Cached(extSeq uint64) *Packet {
 		return p
 	}
 	return s.gop.get(extSeq)
-}
-
-// Recent returns the newest cached packets that arrived at or after a time, oldest first and without gaps. Each is retained for the caller.
-func (s *Stream) Recent(arrival time.Duration) (out []*Packet) {
-	s.mu.Lock()
-	newest := s.stats.highest
-	s.mu.Unlock()
-	for p := s.cache.Get(newest); p != nil; p = s.cache.Get(p.ExtSeq - 1) {
-		if p.Arrival < arrival {
-			p.Release()
-			break
-		}
-		out = append(out, p)
-	}
-	slices.Reverse(out)
-	return out
 }
 
 // SetClock stores the publisher's latest sender report.
