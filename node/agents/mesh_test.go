@@ -277,6 +277,7 @@ func (n *fakeNode) register(r *livekit.RegisterWorkerRequest) *hand {
 	h.send(&livekit.WorkerMessage{Message: &livekit.WorkerMessage_Register{Register: r}})
 	go func() {
 		defer close(h.from)
+		defer func() { _ = ws.CloseNow() }() // a failed read leaves the connection open
 		for {
 			_, b, err := ws.Read(context.Background())
 			if err != nil {

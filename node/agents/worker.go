@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -90,8 +91,8 @@ func pong(p *livekit.WorkerPing) *livekit.ServerMessage {
 	return &livekit.ServerMessage{Message: &livekit.ServerMessage_Pong{Pong: &livekit.WorkerPong{LastTimestamp: p.GetTimestamp(), Timestamp: time.Now().UnixMilli()}}}
 }
 
-// register waits for the worker's registration.
-func (w *worker) register(ctx context.Context, server *livekit.ServerInfo) error {
+// register waits for the worker's registration. mu guards the worker's record.
+func (w *worker) register(ctx context.Context, server *livekit.ServerInfo, mu sync.Locker) error {
 	ctx, cancel := context.WithTimeout(ctx, registerWait)
 	defer cancel()
 	for {
@@ -113,7 +114,9 @@ func (w *worker) register(ctx context.Context, server *livekit.ServerInfo) error
 			if _, known := livekit.JobType_name[int32(r.GetType())]; !known || len(r.GetAgentName()) > mesh.MaxNameLength || len(r.GetDeployment()) > 64 {
 				return &refusal{refusedRegistration, websocket.StatusPolicyViolation, "the worker's type is unknown, or its name is too long"}
 			}
+			mu.Lock()
 			w.group = group{dispatch.Kind(r.GetType()), r.GetAgentName(), r.GetDeployment()} // #nosec G115 -- checked
+			mu.Unlock()
 			if w.permissions = r.GetAllowedPermissions(); w.permissions == nil {
 				w.permissions = &livekit.ParticipantPermission{CanSubscribe: true, CanPublish: true, CanPublishData: true, CanUpdateMetadata: true}
 			}

@@ -114,7 +114,7 @@ func (a *Agents) serve(node context.Context, w *worker) {
 		_ = w.ws.Close(websocket.StatusGoingAway, "this node is shutting down: connect to another one")
 	})
 	defer stop()
-	err := w.register(ctx, a.deps.Server)
+	err := w.register(ctx, a.deps.Server, &a.mu)
 	if err == nil {
 		a.log.Info("agent worker registered", "worker", w.id, "agent", w.group.agent, "type", livekit.JobType(w.group.kind).String(), "address", w.addr.String())
 		a.setFull(w, false)

@@ -111,6 +111,7 @@ func TestIdleWorkers(t *testing.T) {
 		_ = deaf.ws.CloseNow() // it would get another chance
 		good := a.register(&livekit.RegisterWorkerRequest{})
 		require.Equal(t, job.GetId(), good.offered(joinWait+time.Second).GetId())
+		synctest.Wait()
 		require.EqualValues(t, 2, a.refused(refusedIdle))
 		stopped, _ := idle.next()
 		require.NotNil(t, stopped.GetTermination())
