@@ -100,8 +100,6 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, req *JoinRequest
 }
 
 func (s *Server) serve(c *Conn, req *JoinRequest, session Session) {
-	s.m.connections.Inc()
-	defer s.m.connections.Dec()
 	defer c.cancel() // also if the session panics
 	defer func() {
 		if p := recover(); p != nil { // as in net/http, a panic ends one connection only
@@ -129,6 +127,7 @@ func (s *Server) serve(c *Conn, req *JoinRequest, session Session) {
 func (s *Server) add(c *Conn) {
 	s.mu.Lock()
 	s.conns[c] = struct{}{}
+	s.m.connections.Set(float64(len(s.conns)))
 	draining := s.draining
 	s.mu.Unlock()
 	if draining { // the shutdown began after the join; a leave may be the first message to a client
@@ -140,6 +139,7 @@ func (s *Server) add(c *Conn) {
 func (s *Server) remove(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
+	s.m.connections.Set(float64(len(s.conns)))
 	s.mu.Unlock()
 }
 
