@@ -309,12 +309,13 @@ func TestTwoNewMeshesBecomeOne(t *testing.T) {
 func TestFounderWaitsForKnownNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, dir := newMemMesh(), t.TempDir()
-		who := "eu-west-1"
-		a := startWith(t, m, "a", "us", dir, func(d *Deps) { d.Awaits = func() string { return who } }, bootstrap)
+		var who atomic.Value
+		who.Store("eu-west-1")
+		a := startWith(t, m, "a", "us", dir, func(d *Deps) { d.Awaits = func() string { return who.Load().(string) } }, bootstrap)
 		time.Sleep(time.Hour)
 		require.Empty(t, a.Status().ClusterID)
 		require.Equal(t, "eu-west-1", a.Status().WaitsFor)
-		who = ""
+		who.Store("")
 		eventually(t, "it begins", func() bool { return a.Status().Ready })
 		require.Empty(t, a.Status().WaitsFor)
 		a.stop(t)

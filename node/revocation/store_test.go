@@ -191,7 +191,7 @@ func TestFullDisk(t *testing.T) {
 		require.Equal(t, []mesh.NodeID{"a"}, missing.Nodes)
 		require.True(t, a.Revoked("r", "alice", issued))
 		setFile(good)
-		time.Sleep(11 * time.Second)
+		time.Sleep(2 * DefaultConfig().Interval)
 		a.stop()
 		require.True(t, c.start("a").Revoked("r", "alice", issued))
 	})

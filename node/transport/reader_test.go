@@ -104,12 +104,18 @@ func TestMediaReaderReportsArrivalTimes(t *testing.T) {
 	if r.stamped = r.Stamp(); !r.stamped {
 		t.Skip("the system does not say when packets came")
 	}
-	_, err := x.WriteTo([]byte{0}, s.group[0].LocalAddr())
-	require.NoError(t, err)
-	sent := time.Since(start)
-	time.Sleep(20 * time.Millisecond)
-	runs, came, err := r.takeAll()
-	require.NoError(t, err)
-	require.Equal(t, 1, runs)
-	require.InDelta(t, sent.Seconds(), came.Seconds(), 0.015)
+	// Linux turns its stamps on in the background (net_enable_timestamp in net/core/dev.c). Until then a packet gets the time when it is read.
+	for range 100 {
+		_, err := x.WriteTo([]byte{0}, s.group[0].LocalAddr())
+		require.NoError(t, err)
+		sent := time.Since(start)
+		time.Sleep(20 * time.Millisecond)
+		runs, came, err := r.takeAll()
+		require.NoError(t, err)
+		require.Equal(t, 1, runs)
+		if (came - sent).Abs() < 10*time.Millisecond {
+			return
+		}
+	}
+	t.Fatal("no packet had the time of its arrival")
 }

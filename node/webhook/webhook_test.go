@@ -240,7 +240,7 @@ func TestEveryEventArrivesInOrder(t *testing.T) {
 				n = h.start("a", n.kill())
 			}
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Minute) // a room that is refused several times in a row waits for minutes
 		for _, room := range rooms {
 			require.Equal(t, numbers(1, total), h.app.events(room), room)
 		}
