@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,6 +28,7 @@ func TestFullDiskEndsARecordingWithWhatItHas(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		id := m.a.record(ofAda())
 		time.Sleep(3 * time.Second)
+		synctest.Wait() // the recording does not free space while the disk is filled
 		require.ErrorIs(t, os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 4<<20), 0o600), syscall.ENOSPC)
 		time.Sleep(10 * time.Second)
 		r := m.b.find(id)

@@ -74,8 +74,7 @@ func TestTryURL(t *testing.T) {
 		return s.URL
 	}
 	gone := httptest.NewServer(k)
-	gone.Close()
-	for name, c := range map[string]struct {
+	cases := map[string]struct {
 		url   string
 		token Token
 		want  knockpb.State
@@ -88,7 +87,9 @@ func TestTryURL(t *testing.T) {
 		"plain behind TLS": {strings.Replace(serve(k, false), "http:", "https:", 1), Token{7}, elsewhere},
 		"closed port":      {gone.URL, Token{7}, refused},
 		"unknown name":     {"http://nowhere.invalid", Token{7}, unnamed},
-	} {
+	}
+	gone.Close() // after the others have their ports
+	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			u, err := url.Parse(c.url)
 			require.NoError(t, err)

@@ -93,14 +93,14 @@ func TestPublishAndSubscribe(t *testing.T) {
 	})
 }
 
-// last returns the last byte of the newest packet, which is its RID.
+// last returns the last byte of the newest packet that is not only padding, which is its RID.
 func last(c *client, track string) byte {
-	got := c.got[track]
-	if len(got) == 0 {
-		return 0
+	for _, p := range slices.Backward(c.got[track]) {
+		if len(p.payload) > 0 {
+			return p.payload[len(p.payload)-1]
+		}
 	}
-	p := got[len(got)-1].payload
-	return p[len(p)-1]
+	return 0
 }
 
 func TestNACKAndPLIAreAnsweredFromTheCache(t *testing.T) {
@@ -143,7 +143,7 @@ func TestNACKAndPLIAreAnsweredFromTheCache(t *testing.T) {
 				require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: ssrc}}))
 			}
 		}
-		return slices.ContainsFunc(bob.got["TR_V"][was:], func(p received) bool { return p.payload[len(p.payload)-2]&1 == 0 })
+		return slices.ContainsFunc(bob.got["TR_V"][was:], func(p received) bool { return len(p.payload) > 1 && p.payload[len(p.payload)-2]&1 == 0 })
 	})
 	require.LessOrEqual(t, camera.plis.Load()-before, int32(1), "the publisher is asked when that did not help")
 	require.Eventually(t, func() bool { return bob.ep.Stats().Subscriptions[0].Retransmits == 1 }, patience, time.Millisecond)
