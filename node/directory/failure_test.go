@@ -3,6 +3,7 @@ package directory
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -190,6 +191,36 @@ func TestRestartedOwnerRecoversFromReports(t *testing.T) {
 		require.Equal(t, "kept", b.meta.Metadata)
 		require.Equal(t, time.Minute, b.meta.DepartureTimeout)
 	})
+}
+
+// A node may return at the moment when the owner gives it up. Whenever it returns, the room is whole as soon as the streams are connected again.
+func TestReturnWhileTheOwnerDropsTheEdge(t *testing.T) {
+	for _, away := range []mesh.NodeID{"a", "b"} { // the owner, an edge
+		for absence := 2 * time.Second; absence < 5*time.Second; absence += 100 * time.Millisecond {
+			t.Run(fmt.Sprint(away, "/", absence), func(t *testing.T) {
+				withCluster(t, abc, func(c *cluster) {
+					c.nodes["a"].join("alice")
+					c.pass(time.Second)
+					c.nodes["b"].join("bob")
+					c.nodes["c"].join("carol")
+					c.pass(time.Second)
+					c.seemsDead.Store(away, true)
+					c.partition([]mesh.NodeID{away}, slices.DeleteFunc(slices.Clone(abc), func(id mesh.NodeID) bool { return id == away }))
+					c.pass(absence)
+					c.heal()
+					c.pass(700 * time.Millisecond)
+					c.seemsDead.Clear()
+					c.pass(DefaultConfig().Retry)
+					for range 8 { // nobody is dropped later either
+						c.nodes["a"].sees("bob", "carol")
+						c.nodes["b"].sees("alice", "carol")
+						c.nodes["c"].sees("alice", "bob")
+						c.pass(time.Second)
+					}
+				})
+			})
+		}
+	}
 }
 
 // Both sides of a partition continue. Afterwards there is one room with one owner, and no duplicate participants.

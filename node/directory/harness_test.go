@@ -33,6 +33,7 @@ type cluster struct {
 	epoch uint64
 
 	allSeemAlive atomic.Bool // as to gossip, which takes long to notice a failure
+	seemsDead    sync.Map    // nodes that seem dead to the others and vice versa, as when their links open later than their streams
 }
 
 // node is a directory with a recording handler. It also implements the directory's Network and Owners.
@@ -83,7 +84,7 @@ func (c *cluster) start(id mesh.NodeID) *node {
 		view:     map[mesh.RoomName]Ownership{}, roster: map[mesh.ParticipantID]mesh.Participant{},
 	}
 	var err error
-	n.Directory, err = New(DefaultConfig(), Deps{Net: n, Owners: n, Members: c.members, Alive: func(o mesh.NodeID) bool { return c.reaches(id, o) || c.allSeemAlive.Load() }, Handler: n, Observe: n.observe, Quorum: n.hasQuorum},
+	n.Directory, err = New(DefaultConfig(), Deps{Net: n, Owners: n, Members: c.members, Alive: n.seesAlive, Handler: n, Observe: n.observe, Quorum: n.hasQuorum},
 		n.logged.Logger(), n.registry)
 	require.NoError(c.t, err)
 	c.mu.Lock()
@@ -98,6 +99,12 @@ func (c *cluster) start(id mesh.NodeID) *node {
 	n.stop = func() { cancel(); wg.Wait() }
 	synctest.Wait()
 	return n
+}
+
+func (n *node) seesAlive(other mesh.NodeID) bool {
+	_, here := n.c.seemsDead.Load(n.id)
+	_, there := n.c.seemsDead.Load(other)
+	return !here && !there && n.c.reaches(n.id, other) || n.c.allSeemAlive.Load()
 }
 
 func (c *cluster) members() (ids []mesh.NodeID) {

@@ -162,7 +162,7 @@ func (r *room) receiveReport(peer mesh.NodeID, epoch uint64, rep *pb.Report) {
 		r.attachment.scheduleResync(peer)
 		return
 	}
-	r.sequencer.proposal = nil
+	r.sequencer.proposal, e.deadSince = nil, time.Time{} // its stream may work before its link does
 	if n := rep.GetNumber(); n > 0 && !r.announcer.off() {
 		e.heard = n
 	}
@@ -278,6 +278,7 @@ func (s *sequencer) tick(now time.Time) {
 			s.room.d.metrics.expired.Add(float64(len(s.room.roster.Records[node])))
 			s.room.dropNode(node)
 			delete(s.room.edges, node)
+			s.solicit(node) // it may be back already, and believe that it is attached
 		}
 	}
 	s.room.announcer.tick(time.Now())
