@@ -32,7 +32,7 @@ type Config struct {
 	QueueBytes      int   // bytes queued for a client, apart from the first message; default 4 MiB
 
 	JoinTimeout     time.Duration // for Joiner.Join and Joiner.Check; default 10 s
-	PingInterval    time.Duration // between WebSocket pings; default 10 s
+	PingInterval    time.Duration // between WebSocket pings to a silent client; default 10 s
 	ReadTimeout     time.Duration // without a frame from the client; default 30 s
 	WriteTimeout    time.Duration // for one message; default 10 s
 	CloseTimeout    time.Duration // from Close until the socket is closed, including the time to send the queue; default 5 s

@@ -255,13 +255,16 @@ func (c *Conn) writeMessage(msg *livekit.SignalResponse) error {
 	return nil
 }
 
-// keepalive sends WebSocket pings, and closes the socket when the connection is given up.
+// keepalive sends WebSocket pings to a client that is silent, and closes the socket when the connection is given up.
 func (c *Conn) keepalive() {
 	ticker := time.NewTicker(c.cfg.PingInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
+			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.cfg.PingInterval/2 {
+				continue
+			}
 			ctx, cancel := context.WithTimeout(c.ctx, c.cfg.PingInterval)
 			_ = c.ws.Ping(ctx) // a missing pong is noticed by the read deadline
 			cancel()

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -255,6 +256,21 @@ func TestSilentClientTimesOut(t *testing.T) {
 	_, s, _ := f.join(t) // the client does not read, so the pings are not answered
 	require.ErrorIs(t, s.waitClosed(t), ErrReadTimeout)
 	require.EqualValues(t, 1, f.metric(t, "read_timeouts_total"))
+}
+
+func TestClientThatTalksIsNotPinged(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.PingInterval = 10 * time.Millisecond })
+	var pings atomic.Int32
+	c := f.dial(t, "/rtc", queryV0(t), &websocket.DialOptions{OnPingReceived: func(context.Context, []byte) bool { pings.Add(1); return false }})
+	conn := f.session(t).conn(t)
+	require.NotNil(t, c.recv().GetJoin())
+	require.Eventually(t, func() bool { return conn.lastReceived.Load() != 0 }, patience, time.Millisecond)
+	conn.lastReceived.Store(time.Now().Add(time.Hour).UnixNano()) // as if a message had always just arrived
+	conn.SendRefreshToken("after the earlier pings")
+	c.recv()
+	before := pings.Load()
+	c.ws.CloseRead(t.Context())
+	require.Never(t, func() bool { return pings.Load() > before+1 }, 100*time.Millisecond, 10*time.Millisecond, "one may have been under way")
 }
 
 func TestPongsKeepTheConnection(t *testing.T) {

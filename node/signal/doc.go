@@ -22,7 +22,7 @@
 //   - reader, 1 per connection: reads frames and calls the Session; ends with the connection. It is not the HTTP handler's goroutine, which
 //     returns after the upgrade.
 //   - writer, 1 per connection: writes the queued messages, and unsolicited pongs while there are none; ends after closing the connection.
-//   - keepalive, 1 per connection: sends a WebSocket ping every Config.PingInterval; ends with the writer.
+//   - keepalive, 1 per connection: pings a silent client every Config.PingInterval; ends with the writer.
 //   - Server.Run, 1: waits for the shutdown, tells all clients to reconnect, and waits for the goroutines above.
 //
 // # Units and limits
