@@ -32,6 +32,8 @@ type Trial struct {
 	Kept       bool     `json:"kept"`               // all participants kept their IDs, and no track ended for anybody
 	Violations []string `json:"violations,omitempty"`
 
+	LastMissing string `json:"last_missing,omitempty"` // what kept the call from being whole sooner
+
 	FalseStarts []string `json:"false_starts,omitempty"` // why the callers had to join again before the fault
 }
 

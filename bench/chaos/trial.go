@@ -77,6 +77,7 @@ func (r *run) trial(ctx context.Context, number int, s step) (Trial, error) {
 		return t.Trial, err
 	}
 	ended := time.Now()
+	t.LastMissing = ""
 	after, whole, broken := t.awaitWhole(ctx, wholeWithin)
 	if broken != nil {
 		t.violate(broken)
@@ -169,7 +170,7 @@ func (t *trial) awaitWhole(ctx context.Context, within time.Duration) (v view, s
 			err = disagreement(t.statuses(), t.room, v.ids())
 		}
 		if err != nil {
-			since = time.Now()
+			since, t.LastMissing = time.Now(), err.Error()
 		} else if time.Since(since) < wholeFor {
 			err = errors.New("the call has only just become whole")
 		}
