@@ -237,6 +237,13 @@ func (s *Sender) replay(encoding, maxBytes int, now time.Duration, buf *scratch)
 		return false
 	}
 	s.mu.Lock()
+	if s.repeatsStalledLocked(packets[len(packets)-1].Arrival, now) {
+		s.mu.Unlock()
+		for _, p := range packets {
+			p.Release()
+		}
+		return false
+	}
 	s.rewriter.Replay(packets)
 	s.choice.gate.Open(s.choice.passing)
 	s.replays.pictureDropped = false
@@ -249,6 +256,15 @@ func (s *Sender) replay(encoding, maxBytes int, now time.Duration, buf *scratch)
 	}
 	s.down.wake() // sends a sender report for the new timestamps
 	return true
+}
+
+// stalledAfter is the time without a packet after which a stream counts as stalled.
+const stalledAfter = 300 * time.Millisecond
+
+// repeatsStalledLocked reports whether a paused picture would resume with nothing but old frames: its stream has stalled, and the client was sent
+// it until then. Chromium takes such frames for delay, and holds back the next live ones for seconds.
+func (s *Sender) repeatsStalledLocked(newest, now time.Duration) bool {
+	return s.rewriter.Current() == layers.NoEncoding && s.total.Packets > 0 && now-newest > stalledAfter && newest-s.sentAt < stalledAfter
 }
 
 // Replays are sent in small portions, as a burst could overflow the client's socket or a queue on the path. 10 packets

@@ -82,6 +82,26 @@ func TestSmallerPictureMeanwhile(t *testing.T) {
 	require.Equal(t, 1, x.s.rewriter.Current())
 }
 
+// A picture that was dropped while its publisher was silent is not replayed until the publisher sends again.
+func TestStalledStreamIsNotRepeated(t *testing.T) {
+	x := newBench(t, mesh.Video, 1, Binding{SSRC: 7, PayloadType: 96})
+	x.now = 10 * time.Second
+	x.write(0, true)
+	x.write(0, false)
+	x.drain(x.now)
+	sent := x.s.total.Packets
+	require.EqualValues(t, 2, sent)
+
+	x.now += time.Second
+	x.s.rewriter.SetTarget(layers.NoEncoding) // as when the client's path was lost, too
+	x.s.tick(x.now, x.buf)
+	require.Equal(t, sent, x.s.total.Packets)
+
+	x.write(0, false)
+	x.drain(x.now)
+	require.Equal(t, sent+3, x.s.total.Packets, "all since the keyframe")
+}
+
 // A thousand subscribers that join within a minute are recognised as many from the first ones on, by their rate.
 func TestStormOfJoinsBeginsWithFew(t *testing.T) {
 	const s = time.Second
