@@ -353,6 +353,32 @@ func TestCaptureTimeIsPassedOn(t *testing.T) {
 	})
 }
 
+// The playout delay of a room reaches clients, whichever side offers.
+func TestPlayoutDelayIsSent(t *testing.T) {
+	modes(t, func(t *testing.T, single bool) {
+		s := newSFM(t, nil)
+		alice := newClient(t, s, "PA_alice", single, nil)
+		bob := newClientOver(t, s, "PA_bob", single, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) {
+			c.more = func(m *webrtc.MediaEngine) error {
+				return m.RegisterHeaderExtension(webrtc.RTPHeaderExtensionCapability{URI: uriPlayoutDelay}, webrtc.RTPCodecTypeVideo)
+			}
+		})
+		bob.negotiate()
+		src := cam("V")
+		alice.ep.Expect(src)
+		alice.publish(src)
+		delayed := alice.source(src)
+		delayed.Playout = PlayoutDelay{Min: time.Second, Max: 2 * time.Second}
+		bob.ep.Subscribe(delayed)
+		bob.eventually("media", func() bool { return bob.count(string(src.ID)) > 5 })
+		bob.mu.Lock()
+		defer bob.mu.Unlock()
+		for _, p := range bob.got[string(src.ID)] {
+			require.Equal(t, []byte{6, 0x40, 200}, p.first)
+		}
+	})
+}
+
 func TestREDIsAgreedTo(t *testing.T) {
 	codec := func(pt webrtc.PayloadType, mime, fmtp string) webrtc.RTPCodecParameters {
 		return webrtc.RTPCodecParameters{PayloadType: pt, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: mime, SDPFmtpLine: fmtp}}

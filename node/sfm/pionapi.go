@@ -157,7 +157,7 @@ func newMediaEngine(receive, send bool) (*webrtc.MediaEngine, error) {
 	register(uriAudioLevel, true, true, audio)
 	register(uriAbsCaptureTime, true, true, audio, video)
 	register(rtpstream.DependencyDescriptorURI, true, true, video)
-	register(uriPlayoutDelay, false, true, video)
+	register(uriPlayoutDelay, receive && send, true, video) // where the client offers, the IDs are read from a receiver (agreedContext)
 	register(sdp.TransportCCURI, receive, send, video)
 	if receive {
 		for _, uri := range []string{sdp.SDESRTPStreamIDURI, sdp.SDESRepairRTPStreamIDURI, rtpstream.AllocationURI} {
