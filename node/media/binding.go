@@ -18,6 +18,7 @@ type Binding struct {
 	RED            Redundancy
 	Extensions     [3]ExtensionMap // forwarded header extensions; unused entries are zero
 	Playout        PlayoutExtension
+	PlayoutID      uint8 // ID of that extension if the node may choose the delay (playout.go); otherwise 0
 }
 
 // ExtensionMap maps the ID of a forwarded header extension from the publisher to the subscriber. Longer values than

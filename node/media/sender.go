@@ -83,6 +83,7 @@ type retransmission struct {
 	pictureEnd uint64        // newest packet that ended a picture, or was padding
 	rtt        time.Duration // 0 is unknown
 	lossAt     time.Duration // when the client last reported a loss; 0 is never
+	delay      repairDelay
 
 	nackedAt atomic.Int64      // when the client last sent a NACK; 0 is never
 	recent   recentRetransmits // owned by the worker
@@ -387,6 +388,7 @@ func (s *Sender) tick(now time.Duration, buf *scratch) (soon bool) {
 	changing := s.changeInputIfDue(now)
 	if s.kind == mesh.Video {
 		s.dropLatePicture(now)
+		s.updatePlayout(now)
 	} else {
 		s.updateRedundancy(now)
 	}

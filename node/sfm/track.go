@@ -92,7 +92,11 @@ func (t *localTrack) Bind(ctx webrtc.TrackLocalContext) (webrtc.RTPCodecParamete
 		if x.URI == sdp.TransportCCURI && x.ID > 0 && x.ID < 15 {
 			b.TWCCID = uint8(x.ID)
 		}
-		if x.URI == uriPlayoutDelay && x.ID > 0 && x.ID < 15 && t.playout != (PlayoutDelay{}) {
+		switch {
+		case x.URI != uriPlayoutDelay || x.ID <= 0 || x.ID >= 15:
+		case t.playout == PlayoutDelay{}:
+			b.PlayoutID = uint8(x.ID)
+		default:
 			b.Playout = media.PlayoutExtension{ID: uint8(x.ID), Value: t.playout.Encode()}
 		}
 	}

@@ -188,12 +188,15 @@ type Gaps struct {
 
 // Note records a gap. Gaps of several streams at the same time count as one, as one burst of losses hits them all.
 func (g *Gaps) Note(now time.Duration) {
-	if latest := g.at[(g.next+LosingGaps-1)%LosingGaps]; latest != 0 && now-latest < WatchEvery {
+	if latest := g.Latest(); latest != 0 && now-latest < WatchEvery {
 		return
 	}
 	g.at[g.next] = now
 	g.next = (g.next + 1) % LosingGaps
 }
+
+// Latest returns the time of the latest gap, or 0.
+func (g *Gaps) Latest() time.Duration { return g.at[(g.next+LosingGaps-1)%LosingGaps] }
 
 // Losing reports whether the client keeps losing packets.
 func (g *Gaps) Losing(now time.Duration) bool {

@@ -1,0 +1,67 @@
+package media
+
+import (
+	"time"
+
+	"github.com/meridian-sfu/meridian/node/media/loss"
+)
+
+// This file has a client show pictures later while it keeps missing packets. Browsers wait for about as long as whole pictures are late, so each
+// retransmission stops the picture. A room's own playout delay is never changed.
+
+const (
+	repairPlayout = 120 * time.Millisecond // two retransmissions on a short path, and about as long as browsers then hold back sound
+	playoutUp     = 30 * time.Millisecond  // each change stops or skips the picture for as long
+	playoutDown   = 10 * time.Millisecond
+	playoutEvery  = 250 * time.Millisecond // between two changes, at least
+	playoutFor    = 30 * time.Second       // after the client has stopped losing packets
+)
+
+// repairDelay is the least playout delay of a stream. It is guarded by the sender's mutex.
+type repairDelay struct {
+	gaps      loss.Gaps     // times of the latest NACKs
+	until     time.Duration // 0 if the client has never kept losing packets
+	changedAt time.Duration
+	least     time.Duration
+}
+
+// noteNACK records that the client misses a packet. It asks again for the same ones for a while, which counts once.
+func (d *repairDelay) noteNACK(now time.Duration) {
+	if now-d.gaps.Latest() < playoutEvery {
+		return
+	}
+	if d.gaps.Note(now); d.gaps.Losing(now) {
+		d.until = now + playoutFor
+	}
+}
+
+// advance moves the delay a step towards its goal.
+func (d *repairDelay) advance(now time.Duration) {
+	if now-d.changedAt < playoutEvery {
+		return
+	}
+	if d.changedAt = now; now < d.until {
+		d.least = min(d.least+playoutUp, repairPlayout)
+	} else {
+		d.least = max(d.least-playoutDown, 0)
+	}
+}
+
+// updatePlayout puts the delay into the packets. A browser keeps the latest value that it got, so 0 is sent, too. Without RTX headers must not change,
+// see stageRetransmission. The worker calls it.
+func (s *Sender) updatePlayout(now time.Duration) {
+	b := s.bound.Load()
+	if b == nil || b.PlayoutID == 0 || b.RTXSSRC == 0 || s.again.nackedAt.Load() == 0 {
+		return
+	}
+	s.mu.Lock()
+	d := &s.again.delay
+	d.advance(now)
+	used, least := d.until != 0, d.least
+	s.mu.Unlock()
+	if x := (PlayoutExtension{b.PlayoutID, PlayoutDelay{least, browserMaxPlayout}.Encode()}); used && x != b.Playout {
+		next := *b
+		next.Playout = x
+		s.bound.CompareAndSwap(b, &next) // fails if the stream was renegotiated; the next tick repeats it
+	}
+}
