@@ -75,12 +75,14 @@ export function defineStamps() {
         const s = stream(caller, end.getUint16(2), kind)
         const number = end.getUint32(4)
         const copy = `${number} ${frame.timestamp}`
-        if (frame.type === 'key') s.keyframeAt = performance.now()
+        if (frame.type === 'key') Object.assign(s, { keyframeAt: performance.now(), keyframe: frame.timestamp })
         if (!s.copies.has(copy)) { // or it is a retransmission, which the browser discards
+          // A replay has new timestamps, and may overtake the retransmission of an original.
+          const replayed = kind === 'video' && (performance.now() - s.keyframeAt <= replayMs || ((frame.timestamp - s.keyframe) | 0) < 0)
           const again = s.seen.has(number)
-          const lonePicture = !again && s.repeated === 1 && performance.now() - s.keyframeAt > replayMs
+          const lonePicture = !again && s.repeated === 1 && !s.replayed
           if (kind === 'audio' ? again : lonePicture) s.twice++
-          s.repeated = again ? s.repeated + 1 : 0
+          Object.assign(s, { repeated: again ? s.repeated + 1 : 0, replayed })
           if (kind === 'audio') arrived(s)
           s.seen.add(number)
           s.copies.add(copy)
