@@ -79,6 +79,23 @@ func TestReplayHoldsTheNewestKeyframeAndWhatFollowed(t *testing.T) {
 	require.Empty(t, g.replay())
 }
 
+// A sender that skips a replay for a newer keyframe completes the picture that it has begun, which must not be the replay's copy of the last live one.
+func TestReplayContinuesNoEarlierPicture(t *testing.T) {
+	g := newReplayRig(t)
+	g.frame(true)
+	g.frame(false)
+	for _, p := range g.begin(0) {
+		_, ok := g.r.Rewrite(p)
+		require.True(t, ok)
+		require.True(t, g.r.Continues(p))
+		p.Release()
+	}
+	for _, p := range g.begin(0) {
+		require.False(t, g.r.Continues(p))
+		p.Release()
+	}
+}
+
 func TestReplayIsBounded(t *testing.T) {
 	g := newReplayRig(t)
 	g.frame(true)

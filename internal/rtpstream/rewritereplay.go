@@ -74,6 +74,7 @@ func (r *Rewriter) Replay(packets []*Packet) {
 	m := &r.run(0).m
 	m.ts, m.replayed = end-newest.Timestamp, true
 	r.last.tsOffset = m.ts
+	r.last.captured = first.Timestamp - 1 // the replay may have the picture sent last, which it does not continue
 	r.replay = replay{until: newest.ExtSeq, frames: frames, releaseAt: ^uint64(0), behind: !r.started, lastArrival: newest.Arrival}
 }
 
