@@ -202,6 +202,9 @@ func (s *Source) Close() {
 // Done returns a channel that is closed with the source.
 func (s *Source) Done() <-chan struct{} { return s.done }
 
+// Producer returns the Feedback that the source was created with.
+func (s *Source) Producer() Feedback { return s.feedback }
+
 // Ender is a sink that is notified when a source it subscribed to ends. SourceEnded is called once per subscription, on the
 // goroutine that closes the source, and must not block. A sink that subscribed after the end is not notified: see Source.Done.
 type Ender interface{ SourceEnded() }

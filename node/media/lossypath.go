@@ -83,6 +83,7 @@ func (g *Downlink) queueReportedLosses(feedback []byte, now time.Duration) {
 	var memory [maxCopies]numberedPacket
 	for _, p := range g.bandwidth.takeLosses(feedback, memory[:0]) {
 		if s := g.senderOf(p.ssrc, now); s != nil && s.hasVideoRTX() { // the SSRC of a lost retransmission has no sender
+			s.noteLoss(false, now)
 			g.nacks.add(nackedPacket{sender: s, sequenceNumber: p.sequenceNumber, askedAt: now, unasked: true})
 			g.worker.schedule(g)
 		}

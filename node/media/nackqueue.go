@@ -53,9 +53,7 @@ func (g *Downlink) queueNACK(ssrc uint32, pairs []byte, now time.Duration) {
 	s.again.nackedAt.Store(int64(now))
 	if s.kind == mesh.Video {
 		g.bandwidth.expectLosses()
-		s.mu.Lock()
-		s.again.delay.noteNACK(now)
-		s.mu.Unlock()
+		s.noteLoss(true, now)
 	}
 	a := &g.nacks
 	a.mu.Lock()

@@ -7,7 +7,8 @@ import (
 )
 
 // This file has a client show pictures later while it keeps missing packets. Browsers wait for about as long as whole pictures are late, so each
-// retransmission stops the picture. A room's own playout delay is never changed.
+// retransmission stops the picture. Only losses between a client and this node count: a call between regions has delay enough. A room's own playout delay is
+// never changed.
 
 const (
 	repairPlayout = 120 * time.Millisecond // two retransmissions on a short path, and about as long as browsers then hold back sound
@@ -19,15 +20,19 @@ const (
 
 // repairDelay is the least playout delay of a stream. It is guarded by the sender's mutex.
 type repairDelay struct {
-	gaps      loss.Gaps     // times of the latest NACKs
+	gaps      loss.Gaps     // times of the latest losses
 	until     time.Duration // 0 if the client has never kept losing packets
 	changedAt time.Duration
 	least     time.Duration
 }
 
-// noteNACK records that the client misses a packet. It asks again for the same ones for a while, which counts once.
-func (d *repairDelay) noteNACK(now time.Duration) {
-	if now-d.gaps.Latest() < playoutEvery {
+// noteLoss records that the client misses a packet. It asks again for the same ones for a while, which counts once. With nack, the packet may have been
+// lost anywhere on its way.
+func (s *Sender) noteLoss(nack bool, now time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := &s.again.delay
+	if _, local := s.media.Producer().(*Receiver); nack && !local || now-d.gaps.Latest() < playoutEvery {
 		return
 	}
 	if d.gaps.Note(now); d.gaps.Losing(now) {

@@ -6,20 +6,27 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 const playoutID = 4
 
-// playoutDelays runs a stream for a while, in which the client sends a NACK at an interval, or none for 0. It returns each new least delay in its packets.
-func (c *lossyClient) playoutDelays(t *testing.T, length, nackEvery time.Duration) (delays []time.Duration) {
-	const step = 50 * time.Millisecond
+// playoutDelays runs a stream for a while, in which the client misses a packet at an interval, or none for 0. It was lost on the way to the client, or else
+// before this node. playoutDelays returns each new least delay in the packets.
+func (c *lossyClient) playoutDelays(t *testing.T, length, lossEvery time.Duration, toClient bool) (delays []time.Duration) {
+	const step = 40 * time.Millisecond // of a report
 	for passed := step; passed <= length; passed += step {
-		c.at += step
-		if nackEvery != 0 && passed%nackEvery == 0 {
-			c.say(t, nackOf(0))
-		}
 		c.s.updatePlayout(c.at)
-		if x := c.picture(1)[0].GetExtension(playoutID); x != nil {
+		p := c.picture(3)
+		if lossEvery != 0 && passed%lossEvery == 0 {
+			c.say(t, nackOf(p[1].SequenceNumber))
+			if toClient {
+				p = slices.Delete(p, 1, 2)
+			}
+		}
+		c.report(t, 0, p...)
+		if x := p[0].GetExtension(playoutID); x != nil {
 			delays = append(delays, time.Duration(int(x[0])<<4|int(x[1])>>4)*10*time.Millisecond)
 		}
 	}
@@ -37,20 +44,32 @@ func newPlayoutClient(t *testing.T, change func(*Binding)) *lossyClient {
 func TestPicturesAreShownLaterWhileAClientKeepsLosingPackets(t *testing.T) {
 	const ms = time.Millisecond
 	c := newPlayoutClient(t, func(b *Binding) { b.PlayoutID = playoutID })
-	require.Empty(t, c.playoutDelays(t, 20*time.Second, 5*time.Second), "rare losses")
-	require.Empty(t, c.playoutDelays(t, 10*time.Second, 0))
-	require.Empty(t, c.playoutDelays(t, 500*ms, 100*ms), "the same packet is asked for again")
+	require.Empty(t, c.playoutDelays(t, 10*time.Second, time.Second, false), "losses between nodes")
+	require.Empty(t, c.playoutDelays(t, 20*time.Second, 5*time.Second, true), "rare losses")
+	require.Empty(t, c.playoutDelays(t, 10*time.Second, 0, true))
+	require.Empty(t, c.playoutDelays(t, 480*ms, 80*ms, true), "one burst")
 
-	require.Subset(t, c.playoutDelays(t, 6*time.Second, time.Second), []time.Duration{30 * ms, 60 * ms, 90 * ms, repairPlayout})
-	require.Equal(t, []time.Duration{repairPlayout}, c.playoutDelays(t, playoutFor-time.Second, 0))
+	require.Subset(t, c.playoutDelays(t, 6*time.Second, time.Second, true), []time.Duration{30 * ms, 60 * ms, 90 * ms, repairPlayout})
+	require.Equal(t, []time.Duration{repairPlayout}, c.playoutDelays(t, playoutFor-time.Second, 0, true))
 
-	down := c.playoutDelays(t, 5*time.Second, 0)
+	down := c.playoutDelays(t, 5*time.Second, 0, true)
 	require.Len(t, down, int(repairPlayout/playoutDown)+1)
 	require.Zero(t, down[len(down)-1])
-	require.Equal(t, []time.Duration{0}, c.playoutDelays(t, time.Second, 0), "browsers keep the latest value")
+	require.Equal(t, []time.Duration{0}, c.playoutDelays(t, time.Second, 0, true), "browsers keep the latest value")
 }
 
 func TestLossesLeaveThePlayoutDelayOfARoomAlone(t *testing.T) {
 	c := newPlayoutClient(t, func(b *Binding) { b.Playout = PlayoutExtension{playoutID, PlayoutDelay{Min: time.Second}.Encode()} })
-	require.Equal(t, []time.Duration{time.Second}, c.playoutDelays(t, 10*time.Second, time.Second))
+	require.Equal(t, []time.Duration{time.Second}, c.playoutDelays(t, 10*time.Second, time.Second, true))
+}
+
+func TestLossesOfAPublisherAtThisNodeDelayPictures(t *testing.T) {
+	c := newPlayoutClient(t, func(b *Binding) { b.PlayoutID = playoutID })
+	c.s.media = c.in.NewReceiver(mesh.Source{ID: "TR_L", Kind: mesh.Video}, nil, nil).Media
+	for range 5 {
+		c.at += time.Second
+		c.say(t, nackOf(0))
+		c.s.updatePlayout(c.at)
+	}
+	require.Equal(t, PlayoutExtension{playoutID, PlayoutDelay{Min: 2 * playoutUp}.Encode()}, c.s.bound.Load().Playout)
 }
