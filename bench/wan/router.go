@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/machine"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -84,7 +85,7 @@ func (r *router) run() {
 	defer close(r.done)
 	// The thread's CPU time is the router's. The goroutine never unlocks it, so the thread ends with its priority.
 	runtime.LockOSThread()
-	prefer()
+	machine.Prefer(1)     // programs in the hosts must not delay their network
 	before := threadCPU() // the thread may have run other goroutines before
 	for passes := 0; ; passes++ {
 		wait := time.Duration(-1) // until a packet arrives

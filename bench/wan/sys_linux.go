@@ -114,15 +114,6 @@ func (w *waiter) stop() {
 
 func (w *waiter) close() { _ = unix.Close(int(w.fds[len(w.fds)-1].Fd)) }
 
-// prefer gives this thread real-time priority, or the highest ordinary one if that is not permitted: programs in the hosts must not
-// delay their network. Without either, a busy machine delays packets.
-func prefer() {
-	attr := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
-	if err := unix.SchedSetAttr(0, &attr, 0); err != nil {
-		_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), -20)
-	}
-}
-
 // threadCPU returns the CPU time of this thread.
 func threadCPU() time.Duration {
 	var r unix.Rusage

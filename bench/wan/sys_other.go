@@ -25,4 +25,3 @@ func closeDevice(int) error                         { return errPlatform }
 func readDevice(int, []byte) int                    { return 0 }
 func writeDevice(int, []byte) bool                  { return false }
 func threadCPU() time.Duration                      { return 0 }
-func prefer()                                       {}
