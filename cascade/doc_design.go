@@ -56,7 +56,8 @@
 //
 // Small links, where the budget earns more than 27 bytes for a hundred of media, have windows of up to 0.8 of the round
 // trip: a picture that is repaired after 100 ms still does not stand until a retransmission comes. Audio has up to four
-// copies there, each 15 ms behind the one before, because the ear waits less. A small link that loses a packet counts
+// copies there, each 15 ms behind the one before, because the ear waits less. They take a quarter of the budget at most,
+// or audio's share of the media, so that the cameras of several speakers keep their parity. A small link that loses a packet counts
 // as a poor one for its first ten seconds. Second copies of video would leave fewer packets later than 60 ms but ten
 // times as many later than 150 ms.
 //

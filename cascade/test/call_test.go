@@ -1,6 +1,8 @@
 package test
 
 import (
+	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -32,6 +34,8 @@ func (a *arrivals) WritePacket(p *rtpstream.Packet) {
 type calling struct {
 	loss, burst float64
 	rate        int // of the camera, bits per second
+	people      int // who send over the link; 0 means one
+	redundant   int // bytes of an audio packet that repeats the one before, as browsers send them; 0: plain ones
 	length      time.Duration
 	seed        uint64
 }
@@ -64,27 +68,34 @@ func (c calling) run(t *testing.T) (frozen time.Duration, lateAudio float64) {
 			b.Remote(linktest.Room, cam.MeshSource(), "a").Media().Subscribe(sink).SetDemand(linktest.AllLayers(0))
 			return cam, sink
 		}
-		cam, seen := watch("TR_V", false)
-		mic, heard := watch("TR_A", true)
-		mic.Size = 90
-		time.Sleep(3 * time.Second)
-		pictures, spoken := c.film(cam, mic)
-		time.Sleep(2 * time.Second)
-		frozen = seen.frozen(pictures)
-		late := 0
-		for i, at := range spoken {
-			if came, ok := heard.came[uint16(i)]; !ok || came.Sub(at) > callOneWay+60*ms {
-				late++
-			}
+		people := max(c.people, 1)
+		results := make([]func(), people)
+		var filming sync.WaitGroup
+		for i := range people {
+			cam, seen := watch(fmt.Sprint("TR_V", i), false)
+			mic, heard := watch(fmt.Sprint("TR_A", i), true)
+			mic.Size = cmp.Or(c.redundant, 90)
+			filming.Go(func() {
+				time.Sleep(3*time.Second + time.Duration(uint64(i)*(7+11*c.seed))*ms%callFrame)
+				pictures, spoken := c.film(cam, mic, uint64(i))
+				results[i] = func() {
+					frozen += seen.frozen(pictures) / time.Duration(people)
+					lateAudio += heard.late(spoken, c.redundant > 0) / float64(people)
+				}
+			})
 		}
-		lateAudio = float64(late) / float64(len(spoken))
+		filming.Wait()
+		time.Sleep(2 * time.Second)
+		for _, add := range results {
+			add()
+		}
 	})
 	return frozen, lateAudio
 }
 
 // film sends pictures in three temporal layers, and audio.
-func (c calling) film(cam, mic *linktest.Camera) (pictures []picture, spoken []time.Time) {
-	rng := rand.New(rand.NewPCG(c.seed, 3))
+func (c calling) film(cam, mic *linktest.Camera, person uint64) (pictures []picture, spoken []time.Time) {
+	rng := rand.New(rand.NewPCG(c.seed, 3+10*person))
 	start := time.Now()
 	type due struct {
 		at   time.Time
@@ -114,6 +125,21 @@ func (c calling) film(cam, mic *linktest.Camera) (pictures []picture, spoken []t
 		time.Sleep(ms / 2)
 	}
 	return pictures, spoken
+}
+
+// late returns the share of audio that was more than 60 ms late.
+func (a *arrivals) late(spoken []time.Time, redundant bool) float64 {
+	late := 0
+	for i, at := range spoken {
+		inTime := func(packet int) bool {
+			came, ok := a.came[uint16(packet)]
+			return ok && came.Sub(at) <= callOneWay+60*ms
+		}
+		if !inTime(i) && (!redundant || !inTime(i+1)) {
+			late++
+		}
+	}
+	return float64(late) / float64(len(spoken))
 }
 
 // frozen returns the sum of the freezes of more than 200 ms, once the path is known.
@@ -152,6 +178,7 @@ func TestSmallCallOverAnOcean(t *testing.T) {
 		"bursts of 4":             {calling{loss: 0.05, burst: 4, rate: 490e3}, 0.008, 0.006},
 		"bursts of 8":             {calling{loss: 0.1, burst: 8, rate: 490e3}, 0.025, 0.025},
 		"bursts of 4, 2 Mbit/s":   {calling{loss: 0.05, burst: 4, rate: 2e6}, 0.035, 0.012},
+		"two people, bursts of 8": {calling{loss: 0.1, burst: 8, rate: 540e3, people: 2, redundant: 220}, 0.11, 0.02},
 		"each for itself":         {calling{loss: 0.02, burst: 1, rate: 490e3}, 0.001, 0.001},
 		"each for itself, slowly": {calling{loss: 0.02, burst: 1, rate: 100e3}, 0.001, 0.001},
 	} {

@@ -8,20 +8,35 @@ const (
 	copyAll     = 0.3 // bytes of repair for each byte of media, beyond the share of a large link, from which on they do not limit the copies
 	copyAtLeast = 1   // copies if few packets are sent …
 	copyFewer   = 40  // … in a window; in a larger one, short parity symbols protect audio at a lower cost
+
+	copyShare         = 0.25     // of the bytes for repair at most, or audio's share of the media: more would leave too little parity for several cameras
+	audioAverageBytes = 64 << 10 // bytes of media over which the share of audio is averaged
 )
 
 // Copier decides how many copies a packet of audio has. It has no lock and no clock.
 type Copier struct {
-	mean float64 // mean number of copies for each packet
-	rest float64 // fraction of a copy that the packets so far have left
+	mean  float64 // mean number of copies for each packet
+	audio float64 // share of the latest bytes of media that were audio
+	rest  float64 // fraction of a copy that the packets so far have left
 }
 
 // Plan sets the mean number of copies, from the bytes of repair for each byte of media, Plan.Bursty and the number
 // of packets in a window.
 func (c *Copier) Plan(perByte, bursty float64, packets int) {
 	c.mean = min((2+perByte)*surplus(perByte, copyAll)*bursty, MaxCopies)
+	if most := max(copyShare, c.audio) * perByte; c.mean*c.audio > most {
+		c.mean = most / c.audio
+	}
 	if packets < copyFewer {
 		c.mean = max(c.mean, copyAtLeast)
+	}
+}
+
+// Count notes a packet of media.
+func (c *Copier) Count(audio bool, bytes int) {
+	weight := float64(bytes) / audioAverageBytes
+	if c.audio -= c.audio * weight; audio {
+		c.audio += weight
 	}
 }
 

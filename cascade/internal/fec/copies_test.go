@@ -45,3 +45,18 @@ func TestRepairHasNoSteps(t *testing.T) {
 	require.InDelta(t, burstShare, parity, 0.01)
 	require.InDelta(t, slideBurstAge, window, float64(ms))
 }
+
+func TestCopiesOfAudioLeaveParityForVideo(t *testing.T) {
+	copies := func(audio, video float64) float64 { // bits per second
+		var c Copier
+		for range 2000 {
+			c.Count(true, int(audio/1000))
+			c.Count(false, int(video/1000))
+		}
+		c.Plan(worthAt(audio+video), 1, MaxPackets)
+		return c.mean
+	}
+	require.InDelta(t, MaxCopies, copies(50e3, 300e3), 0.01)
+	require.InDelta(t, MaxCopies, copies(200e3, 0), 0.01, "there is no video")
+	require.InDelta(t, copyShare*RepairRate/200e3, copies(200e3, 1e6), 0.1)
+}

@@ -112,6 +112,7 @@ func (s *Sender) Loss(now time.Duration) (path fec.Plan, known bool) {
 // addRepair adds a packet that is sent to the parity, and schedules copies of audio. s.mu is held.
 func (s *Sender) addRepair(it *item, now time.Duration) {
 	r := &s.repair
+	r.copier.Count(it.class == wire.ClassAudio, len(it.rtp()))
 	switch {
 	case !r.copying || it.flow.Duplicate.Load():
 	case it.class == wire.ClassAudio:
