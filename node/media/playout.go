@@ -7,8 +7,8 @@ import (
 )
 
 // This file has a client show pictures later while it keeps missing packets. Browsers wait for about as long as whole pictures are late, so each
-// retransmission stops the picture. Only losses between a client and this node count: a call between regions has delay enough. A room's own playout delay is
-// never changed.
+// retransmission stops the picture. A call between regions has delay enough, so losses between nodes count only if their repair is so late
+// that the picture freezes. A room's own playout delay is never changed.
 
 const (
 	repairPlayout = 120 * time.Millisecond // two retransmissions on a short path, and about as long as browsers then hold back sound
@@ -16,12 +16,15 @@ const (
 	playoutDown   = 10 * time.Millisecond
 	playoutEvery  = 250 * time.Millisecond // between two changes, at least
 	playoutFor    = 30 * time.Second       // after the client has stopped losing packets
+
+	freezeTicks = 130 * 90 // a packet that is this far behind the newest one, at video's 90 kHz, has frozen the picture (webrtc-stats, freezeCount)
 )
 
 // repairDelay is the least playout delay of a stream. It is guarded by the sender's mutex.
 type repairDelay struct {
 	gaps      loss.Gaps     // times of the latest losses
 	until     time.Duration // 0 if the client has never kept losing packets
+	frozeAt   time.Duration // when a packet last came too late
 	changedAt time.Duration
 	least     time.Duration
 }
@@ -38,6 +41,17 @@ func (s *Sender) noteLoss(nack bool, now time.Duration) {
 	if d.gaps.Note(now); d.gaps.Losing(now) {
 		d.until = now + playoutFor
 	}
+}
+
+// noteLate records a packet of an earlier picture, which is so many ticks of the clock behind the newest. One freeze alone changes nothing.
+func (d *repairDelay) noteLate(ticks int32, now time.Duration) {
+	if ticks < freezeTicks || now-d.frozeAt < playoutEvery {
+		return
+	}
+	if d.frozeAt != 0 && now-d.frozeAt < loss.LosingFor {
+		d.until = now + playoutFor
+	}
+	d.frozeAt = now
 }
 
 // advance moves the delay a step towards its goal.

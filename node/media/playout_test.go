@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 const playoutID = 4
@@ -72,4 +73,31 @@ func TestLossesOfAPublisherAtThisNodeDelayPictures(t *testing.T) {
 		c.s.updatePlayout(c.at)
 	}
 	require.Equal(t, PlayoutExtension{playoutID, PlayoutDelay{Min: 2 * playoutUp}.Encode()}, c.s.bound.Load().Playout)
+}
+
+func TestRepairsBetweenNodesDelayPicturesOnlyIfTheyFreeze(t *testing.T) {
+	for _, tc := range []struct {
+		picturesLate uint16 // at 30 a second
+		every        time.Duration
+		delayed      bool
+	}{{5, time.Second, true}, {2, time.Second, false}, {5, 10 * time.Second, false}} {
+		c := newPlayoutClient(t, func(b *Binding) { b.PlayoutID = playoutID })
+		c.say(t, nackOf(0))
+		write := func(seq uint16) {
+			c.seq = seq
+			c.putAt(0, uint32(seq)*3000, true, append(rtpstream.VP8Descriptor{Start: true}.Append(nil), 1))
+			c.receive(1)
+		}
+		for range 3 {
+			c.at += tc.every
+			missing := c.seq + 1
+			for i := range tc.picturesLate {
+				write(missing + 1 + i)
+			}
+			write(missing)
+			c.seq += tc.picturesLate
+			c.s.updatePlayout(c.at)
+		}
+		require.Equal(t, tc.delayed, c.s.bound.Load().Playout.ID != 0, "%+v", tc)
+	}
 }

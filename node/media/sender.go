@@ -319,6 +319,9 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 		s.choice.gate.Open(s.choice.passing)
 		s.choice.gate.Pass(p)
 	}
+	if w.ExtSeq < s.again.pictureEnd && s.kind == mesh.Video {
+		s.again.delay.noteLate(int32(s.report.outTimestamp-w.Timestamp), now)
+	}
 	marker := s.choice.gate.Last(p)
 	if marker {
 		s.again.pictureEnd = max(s.again.pictureEnd, w.ExtSeq)
