@@ -43,6 +43,10 @@ type Config struct {
 	// count from our latest message (JavaScript, Rust), others from their next ping (Swift, Android). Default 1 s and 2 s.
 	ClientPingInterval time.Duration
 	ClientPingTimeout  time.Duration
+	// RarePingInterval replaces ClientPingInterval for the JavaScript SDK, which is content with unsolicited pongs, and for the Go SDK, which has no
+	// timeout. Each ping wakes the node, whereas such pongs leave in batches. Default 3 s: a client keeps the interval when it resumes, and nodes of
+	// earlier releases send no pongs after 2 s without a message. 0: no difference between SDKs.
+	RarePingInterval time.Duration
 	// QuietInterval is the time without a message to a client after which it gets an unsolicited pong, so that it does not resume while the
 	// connection works. LossyInterval replaces it for clients whose link loses packets. Default 1.2 s, which answers to pings do not reach, and
 	// 100 ms.
@@ -68,6 +72,7 @@ func DefaultConfig() Config {
 		ShutdownTimeout:    8 * time.Second,
 		ClientPingInterval: time.Second,
 		ClientPingTimeout:  2 * time.Second,
+		RarePingInterval:   3 * time.Second,
 		QuietInterval:      1200 * time.Millisecond,
 		LossyInterval:      100 * time.Millisecond,
 	}
@@ -108,6 +113,14 @@ func (c *Config) Validate() error {
 	add(c.ClientPingInterval < time.Second, "ClientPingInterval is %v, at least 1s is needed", c.ClientPingInterval)
 	add(c.ClientPingTimeout <= c.ClientPingInterval, "ClientPingTimeout %v must be longer than ClientPingInterval %v", c.ClientPingTimeout, c.ClientPingInterval)
 	return errors.Join(problems...)
+}
+
+// pingInterval returns the time between two pings of a client.
+func (c *Config) pingInterval(sdk string) time.Duration {
+	if sdk == "js" || sdk == "go" {
+		return max(c.RarePingInterval, c.ClientPingInterval)
+	}
+	return c.ClientPingInterval
 }
 
 func socketAddr(r *http.Request) netip.Addr {

@@ -46,9 +46,10 @@ type Conn struct {
 	ws  *websocket.Conn
 	raw net.Conn // the socket under ws; closing it is the only way to interrupt a close handshake
 
-	text         atomic.Bool  // the client's last frame was text, so it is answered in JSON
-	lastReceived atomic.Int64 // when the last frame came from the client, in Unix nanoseconds
-	loss         lossDetector // owned by the reader
+	pingInterval time.Duration // of the client
+	text         atomic.Bool   // the client's last frame was text, so it is answered in JSON
+	lastReceived atomic.Int64  // when the last frame came from the client, in Unix nanoseconds
+	loss         lossDetector  // owned by the reader
 	pace         pace
 	lossyUntil   atomic.Int64 // the link counts as lossy until then, in Unix nanoseconds
 	wake         chan struct{}
@@ -73,8 +74,8 @@ type outgoing struct {
 }
 
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
-func newConn(cfg *Config, m *metrics, ws *websocket.Conn, raw net.Conn) *Conn {
-	c := &Conn{cfg: cfg, m: m, ws: ws, raw: raw, wake: make(chan struct{}, 1)}
+func newConn(cfg *Config, m *metrics, ws *websocket.Conn, raw net.Conn, sdk string) *Conn {
+	c := &Conn{cfg: cfg, m: m, ws: ws, raw: raw, pingInterval: cfg.pingInterval(sdk), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(c.writeLoop)
 	c.wg.Go(c.keepalive)
@@ -199,10 +200,10 @@ func (c *Conn) writeLoop() {
 		select {
 		case <-c.wake:
 		case <-idle.C:
-			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.cfg.ClientPingTimeout {
+			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.pingInterval+c.cfg.ClientPingTimeout-c.cfg.ClientPingInterval {
 				c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}})
 			}
-			idle.Reset(c.pongInterval())
+			idle.Reset(c.untilPong())
 			continue
 		case <-c.ctx.Done():
 			return
@@ -223,7 +224,7 @@ func (c *Conn) writeLoop() {
 				c.writeFailed(err)
 				return
 			}
-			idle.Reset(c.pongInterval())
+			idle.Reset(c.untilPong())
 		}
 	}
 }

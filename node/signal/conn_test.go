@@ -320,6 +320,22 @@ func TestUnsolicitedPongs(t *testing.T) {
 	}, patience, time.Millisecond)
 }
 
+// SDKs that count from their next ping have to send one often. The others get pongs for the whole time between two.
+func TestPingIntervalDependsOnTheSDK(t *testing.T) {
+	for sdk, seconds := range map[string]int32{"js": 60, "go": 60, "swift": 1, "android": 1, "": 1} {
+		f := newFixture(t, func(c *Config) { c.QuietInterval, c.RarePingInterval = 10*time.Millisecond, time.Minute })
+		c := f.dial(t, "/rtc", queryV0(t, "sdk", sdk))
+		conn := f.session(t).conn(t)
+		require.Equal(t, seconds, c.recv().GetJoin().GetPingInterval(), sdk)
+		if seconds > 1 {
+			require.NotZero(t, c.recv().GetPong())
+			conn.lastReceived.Store(time.Now().Add(-10 * time.Second).UnixNano())
+			before := f.metric(t, "messages_total", "out", "pong")
+			require.Eventually(t, func() bool { return f.metric(t, "messages_total", "out", "pong") > before+3 }, patience, time.Millisecond)
+		}
+	}
+}
+
 func TestCloseSendsTheQueueFirst(t *testing.T) {
 	f := newFixture(t)
 	c, s, conn := f.join(t)

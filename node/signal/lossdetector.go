@@ -48,17 +48,22 @@ func (c *Conn) observePing(req *livekit.SignalRequest) {
 	default:
 		return
 	}
-	c.loss.observe(time.Now(), rtt, c.cfg.ClientPingInterval)
+	c.loss.observe(time.Now(), rtt, c.pingInterval)
 	c.lossyUntil.Store(c.loss.lossyUntil.UnixNano())
 }
 
-// pongInterval returns the time without a message to the client after which it gets an unsolicited pong.
+// pongSteps is the number of times in an interval at which unsolicited pongs leave. Those of many clients then share a wake-up, but not so many that
+// media has to wait for them.
+const pongSteps = 24
+
+// untilPong returns the time without a message to the client after which it gets an unsolicited pong.
 //
 // A client resumes if an answer to its ping is missing for too long. TCP retransmits a lost packet only after a timeout, which doubles each
 // time, unless later packets arrive and reveal the loss at once. So a client on a lossy link gets pongs more often.
-func (c *Conn) pongInterval() time.Duration {
-	if time.Now().UnixNano() < c.lossyUntil.Load() {
-		return c.cfg.LossyInterval
+func (c *Conn) untilPong() time.Duration {
+	now, interval := time.Now().UnixNano(), c.cfg.QuietInterval
+	if now < c.lossyUntil.Load() {
+		interval = c.cfg.LossyInterval
 	}
-	return c.cfg.QuietInterval
+	return interval - time.Duration(now)%max(interval/pongSteps, 1)
 }

@@ -26,7 +26,7 @@ func (c *Conn) SendJoin(r JoinResponse) {
 		ClientConfiguration:  clientConfiguration(r.ForceRelay),
 		ServerRegion:         info.Region,
 		PingTimeout:          int32(seconds(c.cfg.ClientPingTimeout)),
-		PingInterval:         int32(seconds(c.cfg.ClientPingInterval)),
+		PingInterval:         int32(seconds(c.pingInterval)),
 		ServerInfo:           info,
 		SifTrailer:           r.SIFTrailer,
 		EnabledPublishCodecs: c.cfg.codecs(),

@@ -208,7 +208,7 @@ func TestJoinV0(t *testing.T) {
 	require.Equal(t, "1.13.3", join.GetServerVersion())
 	require.Equal(t, "0.1.0", join.GetServerInfo().GetDebugInfo())
 	require.EqualValues(t, 17, join.GetServerInfo().GetProtocol())
-	require.EqualValues(t, 1, join.GetPingInterval())
+	require.EqualValues(t, 3, join.GetPingInterval())
 	require.EqualValues(t, 2, join.GetPingTimeout())
 	require.Equal(t, "video/VP8", join.GetEnabledPublishCodecs()[0].GetMime())
 
