@@ -103,7 +103,7 @@ func (s *signalling) receive(ctx context.Context) (*livekit.SignalResponse, erro
 	return m, nil
 }
 
-// ping sends pings until ctx ends, as often as the server asks for, like SDKs.
+// ping sends pings until ctx ends, as often as the server asks for and in both forms, like browsers.
 func (s *signalling) ping(ctx context.Context) {
 	interval := pingInterval
 	if asked := s.join.GetPingInterval(); asked > 0 {
@@ -117,8 +117,9 @@ func (s *signalling) ping(ctx context.Context) {
 			return
 		case <-tick.C:
 			now := time.Now().UnixMilli()
+			former := &livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: now}} //nolint:staticcheck // livekit-client still sends it
 			m := &livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: &livekit.Ping{Timestamp: now}}}
-			if s.send(ctx, m) != nil {
+			if s.send(ctx, former) != nil || s.send(ctx, m) != nil {
 				return
 			}
 		}
