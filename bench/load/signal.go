@@ -117,7 +117,7 @@ func (s *signalling) ping(ctx context.Context) {
 			return
 		case <-tick.C:
 			now := time.Now().UnixMilli()
-			former := &livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: now}} //nolint:staticcheck // livekit-client still sends it
+			former := &livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: now}}
 			m := &livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: &livekit.Ping{Timestamp: now}}}
 			if s.send(ctx, former) != nil || s.send(ctx, m) != nil {
 				return
