@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node/room"
 )
 
 // A participant whose node drains keeps its ID and those of its sources on the next node, and nobody sees it leave.
@@ -29,6 +31,31 @@ func TestMovedParticipantKeepsItsIDs(t *testing.T) {
 	alice.gets(t, bob)
 	require.Equal(t, sid, alice.LocalParticipant.SID())
 	require.Zero(t, missed.Load(), "bob saw alice leave")
+}
+
+// A participant's record names its new node before its media is there, if its former node has given it up. Who subscribes meanwhile gets the media
+// when it comes.
+func TestSubscriberOfMovedParticipantWithoutMediaYet(t *testing.T) {
+	nodes := startMesh(t, "us-east", "eu-west")
+	before := join(t, nodes[0], "early", "alice", personOptions{})
+	bob := join(t, nodes[1], "early", "bob", personOptions{silent: true})
+	bob.gets(t, before)
+	sid := mesh.ParticipantID(before.LocalParticipant.SID())
+	claims := token.Claims{Identity: "alice", Participant: sid, Grant: token.Grant{RoomJoin: true, Room: "early"}}
+	jwt, err := token.Mint(testKey, testSecret, claims, time.Hour, time.Now())
+	require.NoError(t, err)
+
+	alice := joinWith(t, nodes[1], jwt, "alice", personOptions{silent: true})
+	before.Disconnect()
+	require.Eventually(t, func() bool {
+		var p mesh.Participant
+		nodes[1].rooms.Find("early").View(func(r *room.Room) { p, _ = r.Participant(sid) })
+		return p.Node == nodes[1].cfg.ID
+	}, patience, 10*time.Millisecond)
+	carol := join(t, nodes[1], "early", "carol", personOptions{silent: true})
+	alice.publish(t)
+	carol.gets(t, alice)
+	bob.gets(t, alice)
 }
 
 // A client that names somebody else's participant, or brings a token of an earlier session, does not resume, on any node. Nobody else notices.

@@ -239,6 +239,9 @@ func (r *Room) attachMedia(s *Session, publisher mesh.Participant, source mesh.S
 	if s.media[source.ID] || !s.signalling.peer.watches(publisher.Identity) {
 		return
 	}
+	if from := r.sessions[publisher.ID]; from != nil && !from.arriving() && from.awaits(source.ID) {
+		return // followSources attaches it
+	}
 	if !r.subscribeTo(s, publisher, source.ID, s.codecFor(publisher, source)) {
 		r.log.Warn("source without media", "source", source.ID, "participant", publisher.ID)
 	}

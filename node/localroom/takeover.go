@@ -322,6 +322,13 @@ func (r *Room) followSources(p mesh.Participant) {
 			r.followSource(p, *source, b.Source)
 		}
 	}
+	for _, source := range p.Sources { // who subscribed between the record and the media has none yet
+		for _, id := range r.state.Subscribers(source.ID) {
+			if s := r.sessions[id]; s != nil && s.endpoint != nil {
+				r.attachMedia(s, p, source)
+			}
+		}
+	}
 }
 
 // followSource does so for one codec of a source.
