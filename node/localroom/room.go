@@ -239,6 +239,9 @@ func (r *Room) attachMedia(s *Session, publisher mesh.Participant, source mesh.S
 	if s.media[source.ID] || !s.signalling.peer.watches(publisher.Identity) {
 		return
 	}
+	if latest, ok := r.state.Participant(publisher.ID); ok { // it may have moved while the subscriber had no endpoint
+		publisher.Node = latest.Node
+	}
 	if from := r.sessions[publisher.ID]; from != nil && !from.arriving() && from.awaits(source.ID) {
 		return // followSources attaches it
 	}
