@@ -41,6 +41,7 @@
 //   - A client that keeps losing packets, or whose publisher at this node does, is told to show pictures 120 ms after they were due,
 //     some 50 ms later than it would (playout.go). So is one whose picture a late repair between nodes has frozen twice in 8 s.
 //     After a move to another node it keeps that delay until it loses packets there.
+//   - After the node has stood still for a second, pictures begin anew 300 ms later (standstill.go).
 //   - Until a path is known 7 kB at most are under way, and everybody begins with the smallest picture. Pictures become larger
 //     one after the other below 30 Mbit/s. None begins a larger encoding with a quarter of its frames, shared screens excepted.
 //   - The last picture of a client outlives the estimate by a second: a browser without a processor looks like a path that

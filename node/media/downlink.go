@@ -51,6 +51,7 @@ type Downlink struct {
 	padWaitSince      time.Duration // since when a probe waits for the end of a picture; 0 if it does not
 	backlogged        []*Sender     // senders with a backlog
 	nextBandwidthTick time.Duration // when to call bandwidth.tick
+	videoFrom         time.Duration // no video is sent before; see standstill.go
 	inDelayedList     bool          // it is in the worker's delayed list
 }
 
@@ -163,6 +164,8 @@ func (g *Downlink) hasDelayed() bool {
 // sendOrHold sends a packet from the queue, or holds it behind a replay or in the pacer. It consumes the reference.
 func (g *Downlink) sendOrHold(it queuedPacket, now time.Duration, buf *scratch) {
 	switch {
+	case now < g.videoFrom && it.sender.kind == mesh.Video:
+		it.sender.noteSeen(it.packet, now)
 	case it.sender.backlog.pushBehind(it.packet):
 		it.sender.noteNewerKeyframe(it.packet)
 	case it.sender.kind == mesh.Video && (g.pacer.hasQueued() || !g.pacer.ready()):

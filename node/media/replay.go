@@ -220,16 +220,21 @@ func (s *Sender) dropLatePicture(now time.Duration) {
 		s.backlog.clear()
 	}
 	if current := s.rewriter.Current(); current != layers.NoEncoding && (stuck || late && current > s.choice.Limit.Encoding) {
-		s.rewriter.SetTarget(layers.NoEncoding)
-		s.choice.RestartPatience(now)
-		s.replays.pictureDropped = true
+		s.dropPictureLocked(now)
 	}
+}
+
+// dropPictureLocked stops the picture until a replay or a keyframe.
+func (s *Sender) dropPictureLocked(now time.Duration) {
+	s.rewriter.SetTarget(layers.NoEncoding)
+	s.choice.RestartPatience(now)
+	s.replays.pictureDropped = true
 }
 
 // replay sends the packets of an encoding since its latest keyframe, and continues with the encoding. It returns false
 // if there are none, or more than the given bytes. The source must already know the demand for the encoding.
 func (s *Sender) replay(encoding, maxBytes int, now time.Duration, buf *scratch) bool {
-	if s.bound.Load() == nil {
+	if s.bound.Load() == nil || now < s.down.videoFrom {
 		return false
 	}
 	packets := s.input.Load().media.Stream(uint8(encoding)).Replay(now, maxBytes, nil)

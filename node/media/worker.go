@@ -42,9 +42,10 @@ type worker struct {
 	lossy   []*Uplink   // guarded by mu; of clients that keep losing packets
 
 	// Owned by the goroutine run. lossyTimer is also reset by watch.
-	delayed      []*Downlink // clients with delayed packets
-	delayedTimer *time.Timer // runs while there are any
-	lossyTimer   *time.Timer // runs while lossy is not empty
+	ranAt        time.Duration // when clients were last served; 0 while there are none
+	delayed      []*Downlink   // clients with delayed packets
+	delayedTimer *time.Timer   // runs while there are any
+	lossyTimer   *time.Timer   // runs while lossy is not empty
 }
 
 func newWorker(f *Forwarder, number int) *worker {
@@ -193,7 +194,7 @@ func (w *worker) run(ctx context.Context) {
 		case <-w.memberAdded:
 			if resting {
 				look.Reset(controlInterval)
-				resting = false
+				resting, w.ranAt = false, 0
 			}
 			continue
 		case <-look.C:
@@ -202,7 +203,7 @@ func (w *worker) run(ctx context.Context) {
 			uplinks, publishers = w.sendFeedback(uplinks, false, buf)
 			if clients+publishers == 0 {
 				look.Stop() // an idle node does not wake up; memberAdded restarts the ticker
-				resting = true
+				resting, w.ranAt = true, 0
 			}
 			continue
 		case <-w.audioMissing:
@@ -264,6 +265,7 @@ func (w *worker) serve(g *Downlink, now time.Duration, buf *scratch, delayed boo
 
 // round serves all ready clients. It returns list, which is reusable memory.
 func (w *worker) round(now time.Duration, list []*Downlink, buf *scratch) []*Downlink {
+	w.noteRunning(now)
 	w.mu.Lock()
 	list, w.ready = w.ready, list[:0]
 	w.mu.Unlock()
@@ -283,6 +285,7 @@ func (w *worker) controlDue(list []*Downlink, buf *scratch) (_ []*Downlink, n in
 	list = append(list[:0], w.members...)
 	w.mu.Unlock()
 	now := w.forwarder.Now()
+	w.noteRunning(now)
 	for _, g := range list {
 		if g.isDue(now) {
 			w.serve(g, now, buf, false)
@@ -319,6 +322,7 @@ func (w *worker) sendDelayed(list []*Downlink, buf *scratch) []*Downlink {
 	clear(w.delayed)
 	w.delayed = w.delayed[:0]
 	now := w.forwarder.Now()
+	w.noteRunning(now)
 	for _, g := range list {
 		g.inDelayedList = false
 		w.serve(g, now, buf, true)

@@ -21,6 +21,10 @@ func TestWorkerPacesReplays(t *testing.T) {
 	w.add(g)
 	var list []*Downlink
 	round := func() { list = w.round(1, list, x.buf) }
+	sendDelayed := func() {
+		w.ranAt = 0 // it reads the real clock
+		list = w.sendDelayed(list, x.buf)
+	}
 	seq := -1
 	take := func(n int) {
 		t.Helper()
@@ -49,10 +53,10 @@ func TestWorkerPacesReplays(t *testing.T) {
 	round()
 	take(0)
 	require.Len(t, w.delayed, 1, "once")
-	list = w.sendDelayed(list, x.buf)
+	sendDelayed()
 	take(backlogStep + 3)
 	require.Len(t, w.delayed, 1)
-	list = w.sendDelayed(list, x.buf)
+	sendDelayed()
 	take(past - backlogFirst - backlogStep)
 	require.Empty(t, w.delayed)
 	x.write(0, false, 1)
@@ -64,6 +68,7 @@ func TestWorkerPacesReplays(t *testing.T) {
 	round()
 	take(1)
 	x.s.recoverPicture(x.now)
+	w.ranAt = x.now
 	list = w.round(x.now, list, x.buf)
 	take(backlogFirst)
 	require.NotEmpty(t, x.s.backlog.packets)
@@ -73,7 +78,7 @@ func TestWorkerPacesReplays(t *testing.T) {
 	x.write(0, false, 1)
 	w.schedule(g)
 	round()
-	_ = w.sendDelayed(list, x.buf)
+	sendDelayed()
 	take(0)
 	require.Empty(t, w.delayed)
 	g.Close()
