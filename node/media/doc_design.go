@@ -3,9 +3,10 @@
 // # Packets gather
 //
 // Waking up costs more than forwarding. Readers let packets gather for two milliseconds, workers begin rounds 1.5 ms apart; that
-// is most of the median delay. Three milliseconds would save a tenth of the messages and miss the 2.5 ms a busy node keeps. All
-// runs of packets are read before a reader rests, else packets are lost. Clients' packets come to sockets that Go's poller does
-// not know, because the poller wakes a thread for each packet.
+// is most of the median delay. Five milliseconds would save a fifth of the processor time in small rooms and with microphones,
+// none with one camera, and add 1.3 ms to the median, which misses the 2.5 ms a busy node keeps. All runs of packets are read
+// before a reader rests, else packets are lost. Clients' packets come to sockets that Go's poller does not know, because the
+// poller wakes a thread for each packet.
 //
 // Each worker has a socket of its own in the group that shares the address, because writes to one socket take turns in Go. A
 // client has one worker, so its packets stay in order. While a socket's buffer is full its worker waits, 50 ms at most, and
