@@ -69,6 +69,7 @@ describe('the app', () => {
     assert.deepEqual(await Promise.all([alice, bob, chandra].map(async (p) => (await p.stats()).region)), ['us-east', 'eu-west', 'ap-south'])
     assert.deepEqual(await alice.page.evaluate(() => [...document.querySelectorAll('audio')].map((a) => a.muted)), [false, false])
 
+    await until('the last to join has measured her quality', () => chandra.page.evaluate(() => window.__meridian.quality())) // her node does so every 5 s
     await alice.press('Hang up')
     await bob.press('Hang up')
     await chandra.isHome()

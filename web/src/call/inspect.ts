@@ -1,6 +1,7 @@
 // window.__meridian: state and statistics of a call, for the browser tests and for the developer console.
 import type { RemoteParticipant, RemoteTrack, Room } from 'livekit-client'
 import { Track } from 'livekit-client'
+import type { Measured } from './quality'
 
 /** All times are performance.now() in milliseconds. */
 export interface Marks {
@@ -59,6 +60,8 @@ export interface Hooks {
   stats(): Promise<Stats>
   /** The connection to the other participant, while it carries the media. */
   direct(): RTCPeerConnection | undefined
+  /** What the device will report when the call ends. */
+  quality(): Measured | undefined
 }
 
 declare global {

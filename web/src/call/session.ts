@@ -141,7 +141,7 @@ export class Session {
     this.recording = new RoomRecording(this.room, () => this.changed())
     this.listen()
     this.snapshot = this.build()
-    window.__meridian = { room: this.room, stats: () => this.inspect.stats(), direct: () => this.direct.connection }
+    window.__meridian = { room: this.room, stats: () => this.inspect.stats(), direct: () => this.direct.connection, quality: () => this.quality.result() }
   }
 
   // for useSyncExternalStore
