@@ -71,7 +71,7 @@ func TestCodecsUnderTheClientsNumbers(t *testing.T) {
 			bob.eventually(mime, func() bool { return bob.count(id) > 10 })
 			bob.contiguous(id)
 			bob.mu.Lock()
-			require.Equal(t, frames[mime].key, bob.got[id][0].payload)
+			require.Equal(t, frames[mime].key, bob.firstMedia(id).payload)
 			as := bob.tracks[id].Codec()
 			require.Equal(t, mime, as.MimeType)
 			require.Contains(t, as.SDPFmtpLine, fmtp)
@@ -79,7 +79,7 @@ func TestCodecsUnderTheClientsNumbers(t *testing.T) {
 			if mime == webrtc.MimeTypeAV1 {
 				want = []uint8{bob.dependenciesID()}
 			}
-			require.Equal(t, want, bob.got[id][0].ids, mime)
+			require.Equal(t, want, bob.firstMedia(id).ids, mime)
 			bob.mu.Unlock()
 		}
 		alice.noFailures()

@@ -54,7 +54,7 @@ func TestPublishAndSubscribe(t *testing.T) {
 		bob.contiguous("TR_V")
 		bob.mu.Lock()
 		require.Equal(t, "PA_V|TR_V", bob.tracks["TR_V"].StreamID())
-		first := bob.got["TR_V"][0].payload
+		first := bob.firstMedia("TR_V").payload
 		require.EqualValues(t, 0, first[len(first)-2]&1, "a stream starts with a keyframe")
 		mids := map[string]bool{}
 		for _, d := range slices.Concat(bob.offers, bob.answers) {

@@ -523,6 +523,16 @@ func (c *client) noFailures() {
 
 func (c *client) count(track string) int { return len(c.got[track]) }
 
+// firstMedia returns a track's first packet with a payload: padding announces a stream whose media is late. The caller holds mu.
+func (c *client) firstMedia(track string) received {
+	for _, r := range c.got[track] {
+		if len(r.payload) > 0 {
+			return r
+		}
+	}
+	return received{}
+}
+
 // idleSFM returns an SFM without sockets that does not run.
 func idleSFM(cfg Config) *SFM {
 	reg := prometheus.NewRegistry()
