@@ -13,8 +13,8 @@ import (
 
 const module = "github.com/meridian-sfu/meridian/"
 
-// leaves are packages without imports from this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/srtp", "internal/token", "internal/udpbatch", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers"}
+// leaves import only other leaves of this module. Every package may import them.
+var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/srtp", "internal/token", "internal/udpbatch", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch"}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here and
 // in ARCHITECTURE.md.
@@ -85,6 +85,7 @@ var allowed = map[string][]string{
 	"internal/wait":       {},
 	"internal/logonce":    {},
 	"internal/workers":    {},
+	"internal/prefetch":   {},
 	"internal/meshnet":    {},
 	"internal/testnet":    {},
 	"internal/netns":      {},
