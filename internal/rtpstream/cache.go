@@ -3,6 +3,8 @@ package rtpstream
 import (
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // cacheFor is how long packets are kept for retransmission. Receivers request a lost packet within a second or two; later they show
@@ -16,6 +18,8 @@ type Cache struct {
 	slots        []*Packet // guarded by mu; index ExtSeq mod len
 	expiredBelow uint64    // guarded by mu; packets with a lower ExtSeq have expired
 	nextToExpire uint64    // guarded by mu; ExtSeq of the next packet to check for expiry
+
+	upcoming [4]prefetch.Region // owned by the goroutine that calls Put; see Stream.Prefetch
 }
 
 // NewCache returns a cache of size packets; size must be a power of two.
@@ -31,7 +35,7 @@ func NewCache(size int) *Cache {
 func (c *Cache) Put(p *Packet) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	slot := &c.slots[p.ExtSeq&uint64(len(c.slots)-1)]
+	slot := c.slot(p.ExtSeq)
 	old := *slot
 	if p.ExtSeq < c.expiredBelow || old != nil && old.ExtSeq >= p.ExtSeq {
 		return false
@@ -41,14 +45,17 @@ func (c *Cache) Put(p *Packet) bool {
 		old.Release()
 	}
 	c.expireLocked(p)
+	c.noteUpcomingLocked(p)
 	return true
 }
+
+func (c *Cache) slot(extSeq uint64) **Packet { return &c.slots[extSeq&uint64(len(c.slots)-1)] }
 
 // fresh reports whether Put would keep a packet with this sequence number.
 func (c *Cache) fresh(extSeq uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	old := c.slots[extSeq&uint64(len(c.slots)-1)]
+	old := *c.slot(extSeq)
 	return extSeq >= c.expiredBelow && (old == nil || old.ExtSeq < extSeq)
 }
 
@@ -62,7 +69,7 @@ func (c *Cache) expireLocked(p *Packet) {
 		c.nextToExpire = max(c.nextToExpire, p.ExtSeq-n+1)
 	}
 	for range expireSteps {
-		slot := &c.slots[c.nextToExpire&uint64(len(c.slots)-1)]
+		slot := c.slot(c.nextToExpire)
 		if old := *slot; old != nil && old.ExtSeq == c.nextToExpire {
 			if p.Arrival-old.Arrival <= cacheFor {
 				return
@@ -79,7 +86,7 @@ func (c *Cache) expireLocked(p *Packet) {
 func (c *Cache) Get(extSeq uint64) *Packet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := c.slots[extSeq&uint64(len(c.slots)-1)]
+	p := *c.slot(extSeq)
 	if p == nil || p.ExtSeq != extSeq {
 		return nil
 	}

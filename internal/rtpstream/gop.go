@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // Limits of the packets kept for a decoder to start from. They stay available for retransmission, so that a lossy start can be
@@ -22,6 +24,12 @@ type gop struct {
 	mu      sync.Mutex
 	packets []*Packet // guarded by mu; ascending ExtSeq, beginning with a keyframe; empty if there is none
 	bytes   int       // guarded by mu; of whole RTP packets
+
+	// Copies of what put needs of the packets, whose memory is cold. Guarded by mu.
+	firstSeq, lastSeq uint64
+	firstTimestamp    uint64
+
+	upcoming prefetch.Region // owned by the goroutine that calls put; see Stream.Prefetch
 }
 
 // put adds a packet of the stream, and retains it if the group keeps it.
@@ -30,28 +38,31 @@ func (g *gop) put(p *Packet, clockRate uint32) {
 	defer g.mu.Unlock()
 	n := len(g.packets)
 	switch {
-	case p.Keyframe && (n == 0 || p.ExtSeq > g.packets[n-1].ExtSeq):
+	case p.Keyframe && (n == 0 || p.ExtSeq > g.lastSeq):
 		g.clearLocked()
-	case n == 0 || p.ExtSeq < g.packets[0].ExtSeq:
+		g.firstSeq, g.lastSeq, g.firstTimestamp = p.ExtSeq, p.ExtSeq, p.ExtTimestamp
+	case n == 0 || p.ExtSeq < g.firstSeq:
 		return
-	case n == gopPackets || g.bytes+p.size > gopBytes || p.since(g.packets[0], clockRate) > gopSpan:
+	case n == gopPackets || g.bytes+p.size > gopBytes || p.since(g.firstTimestamp, clockRate) > gopSpan:
 		g.clearLocked()
 		return
 	}
 	at := len(g.packets)
-	for at > 0 && g.packets[at-1].ExtSeq > p.ExtSeq {
+	for at > 0 && p.ExtSeq < g.lastSeq && g.packets[at-1].ExtSeq > p.ExtSeq {
 		at--
 	}
 	g.packets = slices.Insert(g.packets, at, p.Retain())
 	g.bytes += p.size
+	g.lastSeq = max(g.lastSeq, p.ExtSeq)
+	g.upcoming = prefetch.Of(&g.packets[len(g.packets)-1])
 }
 
-// since returns the media time between two packets of one stream.
-func (p *Packet) since(first *Packet, clockRate uint32) time.Duration {
-	if clockRate == 0 || p.ExtTimestamp <= first.ExtTimestamp {
+// since returns the media time from an extended timestamp of the stream to p.
+func (p *Packet) since(timestamp uint64, clockRate uint32) time.Duration {
+	if clockRate == 0 || p.ExtTimestamp <= timestamp {
 		return 0
 	}
-	return time.Duration((p.ExtTimestamp - first.ExtTimestamp) * uint64(time.Second/1000) / uint64(clockRate) * 1000)
+	return time.Duration((p.ExtTimestamp - timestamp) * uint64(time.Second/1000) / uint64(clockRate) * 1000)
 }
 
 // fresh reports whether snapshot would return any packets.

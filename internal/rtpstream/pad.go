@@ -16,14 +16,14 @@ func (r *Rewriter) Pad(after uint64, bytes uint8) (w Rewritten, ok bool) {
 	}
 	next, live := r.last.extSeq+1, run{}
 	if r.current != NoEncoding {
-		live = run{from: r.highestIn + 1, m: r.run(0).m}
+		live = run{from: r.highestIn + 1, m: r.head.m}
 		live.m.seq++
-		if r.run(0).begins() == next { // the run is empty: extend the padding right before it
-			r.newest, r.numRuns, r.currentRuns = r.newest-1, r.numRuns-1, r.currentRuns-1
+		if r.head.begins() == next { // the run is empty: extend the padding right before it
+			r.pop()
 		}
 	}
 	padding := mapping{seq: next, ts: r.last.ts, pid: uint16(bytes), encoding: paddingOnly}
-	if m := r.run(0).m; m.encoding != paddingOnly || m.ts != padding.ts || m.pid != padding.pid {
+	if m := r.head.m; m.encoding != paddingOnly || m.ts != padding.ts || m.pid != padding.pid {
 		r.push(run{m: padding})
 	}
 	if r.current != NoEncoding {
@@ -38,7 +38,7 @@ func (r *Rewriter) CanPad(after uint64) bool {
 	if !r.started || r.current == NoEncoding {
 		return r.started
 	}
-	return r.last.extSeq == after && r.highestIn+r.run(0).m.seq == after
+	return r.last.extSeq == after && r.highestIn+r.head.m.seq == after
 }
 
 // PadAgain returns what was sent under a sequence number if that was padding. A receiver that lost padding requests it like any

@@ -71,6 +71,16 @@ func (q *Queue[T]) Take(out []T, most int) []T {
 	return out
 }
 
+// Peek appends the oldest elements to out, at most the given number, and leaves them in the queue.
+func (q *Queue[T]) Peek(out []T, most int) []T {
+	q.mu.Lock()
+	for i := range min(q.ring.Len(), most) {
+		out = append(out, q.ring.slots[q.ring.at(i)])
+	}
+	q.mu.Unlock()
+	return out
+}
+
 // Pop removes the oldest element.
 func (q *Queue[T]) Pop() (v T, ok bool) {
 	q.mu.Lock()

@@ -48,8 +48,9 @@ type Rewriter struct {
 	leaves    time.Duration // see Leaves
 	forgotten uint64        // extended sequence number of the first packet that can be retransmitted; see Restart
 
-	runs        []run // ring, see push
-	newest      int   // index into runs
+	head        run   // the newest run; it is here and not in runs, so that packets do not touch that memory
+	runs        []run // ring of the others, see push
+	newest      int   // index of the place in runs that is kept for head
 	numRuns     int   // number of runs
 	currentRuns int   // number of runs that began with the current encoding or later
 	initialRuns [fewRuns]run
@@ -161,7 +162,7 @@ func (r *Rewriter) Skip(p *Packet) {
 		return
 	}
 	r.closeGap(p)
-	m := r.run(0).m
+	m := r.head.m
 	m.seq--
 	if r.cfg.VP8 && p.vp8.has&hasPictureID != 0 {
 		if p.vp8.pid != r.last.seenPID {
@@ -175,11 +176,11 @@ func (r *Rewriter) Skip(p *Packet) {
 
 // closeGap closes the gap left by packets before p that were left out on purpose, upstream or as Skippable.
 func (r *Rewriter) closeGap(p *Packet) {
-	if r.run(0).m.replayed && p.ExtSeq > r.replay.until {
+	if r.head.m.replayed && p.ExtSeq > r.replay.until {
 		r.endReplay()
 	}
 	if n := min(uint64(p.Skipped), p.ExtSeq-r.highestIn-1); n > 0 { // they followed the previous packet directly
-		m := r.run(0).m
+		m := r.head.m
 		m.seq -= n
 		r.highestIn += n
 		r.push(run{from: r.highestIn + 1, m: m})
@@ -189,7 +190,7 @@ func (r *Rewriter) closeGap(p *Packet) {
 	if n == 0 {
 		return
 	}
-	m := r.run(0).m
+	m := r.head.m
 	m.seq -= n                     // packets lost before them keep their numbers
 	if r.cfg.VP8 && n == missing { // with losses as well, the number of frames left out is unknown
 		if p.vp8.has&hasPictureID != 0 && p.vp8.pid != r.last.seenPID {
@@ -288,7 +289,7 @@ func (r *Rewriter) advance(p *Packet) Rewritten {
 		r.delay(p)
 	}
 	r.highestIn = p.ExtSeq
-	w := r.mapped(p, r.run(0).m)
+	w := r.mapped(p, r.head.m)
 	r.started = true
 	r.last.stream, r.last.arrival = p.Stream, p.Arrival
 	if w.m.replayed { // its timestamp is about that of the newest replayed packet

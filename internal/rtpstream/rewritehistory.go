@@ -19,13 +19,26 @@ func (x *run) begins() uint64 { return x.from + x.m.seq }
 const fewRuns = 4
 
 // run returns the i-th newest run.
-func (r *Rewriter) run(i int) *run { return &r.runs[(r.newest-i)&(len(r.runs)-1)] }
+func (r *Rewriter) run(i int) *run {
+	if i == 0 {
+		return &r.head
+	}
+	return r.slot(i)
+}
+
+func (r *Rewriter) slot(i int) *run { return &r.runs[(r.newest-i)&(len(r.runs)-1)] }
+
+// pop removes the newest run.
+func (r *Rewriter) pop() {
+	r.head = *r.slot(1)
+	r.newest, r.numRuns, r.currentRuns = r.newest-1, r.numRuns-1, r.currentRuns-1
+}
 
 // push starts a run, replacing the newest one if that is still empty. The oldest run is forgotten once all of its packets are older
 // than the history. Every run but the newest has a packet, so the number of runs hardly exceeds the length of the history.
 func (r *Rewriter) push(n run) {
-	if r.numRuns > 0 && r.run(0).begins() == n.begins() {
-		*r.run(0) = n
+	if r.numRuns > 0 && r.head.begins() == n.begins() {
+		r.head = n
 		r.currentRuns = max(r.currentRuns, 1)
 		return
 	}
@@ -40,8 +53,8 @@ func (r *Rewriter) push(n run) {
 			r.numRuns--
 		}
 	}
+	*r.slot(0), r.head = r.head, n
 	r.newest = (r.newest + 1) & (len(r.runs) - 1)
-	*r.run(0) = n
 	r.numRuns++
 	r.currentRuns = min(r.currentRuns+1, r.numRuns)
 }

@@ -71,7 +71,7 @@ func (r *Rewriter) Replay(packets []*Packet) {
 		}
 	}
 	r.begin(first, begin)
-	m := &r.run(0).m
+	m := &r.head.m
 	m.ts, m.replayed = end-newest.Timestamp, true
 	r.last.tsOffset = m.ts
 	r.last.captured = first.Timestamp - 1 // the replay may have the picture sent last, which it does not continue
@@ -85,7 +85,7 @@ func (r *Rewriter) Leaves(at time.Duration) { r.leaves = at }
 // delay moves the timestamp of a frame that had to wait behind replayed frames. It is called before p counts as sent.
 func (r *Rewriter) delay(p *Packet) {
 	x := &r.replay
-	if r.run(0).m.replayed {
+	if r.head.m.replayed {
 		i := sort.Search(len(x.frames), func(i int) bool { return x.frames[i].from > p.ExtSeq }) - 1
 		if i >= x.sent {
 			x.sent = i + 1
@@ -97,7 +97,7 @@ func (r *Rewriter) delay(p *Packet) {
 	if p.Timestamp == r.last.captured || p.ExtSeq != r.highestIn+1 { // missing packets may belong to either of the two frames
 		return
 	}
-	m := r.run(0).m
+	m := r.head.m
 	late := r.units(r.leaves - p.Arrival)
 	ahead := int32(r.last.ts - (p.Timestamp + r.last.tsOffset)) // by how much the previous timestamp is ahead of this frame's, were it on time
 	if x.behind = late >= r.cfg.ClockRate/50 || ahead >= 0; !x.behind {
@@ -106,7 +106,7 @@ func (r *Rewriter) delay(p *Packet) {
 		late = uint32(ahead) + 1
 	}
 	r.last.late, m.ts = late, r.last.tsOffset+late
-	if m != r.run(0).m {
+	if m != r.head.m {
 		r.push(run{from: p.ExtSeq, m: m})
 	}
 }
@@ -118,7 +118,7 @@ func (r *Rewriter) units(d time.Duration) uint32 {
 
 // endReplay ends a replay: later packets are live.
 func (r *Rewriter) endReplay() {
-	live := run{from: r.replay.until + 1, m: r.run(0).m}
+	live := run{from: r.replay.until + 1, m: r.head.m}
 	live.m.replayed = false
 	r.push(live)
 	r.replay.releaseAt = live.begins() + uint64(r.cfg.History)

@@ -6,6 +6,10 @@ type Ring[T any] struct {
 	slots []T // grows when it is full, until it holds most
 	head  int // index of the oldest
 	n     int
+
+	// A ring that has become empty begins again at the start of its first memory, which is then likely to be in the processor's cache.
+	small []T // the first memory
+	large []T // the largest memory so far
 }
 
 // ringBegins is how many elements a ring has memory for at first: most are nearly empty all their life.
@@ -16,7 +20,8 @@ func NewRing[T any](capacity int) Ring[T] {
 	if capacity < 1 {
 		panic("rtpstream: ring without capacity")
 	}
-	return Ring[T]{most: capacity, slots: make([]T, min(capacity, ringBegins))}
+	small := make([]T, min(capacity, ringBegins))
+	return Ring[T]{most: capacity, slots: small, small: small}
 }
 
 // Len returns the number of elements.
@@ -38,9 +43,12 @@ func (r *Ring[T]) grow() {
 	if r.Full() {
 		panic("rtpstream: push to a full ring")
 	}
-	slots := make([]T, min(2*r.n, r.most))
-	copy(slots[copy(slots, r.slots[r.head:]):], r.slots[:r.head])
-	r.slots, r.head = slots, 0
+	if len(r.large) <= r.n {
+		r.large = make([]T, min(2*r.n, r.most))
+	}
+	copy(r.large[copy(r.large, r.slots[r.head:]):], r.slots[:r.head])
+	clear(r.slots)
+	r.slots, r.head = r.large, 0
 }
 
 // at is the index of the i-th oldest element; a division would take as long as the rest of Push.
@@ -60,6 +68,8 @@ func (r *Ring[T]) Pop() T {
 	v := r.slots[r.head]
 	r.slots[r.head] = zero
 	r.head = r.at(1)
-	r.n--
+	if r.n--; r.n == 0 {
+		r.slots, r.head = r.small, 0
+	}
 	return v
 }

@@ -30,3 +30,29 @@ func TestRing(t *testing.T) {
 	}
 	require.Panics(t, func() { NewRing[int](0) })
 }
+
+// After a burst a ring uses its first memory again. Further bursts keep their order, allocate nothing and leave nothing behind.
+func TestRingAfterABurst(t *testing.T) {
+	r := NewRing[*int](8 * ringBegins)
+	values := make([]int, 5*ringBegins)
+	inOrder := true
+	burst := func(n int) {
+		for i := range n {
+			r.Push(&values[i])
+		}
+		for i := range n {
+			inOrder = r.Pop() == &values[i] && inOrder
+		}
+	}
+	burst(len(values))
+	require.Zero(t, testing.AllocsPerRun(3, func() {
+		burst(3)
+		burst(ringBegins + 1)
+		burst(len(values))
+	}))
+	require.True(t, inOrder)
+	require.Equal(t, make([]*int, len(r.large)), r.large)
+	require.Equal(t, make([]*int, ringBegins), r.small)
+	r.Push(&values[0])
+	require.Same(t, &r.small[0], r.Peek())
+}

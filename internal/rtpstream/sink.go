@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // Sink consumes RTP packets: a sender to a subscriber, or a flow to another node.
@@ -27,14 +29,24 @@ type Feedback interface {
 // value is ready to use.
 type Fanout struct {
 	mu    sync.Mutex // serializes changes
-	sinks atomic.Pointer[[]Sink]
+	sinks atomic.Pointer[[]attachedSink]
+}
+
+// attachedSink is a sink of a Fanout.
+type attachedSink struct {
+	Sink
+	memory SinkMemory // empty unless the sink is Prefetchable
 }
 
 // WritePacket passes p to every sink.
 func (f *Fanout) WritePacket(p *Packet) {
 	if s := f.sinks.Load(); s != nil {
-		for _, sink := range *s {
-			sink.WritePacket(p)
+		sinks := *s
+		for i := range sinks {
+			if next := i + sinksAhead; next < len(sinks) {
+				prefetch.List(sinks[next].memory[:]).Fetch()
+			}
+			sinks[i].WritePacket(p)
 		}
 	}
 }
@@ -43,14 +55,18 @@ func (f *Fanout) WritePacket(p *Packet) {
 func (f *Fanout) Add(s Sink) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var old []Sink
+	var old []attachedSink
 	if p := f.sinks.Load(); p != nil {
 		old = *p
 	}
-	if slices.Contains(old, s) {
+	if slices.ContainsFunc(old, func(o attachedSink) bool { return o.Sink == s }) {
 		return
 	}
-	fresh := append(slices.Clip(old), s) // Clip: the old slice may be in use by WritePacket
+	added := attachedSink{Sink: s}
+	if p, ok := s.(Prefetchable); ok {
+		added.memory = p.WorkingSet()
+	}
+	fresh := append(slices.Clip(old), added) // Clip: the old slice may be in use by WritePacket
 	f.sinks.Store(&fresh)
 }
 
@@ -62,9 +78,9 @@ func (f *Fanout) Remove(s Sink) {
 	if p == nil {
 		return
 	}
-	fresh := make([]Sink, 0, len(*p))
+	fresh := make([]attachedSink, 0, len(*p))
 	for _, o := range *p {
-		if o != s {
+		if o.Sink != s {
 			fresh = append(fresh, o)
 		}
 	}
