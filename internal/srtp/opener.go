@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // Errors for packets that must be dropped.
@@ -108,6 +110,13 @@ func (r *RTCPOpener) Open(b []byte, now time.Duration) (plain []byte, err error)
 	s.window.Take(index)
 	s.lastAt = now
 	return b[:rtcpPlainBytes+len(opened)], nil
+}
+
+// AppendWorkingSet appends the memory that Open touches for another packet of the latest sender.
+func (r *RTCPOpener) AppendWorkingSet(l prefetch.List) prefetch.List {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append(l, prefetch.Of(r), r.opener.Keys(), prefetch.Of(r.latest))
 }
 
 func (r *RTCPOpener) sender(ssrc uint32) *sender {

@@ -3,6 +3,8 @@ package srtp
 import (
 	"crypto/cipher"
 	"encoding/binary"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // Sizes in bytes.
@@ -46,6 +48,9 @@ func NewSealer(k Key) Sealer {
 	}
 	return Sealer{aead: aead, salt: [nonceBytes]byte(k.salt[:]), TagBytes: MaxTagBytes, indexLast: true}
 }
+
+// Keys returns the memory of the expanded keys, which each packet needs.
+func (s *Sealer) Keys() prefetch.Region { return prefetch.Behind(s.aead) }
 
 // setNonce sets the nonce of a packet (RFC 7714 §8.1).
 //

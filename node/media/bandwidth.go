@@ -8,6 +8,7 @@ import (
 
 	"github.com/pion/rtcp"
 
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
@@ -42,6 +43,8 @@ type bandwidth struct {
 	probe            probe          // guarded by mu
 	divided          divided        // guarded by mu
 	numbered         *numbered      // guarded by mu; nil unless lossy
+
+	nextRecord prefetch.Region // see bwe.Estimator.NextRecords; owned by the worker
 }
 
 // clock is implemented by Forwarder. An interface value takes less memory per client than a method value, which is a separate
@@ -113,6 +116,7 @@ func (w *bandwidth) assignNumbers(plain []byte, list []staged) {
 			}
 		}
 	}
+	w.nextRecord = w.estimator.NextRecords()
 }
 
 // enableTWCC is called when the client begins to receive video for which it will send feedback.

@@ -13,12 +13,16 @@
 // clients' queues drop their oldest.
 //
 // Media waits behind whatever else the node does at once. Of something periodic ask how long its longest turn is, not how much it
-// takes in sum. The memory that is touched for each packet counts as much as what is computed: memory is cold after a pause of
-// some milliseconds. To see which memory that is, mark every other 8 kB of the heap with MADV_DONTDUMP in a trial build:
-// /proc/PID/smaps then has an entry for each, with what was referenced since a 1 was written to clear_refs.
+// takes in sum.
 //
-// No gain came of more scheduler slots than processors, sockets of their own for reports, a timerfd in place of time.Sleep, huge
-// pages, fetching the next client's memory ahead, a profile for the compiler, and /dev/cpu_dma_latency.
+// # Memory is cold
+//
+// After a pause of some milliseconds a client's state has left the processor's cache, and waiting for memory costs more than
+// computing. So readers and workers load the memory of the next client while they serve the present one (prefetch.go), which saves a
+// fifth of the processor time. What a packet newly touches belongs in those lists; leaving it out costs time and nothing else. In a
+// profile of 'perf record -C' it shows as a single line of source with half a percent or more.
+//
+// The node does not ask for huge pages: in small rooms they save a tenth of the time and take a tenth more memory.
 //
 // # Keyframes
 //

@@ -41,8 +41,10 @@ type Downlink struct {
 	senders   atomic.Pointer[[]*Sender] // immutable slices
 	receivers atomic.Pointer[[]*Receiver]
 
-	searchMu    sync.Mutex
-	searchLimit RateLimit // guarded by searchMu; see senderOf
+	search struct { // see senderOf
+		sync.Mutex
+		limit RateLimit // guarded by the mutex
+	}
 
 	// Owned by the worker.
 	nextControl       time.Duration // when to run control
@@ -53,6 +55,7 @@ type Downlink struct {
 	nextBandwidthTick time.Duration // when to call bandwidth.tick
 	videoFrom         time.Duration // no video is sent before; see standstill.go
 	inDelayedList     bool          // it is in the worker's delayed list
+	sending           sendMemory    // see prefetch.go
 }
 
 // queuedPacket is a packet for the stream of one sender. It holds a reference to the packet.
@@ -257,6 +260,8 @@ func (g *Downlink) isDue(now time.Duration) bool {
 // again.
 func (g *Downlink) control(now time.Duration, buf *scratch) time.Duration {
 	next := idleTick
+	g.prefetchSenders()
+	g.listSending()
 	g.divide(now, &buf.division)
 	g.pacer.advance(g.bandwidth.pace.Load(), g.bandwidth.probing.Load(), now) // a replay may begin
 	if p := g.senders.Load(); p != nil {

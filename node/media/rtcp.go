@@ -29,9 +29,10 @@ func (in *Uplink) takeRTCP(sealed []byte, now time.Duration) {
 		return
 	}
 	drops := in.forwarder.metrics.drops
+	in.down.bandwidth.prefetchUnreported()
 	switch plain, err := o.Open(sealed, now); {
 	case err == nil:
-		in.reports.Add(1)
+		in.listReports(in.reports.Add(1))
 		if !in.takeCompound(plain, now) {
 			drops[dropMalformed].Inc()
 		}
@@ -119,9 +120,9 @@ func (g *Downlink) senderOf(ssrc uint32, now time.Duration) *Sender {
 	if p == nil {
 		return nil
 	}
-	g.searchMu.Lock()
-	ok := g.searchLimit.Allow(time.Duration(len(*p))*searchCost, maxSearchBurst, now)
-	g.searchMu.Unlock()
+	g.search.Lock()
+	ok := g.search.limit.Allow(time.Duration(len(*p))*searchCost, maxSearchBurst, now)
+	g.search.Unlock()
 	if !ok {
 		g.forwarder.metrics.drops[dropReport].Inc()
 		return nil

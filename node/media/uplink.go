@@ -12,6 +12,7 @@ import (
 	"github.com/pion/sdp/v3"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/media/loss"
@@ -30,12 +31,13 @@ const (
 //
 // feedback.go creates the feedback to the client. uplink is safe for concurrent use.
 type Uplink struct {
-	forwarder  *Forwarder
-	down       *Downlink                       // of the same client
-	rtpOpener  atomic.Pointer[srtp.Opener]     // nil before the handshake has ended
-	rtcpOpener atomic.Pointer[srtp.RTCPOpener] // the same
-	out        atomic.Pointer[Writer]          // sends the feedback to the client; nil until the connection is up
-	reports    atomic.Uint64                   // number of RTCP packets received
+	forwarder   *Forwarder
+	workingSets *prefetch.Table                 // see ListWorkingSets; may be nil
+	down        *Downlink                       // of the same client
+	rtpOpener   atomic.Pointer[srtp.Opener]     // nil before the handshake has ended
+	rtcpOpener  atomic.Pointer[srtp.RTCPOpener] // the same
+	out         atomic.Pointer[Writer]          // sends the feedback to the client; nil until the connection is up
+	reports     atomic.Uint64                   // number of RTCP packets received
 
 	// mu is held while a packet is written to its stream and passed to the stream's sinks, because the client may
 	// change sockets and a stream has a single writer. Sinks must not call into uplink.
@@ -64,6 +66,7 @@ type inStream struct {
 	replayWindow srtp.Window
 	index        uint64        // of the latest packet to arrive
 	lastAt       time.Duration // when that arrived
+	packets      uint32        // counts those that arrived; see listStream
 
 	mid, rid       string // from the packets or the offer
 	repair         bool   // it is an RTX stream
@@ -184,6 +187,7 @@ func (in *Uplink) takeRTP(sealed []byte, now time.Duration) {
 	in.mu.Lock()
 	if s := in.open(o, p, sealed, now); s != nil {
 		in.forward(s, p, now)
+		in.listStream(s)
 	}
 	in.mu.Unlock()
 	p.Release()
@@ -203,6 +207,9 @@ func (in *Uplink) open(o *srtp.Opener, p *rtpstream.Packet, sealed []byte, now t
 	var index uint64
 	restarts := false
 	if s != nil {
+		if s.stream != nil {
+			s.stream.Prefetch()
+		}
 		index = s.replayWindow.Guess(sequenceNumber)
 		restarts = s.replayWindow.Precedes(index)
 		if s.replayWindow.Has(index) && !restarts {

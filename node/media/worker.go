@@ -269,7 +269,11 @@ func (w *worker) round(now time.Duration, list []*Downlink, buf *scratch) []*Dow
 	w.mu.Lock()
 	list, w.ready = w.ready, list[:0]
 	w.mu.Unlock()
-	for _, g := range list {
+	for i := -roundAhead; i < 0; i++ {
+		prefetchRound(list, i)
+	}
+	for i, g := range list {
+		prefetchRound(list, i)
 		g.scheduled.Store(false) // packets queued from now on schedule it again
 		w.serve(g, now, buf, false)
 	}
@@ -286,7 +290,8 @@ func (w *worker) controlDue(list []*Downlink, buf *scratch) (_ []*Downlink, n in
 	w.mu.Unlock()
 	now := w.forwarder.Now()
 	w.noteRunning(now)
-	for _, g := range list {
+	for i, g := range list {
+		prefetchControl(list, i, now)
 		if g.isDue(now) {
 			w.serve(g, now, buf, false)
 		}
@@ -308,7 +313,8 @@ func (w *worker) sendFeedback(list []*Uplink, asking bool, buf *scratch) (_ []*U
 		list = append(list[:0], w.uplinks...)
 	}
 	w.mu.Unlock()
-	for _, in := range list {
+	for i, in := range list {
+		prefetchFeedback(list, i)
 		in.sendFeedback(w.forwarder.Now(), buf.out)
 	}
 	buf.out.flush()

@@ -35,6 +35,7 @@ func (e *Endpoint) connect(t Target, from api) (*connection, error) {
 	c := &connection{target: t, up: e.down.NewUplink()}
 	c.keys = &srtpKeyExporter{receive: c.up.SetKeys}
 	c.transport = transport.NewConn(c, func() { e.post(func() { e.updateDestination(c) }) })
+	c.up.ListWorkingSets(&c.transport.WorkingSets)
 	from.settings.SetRemoteIPFilter(e.mayCheck)
 	from.onlyTCP = e.cfg.OnlyTCP
 	if e.cfg.Resumed != nil {

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // maxKeptPaths bounds the paths of a client from before an ICE restart on which its media is still received.
@@ -24,6 +26,10 @@ type Filter func(packet []byte, reply func([]byte)) []byte
 type Conn struct {
 	LastUDPAt atomic.Int64 // when the latest packet arrived over UDP, by the clock of Flusher; 0 is never
 
+	// WorkingSets has the memory that the Receiver touches for a packet, which is loaded ahead: by SSRC, or under ReportsKey.
+	WorkingSets    prefetch.Table
+	receiverMemory prefetch.Region
+
 	receiver     Receiver
 	onPathChange func()
 	filter       atomic.Pointer[Filter]
@@ -37,7 +43,7 @@ type Conn struct {
 // NewConn returns the transport of a connection. onPathChange is called when the client's packets arrive at another
 // local address.
 func NewConn(r Receiver, onPathChange func()) *Conn {
-	return &Conn{receiver: r, onPathChange: onPathChange}
+	return &Conn{receiver: r, receiverMemory: prefetch.Behind(r), onPathChange: onPathChange}
 }
 
 // SetFilter lets all that Pion sends from now on pass through f.

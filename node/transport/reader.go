@@ -20,6 +20,11 @@ const (
 	minSecondGather = 300 * time.Microsecond // a shorter second pause is skipped
 )
 
+// timerMargin makes a pause of whole milliseconds one wake-up. An idle Go program sleeps what is left of a pause, rounded down to
+// milliseconds, and then another one for the remainder (runtime/netpoll_epoll.go). The margin is longer than it takes to fall asleep,
+// and shorter than the 50 µs by which Linux delays the wake-up (prctl(2), PR_SET_TIMERSLACK).
+const timerMargin = 40 * time.Microsecond
+
 // manyRuns is the number of runs of packets in a batch from which on the reader polls the socket instead of waiting for
 // it, as that is cheaper at high rates.
 const manyRuns = 4
@@ -32,8 +37,9 @@ type reader struct {
 	*udpbatch.Reader
 	socket   *Socket
 	flusher  *Flusher
-	stamped  bool          // the system provides arrival times
-	lookedAt time.Duration // when the socket was last read
+	stamped  bool                            // the system provides arrival times
+	lookedAt time.Duration                   // when the socket was last read
+	runs     [udpbatch.ReadRuns]udpbatch.Run // of the latest read
 }
 
 // Flusher connects the readers with the workers, so that packets are sent as soon as a batch was read.
@@ -58,7 +64,7 @@ func (r *reader) run() {
 			if late {
 				rest = minGather
 			}
-			time.Sleep(rest)
+			time.Sleep(rest + timerMargin)
 			late = r.flusher.Now()-began > rest+minGather/2
 			many, err = r.gather(!late)
 		}
@@ -106,7 +112,14 @@ func (r *reader) takeAll() (runs int, first time.Duration, err error) {
 			wall = time.Now()
 		}
 		for i := range n {
-			run := r.Run(i)
+			r.runs[i] = r.Run(i)
+		}
+		sets := r.socket.workingSets(r.runs[:n])
+		sets[0].Fetch()
+		for i, run := range r.runs[:n] {
+			if i+1 < n {
+				sets[i+1].Fetch()
+			}
 			came := now
 			if !run.Came.IsZero() { // the wall clock may have been set
 				came -= min(max(wall.Sub(run.Came), 0), now-r.lookedAt)

@@ -3,6 +3,8 @@ package bwe
 import (
 	"math"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
 // Packets are kept until feedback on them is no longer expected: for at least historyTime, but at most historyMaxPackets.
@@ -98,3 +100,18 @@ func (h *history) resetFates() {
 		h.get(n).fate = unknown
 	}
 }
+
+// memory returns the memory of n packets from a number on, as far as it is in one piece.
+func (h *history) memory(from uint64, n int) prefetch.Region {
+	if len(h.ring) == 0 {
+		return prefetch.Region{}
+	}
+	i := int(from & uint64(len(h.ring)-1))
+	return prefetch.Slice(h.ring[i:min(i+n, len(h.ring))])
+}
+
+// NextRecords returns the memory of the latest packet, which Tick reads, and of about as many next ones as a picture has.
+func (e *Estimator) NextRecords() prefetch.Region { return e.history.memory(e.history.next-1, 10) }
+
+// Unreported returns the memory that the next feedback will probably update.
+func (e *Estimator) Unreported() prefetch.Region { return e.history.memory(e.newestReceived, 20) }

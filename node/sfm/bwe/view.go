@@ -13,6 +13,9 @@ const (
 	minCarriedSpan    = 25 * time.Millisecond  // … and the least time between the first and the last
 )
 
+// prefetchedPackets is how many packets computeView loads ahead: those of rateWindow at 2.5 Mbit/s.
+const prefetchedPackets = 128
+
 // view contains measurements of the latest packets.
 type view struct {
 	queue    time.Duration // least queueing delay of the last few packets
@@ -40,6 +43,7 @@ func rate(bytes int64, in time.Duration) float64 {
 // computeView measures the latest packets. A packet with a queueing delay of less than empty met no queue.
 func (e *Estimator) computeView(empty time.Duration) view {
 	newest := e.history.get(e.newestReceived)
+	e.history.memory(e.newestReceived-min(e.newestReceived-e.history.first, prefetchedPackets), prefetchedPackets).Fetch()
 	v := view{queue: 1 << 62, low: 1 << 62}
 	base := e.base.delay()
 	var (
