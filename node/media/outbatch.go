@@ -111,10 +111,13 @@ func (b *outBatch) seal() {
 	if b.n == 0 {
 		return
 	}
+	path := b.to.Destination.Load()
+	if path != nil && path.Socket != nil && path.Socket.Segments(b.worker) {
+		b.joinRuns(b.to.bandwidth.overtakeBytes())
+	}
 	if b.to.bandwidth.usesTWCC() {
 		b.to.bandwidth.assignNumbers(b.plain, b.staged[:b.n])
 	}
-	path := b.to.Destination.Load()
 	switch {
 	case path == nil:
 		b.metrics.drops[dropWrite].Add(float64(b.n))
@@ -155,25 +158,6 @@ func (b *outBatch) sealUDP(path *transport.Destination) {
 }
 
 func (s *staged) size() int { return s.end - s.head }
-
-// segmentRun returns the end of the run of packets from i on that can leave as one message, and their common size. Only
-// the last packet of a message may be shorter.
-func (b *outBatch) segmentRun(i int) (end, size int) {
-	size = b.staged[i].size()
-	if b.staged[i].expected.tag != 0 {
-		return i + 1, size
-	}
-	least := size
-	for end = i + 1; end < b.n && end-i < udpbatch.MaxSegments; end++ {
-		next := &b.staged[end]
-		largest := max(size, next.size())
-		if next.expected.tag != 0 || largest-least > maxPadding || (end-i+1)*(largest+srtp.MaxTagBytes) > udpbatch.MaxBytes {
-			break
-		}
-		size, least = largest, min(least, next.size())
-	}
-	return end, size
-}
 
 // sealOne seals a packet with the given bytes of padding (RFC 3550 §5.1). A retransmission that differs from the
 // original is dropped: it would reuse a nonce.
