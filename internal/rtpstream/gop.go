@@ -117,6 +117,9 @@ func (g *gop) clear() {
 
 func (g *gop) clearLocked() {
 	for i, p := range g.packets {
+		if next := i + releaseAhead; next < len(g.packets) {
+			prefetch.Of(g.packets[next]).Fetch()
+		}
 		p.Release()
 		g.packets[i] = nil
 	}

@@ -13,12 +13,20 @@ type Prefetchable interface {
 	WorkingSet() SinkMemory
 }
 
-// sinksAhead is how many sinks ahead of the one being written are loaded.
-const sinksAhead = 6
+// How many elements ahead a loop loads.
+const (
+	sinksAhead   = 6
+	releaseAhead = 8
+)
 
 // AppendWorkingSet appends the memory that each packet of the stream touches. Only the goroutine that calls Write may call it.
 func (s *Stream) AppendWorkingSet(l prefetch.List) prefetch.List {
-	l = append(l, prefetch.Of(s), prefetch.Between(&s.source.Info, &s.source.ear), prefetch.Of(s.cache), prefetch.Of(s.source.ear.onLoud.Load()))
+	if s.source.Info.Audio {
+		l = append(l, prefetch.Between(&s.Encoding, &s.gop), prefetch.Between(&s.mute, &s.stats))
+	} else {
+		l = append(l, prefetch.Of(s))
+	}
+	l = append(l, prefetch.Between(&s.source.Info, &s.source.ear), prefetch.Of(s.cache), prefetch.Of(s.source.ear.onLoud.Load()))
 	if sinks := s.fanout.sinks.Load(); sinks != nil {
 		first := (*sinks)[:min(len(*sinks), sinksAhead)]
 		l = append(l, prefetch.Of(sinks), prefetch.Slice(first))
@@ -48,5 +56,5 @@ func (c *Cache) noteUpcomingLocked(p *Packet) {
 
 // WorkingSet returns the memory of the elements while the queue is short.
 func (q *Queue[T]) WorkingSet() prefetch.Region {
-	return prefetch.Slice(q.ring.small[:min(len(q.ring.small), ringBegins/2)])
+	return prefetch.Slice(q.ring.small[:min(len(q.ring.small), ringBegins/4)])
 }

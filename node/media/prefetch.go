@@ -23,8 +23,9 @@ func (in *Uplink) listStream(s *inStream) {
 		return
 	}
 	o, r := in.rtpOpener.Load(), s.receiver
-	l := append(make(prefetch.List, 0, 40),
-		prefetch.Of(in), prefetch.Of(o), o.Keys(), prefetch.Slice(in.streams), prefetch.Of(s), prefetch.Of(in.feedback.twcc),
+	l := append(make(prefetch.List, 0, 48),
+		prefetch.Between(&in.forwarder, &in.latest), prefetch.Between(&in.ids, &in.feedback), prefetch.Of(o), o.Keys(),
+		prefetch.Slice(in.streams), prefetch.Of(s), prefetch.Of(in.feedback.twcc),
 		prefetch.Of(&r.Source.Kind), prefetch.Of(&r.Source.ClockRate), prefetch.Between(&r.levelID, &r.nackResponseTime))
 	for _, other := range in.streams[:min(len(in.streams), rtpstream.MaxEncodings+1)] {
 		l = append(l, prefetch.Of(&other.ssrc))
