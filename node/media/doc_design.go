@@ -19,10 +19,10 @@
 //
 // After a pause of some milliseconds a client's state has left the processor's cache, and waiting for memory costs more than
 // computing. So readers and workers load the memory of the next client while they serve the present one (prefetch.go), which saves a
-// fifth of the processor time. What a packet newly touches belongs in those lists; leaving it out costs time and nothing else. In a
+// sixth of the processor time. What a packet newly touches belongs in those lists; leaving it out costs time and nothing else. In a
 // profile of 'perf record -C' it shows as a single line of source with half a percent or more.
 //
-// The node does not ask for huge pages: in small rooms they save a tenth of the time and take a tenth more memory.
+// The node does not ask for huge pages: in small rooms they save up to a tenth of the time and take a tenth more memory.
 //
 // # Keyframes
 //
