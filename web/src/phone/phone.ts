@@ -36,6 +36,8 @@ const maxKeptCalls = 1000
 export class Phone {
   readonly api: Api
   private state: PhoneState = { connected: false, presence: {} }
+  /** For each request for presence that is under way, what the inbox has reported since it began. */
+  private readonly presenceSince = new Set<Presence[]>()
   private listeners = new Set<() => void>()
   private inbox?: Inbox
   private line?: Line
@@ -165,6 +167,7 @@ export class Phone {
   private receive({ type, call, presence, prepare }: InboxMessage): void {
     const { user } = this.account
     if (presence) this.set({ presence: { ...this.state.presence, [presence.user]: presence } })
+    if (presence) for (const since of this.presenceSince) since.push(presence)
     if (presence?.user === user) void this.loadUser().catch(() => undefined) // changed on another device
     if (!call) return
     this.remember(call)
@@ -258,8 +261,14 @@ export class Phone {
   }
 
   private async loadPresence(): Promise<void> {
-    const { users } = await body(this.api.http.GET('/v1/presence'))
-    this.set({ presence: Object.fromEntries(users.map((p) => [p.user, p])) })
+    const since: Presence[] = [] // may overtake the answer, and is not sent again
+    this.presenceSince.add(since)
+    try {
+      const { users } = await body(this.api.http.GET('/v1/presence'))
+      this.set({ presence: Object.fromEntries([...users, ...since].map((p) => [p.user, p])) })
+    } finally {
+      this.presenceSince.delete(since)
+    }
   }
 
   private forgetDevice(where: string): Promise<unknown> {
