@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -44,7 +43,7 @@ type Conn struct {
 	cfg *Config
 	m   *metrics
 	ws  *websocket.Conn
-	raw net.Conn // the socket under ws; closing it is the only way to interrupt a close handshake
+	raw *socket // under ws; closing it is the only way to interrupt a close handshake
 
 	pingInterval time.Duration // of the client
 	text         atomic.Bool   // the client's last frame was text, so it is answered in JSON
@@ -74,7 +73,7 @@ type outgoing struct {
 }
 
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
-func newConn(cfg *Config, m *metrics, ws *websocket.Conn, raw net.Conn, sdk string) *Conn {
+func newConn(cfg *Config, m *metrics, ws *websocket.Conn, raw *socket, sdk string) *Conn {
 	c := &Conn{cfg: cfg, m: m, ws: ws, raw: raw, pingInterval: cfg.pingInterval(sdk), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(c.writeLoop)
@@ -174,19 +173,19 @@ func (c *Conn) wakeWriter() {
 	}
 }
 
-// next returns the next message to write. If there is none, it reports whether to close the connection.
-func (c *Conn) next() (msg *livekit.SignalResponse, closing bool) {
+// next returns the next message to write, and whether another one follows. If there is none, it reports whether to close the connection.
+func (c *Conn) next() (msg *livekit.SignalResponse, more, closing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.head == len(c.queue) {
 		c.queue, c.head = c.queue[:0], 0
-		return nil, c.closing
+		return nil, false, c.closing
 	}
 	o := c.queue[c.head]
 	c.queue[c.head] = outgoing{}
 	c.head++
 	c.queued -= o.size
-	return o.msg, false
+	return o.msg, c.head < len(c.queue), false
 }
 
 // writeLoop writes the queued messages, and unsolicited pongs while there are none. If nothing is received from the client any more, the
@@ -201,7 +200,10 @@ func (c *Conn) writeLoop() {
 		case <-c.wake:
 		case <-idle.C:
 			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.pingInterval+c.cfg.ClientPingTimeout-c.cfg.ClientPingInterval {
-				c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}})
+				if err := c.writeMessage(&livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}}, false); err != nil {
+					c.writeFailed(err)
+					return
+				}
 			}
 			idle.Reset(c.untilPong())
 			continue
@@ -209,7 +211,7 @@ func (c *Conn) writeLoop() {
 			return
 		}
 		for c.ctx.Err() == nil {
-			msg, closing := c.next()
+			msg, more, closing := c.next()
 			if closing {
 				c.mu.Lock()
 				code, reason := c.code, c.reason
@@ -220,11 +222,13 @@ func (c *Conn) writeLoop() {
 			if msg == nil {
 				break
 			}
-			if err := c.writeMessage(msg); err != nil {
+			if err := c.writeMessage(msg, more); err != nil {
 				c.writeFailed(err)
 				return
 			}
-			idle.Reset(c.untilPong())
+			if !more {
+				idle.Reset(c.untilPong())
+			}
 		}
 	}
 }
@@ -238,9 +242,8 @@ func (c *Conn) writeFailed(err error) {
 	c.abortSlow(closeWrite, err)
 }
 
-func (c *Conn) writeMessage(msg *livekit.SignalResponse) error {
-	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.WriteTimeout)
-	defer cancel()
+// writeMessage writes a message within Config.WriteTimeout. With more, it may wait in the socket for the next one.
+func (c *Conn) writeMessage(msg *livekit.SignalResponse, more bool) error {
 	kind, typ, marshal := kindOf(msg.ProtoReflect(), responseOneof), websocket.MessageBinary, proto.Marshal
 	if c.text.Load() {
 		typ, marshal = websocket.MessageText, protojson.Marshal
@@ -249,8 +252,13 @@ func (c *Conn) writeMessage(msg *livekit.SignalResponse) error {
 	if err != nil {
 		return err
 	}
-	if err := c.ws.Write(ctx, typ, b); err != nil {
+	c.raw.more.Store(more)
+	_ = c.raw.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout))   // fails only on a closed socket, as the write will
+	if err := c.ws.Write(context.Background(), typ, b); err != nil { // see readFrame
 		return err
+	}
+	if !more {
+		_ = c.raw.SetWriteDeadline(time.Time{}) // the library's control frames have their own timeouts
 	}
 	c.m.out[kind].Inc()
 	return nil

@@ -251,6 +251,18 @@ func TestWriteTimeout(t *testing.T) {
 	require.EqualValues(t, 1, f.metric(t, "slow_client_closes_total", closeWrite))
 }
 
+// The deadline of a message does not outlast it: the library writes control frames on the same socket.
+func TestPingIsAnsweredLongAfterAMessage(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.WriteTimeout, c.QuietInterval = 200*time.Millisecond, time.Hour })
+	c, _, _ := f.join(t)
+	c.ws.CloseRead(t.Context())
+	for end := time.Now().Add(400 * time.Millisecond); time.Now().Before(end); {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		require.NoError(t, c.ws.Ping(ctx))
+		cancel()
+	}
+}
+
 func TestSilentClientTimesOut(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.PingInterval, c.ReadTimeout = 50*time.Millisecond, 300*time.Millisecond })
 	_, s, _ := f.join(t) // the client does not read, so the pings are not answered

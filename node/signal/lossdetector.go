@@ -54,7 +54,7 @@ func (c *Conn) observePing(req *livekit.SignalRequest) {
 
 // pongSteps is the number of times in an interval at which unsolicited pongs leave. Those of many clients then share a wake-up, but not so many that
 // media has to wait for them.
-const pongSteps = 24
+const pongSteps = 8
 
 // untilPong returns the time without a message to the client after which it gets an unsolicited pong.
 //

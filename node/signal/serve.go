@@ -1,12 +1,8 @@
 package signal
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
-	"io"
-	"net"
 	"net/http"
 	"runtime/debug"
 
@@ -181,33 +177,3 @@ func writeText(w http.ResponseWriter, status int, text string) {
 	w.WriteHeader(status)
 	_, _ = w.Write([]byte(text)) // the client may be gone
 }
-
-// socketKeeper is a ResponseWriter that keeps the socket when a WebSocket upgrade takes it over from the HTTP server.
-type socketKeeper struct {
-	http.ResponseWriter
-	conn net.Conn
-}
-
-// signalBuffer is the size of a connection's read and write buffers in bytes. Most messages are shorter.
-const signalBuffer = 1024
-
-// Hijack takes over the socket with smaller buffers than those of the HTTP server.
-func (h *socketKeeper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	conn, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
-	if err != nil {
-		return nil, nil, err
-	}
-	h.conn = conn
-	early := make([]byte, rw.Reader.Buffered()) // sent by the client before it got the response
-	if _, err := io.ReadFull(rw.Reader, early); err != nil {
-		return nil, nil, errors.Join(err, conn.Close())
-	}
-	r := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(early), conn), max(signalBuffer, len(early)))
-	if _, err := r.Peek(len(early)); err != nil { // fills the buffer, whose content the library takes over
-		return nil, nil, errors.Join(err, conn.Close())
-	}
-	return conn, bufio.NewReadWriter(r, bufio.NewWriterSize(conn, signalBuffer)), nil
-}
-
-// Unwrap supports http.ResponseController.
-func (h *socketKeeper) Unwrap() http.ResponseWriter { return h.ResponseWriter }

@@ -1,0 +1,74 @@
+package signal
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+)
+
+// socket is the connection under a WebSocket. The library writes each message by itself; socket joins short messages that follow each other,
+// because a write costs the system the same for one as for several.
+type socket struct {
+	net.Conn
+	more atomic.Bool // another message will be written at once
+	held []byte      // written, and not sent yet; the library serialises writes
+}
+
+// Write implements net.Conn.
+func (s *socket) Write(b []byte) (int, error) {
+	if len(s.held) > 0 && len(s.held)+len(b) > signalBuffer {
+		if err := s.flush(); err != nil {
+			return 0, err
+		}
+	}
+	more := s.more.Load()
+	if len(s.held) == 0 && (!more || len(b) >= signalBuffer) {
+		return s.Conn.Write(b)
+	}
+	if s.held = append(s.held, b...); !more {
+		if err := s.flush(); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
+}
+
+func (s *socket) flush() error {
+	_, err := s.Conn.Write(s.held)
+	s.held = nil
+	return err
+}
+
+// socketKeeper is a ResponseWriter that keeps the socket when a WebSocket upgrade takes it over from the HTTP server.
+type socketKeeper struct {
+	http.ResponseWriter
+	conn *socket
+}
+
+// signalBuffer is the size of a connection's read and write buffers in bytes. Most messages are shorter.
+const signalBuffer = 1024
+
+// Hijack takes over the socket with smaller buffers than those of the HTTP server.
+func (h *socketKeeper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	h.conn = &socket{Conn: conn}
+	early := make([]byte, rw.Reader.Buffered()) // sent by the client before it got the response
+	if _, err := io.ReadFull(rw.Reader, early); err != nil {
+		return nil, nil, errors.Join(err, conn.Close())
+	}
+	r := bufio.NewReaderSize(io.MultiReader(bytes.NewReader(early), conn), max(signalBuffer, len(early)))
+	if _, err := r.Peek(len(early)); err != nil { // fills the buffer, whose content the library takes over
+		return nil, nil, errors.Join(err, conn.Close())
+	}
+	return conn, bufio.NewReadWriter(r, bufio.NewWriterSize(h.conn, signalBuffer)), nil
+}
+
+// Unwrap supports http.ResponseController.
+func (h *socketKeeper) Unwrap() http.ResponseWriter { return h.ResponseWriter }

@@ -1,0 +1,58 @@
+package signal
+
+import (
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// writeRecorder is a connection that keeps what each write got.
+type writeRecorder struct {
+	net.Conn
+	writes []string
+	err    error
+}
+
+func (r *writeRecorder) Write(b []byte) (int, error) {
+	if r.err != nil {
+		return 0, r.err
+	}
+	r.writes = append(r.writes, string(b))
+	return len(b), nil
+}
+
+func TestSocketJoinsShortMessages(t *testing.T) {
+	half, long := strings.Repeat("h", signalBuffer/2), strings.Repeat("l", signalBuffer+1)
+	for name, c := range map[string]struct{ messages, writes []string }{
+		"one":                {[]string{"a"}, []string{"a"}},
+		"several":            {[]string{"a", "b", "c"}, []string{"abc"}},
+		"more than a buffer": {[]string{half, half, "a", "b"}, []string{half + half, "ab"}},
+		"a long one between": {[]string{"a", long, "b"}, []string{"a", long, "b"}},
+		"a long one at last": {[]string{"a", long}, []string{"a", long}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			conn := new(writeRecorder)
+			s := &socket{Conn: conn}
+			for i, m := range c.messages {
+				s.more.Store(i < len(c.messages)-1)
+				n, err := s.Write([]byte(m))
+				require.NoError(t, err)
+				require.Len(t, m, n)
+			}
+			require.Equal(t, c.writes, conn.writes)
+			require.Nil(t, s.held, "an idle connection keeps no memory")
+		})
+	}
+}
+
+func TestSocketReportsErrorsOfHeldMessages(t *testing.T) {
+	s := &socket{Conn: &writeRecorder{err: net.ErrClosed}}
+	s.more.Store(true)
+	_, err := s.Write([]byte("a"))
+	require.NoError(t, err)
+	s.more.Store(false)
+	_, err = s.Write([]byte("b"))
+	require.ErrorIs(t, err, net.ErrClosed)
+}
