@@ -83,9 +83,7 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 		if given[i] != bwe.Paused {
 			l = x.steps[x.begin[i]+given[i]].Limit
 		}
-		if s.setLimit(l, now) {
-			g.notifyEndpoint()
-		}
+		s.setLimit(l, now)
 	}
 	clear(x.senders)
 	g.bandwidth.noteDivision(estimate, d, now)
@@ -201,14 +199,13 @@ func (s *Sender) audioRate(now time.Duration) bwe.Bitrate {
 	return max(rate+min(rate, audioOverhead), minAudioRate)
 }
 
-// setLimit sets the best step the sender may send. It returns true if the sender is no longer paused, so that the
-// endpoint can tell the client.
-func (s *Sender) setLimit(l layers.Limit, now time.Duration) (news bool) {
+// setLimit sets the best step the sender may send. If that begins or ends a pause, it notifies the endpoint, which tells the client.
+func (s *Sender) setLimit(l layers.Limit, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was := s.choice.Limit == layers.Paused
 	if s.closed || !s.choice.SetLimit(l, now) || was == (l == layers.Paused) {
-		return false
+		return
 	}
 	switch {
 	case was:
@@ -223,7 +220,7 @@ func (s *Sender) setLimit(l layers.Limit, now time.Duration) (news bool) {
 		s.metrics.paused.Inc()
 		s.choice.pausedAt = now
 	}
-	return was // a new pause is reported after pausedReportDelay
+	s.down.notifyEndpoint()
 }
 
 // pausedReportDelay is how long a source must be paused before the client is told. Short pauses are normal at the
@@ -241,6 +238,16 @@ func (s *Sender) Paused(now time.Duration) bool {
 	defer s.mu.Unlock()
 	if s.choice.Limit == layers.Paused {
 		return now-s.choice.pausedAt >= pausedReportDelay
+	}
+	return s.choice.resumed != 0 && now-s.choice.resumed < resumeTimeout
+}
+
+// PausePending reports whether Paused will change without a notification, as time passes.
+func (s *Sender) PausePending(now time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.choice.Limit == layers.Paused {
+		return now-s.choice.pausedAt < pausedReportDelay
 	}
 	return s.choice.resumed != 0 && now-s.choice.resumed < resumeTimeout
 }

@@ -29,7 +29,7 @@ type Downlink struct {
 	queuedSince atomic.Int32 // packets queued since the worker last served it
 	bandwidth   bandwidth
 
-	notifyEndpoint func()       // see newEgress
+	notifyEndpoint func()       // see NewDownlink
 	backlogBytes   atomic.Int64 // bytes in the backlogs of all senders
 
 	nacks nackQueue // retransmissions to send
@@ -73,7 +73,7 @@ type scratch struct {
 }
 
 // NewDownlink returns the downlink of a client, which begins with Start. notify is called without blocking when the demand for
-// a source of the client may have changed, or one of its subscriptions was paused or resumed.
+// a source of the client or its SSRCs may have changed, or one of its subscriptions was paused or resumed.
 func (f *Forwarder) NewDownlink(notify func()) *Downlink {
 	g := &Downlink{forwarder: f, worker: f.nextWorker(), notifyEndpoint: notify}
 	g.queue.Init(f.cfg.EgressPackets)

@@ -174,7 +174,10 @@ func (r *Receiver) SSRCs() (all [rtpstream.MaxEncodings]uint32) {
 // claimSSRC binds an encoding to an SSRC. It returns false if the encoding has another one: a stream has a single
 // writer.
 func (r *Receiver) claimSSRC(encoding int, ssrc uint32) bool {
-	return ssrc != 0 && (r.ssrc[encoding].CompareAndSwap(0, ssrc) || r.ssrc[encoding].Load() == ssrc)
+	if ssrc != 0 && r.ssrc[encoding].CompareAndSwap(0, ssrc) {
+		r.in.down.notifyEndpoint()
+	}
+	return ssrc != 0 && r.ssrc[encoding].Load() == ssrc
 }
 
 // Close ends the source. It is idempotent.

@@ -260,6 +260,33 @@ func TestHiddenIsNotPaused(t *testing.T) {
 	require.False(t, isPaused())
 }
 
+// The endpoint looks at a pause only after a notification, and while PausePending is true. It must not miss a change.
+func TestPauseChangesAreAnnounced(t *testing.T) {
+	x := newBench(t, mesh.Video, 1, Binding{SSRC: 7, PayloadType: 96})
+	notified, paused, changes := false, false, 0
+	x.s.down.notifyEndpoint = func() { notified = true }
+	limits := map[time.Duration]layers.Limit{
+		time.Second: layers.Paused, time.Second + pausedReportDelay/2: layers.Unlimited, // too short to be reported
+		5 * time.Second: layers.Paused, 8 * time.Second: layers.Unlimited, // no picture follows
+	}
+	pending := false
+	for now := time.Duration(0); now < 15*time.Second; now += 100 * time.Millisecond {
+		if l, ok := limits[now]; ok {
+			x.s.setLimit(l, now)
+		}
+		if !notified && !pending {
+			require.Equal(t, paused, x.s.Paused(now), now)
+			continue
+		}
+		if x.s.Paused(now) != paused {
+			paused, changes = !paused, changes+1
+		}
+		notified, pending = false, x.s.PausePending(now)
+	}
+	require.Equal(t, 2, changes)
+	require.False(t, pending)
+}
+
 func TestUplinkTakesLayersAllocations(t *testing.T) {
 	b := newUplinkBench(t)
 	r := b.in.NewReceiver(mesh.Source{

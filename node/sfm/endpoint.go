@@ -15,7 +15,7 @@ import (
 // maxCommands is how many commands may wait for an endpoint. It is far more than a well-behaved client and room cause.
 const maxCommands = 1024
 
-// demandTick is how often falling demand and paused sources are checked.
+// demandTick is how often falling demand, pauses and a doubted path are checked while there are any.
 const demandTick = 500 * time.Millisecond
 
 // Endpoint is the node's end of one client: its peer connections, the sources it publishes and those it subscribes to.
@@ -200,7 +200,9 @@ func (e *Endpoint) loop() {
 	e.startNegotiation()
 	tick := time.NewTimer(e.untilDemandTick())
 	defer tick.Stop()
+	ticking := true
 	for {
+		pending := true // any event may have begun something that a tick must look at
 		select {
 		case <-e.ctx.Done():
 			return
@@ -210,10 +212,13 @@ func (e *Endpoint) loop() {
 			e.reportDemand()
 			e.reportPaused()
 		case <-tick.C:
-			tick.Reset(e.untilDemandTick())
-			e.reportDemand()
-			e.reportPaused()
+			falling, pausing := e.reportDemand(), e.reportPaused()
 			e.checkDoubtedPath()
+			ticking, pending = false, falling || pausing || e.doubtedPath.since != 0
+		}
+		if pending && !ticking {
+			tick.Reset(e.untilDemandTick())
+			ticking = true
 		}
 		// One negotiation covers all commands that were waiting.
 		if len(e.commands) == 0 && e.ctx.Err() == nil {
@@ -292,8 +297,9 @@ func (e *Endpoint) demandChanged() {
 	}
 }
 
-// reportDemand reports changed demand for the client's video sources to the Handler.
-func (e *Endpoint) reportDemand() {
+// reportDemand reports changed demand for the client's video sources to the Handler. It returns whether a lower demand is still to be
+// reported.
+func (e *Endpoint) reportDemand() (pending bool) {
 	for _, r := range e.publishing.list {
 		if r.Source.Kind != mesh.Video {
 			continue
@@ -308,14 +314,19 @@ func (e *Endpoint) reportDemand() {
 			r.NoteDemand(d)
 			e.h.DemandChanged(r.Source.ID, d)
 		}
+		pending = pending || r.demand.lowerAt != 0
 	}
+	return pending
 }
 
-// reportPaused reports sources that were paused for lack of bandwidth, or resumed, to the Handler.
-func (e *Endpoint) reportPaused() {
+// reportPaused reports sources that were paused for lack of bandwidth, or resumed, to the Handler. It returns whether time alone may change
+// that.
+func (e *Endpoint) reportPaused() (pending bool) {
 	var list []Paused
+	now := e.sfm.now()
 	for _, s := range e.subscriptions {
-		if p := s.sender.Paused(e.sfm.now()); p != s.paused {
+		pending = pending || s.sender.PausePending(now)
+		if p := s.sender.Paused(now); p != s.paused {
 			s.paused = p
 			list = append(list, Paused{s.Publisher, s.Source.ID, p})
 		}
@@ -323,4 +334,5 @@ func (e *Endpoint) reportPaused() {
 	if list != nil {
 		e.h.PausedChanged(list)
 	}
+	return pending
 }
