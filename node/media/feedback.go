@@ -1,6 +1,7 @@
 package media
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pion/interceptor/pkg/twcc"
@@ -25,10 +26,12 @@ type feedback struct {
 	nacks               []uint16      // scratch memory for NACKs
 }
 
-// arrived records a packet by its transport-wide sequence number.
-func (u *feedback) arrived(ssrc uint32, number uint16, now time.Duration) {
+// noteArrival records a packet by its transport-wide sequence number.
+func (in *Uplink) noteArrival(ssrc uint32, number uint16, now time.Duration) {
+	u := &in.feedback
 	if u.twcc == nil {
 		u.twcc = twcc.NewRecorder(u.ssrc)
+		in.expectFeedback()
 	}
 	u.twcc.Record(ssrc, number, now.Microseconds())
 }
@@ -77,11 +80,33 @@ func (r *reception) block(ssrc uint32, jitter time.Duration, clockRate uint32, n
 func (in *Uplink) sendFeedback(now time.Duration, to *outBatch) {
 	in.mu.Lock()
 	packets := in.dueFeedback(now)
+	in.feedbackAt.Store(int64(in.nextFeedback(now)))
 	in.mu.Unlock()
 	if out := in.out.Load(); len(packets) > 0 && out != nil {
 		to.open(out)
 		to.addRTCP(packets)
 	}
+}
+
+// nextFeedback returns the time until which dueFeedback has nothing to do, unless expectFeedback is called.
+func (in *Uplink) nextFeedback(now time.Duration) time.Duration {
+	waits := func(s *inStream) bool { return len(s.losses.Missing) > 0 || len(s.reordered) > 0 }
+	if in.gaps.Losing(now) || slices.ContainsFunc(in.streams, waits) {
+		return 0
+	}
+	u := &in.feedback
+	if u.twcc != nil {
+		return min(u.twccAt+twccInterval, u.receptionAt+receptionInterval)
+	}
+	return u.receptionAt + receptionInterval
+}
+
+// expectFeedback makes the worker call sendFeedback at its next tick. The caller holds mu.
+func (in *Uplink) expectFeedback() { in.feedbackAt.Store(0) }
+
+// hasFeedback reports whether sendFeedback may have something to do. It touches little memory.
+func (in *Uplink) hasFeedback(now time.Duration) bool {
+	return now >= time.Duration(in.feedbackAt.Load())
 }
 
 // dueFeedback returns the NACKs (RFC 4585 §6.2.1), transport-wide feedback and receiver reports that are due.

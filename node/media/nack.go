@@ -198,6 +198,7 @@ func (s *inStream) answersEarly(index uint64, retransmitted bool, now time.Durat
 // WatchEvery.
 func (in *Uplink) noteGap(now time.Duration) {
 	in.gaps.Note(now)
+	in.expectFeedback()
 	if !in.watched && in.gaps.Losing(now) {
 		in.watched = true
 		in.down.worker.watch(in)

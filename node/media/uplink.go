@@ -38,6 +38,7 @@ type Uplink struct {
 	rtcpOpener  atomic.Pointer[srtp.RTCPOpener] // the same
 	out         atomic.Pointer[Writer]          // sends the feedback to the client; nil until the connection is up
 	reports     atomic.Uint64                   // number of RTCP packets received
+	feedbackAt  atomic.Int64                    // see nextFeedback; written with mu held
 
 	// mu is held while a packet is written to its stream and passed to the stream's sinks, because the client may
 	// change sockets and a stream has a single writer. Sinks must not call into uplink.
@@ -293,7 +294,7 @@ func (in *Uplink) addStream(ssrc uint32, now time.Duration) *inStream {
 // forward passes a decrypted packet to its receiver.
 func (in *Uplink) forward(s *inStream, p *rtpstream.Packet, now time.Duration) {
 	if number := in.extension(p, in.ids.twcc); len(number) == 2 {
-		in.feedback.arrived(s.ssrc, binary.BigEndian.Uint16(number), now)
+		in.noteArrival(s.ssrc, binary.BigEndian.Uint16(number), now)
 	}
 	if s.stream == nil && !in.findReceiver(s, p) {
 		s.droppedBefore = true
@@ -404,6 +405,7 @@ func (in *Uplink) restoreRetransmission(s *inStream, p *rtpstream.Packet, now ti
 	}
 	index := original.replayWindow.Guess(p.SequenceNumber)
 	isNewest := index > original.losses.Newest
+	in.expectFeedback() // the packet may reveal a gap
 	asked := original.losses.Received(index, now, loss.NACKDelay)
 	if isNewest {
 		asked = original.answersEarly(index, true, now)

@@ -223,6 +223,41 @@ func TestUplinkIsBounded(t *testing.T) {
 	require.Len(t, b.got, 2, "the source is as it was")
 }
 
+// The worker skips a publisher until feedback is due, or something happens that needs it sooner.
+func TestUplinkTellsWhenFeedbackIsDue(t *testing.T) {
+	const ms = time.Millisecond
+	b := newUplinkBench(t)
+	b.publish("v", mesh.Video)
+	now := 10 * time.Second
+	receive := func(number uint16, extensions ...string) {
+		require.True(t, b.in.Receive(b.seal(rtp.Header{SSRC: 20, SequenceNumber: number, PayloadType: testVP8}, 0, "x", extensions...), now))
+	}
+	wait := func() time.Duration {
+		b.in.sendFeedback(now, nil) // there is no writer
+		began := now
+		for !b.in.hasFeedback(now) {
+			now += ms
+		}
+		return now - began
+	}
+	receive(1)
+	require.Equal(t, receptionInterval, wait())
+
+	b.in.sendFeedback(now, nil)
+	receive(2, "", "", "", "\x00\x01")
+	require.True(t, b.in.hasFeedback(now), "the first transport-wide number")
+	require.Equal(t, twccInterval, wait())
+
+	b.in.sendFeedback(now, nil)
+	receive(3)
+	require.False(t, b.in.hasFeedback(now))
+	receive(5)
+	require.True(t, b.in.hasFeedback(now), "a gap")
+	require.Zero(t, wait(), "while a packet is missing")
+	receive(4)
+	require.Equal(t, twccInterval, wait())
+}
+
 // The client gets NACKs, transport-wide feedback (both RFC 4585) and receiver reports (RFC 3550 §6.4.2).
 func TestUplinkSendsFeedback(t *testing.T) {
 	const ms = time.Millisecond

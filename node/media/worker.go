@@ -25,6 +25,13 @@ const (
 // the shortest interval they need, which keeps the delay small.
 const controlInterval = quickTick / 5
 
+// checkEarly is how early a round may do that check, and checkLate how much longer the ticker then waits for a round to do the next
+// one. So a worker that forwards media needs no other wake-up for it.
+const (
+	checkEarly = transport.MaxGather / 2
+	checkLate  = 2 * transport.MaxGather
+)
+
 // worker writes the media and the RTCP for its share of the clients.
 type worker struct {
 	forwarder    *Forwarder
@@ -186,7 +193,19 @@ func (w *worker) run(ctx context.Context) {
 	var list []*Downlink
 	var uplinks []*Uplink
 	var began, ended time.Duration // of the latest round
-	resting := false               // there are no clients, and the ticker is stopped
+	var lookedAt time.Duration
+	resting := false // there are no clients, and the ticker is stopped
+	check := func(next time.Duration) {
+		var clients, publishers int
+		lookedAt = w.forwarder.Now()
+		look.Reset(next)
+		list, clients = w.controlDue(list, buf)
+		uplinks, publishers = w.sendFeedback(uplinks, false, buf)
+		if resting = clients+publishers == 0; resting {
+			look.Stop() // an idle node does not wake up; memberAdded restarts the ticker
+			w.ranAt = 0
+		}
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -198,13 +217,7 @@ func (w *worker) run(ctx context.Context) {
 			}
 			continue
 		case <-look.C:
-			var clients, publishers int
-			list, clients = w.controlDue(list, buf)
-			uplinks, publishers = w.sendFeedback(uplinks, false, buf)
-			if clients+publishers == 0 {
-				look.Stop() // an idle node does not wake up; memberAdded restarts the ticker
-				resting, w.ranAt = true, 0
-			}
+			check(controlInterval)
 			continue
 		case <-w.audioMissing:
 			uplinks, _ = w.sendFeedback(uplinks, true, buf)
@@ -233,6 +246,9 @@ func (w *worker) run(ctx context.Context) {
 		began = w.forwarder.Now()
 		list = w.round(began, list, buf)
 		ended = w.forwarder.Now()
+		if ended-lookedAt >= controlInterval-checkEarly {
+			check(controlInterval + checkLate)
+		}
 	}
 }
 
@@ -313,13 +329,17 @@ func (w *worker) sendFeedback(list []*Uplink, asking bool, buf *scratch) (_ []*U
 		list = append(list[:0], w.uplinks...)
 	}
 	w.mu.Unlock()
+	n = len(list)
+	if now := w.forwarder.Now(); !asking {
+		list = slices.DeleteFunc(list, func(in *Uplink) bool { return !in.hasFeedback(now) })
+	}
 	for i, in := range list {
 		prefetchFeedback(list, i)
 		in.sendFeedback(w.forwarder.Now(), buf.out)
 	}
 	buf.out.flush()
 	clear(list)
-	return list[:0], len(list)
+	return list[:0], n
 }
 
 // sendDelayed serves the clients that have delayed packets.
