@@ -24,7 +24,7 @@ func (s *Stream) AppendWorkingSet(l prefetch.List) prefetch.List {
 	if s.source.Info.Audio {
 		l = append(l, prefetch.Between(&s.Encoding, &s.gop), prefetch.Between(&s.mute, &s.stats))
 	} else {
-		l = append(l, prefetch.Of(s))
+		l = append(l, prefetch.Between(&s.Encoding, &s.stats))
 	}
 	l = append(l, prefetch.Between(&s.source.Info, &s.source.ear), prefetch.Of(s.cache), prefetch.Of(s.source.ear.onLoud.Load()))
 	if sinks := s.fanout.sinks.Load(); sinks != nil {
@@ -58,3 +58,6 @@ func (c *Cache) noteUpcomingLocked(p *Packet) {
 func (q *Queue[T]) WorkingSet() prefetch.Region {
 	return prefetch.Slice(q.ring.small[:min(len(q.ring.small), ringBegins/4)])
 }
+
+// WorkingSet returns the memory that a packet in order touches.
+func (r *Rewriter) WorkingSet() prefetch.Region { return prefetch.Between(&r.cfg, &r.currentRuns) }

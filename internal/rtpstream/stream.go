@@ -35,7 +35,6 @@ type Stream struct {
 	dependencies *DependencyReader // used by Describe only; nil without the header extension
 	structure    atomic.Pointer[Structure]
 
-	gaps  gaps              // used by Watch and Broken only
 	mute  muting            // used by Write only
 	quiet quietRun          // used by Write only
 	pids  pictureIDs        // used by Write only
@@ -44,6 +43,8 @@ type Stream struct {
 	rates rates
 	mu    sync.Mutex
 	stats streamStats // guarded by mu
+
+	gaps gaps // used by Watch and Broken only; last, because it is no part of the working set
 }
 
 func newStream(source *Source, encoding uint8) *Stream {

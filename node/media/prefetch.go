@@ -100,13 +100,22 @@ func (g *Downlink) prefetchSending() {
 	for _, it := range g.queue.Peek(first[:0], len(first)) {
 		if it.sender != s {
 			s = it.sender
-			prefetch.Of(s).Fetch()
+			s.prefetchForward()
 		}
 	}
 	prefetch.List{g.sending.writer, g.sending.keys}.Fetch()
 	if g.bandwidth.usesTWCC() {
 		prefetch.List{g.sending.estimator, g.bandwidth.nextRecord}.Fetch()
 	}
+}
+
+// prefetchForward loads the fields that forward touches.
+func (s *Sender) prefetchForward() {
+	l := [...]prefetch.Region{
+		prefetch.Between(&s.down, &s.media), s.rewriter.WorkingSet(), prefetch.Of(&s.choice.Seen), prefetch.Of(&s.choice.gate),
+		prefetch.Between(&s.replays.newer, &s.again.pictureEnd), prefetch.Of(&s.report), prefetch.Between(&s.total.Packets, &s.sentAt),
+	}
+	prefetch.List(l[:]).Fetch()
 }
 
 // prefetchControl loads the clients behind list[i] for isDue and control, in two steps.

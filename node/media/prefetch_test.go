@@ -32,7 +32,7 @@ func TestWorkingSetFollowsTheSinks(t *testing.T) {
 		}
 	}
 	send(1)
-	require.Subset(t, table.Get(20), prefetch.List{prefetch.Of(b.in.latest), prefetch.Of(r.Media.Stream(0)), b.in.rtpOpener.Load().Keys()})
+	require.Subset(t, table.Get(20), prefetch.List{prefetch.Of(b.in.latest), r.Media.Stream(0).AppendWorkingSet(nil)[0], b.in.rtpOpener.Load().Keys()})
 	require.NotZero(t, b.in.rtpOpener.Load().Keys())
 
 	sub := r.Media.Subscribe(sink)
