@@ -13,6 +13,9 @@ const tickInterval = time.Second
 // work in all rooms at the same time would delay media.
 const sweepPause = 10 * time.Millisecond
 
+// minSweepRooms is the least number of rooms in a step: a wake-up costs as much as the work in several rooms.
+const minSweepRooms = 10
+
 // roomSweep runs periodic work in all rooms.
 type roomSweep struct {
 	do     func(*Room) // the work, run in the room's goroutine
@@ -25,7 +28,7 @@ func (r *roomSweep) begin(rooms []*Room, interval time.Duration) {
 	r.atOnce = len(r.due)
 	r.next()
 	steps := int(interval / 2 / sweepPause)
-	r.due, r.atOnce = rooms, (len(rooms)+steps-1)/steps
+	r.due, r.atOnce = rooms, max((len(rooms)+steps-1)/steps, minSweepRooms)
 }
 
 // next visits the next few rooms, and reports whether others are left.

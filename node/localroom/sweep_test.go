@@ -9,7 +9,7 @@ import (
 
 // Each sweep visits every room once, a few at a time, and takes at most half of its interval.
 func TestSweepVisitsEveryRoom(t *testing.T) {
-	rooms := make([]*Room, 101)
+	rooms := make([]*Room, 1001)
 	for i := range rooms {
 		rooms[i] = &Room{commandQueue: newCommandQueue()}
 	}
@@ -29,7 +29,7 @@ func TestSweepVisitsEveryRoom(t *testing.T) {
 	require.Zero(t, runPosted())
 	steps := 1
 	for ; r.next(); steps++ {
-		require.LessOrEqual(t, runPosted(), 3)
+		require.LessOrEqual(t, runPosted(), 21)
 	}
 	runPosted()
 	require.LessOrEqual(t, time.Duration(steps)*sweepPause, time.Second/2)
@@ -42,4 +42,8 @@ func TestSweepVisitsEveryRoom(t *testing.T) {
 	for _, room := range rooms {
 		require.Equal(t, 2, visits[room])
 	}
+
+	runPosted()
+	r.begin(rooms[:minSweepRooms], time.Second)
+	require.False(t, r.next(), "a few rooms share one step")
 }

@@ -25,7 +25,7 @@ const (
 	offerLifetime = 500 * time.Millisecond
 
 	// offerWatchInterval is how often the list is refreshed for the log while no client joins.
-	offerWatchInterval = time.Second
+	offerWatchInterval = 10 * time.Second
 )
 
 // Offer lists the addresses to which clients are told to send media.

@@ -17,7 +17,7 @@
 //
 //   - reader, one per processor (and per address, where the system does not report the destination address of a packet): reads UDP in
 //     batches and calls the Receivers. Ends when the ports are closed.
-//   - Sockets.Watch, one: checks the machine's addresses every second. Ends with its context.
+//   - Sockets.Watch, one: checks the machine's addresses every ten seconds. Ends with its context.
 //
 // # Limits
 //
