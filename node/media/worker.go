@@ -230,11 +230,7 @@ func (w *worker) run(ctx context.Context) {
 			continue
 		case <-w.wakeUp:
 		}
-		wait := gatherFor(w.forwarder.Now(), began, ended)
-		if w.forwarder.flusher.Gathering.Load() > 0 { // the reader will call flush
-			wait = transport.MaxGather
-		}
-		if wait > 0 {
+		if wait := w.gatherTime(began, ended); wait > 0 {
 			gather.Reset(wait)
 			select {
 			case <-ctx.Done():
@@ -250,6 +246,20 @@ func (w *worker) run(ctx context.Context) {
 			check(controlInterval + checkLate)
 		}
 	}
+}
+
+// gatherTime returns how long to wait for a flush. On one processor the reader has asked for it before the worker runs, so no timer
+// is needed.
+func (w *worker) gatherTime(began, ended time.Duration) time.Duration {
+	select {
+	case <-w.flushNow:
+		return 0
+	default:
+	}
+	if w.forwarder.flusher.Gathering.Load() > 0 { // the reader will call flush
+		return transport.MaxGather
+	}
+	return gatherFor(w.forwarder.Now(), began, ended)
 }
 
 // gatherFor returns how long to collect packets after the first one, given the start and end of the previous round.
