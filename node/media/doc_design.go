@@ -2,7 +2,7 @@
 //
 // # Packets gather
 //
-// Waking up costs more than forwarding. Readers let packets gather for two milliseconds, workers begin rounds 1.5 ms apart; that
+// Waking up costs more than forwarding. Readers let packets gather for 1.5 to 2 ms, workers begin rounds 1.5 ms apart; that
 // is most of the median delay. Five milliseconds would save a fifth of the processor time in small rooms and with microphones,
 // none with one camera, and add 1.3 ms to the median, which misses the 2.5 ms a busy node keeps. All runs of packets are read
 // before a reader rests, else packets are lost. Clients' packets come to sockets that Go's poller does not know, because the

@@ -15,15 +15,11 @@ const readRetryDelay = 10 * time.Millisecond
 // Packets collect in a socket for a while and are then read in one batch. Reading each packet as it arrives would keep
 // a processor busy with wake-ups (doc_design.go, "Packets gather").
 const (
-	minGather       = time.Millisecond // while the processors are busy
+	minGather       = time.Millisecond        // while the processors are busy
+	pollGather      = 1500 * time.Microsecond // while the socket is polled
 	MaxGather       = 2 * time.Millisecond
 	minSecondGather = 300 * time.Microsecond // a shorter second pause is skipped
 )
-
-// timerMargin makes a pause of whole milliseconds one wake-up. An idle Go program sleeps what is left of a pause, rounded down to
-// milliseconds, and then another one for the remainder (runtime/netpoll_epoll.go). The margin is longer than it takes to fall asleep,
-// and shorter than the 50 µs by which Linux delays the wake-up (prctl(2), PR_SET_TIMERSLACK).
-const timerMargin = 40 * time.Microsecond
 
 // manyRuns is the number of runs of packets in a batch from which on the reader polls the socket instead of waiting for
 // it, as that is cheaper at high rates.
@@ -37,6 +33,7 @@ type reader struct {
 	*udpbatch.Reader
 	socket   *Socket
 	flusher  *Flusher
+	pause    *udpbatch.Pause
 	stamped  bool                            // the system provides arrival times
 	lookedAt time.Duration                   // when the socket was last read
 	runs     [udpbatch.ReadRuns]udpbatch.Run // of the latest read
@@ -52,7 +49,8 @@ type Flusher struct {
 
 // run reads until the socket is closed.
 func (r *reader) run() {
-	r.stamped = r.Stamp()
+	r.stamped, r.pause = r.Stamp(), udpbatch.NewPause()
+	defer r.pause.Close()
 	many, late := false, false
 	for {
 		var err error
@@ -61,10 +59,13 @@ func (r *reader) run() {
 		}
 		if err == nil {
 			began, rest := r.flusher.Now(), MaxGather
-			if late {
+			switch {
+			case late:
 				rest = minGather
+			case many:
+				rest = pollGather
 			}
-			time.Sleep(rest + timerMargin)
+			r.pause.Sleep(rest)
 			late = r.flusher.Now()-began > rest+minGather/2
 			many, err = r.gather(!late)
 		}
@@ -89,7 +90,7 @@ func (r *reader) gather(patient bool) (many bool, err error) {
 	runs, first, err := r.takeAll()
 	if patient && r.stamped && err == nil && runs < manyRuns && first > 0 {
 		if left := first + MaxGather - r.flusher.Now(); left >= minSecondGather {
-			time.Sleep(left)
+			r.pause.Sleep(left)
 			var more int
 			more, _, err = r.takeAll()
 			runs += more

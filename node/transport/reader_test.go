@@ -78,7 +78,7 @@ func TestMediaReaderGathers(t *testing.T) {
 			hurried++
 			require.Zero(t, p.Gathering.Load())
 		}
-		r := reader{Reader: s.readers[0], socket: s, flusher: p, lookedAt: time.Second}
+		r := reader{Reader: s.readers[0], socket: s, flusher: p, pause: new(udpbatch.Pause), lookedAt: time.Second}
 		if r.stamped = r.Stamp(); !r.stamped {
 			t.Skip("the system does not say when packets came")
 		}
