@@ -12,9 +12,6 @@ import (
 	"github.com/meridian-sfu/meridian/node/media"
 )
 
-// maxCommands is how many commands may wait for an endpoint. It is far more than a well-behaved client and room cause.
-const maxCommands = 1024
-
 // demandTick is how often falling demand, pauses and a doubted path are checked while there are any.
 const demandTick = 500 * time.Millisecond
 
@@ -30,7 +27,7 @@ type Endpoint struct {
 	cancel   context.CancelCauseFunc
 	wg       sync.WaitGroup
 	done     chan struct{}
-	commands chan func()
+	commands *commandQueue
 	demand   chan struct{} // capacity 1: the demand for a source has changed, or a source was paused or resumed
 
 	down *media.Downlink
@@ -57,7 +54,7 @@ func newEndpoint(s *SFM, cfg EndpointConfig, h Handler) *Endpoint {
 	e := &Endpoint{
 		sfm: s, cfg: cfg, h: h, log: s.log.With("participant", string(cfg.ID)),
 		ctx: ctx, cancel: cancel, done: make(chan struct{}), createdAt: time.Now(),
-		commands: make(chan func(), maxCommands), demand: make(chan struct{}, 1),
+		commands: newCommandQueue(), demand: make(chan struct{}, 1),
 		publishing: newPublishing(),
 	}
 	e.sections.resumed = cfg.Resumed.bindings()
@@ -174,24 +171,6 @@ func (e *Endpoint) Done() <-chan struct{} { return e.done }
 // Err returns why the endpoint ended, ErrClosed after Close. It is nil before.
 func (e *Endpoint) Err() error { return context.Cause(e.ctx) }
 
-// do enqueues a command. If the queue is full, the endpoint ends.
-func (e *Endpoint) do(f func()) {
-	select {
-	case <-e.ctx.Done():
-	case e.commands <- f:
-	default:
-		e.cancel(ErrOverloaded)
-	}
-}
-
-// post enqueues an event of a connection. It waits for room in the queue, which exerts back-pressure on the network.
-func (e *Endpoint) post(f func()) {
-	select {
-	case <-e.ctx.Done():
-	case e.commands <- f:
-	}
-}
-
 func (e *Endpoint) loop() {
 	defer e.shutdown()
 	if r := e.cfg.Resumed; r != nil && r.Handover != nil {
@@ -206,8 +185,8 @@ func (e *Endpoint) loop() {
 		select {
 		case <-e.ctx.Done():
 			return
-		case f := <-e.commands:
-			f()
+		case <-e.commands.waiting:
+			e.commands.next()()
 		case <-e.demand:
 			e.reportDemand()
 			e.reportPaused()
@@ -221,7 +200,7 @@ func (e *Endpoint) loop() {
 			ticking = true
 		}
 		// One negotiation covers all commands that were waiting.
-		if len(e.commands) == 0 && e.ctx.Err() == nil {
+		if len(e.commands.waiting) == 0 && e.ctx.Err() == nil {
 			e.negotiate()
 		}
 	}

@@ -14,10 +14,14 @@ type pionLog struct{ log *slog.Logger }
 
 // NewLogger returns the logger for a part of Pion.
 func (l pionLog) NewLogger(scope string) logging.LeveledLogger {
-	return pionScope{l.log.With("source", "pion-"+scope)}
+	return pionScope{l.log, scope}
 }
 
-type pionScope struct{ log *slog.Logger }
+// pionScope names its part only when it writes: Pion asks for some twenty loggers for each client.
+type pionScope struct {
+	log   *slog.Logger
+	scope string
+}
 
 func (pionScope) Trace(string)          {}
 func (pionScope) Tracef(string, ...any) {}
@@ -33,6 +37,6 @@ func (s pionScope) Errorf(format string, a ...any) { s.write(format, a...) }
 
 func (s pionScope) write(format string, a ...any) {
 	if s.log.Enabled(context.Background(), slog.LevelDebug) {
-		s.log.Debug("pion warning", "err", fmt.Sprintf(format, a...))
+		s.log.Debug("pion warning", "source", "pion-"+s.scope, "err", fmt.Sprintf(format, a...))
 	}
 }
