@@ -30,7 +30,7 @@ func (s *Sender) announceStream(b *Binding, now time.Duration, to *outBatch) (so
 		s.mu.Unlock()
 		return false
 	}
-	if now < s.announce.next {
+	if now < s.announce.next || len(s.backlog.packets) > 0 { // a replay that waits has the next sequence number already
 		s.mu.Unlock()
 		return true
 	}
