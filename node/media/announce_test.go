@@ -48,3 +48,22 @@ func TestStreamWithoutMediaIsAnnounced(t *testing.T) {
 		require.Len(t, x.sent(), 1, "a stream with media needs none")
 	}
 }
+
+// An announcement must not take the sequence number of a keyframe that waits for the pacer.
+func TestNoAnnouncementWhileAReplayWaits(t *testing.T) {
+	x := newBench(t, mesh.Video, 1, Binding{SSRC: 7, PayloadType: 96})
+	x.s.announce.sent = 0
+	x.write(0, true)
+	x.write(0, false)
+	x.g.pacer = pacer{pace: 1, debt: 1}
+	x.s.tick(2*announceAfter, x.buf)
+	require.Len(t, x.s.backlog.packets, 2)
+	require.Empty(t, x.sent())
+
+	x.g.pacer = pacer{}
+	require.False(t, x.s.sendBacklog(backlogStep, 2*announceAfter, x.buf))
+	list := x.sent()
+	require.Len(t, list, 2)
+	require.NotEmpty(t, list[0].payload)
+	x.drain(2 * announceAfter)
+}
