@@ -82,7 +82,7 @@ rooms:                       # defaults, which a room's own settings override
   speakers: 5                # heard at the same time; in rooms with more microphones, nodes exchange only the audio of likely speakers
   remote_unmute: false       # true: the server API may unmute participants' microphones and cameras; the same on all nodes
 
-# Receivers of all events of rooms, participants and tracks, signed as LiveKit signs them; the same on all nodes (docs/clients.md). An entry:
+# Receivers of all events of rooms, participants and tracks, signed as LiveKit signs them; the same on all nodes (docs/webhooks.md). An entry:
 #   - url: https://app.example.org/hooks
 #     key: app               # the API key that signs; default: the first by name
 webhooks: []
