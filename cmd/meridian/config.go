@@ -19,99 +19,192 @@ import (
 	"github.com/meridian-sfu/meridian/node"
 )
 
-// fileConfig is the configuration file; deploy/meridian.yaml explains every field. Zero values select the default.
+// fileConfig is the configuration file. Zero values select the default.
+//
+// The comments of its fields and sections are Markdown, and become docs/reference/configuration.md. That page takes a default from the program,
+// unless the comment ends with "Required." or "Default: …".
 type fileConfig struct {
+	// The name and the place of this node.
 	Node struct {
-		ID        string   `yaml:"id"`
-		Region    string   `yaml:"region"`
-		Zone      string   `yaml:"zone"`
-		Latitude  *float64 `yaml:"latitude"`
+		// The name of this node, which is also in its certificate: up to 63 of a-z, 0-9 and inner hyphens. Required.
+		ID string `yaml:"id"`
+		// The region of this node as clients see it, such as `us-east`. Required.
+		Region string `yaml:"region"`
+		// The failure domain inside the region, such as a cloud's availability zone. It appears in the status and in the metrics.
+		Zone string `yaml:"zone"`
+		// The latitude of this node in degrees, by which clients find the nearest node. Set it unless the region has a known name such as
+		// `us-east`, `eu-west` or `ap-south`. Default: that of a known region.
+		Latitude *float64 `yaml:"latitude"`
+		// The longitude of this node in degrees. Default: that of a known region.
 		Longitude *float64 `yaml:"longitude"`
 
+		// How long a stopping node takes at most to move its clients to other nodes.
 		DrainDeadline *duration `yaml:"drain_deadline"`
 	} `yaml:"node"`
-	DataDir string            `yaml:"data_dir"`
-	Keys    map[string]string `yaml:"keys"`
-	KeyFile string            `yaml:"keys_file"`
-	Mesh    struct {
-		Listen    string            `yaml:"listen"`
-		Advertise string            `yaml:"advertise"`
-		Seeds     []string          `yaml:"seeds"`
-		Bootstrap bool              `yaml:"bootstrap"`
-		CA        string            `yaml:"ca"`
-		Cert      string            `yaml:"cert"`
-		Key       string            `yaml:"key"`
-		JoinToken string            `yaml:"join_token_file"`
-		Issuer    string            `yaml:"issuer"`
-		Linger    *duration         `yaml:"linger"`
-		Lanes     *int              `yaml:"lanes"`
-		Direct    *bool             `yaml:"direct"`
-		Profile   string            `yaml:"profile"`
-		Delays    map[string]string `yaml:"emulated_delays"`
+	// The folder for everything that the node stores, such as the log of room owners, its certificates and waiting webhooks. Required.
+	DataDir string `yaml:"data_dir"`
+	// The API keys that sign access tokens, each with a secret of at least 32 characters. Set either `keys` or `keys_file`.
+	Keys map[string]string `yaml:"keys"`
+	// A YAML file with one `key: secret` on each line. The node notices changes without a restart. Only the node should be able to read the
+	// file.
+	KeyFile string `yaml:"keys_file"`
+	// Connections to other nodes. They use one UDP port, and both sides prove themselves with a certificate.
+	Mesh struct {
+		// The UDP address and port for other nodes.
+		Listen string `yaml:"listen"`
+		// The address and port at which other nodes reach this one. Set it unless `mesh.listen` has a single address. Default: `mesh.listen`.
+		Advertise string `yaml:"advertise"`
+		// Nodes through which this one joins the mesh, as `host:port`. One of them must be reachable. The node also remembers the nodes that
+		// it has met.
+		Seeds []string `yaml:"seeds"`
+		// Lets this node found a new mesh. Set it on the first node. It may stay set: once there are other nodes, this one joins them.
+		Bootstrap bool `yaml:"bootstrap"`
+		// The file with the mesh CAs that this node trusts. It has several during a rotation. Default: `ca.crt` in `data_dir`.
+		CA string `yaml:"ca"`
+		// The file with this node's certificate. With a join token or an issuer, the node writes and renews it. Default: `node.crt` in
+		// `data_dir`.
+		Cert string `yaml:"cert"`
+		// The file with the key of that certificate. The node never sends it. Default: `node.key` in `data_dir`.
+		Key string `yaml:"key"`
+		// A file with a token from `meridian ca token`. The node uses it to get a certificate while it has no valid one.
+		JoinToken string `yaml:"join_token_file"`
+		// A file from `meridian ca issuer`. With it this node issues certificates to other nodes, and to itself at its first start.
+		Issuer string `yaml:"issuer"`
+		// How long another node keeps sending a track after its last subscriber on this node has left.
+		Linger *duration `yaml:"linger"`
+		// The number of media connections with which a link to another node starts, from 2 to 128.
+		Lanes *int `yaml:"lanes"`
+		// Sends media to other nodes as encrypted UDP packets outside QUIC, on the same port. That takes less processor time.
+		Direct *bool `yaml:"direct"`
+		// The timings of gossip, by which nodes learn of each other: `wan`, `lan` or `dev`.
+		Profile string `yaml:"profile"`
+		// One-way delays to other nodes by their mesh address, for experiments on one machine: `{"127.0.0.1:7891": 40ms}`.
+		Delays map[string]string `yaml:"emulated_delays"`
 	} `yaml:"mesh"`
+	// The server for clients, backends and Prometheus. [Configure a node](../configure.md) helps to choose a certificate.
 	HTTP struct {
-		Listen           string     `yaml:"listen"`
-		URL              string     `yaml:"url"`
-		TrustedProxies   []string   `yaml:"trusted_proxies"`
-		AdminToken       string     `yaml:"admin_token"`
-		OpenStatus       bool       `yaml:"open_status"`
-		OpenTokens       bool       `yaml:"open_tokens"`
-		AllowFakeAddress bool       `yaml:"allow_fake_address"`
-		Metrics          *bool      `yaml:"metrics"`
-		TLS              tlsSection `yaml:"tls"`
+		// The TCP address and port for HTTP and WebSockets. Default: `0.0.0.0:443` with TLS, else `0.0.0.0:7880`.
+		Listen string `yaml:"listen"`
+		// The URL at which clients reach this node, beginning with `wss://` or `ws://`. Default: from the first of `http.tls.acme.domains`,
+		// else this node's name in `dns.zone`, else `http.listen`.
+		URL string `yaml:"url"`
+		// The addresses or networks of proxies whose `X-Forwarded-For` header the node believes, such as `10.0.0.0/8`.
+		TrustedProxies []string `yaml:"trusted_proxies"`
+		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/drain`, `/v1/examine` and `/debug`, with at least 16 characters. Without
+		// it they are closed.
+		AdminToken string `yaml:"admin_token"`
+		// Lets anyone read `/v1/status`, `/v1/mesh`, `/v1/statistics` and `/debug`. For development only.
+		OpenStatus bool `yaml:"open_status"`
+		// Lets anyone get an access token for any room from `/v1/edge`. For development only.
+		OpenTokens bool `yaml:"open_tokens"`
+		// Lets a caller choose the address by which it is located, with the parameter `client_ip`. For development only.
+		AllowFakeAddress bool `yaml:"allow_fake_address"`
+		// Serves the [metrics](metrics.md) at `/metrics`, to anyone.
+		Metrics *bool      `yaml:"metrics"`
+		TLS     tlsSection `yaml:"tls"`
 	} `yaml:"http"`
-	DNS    dnsSection  `yaml:"dns"`
-	TURN   turnSection `yaml:"turn"`
+	// The mesh's own DNS server, which resolves one name to the nodes nearest to each client. It is optional.
+	DNS dnsSection `yaml:"dns"`
+	// The relay for clients whose network allows only web traffic. It shares the port of `http.listen`.
+	TURN turnSection `yaml:"turn"`
+	// Limits on the clients of this node. The value 0 turns a limit off, except `limits.tracks`. A join above a rate waits for up to 4 s and
+	// is then refused. Ten seconds' worth of joins may come at once, but only half a second's worth for `limits.joins`.
 	Limits struct {
-		Participants        *int `yaml:"participants"`
-		Joins               *int `yaml:"joins"`
-		JoinsPerAddress     *int `yaml:"joins_per_address"`
-		JoinsPerKey         *int `yaml:"joins_per_key"`
-		JoinsPerRoom        *int `yaml:"joins_per_room"`
+		// The participants that this node carries; `meridian plan` estimates the number. Further ones are passed to other nodes. If all are
+		// full, only running calls get in, with up to a quarter more.
+		Participants *int `yaml:"participants"`
+		// Joins a second at this node. The limit protects running calls. Default: 100 for each processor.
+		Joins *int `yaml:"joins"`
+		// Joins a second from one IPv4 address or one IPv6 /64. Many phones share the address of their carrier.
+		JoinsPerAddress *int `yaml:"joins_per_address"`
+		// Joins a second with the access tokens of one API key.
+		JoinsPerKey *int `yaml:"joins_per_key"`
+		// Joins a second into one room.
+		JoinsPerRoom *int `yaml:"joins_per_room"`
+		// Joins a second of one identity into one room.
 		JoinsPerParticipant *int `yaml:"joins_per_participant"`
-		Messages            *int `yaml:"messages"`
-		MessageKB           *int `yaml:"message_kb"`
-		DataKB              *int `yaml:"data_kb"`
-		Tracks              *int `yaml:"tracks"`
-		Subscriptions       *int `yaml:"subscriptions"`
-		RequestsPerAddress  *int `yaml:"requests_per_address"`
+		// Signalling messages a second from one participant, at least 20. Further ones are read later.
+		Messages *int `yaml:"messages"`
+		// Kilobytes of signalling a second from one participant.
+		MessageKB *int `yaml:"message_kb"`
+		// Kilobytes of data messages a second from one participant, at least 100. Beyond that reliable messages wait, and unreliable ones are
+		// dropped.
+		DataKB *int `yaml:"data_kb"`
+		// Tracks that one participant publishes at once, from 1 to 64.
+		Tracks *int `yaml:"tracks"`
+		// Tracks that one participant receives at once. Further ones wait until others end.
+		Subscriptions *int `yaml:"subscriptions"`
+		// Requests a second from one address to `/v1/edge`, `/v1/edges`, `/settings/regions` and `/v1/recordings`. Further ones get status
+		// 429.
+		RequestsPerAddress *int `yaml:"requests_per_address"`
 	} `yaml:"limits"`
+	// The ports and addresses at which clients send and receive audio and video.
 	Media struct {
-		UDPPort         *int     `yaml:"udp_port"`
-		TCPPort         *int     `yaml:"tcp_port"`
-		Addresses       []string `yaml:"addresses"`
-		Exclude         []string `yaml:"exclude"`
-		IncludeLoopback bool     `yaml:"include_loopback"`
+		// The one port for all media over UDP.
+		UDPPort *int `yaml:"udp_port"`
+		// The port for media over TCP, for clients whose network blocks UDP. With 0 there is none.
+		TCPPort *int `yaml:"tcp_port"`
+		// Exactly the IP addresses that clients get. Behind a 1:1 NAT, set the public address here. Default: the addresses of this machine.
+		Addresses []string `yaml:"addresses"`
+		// Interfaces and networks of this machine that clients do not get, such as `wg*` or `10.8.0.0/16`. It applies without
+		// `media.addresses`.
+		Exclude []string `yaml:"exclude"`
+		// Offers 127.0.0.1 to clients. For development only.
+		IncludeLoopback bool `yaml:"include_loopback"`
 	} `yaml:"media"`
+	// How the node finds a client's location from its IP address.
 	Geo struct {
+		// The path of a GeoIP2 or GeoLite2 City file. The node notices changes without a restart. Default: a small database in the program.
 		Database string `yaml:"database"`
 	} `yaml:"geo"`
+	// Rules for rooms. A room can have its own timeouts and its own limit, from `CreateRoom` or from a token's `roomConfig`.
 	Rooms struct {
-		EmptyTimeout     *duration `yaml:"empty_timeout"`
+		// The time after which a room closes if nobody has joined it.
+		EmptyTimeout *duration `yaml:"empty_timeout"`
+		// The time after which a room closes once its last participant has left.
 		DepartureTimeout *duration `yaml:"departure_timeout"`
-		MaxParticipants  *uint32   `yaml:"max_participants"`
-		Speakers         *int      `yaml:"speakers"`
-		RemoteUnmute     bool      `yaml:"remote_unmute"`
+		// The most participants of a room in the whole mesh, without recorders and agents. With 0 there is no limit.
+		MaxParticipants *uint32 `yaml:"max_participants"`
+		// How many participants can be heard at the same time, from 1 to 50. In a room with more microphones, only likely speakers are
+		// forwarded.
+		Speakers *int `yaml:"speakers"`
+		// Lets the server API unmute a participant's microphone or camera. It is the same on all nodes.
+		RemoteUnmute bool `yaml:"remote_unmute"`
 	} `yaml:"rooms"`
-	Webhooks  []webhookSection `yaml:"webhooks"`
-	Calls     callsSection     `yaml:"calls"`
-	Auth      authSection      `yaml:"auth"`
+	// The receivers of all events of rooms, participants and tracks. The list is the same on all nodes, and each entry has the next two keys.
+	Webhooks []webhookSection `yaml:"webhooks"`
+	// Ringing, presence and history, which [Calls](../calls.md) describes. These keys are the same on all nodes.
+	Calls callsSection `yaml:"calls"`
+	// How users of the calls API sign in, besides with [access tokens](grants.md) of your backend.
+	Auth authSection `yaml:"auth"`
+	// Where and how rooms are recorded, which [Recording](../recording.md) describes. These keys are the same on all nodes.
 	Recording recordingSection `yaml:"recording"`
-	Log       struct {
-		Level  string `yaml:"level"`
+	// The node's log, which goes to standard error.
+	Log struct {
+		// The least important messages that are logged: `debug`, `info`, `warn` or `error`. Default: `info`.
+		Level string `yaml:"level"`
+		// The form of a line: `text` or `json`. Default: `text`.
 		Format string `yaml:"format"`
 	} `yaml:"log"`
+	// The [audit log](../security.md), which has a line of JSON for each administrative action.
 	Audit struct {
+		// The path of the audit log. The node opens it again after a rotation. Default: the node's log, with `"msg":"audit"`.
 		File string `yaml:"file"`
 	} `yaml:"audit"`
+	// Traces that show [what delays a join](../runbook/trace-a-join.md).
 	Trace struct {
-		OTLP   string   `yaml:"otlp"`
+		// The URL of a collector's OTLP/HTTP receiver, such as `http://collector.example:4318`. Default: OpenTelemetry's
+		// [variables](#other-environment-variables), else no traces.
+		OTLP string `yaml:"otlp"`
+		// The share of joins that are traced, from 0 to 1.
 		Sample *float64 `yaml:"sample"`
 	} `yaml:"trace"`
 }
 
 type webhookSection struct {
+	// The URL that gets each event as a `POST`. Required.
 	URL string `yaml:"url"`
+	// The API key that signs the events. Default: the first key by name.
 	Key string `yaml:"key"`
 }
 

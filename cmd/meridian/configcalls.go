@@ -8,27 +8,44 @@ import (
 )
 
 type callsSection struct {
-	Database       string    `yaml:"database"`
-	DatabaseNode   string    `yaml:"database_node"`
-	RingFor        *duration `yaml:"ring_for"`
-	RingsPerMinute *int      `yaml:"rings_per_minute"`
-	Direct         *bool     `yaml:"direct"`
-	KeepHistory    *duration `yaml:"keep_history"`
-	KeepUsers      *duration `yaml:"keep_users"`
-	Push           struct {
-		Contact    string   `yaml:"contact"`
-		WebPushKey string   `yaml:"web_push_key"`
-		Hosts      []string `yaml:"hosts"`
-		APNs       struct {
+	// The URL of a PostgreSQL database: `postgres://user:password@host:5432/meridian`. Default: an SQLite file in `data_dir` of one node.
+	Database string `yaml:"database"`
+	// The ID of the node that keeps the SQLite file. Default: the mesh chooses one, and remembers it.
+	DatabaseNode string `yaml:"database_node"`
+	// How long a call rings, from 1s to 5m.
+	RingFor *duration `yaml:"ring_for"`
+	// How many users one user may ring in a minute.
+	RingsPerMinute *int `yaml:"rings_per_minute"`
+	// Lets two users who both allow it send media to each other without the mesh. They then learn each other's addresses.
+	Direct *bool `yaml:"direct"`
+	// How long calls and their quality are kept, at least 1h. With 0 they are kept for ever.
+	KeepHistory *duration `yaml:"keep_history"`
+	// How long a user or device is kept after its last use, at least 2d. With 0 they are kept for ever.
+	KeepUsers *duration `yaml:"keep_users"`
+	Push      struct {
+		// An `https` URL or an e-mail address at which [push services](../push.md) can reach you. Default: this node's URL.
+		Contact string `yaml:"contact"`
+		// The private VAPID key for Web Push, in base64url. Default: derived from the secret of the first API key.
+		WebPushKey string `yaml:"web_push_key"`
+		// Servers of Web Push or UnifiedPush that devices may use besides the known services, such as `https://ntfy.example.org`.
+		Hosts []string `yaml:"hosts"`
+		APNs  struct {
+			// The `.p8` file with the key that signs pushes to Apple's devices.
 			KeyFile string `yaml:"key_file"`
-			KeyID   string `yaml:"key_id"`
-			TeamID  string `yaml:"team_id"`
-			Topic   string `yaml:"topic"`
-			URL     string `yaml:"url"`
+			// Apple's ID of that key.
+			KeyID string `yaml:"key_id"`
+			// The ID of your Apple developer team.
+			TeamID string `yaml:"team_id"`
+			// The bundle ID of your app.
+			Topic string `yaml:"topic"`
+			// The URL of a proxy that takes the place of Apple's servers.
+			URL string `yaml:"url"`
 		} `yaml:"apns"`
 		FCM struct {
+			// The JSON key of a Firebase service account, for pushes to Android.
 			CredentialsFile string `yaml:"credentials_file"`
-			URL             string `yaml:"url"`
+			// The URL of a proxy that takes the place of Google's server.
+			URL string `yaml:"url"`
 		} `yaml:"fcm"`
 	} `yaml:"push"`
 }
@@ -46,10 +63,14 @@ func (s *callsSection) to(c *calls.Config) {
 
 type authSection struct {
 	OIDC struct {
-		Issuer    string `yaml:"issuer"`
-		ClientID  string `yaml:"client_id"`
+		// The URL of an OpenID Connect provider whose ID tokens are accepted.
+		Issuer string `yaml:"issuer"`
+		// The audience of those ID tokens. The built-in page signs in as this public client.
+		ClientID string `yaml:"client_id"`
+		// The claim of an ID token that is the user's ID. Default: `sub`.
 		UserClaim string `yaml:"user_claim"`
 	} `yaml:"oidc"`
+	// Users as whom anybody may sign in, each with a region: `{alice: us-east}`. For development only.
 	DemoUsers map[string]string `yaml:"demo_users"`
 }
 

@@ -17,40 +17,63 @@ import (
 
 // tlsSection is the section http.tls.
 type tlsSection struct {
-	Mode     string `yaml:"mode"`
-	Cert     string `yaml:"cert"`
-	Key      string `yaml:"key"`
+	// Where the certificate for clients comes from: `acme` orders it from a certificate authority, whose terms you thereby accept; `files`
+	// reads yours; `plain` leaves TLS to a proxy in front. Set it unless `http.listen` is a loopback address.
+	Mode string `yaml:"mode"`
+	// With `files`: the certificate chain as PEM. The node notices changes without a restart.
+	Cert string `yaml:"cert"`
+	// With `files`: the key of the certificate as PEM.
+	Key string `yaml:"key"`
+	// An address and port at which the node redirects plain HTTP to `https://`. Default: port 80 with the challenge `http-01`, else none.
 	Redirect string `yaml:"redirect"`
 	ACME     struct {
-		Domains   []string `yaml:"domains"`
-		Email     string   `yaml:"email"`
-		Directory string   `yaml:"directory"`
-		Challenge string   `yaml:"challenge"`
+		// The names in the certificate, with this node's own name first. Default: the host of `http.url`, and `dns.zone`.
+		Domains []string `yaml:"domains"`
+		// An address for authorities that send a mail before a certificate expires. Let's Encrypt sends none.
+		Email string `yaml:"email"`
+		// The URL of the authority's ACME directory. Default: Let's Encrypt.
+		Directory string `yaml:"directory"`
+		// How the authority checks the names: `http-01` at port 80, `tls-alpn-01` at port 443, or `dns-01` for names in `dns.zone`. Default:
+		// `http-01`.
+		Challenge string `yaml:"challenge"`
 	} `yaml:"acme"`
 }
 
 // dnsSection is the section dns.
 type dnsSection struct {
-	Listen       string `yaml:"listen"`
-	Zone         string `yaml:"zone"`
+	// The address and port for DNS over UDP and TCP, such as `203.0.113.10:53`. Set it on the nodes that the parent zone delegates to.
+	Listen string `yaml:"listen"`
+	// The name that the mesh answers for, such as `call.example.org`. It is the same on all nodes.
+	Zone string `yaml:"zone"`
+	// The domain of the name servers in the parent zone's delegation: `mesh.example.org` if that names `us-east-1.mesh.example.org`. Default:
+	// `dns.zone`.
 	ServerDomain string `yaml:"server_domain"`
 }
 
 // turnSection is the section turn.
 type turnSection struct {
-	Enabled *bool        `yaml:"enabled"`
-	Host    string       `yaml:"host"`
-	UDPPort int          `yaml:"udp_port"`
-	MaxMbit *int         `yaml:"max_mbit"`
+	// Turns the relay on or off. Default: `true` if the node does TLS itself.
+	Enabled *bool `yaml:"enabled"`
+	// A host name that leads to this node only. Set it if `http.url` leads to several nodes. Default: the host of `http.url`.
+	Host string `yaml:"host"`
+	// A port at which the node also relays over UDP, such as 443. With 0 it does not.
+	UDPPort int `yaml:"udp_port"`
+	// The most that is relayed for one participant in each direction, in Mbit/s.
+	MaxMbit *int `yaml:"max_mbit"`
+	// Other TURN or STUN servers that clients get as well. Each entry has the next four keys.
 	Servers []turnServer `yaml:"servers"`
 }
 
 // turnServer is an entry of turn.servers.
 type turnServer struct {
-	URLs       []string `yaml:"urls"`
-	Secret     string   `yaml:"secret"`
-	Username   string   `yaml:"username"`
-	Credential string   `yaml:"credential"`
+	// The addresses of the server, such as `turn:turn.example.org:3478`.
+	URLs []string `yaml:"urls"`
+	// A secret shared with the server, from which the node makes credentials for each participant. coturn calls it `static-auth-secret`.
+	Secret string `yaml:"secret"`
+	// A fixed user name for all clients, in place of `secret`.
+	Username string `yaml:"username"`
+	// The password of that user.
+	Credential string `yaml:"credential"`
 }
 
 // to converts the section to a node's configuration.

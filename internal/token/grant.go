@@ -1,28 +1,49 @@
 package token
 
-// Grant is the "video" claim. Nil pointers stand for the default: use the May methods to read them.
+// Grant is the "video" claim. Nil pointers stand for the default: use the May methods to read them. The comments of the fields are
+// Markdown, and become docs/reference/grants.md.
 type Grant struct {
+	// Allows `CreateRoom` and `DeleteRoom` for any room, and `room_config` in a request to `/v1/edge`. Without `roomJoin` it also makes the
+	// bearer a backend of the calls API, which acts for any user.
 	RoomCreate bool `json:"roomCreate,omitempty"`
-	RoomList   bool `json:"roomList,omitempty"`
+	// Allows `ListRooms`.
+	RoomList bool `json:"roomList,omitempty"`
+	// Allows recording. Without `roomJoin` it allows all methods of the Egress service for all rooms. With `roomJoin` it allows
+	// `/v1/recordings`, and starting and listing recordings, for `room` only.
 	RoomRecord bool `json:"roomRecord,omitempty"`
-	RoomAdmin  bool `json:"roomAdmin,omitempty"` // for Room
-	RoomJoin   bool `json:"roomJoin,omitempty"`  // for Room
+	// Allows moderating `room`: every method of RoomService that `roomCreate` and `roomList` do not cover, and those of AgentDispatchService.
+	RoomAdmin bool `json:"roomAdmin,omitempty"`
+	// Allows joining `room` with an SDK, by WHIP or by WHEP.
+	RoomJoin bool `json:"roomJoin,omitempty"`
 
-	Room            string `json:"room,omitempty"`
-	DestinationRoom string `json:"destinationRoom,omitempty"` // participants may be forwarded or moved there
+	// The name of the one room for which `roomJoin` and `roomAdmin` hold, with at most 256 bytes.
+	Room string `json:"room,omitempty"`
+	// The room to which `MoveParticipant` and `ForwardParticipant` may send a participant. Both also need `roomAdmin`.
+	DestinationRoom string `json:"destinationRoom,omitempty"`
 
-	CanPublish            *bool    `json:"canPublish,omitempty"`
-	CanSubscribe          *bool    `json:"canSubscribe,omitempty"`
-	CanPublishData        *bool    `json:"canPublishData,omitempty"`
-	CanPublishSources     []string `json:"canPublishSources,omitempty"` // "camera", "MICROPHONE", …: see EnumName; empty allows all
-	CanUpdateOwnMetadata  *bool    `json:"canUpdateOwnMetadata,omitempty"`
-	CanSubscribeMetrics   *bool    `json:"canSubscribeMetrics,omitempty"`
-	CanManageAgentSession *bool    `json:"canManageAgentSession,omitempty"`
+	// Allows publishing audio and video. Default: `true`.
+	CanPublish *bool `json:"canPublish,omitempty"`
+	// Allows receiving the tracks of others. Default: `true`.
+	CanSubscribe *bool `json:"canSubscribe,omitempty"`
+	// Allows sending data messages and publishing data tracks. Default: as `canPublish`.
+	CanPublishData *bool `json:"canPublishData,omitempty"`
+	// Limits `canPublish` to some of `camera`, `microphone`, `screen_share`, `screen_share_audio` and `unknown`. Default: all.
+	CanPublishSources []string `json:"canPublishSources,omitempty"`
+	// Allows the participant to change its own name, metadata and attributes.
+	CanUpdateOwnMetadata *bool `json:"canUpdateOwnMetadata,omitempty"`
+	// Allows receiving the metrics that other participants send.
+	CanSubscribeMetrics *bool `json:"canSubscribeMetrics,omitempty"`
+	// Accepted for LiveKit's SDKs, and without effect.
+	CanManageAgentSession *bool `json:"canManageAgentSession,omitempty"`
 
+	// Allows nothing, because Meridian has no Ingress service. Encoders publish by WHIP with `roomJoin`.
 	IngressAdmin bool `json:"ingressAdmin,omitempty"`
-	Hidden       bool `json:"hidden,omitempty"`   // other participants do not see this one
-	Recorder     bool `json:"recorder,omitempty"` // the participant records the room
-	Agent        bool `json:"agent,omitempty"`    // may register as an agent worker
+	// Hides the participant and its tracks from the others.
+	Hidden bool `json:"hidden,omitempty"`
+	// Marks the participant as a recorder, so that the others are told that the room is recorded. It does not count towards the room's limit.
+	Recorder bool `json:"recorder,omitempty"`
+	// Allows connecting to `/agent` as a worker of LiveKit's Agents framework. A participant with it counts as an agent.
+	Agent bool `json:"agent,omitempty"`
 }
 
 // MayPublish reports whether sources may be published; by default yes.

@@ -31,26 +31,45 @@ var (
 	ErrRevoked    = fmt.Errorf("%w: token is revoked", ErrInvalid) // not returned by Verify, which knows no revocations
 )
 
-// wire is the encoded payload of a token.
+// wire is the encoded payload of a token. The comments of its fields are Markdown, and become docs/reference/grants.md.
 type wire struct {
 	jwt.RegisteredClaims
-	Identity    string            `json:"identity,omitempty"`
-	Name        string            `json:"name,omitempty"`
-	Kind        string            `json:"kind,omitempty"`
-	KindDetails []string          `json:"kindDetails,omitempty"`
-	Video       *Grant            `json:"video,omitempty"`
-	SIP         json.RawMessage   `json:"sip,omitempty"`
-	Agent       json.RawMessage   `json:"agent,omitempty"`
-	RoomConfig  json.RawMessage   `json:"roomConfig,omitempty"`
-	RoomPreset  string            `json:"roomPreset,omitempty"`
-	SHA256      string            `json:"sha256,omitempty"`
-	Metadata    string            `json:"metadata,omitempty"`
-	Attributes  map[string]string `json:"attributes,omitempty"`
-	Profile     uint64            `json:"meridianProfile,omitempty,string"`
-	Participant string            `json:"meridianParticipant,omitempty"`
-	Rejoins     uint32            `json:"meridianRejoins,omitempty"`
-	Version     uint32            `json:"meridianVersion,omitempty"`
-	Moves       bool              `json:"meridianMoves,omitempty"`
+	// The identity, if the token has no `sub`.
+	Identity string `json:"identity,omitempty"`
+	// The name that other participants see, with at most 256 bytes.
+	Name string `json:"name,omitempty"`
+	// The kind of participant: `standard`, `agent`, `egress`, `ingress` or `sip`. Without it the kind is `standard`. Agents and egress do not
+	// count towards a room's limit, and do not keep it open.
+	Kind string `json:"kind,omitempty"`
+	// Accepted for LiveKit's SDKs, and without effect.
+	KindDetails []string `json:"kindDetails,omitempty"`
+	// The [grants](#grants).
+	Video *Grant `json:"video,omitempty"`
+	// Grants for telephony. They have no effect, because Meridian has no such service.
+	SIP json.RawMessage `json:"sip,omitempty"`
+	// Grants for LiveKit's agent API. They have no effect: a worker needs the grant `agent` in `video`.
+	Agent json.RawMessage `json:"agent,omitempty"`
+	// Settings that apply if this join opens the room: `metadata`, `maxParticipants`, `emptyTimeout`, `departureTimeout`, `minPlayoutDelay`,
+	// `maxPlayoutDelay`, `syncStreams`, `agents` and `egress`.
+	RoomConfig json.RawMessage `json:"roomConfig,omitempty"`
+	// Not supported: a join with it is refused. Put the settings into `roomConfig`.
+	RoomPreset string `json:"roomPreset,omitempty"`
+	// The digest of a webhook's body, in the token with which a node signs that webhook.
+	SHA256 string `json:"sha256,omitempty"`
+	// Any text about the participant, which others can read. The limit of the whole token applies.
+	Metadata string `json:"metadata,omitempty"`
+	// Pairs of key and value about the participant, which others can read.
+	Attributes map[string]string `json:"attributes,omitempty"`
+	// A hash of the name, metadata and attributes in the participant's first token.
+	Profile uint64 `json:"meridianProfile,omitempty,string"`
+	// The ID of the participant, by which another node continues the session.
+	Participant string `json:"meridianParticipant,omitempty"`
+	// How often the client has joined again as this participant.
+	Rejoins uint32 `json:"meridianRejoins,omitempty"`
+	// The version of the participant's record when the token was made.
+	Version uint32 `json:"meridianVersion,omitempty"`
+	// The node has asked the client to move, and is ready to hand over its connection.
+	Moves bool `json:"meridianMoves,omitempty"`
 }
 
 // Verify checks the signature and validity period of raw at time now and returns its claims. The error wraps ErrUnknownKey if the
