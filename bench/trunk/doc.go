@@ -42,6 +42,12 @@
 // the traffic, so UDP's overhead is exactly 0. The harness' own cost, for schedule, building and counting, is measured without a
 // contestant and subtracted.
 //
+// # Cost of a packet
+//
+// On the machine of docs/performance.md, single packets that leave on schedule cost both nodes together 35 µs each over
+// Meridian's link, 70 µs as QUIC datagrams, and 29 µs over plain UDP (meridian bench trunk --bare --rate 20M --duration 20s).
+// Most of that is the cost of waking up. The target of 6 µs is met only by continuous packets: see BenchmarkTrunk in cascade/test.
+//
 // # References
 //
 // RFC 9221 (QUIC datagrams), RFC 7741 (VP8 payload), RFC 7587 (Opus payload), RFC 6534 (loss episodes).

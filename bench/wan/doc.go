@@ -25,9 +25,15 @@
 // per Topology.Tick (1 ms): a packet waits for it twice, so it is late by up to two ticks when there is traffic, never
 // early. Loss, reordering and rate come from testnet.Shaper and are exact on what the router reads.
 //
-// docs/performance.md says how exact it is and what it costs. Run what is measured in processes of its own (Host.Command): the
-// router shares Go's scheduler with this one, and a busy process keeps it from running for 20 to 120 ms. The tests of this package
+// Run what is measured in processes of its own (Host.Command): the router shares Go's scheduler with this one, and a busy
+// process keeps it from running for 20 to 120 ms. The tests of this package
 // fail where namespaces are not available, unless MERIDIAN_NO_NETNS=1 says that this is known.
+//
+// # Accuracy
+//
+// On the machine of docs/performance.md, while other programs use it, a delay of 75 ms comes out as 75.06 to 76.6 ms (p99).
+// A loss of 2 % comes out as 1.93 %, one of 5 % in bursts of 4 as 5.72 %, and a rate of 10 Mbit/s as 10.00
+// (go test -v -run Accuracy ./bench/wan). The router needs 17 % of a core for 30,000 packets a second.
 //
 // # References
 //

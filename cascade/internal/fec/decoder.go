@@ -22,7 +22,7 @@ const (
 )
 
 // Limits of the work that a peer may cause with parity and lost packets. They are four times what a loss of 5 % in
-// bursts needs at 100 Mbit/s (docs/performance.md).
+// bursts needs at 100 Mbit/s (BenchmarkWorst in cascade/internal/receiver).
 const (
 	workRate = 2_500_000 // rows processed to recover lost packets, per second
 	MaxWork  = 600_000   // … and saved up

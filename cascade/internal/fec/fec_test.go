@@ -428,6 +428,9 @@ func TestPathLoss(t *testing.T) {
 	require.Equal(t, []float64{0.001, 1}, []float64{loss, burst})
 }
 
+// BenchmarkParity measures the parity of blocks for one packet, and BenchmarkSliding that of a sliding window. On the
+// machine of docs/performance.md, parity costs 0.14 µs a packet at 0.1 % of loss, 0.64 µs at 2 %, and 2.0 µs at 5 % in
+// bursts.
 func BenchmarkParity(b *testing.B) {
 	for name, plan := range map[string]Plan{"thousandth": {0.001, 1}, "random": {0.02, 1}, "bursts": {0.05, 4}} {
 		b.Run(name, func(b *testing.B) {

@@ -66,7 +66,7 @@ func (p *pionGCC) Pace(time.Duration) Bitrate        { return p.Estimate() * 3 /
 func (p *pionGCC) Wish(Bitrate, time.Duration)       {}
 func (p *pionGCC) Probe(time.Duration) (Probe, bool) { return Probe{}, false }
 
-// TestComparedWithPion prints the results of both estimators for the same scenarios (docs/performance.md has
+// TestComparedWithPion prints the results of both estimators for the same scenarios (bench/README.md has
 // the figures).
 func TestComparedWithPion(t *testing.T) {
 	if os.Getenv("MERIDIAN_BWE_SEEDS") == "" {
