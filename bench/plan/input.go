@@ -103,10 +103,12 @@ func (in Input) traffic(names []string, overhead float64) (loads []Load, between
 	for i := range between {
 		between[i], shared[i] = make([]float64, len(names)), make([]float64, len(names))
 	}
-	shares := sum(slices.Collect(maps.Values(in.Sizes)))
-	for pair, perHour := range in.Calls {
+	shares := sum(slices.Sorted(maps.Values(in.Sizes)))
+	for _, pair := range slices.Sorted(maps.Keys(in.Calls)) { // in one order, so that the sums are rounded alike each time
+		perHour := in.Calls[pair]
 		in1 := strings.Split(pair, "/")
-		for size, share := range in.Sizes {
+		for _, size := range slices.Sorted(maps.Keys(in.Sizes)) {
+			share := in.Sizes[size]
 			at := make([]float64, len(names))
 			for _, name := range in1 {
 				at[slices.Index(names, name)] += float64(size) / float64(len(in1))

@@ -15,6 +15,9 @@ type Plan struct {
 
 	Calibration string  `json:"calibrated_on"` // machine on which the costs were measured
 	Checks      []Check `json:"held_against"`  // accuracy of the model on that machine
+
+	// OldPrices is the result of Prices.Old, to be set by the caller. In JSON it is "old_prices" inside "cost".
+	OldPrices []string `json:"-"`
 }
 
 // Link is the traffic from one region to another.
@@ -24,7 +27,7 @@ type Link struct {
 	Bps  float64 `json:"bps_at_peak"`
 }
 
-// Cost is the monthly cost of a mesh.
+// Cost is the monthly cost of a mesh. It can be compared with ==.
 type Cost struct {
 	Nodes    float64 `json:"nodes"`
 	Egress   float64 `json:"egress"` // to clients
@@ -32,8 +35,6 @@ type Cost struct {
 	Total    float64 `json:"total"`
 	Currency string  `json:"currency"`
 	PricesOf string  `json:"prices_of"` // dates in the price table
-	// OldPrices is the result of Prices.Old, to be set by the caller.
-	OldPrices []string `json:"old_prices,omitempty"`
 }
 
 // Limit is the utilization of a region's nodes at peak.

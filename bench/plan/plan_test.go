@@ -273,3 +273,26 @@ func TestLinksOfSingleRegion(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), `"links":[]`)
 }
+
+func TestCostsAreComparable(t *testing.T) {
+	first, second := Make(three(), costs(), prices()), Make(three(), costs(), prices())
+	second.OldPrices = []string{"a one"}
+	require.True(t, first.Cost == second.Cost)
+	second.Total++
+	require.False(t, first.Cost == second.Cost)
+}
+
+func TestOldPricesArePartOfTheCostInJSON(t *testing.T) {
+	p := Plan{Cost: Cost{Total: 7, Currency: "EUR"}, Calibration: "m", OldPrices: []string{"a one"}}
+	text, err := json.Marshal(p)
+	require.NoError(t, err)
+	require.JSONEq(t, `{"regions":null,"links":null,"limits":null,"calibrated_on":"m","held_against":null,
+		"cost":{"nodes":0,"egress":0,"ocean":0,"total":7,"currency":"EUR","prices_of":"","old_prices":["a one"]}}`, string(text))
+	var read Plan
+	require.NoError(t, json.Unmarshal(text, &read))
+	require.Equal(t, p, read)
+
+	text, err = json.Marshal(Plan{})
+	require.NoError(t, err)
+	require.NotContains(t, string(text), "old_prices")
+}
