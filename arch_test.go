@@ -92,6 +92,7 @@ var allowed = map[string][]string{
 	"internal/testhosts":  {"internal/netns", "internal/meshnet", "bench/load"},
 	"internal/testacme":   {},
 	"internal/testscript": {},
+	"internal/goapi":      {},
 	"bench/wan":           {"bench/internal/machine", "internal/testnet", "internal/netns"},
 	"bench/soak":          {"cascade", "internal/meshnet", "internal/testnet"},
 	"bench/failover":      {"cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testnet"},

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -200,11 +199,11 @@ func wireFields() (lines []string) {
 }
 
 // TestWireKeepsThePreviousRelease checks that fields and values are added only, never changed or removed: nodes of two successive
-// releases must work in one mesh. A release records its fields with MERIDIAN_WIRE_RECORD=1 go test -run PreviousRelease .
+// releases must work in one mesh. scripts/promise writes the listing of a release.
 func TestWireKeepsThePreviousRelease(t *testing.T) {
-	const golden = "testdata/wire/fields.txt"
+	const golden = "testdata/release/wire.txt"
 	now := wireFields()
-	if record, _ := strconv.ParseBool(os.Getenv("MERIDIAN_WIRE_RECORD")); record {
+	if os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" {
 		require.NoError(t, os.WriteFile(golden, []byte(strings.Join(now, "\n")+"\n"), 0o644))
 	}
 	b, err := os.ReadFile(golden)
