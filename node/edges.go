@@ -2,15 +2,11 @@ package node
 
 import (
 	"context"
-	"net/http"
-	"net/netip"
-	"slices"
 
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/health"
-	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/node/room"
 )
 
@@ -54,61 +50,12 @@ func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
 	return list
 }
 
-// buildHealth creates the component that takes this node out of the edges while it serves clients badly.
-func (n *Node) buildHealth() {
-	n.health = &health.Monitor{
-		CallSelf: n.sfm.CallSelf, Interval: n.cfg.Checks.Health, Log: n.log,
-		Others: func() []mesh.NodeID {
-			return slices.DeleteFunc(n.witnesses(), func(id mesh.NodeID) bool { return !n.alive(id) })
-		},
-		Probe: func(ctx context.Context, witness mesh.NodeID) map[string]string {
-			a := n.clientAddresses()
-			a.TCP = nil // few clients need it
-			found, err := n.checker.Ask(ctx, witness, a)
-			if err != nil {
-				return nil
-			}
-			return reachability.Judge(a, found)
-		},
-		Changed: func(failing bool) { n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Failing = failing }) },
+// candidates returns all nodes, in the form that package geo ranks for a client.
+func (n *Node) candidates() []geo.Edge {
+	members := n.gossip.Members()
+	edges, outlier := make([]geo.Edge, 0, len(members)), health.Outliers(members)
+	for _, m := range members {
+		edges = append(edges, geo.Edge{NodeInfo: m, Healthy: m.ClientURL != "" && n.alive(m.ID) && !outlier(m)})
 	}
-}
-
-// clientAddr returns the address a request came from. X-Forwarded-For counts only if a trusted proxy sent it.
-func (n *Node) clientAddr(r *http.Request) netip.Addr {
-	return api.ClientAddr(r, n.cfg.HTTP.TrustedProxies)
-}
-
-// NotReady returns the reasons why the node cannot accept clients, if any. Once the node has been ready, the loss of quorum is no such reason:
-// calls continue, and new rooms are provisional.
-func (n *Node) NotReady() []string {
-	var why []string
-	if n.drain.active.Load() {
-		why = append(why, "the node is draining")
-	}
-	if self, _ := n.gossip.Lookup(n.cfg.ID); self.Failing && health.Outliers(n.gossip.Members())(self) {
-		why = append(why, "the node serves clients badly: "+n.health.Problem())
-	}
-	if n.servers.certificate != nil {
-		if p := n.servers.certificate.Problem(); p != "" {
-			why = append(why, p)
-		}
-	}
-	if !n.ready.Load() {
-		switch group := n.ownership.Status(); {
-		case len(n.cfg.Mesh.Seeds) > 0 && !n.cfg.Mesh.Bootstrap && len(n.gossip.Members()) < 2:
-			text := "no other node of the mesh answers yet: check mesh.seeds and that UDP is open between the nodes"
-			if last := n.gossip.Status().JoinError; last != "" { // for example, a certificate that is not valid by this machine's clock
-				text += "; the last error: " + last
-			}
-			why = append(why, text)
-		case !group.Ready && group.WaitsFor != "":
-			why = append(why, "the ownership group has no leader yet: this node waits for "+group.WaitsFor)
-		case !group.Ready:
-			why = append(why, "the ownership group has no leader yet")
-		default:
-			n.ready.Store(true)
-		}
-	}
-	return why
+	return edges
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/rawtcp"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/agents"
+	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/certificate"
 	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/node/signal"
@@ -177,4 +179,9 @@ func (n *Node) serveSignal(w http.ResponseWriter, r *http.Request, join *trace.S
 		r = r.WithContext(trace.NewContext(r.Context(), join))
 	}
 	n.signal.ServeHTTP(w, r)
+}
+
+// clientAddr returns the address a request came from. X-Forwarded-For counts only if a trusted proxy sent it.
+func (n *Node) clientAddr(r *http.Request) netip.Addr {
+	return api.ClientAddr(r, n.cfg.HTTP.TrustedProxies)
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/meridian-sfu/meridian/node/sfm"
 )
@@ -62,17 +61,3 @@ func (c *MediaConfig) validate() error {
 	}
 	return errors.Join(errs...)
 }
-
-// publicFirst sorts public addresses before private ones.
-func publicFirst(list []netip.Addr) []netip.Addr {
-	local := func(a netip.Addr) int {
-		if a = a.Unmap(); a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || sharedAddressSpace.Contains(a) {
-			return 1
-		}
-		return 0
-	}
-	return slices.SortedStableFunc(slices.Values(list), func(a, b netip.Addr) int { return local(a) - local(b) })
-}
-
-// sharedAddressSpace is the address range that providers and VPNs use behind their NAT (RFC 6598).
-var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")

@@ -10,11 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nameserver"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/certificate"
-	"github.com/meridian-sfu/meridian/node/health"
 )
 
 // This file sets up the certificate and the DNS for the host names that clients connect to.
@@ -84,16 +82,6 @@ func (n *Node) publishURL() {
 		url = ""
 	}
 	n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.ClientURL = url })
-}
-
-// candidates returns all nodes, in the form that package geo ranks for a client.
-func (n *Node) candidates() []geo.Edge {
-	members := n.gossip.Members()
-	edges, outlier := make([]geo.Edge, 0, len(members)), health.Outliers(members)
-	for _, m := range members {
-		edges = append(edges, geo.Edge{NodeInfo: m, Healthy: m.ClientURL != "" && n.alive(m.ID) && !outlier(m)})
-	}
-	return edges
 }
 
 // others returns all live nodes except this one.

@@ -60,51 +60,45 @@ type Node struct {
 	started time.Time
 	keys    atomic.Pointer[token.Keys]
 
-	meshParts
-	mediaParts
-	survey  *survey.Survey
-	checker *reachability.Checker
-	agents  *agents.Agents
-	calls   *calls.Service
-	signal  *signal.Server
-	whip    *whip.Server
-	api     *api.API
-	geo     *geo.File
-	servers clientServers
+	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
+	socket      net.PacketConn // It is the mesh port with emulated delays, or nil if package meshnet opens the port.
+	mesh        *meshnet.Network
+	gossip      *gossip.Gossip
+	ownership   *ownership.Ownership
+	admission   *admission.Keeper
+	revocations *revocation.Store // It remembers which access tokens were revoked.
 
+	// These components keep the rooms, and exchange media with clients and other nodes.
+	cascade    *cascade.Cascade
+	upstreams  *upstream.Router
+	directory  *directory.Directory
+	observers  directory.Observers
+	rooms      *localroom.Registry
+	sfm        *sfm.SFM
+	turn       *turn.Server
+	recordings *recording.Service
+
+	// These components serve clients, applications and operators.
+	joins    *limits.Joins
+	webhooks *webhook.Webhooks
+	survey   *survey.Survey
+	agents   *agents.Agents
+	calls    *calls.Service
+	signal   *signal.Server
+	whip     *whip.Server
+	api      *api.API
+	geo      *geo.File
+	servers  clientServers
+
+	// These fields follow the node's own state.
+	checker  *reachability.Checker
+	health   *health.Monitor
 	warnings *warnings.Warnings
 	proxies  warnings.Proxies
 	load     load
 	drain    drain
 	handoff  *handoff
 	ready    atomic.Bool // stays true once set: a node that loses quorum keeps serving
-}
-
-// meshParts contains the components that connect the nodes, and agree on the members of the mesh and the owners of rooms.
-type meshParts struct {
-	socket    net.PacketConn // the mesh port with emulated delays; nil if package meshnet opens the port
-	mesh      *meshnet.Network
-	gossip    *gossip.Gossip
-	ownership *ownership.Ownership
-	admission *admission.Keeper
-
-	revocations *revocation.Store // of access tokens
-}
-
-// mediaParts contains the rooms, and the components that exchange media with clients and other nodes.
-type mediaParts struct {
-	cascade   *cascade.Cascade
-	upstreams *upstream.Router
-	directory *directory.Directory
-	rooms     *localroom.Registry
-	sfm       *sfm.SFM
-	observers directory.Observers
-	webhooks  *webhook.Webhooks
-	turn      *turn.Server
-	joins     *limits.Joins
-	health    *health.Monitor
-
-	recordings *recording.Service
 }
 
 // New creates a node and binds all its ports, so that a port in use is reported here. Run starts the components. If reg is also a

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/node/signal"
+)
+
+var _ signal.Tester = (*Node)(nil)
+
+// Try implements signal.Tester. The client tests whether its media reaches this node, with a peer connection outside any room.
+func (n *Node) Try(ctx context.Context, offer string, t signal.ConnectionTest) error {
+	endpoint, err := n.sfm.NewEndpoint(sfm.EndpointConfig{ID: mesh.ParticipantID(mesh.NewID("PA_")), SinglePC: true, Protocol: 16}, connectionTestHandler{t})
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, endpoint.Close)
+	endpoint.HandleOffer(sfm.Description{Type: "offer", SDP: offer})
+	return nil
+}
+
+// connectionTestHandler passes the endpoint's description and candidates to the client, and ignores all other events.
+type connectionTestHandler struct{ signal.ConnectionTest }
+
+var _ sfm.Handler = connectionTestHandler{}
+
+// SendDescription implements sfm.Handler.
+func (t connectionTestHandler) SendDescription(_ sfm.Target, d sfm.Description) { t.Answer(d.SDP) }
+
+// SendCandidate implements sfm.Handler.
+func (t connectionTestHandler) SendCandidate(_ sfm.Target, candidate string) { t.Candidate(candidate) }
+
+// The other events of sfm.Handler concern media, which a connection test does not have.
+
+func (connectionTestHandler) NeedSections(int, int)                         {}
+func (connectionTestHandler) NegotiationFailed(sfm.Target, error)           {}
+func (connectionTestHandler) Published(mesh.Source, *rtpstream.Source)      {}
+func (connectionTestHandler) Unpublished(mesh.SourceID)                     {}
+func (connectionTestHandler) DemandChanged(mesh.SourceID, rtpstream.Demand) {}
+func (connectionTestHandler) PausedChanged([]sfm.Paused)                    {}
+func (connectionTestHandler) CodecRefused(mesh.SourceID)                    {}
+func (connectionTestHandler) Data(bool, string, []byte)                     {}
+func (connectionTestHandler) StateChanged(sfm.State)                        {}

@@ -1,0 +1,145 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/localroom"
+	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/node/whip"
+)
+
+// This file admits the clients of WHIP and WHEP, which publish and watch with HTTP alone.
+
+// whipDeps returns what package whip needs of the node.
+func (n *Node) whipDeps() whip.Deps {
+	return whip.Deps{Admit: n.admitWHIP, ReadOffer: readWHIPOffer, Forward: n.forwardWHIP}
+}
+
+// whipGuest is a client of WHIP or WHEP.
+type whipGuest struct {
+	node  *Node
+	req   signal.JoinRequest
+	watch mesh.Identity // the participant whose sources a viewer gets; empty: everybody's
+}
+
+var _ whip.Guest = whipGuest{}
+
+func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
+	req, err := n.signal.Admit(r)
+	if err == nil {
+		err = n.refuseRevoked(req)
+	}
+	if err != nil {
+		return nil, whipRefusal(err)
+	}
+	g := whipGuest{node: n, req: req}
+	g.req.Client.SDK = role.String()
+	may, verb := &g.req.Permission.CanPublish, "publish"
+	if role == whip.Viewer {
+		may, verb = &g.req.Permission.CanSubscribe, "subscribe"
+		g.req.SinglePC, g.req.AutoSubscribe = true, true
+		g.watch = mesh.Identity(r.URL.Query().Get("participant"))
+	}
+	if !*may {
+		return nil, &whip.Refusal{Status: http.StatusForbidden, Reason: "forbidden", Text: "the token does not allow to " + verb, Hint: "create one with that grant"}
+	}
+	g.req.Permission.CanPublish, g.req.Permission.CanSubscribe = role == whip.Publisher, role == whip.Viewer
+	return g, nil
+}
+
+// whipRefusal converts the refusals of packages signal and localroom.
+func whipRefusal(err error) error {
+	var refused *signal.RefusedError
+	if !errors.As(err, &refused) {
+		return err
+	}
+	out := &whip.Refusal{Status: refused.Status, Reason: "failed", Text: refused.Text, Hint: "see the error"}
+	switch refused.Status {
+	case http.StatusUnauthorized:
+		out.Reason, out.Hint = "unauthorized", "send an access token of the room as 'Authorization: Bearer …'"
+	case http.StatusForbidden:
+		out.Reason, out.Hint = "forbidden", "use another token, or wait until somebody has left"
+	case http.StatusBadRequest:
+		out.Reason, out.Hint = "malformed", "create another token"
+	case http.StatusTooManyRequests:
+		out.Reason, out.Hint = "busy", "try again later"
+	case http.StatusServiceUnavailable:
+		out.Reason, out.Hint = "full", "try again later"
+	}
+	return out
+}
+
+func readWHIPOffer(sdp string) ([]whip.Media, error) {
+	offered, err := sfm.ReadOffer(sdp)
+	out := make([]whip.Media, len(offered))
+	for i, m := range offered {
+		out[i] = whip.Media(m)
+	}
+	return out, err
+}
+
+// Who implements whip.Guest.
+func (g whipGuest) Who() (mesh.RoomName, mesh.Identity, netip.Addr) {
+	return g.req.Room, g.req.Identity, g.req.RemoteAddr
+}
+
+// Elsewhere implements whip.Guest: while the node drains, another one serves new clients.
+func (g whipGuest) Elsewhere(ctx context.Context) http.Handler {
+	if !g.node.drain.active.Load() {
+		return nil
+	}
+	var other *signal.HandoffError
+	if !errors.As(g.node.redirect(ctx, g.req, whipService), &other) {
+		return nil // no other node is left: this one serves them until it stops
+	}
+	return other.Handler
+}
+
+// whipParticipant is the participant of such a client.
+type whipParticipant struct{ *localroom.PeerSession }
+
+// ICEServers implements whip.Participant.
+func (p whipParticipant) ICEServers() (out []whip.ICEServer) {
+	for _, s := range p.PeerSession.ICEServers() {
+		out = append(out, whip.ICEServer(s))
+	}
+	return out
+}
+
+// Join implements whip.Guest.
+func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) (whip.Participant, error) {
+	if err := g.node.refuseIfFull(g.req); err != nil {
+		return nil, whipRefusal(err)
+	}
+	if err := g.node.awaitTurn(ctx, g.req); err != nil {
+		return nil, whipRefusal(err)
+	}
+	terms := localroom.PeerTerms{Watch: g.watch}
+	for _, m := range media {
+		if g.req.Permission.CanPublish {
+			terms.Publish = append(terms.Publish, sfm.OfferedMedia(m))
+		}
+	}
+	var p *localroom.PeerSession
+	err := g.node.recordingJoin(ctx, &g.req, func() (err error) {
+		p, err = g.node.rooms.JoinPeer(ctx, g.req, terms, c)
+		return err
+	})
+	if err != nil {
+		return nil, whipRefusal(err) // not p: a nil pointer in the interface would not be nil
+	}
+	return whipParticipant{p}, nil
+}
+
+// forwardWHIP returns a handler that forwards requests for a session to the node that made it.
+func (n *Node) forwardWHIP(ctx context.Context, id mesh.NodeID) http.Handler {
+	if _, known := n.gossip.Lookup(id); !known || id == n.cfg.ID || ctx.Value(forwardedKey{}) != nil {
+		return nil
+	}
+	return n.handoff.proxyTo(id, whipService)
+}
