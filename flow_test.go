@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"os"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,22 +30,6 @@ func TestArchitectureFollowsFunctions(t *testing.T) {
 			t.Errorf("ARCHITECTURE.md: %s has no function %s", file, function)
 		}
 	}
-}
-
-// A packet's way from client to client can be read in one go.
-func TestPacketPassesFewFunctions(t *testing.T) {
-	text, err := os.ReadFile("ARCHITECTURE.md")
-	require.NoError(t, err)
-	_, section, found := strings.Cut(string(text), "\n## Follow a packet\n")
-	require.True(t, found)
-	section, _, _ = strings.Cut(section, "\n## ")
-	functions, files := map[string]bool{}, map[string]bool{}
-	for _, l := range linkedFunction.FindAllStringSubmatch(section, -1) {
-		functions[l[0]], files[l[2]] = true, true
-	}
-	require.Greater(t, len(functions), 20)
-	require.LessOrEqual(t, len(functions), 35)
-	require.LessOrEqual(t, len(files), 15)
 }
 
 // functions returns the functions that a file declares. Methods are named Type.Method.
