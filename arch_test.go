@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -89,7 +90,7 @@ var allowed = map[string][]string{
 	"internal/meshnet":    {},
 	"internal/testnet":    {},
 	"internal/netns":      {},
-	"internal/testhosts":  {"internal/netns", "internal/meshnet", "bench/load"},
+	"internal/testhosts":  {"internal/netns", "internal/meshnet"},
 	"internal/testacme":   {},
 	"internal/testscript": {},
 	"internal/goapi":      {},
@@ -204,9 +205,18 @@ var exclusive = map[string][]string{
 	"go.opentelemetry.io/":            {"internal/trace"},                                                                                                                                                     // the protocol of trace collectors, with retries and batches
 }
 
-func TestArchitecture(t *testing.T) {
-	documented := map[string]bool{}
-	seen := map[string]bool{}
+// goFile is what the tests of the architecture know of a file, for whichever platform it is built.
+type goFile struct {
+	path       string
+	pkg        string // It is the file's folder, or empty in the root of the module.
+	test       bool
+	documented bool // The file has a package comment.
+	imports    []string
+}
+
+// goFiles reads all Go files of this module.
+func goFiles(t *testing.T) (files []goFile) {
+	t.Helper()
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -223,32 +233,44 @@ func TestArchitecture(t *testing.T) {
 		if !strings.HasSuffix(path, ".go") {
 			return nil
 		}
-		pkg := filepath.ToSlash(filepath.Dir(path))
-		if pkg == "." {
-			pkg = ""
-		}
-		seen[pkg] = true
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly|parser.ParseComments)
+		parsed, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly|parser.ParseComments)
 		if err != nil {
 			return err
 		}
-		if file.Doc != nil && !strings.HasSuffix(path, "_test.go") {
-			documented[pkg] = true
+		f := goFile{path: path, test: strings.HasSuffix(path, "_test.go"), documented: parsed.Doc != nil}
+		if dir := filepath.Dir(path); dir != "." {
+			f.pkg = filepath.ToSlash(dir)
 		}
-		if _, ok := allowed[pkg]; !ok {
-			t.Errorf("%s: package %q has no entry in arch_test.go: add what it may import", path, pkg)
-			return nil
+		for _, spec := range parsed.Imports {
+			f.imports = append(f.imports, strings.Trim(spec.Path.Value, `"`))
 		}
-		if strings.HasSuffix(path, "_test.go") {
-			return nil // tests may combine packages
-		}
-		for _, spec := range file.Imports {
-			checkImport(t, path, pkg, strings.Trim(spec.Path.Value, `"`))
-		}
+		files = append(files, f)
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+	return files
+}
+
+func TestArchitecture(t *testing.T) {
+	documented := map[string]bool{}
+	seen := map[string]bool{}
+	for _, f := range goFiles(t) {
+		seen[f.pkg] = true
+		if f.documented && !f.test {
+			documented[f.pkg] = true
+		}
+		if _, ok := allowed[f.pkg]; !ok {
+			t.Errorf("%s: package %q has no entry in arch_test.go: add what it may import", f.path, f.pkg)
+			continue
+		}
+		if f.test {
+			continue // tests may combine packages
+		}
+		for _, imp := range f.imports {
+			checkImport(t, f.path, f.pkg, imp)
+		}
 	}
 	for pkg := range allowed {
 		if !seen[pkg] {
@@ -277,6 +299,59 @@ func checkImport(t *testing.T, path, pkg, imp string) {
 	for prefix, homes := range exclusive {
 		if strings.HasPrefix(imp, prefix) && !slices.Contains(homes, pkg) {
 			t.Errorf("%s: %s may be imported by %s only", path, prefix, strings.Join(homes, ", "))
+		}
+	}
+}
+
+// The benchmarks are built on the packages under internal/, so neither these nor their tests may import a benchmark.
+func TestInternalImportsNoBenchmark(t *testing.T) {
+	for _, f := range goFiles(t) {
+		for _, imp := range f.imports {
+			if strings.HasPrefix(f.pkg, "internal/") && strings.HasPrefix(imp+"/", module+"bench/") {
+				t.Errorf("%s imports %s: move what both need into a package under internal/", f.path, imp)
+			}
+		}
+	}
+}
+
+// foreignTestHelpers lists the dependencies that import package testing in a file that is not a test. Every program that uses them
+// gets that import.
+var foreignTestHelpers = []string{
+	"github.com/hashicorp/raft",        // Its testing.go has no build constraint.
+	"github.com/hashicorp/go-sockaddr", // On Windows it has a test in route_info_test_windows.go. Memberlist needs it.
+}
+
+// No package of the program imports package testing or a helper for tests, apart from foreignTestHelpers.
+func TestProgramImportsNoTesting(t *testing.T) {
+	goFiles(t) // Go's test cache sees the files that this process reads, but not those that 'go list' reads.
+	if _, err := os.ReadFile("go.mod"); err != nil {
+		t.Fatal(err)
+	}
+	found := map[string]bool{}
+	for _, goos := range []string{"linux", "darwin", "windows"} {
+		list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/meridian")
+		list.Env = append(os.Environ(), "GOOS="+goos, "GOARCH=amd64")
+		list.Stderr = t.Output()
+		out, err := list.Output()
+		if err != nil {
+			t.Fatalf("go list for %s: %v", goos, err)
+		}
+		for line := range strings.Lines(string(out)) {
+			pkg, imports, _ := strings.Cut(line, " ")
+			for imp := range strings.FieldsSeq(imports) {
+				if !strings.HasPrefix(imp+"/", "testing/") && imp != "net/http/httptest" {
+					continue
+				}
+				found[pkg] = true
+				if !slices.Contains(foreignTestHelpers, pkg) {
+					t.Errorf("on %s the program contains %s, which imports %s: move that code into a test", goos, pkg, imp)
+				}
+			}
+		}
+	}
+	for _, pkg := range foreignTestHelpers {
+		if !found[pkg] {
+			t.Errorf("%s no longer imports testing: take it off foreignTestHelpers", pkg)
 		}
 	}
 }

@@ -4,19 +4,27 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-
-	"github.com/meridian-sfu/meridian/bench/load"
 )
+
+// CallResult is the part of the report of 'meridian bench load --json' that says whether a call worked.
+type CallResult struct {
+	// SubscribersConnected is the number of subscribers that received media.
+	SubscribersConnected int `json:"subscribers_connected"`
+	// ForwardedPackets is the number of RTP packets that they received during the measurement.
+	ForwardedPackets uint64 `json:"forwarded_packets"`
+	// NoFrame is the number of connected subscribers that never received a complete keyframe.
+	NoFrame int `json:"no_frame"`
+}
 
 // Call connects a publisher and subscribers on the host over real WebRTC ('meridian bench load'): the publisher to the first of the
 // nodes, one subscriber to each. It fails the test unless all subscribers get pictures.
-func (h *Host) Call(nodes ...*Node) load.Result {
+func (h *Host) Call(nodes ...*Node) CallResult {
 	h.net.t.Helper()
 	return h.CallAt(urls(nodes)...)
 }
 
 // CallAt is Call with URLs, for a node with several addresses: CallAt("ws://10.1.0.10:7880").
-func (h *Host) CallAt(urls ...string) load.Result {
+func (h *Host) CallAt(urls ...string) CallResult {
 	h.net.t.Helper()
 	r, err := h.try(urls)
 	if err != nil {
@@ -26,7 +34,7 @@ func (h *Host) CallAt(urls ...string) load.Result {
 }
 
 // TryCall is Call, but returns an error if a subscriber got no pictures.
-func (h *Host) TryCall(nodes ...*Node) (load.Result, error) {
+func (h *Host) TryCall(nodes ...*Node) (CallResult, error) {
 	h.net.t.Helper()
 	return h.try(urls(nodes))
 }
@@ -38,14 +46,14 @@ func urls(nodes []*Node) (out []string) {
 	return out
 }
 
-func (h *Host) try(urls []string) (load.Result, error) {
+func (h *Host) try(urls []string) (CallResult, error) {
 	h.net.t.Helper()
 	cmd := h.Meridian(h.net.t.Context(), "bench", "load", "--json", "--key", Key, "--secret", Secret, "--url", strings.Join(urls, ","),
 		"--publishers", "1", "--subscribers", fmt.Sprint(len(urls)), "--rate", "500k", "--warmup", "0s", "--duration", "500ms", "--patience", "10s", "--strict")
 	var problems strings.Builder
 	cmd.Stderr = &problems
 	out, err := cmd.Output()
-	var r load.Result
+	var r CallResult
 	if err != nil {
 		return r, fmt.Errorf("testhosts: call on %s at %s: %w: %s", h.name, strings.Join(urls, ", "), err, problems.String())
 	}

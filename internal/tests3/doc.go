@@ -2,7 +2,7 @@
 //
 //	client ─▶ Server (an http.RoundTripper, for synctest) ─┐
 //	client ─▶ Server.Link (one node's way to it) ──────────┼─▶ outage? ─▶ signature, region, bucket ─▶ objects, multipart uploads
-//	client ─▶ Server.Listen (HTTP on loopback) ────────────┘
+//	client ─▶ Server.ServeHTTP (over a socket) ────────────┘
 //
 // # Entry points
 //
@@ -16,7 +16,7 @@
 //
 // # Goroutines
 //
-// None in memory; those of httptest after Listen.
+// None.
 //
 // # Units and limits
 //

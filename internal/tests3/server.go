@@ -6,11 +6,9 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"sync"
-	"testing"
 )
 
 // What a Server knows.
@@ -67,16 +65,6 @@ func New() *Server { return &Server{objects: map[string]object{}, uploads: map[s
 
 // Link returns a new way to the Server.
 func (s *Server) Link() *Link { return &Link{server: s} }
-
-// Listen serves HTTP on loopback until the test ends, and returns the endpoint.
-func (s *Server) Listen(t testing.TB) string {
-	listener := httptest.NewServer(s)
-	t.Cleanup(func() {
-		s.SetOutage(None)
-		listener.Close()
-	})
-	return listener.URL
-}
 
 // RoundTrip answers a request in memory.
 func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {

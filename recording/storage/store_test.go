@@ -120,8 +120,10 @@ func TestReadGoesOnAfterABrokenConnection(t *testing.T) {
 // Over real HTTP, with the region left to the service, and served to a player.
 func TestOverLoopback(t *testing.T) {
 	server := tests3.New()
+	listener := httptest.NewServer(server)
+	t.Cleanup(listener.Close)
 	c := bucketConfig(server)
-	c.Key, c.S3.Endpoint, c.S3.Region, c.S3.Transport = testKey, server.Listen(t), "", nil
+	c.Key, c.S3.Endpoint, c.S3.Region, c.S3.Transport = testKey, listener.URL, "", nil
 	s := mustOpen(t, c)
 	want := noise(500_000)
 	require.NoError(t, s.Put(t.Context(), "call.mp4", bytes.NewReader(want)))
