@@ -21,7 +21,7 @@ var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/srtp", "i
 // in ARCHITECTURE.md.
 var allowed = map[string][]string{
 	"":                    {},
-	"cmd/meridian":        {"node", "node/api", "node/certificate", "node/turn", "admission", "internal/meshnet", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos", "cmd/meridian/internal/*"},
+	"cmd/meridian":        {"node", "node/api", "node/certificate", "node/turn", "admission", "internal/meshnet", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos"},
 	"bench/load":          {},
 	"bench/churn":         {"bench/load"},
 	"bench/rooms":         {},
@@ -131,23 +131,20 @@ var allowed = map[string][]string{
 	"internal/testlog":  {},
 	"internal/testpush": {},
 
-	"recording":                        {"calls/peers", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
-	"bench/record":                     {"bench/load", "recording/storage", "recording/timeline", "recording/track"},
-	"recording/compose":                {"recording/compose/*", "recording/storage", "recording/timeline", "recording/track"},
-	"recording/compose/broadcast":      {},
-	"recording/compose/canvas":         {"recording/compose/scene", "recording/timeline"},
-	"recording/compose/ffmpeg":         {"recording/track"},
-	"recording/compose/framekey":       {"recording/track"},
-	"recording/compose/scene":          {"recording/timeline"},
-	"cmd/meridian/internal/composecmd": {"recording/compose", "recording/storage", "recording/timeline"},
-	"cmd/meridian/internal/statustext": {"node/api"},
-	"cmd/meridian/internal/chaoscmd":   {"bench/chaos"},
-	"bench/internal/machine":           {},
-	"bench/chaos":                      {"bench/internal/machine", "bench/stage", "bench/wan", "internal/testnet", "internal/tests3", "node/api"},
-	"recording/timeline":               {},
-	"recording/storage":                {},
-	"recording/track":                  {},
-	"internal/tests3":                  {},
+	"recording":                   {"calls/peers", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
+	"bench/record":                {"bench/load", "recording/storage", "recording/timeline", "recording/track"},
+	"recording/compose":           {"recording/compose/*", "recording/storage", "recording/timeline", "recording/track"},
+	"recording/compose/broadcast": {},
+	"recording/compose/canvas":    {"recording/compose/scene", "recording/timeline"},
+	"recording/compose/ffmpeg":    {"recording/track"},
+	"recording/compose/framekey":  {"recording/track"},
+	"recording/compose/scene":     {"recording/timeline"},
+	"bench/internal/machine":      {},
+	"bench/chaos":                 {"bench/internal/machine", "bench/stage", "bench/wan", "internal/testnet", "internal/tests3", "node/api"},
+	"recording/timeline":          {},
+	"recording/storage":           {},
+	"recording/track":             {},
+	"internal/tests3":             {},
 
 	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
 	"node/directory/roster":     {},
@@ -182,7 +179,7 @@ var exclusive = map[string][]string{
 	"github.com/hashicorp/raft":       {"gossip/ownership"},                                                                                                                                                   // has a replaceable transport and a log on disk; with etcd's Raft we would have to write both
 	"github.com/oschwald/":            {"geo", "geo/mkdb"},                                                                                                                                                    // reads the databases that operators have
 	"github.com/maxmind/":             {"geo", "geo/mkdb"},                                                                                                                                                    // the only writer of the format
-	"github.com/spf13/":               {"cmd/meridian", "cmd/meridian/internal/composecmd", "cmd/meridian/internal/chaoscmd"},                                                                                 // subcommands, help and completion
+	"github.com/spf13/":               {"cmd/meridian"},                                                                                                                                                       // subcommands, help and completion
 	"github.com/miekg/dns":            {"geo/nameserver"},                                                                                                                                                     // parses, packs and serves
 	"github.com/mholt/acmez":          {"node/certificate"},                                                                                                                                                   // ACME with renewal information. autocert has no DNS-01; with certmagic every node would order the same certificate
 	"github.com/letsencrypt/":         {"internal/testacme"},                                                                                                                                                  // Let's Encrypt's test server as a library

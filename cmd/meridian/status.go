@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/cmd/meridian/internal/statustext"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
@@ -35,7 +34,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 				enc.SetIndent("", "  ")
 				return enc.Encode(s)
 			}
-			return statustext.Status(cmd.OutOrStdout(), &s)
+			return printStatus(cmd.OutOrStdout(), &s)
 		},
 	}
 	f := cmd.Flags()
@@ -61,9 +60,9 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 			if err := askMesh(cmd, base, "/v1/mesh", cmp.Or(adminToken, os.Getenv("MERIDIAN_ADMIN_TOKEN")), &m); err != nil {
 				return err
 			}
-			all := make([]statustext.NodeWebhooks, 0, len(m.Views))
+			all := make([]nodeWebhooks, 0, len(m.Views))
 			for _, v := range m.Views {
-				n := statustext.NodeWebhooks{Node: v.Node, Problem: v.Problem, Webhooks: []api.WebhookStatus{}}
+				n := nodeWebhooks{Node: v.Node, Problem: v.Problem, Webhooks: []api.WebhookStatus{}}
 				if v.View != nil {
 					n.Webhooks = append(n.Webhooks, v.View.Webhooks...)
 				}
@@ -74,7 +73,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 				enc.SetIndent("", "  ")
 				return enc.Encode(all)
 			}
-			return statustext.Webhooks(cmd.OutOrStdout(), all, time.Now(), keysAt)
+			return printWebhooks(cmd.OutOrStdout(), all, time.Now())
 		},
 	}
 	f := cmd.Flags()

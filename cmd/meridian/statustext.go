@@ -1,5 +1,4 @@
-// Package statustext writes the state of nodes as tables for a terminal.
-package statustext
+package main
 
 import (
 	"cmp"
@@ -16,8 +15,8 @@ import (
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
-// Status prints a status as text.
-func Status(out io.Writer, s *api.Status) error {
+// printStatus prints a status as text.
+func printStatus(out io.Writer, s *api.Status) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	p := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
 	state := ""
@@ -50,7 +49,7 @@ func Status(out io.Writer, s *api.Status) error {
 		if n.Failing {
 			state += ", failing"
 		}
-		p("%s\t%s\t%s\t%s\t%d\t%.0f %%\t%s\n", n.ID, n.Region, state, rtt(n.RTTMs), n.Participants, 100*n.CPU, n.URL)
+		p("%s\t%s\t%s\t%s\t%d\t%.0f %%\t%s\n", n.ID, n.Region, state, rttText(n.RTTMs), n.Participants, 100*n.CPU, n.URL)
 	}
 	if len(s.Links) > 0 {
 		p("\nLINK TO\tSTATE\tRTT\tLOSS\tAFTER REPAIR\tLANES\tSENDING\tCARRIES\tQUEUE\tWITHHELD\tRECEIVING\tDROPPED\n")
@@ -58,10 +57,10 @@ func Status(out io.Writer, s *api.Status) error {
 	for _, l := range s.Links {
 		carries := "all"
 		if l.Estimate > 0 {
-			carries = bitrate(l.Estimate)
+			carries = bitrateText(l.Estimate)
 		}
-		p("%s\t%s\t%s\t%.2f %%\t%.2f %%\t%d\t%s\t%s\t%.0f ms\t%d\t%s\t%d\n", l.Peer, l.State, rtt(l.RTTMs), 100*l.Loss, 100*l.ResidualLoss, l.Lanes,
-			bitrate(l.SendBitrate), carries, l.QueueMs, l.Withheld, bitrate(l.ReceiveBitrate), l.PacketsDropped)
+		p("%s\t%s\t%s\t%.2f %%\t%.2f %%\t%d\t%s\t%s\t%.0f ms\t%d\t%s\t%d\n", l.Peer, l.State, rttText(l.RTTMs), 100*l.Loss, 100*l.ResidualLoss, l.Lanes,
+			bitrateText(l.SendBitrate), carries, l.QueueMs, l.Withheld, bitrateText(l.ReceiveBitrate), l.PacketsDropped)
 	}
 	if flows := countFlows(s); flows > 0 {
 		p("\nFLOW\tKIND\tROOM\tFROM\tLINK\tENCODINGS\n")
@@ -92,15 +91,15 @@ func Status(out io.Writer, s *api.Status) error {
 	return w.Flush()
 }
 
-// NodeWebhooks is what waits on a node.
-type NodeWebhooks struct {
+// nodeWebhooks is what waits on a node.
+type nodeWebhooks struct {
 	Node     mesh.NodeID         `json:"node"`
 	Problem  string              `json:"problem,omitempty"` // why the node did not answer
 	Webhooks []api.WebhookStatus `json:"webhooks"`
 }
 
-// Webhooks prints what waits on the nodes as text. keysAt is the file that explains the configuration.
-func Webhooks(out io.Writer, all []NodeWebhooks, now time.Time, keysAt string) error {
+// printWebhooks prints what waits on the nodes as text.
+func printWebhooks(out io.Writer, all []nodeWebhooks, now time.Time) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	p := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
 	configured, rooms := 0, 0
@@ -112,7 +111,7 @@ func Webhooks(out io.Writer, all []NodeWebhooks, now time.Time, keysAt string) e
 		for _, h := range n.Webhooks {
 			configured++
 			rooms += len(h.Rooms)
-			p("%s\t%s\t%d\t%s\t%d\t%s\n", n.Node, h.URL, h.Waiting, age(h.Oldest, now), h.Copies, cmp.Or(h.Problem, "-"))
+			p("%s\t%s\t%d\t%s\t%d\t%s\n", n.Node, h.URL, h.Waiting, ageText(h.Oldest, now), h.Copies, cmp.Or(h.Problem, "-"))
 		}
 	}
 	if configured == 0 {
@@ -125,14 +124,14 @@ func Webhooks(out io.Writer, all []NodeWebhooks, now time.Time, keysAt string) e
 	for _, n := range all {
 		for _, h := range n.Webhooks {
 			for _, r := range h.Rooms {
-				p("%s\t%s\t%s\t%d\t%s\t%s\t%s\n", chosenName(string(r.Room)), n.Node, h.URL, r.Waiting, age(r.Since, now), r.Next, cmp.Or(r.Problem, "-"))
+				p("%s\t%s\t%s\t%d\t%s\t%s\t%s\n", chosenName(string(r.Room)), n.Node, h.URL, r.Waiting, ageText(r.Since, now), r.Next, cmp.Or(r.Problem, "-"))
 			}
 		}
 	}
 	return w.Flush()
 }
 
-func age(since, now time.Time) string {
+func ageText(since, now time.Time) string {
 	if since.IsZero() {
 		return "-"
 	}
@@ -169,7 +168,7 @@ func countFlows(s *api.Status) int {
 	return flows
 }
 
-func bitrate(bits uint64) string {
+func bitrateText(bits uint64) string {
 	switch {
 	case bits >= 1e6:
 		return fmt.Sprintf("%.1f Mbit/s", float64(bits)/1e6)
@@ -179,7 +178,7 @@ func bitrate(bits uint64) string {
 	return "-"
 }
 
-func rtt(ms float64) string {
+func rttText(ms float64) string {
 	if ms == 0 {
 		return "-"
 	}

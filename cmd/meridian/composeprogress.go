@@ -1,4 +1,4 @@
-package composecmd
+package main
 
 import (
 	"fmt"

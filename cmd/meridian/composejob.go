@@ -1,15 +1,18 @@
-package composecmd
+package main
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/recording/compose"
@@ -26,9 +29,9 @@ var (
 )
 
 // readStorage returns the storage of --config, if that is given. The rest of the file need not describe a node that can run here.
-func (c *flags) readStorage() (store storage.Config, log *slog.Logger, err error) {
+func (c *composeFlags) readStorage(cmd *cobra.Command) (store storage.Config, log *slog.Logger, err error) {
 	if c.config != "" {
-		if store, log, err = c.readConfig(c.config); err != nil {
+		if store, log, err = readStorageConfig(c.config, cmd.ErrOrStderr()); err != nil {
 			return store, nil, usageError("--config: %w", err)
 		}
 	}
@@ -36,6 +39,32 @@ func (c *flags) readStorage() (store storage.Config, log *slog.Logger, err error
 		store.Key, err = readSecretFile("--storage-key-file", c.storageKeyFile)
 	}
 	return store, log, err
+}
+
+// readStorageConfig returns the storage of a node's configuration file, and a logger with that file's settings.
+func readStorageConfig(name string, logTo io.Writer) (store storage.Config, log *slog.Logger, err error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return store, nil, err
+	}
+	file, err := parseConfig(data)
+	if err == nil {
+		err = file.override(os.Environ())
+	}
+	if err == nil {
+		log, err = newLogger(logTo, file.Log.Level, file.Log.Format)
+	}
+	if err != nil {
+		return store, nil, fmt.Errorf("%s: %w", name, err)
+	}
+	cfg, _ := file.node()
+	if store = cfg.Media.Recording.Storage; store.S3.Bucket == "" {
+		store.Folder = cmp.Or(store.Folder, cfg.RecordingsFolder())
+	}
+	if err := store.Validate(); err != nil {
+		return store, nil, fmt.Errorf("%s: recording.storage: %w", name, err)
+	}
+	return store, log, nil
 }
 
 // readSecretFile returns the one line of a file.
@@ -57,8 +86,8 @@ func readSecretFile(flag, name string) (string, error) {
 }
 
 // findRecording sets the job's ID, storage and key.
-func (c *flags) findRecording(ctx context.Context, name string) (err error) {
-	if c.job.Store, _, err = c.readStorage(); err != nil {
+func (c *composeFlags) findRecording(cmd *cobra.Command, name string) (err error) {
+	if c.job.Store, _, err = c.readStorage(cmd); err != nil {
 		return err
 	}
 	if c.keyFile != "" {
@@ -76,7 +105,7 @@ func (c *flags) findRecording(ctx context.Context, name string) (err error) {
 		return usageError("no folder %s: name the folder of a recording, or its ID together with --config", name)
 	case err != nil:
 		c.job.ID = name
-		return c.lookUp(ctx)
+		return c.lookUp(cmd.Context())
 	case info == nil || !info.IsDir():
 		return usageError("%s is a file: name the folder of the recording, which begins with EG_", name)
 	case notLeg == nil:
@@ -88,7 +117,7 @@ func (c *flags) findRecording(ctx context.Context, name string) (err error) {
 }
 
 // lookUp refuses at once an ID that does not exist, or a storage that does not answer. A job would wait for both.
-func (c *flags) lookUp(ctx context.Context) error {
+func (c *composeFlags) lookUp(ctx context.Context) error {
 	store, err := storage.Open(c.job.Store)
 	if err != nil {
 		return err
@@ -101,7 +130,7 @@ func (c *flags) lookUp(ctx context.Context) error {
 }
 
 // completeJob adds the size and the outputs, and validates the job.
-func (c *flags) completeJob() error {
+func (c *composeFlags) completeJob() error {
 	c.job.FixedLayout = c.job.Layout != ""
 	size := strings.ToLower(c.size)
 	width, height, _ := strings.Cut(cmp.Or(composeSizes[size], strings.ReplaceAll(size, "×", "x")), "x")
@@ -126,7 +155,7 @@ func (c *flags) completeJob() error {
 	return nil
 }
 
-func (c *flags) parseOutput(text string) (o compose.Output, err error) {
+func (c *composeFlags) parseOutput(text string) (o compose.Output, err error) {
 	if name, ok := strings.CutPrefix(text, "@"); ok {
 		if text, err = readSecretFile("--output", name); err != nil {
 			return o, err

@@ -1,13 +1,15 @@
-// Package chaoscmd is the command 'meridian chaos': its flags, its progress and its results.
-package chaoscmd
+package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -16,30 +18,16 @@ import (
 	"github.com/meridian-sfu/meridian/bench/chaos"
 )
 
-// Programs are the files that a person has named.
-type Programs struct {
-	Web    string // folder of the browser scripts
-	Former string // Meridian's release before this one; may be empty
-	Peer   string // a LiveKit server; may be empty
-}
-
-// Deps are the parts of the program that the command needs.
-type Deps struct {
-	// Complete sets the key, the browser and the servers of a run, or says what this machine lacks.
-	Complete   func(*chaos.Config, Programs) error
-	UsageError func(format string, args ...any) error
-}
-
-type flags struct {
+// chaosFlags is the command line of 'meridian chaos'.
+type chaosFlags struct {
 	chaos.Config
-	Programs
-	out, figure string
-	show        bool
+	web, former, peer string
+	out, figure       string
+	show              bool
 }
 
-// New returns the command.
-func New(deps Deps) *cobra.Command {
-	f := flags{Config: chaos.DefaultConfig()}
+func newChaosCommand() *cobra.Command {
+	f := chaosFlags{Config: chaos.DefaultConfig()}
 	var faults strings.Builder
 	for _, fault := range chaos.Faults() {
 		fmt.Fprintf(&faults, "  %-10s %s\n", fault.Name, fault.Text)
@@ -63,7 +51,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 			if f.show {
 				return f.showFiles(cmd, args)
 			}
-			if f.Faults, f.Config.Peer = args, f.Programs.Peer != ""; len(args) == 0 {
+			if f.Faults, f.Peer = args, f.peer != ""; len(args) == 0 {
 				for _, fault := range chaos.Faults() {
 					f.Faults = append(f.Faults, fault.Name)
 				}
@@ -72,9 +60,9 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 				f.Seed = uint64(rand.Uint32()) // #nosec G404 -- printed, to repeat the run
 			}
 			if err := f.Validate(); err != nil {
-				return deps.UsageError("%w\nsee 'meridian chaos --help'", err)
+				return usageError("%w\nsee 'meridian chaos --help'", err)
 			}
-			if err := deps.Complete(&f.Config, f.Programs); err != nil {
+			if err := f.complete(); err != nil {
 				return err
 			}
 			return f.run(cmd)
@@ -88,9 +76,9 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	fl.DurationVar(&f.RTT, "rtt", f.RTT, "round trip between nodes; callers have half of it")
 	fl.DurationVar(&f.Hold, "hold", f.Hold, "length of the faults that do not end by themselves")
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
-	fl.StringVar(&f.Former, "from", "", "program of the release that 'upgrade' starts from (default: this one)")
-	fl.StringVar(&f.Programs.Peer, "peer", "", "program of a LiveKit server to measure instead, with Redis")
-	fl.StringVar(&f.Web, "web", "web", "folder with the browser scripts and their packages")
+	fl.StringVar(&f.former, "from", "", "program of the release that 'upgrade' starts from (default: this one)")
+	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to measure instead, with Redis")
+	fl.StringVar(&f.web, "web", "web", "folder with the browser scripts and their packages")
 	fl.StringVar(&f.Logs, "logs", "", "folder for the logs of nodes and browsers")
 	fl.StringVar(&f.out, "out", "", "file for all trials as JSON")
 	fl.StringVar(&f.figure, "figure", "", "file for a figure of the gaps, as SVG")
@@ -98,7 +86,29 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	return cmd
 }
 
-func (f *flags) run(cmd *cobra.Command) error {
+// complete sets the key, the browser and the servers of a run, or says what this machine lacks.
+func (f *chaosFlags) complete() error {
+	f.Key, f.Secret, f.Browser = devKey, devSecret, []string{"node", filepath.Join(f.web, "e2e", "stamped.mjs")}
+	needed := []string{"ffmpeg"}
+	f.Setup = func(dir string, addresses []netip.Addr, hooks string) ([]chaos.Server, error) {
+		return chaosNodes(dir, f.former, addresses, hooks)
+	}
+	if f.Peer {
+		f.Shared = []string{"redis-server", "--protected-mode", "no", "--save", ""} // in a namespace without a way out
+		needed = []string{f.peer, f.Shared[0]}
+		f.Setup = func(dir string, addresses []netip.Addr, hooks string) ([]chaos.Server, error) {
+			return chaosPeers(dir, f.peer, addresses, hooks)
+		}
+	}
+	for _, program := range append(needed, cmp.Or(f.former, needed[0])) {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("%w: see 'meridian chaos --help'", err)
+		}
+	}
+	return needBrowsers(f.web)
+}
+
+func (f *chaosFlags) run(cmd *cobra.Command) error {
 	for _, dir := range []string{filepath.Dir(f.out), filepath.Dir(f.figure), filepath.Clean(f.Logs)} { // now, not after an hour
 		if err := os.MkdirAll(dir, 0o750); err != nil {
 			return err
@@ -110,7 +120,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 			done, total, t.Fault, t.Victim, t.Helper.Audio, t.Helper.Video, t.Plain.Audio, t.Plain.Video, t.Others.Audio, t.Others.Video, t.Whole, t.Stall, strings.Join(t.Violations, "; "))
 		if t.Repeated {
 			cmd.PrintErrln("the machine stalled: repeating the trial")
-		} else if done == total && !f.Config.Peer {
+		} else if done == total && !f.Peer {
 			cmd.PrintErrln("waiting for the last events, and for the rooms to end")
 		}
 	})
@@ -119,7 +129,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 	}
 	if f.out != "" {
 		text, problem := json.MarshalIndent(report, "", "  ")
-		err = errors.Join(err, problem, write(f.out, text))
+		err = errors.Join(err, problem, writeResult(f.out, text))
 	}
 	if wrong := report.AllViolations(); len(wrong) > 0 {
 		err = errors.Join(err, fmt.Errorf("with seed %d:\n  %s", f.Seed, strings.Join(wrong, "\n  ")))
@@ -127,7 +137,7 @@ func (f *flags) run(cmd *cobra.Command) error {
 	return errors.Join(err, f.present(cmd, report))
 }
 
-func (f *flags) showFiles(cmd *cobra.Command, files []string) error {
+func (f *chaosFlags) showFiles(cmd *cobra.Command, files []string) error {
 	if len(files) == 0 {
 		return errors.New("--show needs the files that --out has written")
 	}
@@ -144,15 +154,15 @@ func (f *flags) showFiles(cmd *cobra.Command, files []string) error {
 	return f.present(cmd, reports...)
 }
 
-func (f *flags) present(cmd *cobra.Command, reports ...chaos.Report) error {
+func (f *chaosFlags) present(cmd *cobra.Command, reports ...chaos.Report) error {
 	err := chaos.WriteTable(cmd.OutOrStdout(), reports...)
 	if f.figure == "" {
 		return err
 	}
 	var svg bytes.Buffer
-	return errors.Join(err, chaos.WriteFigure(&svg, reports...), write(f.figure, svg.Bytes()))
+	return errors.Join(err, chaos.WriteFigure(&svg, reports...), writeResult(f.figure, svg.Bytes()))
 }
 
-func write(name string, data []byte) error {
+func writeResult(name string, data []byte) error {
 	return os.WriteFile(name, data, 0o644) //nolint:gosec // results are for everybody
 }

@@ -1,11 +1,9 @@
-// Package composecmd is the command 'meridian compose': its flags, their conversion to a job, and its progress bar.
-package composecmd
+package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -19,20 +17,8 @@ import (
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
-// UsageError is a mistake in the arguments.
-type UsageError struct{ error }
-
-func (e UsageError) Unwrap() error { return e.error }
-
-func usageError(format string, args ...any) error { return UsageError{fmt.Errorf(format, args...)} }
-
-// ReadConfig returns the storage of a node's configuration file, and a logger with that file's settings.
-type ReadConfig func(name string) (storage.Config, *slog.Logger, error)
-
-// flags is the command line of 'meridian compose'.
-type flags struct {
-	readConfig ReadConfig
-
+// composeFlags is the command line of 'meridian compose'.
+type composeFlags struct {
 	job     compose.Job
 	outputs []string
 	size    string
@@ -46,9 +32,8 @@ type flags struct {
 	jobs    int
 }
 
-// New returns the command.
-func New(readConfig ReadConfig) *cobra.Command {
-	c := flags{readConfig: readConfig}
+func newComposeCommand() *cobra.Command {
+	var c composeFlags
 	cmd := &cobra.Command{
 		Use:        "compose RECORDING",
 		SuggestFor: []string{"render", "record", "egress", "export"},
@@ -103,7 +88,7 @@ storage, and of the configuration they need only recording.storage.`,
 	return cmd
 }
 
-func (c *flags) run(cmd *cobra.Command, args []string) error {
+func (c *composeFlags) run(cmd *cobra.Command, args []string) error {
 	switch {
 	case c.jobFile == "-":
 		if err := onlyFlags(cmd, len(args) == 0, "job"); err != nil {
@@ -122,7 +107,7 @@ func (c *flags) run(cmd *cobra.Command, args []string) error {
 	case cmd.Flags().Changed("jobs"):
 		return usageError("--jobs belongs to --worker")
 	}
-	if err := c.findRecording(cmd.Context(), args[0]); err != nil {
+	if err := c.findRecording(cmd, args[0]); err != nil {
 		return err
 	}
 	if c.export != "" {
@@ -152,7 +137,7 @@ func onlyFlags(cmd *cobra.Command, argumentsFit bool, allowed ...string) (err er
 	return err
 }
 
-func (c *flags) compose(cmd *cobra.Command) error {
+func (c *composeFlags) compose(cmd *cobra.Command) error {
 	ctx := cmd.Context()
 	if c.job.Live { // the first signal ends the command's context, and the second the job's
 		var cancel context.CancelFunc
@@ -198,14 +183,14 @@ func explainStorageKey(err error) error {
 	return err
 }
 
-func (c *flags) work(cmd *cobra.Command) error {
+func (c *composeFlags) work(cmd *cobra.Command) error {
 	switch {
 	case c.config == "":
 		return usageError("--worker needs --config: a file with the nodes' recording.storage")
 	case c.jobs < 1 || c.jobs > 256:
 		return usageError("--jobs: %d is not between 1 and 256", c.jobs)
 	}
-	store, log, err := c.readStorage()
+	store, log, err := c.readStorage(cmd)
 	if err != nil {
 		return err
 	}
@@ -222,4 +207,13 @@ func (c *flags) work(cmd *cobra.Command) error {
 	}
 	log.Info("waiting for jobs", "storage", store.String())
 	return w.Run(cmd.Context())
+}
+
+// composeCommand returns the command by which a node starts a composer: this program.
+func composeCommand() []string {
+	self, err := os.Executable()
+	if err != nil {
+		self = os.Args[0]
+	}
+	return []string{self, "compose", "--job", "-"}
 }

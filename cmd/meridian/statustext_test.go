@@ -1,4 +1,4 @@
-package statustext
+package main
 
 import (
 	"strings"
@@ -24,7 +24,7 @@ func TestStatusShowsNamesAsText(t *testing.T) {
 	}
 	s.Rooms = append(s.Rooms, api.RoomStatus{Name: "Zoë-🎈", Participants: []api.ParticipantStatus{{Identity: "ada@example.org", Node: "eu-west-1"}}})
 	var out strings.Builder
-	require.NoError(t, Status(&out, s))
+	require.NoError(t, printStatus(&out, s))
 	_, rooms, found := strings.Cut(out.String(), "ROOM  ")
 	require.True(t, found)
 	require.Len(t, strings.Split(strings.TrimSpace(rooms[strings.LastIndex(rooms, "PARTICIPANTS"):]), "\n"), 1+len(s.Rooms), out.String())
