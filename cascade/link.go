@@ -65,10 +65,22 @@ type link struct {
 	tx *sender.Sender
 	rx *receiver.Receiver
 	linkHealth
-	linkMeasures
 	laneSet
 	servedFlows
 	pulled flowid.Pool // IDs of the flows that this node pulls; used by the peer's goroutine only
+
+	bytesIn   atomic.Uint32 // It counts the bytes of datagrams received on all lanes, modulo 2³².
+	lowestRTT atomic.Int64  // It is the lowest round trip since the ticker read it, as a time.Duration, or 0 if there was none.
+	offered   atomic.Uint64 // The flows bring this many bits of RTP per second.
+	drained   atomic.Uint64 // The lanes take this many bits of datagrams per second.
+	withheld  atomic.Int32  // This many outgoing flows are not sent in full.
+
+	lossOut      atomic.Uint32 // The peer reports this share of outgoing packets lost, in 1/65535.
+	burstOut     atomic.Uint32 // Those losses have this mean length in packets, in 1/16.
+	lossSeen     atomic.Uint32 // Probes tell the peer that this share of incoming packets is lost, in 1/65535.
+	burstSeen    atomic.Uint32 // Those losses have this mean length in packets, in 1/16.
+	lossIn       atomic.Uint64 // This share of incoming packets is lost before repair, as the bits of a float64.
+	lossRepaired atomic.Uint64 // This share is still lost after repair, as the bits of a float64.
 
 	features  atomic.Uint32 // cascadepb.Feature bits that both sides support
 	peerWants atomic.Bool   // the peer needs the link

@@ -28,7 +28,13 @@ type Ownership struct {
 	m    *metrics
 	self mesh.NodeID
 
-	raftState
+	// These fields belong to one Raft instance. When this node's group gives way to another, they are replaced under mu, while no
+	// goroutine of wg runs.
+	store     *store
+	fsm       *fsm
+	layer     *streamLayer
+	progress  *progress
+	committed chan committing // It carries the commands of this instance.
 
 	view      *view
 	silences  silences
@@ -48,16 +54,6 @@ type Ownership struct {
 	waits    waits           // guarded by mu; why there is no leader
 	watch    watch           // guarded by mu
 	wg       sync.WaitGroup  // all goroutines; added to under mu or in Run
-}
-
-// raftState is the state of one Raft instance. It is replaced under Ownership.mu, while no goroutine of Ownership.wg runs, when this
-// node's group gives way to another.
-type raftState struct {
-	store     *store
-	fsm       *fsm
-	layer     *streamLayer
-	progress  *progress
-	committed chan committing // commands of this Raft instance
 }
 
 // membership is this node's relation to a group.

@@ -45,7 +45,9 @@ type room struct {
 
 	messages messages
 
-	changes
+	toHandler   []mesh.Participant // The next flush passes these changed records to the Handler.
+	metaChanged bool               // The next flush passes meta on.
+
 	announcer     announcer
 	edges         map[mesh.NodeID]*edge
 	ownerRevision revision // of the latest record from an owner
@@ -58,12 +60,6 @@ type room struct {
 	saved      savedSettings
 	sequencer  sequencer  // used if this node is the owner
 	attachment attachment // used if this node is an edge
-}
-
-// changes are those that flush sends to the Handler.
-type changes struct {
-	toHandler   []mesh.Participant
-	metaChanged bool
 }
 
 // loop contains the channels to the room's goroutine.

@@ -72,16 +72,16 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 func (s *Session) noteRecording() bool {
 	switch policy := s.room.recording.policy; {
 	case s.record.Permission.Recorder:
-		s.signalling.consent.policy = ""
-	case policy == "" || s.conn != nil || s.signalling.peer != nil:
-		s.signalling.consent.policy = policy
+		s.consent.policy = ""
+	case policy == "" || s.conn != nil || s.peer != nil:
+		s.consent.policy = policy
 	}
-	if s.record.Attributes[mesh.RecordingAttribute] == string(s.signalling.consent.policy) {
+	if s.record.Attributes[mesh.RecordingAttribute] == string(s.consent.policy) {
 		return false
 	}
 	attributes := map[string]string{}
 	maps.Copy(attributes, s.record.Attributes)
-	if attributes[mesh.RecordingAttribute] = string(s.signalling.consent.policy); s.signalling.consent.policy == "" {
+	if attributes[mesh.RecordingAttribute] = string(s.consent.policy); s.consent.policy == "" {
 		delete(attributes, mesh.RecordingAttribute)
 	}
 	s.record.Attributes = attributes
@@ -90,8 +90,8 @@ func (s *Session) noteRecording() bool {
 
 // noteAnswer handles an answer that the participant has just given. One from an earlier visit does not remove it.
 func (s *Session) noteAnswer(answer string) {
-	if answer == mesh.ConsentNo && s.signalling.consent.policy == mesh.ConsentRequired {
-		s.signalling.consent.due = time.Now().Add(declinedStay)
+	if answer == mesh.ConsentNo && s.consent.policy == mesh.ConsentRequired {
+		s.consent.due = time.Now().Add(declinedStay)
 	}
 }
 
@@ -102,11 +102,11 @@ func (s *Session) tickConsent(now time.Time) {
 	}
 	p := &s.record
 	switch {
-	case s.signalling.consent.policy != mesh.ConsentRequired || p.Permission.Hidden || p.Helper() || p.Attributes[mesh.ConsentAttribute] == mesh.ConsentYes:
-		s.signalling.consent.due = time.Time{}
-	case s.signalling.consent.due.IsZero():
-		s.signalling.consent.due = now.Add(consentWithin)
-	case now.After(s.signalling.consent.due):
+	case s.consent.policy != mesh.ConsentRequired || p.Permission.Hidden || p.Helper() || p.Attributes[mesh.ConsentAttribute] == mesh.ConsentYes:
+		s.consent.due = time.Time{}
+	case s.consent.due.IsZero():
+		s.consent.due = now.Add(consentWithin)
+	case now.After(s.consent.due):
 		s.log.Info("participant removed: the room requires consent to its recording")
 		s.room.evict(s, signal.LeaveParticipantRemoved, signal.ActionDisconnect)
 	}

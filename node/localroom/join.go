@@ -119,7 +119,7 @@ func newSession(r *Room, req signal.JoinRequest) *Session {
 		paused:     map[mesh.SourceID]signal.StreamState{},
 		dataTracks: dataTracks{subscriptions: map[mesh.DataTrackID]*dataSubscription{}, preferences: map[mesh.DataTrackID]dataPreference{}},
 	}
-	s.signalling.protocol = r.rooms.protocols.take(&req)
+	s.protocol = r.rooms.protocols.take(&req)
 	s.record.Attributes = map[string]string{}
 	maps.Copy(s.record.Attributes, req.Attributes)
 	s.record.Attributes[regionAttribute] = s.regionAttribute()
@@ -163,8 +163,8 @@ func (s *Session) connectMedia(resumed *sfm.Resumed) error {
 		PlainAudio:     strings.EqualFold(s.req.Client.Browser, "safari") || strings.EqualFold(s.req.Client.Browser, "firefox"), // these browsers do not play redundant audio
 		Pion:           s.req.Client.SDK == "go",
 		Resumed:        resumed,
-		OnlyTCP:        s.signalling.protocol == onlyTCP,
-		OneOffer:       s.signalling.peer != nil,
+		OnlyTCP:        s.protocol == onlyTCP,
+		OneOffer:       s.peer != nil,
 	}, s)
 	if err != nil {
 		s.log.Error("endpoint not created", "err", err)

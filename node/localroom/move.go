@@ -19,7 +19,7 @@ import (
 func (r *Room) Connected() (list []*Session) {
 	r.call(func() {
 		for _, s := range r.sessions {
-			if (s.conn != nil || s.signalling.peer != nil) && s.endpoint != nil {
+			if (s.conn != nil || s.peer != nil) && s.endpoint != nil {
 				list = append(list, s)
 			}
 		}
@@ -41,7 +41,7 @@ func (s *Session) From() (addr netip.Addr, room mesh.RoomName) {
 func (s *Session) Move(to []signal.Destination) { s.room.post(func() { s.move(to) }) }
 
 func (s *Session) move(to []signal.Destination) {
-	if s.signalling.peer != nil { // it cannot be asked to move: its connection ends, and the client begins anew
+	if s.peer != nil { // it cannot be asked to move: its connection ends, and the client begins anew
 		s.room.leave(s, int32(signal.LeaveServerShutdown))
 		return
 	}

@@ -56,7 +56,7 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	if err != nil {
 		return nil, err
 	}
-	s.signalling.peer = &PeerSession{peer, s, terms.Watch}
+	s.peer = &PeerSession{peer, s, terms.Watch}
 	if !s.room.call(func() { s.enter(nil) }) {
 		return nil, errors.New("localroom: the room ended while joining")
 	}
@@ -69,7 +69,7 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	for _, t := range tracks {
 		s.AddTrack(t)
 	}
-	return s.signalling.peer, nil
+	return s.peer, nil
 }
 
 // announcementOf returns the announcement of a source that a client offers without one: a camera or microphone, or a shared screen if the

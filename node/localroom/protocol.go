@@ -66,5 +66,5 @@ func (r *requestedProtocols) expire(now time.Time) {
 
 // forcesRelay reports whether the client must use one of its TURN servers. Without any, it would have no media.
 func (s *Session) forcesRelay(servers []signal.ICEServer) bool {
-	return s.signalling.protocol == onlyRelay && len(servers) > 0
+	return s.protocol == onlyRelay && len(servers) > 0
 }

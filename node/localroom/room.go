@@ -37,7 +37,10 @@ type Room struct {
 	throttled  map[mesh.NodeID]bool    // nodes that slow down their senders of reliable data at our request
 	sifTrailer []byte
 
-	ratings
+	qualities map[mesh.ParticipantID]mesh.Quality // The clients were last sent these.
+	ratedAt   time.Time                           // The latest rating of the connections was due then.
+	rating    bool                                // A rating that rateConnections began is still in progress.
+
 	speakers       room.Speakers
 	micActivity    map[mesh.SourceID]micActivity
 	reportedLevels map[mesh.SourceID]reportedLevel // of microphones on other nodes
@@ -52,13 +55,6 @@ type Room struct {
 	rankedAt  time.Time
 	dataIndex *dataIndex // nil after a record changed
 	pastData  pastData
-}
-
-// ratings is the state of a room's periodic rating of its connections.
-type ratings struct {
-	qualities map[mesh.ParticipantID]mesh.Quality // as last sent to the clients
-	ratedAt   time.Time
-	rating    bool // rateConnections is running
 }
 
 // remoteMedia is a source of another node, kept while a client on this node is subscribed to it.
@@ -81,7 +77,8 @@ func newRoom(ctx context.Context, g *Registry, name mesh.RoomName, meta mesh.Roo
 		readers:        map[mesh.NodeID]*reader{},
 		throttled:      map[mesh.NodeID]bool{},
 		sifTrailer:     randomBytes(16),
-		ratings:        ratings{qualities: map[mesh.ParticipantID]mesh.Quality{}, ratedAt: time.Now()},
+		qualities:      map[mesh.ParticipantID]mesh.Quality{},
+		ratedAt:        time.Now(),
 		speakers:       room.Speakers{Places: g.cfg.Speakers},
 		micActivity:    map[mesh.SourceID]micActivity{},
 		reportedLevels: map[mesh.SourceID]reportedLevel{},
@@ -236,7 +233,7 @@ func (r *Room) sendTo(id mesh.ParticipantID, send func(*signal.Conn)) {
 }
 
 func (r *Room) attachMedia(s *Session, publisher mesh.Participant, source mesh.Source) {
-	if s.media[source.ID] || !s.signalling.peer.watches(publisher.Identity) {
+	if s.media[source.ID] || !s.peer.watches(publisher.Identity) {
 		return
 	}
 	if latest, ok := r.state.Participant(publisher.ID); ok { // it may have moved while the subscriber had no endpoint

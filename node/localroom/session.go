@@ -25,6 +25,10 @@ type Session struct {
 	req  signal.JoinRequest
 	log  *slog.Logger
 
+	// These two fields are set before the session enters the room.
+	peer     *PeerSession // It is nil unless the client has no signalling, as with WHIP.
+	protocol protocol     // The client's media has to use it.
+
 	record     mesh.Participant
 	conn       *signal.Conn // nil while signalling is lost, and for a Peer
 	signalling signalling
@@ -33,6 +37,7 @@ type Session struct {
 
 	announced  announced
 	media      map[mesh.SourceID]bool // sources the client is subscribed to
+	postponed  bool                   // A subscription has had to wait, and the log has said so.
 	backups    backups
 	messages   messages
 	dataPace   dataPace
@@ -46,6 +51,7 @@ type Session struct {
 
 	token       issuedToken
 	profile     profile
+	consent     consent
 	joinTrace   *joinTrace // nil unless the join is traced
 	askedToMove bool       // the client was asked to move to another node
 	arrival     *arrival   // nil unless the participant has come from another node; see takeover.go
@@ -54,14 +60,10 @@ type Session struct {
 
 // signalling is the state of a client's signalling connections.
 type signalling struct {
-	peer        *PeerSession // for a client that has none; set before the session enters the room
-	resuming    atomic.Bool  // the next Attach is a resume
-	superseded  int          // connections replaced by a resume that have not reported their end yet
-	lostAt      time.Time    // zero while signalling is connected
-	pathChanged bool         // the client resumed from another address, or for another reason than lost signalling
-	consent     consent      // what the client was told of a recording
-	limited     bool         // the client was told that a subscription has to wait
-	protocol    protocol     // that the client's media has to use; set before the session enters the room
+	resuming    atomic.Bool // the next Attach is a resume
+	superseded  int         // connections replaced by a resume that have not reported their end yet
+	lostAt      time.Time   // zero while signalling is connected
+	pathChanged bool        // the client resumed from another address, or for another reason than lost signalling
 }
 
 var (
@@ -98,8 +100,8 @@ func (s *Session) end() {
 	if s.endpoint != nil {
 		s.endpoint.Close()
 	}
-	if s.signalling.peer != nil {
-		s.signalling.peer.Ended()
+	if s.peer != nil {
+		s.peer.Ended()
 	}
 }
 
@@ -153,8 +155,8 @@ func (s *Session) Subscription(sub signal.Subscription) {
 // reportPostponed reports a subscription above the limit. The protocol has no text for the client, so the log names the limit, once a session.
 func (s *Session) reportPostponed(id mesh.SourceID) {
 	s.room.rooms.metrics.postponed.Inc()
-	if !s.signalling.limited {
-		s.signalling.limited = true
+	if !s.postponed {
+		s.postponed = true
 		s.log.Warn("too many subscriptions: further ones wait until others end (limits.subscriptions)", "limit", s.room.rooms.cfg.Subscriptions)
 	}
 	if s.conn != nil {

@@ -15,8 +15,8 @@ import (
 
 // SendDescription implements sfm.Handler.
 func (s *Session) SendDescription(t sfm.Target, d sfm.Description) {
-	if s.signalling.peer != nil {
-		s.signalling.peer.Answered(d.SDP)
+	if s.peer != nil {
+		s.peer.Answered(d.SDP)
 		return
 	}
 	s.postToClient(func(c *signal.Conn) {
@@ -48,8 +48,8 @@ func (s *Session) NegotiationFailed(t sfm.Target, err error) {
 	if s.negotiationErrors++; s.negotiationErrors&(s.negotiationErrors-1) == 0 { // log errors 1, 2, 4, 8, … only, so that a client cannot flood the log
 		s.log.Warn("negotiation failed", "target", t, "err", err, "times", s.negotiationErrors)
 	}
-	if s.signalling.peer != nil && !errors.Is(err, sfm.ErrCandidate) {
-		s.signalling.peer.Refused(err)
+	if s.peer != nil && !errors.Is(err, sfm.ErrCandidate) {
+		s.peer.Refused(err)
 	}
 	s.postToClient(func(c *signal.Conn) {
 		c.SendRequestResponse(signal.RequestResponse{Reason: signal.RequestFailed, Message: "the session description could not be used: " + err.Error()})
@@ -128,8 +128,8 @@ func (s *Session) StateChanged(state sfm.State) {
 		}
 		switch state {
 		case sfm.Connected:
-			if s.signalling.peer != nil {
-				s.signalling.peer.Connected()
+			if s.peer != nil {
+				s.peer.Connected()
 			}
 			s.mediaFailedAt = time.Time{}
 			s.traceFirstMedia()

@@ -141,7 +141,7 @@ func needsNewConnections(req signal.JoinRequest) bool {
 func (s *Session) SSRCsChanged(id mesh.SourceID, ssrcs []uint32) {
 	s.room.postWait(func() {
 		source, ok := s.record.Source(id)
-		if !ok || s.ended || s.signalling.peer != nil || needsNewConnections(s.req) {
+		if !ok || s.ended || s.peer != nil || needsNewConnections(s.req) {
 			return
 		}
 		encodings := slices.Clone(source.Encodings)

@@ -26,7 +26,7 @@ func (s *Sender) announceStream(b *Binding, now time.Duration, to *outBatch) (so
 		return false
 	}
 	s.mu.Lock()
-	if s.closed || s.total.Packets > 0 || s.announce.sent == announcements || b.SSRC != s.again.sealed.ssrc {
+	if s.closed || s.total.Packets > 0 || s.announce.sent == announcements || b.SSRC != s.sealed.ssrc {
 		s.mu.Unlock()
 		return false
 	}
@@ -35,10 +35,10 @@ func (s *Sender) announceStream(b *Binding, now time.Duration, to *outBatch) (so
 		return true
 	}
 	w, ok := s.rewriter.Announce(now)
-	ok = ok && s.again.sealed.Take(sealIndex(w))
+	ok = ok && s.sealed.Take(sealIndex(w))
 	s.announce.next = now + announceAfter<<(s.announce.sent+1)
 	s.announce.sent++
-	s.again.pictureEnd = w.ExtSeq
+	s.pictureEnd = w.ExtSeq
 	s.mu.Unlock()
 	if ok {
 		to.open(out)

@@ -59,13 +59,13 @@ func (s *Sender) beginUnconfirmed(now time.Duration) {
 	bare := *whole
 	bare.TWCCID = 0
 	if s.bound.CompareAndSwap(whole, &bare) {
-		s.bound.unconfirmed.Store(&unconfirmedStream{&bare, whole, now})
+		s.unconfirmed.Store(&unconfirmedStream{&bare, whole, now})
 	}
 }
 
 // confirmStream records that the client knows the stream.
 func (s *Sender) confirmStream() {
-	if u := s.bound.unconfirmed.Swap(nil); u != nil {
+	if u := s.unconfirmed.Swap(nil); u != nil {
 		s.replays.droppedFirst.Store(true)
 		s.down.bandwidth.noteUnconfirmed(0)
 		s.bound.CompareAndSwap(u.withoutTWCC, u.withTWCC)
@@ -74,7 +74,7 @@ func (s *Sender) confirmStream() {
 
 // expireUnconfirmed confirms the stream after unconfirmedTimeout.
 func (s *Sender) expireUnconfirmed(now time.Duration) {
-	if u := s.bound.unconfirmed.Load(); u != nil && now-u.since >= unconfirmedTimeout {
+	if u := s.unconfirmed.Load(); u != nil && now-u.since >= unconfirmedTimeout {
 		s.confirmStream()
 	}
 }

@@ -51,7 +51,7 @@ func TestSenderFollowsAnother(t *testing.T) {
 		require.Equal(t, media[i]+1, media[i+1])
 	}
 	require.InDelta(t, 90000, last.Timestamp-sent[1].header.Timestamp, 3100, "time goes on")
-	require.Greater(t, x.s.again.rtxIndex, uint64(0))
-	require.Equal(t, first.again.rtxIndex, x.s.again.rtxIndex)
+	require.Greater(t, x.s.rtxIndex, uint64(0))
+	require.Equal(t, first.rtxIndex, x.s.rtxIndex)
 	require.Zero(t, first.retransmit(media[0], x.buf.out), "the first sender seals nothing any more")
 }

@@ -66,7 +66,7 @@ func (in *Uplink) Continue(streams []Incoming) {
 func (s *Sender) Outgoing() (o Outgoing, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := &s.again.sealed
+	x := &s.sealed
 	return Outgoing{s.id, x.ssrc, x.rtxSSRC, s.rewriter.Current()}, x.ssrc != 0
 }
 
@@ -82,7 +82,7 @@ func (g *Downlink) Release(w *Writer, senders []*Sender) Release {
 	r := Release{RTCPIndex: w.rtcpIndex.Load() + rtcpMargin, UsedSSRCs: slices.Collect(maps.Keys(w.usedSSRCs))}
 	for _, s := range senders {
 		s.mu.Lock()
-		r.Positions = append(r.Positions, Position{s.rewriter.Position(g.forwarder.Now()), s.again.rtxIndex, s.report.packets, s.report.octets})
+		r.Positions = append(r.Positions, Position{s.rewriter.Position(g.forwarder.Now()), s.rtxIndex, s.report.packets, s.report.octets})
 		s.mu.Unlock()
 	}
 	return r
@@ -111,11 +111,11 @@ func (s *Sender) Continue(w *Writer, o Outgoing, p Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rewriter.Resume(p.Position, s.down.forwarder.Now())
-	s.again.sealed = sealedStream{ssrc: o.SSRC, rtxSSRC: o.RTXSSRC}
+	s.sealed = sealedStream{ssrc: o.SSRC, rtxSSRC: o.RTXSSRC}
 	if p.ExtSeq != 0 {
-		s.again.sealed.Continue(sealIndex(rtpstream.Rewritten{ExtSeq: p.ExtSeq}))
+		s.sealed.Continue(sealIndex(rtpstream.Rewritten{ExtSeq: p.ExtSeq}))
 	}
-	s.again.rtxIndex, s.again.pictureEnd = p.RTXIndex, p.ExtSeq
+	s.rtxIndex, s.pictureEnd = p.RTXIndex, p.ExtSeq
 	s.report.packets, s.report.octets, s.report.outTimestamp = p.Packets, p.Octets, p.Timestamp
 	if p.Started {
 		s.announce.sent = announcements

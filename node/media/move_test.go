@@ -146,5 +146,5 @@ func TestAnotherNodeContinuesAStream(t *testing.T) {
 	requireOneStream(t, y.sent(), 1, 2, 3, 4)
 	y.say(y.media, 5)
 	requireOneStream(t, y.sent(), 1, 2, 3, 4, 5)
-	require.False(t, y.s.again.sealed.Take(uint64(x.w.list[0].header.SequenceNumber)))
+	require.False(t, y.s.sealed.Take(uint64(x.w.list[0].header.SequenceNumber)))
 }

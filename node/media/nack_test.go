@@ -29,7 +29,7 @@ func TestAudioIsNotRetransmittedOverLongPaths(t *testing.T) {
 	feedRTCP(t, x.s, nackOf(latest)) // starts the sealLog
 	for rtt, again := range map[time.Duration]bool{0: true, maxAudioNACKRoundTrip: true, maxAudioNACKRoundTrip + 1: false} {
 		send()
-		x.s.again.rtt = rtt
+		x.s.rtt = rtt
 		feedRTCP(t, x.s, nackOf(latest))
 		if !again {
 			client.none()

@@ -50,7 +50,7 @@ func (g *Downlink) queueNACK(ssrc uint32, pairs []byte, now time.Duration) {
 		return
 	}
 	tooMany := 0
-	s.again.nackedAt.Store(int64(now))
+	s.nackedAt.Store(int64(now))
 	if s.kind == mesh.Video {
 		g.bandwidth.expectLosses()
 		s.noteLoss(true, now)
@@ -101,11 +101,11 @@ func (g *Downlink) answerNACKs(now time.Duration, buf *scratch) {
 		switch {
 		case x.sender.kind == mesh.Video && !g.pacer.ready():
 			left = append(left, x)
-		case x.unasked && x.sender.again.recent.has(x.sequenceNumber):
+		case x.unasked && x.sender.retransmits.has(x.sequenceNumber):
 		case x.sender.kind == mesh.Audio && x.sender.roundTrip() > maxAudioNACKRoundTrip:
 			g.forwarder.metrics.nacksReceived.Inc()
 			g.forwarder.metrics.drops[dropNACKLate].Inc()
-		case x.sender.again.recent.tooSoon(x, now, max(flight, x.sender.roundTrip())):
+		case x.sender.retransmits.tooSoon(x, now, max(flight, x.sender.roundTrip())):
 			g.forwarder.metrics.nacksReceived.Inc()
 			g.forwarder.metrics.drops[dropNACKEarly].Inc()
 		default:

@@ -112,7 +112,7 @@ func TestOutBatchNeverGrows(t *testing.T) {
 	for range sizes {
 		client.packet()
 	}
-	x.s.again.budget.earned = 1 << 30
+	x.s.nackBudget.earned = 1 << 30
 	for i := range sizes {
 		x.s.retransmit(first.SequenceNumber+1+uint16(i), x.buf.out)
 	}

@@ -91,7 +91,7 @@ func (g *Downlink) paddingSender() (by *Sender, soon bool) {
 func (s *Sender) canPad() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.rewriter.CanPad(s.again.pictureEnd)
+	return s.rewriter.CanPad(s.pictureEnd)
 }
 
 // paddingPacket is a packet of padding.
@@ -113,14 +113,14 @@ func (s *Sender) pad(to *outBatch) bool {
 	}
 	to.open(out)
 	s.mu.Lock()
-	if s.closed || b.SSRC != s.again.sealed.ssrc || b.RTXSSRC != s.again.sealed.rtxSSRC {
+	if s.closed || b.SSRC != s.sealed.ssrc || b.RTXSSRC != s.sealed.rtxSSRC {
 		s.mu.Unlock()
 		return false
 	}
-	p := paddingPacket{ssrc: b.RTXSSRC, payloadType: b.RTXPayloadType, bytes: uint8(s.down.bandwidth.padding.Load()), index: s.again.rtxIndex, ts: s.report.outTimestamp}
+	p := paddingPacket{ssrc: b.RTXSSRC, payloadType: b.RTXPayloadType, bytes: uint8(s.down.bandwidth.padding.Load()), index: s.rtxIndex, ts: s.report.outTimestamp}
 	ok := true
 	if b.RTXSSRC != 0 {
-		s.again.rtxIndex++
+		s.rtxIndex++
 	} else {
 		ok = s.placePaddingLocked(&p, b)
 	}
@@ -139,17 +139,17 @@ func (s *Sender) pad(to *outBatch) bool {
 
 // placePaddingLocked takes a sequence number for padding between two pictures of the video stream.
 func (s *Sender) placePaddingLocked(p *paddingPacket, b *Binding) bool {
-	w, ok := s.rewriter.Pad(s.again.pictureEnd, p.bytes)
+	w, ok := s.rewriter.Pad(s.pictureEnd, p.bytes)
 	if !ok {
 		return false
 	}
-	s.again.pictureEnd = w.ExtSeq
+	s.pictureEnd = w.ExtSeq
 	s.report.packets++
-	if s.again.sealed.log == nil { // the client will send a NACK for a lost one
-		s.again.sealed.log = &sealLog{}
+	if s.sealed.log == nil { // the client will send a NACK for a lost one
+		s.sealed.log = &sealLog{}
 	}
-	p.ssrc, p.payloadType, p.index, p.ts, p.log = b.SSRC, b.PayloadType, sealIndex(w), w.Timestamp, s.again.sealed.log
-	return s.again.sealed.Take(p.index)
+	p.ssrc, p.payloadType, p.index, p.ts, p.log = b.SSRC, b.PayloadType, sealIndex(w), w.Timestamp, s.sealed.log
+	return s.sealed.Take(p.index)
 }
 
 // retransmitPadding answers a NACK if the packet was padding in the video stream. It returns the bytes sent, and
@@ -161,8 +161,8 @@ func (s *Sender) retransmitPadding(sequenceNumber uint16, b *Binding, to *outBat
 	if !ok {
 		return 0, false
 	}
-	p := paddingPacket{ssrc: b.SSRC, payloadType: b.PayloadType, bytes: n, index: sealIndex(w), ts: w.Timestamp, log: s.again.sealed.log}
-	may := !s.closed && b.SSRC == s.again.sealed.ssrc && p.log != nil
+	p := paddingPacket{ssrc: b.SSRC, payloadType: b.PayloadType, bytes: n, index: sealIndex(w), ts: w.Timestamp, log: s.sealed.log}
+	may := !s.closed && b.SSRC == s.sealed.ssrc && p.log != nil
 	if may {
 		p.expected, may = p.log.find(p.index)
 	}
@@ -170,7 +170,7 @@ func (s *Sender) retransmitPadding(sequenceNumber uint16, b *Binding, to *outBat
 	case !may:
 		s.metrics.drops[dropNACKGone].Inc()
 		return 0, true
-	case !s.again.budget.spend(int(n)):
+	case !s.nackBudget.spend(int(n)):
 		s.metrics.drops[dropNACKBudget].Inc()
 		return 0, true
 	}

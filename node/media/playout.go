@@ -34,7 +34,7 @@ type repairDelay struct {
 func (s *Sender) noteLoss(nack bool, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	d := &s.again.delay
+	d := &s.repairDelay
 	if _, local := s.media.Producer().(*Receiver); nack && !local || now-d.gaps.Latest() < playoutEvery {
 		return
 	}
@@ -70,11 +70,11 @@ func (d *repairDelay) advance(now time.Duration) {
 // see stageRetransmission. The worker calls it.
 func (s *Sender) updatePlayout(now time.Duration) {
 	b := s.bound.Load()
-	if b == nil || b.PlayoutID == 0 || b.RTXSSRC == 0 || s.again.nackedAt.Load() == 0 {
+	if b == nil || b.PlayoutID == 0 || b.RTXSSRC == 0 || s.nackedAt.Load() == 0 {
 		return
 	}
 	s.mu.Lock()
-	d := &s.again.delay
+	d := &s.repairDelay
 	d.advance(now)
 	used, least := d.until != 0, d.least
 	s.mu.Unlock()

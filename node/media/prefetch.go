@@ -113,7 +113,7 @@ func (g *Downlink) prefetchSending() {
 func (s *Sender) prefetchForward() {
 	l := [...]prefetch.Region{
 		prefetch.Between(&s.down, &s.media), s.rewriter.WorkingSet(), prefetch.Of(&s.choice.Seen), prefetch.Of(&s.choice.gate),
-		prefetch.Between(&s.replays.newer, &s.again.pictureEnd), prefetch.Of(&s.report), prefetch.Between(&s.total.Packets, &s.sentAt),
+		prefetch.Between(&s.replays.newer, &s.pictureEnd), prefetch.Of(&s.report), prefetch.Between(&s.total.Packets, &s.sentAt),
 	}
 	prefetch.List(l[:]).Fetch()
 }

@@ -31,7 +31,7 @@ func (s *Sender) updateRedundancy(now time.Duration) {
 		return
 	}
 	s.mu.Lock()
-	lost := max(s.again.lossAt, time.Duration(s.again.nackedAt.Load()))
+	lost := max(s.lossAt, time.Duration(s.nackedAt.Load()))
 	made := lost != 0 && now-lost < redundantFor
 	s.mu.Unlock()
 	made = made && int(s.input.Load().media.Stream(0).Rate(0, 0)) <= 8*s.down.bandwidth.replayLimit(time.Second)/redundantShare

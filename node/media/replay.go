@@ -96,8 +96,8 @@ func (s *Sender) recoverPicture(now time.Duration) {
 	s.mu.Lock()
 	encoding := s.rewriter.Current()
 	flight := maxReplayFlight
-	if s.again.rtt > 0 {
-		flight = min(flight, s.again.rtt+replayLeaveTime)
+	if s.rtt > 0 {
+		flight = min(flight, s.rtt+replayLeaveTime)
 	}
 	early := !s.replays.droppedFirst.Swap(false) && s.replays.replayedAt != 0 && now-s.replays.replayedAt < flight
 	if encoding == layers.NoEncoding || early || s.rewriter.Target() == layers.NoEncoding {
@@ -111,7 +111,7 @@ func (s *Sender) recoverPicture(now time.Duration) {
 	s.replays.pictureLost = kept != layers.NoEncoding
 	why := rtpstream.KeyframeForJoin
 	if kept != encoding {
-		why = s.replays.keyframeReason(now, time.Duration(s.again.nackedAt.Load()), s.hasManySubscribers(now))
+		why = s.replays.keyframeReason(now, time.Duration(s.nackedAt.Load()), s.hasManySubscribers(now))
 	}
 	s.mu.Unlock()
 	if kept != layers.NoEncoding {

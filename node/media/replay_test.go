@@ -43,7 +43,7 @@ func TestEveryLostPictureCausesAKeyframeRequest(t *testing.T) {
 				x.write(0, false)
 				x.drain(now)
 				if tc.asks {
-					x.s.again.nackedAt.Store(int64(now + 1))
+					x.s.nackedAt.Store(int64(now + 1))
 				}
 				before := x.feedback.keyframes
 				x.s.recoverPicture(now + 2)
@@ -70,7 +70,7 @@ func TestSmallerPictureMeanwhile(t *testing.T) {
 	x.seq++ // lost on the way here
 	x.write(1, false)
 	x.drain(x.now)
-	x.s.again.nackedAt.Store(int64(x.now) + 1)
+	x.s.nackedAt.Store(int64(x.now) + 1)
 	asked := x.feedback.keyframes
 	x.s.recoverPicture(x.now + 2)
 	require.Equal(t, asked+1, x.feedback.keyframes)

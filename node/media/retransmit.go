@@ -119,7 +119,7 @@ func (s *Sender) resend(sequenceNumber uint16, to *outBatch) (bytes int) {
 	bytes = len(p.Payload()) + rtxOverhead
 	s.mu.Lock()
 	w, ok := s.rewriter.Again(sequenceNumber, p)
-	if ok && !s.again.budget.spend(len(p.Payload())) {
+	if ok && !s.nackBudget.spend(len(p.Payload())) {
 		s.mu.Unlock()
 		s.metrics.drops[dropNACKBudget].Inc()
 		return 0
@@ -148,25 +148,25 @@ func (s *Sender) givenUpLocked(encoding int) bool {
 func (s *Sender) roundTrip() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.again.rtt
+	return s.rtt
 }
 
 // stageRetransmission stages a retransmission. Without RTX it reuses the nonce of the original, so the packet must be
 // identical bit for bit. That can be verified only for packets since the first NACK; it returns false for others.
 func (s *Sender) stageRetransmission(to *outBatch, b *Binding, p *rtpstream.Packet, w rtpstream.Rewritten, sequenceNumber uint16) bool {
-	if b.SSRC != s.again.sealed.ssrc || b.RTXSSRC != s.again.sealed.rtxSSRC {
+	if b.SSRC != s.sealed.ssrc || b.RTXSSRC != s.sealed.rtxSSRC {
 		return false
 	}
 	marker := s.choice.gate.Last(p)
 	if b.RTXSSRC == 0 {
-		if s.again.sealed.log == nil {
-			s.again.sealed.log = &sealLog{}
+		if s.sealed.log == nil {
+			s.sealed.log = &sealLog{}
 			return false
 		}
 		index := sealIndex(w)
-		x, ok := s.again.sealed.log.find(index)
+		x, ok := s.sealed.log.find(index)
 		if ok {
-			to.rewrite(b, p, w, marker, staged{ssrc: b.SSRC, index: index, log: s.again.sealed.log, expected: x})
+			to.rewrite(b, p, w, marker, staged{ssrc: b.SSRC, index: index, log: s.sealed.log, expected: x})
 		}
 		return ok
 	}
@@ -175,12 +175,12 @@ func (s *Sender) stageRetransmission(to *outBatch, b *Binding, p *rtpstream.Pack
 	at := len(to.plain)
 	var number int
 	to.plain, number = again.appendHeader(to.plain, p, w, marker, to.to.bandwidth.usesTWCC())
-	binary.BigEndian.PutUint16(to.plain[at+2:], uint16(s.again.rtxIndex))
+	binary.BigEndian.PutUint16(to.plain[at+2:], uint16(s.rtxIndex))
 	payload := len(to.plain)
 	to.plain = binary.BigEndian.AppendUint16(to.plain, sequenceNumber)
 	to.plain = w.AppendPayload(to.plain, p)
-	to.stage(staged{head: at, payload: payload, ssrc: b.RTXSSRC, index: s.again.rtxIndex, twccOffset: number})
-	s.again.rtxIndex++
+	to.stage(staged{head: at, payload: payload, ssrc: b.RTXSSRC, index: s.rtxIndex, twccOffset: number})
+	s.rtxIndex++
 	return true
 }
 
@@ -195,12 +195,12 @@ func (s *Sender) noteReport(r rtcp.ReceptionReport, now time.Duration) {
 	s.confirmStream()
 	s.total.FractionLost = float64(r.FractionLost) / 256
 	if r.FractionLost > 0 {
-		s.again.lossAt = now
+		s.lossAt = now
 	}
 	if r.LastSenderReport != 0 && r.LastSenderReport == s.report.ntpMiddle {
 		held := time.Duration(r.Delay) * time.Second / 65536
 		if rtt := now - s.report.last - held; rtt >= 0 {
-			s.again.rtt = rtt
+			s.rtt = rtt
 		}
 	}
 }

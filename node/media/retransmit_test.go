@@ -65,7 +65,7 @@ func TestRetransmissionsArePaced(t *testing.T) {
 	require.False(t, g.hasDelayed())
 
 	x.s.mu.Lock()
-	x.s.again.rtt = 100 * time.Millisecond
+	x.s.rtt = 100 * time.Millisecond
 	x.s.mu.Unlock()
 	ask(all[packets-1], now+50*time.Millisecond)
 	g.answerNACKs(now+50*time.Millisecond, x.buf)
@@ -124,7 +124,7 @@ func nackOf(sequenceNumbers ...uint16) rtcp.Packet {
 // Retransmissions on the RTX stream have indices of their own, also across a wrap.
 func TestSealedRTX(t *testing.T) {
 	x, client := sealedBench(t, mesh.Video, Binding{SSRC: 7, PayloadType: 96, RTXSSRC: 8, RTXPayloadType: 97})
-	x.s.again.rtxIndex = 65530
+	x.s.rtxIndex = 65530
 	x.write(0, true, 5)
 	x.write(0, false, bytes.Repeat([]byte{6}, 40)...)
 	x.drain(1)

@@ -30,9 +30,11 @@ type Sender struct {
 	next          atomic.Pointer[nextInput] // see input.go
 	backlog       backlog
 	kind          mesh.MediaKind
-	active        atomic.Bool // the connection is up and the stream negotiated
-	activeSpeaker atomic.Bool // the publisher is an active speaker
-	bound         boundStream
+	active        atomic.Bool             // the connection is up and the stream negotiated
+	activeSpeaker atomic.Bool             // the publisher is an active speaker
+	bound         atomic.Pointer[Binding] // There is no binding before the negotiation.
+	firstBinding  Binding                 // The first binding mostly remains, so bound points here instead of to memory elsewhere.
+	unconfirmed   atomic.Pointer[unconfirmedStream]
 
 	mu       sync.Mutex
 	closed   bool               // guarded by mu
@@ -40,11 +42,23 @@ type Sender struct {
 	rewriter rtpstream.Rewriter // guarded by mu
 	choice   selection          // guarded by mu; layer choice
 	replays  replayState        // guarded by mu; replay of the past
-	again    retransmission     // retransmission
-	report   reportState        // guarded by mu
-	total    SubscriptionStats  // guarded by mu; counters only
-	sentAt   time.Duration      // guarded by mu; time of the latest packet
-	announce announcement       // guarded by mu; padding before any media
+
+	// Retransmissions and padding need these fields, which are guarded by mu. prefetchForward relies on their order.
+	sealed      sealedStream
+	nackBudget  nackBudget
+	rtxIndex    uint64        // The next RTX packet gets this index, whose lower 16 bits are its sequence number.
+	pictureEnd  uint64        // This packet is the newest that ended a picture or was padding.
+	rtt         time.Duration // The round trip is unknown while this is 0.
+	lossAt      time.Duration // The client last reported a loss then, or never if this is 0.
+	repairDelay repairDelay
+
+	nackedAt    atomic.Int64      // The client last sent a NACK then, or never if this is 0.
+	retransmits recentRetransmits // The worker owns this field.
+
+	report   reportState       // guarded by mu
+	total    SubscriptionStats // guarded by mu; counters only
+	sentAt   time.Duration     // guarded by mu; time of the latest packet
+	announce announcement      // guarded by mu; padding before any media
 
 	id      mesh.SourceID
 	cname   string
@@ -54,13 +68,6 @@ type Sender struct {
 		sync.Mutex                  // keeps the order of decisions and SetDemand calls
 		latest     rtpstream.Demand // guarded by the mutex; latest demand passed to the source
 	}
-}
-
-// boundStream has the negotiated parameters of a sender.
-type boundStream struct {
-	atomic.Pointer[Binding]         // nil before the negotiation
-	first                   Binding // memory for the first binding, which mostly remains
-	unconfirmed             atomic.Pointer[unconfirmedStream]
 }
 
 // selection is the choice of an encoding and its layers, and what was done about it.
@@ -73,20 +80,6 @@ type selection struct {
 	layerAskedAt time.Duration // latest keyframe request for a spatial layer; 0 is none
 	pausedAt     time.Duration // when the source was paused
 	resumed      time.Duration // when its pause ended, until a picture arrives; 0 is never
-}
-
-// retransmission is what a sender needs to answer NACKs. All but the last two fields are guarded by the sender's mutex.
-type retransmission struct {
-	sealed     sealedStream
-	budget     nackBudget
-	rtxIndex   uint64        // of the next RTX packet; its lower 16 bits are the sequence number
-	pictureEnd uint64        // newest packet that ended a picture, or was padding
-	rtt        time.Duration // 0 is unknown
-	lossAt     time.Duration // when the client last reported a loss; 0 is never
-	delay      repairDelay
-
-	nackedAt atomic.Int64      // when the client last sent a NACK; 0 is never
-	recent   recentRetransmits // owned by the worker
 }
 
 var (
@@ -128,7 +121,7 @@ func (g *Downlink) NewSender(cfg SenderConfig) *Sender {
 		},
 	}
 	s.replays.pictureDropped = cfg.Resumed
-	s.again.rtxIndex = uint64(binary.BigEndian.Uint16(random[6:]) & 0x7fff)
+	s.rtxIndex = uint64(binary.BigEndian.Uint16(random[6:]) & 0x7fff)
 	s.rewriter.Init(rewriting)
 	s.input.Store(&input{cfg.Media, cfg.Media.Subscribe(s)})
 	g.addSender(s)
@@ -137,7 +130,7 @@ func (g *Downlink) NewSender(cfg SenderConfig) *Sender {
 
 // Bind sets the negotiated parameters.
 func (s *Sender) Bind(b Binding) {
-	to := &s.bound.first
+	to := &s.firstBinding
 	if to.SSRC != 0 {
 		to = new(Binding) // the first may still be in use
 	}
@@ -166,7 +159,7 @@ func (s *Sender) UseWriter(o *Writer) bool {
 		return false
 	}
 	s.mu.Lock()
-	s.again.sealed.ssrc, s.again.sealed.rtxSSRC = b.SSRC, b.RTXSSRC
+	s.sealed.ssrc, s.sealed.rtxSSRC = b.SSRC, b.RTXSSRC
 	s.mu.Unlock()
 	s.writer.Store(o)
 	return true
@@ -180,10 +173,10 @@ func (s *Sender) Follow(old *Sender) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rewriter.Follow(&old.rewriter)
-	s.again.sealed, s.again.rtxIndex, s.again.pictureEnd = old.again.sealed, old.again.rtxIndex, old.again.pictureEnd
+	s.sealed, s.rtxIndex, s.pictureEnd = old.sealed, old.rtxIndex, old.pictureEnd
 	s.report.packets, s.report.octets = old.report.packets, old.report.octets
 	s.writer.Store(old.writer.Load())
-	old.again.sealed = sealedStream{} // it seals nothing any more
+	old.sealed = sealedStream{} // it seals nothing any more
 }
 
 // Activate begins to send, once the stream is negotiated and the connection is up.
@@ -319,12 +312,12 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 		s.choice.gate.Open(s.choice.passing)
 		s.choice.gate.Pass(p)
 	}
-	if w.ExtSeq < s.again.pictureEnd && s.kind == mesh.Video {
-		s.again.delay.noteLate(int32(s.report.outTimestamp-w.Timestamp), now)
+	if w.ExtSeq < s.pictureEnd && s.kind == mesh.Video {
+		s.repairDelay.noteLate(int32(s.report.outTimestamp-w.Timestamp), now)
 	}
 	marker := s.choice.gate.Last(p)
 	if marker {
-		s.again.pictureEnd = max(s.again.pictureEnd, w.ExtSeq)
+		s.pictureEnd = max(s.pictureEnd, w.ExtSeq)
 	}
 	bytes := s.stage(buf.out, b, p, w, marker)
 	if bytes < 0 {
@@ -338,11 +331,11 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 	}
 	s.total.Packets++
 	s.total.Bytes += uint64(bytes)
-	s.again.budget.earn(bytes)
+	s.nackBudget.earn(bytes)
 	s.report.sent(p, w.Timestamp, s.rewriter.TimestampOffset(), bytes)
 	s.mu.Unlock()
 	s.down.pacer.debt += bytes
-	if s.bound.unconfirmed.Load() != nil {
+	if s.unconfirmed.Load() != nil {
 		s.down.bandwidth.noteUnconfirmed(bytes)
 	}
 	buf.out.count(s.kind, bytes)
@@ -376,10 +369,10 @@ func (s *Sender) noteSeenLocked(p *rtpstream.Packet, now time.Duration) (padding
 // stage rewrites a packet into the batch and returns the length of its payload, or −1 if its index was sealed before.
 func (s *Sender) stage(to *outBatch, b *Binding, p *rtpstream.Packet, w rtpstream.Rewritten, marker bool) int {
 	index := sealIndex(w)
-	if b.SSRC != s.again.sealed.ssrc || w.ExtSeq < 1<<16 || !s.again.sealed.Take(index) {
+	if b.SSRC != s.sealed.ssrc || w.ExtSeq < 1<<16 || !s.sealed.Take(index) {
 		return -1
 	}
-	return to.rewrite(b, p, w, marker, staged{ssrc: b.SSRC, index: index, log: s.again.sealed.log})
+	return to.rewrite(b, p, w, marker, staged{ssrc: b.SSRC, index: index, log: s.sealed.log})
 }
 
 // tick does everything that is due, and reports whether it should run again soon. Only the downlink's worker calls it.
@@ -420,7 +413,7 @@ func (s *Sender) Stats() (SubscriptionStats, time.Duration) {
 	if b := s.bound.Load(); b != nil {
 		out.Redundant = b.RED.added || b.RED.From != 0 && b.RED.To != 0
 	}
-	return out, s.again.rtt
+	return out, s.rtt
 }
 
 // SetSpeaking sets whether the publisher is an active speaker.

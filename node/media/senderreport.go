@@ -14,7 +14,7 @@ func (s *Sender) sendReport(b *Binding, now time.Duration, to *outBatch) {
 	out := s.writer.Load()
 	s.mu.Lock()
 	sr, ok := s.report.due(now, b.SSRC, s.input.Load().media.Info.ClockRate)
-	ok = ok && b.SSRC == s.again.sealed.ssrc && !s.closed
+	ok = ok && b.SSRC == s.sealed.ssrc && !s.closed
 	s.mu.Unlock()
 	if ok {
 		to.open(out)
