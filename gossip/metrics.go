@@ -48,7 +48,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		drops:     vec("dropped_packets_total", "Gossip packets dropped by this node.", "reason", dropQueue, dropDial, dropTooLarge, dropReceive, dropClosed),
 		streams:   vec("streams_total", "Gossip streams opened and accepted.", "direction", dirIn, dirOut),
 		refused:   one("refused_metadata_total", "Rejected metadata of members."),
-		claims:    vec("false_claims_total", "Metadata of members that their certificate or their participants contradict.", "about", claimRegion, claimLoad),
+		claims:    vec("false_claims_total", "Times that a node announced a region that its certificate contradicts, or a load that its participants contradict.", "about", claimRegion, claimLoad),
 		conflicts: one("name_conflicts_total", "Times that two addresses claimed the same node ID."),
 		joins:     vec("join_attempts_total", "Attempts to join through an address.", "result", "ok", "error"),
 	}

@@ -17,10 +17,10 @@ func newMetrics(reg prometheus.Registerer, n *Node) *metrics {
 	gauge("cpu_ratio", "Share of all processors the node used in the last seconds, 0 to 1, as published by gossip.", func() float64 {
 		return math.Float64frombits(n.load.cpu.Load())
 	})
-	gauge("latitude_degrees", "Configured location of the node.", func() float64 { return n.cfg.Latitude })
-	gauge("longitude_degrees", "Configured location of the node.", func() float64 { return n.cfg.Longitude })
+	gauge("latitude_degrees", "Latitude of the node.", func() float64 { return n.cfg.Latitude })
+	gauge("longitude_degrees", "Longitude of the node.", func() float64 { return n.cfg.Longitude })
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "meridian_node_info", Help: "Always 1; the labels identify the node, for joins with its other metrics.",
+		Name: "meridian_node_info", Help: "Always 1. Its labels identify the node, so that a query can add them to other metrics.",
 		ConstLabels: prometheus.Labels{"node": string(n.cfg.ID), "region": string(n.cfg.Region), "zone": n.cfg.Zone, "version": n.cfg.Version},
 	}, func() float64 { return 1 }))
 	gauge("draining", "1 while the node takes no new participants.", func() float64 {

@@ -22,7 +22,7 @@ func newBenchVoiceCommand() *cobra.Command {
 		Long: `Puts a server and two browsers into network namespaces. One speaks behind an emulated path that loses packets, the other listens next to
 the server. Reports the share of concealed audio, how long audio was buffered, and what was requested and retransmitted: with redundancy
 (each packet repeats the previous one) and without, as for music, encrypted calls, Firefox and Safari. It measures
-Meridian and, with --peer, for a LiveKit server, which alternate. Progress goes to
+Meridian and, with --peer, a LiveKit server; the two alternate. Progress goes to
 stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and the packages of web/ ('make bench-scenes' installs them).`,
 		Example: `  meridian bench voice
   meridian bench voice --rtt 40ms --loss 0.02

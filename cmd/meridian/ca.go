@@ -22,8 +22,11 @@ func newCACommand() *cobra.Command {
 		Long: `Nodes identify each other by certificates of one mesh CA, the only trust root between them. Keep ca.key off the nodes: it is only
 needed to create issuers, join tokens and the list of revocations.
 
-Nodes that certify each other:   meridian ca init && meridian ca issuer && meridian ca token --region eu-west
-Nodes with files copied by hand: meridian ca init && meridian ca issue --node eu-west-1`,
+To let nodes certify each other, create an issuer for the first node and a join token for each further one:
+  meridian ca init && meridian ca issuer && meridian ca token --region eu-west
+
+Or issue each node's certificate yourself, and copy the files to it:
+  meridian ca init && meridian ca issue --node eu-west-1`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

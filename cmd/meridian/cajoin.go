@@ -127,8 +127,8 @@ func newCARevokeCommand() *cobra.Command {
 --tell, or copy the file "revoked" into its data_dir. Connections of revoked nodes are closed at once; no quorum is needed.
 
 --node revokes every certificate the node has now; a new join token admits it again. --issuer revokes an issuer (given by its file, or the
-fingerprint of its certificate) and everything it signed. Without either, the list is signed again and sent. Keep the list next to the CA,
-because nodes use only the latest one.`,
+fingerprint of its certificate) and everything it signed. --token revokes a join token. With --tell alone, the list is signed again and
+sent. Keep the list next to the CA, because nodes use only the latest one.`,
 		Example: `  meridian ca revoke --dir ./mesh-ca --node eu-west-2 --tell eu-west-1.example.org:7946
   meridian ca revoke --issuer ./issuer.pem`,
 		Args: cobra.NoArgs,

@@ -73,7 +73,7 @@ storage, and of the configuration they need only recording.storage.`,
 	f.BoolVar(&c.job.AudioOnly, "audio-only", false, "leave out the picture")
 	f.BoolVar(&c.job.VideoOnly, "video-only", false, "leave out the sound")
 	f.BoolVar(&c.job.Live, "live", false, "follow a recording that still runs, some seconds behind, until it ends")
-	f.StringVar(&c.job.Key, "key", "", "of an end-to-end encrypted call: its `passphrase`, or its link with #key=")
+	f.StringVar(&c.job.Key, "key", "", "`passphrase` of an end-to-end encrypted call, or its link with #key=")
 	f.StringVar(&c.keyFile, "key-file", "", "`file` that holds what --key takes")
 	f.StringVarP(&c.config, "config", "c", "", "configuration `file` of a node, for its recording.storage")
 	f.StringVar(&c.storageKeyFile, "storage-key-file", "", "`file` with the key of a folder that is encrypted at rest (default: that of --config)")

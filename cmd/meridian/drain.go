@@ -118,7 +118,7 @@ func watchDrain(ctx context.Context, out io.Writer, door *nodeClient, s api.Drai
 func (f *drainFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&f.config, "config", "c", "", "configuration file of the node, on its own machine")
 	cmd.Flags().StringVar(&f.base, "url", defaultURL, "URL of the node")
-	cmd.Flags().StringVar(&f.adminToken, "admin-token", "", "the node's admin token (better: MERIDIAN_ADMIN_TOKEN)")
+	cmd.Flags().StringVar(&f.adminToken, "admin-token", "", "the node's admin token (default: MERIDIAN_ADMIN_TOKEN, which other users cannot see)")
 	cmd.MarkFlagsMutuallyExclusive("config", "url")
 }
 

@@ -40,7 +40,7 @@ func newEdgeCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "edge",
-		Short: "List the edges of a mesh, nearest first",
+		Short: "List the nodes that clients can connect to (the edges), nearest first",
 		Example: `  meridian edge --url https://any-node.example.org
   meridian edge --client-ip 81.2.69.142   # a mesh under 'meridian dev' believes it`,
 		Args: takes("url"),
@@ -89,7 +89,7 @@ func newEdgeCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&base, "url", defaultURL, "URL of any node of the mesh")
 	f.StringVar(&region, "region", "", "put this region first")
-	f.StringVar(&clientIP, "client-ip", "", "ask for this client address (only accepted by 'meridian dev')")
+	f.StringVar(&clientIP, "client-ip", "", "rank for a client with this address (needs http.allow_fake_address, as in 'meridian dev')")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -20,9 +20,9 @@ type tlsSection struct {
 	// Where the certificate for clients comes from: `acme` orders it from a certificate authority, whose terms you thereby accept; `files`
 	// reads yours; `plain` leaves TLS to a proxy in front. Set it unless `http.listen` is a loopback address.
 	Mode string `yaml:"mode"`
-	// With `files`: the certificate chain as PEM. The node notices changes without a restart.
+	// With `files`: the certificate chain as PEM. The node notices changes without a restart. Default: none.
 	Cert string `yaml:"cert"`
-	// With `files`: the key of the certificate as PEM.
+	// With `files`: the key of the certificate as PEM. Default: none.
 	Key string `yaml:"key"`
 	// An address and port at which the node redirects plain HTTP to `https://`. Default: port 80 with the challenge `http-01`, else none.
 	Redirect string `yaml:"redirect"`

@@ -29,7 +29,7 @@ func newServeCommand() *cobra.Command {
 		SuggestFor: []string{"run", "start", "server", "up"},
 		Short:      "Run a node of a mesh",
 		Long: `Runs a node until it receives SIGINT or SIGTERM. Then it moves its clients to other nodes, for at most node.drain_deadline, and
-leaves the mesh in an orderly way. deploy/meridian.yaml is an example configuration that explains every key.`,
+leaves the mesh in an orderly way. docs/reference/configuration.md explains every key of the file, and deploy/meridian.yaml is an example.`,
 		Example: "  meridian serve /etc/meridian/meridian.yaml",
 		Args:    takes("config"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

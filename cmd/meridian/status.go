@@ -39,7 +39,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 	}
 	f := cmd.Flags()
 	f.StringVar(&base, "url", defaultURL, "URL of any node of the mesh")
-	f.StringVar(&adminToken, "admin-token", "", "the node's admin token (better: MERIDIAN_ADMIN_TOKEN)")
+	f.StringVar(&adminToken, "admin-token", "", "the node's admin token (default: MERIDIAN_ADMIN_TOKEN, which other users cannot see)")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -78,7 +78,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 	}
 	f := cmd.Flags()
 	f.StringVar(&base, "url", defaultURL, "URL of any node of the mesh")
-	f.StringVar(&adminToken, "admin-token", "", "the node's admin token (better: MERIDIAN_ADMIN_TOKEN)")
+	f.StringVar(&adminToken, "admin-token", "", "the node's admin token (default: MERIDIAN_ADMIN_TOKEN, which other users cannot see)")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

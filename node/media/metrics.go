@@ -74,7 +74,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	nacks := vector("nacks_total", "Packets in NACKs, received from and sent to clients.", "event")
 	keyframes := vector("keyframe_requests_total", "Keyframe requests for sources that clients publish.", "event")
 	probes := vector("probes_total", "Bandwidth probes, by event.", "event")
-	connections := vector("sending_connections_total", "Connections that began to send media, by who encrypts it.", "by")
+	connections := vector("sending_connections_total", "Connections to clients that began to send media. The node itself encrypts all of them, so pion stays 0.", "by")
 	connections.WithLabelValues("pion") // remains 0; dashboards may add it
 	both := func(direction, kind string) *flow {
 		return &flow{packets: packets.WithLabelValues(direction, kind), bytes: bytes.WithLabelValues(direction, kind)}

@@ -42,7 +42,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		connections: prometheus.NewGauge(prometheus.GaugeOpts{Name: "meridian_signal_connections", Help: "Signalling connections open now."}),
 		joins:       counter("joins_total", "Joins and resumes by result.", "result"),
-		checks:      counter("checks_total", "Validate requests by result.", "result"),
+		checks:      counter("checks_total", "Requests to /rtc/validate, which asks whether a join would succeed, by result.", "result"),
 		malformed:   counter("malformed_frames_total", "Frames from clients that ended their connection, by reason.", "reason"),
 		slowCloses:  counter("slow_client_closes_total", "Connections closed because the client did not read its messages, by reason.", "reason"),
 		timeouts:    prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_signal_read_timeouts_total", Help: "Connections closed because nothing was received from the client in time."}),

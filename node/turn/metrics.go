@@ -14,7 +14,7 @@ type metrics struct {
 
 func newMetrics(reg prometheus.Registerer) *metrics {
 	refused := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "meridian_turn_refused_total", Help: "Requests of TURN clients that were refused, by reason: the kind of a destination that is not media of this node, or the client itself.",
+		Name: "meridian_turn_refused_total", Help: "Refused requests of TURN clients. The reason is credentials, busy, or the kind of destination: the node relays only to its own media ports.",
 	}, []string{"reason"})
 	bytes := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "meridian_turn_bytes_total", Help: "Bytes relayed for clients, by direction."}, []string{"direction"})
 	m := &metrics{
