@@ -93,6 +93,7 @@ var allowed = map[string][]string{
 	"internal/testhosts":  {"internal/netns", "internal/meshnet"},
 	"internal/testacme":   {},
 	"internal/testscript": {},
+	"internal/reference":  {},
 	"internal/goapi":      {},
 	"bench/wan":           {"bench/internal/machine", "internal/testnet", "internal/netns"},
 	"bench/soak":          {"cascade", "internal/meshnet", "internal/testnet"},
