@@ -1,13 +1,11 @@
 package deploy
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,55 +14,31 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/meridian-sfu/meridian/internal/testhosts"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
-// needMesh skips the test unless there are a built program and Prometheus.
-func needMesh(t *testing.T) (binary string) {
-	binary = os.Getenv("MERIDIAN_DEPLOY_CHECK")
-	if binary == "" {
-		t.Skip("'make deploy-check' runs this test: it needs the program and Prometheus")
-	}
-	return binary
-}
-
-// start runs a program until the test ends.
-func start(t *testing.T, name string, args ...string) {
+// start runs a program on a host until the test ends.
+func start(t *testing.T, host *testhosts.Host, name string, args ...string) {
 	t.Helper()
-	cmd := exec.Command(name, args...)
+	cmd := host.Command(t.Context(), name, args...)
+	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // a killed program leaves its files behind
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
+		host.Kill()
 		_ = cmd.Wait()
 		if t.Failed() {
 			t.Logf("%s:\n%s", name, out.String())
 		}
 	})
-}
-
-// freePorts returns the first of n consecutive ports that are currently free.
-func freePorts(t *testing.T, n int) int {
-	for base := 21000; base < 32000; base += 97 {
-		free := true
-		for p := base; free && p < base+n; p++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
-			if free = err == nil; free {
-				_ = l.Close()
-			}
-		}
-		if free {
-			return base
-		}
-	}
-	t.Fatal("no free ports")
-	return 0
 }
 
 type rules struct {
@@ -155,16 +129,22 @@ func TestMetricsOfTheClientCertificateExist(t *testing.T) {
 	require.NotZero(t, asked)
 }
 
+const prometheus = "127.0.0.1:9090" // on the host of TestMetricsExist
+
 // Every panel and every rule has a value in a mesh with a call. An unknown metric or label has none.
 func TestMetricsExist(t *testing.T) {
-	binary := needMesh(t)
+	t.Parallel()
+	testneed.Programs(t, "prometheus", "promtool")
+	host := testhosts.New(t).Host("mesh", "eth0@lan 10.1.0.10/24") // all its ports are free
+	client := &http.Client{Timeout: testneed.Patience, Transport: &http.Transport{DialContext: host.Dial}}
+	defer client.CloseIdleConnections()
+	binary := testneed.Meridian(t)
 	all := queries(t)
 	maps.DeleteFunc(all, func(_, expr string) bool { return clientCertificate.MatchString(expr) })
-	base := freePorts(t, 30)
-	start(t, binary, "dev", "--regions", "us-east,eu-west", "--port", strconv.Itoa(base), "--log", "warn")
-	nodes := []string{fmt.Sprintf("127.0.0.1:%d", base), fmt.Sprintf("127.0.0.1:%d", base+10)}
+	start(t, host, binary, "dev", "--regions", "us-east,eu-west", "--port", "7880", "--log", "warn")
+	nodes := []string{"127.0.0.1:7880", "127.0.0.1:7890"}
 	for _, n := range nodes {
-		require.Eventually(t, func() bool { return get(t, "http://"+n+"/readyz", nil) == nil }, time.Minute, 100*time.Millisecond)
+		require.Eventually(t, func() bool { return get(t, client, "http://"+n+"/readyz", nil) == nil }, testneed.Patience, 100*time.Millisecond)
 	}
 
 	dir := t.TempDir()
@@ -179,18 +159,17 @@ func TestMetricsExist(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "meridian.rules.yml"), ruleText, 0o600))
 	out, err := exec.Command("promtool", "check", "config", filepath.Join(dir, "prometheus.yml")).CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	prometheus := fmt.Sprintf("127.0.0.1:%d", base+29)
-	start(t, "prometheus", "--config.file="+filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+prometheus)
-	start(t, binary, "bench", "load", "--url", "ws://"+nodes[0], "--url", "ws://"+nodes[1], "--key", "devkey", "--secret", devSecret(t, binary),
-		"--publishers", "2", "--subscribers", "4", "--media", "both", "--rate", "300k", "--duration", "5m")
+	start(t, host, "prometheus", "--config.file="+filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+prometheus)
+	start(t, host, binary, "bench", "load", "--url", "ws://"+nodes[0], "--url", "ws://"+nodes[1], "--key", "devkey", "--secret", devSecret(t, binary),
+		"--publishers", "2", "--subscribers", "4", "--media", "both", "--rate", "300k", "--duration", "10m", "--patience", testneed.Patience.String())
 
 	missing := all
-	deadline := time.Now().Add(2 * time.Minute)
+	deadline := time.Now().Add(testneed.Patience)
 	for len(missing) > 0 && time.Now().Before(deadline) {
 		time.Sleep(time.Second)
 		left := map[string]string{}
 		for where, expr := range missing {
-			if answer, err := ask(t, prometheus, expr); err != nil || !answer {
+			if answer, err := ask(t, client, expr); err != nil || !answer {
 				left[where] = expr
 				if err != nil && !strings.Contains(err.Error(), "refused") && !strings.Contains(err.Error(), "503") {
 					t.Fatalf("%s: %v", where, err)
@@ -215,11 +194,11 @@ func devSecret(t *testing.T, binary string) string {
 }
 
 // ask reports whether an expression has a numeric value.
-func ask(t *testing.T, prometheus, expr string) (bool, error) {
+func ask(t *testing.T, client *http.Client, expr string) (bool, error) {
 	var body struct {
 		Data struct{ Result []struct{ Value [2]any } }
 	}
-	if err := get(t, "http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(expr), &body); err != nil {
+	if err := get(t, client, "http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(expr), &body); err != nil {
 		return false, err
 	}
 	for _, r := range body.Data.Result {
@@ -230,12 +209,10 @@ func ask(t *testing.T, prometheus, expr string) (bool, error) {
 	return false, nil
 }
 
-func get(t *testing.T, address string, into any) error {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+func get(t *testing.T, client *http.Client, address string, into any) error {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
 	require.NoError(t, err)
-	res, err := http.DefaultClient.Do(req)
+	res, err := client.Do(req)
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/testhosts"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -38,9 +39,8 @@ const proxyName = "call.example.org" // the name in the examples
 // TestProxies runs the examples of docs/proxies.md in front of a real node, on their own ports. Clients with a long token can join,
 // calls carry media, and the node knows the clients' addresses.
 func TestProxies(t *testing.T) {
-	if os.Getenv("MERIDIAN_DEPLOY_CHECK") == "" {
-		t.Skip("'make deploy-check' runs this test: it needs nginx, HAProxy and Caddy")
-	}
+	t.Parallel()
+	testneed.Programs(t, "nginx", "haproxy", "caddy", "unshare")
 	n := testhosts.New(t)
 	host := n.Host("node", "eth0@world 203.0.113.10/24 2001:db8::10/64")
 	alice := n.Host("alice", "eth0@world 203.0.113.30/24")
@@ -82,12 +82,8 @@ func TestProxies(t *testing.T) {
 
 			client := &http.Client{Transport: &http.Transport{
 				TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-				DialContext: func(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-					err = alice.Do(func() (err error) {
-						conn, err = new(net.Dialer).DialContext(ctx, "tcp", "203.0.113.10:443")
-						return err
-					})
-					return conn, err
+				DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+					return alice.Dial(ctx, network, "203.0.113.10:443")
 				},
 			}}
 			defer client.CloseIdleConnections()
@@ -98,7 +94,7 @@ func TestProxies(t *testing.T) {
 				}
 				defer func() { _ = res.Body.Close() }()
 				return res.StatusCode == http.StatusOK
-			}, time.Minute, 50*time.Millisecond)
+			}, testneed.Patience, 50*time.Millisecond)
 
 			joinWithLongToken(t, client)
 			knowsTheClient(t, client, node, "203.0.113.30")
@@ -145,7 +141,7 @@ func joinWithLongToken(t *testing.T, client *http.Client) {
 	}, time.Hour, time.Now())
 	require.NoError(t, err)
 	require.Greater(t, len(access), 16<<10)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testneed.Patience)
 	defer cancel()
 	conn, res, err := websocket.Dial(ctx, "wss://"+proxyName+"/rtc?protocol=16&auto_subscribe=1&access_token="+url.QueryEscape(access), &websocket.DialOptions{HTTPClient: client})
 	if err != nil && res != nil {
@@ -184,7 +180,7 @@ func knowsTheClient(t *testing.T, client *http.Client, node *testhosts.Node, add
 			}
 		}
 		return line != ""
-	}, time.Minute, 20*time.Millisecond)
+	}, testneed.Patience, 20*time.Millisecond)
 	require.Contains(t, line, address)
 }
 

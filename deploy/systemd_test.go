@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // systemd accepts the unit, and rates its exposure as low.
 func TestUnit(t *testing.T) {
-	binary := needMesh(t)
+	testneed.Programs(t, "systemd-analyze")
+	binary := testneed.Meridian(t)
 	text, err := os.ReadFile("systemd/meridian.service")
 	require.NoError(t, err)
 	unit := filepath.Join(t.TempDir(), "meridian.service")

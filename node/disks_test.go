@@ -3,26 +3,22 @@
 package node
 
 import (
-	"errors"
 	"path/filepath"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // Secrets are mounted read-only in Kubernetes, and /etc is read-only for a systemd service. CheckDisks must not report that as a full disk.
 func TestCertificatesMountedReadOnly(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.DataDir = t.TempDir()
-	secrets := t.TempDir()
+	secrets := testneed.Disk(t, "size=4m")
 	cfg.Mesh.CertFile = filepath.Join(secrets, "node.crt")
-	err := syscall.Mount("tmpfs", secrets, "tmpfs", syscall.MS_RDONLY, "size=4m")
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("only root may mount a disk")
-	}
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = syscall.Unmount(secrets, syscall.MNT_DETACH) })
+	require.NoError(t, syscall.Mount("", secrets, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
 	require.Empty(t, cfg.CheckDisks())
 	cfg.DataDir = secrets
 	require.Len(t, cfg.CheckDisks(), 1)

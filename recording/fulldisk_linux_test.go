@@ -1,7 +1,6 @@
 package recording
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -11,17 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
 
 func TestFullDiskEndsARecordingWithWhatItHas(t *testing.T) {
-	dir := t.TempDir()
-	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=4m")
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("only root may mount a small disk")
-	}
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	dir := testneed.Disk(t, "size=4m")
 	inCluster(t, nil, func(t *testing.T, m *cluster) {
 		m.a.stop()
 		m.a = m.start("a", dir)

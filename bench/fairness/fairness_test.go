@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/trunk"
 	"github.com/meridian-sfu/meridian/bench/wan"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -41,15 +42,11 @@ func testConfig() Config {
 	return cfg
 }
 
-// needNamespaces skips the test if MERIDIAN_NO_NETNS=1, as the tests of bench/wan do.
+// needNamespaces skips the test unless it can create an emulated network.
 func needNamespaces(t *testing.T) {
 	t.Helper()
-	if err := wan.Available(); err != nil {
-		if os.Getenv("MERIDIAN_NO_NETNS") == "1" {
-			t.Skip(err)
-		}
-		t.Fatalf("%v (MERIDIAN_NO_NETNS=1 skips this test)", err)
-	}
+	testneed.Namespaces(t)
+	testneed.Privilege(t, wan.Available())
 }
 
 // TestRun makes a short run: media and TCP send in their own phases only. Their shares depend on the machine and are not checked.

@@ -26,8 +26,7 @@
 // early. Loss, reordering and rate come from testnet.Shaper and are exact on what the router reads.
 //
 // Run what is measured in processes of its own (Host.Command): the router shares Go's scheduler with this one, and a busy
-// process keeps it from running for 20 to 120 ms. The tests of this package
-// fail where namespaces are not available, unless MERIDIAN_NO_NETNS=1 says that this is known.
+// process keeps it from running for 20 to 120 ms.
 //
 // # Accuracy
 //

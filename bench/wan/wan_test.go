@@ -13,18 +13,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
-// up creates a network. Without namespaces it fails the test, or skips it if MERIDIAN_NO_NETNS=1.
+// up creates a network. Without namespaces it skips the test.
 func up(t testing.TB, topology Topology) *Net {
 	t.Helper()
-	if err := Available(); err != nil {
-		if os.Getenv("MERIDIAN_NO_NETNS") == "1" {
-			t.Skip(err)
-		}
-		t.Fatalf("%v (MERIDIAN_NO_NETNS=1 skips these tests)", err)
-	}
+	testneed.Namespaces(t)
+	testneed.Privilege(t, Available())
 	n, err := Up(topology)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })

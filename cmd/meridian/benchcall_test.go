@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -78,10 +77,10 @@ func TestCallContestants(t *testing.T) {
 
 func TestNeedBrowsers(t *testing.T) {
 	t.Setenv("CHROMIUM", "/no/such/browser")
-	if _, err := exec.LookPath("node"); err != nil {
-		require.ErrorContains(t, needBrowsers("."), "nodejs")
-		return
-	}
+	programs := t.TempDir()
+	t.Setenv("PATH", programs)
+	require.ErrorContains(t, needBrowsers("."), "nodejs")
+	require.NoError(t, os.WriteFile(filepath.Join(programs, "node"), nil, 0o700))
 	require.ErrorContains(t, needBrowsers("."), "/no/such/browser")
 	t.Setenv("CHROMIUM", os.Args[0])
 	dir := t.TempDir()

@@ -3,18 +3,16 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // The bill lists the program's modules and the page's packages, and is the same each time.
 func TestBillOfMaterials(t *testing.T) {
-	program := os.Getenv("MERIDIAN_DEPLOY_CHECK")
-	if program == "" {
-		t.Skip("'make deploy-check' runs this test: it needs the program")
-	}
+	program := testneed.Meridian(t)
 	var first, second bytes.Buffer
 	require.NoError(t, write(&first, program, "../../web/package-lock.json"))
 	require.NoError(t, write(&second, program, "../../web/package-lock.json"))

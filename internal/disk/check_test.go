@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,23 +10,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
-// smallDisk mounts a small file system.
-func smallDisk(t *testing.T, options string) string {
-	t.Helper()
-	dir := t.TempDir()
-	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, options)
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("only root can mount a file system")
-	}
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
-	return dir
-}
-
 func TestCheck(t *testing.T) {
-	dir := smallDisk(t, "size=64m")
+	dir := testneed.Disk(t, "size=64m")
 	later := filepath.Join(dir, "made", "later")
 	require.NoError(t, Check(later))
 	fill := func(bytes int) {
@@ -52,7 +40,7 @@ func TestCheck(t *testing.T) {
 
 // A disk with free space, but without free inodes.
 func TestNoMoreFiles(t *testing.T) {
-	dir := smallDisk(t, "size=64m,nr_inodes=8")
+	dir := testneed.Disk(t, "size=64m,nr_inodes=8")
 	for i := range 8 {
 		if err := os.WriteFile(filepath.Join(dir, strings.Repeat("x", i+1)), nil, 0o600); err != nil {
 			require.ErrorIs(t, err, syscall.ENOSPC)

@@ -1,30 +1,29 @@
-// Package testdb gives tests an empty PostgreSQL database, on the server that scripts/with-postgres runs.
+// Package testdb gives tests an empty PostgreSQL database.
+//
+// The first test that asks starts a server, which listens on a Unix socket and ends with the test process. To use another server, put
+// its URL into MERIDIAN_TEST_POSTGRES.
 package testdb
 
 import (
 	"crypto/rand"
 	"database/sql"
 	"net/url"
-	"os"
 	"strings"
 	"testing"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
 )
 
-// Postgres returns the URL of a new database. It skips the test if there is no server.
+// Postgres returns the URL of a new database. It skips the test if PostgreSQL is not installed.
 func Postgres(t testing.TB) string {
 	t.Helper()
-	server := os.Getenv("MERIDIAN_TEST_POSTGRES")
-	if server == "" {
-		t.Skip("needs PostgreSQL: run it with scripts/with-postgres, as 'make test' does")
-	}
-	u, err := url.Parse(server)
+	first := server(t)
+	u, err := url.Parse(first)
 	if err != nil {
 		t.Fatal(err)
 	}
 	u.Path = "/test_" + strings.ToLower(rand.Text())
-	Exec(t, server, "CREATE DATABASE "+u.Path[1:])
+	Exec(t, first, "CREATE DATABASE "+u.Path[1:])
 	return u.String()
 }
 

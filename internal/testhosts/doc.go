@@ -21,5 +21,5 @@
 // All methods fail the test on errors, with the output of the program that failed. Everything is removed when the test ends. A
 // failed test prints the end of each node's log. The program is built once and kept in Go's build cache.
 //
-// If namespaces are not available, New fails the test, or skips it with MERIDIAN_NO_NETNS=1. NFT also needs the nft command.
+// New skips the test if it cannot create namespaces, and NFT skips it without the nft command.
 package testhosts

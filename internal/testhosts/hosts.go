@@ -3,6 +3,7 @@ package testhosts
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/netns"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // Net holds the hosts of a test and the networks between them. Its methods, and those of hosts and nodes, must be called on the
@@ -30,12 +32,7 @@ type Net struct {
 // New creates a Net without hosts, and removes what crashed runs have left behind.
 func New(t testing.TB) *Net {
 	t.Helper()
-	if err := netns.Available(); err != nil {
-		if os.Getenv("MERIDIAN_NO_NETNS") == "1" {
-			t.Skip(err)
-		}
-		t.Fatalf("%v (MERIDIAN_NO_NETNS=1 skips these tests)", err)
-	}
+	testneed.Namespaces(t)
 	n := &Net{t: t, dir: t.TempDir(), bridges: map[string]string{}}
 	n.must(netns.Sweep())
 	n.switches = n.namespace("switches")
@@ -124,6 +121,15 @@ func (n *Net) plug(h *Host, spec string) {
 // Addr returns the host's first address.
 func (h *Host) Addr() netip.Addr { return h.addr }
 
+// Dial connects from the host to an IP address and port. It may be called on any goroutine.
+func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	err = h.Do(func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, network, address)
+		return err
+	})
+	return conn, err
+}
+
 // IP runs ip(8) commands on the host, without the word ip: "addr add 10.0.0.9/24 dev eth0".
 func (h *Host) IP(commands ...string) {
 	h.net.t.Helper()
@@ -133,6 +139,7 @@ func (h *Host) IP(commands ...string) {
 // NFT adds firewall rules to the host, in the syntax of nft(8) files.
 func (h *Host) NFT(rules string) {
 	h.net.t.Helper()
+	testneed.Programs(h.net.t, "nft")
 	file := filepath.Join(h.net.t.TempDir(), "rules")
 	h.net.must(os.WriteFile(file, []byte(rules+"\n"), 0o600))
 	h.Run("nft", "-f", file)
@@ -170,5 +177,5 @@ func (h *Host) Sysctl(name, value string) {
 // Meridian returns the meridian program with the given arguments as a command to start on the host.
 func (h *Host) Meridian(ctx context.Context, args ...string) *exec.Cmd {
 	h.net.t.Helper()
-	return h.Command(ctx, program(h.net.t), args...)
+	return h.Command(ctx, testneed.Meridian(h.net.t), args...)
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -28,9 +28,6 @@ const (
 	Key    = "testkey"
 	Secret = "testsecret-testsecret-testsecret-"
 )
-
-// patience is how long a node may take to become ready, allowing for a busy machine.
-const patience = time.Minute
 
 // Settings are keys of deploy/meridian.yaml with their values: "media.udp_port": 7000. A nil value removes a key that Start would
 // set.
@@ -80,13 +77,13 @@ func (h *Host) Launch(s Settings) *Node {
 	h.net.must(os.MkdirAll(dir, 0o700))
 	h.net.must(os.WriteFile(filepath.Join(dir, "node.crt"), certificate, 0o600))
 	h.net.must(os.WriteFile(filepath.Join(dir, "node.key"), key, 0o600))
+	n.launch(s)
 	h.net.t.Cleanup(func() {
 		n.Kill()
 		if h.net.t.Failed() {
 			h.net.t.Logf("the end of %s's log:\n%s", n.ID, n.log.tail(100))
 		}
 	})
-	n.launch(s)
 	return n
 }
 
@@ -135,7 +132,7 @@ func (n *Node) Config() string {
 func (n *Node) Ready() {
 	n.Host.net.t.Helper()
 	last := ""
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(testneed.Patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		select {
 		case <-n.exited:
 			n.Host.net.t.Fatalf("testhosts: %s ended before it was ready: %v", n.ID, n.err)
@@ -186,15 +183,9 @@ func (n *Node) API(method string, request any, room string) (status int, body []
 
 // ask sends a request from the node's own host.
 func (n *Node) ask(req *http.Request) (int, []byte, error) {
-	client := &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{
+	client := &http.Client{Timeout: testneed.Patience, Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-			err = n.Host.Do(func() (err error) {
-				conn, err = new(net.Dialer).DialContext(ctx, network, address)
-				return err
-			})
-			return conn, err
-		},
+		DialContext:       n.Host.Dial,
 	}}
 	res, err := client.Do(req)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // If an interface cannot segment messages, the system returns EIO. Then all packets are sent one by one, and none is lost.
@@ -49,10 +51,10 @@ func TestWriterWithoutSegmentationSupport(t *testing.T) {
 // narrow moves the goroutine permanently to a new network, in which 10.9.9.2 is reached at 8 Mbit/s.
 func narrow(t *testing.T) {
 	t.Helper()
+	testneed.Namespaces(t)
+	testneed.Programs(t, "tc")
 	runtime.LockOSThread()
-	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Skip("needs root:", err)
-	}
+	require.NoError(t, unix.Unshare(unix.CLONE_NEWNET))
 	for _, c := range [][]string{
 		{"ip", "link", "add", "near", "type", "veth", "peer", "name", "far"},
 		{"ip", "address", "add", "10.9.9.1/24", "dev", "near"},
@@ -61,9 +63,8 @@ func narrow(t *testing.T) {
 		{"ip", "neighbour", "add", "10.9.9.2", "lladdr", "02:00:00:00:00:02", "dev", "near"},
 		{"tc", "qdisc", "add", "dev", "near", "root", "tbf", "rate", "8mbit", "burst", "10k", "limit", "10m"},
 	} {
-		if out, err := exec.Command(c[0], c[1:]...).CombinedOutput(); err != nil {
-			t.Skipf("needs iproute2 and tbf: %v: %s", c, out)
-		}
+		out, err := exec.Command(c[0], c[1:]...).CombinedOutput()
+		require.NoError(t, err, "%v: %s", c, out)
 	}
 }
 
@@ -88,7 +89,7 @@ func TestWriterWaitsForFullSocket(t *testing.T) {
 			sent, err := w.Write(ms, 0)
 			require.ErrorIs(t, err, ErrFull)
 			require.Less(t, sent, len(ms))
-			sent, err = w.Write(ms, 5*time.Second)
+			sent, err = w.Write(ms, testneed.Patience)
 			require.NoError(t, err)
 			require.Equal(t, len(ms), sent)
 		}

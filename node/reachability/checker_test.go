@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/meshpb/knockpb"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 const (
@@ -86,7 +87,7 @@ func TestTryURL(t *testing.T) {
 		"a redirect":       {serve(http.RedirectHandler("/", http.StatusFound), false), Token{7}, elsewhere},
 		"plain behind TLS": {strings.Replace(serve(k, false), "http:", "https:", 1), Token{7}, elsewhere},
 		"closed port":      {gone.URL, Token{7}, refused},
-		"unknown name":     {"http://nowhere.invalid", Token{7}, unnamed},
+		"unknown name":     {"http://" + strings.Repeat("x", 64) + ".invalid", Token{7}, unnamed}, // too long a label for any name server to be asked
 	}
 	gone.Close() // after the others have their ports
 	for name, c := range cases {
@@ -94,9 +95,6 @@ func TestTryURL(t *testing.T) {
 			u, err := url.Parse(c.url)
 			require.NoError(t, err)
 			f := probe{token: c.token, url: u}.tryURL(t.Context())
-			if name == "unknown name" && f.State == unknown {
-				t.Skip("no name server here")
-			}
 			require.Equal(t, c.want, f.State)
 			if c.want != unnamed {
 				require.Equal(t, u.Host, f.Address)
@@ -132,7 +130,7 @@ func TestTryMediaPorts(t *testing.T) {
 			}
 		}
 	}()
-	ctx, cancel := context.WithTimeout(t.Context(), probeTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testneed.Patience)
 	defer cancel()
 	require.Equal(t, open, probe{token: Token{7}}.tryUDP(ctx, udp))
 	require.Equal(t, append([]byte{0, 1, 0, 0, 0x21, 0x12, 0xa4, 0x42, 7}, make([]byte, 11)...), <-received)

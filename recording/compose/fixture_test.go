@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/recording/storage"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 	"github.com/meridian-sfu/meridian/recording/track"
@@ -39,10 +40,10 @@ type clip struct {
 func ffmpegOutput(t testing.TB, args ...string) []byte {
 	t.Helper()
 	var stderr bytes.Buffer
-	cmd := exec.Command("ffmpeg", append([]string{"-v", "warning", "-nostdin", "-threads", "1"}, args...)...)
+	cmd := exec.Command(testneed.Program(t, "ffmpeg"), append([]string{"-v", "warning", "-nostdin", "-threads", "1"}, args...)...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	require.NoError(t, err, "scripts/need-ffmpeg installs it: %s", &stderr)
+	require.NoError(t, err, "%s", &stderr)
 	require.Empty(t, stderr.String(), "warnings of ffmpeg")
 	return out
 }

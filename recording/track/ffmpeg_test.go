@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // readIVF returns the frames of one of the load generator's clips. Each of their pictures refers to the keyframe alone.
@@ -63,8 +65,7 @@ func recordRealMedia(t *testing.T) (takes []*take) {
 }
 
 func ffprobe(t *testing.T, file []byte, args ...string) (out, warnings string) {
-	path, err := exec.LookPath("ffprobe")
-	require.NoError(t, err, "this test needs ffprobe on PATH: apt-get install -y --no-install-recommends ffmpeg")
+	path := testneed.Program(t, "ffprobe")
 	name := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(name, file, 0o600))
 	var stdout, stderr strings.Builder

@@ -2,9 +2,7 @@ package bwe
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 )
@@ -24,14 +22,15 @@ var pathVariants = []struct {
 	{"a pacer with an interval of 20 ms", path{pacerInterval: 20 * ms}},
 }
 
-// TestMatrix prints the results of a gallery on many paths, and how quickly it adapts to changes, for
-// MERIDIAN_BWE_SEEDS seeds of each combination of three round-trip times and three queues. It helps to tune the
-// parameters.
-func TestMatrix(t *testing.T) {
-	seeds, err := strconv.Atoi(os.Getenv("MERIDIAN_BWE_SEEDS"))
-	if err != nil {
-		t.Skip("MERIDIAN_BWE_SEEDS is not set")
+// BenchmarkMatrix prints the results of a gallery on many paths, and how quickly it adapts to changes. It runs five seeds for each
+// combination of three round-trip times and three queues, and helps to tune the parameters.
+func BenchmarkMatrix(b *testing.B) {
+	for b.Loop() {
+		printMatrix(5)
 	}
+}
+
+func printMatrix(seeds int) {
 	for _, kind := range pathVariants {
 		for _, r := range []Bitrate{500_000, 1_500_000, 8_000_000} {
 			var video, late, longest, freeze []float64

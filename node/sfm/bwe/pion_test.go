@@ -1,7 +1,6 @@
 package bwe
 
 import (
-	"fmt"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -66,13 +65,14 @@ func (p *pionGCC) Pace(time.Duration) Bitrate        { return p.Estimate() * 3 /
 func (p *pionGCC) Wish(Bitrate, time.Duration)       {}
 func (p *pionGCC) Probe(time.Duration) (Probe, bool) { return Probe{}, false }
 
-// TestComparedWithPion prints the results of both estimators for the same scenarios (bench/README.md has
-// the figures).
+// In the first scenario, more video arrives with this estimator than with Pion's. With -v the test prints the figures of both, and with
+// MERIDIAN_BWE_ALL=1 it prints them for all scenarios (bench/README.md has them).
 func TestComparedWithPion(t *testing.T) {
-	if os.Getenv("MERIDIAN_BWE_SEEDS") == "" {
-		t.Skip("MERIDIAN_BWE_SEEDS is not set; this prints a table for manual comparison")
+	compared := scenarios[:1]
+	if os.Getenv("MERIDIAN_BWE_ALL") != "" {
+		compared = scenarios
 	}
-	for _, sc := range scenarios {
+	for i, sc := range compared {
 		synctest.Test(t, func(t *testing.T) {
 			p, start := newPionGCC(t), time.Now()
 			theirs := sc.run(p, 1, func(at time.Duration) { time.Sleep(at - time.Since(start)) })
@@ -81,7 +81,11 @@ func TestComparedWithPion(t *testing.T) {
 			}
 			ours := sc.run(New(DefaultConfig()), 1, nil)
 			for _, x := range sc.expect {
-				fmt.Printf("%s, %d to %d s\n  ours: %v\n  Pion: %v\n", sc.name, x.from, x.to, ours.figures(x.from, x.to), theirs.figures(x.from, x.to))
+				our, their := ours.figures(x.from, x.to), theirs.figures(x.from, x.to)
+				t.Logf("%s, %d to %d s\n  ours: %v\n  Pion: %v", sc.name, x.from, x.to, our, their)
+				if i == 0 && our.video <= their.video {
+					t.Error("Pion's estimator lets more video arrive")
+				}
 			}
 		})
 	}

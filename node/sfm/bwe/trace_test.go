@@ -8,15 +8,19 @@ import (
 	"time"
 )
 
-// TestTrace prints the state of an estimator ten times a second, for the scenario with the index MERIDIAN_BWE_TRACE.
-func TestTrace(t *testing.T) {
-	n, err := strconv.Atoi(os.Getenv("MERIDIAN_BWE_TRACE"))
-	if err != nil || n < 0 || n >= len(scenarios) {
-		t.Skip("MERIDIAN_BWE_TRACE is not the index of a scenario")
+// BenchmarkTrace prints the state of an estimator ten times a second. To see the third scenario with seed 1:
+//
+//	MERIDIAN_BWE_SEED=1 go test ./node/sfm/bwe -run - -bench 'Trace/^2$' -benchtime 1x
+func BenchmarkTrace(b *testing.B) {
+	seed, _ := strconv.ParseUint(os.Getenv("MERIDIAN_BWE_SEED"), 10, 64)
+	for n := range scenarios {
+		b.Run(strconv.Itoa(n), func(*testing.B) { printTrace(n, seed) })
 	}
-	seed, _ := strconv.Atoi(os.Getenv("MERIDIAN_BWE_SEED"))
+}
+
+func printTrace(n int, seed uint64) {
 	e, next := New(DefaultConfig()), time.Duration(0)
-	scenarios[n].run(e, uint64(seed), func(now time.Duration) {
+	scenarios[n].run(e, seed, func(now time.Duration) {
 		for ; next <= now; next += 100 * ms {
 			st := e.Stats()
 			fmt.Printf("%5.1f s %-8s estimate %5d k, pace %5d k, acked %5d k, carried %5.0f k of %5.0f k, queue %3d ms for %4d ms, threshold %3d ms, loss %.2f, rtt %3d ms, %d probes, %d overuses\n",

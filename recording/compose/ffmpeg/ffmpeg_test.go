@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/recording/track"
 )
 
@@ -18,6 +19,7 @@ func TestMissingProgram(t *testing.T) {
 
 // Sound is placed by counting, so the decoder must put out exactly what Samples says, for any bytes.
 func TestSamplesAgreesWithTheDecoder(t *testing.T) {
+	testneed.Programs(t, "ffmpeg")
 	d, err := NewAudioDecoder(t.Context(), track.Opus, false)
 	require.NoError(t, err)
 	defer d.Close()
