@@ -1,0 +1,80 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import type { InboxMessage, Presence } from './api'
+import { Phone } from './phone'
+
+vi.mock('../call/session', () => ({})) // there is no call, so the SDK is not needed
+
+/** The inbox of the phone, with the test at its other end. */
+class Socket {
+  static latest: Socket
+  onopen?: () => void
+  onmessage?: (event: { data: string }) => void
+
+  constructor() {
+    Socket.latest = this
+  }
+
+  send(): void {}
+
+  deliver(message: InboxMessage): void {
+    this.onmessage?.({ data: JSON.stringify(message) })
+  }
+}
+
+const bob = (status: Presence['status']): Presence => ({ user: 'bob', status })
+const chandra: Presence = { user: 'chandra', status: 'offline' }
+
+describe('presence', () => {
+  /** Gets the function that answers a request for the list of people. */
+  let requested: (answer: (users: Presence[]) => void) => void
+  let phone: Phone
+
+  /** Opens the inbox, upon which the phone asks for the list of people. Returns a function that answers, and waits until the phone has the list. */
+  async function openInbox() {
+    const answer = await new Promise<(users: Presence[]) => void>((resolve) => {
+      requested = resolve
+      Socket.latest.onopen!()
+    })
+    return (users: Presence[]) => new Promise<void>((loaded) => {
+      const { presence } = phone.getSnapshot()
+      phone.subscribe(() => phone.getSnapshot().presence !== presence && loaded())
+      answer(users)
+    })
+  }
+
+  beforeEach(async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    vi.stubGlobal('location', new URL('https://mesh.example.org/'))
+    vi.stubGlobal('navigator', {})
+    vi.stubGlobal('document', new EventTarget())
+    vi.stubGlobal('addEventListener', () => undefined)
+    vi.stubGlobal('WebSocket', Socket)
+    vi.stubGlobal('fetch', async (url: string) => {
+      if (url.endsWith('v1/presence')) return Response.json({ users: await new Promise((answer) => requested(answer)) })
+      return Response.json({ edges: [], calls: [], devices: [] }) // serves as the list of edges, the history and the user
+    })
+    phone = new Phone({ user: 'alice', token: 'token', device: 'laptop' }, { video: 360, codec: 'vp8' })
+    await phone.start()
+    await vi.advanceTimersByTimeAsync(0) // the phone creates its socket
+  })
+  afterEach(() => {
+    vi.useRealTimers()
+    vi.unstubAllGlobals()
+  })
+
+  it('keeps an event that overtakes the list of people', async () => {
+    const answer = await openInbox()
+    Socket.latest.deliver({ type: 'presence', presence: bob('online') })
+    await answer([bob('offline'), chandra])
+    expect(phone.getSnapshot().presence).toEqual({ bob: bob('online'), chandra })
+  })
+
+  it('takes the list of people over an event from before it was requested', async () => {
+    const first = await openInbox()
+    Socket.latest.deliver({ type: 'presence', presence: bob('online') })
+    await first([bob('offline')])
+    const second = await openInbox()
+    await second([bob('away')])
+    expect(phone.getSnapshot().presence).toEqual({ bob: bob('away') })
+  })
+})
