@@ -1,10 +1,14 @@
 // Applications with livekit-client and livekit-server-sdk, on one node and spread over three.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { patience } from '../../web/e2e/mesh.mjs'
 import { openChromium, openFirefox, servePages } from './browser.mjs'
 import { note } from './results.mjs'
 import { scenarios } from './scenarios.mjs'
 import { openMesh } from './server.mjs'
+
+/** Of one scenario. The SDK has promises without a deadline, and the next scenario should still run if one of them hangs. */
+const timeout = patience
 
 const only = process.env.ONLY && new RegExp(process.env.ONLY)
 const versions = { 'livekit-client': 'livekit-client', 'livekit-client, a year old': 'livekit-client-before' }
@@ -13,7 +17,7 @@ const versions = { 'livekit-client': 'livekit-client', 'livekit-client, a year o
 describe('SDKs', { concurrency: 2 }, async () => {
   let mesh, browser, pages
   before(async () => {
-    ;[mesh, browser, pages] = await Promise.all([openMesh('sdk-mesh', 8080), openChromium(), servePages()])
+    ;[mesh, browser, pages] = await Promise.all([openMesh('sdk-mesh'), openChromium(), servePages()])
   })
   after(async () => {
     await browser?.close()
@@ -29,6 +33,7 @@ describe('SDKs', { concurrency: 2 }, async () => {
         let page
         before(async () => {
           page = await browser.newPage()
+          page.setDefaultTimeout(patience)
           page.on('pageerror', (err) => process.env.VERBOSE && console.log(`page: ${err.message}`))
           page.on('console', (m) => process.env.VERBOSE && console.log(`page: ${m.text()}`))
           await page.exposeFunction('token', mesh.token)
@@ -50,14 +55,15 @@ describe('SDKs', { concurrency: 2 }, async () => {
         after(() => page?.close())
         for (const [name] of scenarios) {
           if (only && !only.test(name)) continue
-          it(name, { timeout: 60_000 }, () => note(name, sdk, place, () => page.evaluate((name) => window.play(name), name)))
+          it(name, { timeout }, () => note(name, sdk, place, () => page.evaluate((name) => window.play(name), name)))
         }
       })
     }
   }
 
-  it('Firefox and Chromium, on two nodes', { timeout: 90_000, skip: only && !only.test('Firefox') }, () => note('camera and microphone', 'livekit-client in Firefox', 'three nodes', async () => {
+  it('Firefox and Chromium, on two nodes', { timeout, skip: only && !only.test('Firefox') }, () => note('camera and microphone', 'livekit-client in Firefox', 'three nodes', async () => {
     const page = await browser.newPage()
+    page.setDefaultTimeout(patience)
     await page.goto(pages.url)
     const query = new URLSearchParams({ url: mesh.urls[1], token: await mesh.token('browsers', 'firefox'), other: 'chromium' })
     const close = openFirefox(`${pages.url}/firefox.html?${query}`)

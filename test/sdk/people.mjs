@@ -1,6 +1,7 @@
 // Runs in the page: participants, their cameras and microphones, and what they see and hear.
 
-const patience = 10_000
+/** The deadline of every wait, in milliseconds. Only a hang reaches it. */
+const patience = 120_000
 
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms))
 export const bytes = (s) => new TextEncoder().encode(s)
@@ -10,18 +11,18 @@ export function expect(ok, what) {
   if (!ok) throw new Error(what)
 }
 
-export async function eventually(what, probe, timeout = patience) {
-  for (const end = Date.now() + timeout; ; await sleep(50)) {
+export async function eventually(what, probe) {
+  for (const end = Date.now() + patience; ; await sleep(50)) {
     const got = await probe()
     if (got) return got
-    if (Date.now() > end) throw new Error(`${what}: not within ${timeout} ms`)
+    if (Date.now() > end) throw new Error(`${what}: not within ${patience} ms`)
   }
 }
 
 /** The next event for which test is true. */
-export function next(room, name, test = () => true, timeout = patience) {
+export function next(room, name, test = () => true) {
   const promise = new Promise((resolve, reject) => {
-    const timer = setTimeout(() => finish(reject, new Error(`${room.localParticipant.identity} gets no ${name} for ${test}`)), timeout)
+    const timer = setTimeout(() => finish(reject, new Error(`${room.localParticipant.identity} gets no ${name} for ${test}`)), patience)
     const listener = (...args) => {
       try {
         if (test(...args)) finish(resolve, args)
@@ -85,7 +86,7 @@ const grew = async (who, of, source, counter, more) => {
     const now = await value()
     if (from === undefined || now < from) from = now // a new connection counts from 0
     return now >= from + more
-  }, 2 * patience).catch(async (err) => {
+  }).catch(async (err) => {
     throw new Error(`${err.message}; ${await subscription(who, of, source)}`)
   })
 }

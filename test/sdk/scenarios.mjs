@@ -4,7 +4,7 @@ import { bytes, camera, eventually, expect, frames, microphone, never, next, sle
 
 /** Has alice's SDK simulate a failure, and waits until the others see and hear her again. */
 async function reconnect({ lk, alice, bob, carol }, how) {
-  const back = next(alice, lk.RoomEvent.Reconnected, () => true, 25_000)
+  const back = next(alice, lk.RoomEvent.Reconnected)
   await alice.simulateScenario(how)
   await back
   for (const who of [bob, carol]) {
@@ -166,7 +166,7 @@ export const scenarios = [
   ['simulcast: choice of quality, and off', async ({ lk, alice, bob, carol }) => {
     for (const who of [bob, carol]) {
       const cam = who.getParticipantByIdentity('alice').getTrackPublication('camera')
-      const width = async (test) => eventually(`a width for ${test}`, async () => test((await who.stats(alice, 'camera')).frameWidth), 20_000)
+      const width = async (test) => eventually(`a width for ${test}`, async () => test((await who.stats(alice, 'camera')).frameWidth))
       cam.setVideoQuality(lk.VideoQuality.LOW)
       await width((w) => w > 0 && w < 640)
       cam.setVideoQuality(lk.VideoQuality.HIGH)
@@ -188,7 +188,7 @@ export const scenarios = [
     const view = track.attach()
     view.style.width = '160px'
     document.body.append(view)
-    const width = (test) => eventually(`a width for ${test}`, async () => test((await erin.stats(alice, 'camera')).frameWidth), 20_000)
+    const width = (test) => eventually(`a width for ${test}`, async () => test((await erin.stats(alice, 'camera')).frameWidth))
     await width((w) => w > 0 && w < 640)
     view.style.width = '640px'
     await width((w) => w === 640)
@@ -204,9 +204,9 @@ export const scenarios = [
     const active = () => pub.videoTrack.sender.getParameters().encodings.filter((e) => e.active).length
     gina.getParticipantByIdentity('frank').getTrackPublication('camera').setVideoQuality(lk.VideoQuality.LOW)
     frank.localParticipant.setTrackSubscriptionPermissions(false, [{ participantIdentity: 'gina', allowAll: true }])
-    await eventually('one layer is sent', () => active() === 1, 20_000)
+    await eventually('one layer is sent', () => active() === 1)
     gina.getParticipantByIdentity('frank').getTrackPublication('camera').setVideoQuality(lk.VideoQuality.HIGH)
-    await eventually('all layers are sent', () => active() > 1, 20_000)
+    await eventually('all layers are sent', () => active() > 1)
     await frank.disconnect()
     await gina.disconnect()
   }],
@@ -223,7 +223,7 @@ export const scenarios = [
   ['connection quality', async ({ alice, bob, carol }) => {
     for (const who of [alice, bob, carol]) {
       const all = [who.localParticipant, ...who.remoteParticipants.values()].filter((p) => ['alice', 'bob', 'carol'].includes(p.identity))
-      await eventually(`${who.localParticipant.identity} knows all qualities`, () => all.length === 3 && all.every((p) => ['good', 'excellent'].includes(p.connectionQuality)), 20_000)
+      await eventually(`${who.localParticipant.identity} knows all qualities`, () => all.length === 3 && all.every((p) => ['good', 'excellent'].includes(p.connectionQuality)))
     }
   }],
 
@@ -376,9 +376,8 @@ export const scenarios = [
       await nina.localParticipant.setAttributes({ hand: 'up' })
       await nina.localParticipant.publishTrack(microphone(), { name: 'mic' })
       const olaf = await join('olaf', (i + 1) % 3, at)
-      const seen = await eventually(`${i}: nina is there`, () => olaf.getParticipantByIdentity('nina'), 2000)
+      const seen = await eventually(`${i}: nina is there`, () => olaf.getParticipantByIdentity('nina'))
       expect(olaf.metadata === 'agenda', `${i}: metadata ${olaf.metadata}`)
-      expect(seen, `${i}: nina is missing`)
       expect(seen.attributes.hand === 'up', `${i}: attributes ${JSON.stringify(seen.attributes)}`)
       expect(seen.getTrackPublicationByName('mic'), `${i}: her microphone is missing`)
       expect(await nina.getSid() === await olaf.getSid(), `${i}: different rooms`)

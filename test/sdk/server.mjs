@@ -5,18 +5,18 @@ import { startMesh } from '../../web/e2e/mesh.mjs'
 const key = 'devkey'
 const secret = 'secret'
 
-export async function openMesh(name, port) {
+export async function openMesh(name) {
   // SDK_URL is another server with the same key, to see what it does in these scenarios.
   const other = process.env.SDK_URL
   const mesh = other
     ? { regions: Array(3).fill({ url: other, http: other.replace(/^ws/, 'http') }), stop: () => {} }
-    : await startMesh(name, ['--port', `${port}`, '--log', 'warn'])
+    : await startMesh(name, ['--log', 'warn'])
   const apis = mesh.regions.map((r) => new RoomServiceClient(r.http, key, secret))
   return {
     stop: mesh.stop,
     urls: mesh.regions.map((r) => r.url),
     async token(room, identity, grant = {}) {
-      const token = new AccessToken(key, secret, { identity, name: identity, ttl: 600 })
+      const token = new AccessToken(key, secret, { identity, name: identity, ttl: '1h' })
       token.addGrant({ roomJoin: true, room, canUpdateOwnMetadata: true, ...grant })
       return token.toJwt()
     },

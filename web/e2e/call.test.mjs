@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, describe } from 'node:test'
 import { noteFirstFrame, reportFirstFrames } from './first-frame.mjs'
+import { patience } from './mesh.mjs'
 import { allMeet, sleep, until, watch } from './people.mjs'
 import { useMesh } from './scene.mjs'
 
@@ -48,12 +49,11 @@ describe('a call across regions', () => {
     await allMeet(people)
     await sleep(2000) // the bandwidth estimate climbs to its first plateau
     await watch(people, callSeconds)
-  }, 120_000 + callSeconds * 1000)
+  })
 
   scene('a late joiner gets everybody at once', async ({ us, eu, ap, join }) => {
     const early = await Promise.all([join(us, 'Ada'), join(eu, 'Grace')])
-    await allMeet(early)
-    await sleep(2000)
+    await allMeet(early, { frames: 25 }) // the first keyframes are long past
     const late = await join(ap, 'Raman')
     await allMeet([...early, late])
     for (const p of early) await noteFirstFrame(late, p, 'late joiner')
@@ -61,7 +61,7 @@ describe('a call across regions', () => {
 
   scene('a late joiner in the same region too', async ({ us, join }) => {
     const ada = await join(us, 'Ada')
-    await sleep(1500)
+    await until('Ada sends her camera', () => ada.page.evaluate(() => window.__meridian.room.localParticipant.getTrackPublication('camera')?.track.currentBitrate > 0))
     const alan = await join(us, 'Alan')
     await allMeet([ada, alan])
     await noteFirstFrame(alan, ada, 'late joiner')
@@ -73,13 +73,13 @@ describe('a call across regions', () => {
 
     await ada.control('mic').click()
     await until('Grace sees that Ada is muted', async () => (await grace.tile(ada).getAttribute('data-muted')) === 'true' && (await grace.from(ada)).audio.muted)
-    await sleep(1000) // buffered audio plays out
-    const before = await grace.from(ada)
-    await sleep(2500)
-    const quiet = await grace.from(ada)
-    const energy = quiet.audio.totalAudioEnergy - before.audio.totalAudioEnergy
-    assert.ok(energy < 1e-5, `energy of a muted microphone grew by ${energy}`)
-    assert.ok(quiet.video.framesDecoded > before.video.framesDecoded, 'the picture stopped with the sound')
+    // Buffered audio plays out first. An open microphone beeps several times in 25 frames.
+    let heard = await grace.from(ada)
+    await until('the picture goes on, and the muted microphone is silent', async () => {
+      const now = await grace.from(ada)
+      if (now.audio.totalAudioEnergy - heard.audio.totalAudioEnergy >= 1e-5) heard = now
+      return now.video.framesDecoded >= heard.video.framesDecoded + 25
+    })
 
     await ada.page.keyboard.press('m')
     await until('Grace sees that Ada is no longer muted', async () => (await grace.tile(ada).getAttribute('data-muted')) === 'false')
@@ -93,11 +93,12 @@ describe('a call across regions', () => {
     await ada.control('camera').click()
     await until('Grace sees initials', async () => (await grace.tile(ada).getAttribute('data-video')) === 'false')
     await grace.seesAndHears(ada, { video: false })
-    await sleep(500)
-    const off = await grace.from(ada)
-    await sleep(1500)
-    const still = await grace.from(ada)
-    assert.ok((still.video?.framesDecoded ?? 0) - (off.video?.framesDecoded ?? 0) <= 1, 'frames of a camera that is off')
+    await until('the camera that is off sends no frames', async () => {
+      const off = await grace.from(ada)
+      await sleep(1500)
+      const still = await grace.from(ada)
+      return (still.video?.framesDecoded ?? 0) - (off.video?.framesDecoded ?? 0) <= 1
+    })
 
     await ada.control('camera').click()
     await until('Grace sees video', async () => (await grace.tile(ada).getAttribute('data-video')) === 'true')
@@ -127,9 +128,9 @@ describe('a call across regions', () => {
     await say(ada, 'Is it late in Chennai?')
     await until('Raman is told of a message', async () => /1 new/.test((await raman.control('chat').getAttribute('aria-label')) ?? ''))
     await raman.control('chat').click()
-    await raman.page.getByText('Is it late in Chennai?').waitFor({ timeout: 5000 })
+    await raman.page.getByText('Is it late in Chennai?').waitFor()
     await say(raman, 'Half past midnight <b>here</b>.')
-    await ada.page.getByText('Half past midnight <b>here</b>.').waitFor({ timeout: 10_000 })
+    await ada.page.getByText('Half past midnight <b>here</b>.').waitFor()
   })
 
   scene('data packets: reliable and lossy, to all and to one', async ({ us, eu, ap, join }) => {
@@ -162,7 +163,8 @@ describe('a call across regions', () => {
       await allMeet([ada, grace])
       // The client restarts ICE when it resumes; its old path stays in use until the new one is found.
       const watching = watch([ada, grace], 6)
-      await sleep(1500)
+      watching.catch(() => undefined) // awaited below
+      await sleep(1500) // the connection breaks while the call is being watched
       const took = await reconnect(ada, 'signal-reconnect')
       console.log(`signal reconnect: ${took} ms`)
       await watching
@@ -198,12 +200,13 @@ describe('a call across regions', () => {
     await allMeet([ada, grace, late])
   })
 
-  scene('links carry only subscribed media, once per region', async ({ mesh, us, ap, room, join }) => {
+  scene('links carry only subscribed media, once per region', async ({ mesh, us, eu, room, join }) => {
+    // To ap-south the way over eu-west is only 5 ms longer than the direct link, and media may take either. To eu-west there is one good way.
     const ada = await join(us, 'Ada')
-    const [raman, sarah] = await Promise.all([join(ap, 'Raman'), join(ap, 'Sarah')])
+    const [raman, sarah] = await Promise.all([join(eu, 'Raman'), join(eu, 'Sarah')])
     await allMeet([ada, raman, sarah])
 
-    const far = (await mesh.status(ap)).node
+    const far = (await mesh.status(eu)).node
     const identity = (await raman.stats()).remotes.find((r) => r.name === 'Ada').identity
     const sources = (await mesh.status(us)).rooms.find((r) => r.name === room).participants.find((p) => p.identity === identity).sources
     const camera = sources.find((x) => x.kind === 'video').id
@@ -219,7 +222,7 @@ describe('a call across regions', () => {
     }, on)
 
     assert.equal(await copies(), 1, 'two watchers in a region must share one flow')
-    await sleep(2000)
+    await sleep(2000) // both watchers settle on a layer
     const start = { sent: await bytes(), raman: await received(raman), sarah: await received(sarah) }
     await sleep(4000)
     const end = { sent: await bytes(), raman: await received(raman), sarah: await received(sarah) }
@@ -230,7 +233,7 @@ describe('a call across regions', () => {
     assert.ok(sent < 1.5 * most, 'more than one copy crossed')
 
     await watchAda(raman, false)
-    await sleep(4000)
+    await sleep(4000) // a flow that nobody watched would have ended by now
     assert.equal(await copies(), 1, 'one of two watchers left: the flow stays')
     await sarah.seesAndHears(ada)
 
@@ -241,7 +244,7 @@ describe('a call across regions', () => {
       await sleep(1500)
       return (await bytes()) === was
     }
-    await until('video stops crossing when nobody watches', still, { timeout: 15_000 })
+    await until('video stops crossing when nobody watches', still)
     console.log(`nobody watches: no video crossed from ${Date.now() - unwatched - 1500} ms on, or earlier`)
     const quiet = await bytes()
     await sleep(2000)
@@ -253,24 +256,24 @@ describe('a call across regions', () => {
     assert.equal(await copies(), 1)
 
     await Promise.all([raman.leave(), sarah.leave()])
-    await until('nothing crosses into an empty region', async () => (await copies()) === 0 && (await still()), { timeout: 20_000 })
+    await until('nothing crosses into an empty region', async () => (await copies()) === 0 && (await still()))
   })
 })
 
 /** Breaks the connection by the given scenario. Returns the milliseconds until the library has reconnected. */
 function reconnect(person, scenario) {
   return person.page.evaluate(
-    (how) =>
+    ([how, deadline]) =>
       new Promise((resolve, reject) => {
         const { room } = window.__meridian
         const start = performance.now()
-        const timer = setTimeout(() => reject(new Error(`${how}: not back within 20 s`)), 20_000)
+        const timer = setTimeout(() => reject(new Error(`${how}: not back within ${deadline} ms`)), deadline)
         room.once('reconnected', () => {
           clearTimeout(timer)
           resolve(Math.round(performance.now() - start))
         })
         void room.simulateScenario(how)
       }),
-    scenario,
+    [scenario, patience],
   )
 }

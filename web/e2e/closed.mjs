@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { binary, launch, results, stopperOf } from './mesh.mjs'
 import { until } from './people.mjs'
+import { freePorts } from './ports.mjs'
 
 /** An access token that expired an hour ago, signed with the key of `meridian dev`. The program itself cannot create expired tokens. */
 export function expiredToken(room, identity) {
@@ -14,13 +15,12 @@ export function expiredToken(room, identity) {
   return `${body}.${createHmac('sha256', 'devsecret-devsecret-devsecret-32ch').update(body).digest('base64url')}`
 }
 
-const http = 'http://127.0.0.1:7880'
-
 /** Starts the node. token(...args) returns the output of `meridian token`, api(method, message, room) calls the server API. */
 export async function startClosedNode(name) {
   const dir = mkdtempSync(join(tmpdir(), 'meridian-closed-'))
-  const drafted = await launch(`${name}-draft`, ['dev', '--regions', 'eu-west', '--dir', dir]) // writes the files of a node
+  const drafted = await launch(`${name}-draft`, ['dev', '--port', String(await freePorts()), '--regions', 'eu-west', '--dir', dir]) // writes the files of a node
   await drafted.stop()
+  const [{ http }] = drafted.ready.regions
   const config = join(dir, 'eu-west-1', 'meridian.yaml')
   writeFileSync(config, readFileSync(config, 'utf8').replace('open_tokens: true', 'open_tokens: false'))
   const log = createWriteStream(`${results}${name}.log`)
@@ -33,7 +33,7 @@ export async function startClosedNode(name) {
   }
   const token = (...args) => execFileSync(binary, ['token', ...args], { encoding: 'utf8' }).trim()
   try {
-    await until('the node is ready', async () => (await fetch(`${http}/readyz`)).ok, { timeout: 60_000 })
+    await until('the node is ready', async () => (await fetch(`${http}/readyz`)).ok)
   } catch (err) {
     await stop()
     throw err

@@ -76,7 +76,7 @@ describe('codecs', () => {
       join(us, 'Ada', { pc: 'dual', more, viewport: small }),
       join(eu, 'Grace', { pc: 'single', more, viewport: small }),
     ])
-    await allMeet([ada, grace], { timeout: 40_000 })
+    await allMeet([ada, grace])
     assert.deepEqual(await sent(ada), ['L3T3_KEY'])
     await followsSize(grace, ada, 'av1')
     await followsSize(ada, grace, 'av1')
@@ -87,7 +87,7 @@ describe('codecs', () => {
       join(us, 'Ada', { pc: 'dual', more: { codec: 'av1' }, viewport: small }),
       join(eu, 'Grace', { pc: 'single', viewport: large }),
     ])
-    await allMeet([ada, grace], { timeout: 40_000 })
+    await allMeet([ada, grace])
     // smaller than the page's default: two processors cannot encode and decode a full screen besides two cameras
     const share = (on) => ada.page.evaluate((want) => window.__meridian.room.localParticipant.setScreenShareEnabled(want, { resolution: { width: 640, height: 360, frameRate: 10 } }), on)
     await share(true)
@@ -112,7 +112,7 @@ describe('codecs', () => {
       join(us, 'Ada', { pc: 'dual', more: { codec: 'h264' }, viewport: small }),
       join(eu, 'Grace', { pc: 'single', more: { codec: 'vp9' } }),
     ])
-    await allMeet([ada, grace], { timeout: 40_000 })
+    await allMeet([ada, grace])
     assert.equal((await received(grace, ada)).codec.toLowerCase(), 'video/h264')
     assert.deepEqual(await sent(grace), ['L3T3_KEY'])
     await followsSize(ada, grace, 'vp9')
@@ -123,7 +123,7 @@ describe('codecs', () => {
       join(us, 'Ada', { pc: 'dual', more: { codec: 'vp9' }, viewport: small }),
       join(eu, 'Grace', { pc: 'single', viewport: small }),
     ])
-    await allMeet([ada, grace], { timeout: 40_000 })
+    await allMeet([ada, grace])
     assert.equal((await received(grace, ada)).codec.toLowerCase(), 'video/vp9')
     const linus = await join(eu, 'Linus', { pc: 'dual', viewport: small, before: [withoutVP9] })
     for (const person of [linus, grace]) {

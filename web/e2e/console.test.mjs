@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { describe } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { until } from './people.mjs'
+import { openPage, until } from './people.mjs'
 import { useMesh } from './scene.mjs'
 
 const folder = fileURLToPath(new URL('../screenshots/', import.meta.url))
@@ -13,8 +13,7 @@ describe('the mesh console', () => {
   const scene = useMesh('console-mesh', { args: ['--locked'] })
 
   scene('asks for the token, then shows nodes, links, a room and its paths', async ({ us, eu, ap, room, browser, join }) => {
-    const context = await browser.browser.newContext({ viewport: { width: 1280, height: 1000 }, colorScheme: 'light' })
-    const page = await context.newPage()
+    const page = await openPage(browser.browser, { viewport: { width: 1280, height: 1000 } })
     const asked = []
     page.on('request', (r) => asked.push(r.url()))
     await page.goto(`${us.http}/console`)
@@ -40,7 +39,7 @@ describe('the mesh console', () => {
       return ways.every((w) => Number(/([\d.]+) ms one way/.exec(w)?.[1]) >= 40) && ['Ada', 'Grace'].every((name) => /camera/.test(of(name)) && /microphone/.test(of(name)))
     })
     await detail.getByRole('row', { name: /Grace/ }).waitFor()
-    assert.ok(await page.locator('.map-flow').count(), 'the map shows the paths of the room')
+    await until('the map shows the paths of the room', () => page.locator('.map-flow').count())
     assert.ok(asked.length > 3 && asked.every((url) => !url.includes(token)), 'no URL contains the token')
 
     mkdirSync(folder, { recursive: true })
@@ -52,7 +51,7 @@ describe('the mesh console', () => {
 
     await page.setViewportSize({ width: 1280, height: 1000 })
     process.kill(ap.pid, 'SIGKILL')
-    await until('the console shows the failed node', async () => /Down|In doubt/.test(await nodes.filter({ hasText: 'ap-south-1' }).innerText()), { timeout: 30_000 })
-    await context.close()
+    await until('the console shows the failed node', async () => /Down|In doubt/.test(await nodes.filter({ hasText: 'ap-south-1' }).innerText()))
+    await page.context().close()
   })
 })

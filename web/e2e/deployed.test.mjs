@@ -25,7 +25,7 @@ describe('a mesh as it is deployed', { skip }, () => {
     dir = mkdtempSync(join(tmpdir(), 'meridian-deployed-'))
     render(dir)
     mesh = await launch('deployed', ['bench', 'rehearse', '--files', join(dir, 'nodes')])
-  }, { timeout: 180_000 })
+  })
   after(async () => {
     await Promise.all(browsers.map((b) => b.close()))
     await mesh?.stop()
@@ -46,11 +46,11 @@ describe('a mesh as it is deployed', { skip }, () => {
     return browser.join({ name: region, http: node.http }, { room: 'deployed', name })
   }
 
-  it('carries a call through a firewall that passes only TCP 443, and keeps all participants when a node is removed', { timeout: 180_000 }, async (t) => {
+  it('carries a call through a firewall that passes only TCP 443, and keeps all participants when a node is removed', async (t) => {
     passOnlyHTTPS(mesh.ready.clients['eu-west'])
     const raman = await person('Raman', 'ap-south')
     const ada = await person('Ada', 'eu-west')
-    await allMeet([ada, raman], { timeout: 60_000 })
+    await allMeet([ada, raman])
     const { marks, remotes } = await ada.stats()
     t.diagnostic(`behind the firewall, the first picture came ${Math.round(marks.firstRemoteFrame[remotes[0].identity] - marks.connectStarted)} ms after connect()`)
 
@@ -59,10 +59,10 @@ describe('a mesh as it is deployed', { skip }, () => {
     await until('Ada is on another node', async () => {
       const stats = await ada.stats()
       return stats?.url && !stats.url.includes(new URL(leaving.http).hostname)
-    }, { timeout: 60_000 })
-    await allMeet([ada, raman], { timeout: 60_000 })
-    await until('the node has gone', () => !alive(leaving.pid), { timeout: 90_000 })
-    await allMeet([ada, raman], { timeout: 30_000 })
+    })
+    await allMeet([ada, raman])
+    await until('the node has gone', () => !alive(leaving.pid))
+    await allMeet([ada, raman])
     assert.equal((await raman.stats()).remotes.length, 1, 'Ada is there once')
   })
 })

@@ -2,34 +2,31 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { expiredToken, startClosedNode } from './closed.mjs'
-import { openBrowser, Person } from './people.mjs'
+import { openBrowser, openPage, Person, until } from './people.mjs'
 
 describe('a link', () => {
   let node, browser
   before(async () => {
     node = await startClosedNode('closed')
     browser = await openBrowser()
-  }, { timeout: 150_000 })
+  })
   after(async () => {
     await browser?.close()
     await node?.stop()
   })
 
   /** Opens the page. The function before runs in it before all other scripts. */
-  async function open(query, token, { before, viewport = { width: 390, height: 844 }, colorScheme = 'light' } = {}) {
-    const context = await browser.browser.newContext({ viewport, colorScheme })
-    await context.grantPermissions(['camera', 'microphone'], { origin: node.http })
-    const page = await context.newPage()
-    if (before) await page.addInitScript(before)
+  async function open(query, token, { before } = {}) {
+    const page = await openPage(browser.browser, { viewport: { width: 390, height: 844 }, before: before && [before] })
     await page.goto(`${node.http}/${query}${token ? `#token=${token}` : ''}`)
     return page
   }
   const field = (page, id) => page.getByTestId(id).inputValue()
-  const joined = (page, name) => new Person(page.context(), page, name, 'eu-west').connected()
-  const heading = (page) => page.locator('.ended-card h1').textContent({ timeout: 20_000 })
+  const joined = (page, name) => new Person(page, name, 'eu-west').connected()
+  const heading = (page) => page.locator('.ended-card h1').textContent()
   const people = async (room) => (await node.api('ListParticipants', { room }, room)).participants.map((p) => `${p.identity}/${p.name}`).sort()
 
-  it('brings identity and name', { timeout: 60_000 }, async () => {
+  it('brings identity and name', async () => {
     const page = await open('?room=standup', node.token('--room', 'standup', '--identity', 'alice', '--name', 'Alice B.'))
     assert.equal(await field(page, 'name'), 'Alice B.')
     await page.getByTestId('join').click()
@@ -38,7 +35,7 @@ describe('a link', () => {
     await page.context().close()
   })
 
-  it('selects the room, with any characters and despite another room in the URL', { timeout: 60_000 }, async () => {
+  it('selects the room, with any characters and despite another room in the URL', async () => {
     const room = 'Stand Up: Zoë/🎈 '
     const page = await open('?room=other', node.token('--room', room, '--identity', 'bob'))
     assert.equal(await field(page, 'room'), room)
@@ -50,7 +47,7 @@ describe('a link', () => {
     await page.context().close()
   })
 
-  it('shows what is wrong with a damaged or expired token', { timeout: 60_000 }, async () => {
+  it('shows what is wrong with a damaged or expired token', async () => {
     const damaged = await open('?room=r', 'abc')
     await damaged.getByText('Your link is damaged').waitFor()
     assert.equal(await damaged.getByTestId('join').isDisabled(), true)
@@ -62,7 +59,7 @@ describe('a link', () => {
     for (const page of [damaged, server, expired]) await page.context().close()
   })
 
-  it('allows watching and listening only', { timeout: 60_000 }, async () => {
+  it('allows watching and listening only', async () => {
     const page = await open('?room=lecture', node.token('--room', 'lecture', '--identity', 'dan', '--no-publish'))
     await page.getByText('You will watch and listen').waitFor()
     await page.getByTestId('join').click()
@@ -72,7 +69,7 @@ describe('a link', () => {
     await page.context().close()
   })
 
-  it('shows that the room is full', { timeout: 60_000 }, async () => {
+  it('shows that the room is full', async () => {
     await node.api('CreateRoom', { name: 'small', max_participants: 1 }, 'small')
     const first = await open('', node.token('--room', 'small', '--identity', 'eve'))
     await first.getByTestId('join').click()
@@ -84,7 +81,7 @@ describe('a link', () => {
     for (const page of [first, second]) await page.context().close()
   })
 
-  it('offers screen sharing on a laptop with a touch screen', { timeout: 60_000 }, async () => {
+  it('offers screen sharing on a laptop with a touch screen', async () => {
     const touch = () => {
       const real = window.matchMedia.bind(window)
       window.matchMedia = (query) => (/\(pointer: fine\)/.test(query) ? real('not all') : /\(pointer: coarse\)/.test(query) ? real('all') : real(query))
@@ -96,29 +93,29 @@ describe('a link', () => {
     await page.context().close()
   })
 
-  it('checks the connection without joining the call', { timeout: 90_000 }, async () => {
+  it('checks the connection without joining the call', async () => {
     const token = node.token('--room', 'quiet', '--identity', 'heidi')
     const page = await open('', token)
     await page.getByTestId('check-connection').click()
-    await page.locator('[data-testid=check][data-done=true]').waitFor({ timeout: 40_000 })
+    await page.locator('[data-testid=check][data-done=true]').waitFor()
     const states = await page.locator('.check-list li').evaluateAll((rows) => rows.map((r) => `${r.dataset.testid} ${r.dataset.state}`))
     assert.deepEqual(states, ['page', 'microphone', 'camera', 'servers', 'signal', 'udp', 'tcp', 'codecs'].map((s) => `check-${s} good`))
     const rooms = await node.api('ListRooms', {}, 'quiet')
     assert.ok(!rooms.rooms.some((r) => r.name === 'quiet'), 'nobody joined')
     await page.keyboard.press('Escape')
     await page.getByTestId('check').waitFor({ state: 'detached' })
-    assert.equal(await page.evaluate(() => document.activeElement?.dataset.testid), 'check-connection', 'the focus returns to the button')
+    await until('the focus returns to the button', () => page.evaluate(() => document.activeElement?.dataset.testid === 'check-connection'))
     await page.context().close()
   })
 
-  it('shows the reason when a call cannot be set up', { timeout: 120_000 }, async () => {
+  it('shows the reason when a call cannot be set up', async () => {
     // a network that allows web pages only
     const page = await open('', node.token('--room', 'quiet', '--identity', 'ivan'), { before: () => { window.WebSocket = class extends WebSocket { constructor() { super('ws://127.0.0.1:9/') } } } })
     await page.getByTestId('join').click()
     assert.equal(await heading(page), 'The call could not be set up')
-    await page.locator('[data-testid=check-signal][data-state=bad]').waitFor({ timeout: 40_000 })
+    await page.locator('[data-testid=check-signal][data-state=bad]').waitFor()
     assert.match(await page.getByTestId('check-signal').innerText(), /blocks WebSocket connections/)
-    assert.match(await page.getByTestId('check-udp').innerText(), /Not tried/)
+    await page.getByTestId('check-udp').getByText(/Not tried/).waitFor()
     await page.context().close()
   })
 })

@@ -3,12 +3,16 @@ import { spawn } from 'node:child_process'
 import { createWriteStream, existsSync, mkdirSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { freePorts } from './ports.mjs'
 
 export const results = fileURLToPath(new URL('../test-results/', import.meta.url))
 export const binary = process.env.MERIDIAN_BIN ?? fileURLToPath(new URL('../../bin/meridian', import.meta.url))
 
 export const delays = 'us-east:eu-west=40ms,eu-west:ap-south=65ms,us-east:ap-south=100ms'
-const readyTimeoutMs = 60_000
+
+/** The deadline of every wait, in milliseconds. Only a hang reaches it, even on a machine that is many times slower. */
+export const patience = 300_000
+
 const stopTimeoutMs = 15_000
 
 // The test runner ends a file that takes too long with SIGTERM, on which Playwright only closes its browsers.
@@ -28,11 +32,12 @@ export function stopperOf(child) {
 }
 
 /**
- * Starts a mesh and waits for its ready line. Logs go to test-results/<name>.log.
+ * Starts a mesh on free ports and waits for its ready line. more are arguments of `meridian dev`, and options are those of launch.
  * regions: [{ name, url, http, metrics, pid }] in the order us-east, eu-west, ap-south.
  */
-export async function startMesh(name, more = []) {
-  const { ready, stop } = await launch(name, ['dev', '--delay', delays, ...more, ...(process.env.MERIDIAN_DEV_ARGS?.split(' ').filter(Boolean) ?? [])])
+export async function startMesh(name, more = [], options = {}) {
+  const args = ['dev', '--port', String(await freePorts()), '--delay', delays, ...more, ...(process.env.MERIDIAN_DEV_ARGS?.split(' ').filter(Boolean) ?? [])]
+  const { ready, stop } = await launch(name, args, options)
   const { regions } = ready
   const region = (wanted) => {
     const r = regions.find((x) => x.name === wanted || x.region === wanted)
@@ -45,12 +50,16 @@ export async function startMesh(name, more = []) {
 /**
  * Runs the program until stop is called, and waits for its ready line, the first on stdout. Its log goes to test-results/<name>.log.
  * program may be a script that runs it in another network namespace.
+ *
+ * Linux shares busy processors between sessions first (sched(7), "The autogroup feature"). With ownSession the program gets as much as the
+ * browser, which has a session of its own, however many other tests are running.
  */
-export async function launch(name, args, program = binary) {
+export async function launch(name, args, { program = binary, ownSession = false } = {}) {
   if (!existsSync(binary)) throw new Error(`${binary} does not exist: run make build, or set MERIDIAN_BIN`)
   mkdirSync(results, { recursive: true })
   const log = createWriteStream(`${results}${name}.log`)
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: ownSession })
+  if (ownSession) process.once('SIGINT', () => process.exit(130)) // Ctrl-C does not reach another session, so stopperOf has to pass it on
   const stopChild = stopperOf(child)
   let tail = ''
   child.stderr.on('data', (chunk) => {
@@ -60,7 +69,7 @@ export async function launch(name, args, program = binary) {
 
   const lines = createInterface({ input: child.stdout })
   const line = new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no ready line after ${readyTimeoutMs} ms\n${tail}`)), readyTimeoutMs)
+    const timer = setTimeout(() => reject(new Error(`no ready line after ${patience} ms\n${tail}`)), patience)
     const fail = (why) => {
       clearTimeout(timer)
       reject(new Error(`${why}\n${tail}`))
@@ -91,14 +100,14 @@ export async function launch(name, args, program = binary) {
 }
 
 async function getJSON(url) {
-  const res = await fetch(url, { signal: AbortSignal.timeout(5000) })
+  const res = await fetch(url, { signal: AbortSignal.timeout(patience) })
   if (!res.ok) throw new Error(`${url}: ${res.status} ${await res.text()}`)
   return res.json()
 }
 
 /** Prometheus text as [{ name, labels, value }]. */
 async function getMetrics(url) {
-  const res = await fetch(url, { signal: AbortSignal.timeout(5000) })
+  const res = await fetch(url, { signal: AbortSignal.timeout(patience) })
   if (!res.ok) throw new Error(`${url}: ${res.status}`)
   return parseMetrics(await res.text())
 }

@@ -13,8 +13,8 @@ import { openSDKPage } from './sdkpage.mjs'
 
 const skip = process.env.MERIDIAN_NO_NETNS === '1' && 'no network namespaces here (MERIDIAN_NO_NETNS=1)'
 
-/** Longest freeze in seconds on a busy machine. On others it is 2 to 3.5, and with the SDK's own default it would be 15. */
-const limit = 8
+/** Seconds of silence after which the node wants a client to reconnect. `meridian chaos address` measures how long pictures stand in all. */
+const pingTimeout = 2
 
 describe('a client that moves to another network', { skip }, () => {
   const namespace = `meridian-move-${process.pid}`
@@ -30,10 +30,10 @@ describe('a client that moves to another network', { skip }, () => {
       execFileSync('ip', ['-n', namespace, ...words.split(' ')])
     }
     firewall('ct state new accept') // tracks connections from the start, so that later rules can distinguish old and new ones
-    mesh = await launch('move', ['dev', '--regions', 'us-east'], inside(binary))
+    mesh = await launch('move', ['dev', '--regions', 'us-east'], { program: inside(binary) })
     page = await openSDKPage({ executablePath: inside(chromiumPath), at: `${mesh.ready.regions[0].http}/healthz` })
     await page.evaluate(meet)
-  }, { timeout: 120_000 })
+  })
   after(async () => {
     await page?.context().browser().close()
     await mesh?.stop()
@@ -42,26 +42,31 @@ describe('a client that moves to another network', { skip }, () => {
   })
 
   for (const single of [false, true]) {
-    it(`sees and is seen again, with ${single ? 'one peer connection' : 'two'}`, { timeout: 120_000 }, async () => {
+    it(`sees and is seen again, with ${single ? 'one peer connection' : 'two'}`, async () => {
       const room = `move-${single}`
       const enter = (identity) => page.evaluate(([url, token, single]) => window.enter(url, token, single), [
         mesh.ready.regions[0].url, execFileSync(binary, ['token', '--room', room, '--identity', identity], { encoding: 'utf8' }).trim().split('\n').at(-1), single,
       ])
       const frames = () => page.evaluate(() => window.pictures)
       const both = async (what, since) => {
-        await until(what, async () => (await frames()).every((n, i) => n > (since[i] ?? 0) + 10), { timeout: 60_000, interval: 50 })
+        await until(what, async () => (await frames()).every((n, i) => n > (since[i] ?? 0) + 10), { interval: 50 })
       }
       await enter('bob')
       firewall('ct state new ct mark set 1')
       await enter('alice')
       await both('they see each other', [0, 0])
+      await page.evaluate(() => void window.rooms[1].engine.on('resuming', () => window.resumes++))
+      assert.equal(await page.evaluate(() => window.rooms[1].engine.client.pingTimeoutDuration), pingTimeout)
+      const sessions = () => page.evaluate(() => window.rooms.map((r) => r.localParticipant.sid))
+      const began = await sessions()
       firewall('ct mark 1 drop')
       const moved = Date.now()
-      await until('the SDK notices', () => page.evaluate(() => window.resumes > 0), { timeout: 60_000, interval: 50 })
+      await until('the SDK notices', () => page.evaluate(() => window.resumes > 0), { interval: 50 })
       await both('they see each other again', await frames())
-      const stood = (Date.now() - moved) / 1000
-      console.log(`pictures were back after ${stood.toFixed(1)} s`)
-      assert.ok(stood < limit, `pictures stood for ${stood} s`)
+      console.log(`pictures were back after ${((Date.now() - moved) / 1000).toFixed(1)} s`)
+      // If the first attempt to resume runs into one of the SDK's long timeouts, it makes another one or joins anew.
+      assert.equal(await page.evaluate(() => window.resumes), 1, 'attempts to resume')
+      assert.deepEqual(await sessions(), began, 'the SDK has joined anew')
       await page.evaluate(() => window.leave())
       firewall('ct state new accept')
     })
@@ -89,7 +94,6 @@ function meet() {
     const room = new window.LivekitClient.Room({ singlePeerConnection })
     const i = window.rooms.push(room) - 1
     window.pictures.push(0)
-    room.on('signalReconnecting', () => window.resumes++)
     room.on('trackSubscribed', (track) => {
       const video = document.body.appendChild(track.attach())
       const count = () => {

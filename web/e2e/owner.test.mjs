@@ -21,11 +21,11 @@ describe('the owner of a running call fails', () => {
     const alive = mesh.regions.filter((r) => r !== dead)
     const survivors = people.filter((p) => p.region !== dead.name)
     const orphan = people.find((p) => p.region === dead.name)
-    await sleep(2000)
+    await sleep(2000) // the bandwidth estimate climbs to its first plateau
 
     const watching = watch(survivors, 12)
     watching.catch(() => undefined) // awaited below
-    await sleep(2000)
+    await sleep(2000) // the owner dies while the call is being watched
     console.log(`killing ${owner} in ${dead.name} (process ${dead.pid})`)
     process.kill(dead.pid, 'SIGKILL')
     const killedAt = Date.now()
@@ -39,11 +39,11 @@ describe('the owner of a running call fails', () => {
     const heir = await until('the room has another owner', async () => {
       const r = (await mesh.status(alive[0])).rooms.find((x) => x.name === room)
       return r && !r.provisional && r.owner !== owner && r.owner
-    }, { timeout: 30_000 })
+    })
     console.log(`${heir} owns the room now`)
 
     // the page moves participants of the failed node to another one
-    await orphan.connected(40_000)
-    await allMeet([...survivors, orphan], { timeout: 30_000 })
-  }, 180_000)
+    await orphan.connected()
+    await allMeet([...survivors, orphan])
+  })
 })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { chromium } from 'playwright-core'
 import { chromiumPath } from './chromium.mjs'
-import { results } from './mesh.mjs'
+import { patience, results } from './mesh.mjs'
 
 const flags = [
   '--no-sandbox', '--use-fake-device-for-media-stream=fps=10', '--use-fake-ui-for-media-stream', '--autoplay-policy=no-user-gesture-required',
@@ -24,15 +24,19 @@ const starvedFreeze = 3
 
 /** Seconds between two measurements beyond which a run is not valid. */
 const maxUnobserved = 4
-export const overloaded = 'the machine is overloaded, this run is not valid'
+const overloaded = 'the machine is overloaded, this run is not valid'
 
 export const sleep = (ms) => new Promise((r) => setTimeout(r, ms))
 
-/** Calls probe every interval until its result is truthy, and returns the result. */
-export async function until(what, probe, { timeout = 20_000, interval = 150 } = {}) {
+/**
+ * Calls probe until its result is truthy, and returns the result. It pauses for the interval, or for as long as the probe took if that is
+ * longer, so that probes leave a busy page time for its work.
+ */
+export async function until(what, probe, { timeout = patience, interval = 150 } = {}) {
   const deadline = Date.now() + timeout
   let last
   for (;;) {
+    const began = Date.now()
     try {
       const got = await probe()
       if (got) return got
@@ -41,18 +45,21 @@ export async function until(what, probe, { timeout = 20_000, interval = 150 } = 
       last = err
     }
     if (Date.now() > deadline) throw new Error(`${what}: not within ${timeout} ms${last ? ` (${last.message})` : ''}`)
-    await sleep(interval)
+    await sleep(Math.max(interval, Date.now() - began))
   }
 }
 
 /** executablePath may be a script that starts the browser in another network namespace. */
 export async function openBrowser(more = [], executablePath = chromiumPath) {
-  const browser = await chromium.launch({ executablePath, headless: true, args: [...flags, ...more] })
+  const browser = await chromium.launch({ executablePath, headless: true, timeout: patience, args: [...flags, ...more] })
   const people = new Set()
   return {
     browser,
     people,
-    /** Opens the page of a node and joins. options: room, name, region, pc, more (extra query parameters), key (encrypts the call end to end), viewport, before ([function, argument] the page runs first). */
+    /**
+     * Opens the page of a node and joins. options: room, name, region, pc, more (extra query parameters), key (encrypts the call end to end),
+     * and those of openPage.
+     */
     async join(node, options) {
       const person = await Person.open(browser, node, options)
       people.add(person)
@@ -68,13 +75,18 @@ export async function openBrowser(more = [], executablePath = chromiumPath) {
   }
 }
 
+/** Opens an empty page in a context of its own. before is [function, argument]; it runs in each document ahead of all other scripts. */
+export async function openPage(browser, { viewport, colorScheme = 'light', permissions = ['clipboard-read', 'clipboard-write'], before }) {
+  const context = await browser.newContext({ viewport, colorScheme, permissions: ['camera', 'microphone', ...permissions] })
+  context.setDefaultTimeout(patience)
+  if (before) await context.addInitScript(...before)
+  return context.newPage()
+}
+
 export class Person {
-  static async open(browser, node, { room, name, region = node.name, pc, more = {}, key, viewport = { width: 640, height: 480 }, colorScheme = 'light', before }) {
-    const context = await browser.newContext({ viewport, colorScheme })
-    await context.grantPermissions(['camera', 'microphone', 'clipboard-read', 'clipboard-write'], { origin: new URL(node.http).origin })
-    const page = await context.newPage()
-    if (before) await page.addInitScript(...before)
-    const person = new Person(context, page, name, region)
+  static async open(browser, node, { room, name, region = node.name, pc, more = {}, key, ...options }) {
+    const page = await openPage(browser, { viewport: { width: 640, height: 480 }, ...options })
+    const person = new Person(page, name, region)
     const query = new URLSearchParams({ autojoin: '1', video: '360', room, name, region, ...(pc ? { pc } : {}), ...more })
     await page.goto(`${node.http}/?${query}${key ? `#${new URLSearchParams({ key })}` : ''}`)
     try {
@@ -87,8 +99,8 @@ export class Person {
     return person
   }
 
-  constructor(context, page, name, region) {
-    Object.assign(this, { context, page, name, region, log: [] })
+  constructor(page, name, region) {
+    Object.assign(this, { context: page.context(), page, name, region, log: [] })
     page.on('console', (m) => this.log.push(`${new Date().toISOString()} ${m.type()} ${m.text()}`))
     page.on('pageerror', (e) => this.log.push(`${new Date().toISOString()} pageerror ${e.stack ?? e}`))
   }
@@ -119,12 +131,14 @@ export class Person {
     })
   }
 
-  connected(timeout = 40_000) {
+  connected() {
     return until(`${this.name} is connected`, async () => {
-      const problem = await this.page.locator('.ended-card h1').textContent({ timeout: 1 }).catch(() => undefined)
+      const { problem, phase } = await this.page.evaluate(() => ({
+        problem: document.querySelector('.ended-card h1')?.textContent, phase: document.querySelector('[data-testid=call]')?.dataset.phase,
+      }))
       if (problem) throw new Error(`the page says: ${problem}`)
-      return (await this.page.locator('[data-testid=call]').getAttribute('data-phase', { timeout: 1000 })) === 'connected'
-    }, { timeout })
+      return phase === 'connected'
+    })
   }
 
   /** Statistics of what this person receives from another, or undefined. */
@@ -134,7 +148,7 @@ export class Person {
   }
 
   /** Waits until this person sees and hears the other, which means that decoded frames and audio energy grow. */
-  async seesAndHears(other, { timeout = 20_000, video = true, audio = true } = {}) {
+  async seesAndHears(other, { video = true, audio = true, frames = 5 } = {}) {
     let base
     return until(`${this.name} ${video ? 'sees' : ''}${video && audio ? ' and ' : ''}${audio ? 'hears' : ''} ${other.name}`, async () => {
       const now = await this.from(other)
@@ -144,10 +158,10 @@ export class Person {
         base = now
         return false
       }
-      const frames = video ? now.video.framesDecoded - base.video.framesDecoded : 0
+      const decoded = video ? now.video.framesDecoded - base.video.framesDecoded : 0
       const energy = audio ? now.audio.totalAudioEnergy - base.audio.totalAudioEnergy : 0
-      return (!video || frames >= 5) && (!audio || energy > 1e-5) ? now : false
-    }, { timeout })
+      return (!video || decoded >= frames) && (!audio || energy > 1e-5) ? now : false
+    }, { interval: 400 }) // statistics are costly
   }
 
   tile(other) {
@@ -156,6 +170,11 @@ export class Person {
 
   control(id) {
     return this.page.getByTestId(id)
+  }
+
+  /** Presses the button of that name. */
+  press(name) {
+    return this.page.getByRole('button', { name, exact: true }).click()
   }
 
   async keep(test) {

@@ -4,8 +4,6 @@ import { describe } from 'node:test'
 import { until } from './people.mjs'
 import { useMesh } from './scene.mjs'
 
-/** Only a machine without a free core needs this long, since the composer has a low priority. */
-const patience = { timeout: 120_000 }
 const recordedMs = 3000
 
 describe('recordings', () => {
@@ -14,43 +12,39 @@ describe('recordings', () => {
   scene('a call is recorded with consent, and played after hanging up', async ({ us, eu, room, join }) => {
     const asked = { room: `asked-${room}` } // `meridian dev` asks for consent in rooms with such a name
     const ada = await join(us, 'Ada', asked)
-    ada.page.setDefaultTimeout(patience.timeout)
     await ada.control('record').click()
-    await button(ada, 'Start recording').click()
+    await ada.press('Start recording')
     await agree(ada)
 
     const grace = await join(eu, 'Grace', asked)
-    grace.page.setDefaultTimeout(patience.timeout)
     assert.ok(await grace.control('recording-sign').isVisible(), 'the sign is there as soon as the call is')
     assert.match(await grace.control('recording-status').textContent(), /^This call is being recorded/)
     await agree(grace)
-    await ada.seesAndHears(grace, patience)
+    await ada.seesAndHears(grace)
 
     const row = ada.control('recordings').getByRole('listitem')
     const seconds = async () => /(\d+):(\d\d)/.exec(await row.locator('small').textContent())?.slice(1).reduce((m, s) => 60 * m + Number(s), 0) ?? 0
     const both = await seconds()
-    await until('both are recorded for a while', async () => (await seconds()) >= both + recordedMs / 1000, patience)
-    await button(ada, 'Stop recording').click()
+    await until('both are recorded for a while', async () => (await seconds()) >= both + recordedMs / 1000)
+    await ada.press('Stop recording')
     await grace.control('recording-sign').waitFor({ state: 'detached' })
     await grace.close()
     await ada.leave()
 
     await row.and(ada.page.locator('[data-state=complete], [data-state=failed], [data-state=aborted]')).waitFor()
     assert.match(await row.innerText(), /Ready · \d+:\d\d · [\d.]+\s[kM]B/)
-    await button(ada, /^Play the recording/).click()
+    await ada.press(/^Play the recording/)
     const player = ada.control('recording-player')
-    await until('the player has the video', () => player.evaluate((v) => v.readyState >= v.HAVE_CURRENT_DATA), patience)
+    await until('the player has the video', () => player.evaluate((v) => v.readyState >= v.HAVE_CURRENT_DATA))
     assert.ok((await player.evaluate((v) => v.duration)) >= recordedMs / 1000 - 1)
     await player.evaluate(observe)
-    await until('the player shows both cameras and plays sound', () => ada.page.evaluate(() => window.played.cameras && window.played.sound), patience)
+    await until('the player shows both cameras and plays sound', () => ada.page.evaluate(() => window.played.cameras && window.played.sound))
 
-    await button(ada, /^Delete the recording/).click()
-    await button(ada, 'Delete').click()
+    await ada.press(/^Delete the recording/)
+    await ada.press('Delete')
     await row.waitFor({ state: 'detached' })
-  }, 3 * patience.timeout)
+  })
 })
-
-const button = (person, name) => person.page.getByRole('button', { name, exact: true })
 
 /** Agrees by keyboard: the question takes the focus, and its second button is the yes. */
 async function agree(person) {

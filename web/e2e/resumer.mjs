@@ -11,11 +11,9 @@
 import { execFileSync } from 'node:child_process'
 import { connect, createServer } from 'node:net'
 import { pathToFileURL } from 'node:url'
-import { binary, launch } from './mesh.mjs'
-import { until } from './people.mjs'
+import { binary, launch, patience } from './mesh.mjs'
+import { sleep, until } from './people.mjs'
 import { openSDKPage } from './sdkpage.mjs'
-
-const sleep = (ms) => new Promise((r) => setTimeout(r, ms))
 
 /** Runs one trial. The mesh uses 30 ports from the given one on. */
 export async function trial(how, port) {
@@ -23,6 +21,7 @@ export async function trial(how, port) {
   const nodes = mesh.ready.regions
   const name = await oneName(nodes)
   const page = await openSDKPage()
+  page.setDefaultTimeout(patience)
   try {
     await page.evaluate(meet)
     const enter = (identity, url) => {
@@ -41,7 +40,7 @@ export async function trial(how, port) {
     if (how === 'drain') {
       await fetch(`${nodes[0].http}/v1/drain?within=40s`, { method: 'POST', headers: { authorization: 'Bearer devsecret-devsecret-devsecret-32ch' } })
     }
-    await page.waitForFunction(() => window.events.includes('alice reconnected') || window.events.includes('alice disconnected'), undefined, { timeout: 30_000 })
+    await page.waitForFunction(() => window.events.includes('alice reconnected') || window.events.includes('alice disconnected'))
     await sleep(2000)
     const after = await page.evaluate(() => window.result())
     const handedOver = /^meridian_sfm_handovers_total\{result="ok"\} 1$/m.test(await (await fetch(`${nodes[2].http}/metrics`)).text())
@@ -121,8 +120,9 @@ function meet() {
   }
   window.result = async () => {
     clearInterval(window.talk)
-    await new Promise((r) => setTimeout(r, 1000))
     const { alice, bob } = window.people
+    // A message counts as lost only if it is still missing after a minute.
+    for (const end = performance.now() + 60_000; alice.got.size < window.sent && performance.now() < end; ) await new Promise((r) => setTimeout(r, 50))
     return {
       ids: ids(), seen_gap_ms: gap(bob.frames, window.since), sees_gap_ms: gap(alice.frames, window.since),
       left: window.events.filter((e) => e !== 'alice reconnected').length, lost: window.sent - alice.got.size,

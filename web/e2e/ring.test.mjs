@@ -28,7 +28,7 @@ describe('the app', () => {
   afterEach(() => browser.clear(failed))
   after(() => Promise.all([browser?.close(), mesh?.stop()]))
 
-  const scene = (name, run) => it(name, { timeout: 240_000 }, async () => {
+  const scene = (name, run) => it(name, async () => {
     failed = name
     await run()
     failed = undefined
@@ -39,7 +39,7 @@ describe('the app', () => {
     const token = execFileSync(binary, ['token', '--user', 'chandra'], { encoding: 'utf8' }).trim()
     await fetch(`${ap.http}/v1/users/me`, { headers: { Authorization: `Bearer ${token}` } }) // she exists before anybody signs in, as after the manual's example
     const [alice, bob, laptop, chandra] = await Promise.all([start(us, 'Alice'), start(eu, 'Bob', { before: [countOpened] }), start(eu, 'Bob'), start(ap, 'Chandra')])
-    await alice.control('people').getByRole('listitem').filter({ hasText: 'Chandra' }).getByText('Online').waitFor()
+    await alice.contact(chandra).getByText('Online').waitFor()
     await alice.isAccessible()
 
     await alice.press('Video call Bob')
@@ -51,11 +51,11 @@ describe('the app', () => {
     assert.deepEqual((await bob.stats()).remotes.map((r) => r.audio?.totalAudioEnergy || r.video?.bytesReceived || 0), [0], 'a device that rings gets no media')
     assert.equal(await bob.page.evaluate(() => window.opened ?? 0), 0, 'neither camera nor microphone is opened while it rings')
 
-    for (const key of ['Tab', 'Tab', 'Tab', 'Enter']) await bob.page.keyboard.press(key) // Answer with video
-    await laptop.control('notice').getByText('Answered on another device').waitFor()
+    for (const key of ['Tab', 'Tab', 'Tab']) await bob.page.keyboard.press(key) // Answer with video
+    await laptop.notices('Answered on another device', () => bob.page.keyboard.press('Enter'))
     await laptop.close()
     await Promise.all([alice, bob].map((p) => p.path('direct').then(() => p.seesAndHearsDirectly())))
-    await chandra.control('people').getByRole('listitem').filter({ hasText: 'Bob' }).getByText('In a call').waitFor()
+    await chandra.contact(bob).getByText('In a call').waitFor()
 
     await bob.press('Add people')
     await bob.page.getByRole('checkbox', { name: /Chandra/ }).check()
@@ -102,7 +102,7 @@ describe('the app', () => {
     await devTools.send('ServiceWorker.enable')
     const registrationId = await registered
     await bob.page.goto(`${eu.http}/healthz`) // the app is closed
-    await alice.control('people').getByText(/Last seen/).first().waitFor()
+    await alice.contact(bob).getByText(/Last seen/).waitFor()
 
     const worker = bob.context.serviceWorkers()[0]
     // Chromium forgets a notification if it is asked for the list while it still shows it, so the test waits for showNotification.
@@ -127,8 +127,7 @@ describe('the app', () => {
 
     await alice.press('Call Bob')
     await notified('Alice: Incoming call')
-    await choose('decline')
-    await alice.control('notice').getByText('Declined').waitFor()
+    await alice.notices('Declined', () => choose('decline'))
     await notified('Alice: Call ended')
 
     await alice.press('Video call Bob')
@@ -174,8 +173,7 @@ describe('the app', () => {
     assert.deepEqual(provider.grants, ['authorization_code', 'refresh_token'])
     await dora.press('Dial')
     await dora.page.getByLabel('User IDs').fill('nobody')
-    await dora.page.keyboard.press('Enter')
-    await dora.control('notice').getByText('"nobody" is not known').waitFor()
+    await dora.notices('"nobody" is not known', () => dora.page.keyboard.press('Enter'))
     await dora.press('Settings')
     dora.page.on('dialog', (d) => d.accept())
     await dora.press('Erase my data')

@@ -133,13 +133,13 @@ describe('sealed media', () => {
     }
     await watchSealed(mesh, [us, eu], people, true)
     const all = [['audio', true], ['audio', true], ['video', true], ['video', true]]
-    for (const p of people) assert.deepEqual(await reported(p), all)
+    for (const p of people) await until(`${p.name} has sender reports of all streams`, async () => assert.deepEqual(await reported(p), all) ?? true)
   })
 
   scene('encrypted end to end, in layers', async ({ us, eu, join }) => {
     const options = { pc: 'dual', more: { codec: 'vp9' }, key: 'correct horse', viewport: { width: 280, height: 420 } }
     const [ada, grace] = await Promise.all([join(us, 'Ada', options), join(eu, 'Grace', options)])
-    await allMeet([ada, grace], { timeout: 40_000 })
+    await allMeet([ada, grace])
     await until('a small picture', async () => (await grace.from(ada)).video.frameWidth < 640)
     await grace.page.setViewportSize({ width: 1280, height: 900 })
     await until('a large picture', async () => (await grace.from(ada)).video.frameWidth === 640)
@@ -149,16 +149,16 @@ describe('sealed media', () => {
   scene('a participant with the wrong key sees and hears nothing, and does not disturb others', async ({ us, eu, ap, join }) => {
     const options = { pc: 'single', key: 'correct horse', viewport: { width: 320, height: 360 } } // small pages, because three of them encrypt and draw on two processors
     const [ada, grace] = await Promise.all([join(us, 'Ada', options), join(eu, 'Grace', options)])
-    await allMeet([ada, grace], { timeout: 40_000 })
+    await allMeet([ada, grace])
     const mallory = await join(ap, 'Mallory', { ...options, key: 'battery staple' })
-    await until('Mallory receives what she cannot read', async () => (await mallory.from(ada))?.video?.bytesReceived > 50_000, { timeout: 40_000 })
+    await until('Mallory receives what she cannot read', async () => (await mallory.from(ada))?.video?.bytesReceived > 50_000)
     await mallory.page.getByText('uses another key').waitFor()
     for (const other of [ada, grace]) {
       const { video, audio } = (await mallory.from(other)) ?? {}
       assert.equal(video?.framesDecoded ?? 0, 0)
       assert.equal(audio?.totalAudioEnergy ?? 0, 0)
     }
-    await allMeet([ada, grace], { timeout: 40_000 }) // still
+    await allMeet([ada, grace]) // still
   })
 })
 

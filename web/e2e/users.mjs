@@ -2,39 +2,46 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { Person, until } from './people.mjs'
+import { openPage, Person, until } from './people.mjs'
 
 const axe = readFileSync(fileURLToPath(import.meta.resolve('axe-core/axe.min.js')), 'utf8')
 
 export class Device extends Person {
-  /** Opens the app at a node. options: name (signs in as that demo user), query, viewport, colorScheme, before. */
-  static async start(browser, node, { name, query = {}, viewport = { width: 390, height: 640 }, colorScheme = 'light', before }) {
-    const context = await browser.browser.newContext({ viewport, colorScheme })
-    await context.grantPermissions(['camera', 'microphone', 'notifications'])
-    context.setDefaultTimeout(60_000)
-    if (before) await context.addInitScript(...before)
-    const device = new Device(context, await context.newPage(), name ?? 'somebody')
+  /** Opens the app at a node. options: name (signs in as that demo user), query, and those of openPage. */
+  static async start(browser, node, { name, query = {}, ...options }) {
+    const page = await openPage(browser.browser, { viewport: { width: 390, height: 640 }, permissions: ['notifications'], ...options })
+    const device = new Device(page, name ?? 'somebody')
     browser.people.add(device)
     await device.page.goto(`${node.http}/?${new URLSearchParams({ app: '', video: '360', ...query })}`)
     if (name) await device.press(new RegExp(`^${name}`)).then(() => device.online())
     return device
   }
 
-  /** In the app the wait includes accepting, and leaving a direct path or a dead node. */
-  seesAndHears(other, options) {
-    return super.seesAndHears(other, { timeout: 40_000, ...options })
-  }
-
   online() {
     return this.page.locator('[data-testid=home][data-connected=true]').waitFor({ state: 'attached' })
   }
 
-  press(name) {
-    return this.page.getByRole('button', { name, exact: true }).click()
+  /** The other's row in the list of people. */
+  contact(other) {
+    return this.control('people').getByRole('listitem').filter({ hasText: other.name })
   }
 
   rings(from) {
     return this.page.getByRole('alertdialog', { name: from.name }).waitFor()
+  }
+
+  /** Runs cause, and waits for a notice with the text. A notice is shown for some seconds only, so the page itself watches for it. */
+  async notices(text, cause) {
+    await this.page.evaluate((text) => {
+      window.noticed = false
+      const observer = new MutationObserver(() => {
+        window.noticed = Boolean(document.querySelector('[data-testid=notice]')?.textContent.includes(text))
+        if (window.noticed) observer.disconnect()
+      })
+      observer.observe(document.body, { subtree: true, childList: true, characterData: true })
+    }, text)
+    await cause()
+    await until(`${this.name} is told "${text}"`, () => this.page.evaluate(() => window.noticed))
   }
 
   isHome() {
@@ -42,7 +49,7 @@ export class Device extends Person {
   }
 
   path(wanted) {
-    return this.page.locator(`[data-testid=call][data-path=${wanted}]`).waitFor({ timeout: 60_000 })
+    return this.page.locator(`[data-testid=call][data-path=${wanted}]`).waitFor()
   }
 
   /** Waits until frames and sound arrive on the direct path. */
@@ -55,7 +62,7 @@ export class Device extends Person {
     await until(`${this.name} sees and hears directly`, async () => {
       const now = await read()
       return now.frames >= from.frames + 5 && now.energy > from.energy + 1e-5
-    }, { timeout: 60_000 })
+    })
   }
 
   /** Waits until the newest of the recent calls matches. */
