@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -86,6 +87,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 		for i, m := range r.Participants {
 			people[i] = fmt.Sprintf("%s@%s", chosenName(string(m.Identity)), m.Node)
 		}
+		slices.Sort(people)
 		p("%s\t%s\t%d\t%s\n", chosenName(string(r.Name)), owner, r.Epoch, strings.Join(people, " "))
 	}
 	return w.Flush()

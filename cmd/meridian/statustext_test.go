@@ -22,7 +22,7 @@ func TestStatusShowsNamesAsText(t *testing.T) {
 		s.Rooms = append(s.Rooms, api.RoomStatus{Name: mesh.RoomName(name), Participants: []api.ParticipantStatus{{Identity: mesh.Identity(name), Node: "eu-west-1"}}})
 		s.Links[0].Flows = append(s.Links[0].Flows, api.FlowStatus{Room: mesh.RoomName(name), Encodings: []string{name}})
 	}
-	s.Rooms = append(s.Rooms, api.RoomStatus{Name: "Zoë-🎈", Participants: []api.ParticipantStatus{{Identity: "ada@example.org", Node: "eu-west-1"}}})
+	s.Rooms = append(s.Rooms, api.RoomStatus{Name: "Zoë-🎈", Participants: []api.ParticipantStatus{{Identity: "bob", Node: "us-east-1"}, {Identity: "ada@example.org", Node: "eu-west-1"}}})
 	var out strings.Builder
 	require.NoError(t, printStatus(&out, s))
 	_, rooms, found := strings.Cut(out.String(), "ROOM  ")
@@ -33,5 +33,5 @@ func TestStatusShowsNamesAsText(t *testing.T) {
 	}
 	require.Contains(t, out.String(), `"standup\nfake  us-east-1  9  eve@us-east-1"`)
 	require.Contains(t, out.String(), "Zoë-🎈  ")
-	require.Contains(t, out.String(), "ada@example.org@eu-west-1")
+	require.Contains(t, out.String(), "ada@example.org@eu-west-1 bob@us-east-1", "participants are sorted")
 }
