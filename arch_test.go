@@ -93,6 +93,7 @@ var allowed = map[string][]string{
 	"internal/testhosts":  {"internal/netns", "internal/meshnet", "internal/testneed"},
 	"internal/testacme":   {},
 	"internal/testscript": {},
+	"internal/tutorial":   {},
 	"internal/reference":  {},
 	"internal/goapi":      {},
 	"internal/testneed":   {"internal/netns"},

@@ -25,11 +25,15 @@ const Patience = 3 * time.Minute
 // debianPackages names the Debian package of each program whose package has another name.
 var debianPackages = map[string]string{
 	"ffprobe":         "ffmpeg",
+	"flock":           "util-linux",
 	"initdb":          "postgresql",
 	"ip":              "iproute2",
 	"nft":             "nftables",
 	"node":            "nodejs",
+	"pg_dump":         "postgresql-client",
+	"pg_restore":      "postgresql-client",
 	"promtool":        "prometheus",
+	"runuser":         "util-linux",
 	"setpriv":         "util-linux",
 	"systemd-analyze": "systemd",
 	"tc":              "iproute2",
