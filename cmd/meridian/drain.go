@@ -35,7 +35,7 @@ The exit code is 1 if clients are left after --within.`,
   MERIDIAN_ADMIN_TOKEN=… meridian drain --url https://fra1.example.org --within 5m`,
 		Args: takesNode,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			door, err := flags.door(cmd)
+			door, err := flags.door()
 			if err != nil {
 				return err
 			}
@@ -63,7 +63,7 @@ func newUndrainCommand() *cobra.Command {
 		Example: "  meridian undrain --config /etc/meridian/meridian.yaml",
 		Args:    takesNode,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			door, err := flags.door(cmd)
+			door, err := flags.door()
 			if err != nil {
 				return err
 			}
@@ -130,7 +130,7 @@ func takesNode(cmd *cobra.Command, args []string) error {
 	return takes("config")(cmd, args)
 }
 
-func (f *drainFlags) door(cmd *cobra.Command) (*nodeClient, error) {
+func (f *drainFlags) door() (*nodeClient, error) {
 	token := f.adminToken
 	if token == "" {
 		token = os.Getenv("MERIDIAN_ADMIN_TOKEN")
@@ -146,7 +146,7 @@ func (f *drainFlags) door(cmd *cobra.Command) (*nodeClient, error) {
 		if token == "" {
 			return nil, usageError("%s: set http.admin_token: the node requires it", f.config)
 		}
-		return newLocalClient(cmd.Context(), &cfg, token), nil
+		return newLocalClient(&cfg, token), nil
 	}
 	base, err := nodeURL(f.base)
 	if err != nil {
@@ -155,5 +155,5 @@ func (f *drainFlags) door(cmd *cobra.Command) (*nodeClient, error) {
 	if token == "" {
 		return nil, usageError("the node's admin token (http.admin_token) is missing: set MERIDIAN_ADMIN_TOKEN or --admin-token")
 	}
-	return &nodeClient{http.DefaultClient, base, token}, nil
+	return &nodeClient{http: http.DefaultClient, base: base, token: token}, nil
 }

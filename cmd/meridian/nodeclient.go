@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/node"
@@ -22,11 +23,12 @@ type nodeClient struct {
 	http  *http.Client
 	base  string
 	token string
+	local bool // the node may turn out to have no TLS
 }
 
 // newLocalClient returns a client for a node on this machine, with or without TLS, depending on the node. The traffic does not leave the
 // machine, so the certificate need not be valid.
-func newLocalClient(ctx context.Context, cfg *node.Config, token string) *nodeClient {
+func newLocalClient(cfg *node.Config, token string) *nodeClient {
 	addr := localAddr(cfg)
 	name := "localhost"
 	if u, err := url.Parse(cfg.HTTP.ClientURL); err == nil && u.Hostname() != "" {
@@ -38,11 +40,7 @@ func newLocalClient(ctx context.Context, cfg *node.Config, token string) *nodeCl
 		},
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}
-	door := &nodeClient{client, "https://" + name, token}
-	if _, err := door.ask(ctx, http.MethodGet, "/v1/drain"); errors.Is(err, http.ErrSchemeMismatch) {
-		door.base = "http://" + name
-	}
-	return door
+	return &nodeClient{http: client, base: "https://" + name, token: token, local: true}
 }
 
 // localAddr returns the address of the HTTP port of a node on this machine.
@@ -73,6 +71,10 @@ func (d *nodeClient) get(ctx context.Context, method, path string, patience time
 	}
 	req.Header.Set("Authorization", "Bearer "+d.token)
 	res, err := d.http.Do(req)
+	if d.local && errors.Is(err, http.ErrSchemeMismatch) { // the handshake has failed, so the request was not sent
+		d.base = strings.Replace(d.base, "https", "http", 1)
+		return d.get(ctx, method, path, patience, into)
+	}
 	if err != nil {
 		return &exitError{exitUnreachable, fmt.Errorf("%w\ncheck that the node is running", err)}
 	}
