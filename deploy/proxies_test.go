@@ -190,7 +190,7 @@ func call(t *testing.T, from *testhosts.Host, dir string) {
 	hosts := filepath.Join(dir, "hosts")
 	require.NoError(t, os.WriteFile(hosts, []byte("203.0.113.10 "+proxyName+"\n"), 0o600))
 	bench := from.Meridian(t.Context(), "bench", "load", "--json", "--key", testhosts.Key, "--secret", testhosts.Secret, "--url", "wss://"+proxyName,
-		"--publishers", "1", "--subscribers", "1", "--rate", "500k", "--warmup", "0s", "--duration", "500ms", "--patience", "10s", "--strict")
+		"--publishers", "1", "--subscribers", "1", "--rate", "500k", "--warmup", "0s", "--duration", "0s", "--patience", testneed.Patience.String(), "--strict")
 	args := append([]string{"--mount", "sh", "-c", `mount --bind "$0" /etc/hosts && exec "$@"`, hosts}, bench.Args...)
 	cmd := exec.CommandContext(t.Context(), "unshare", args...)
 	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(dir, proxyName+".crt"))

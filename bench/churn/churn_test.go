@@ -1,25 +1,16 @@
 package churn
 
 import (
-	"context"
-	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/bench/internal/testnode"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 const metrics = `# HELP go_goroutines Number of goroutines.
@@ -91,10 +82,10 @@ func TestConfig(t *testing.T) {
 // A node keeps nothing of hundreds of clients that have left.
 func TestNodeKeepsNothingOfClients(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.Load.URLs, cfg.Load.Key, cfg.Load.Secret = []string{startNode(t)}, "key", secret
+	cfg.Load.URLs, cfg.Load.Key, cfg.Load.Secret = []string{testnode.Start(t)}, testnode.Key, testnode.Secret
 	cfg.Metrics = []string{"http" + strings.TrimPrefix(cfg.Load.URLs[0], "ws") + "/metrics"}
 	cfg.Load.Rooms, cfg.Load.Publishers, cfg.Load.Subscribers, cfg.Load.Encodings, cfg.Load.Warmup = 1, 2, 4, 1, 0
-	cfg.Turns, cfg.Duration = 3, 6*time.Second
+	cfg.Turns, cfg.Duration, cfg.Rest, cfg.Load.Patience = 3, 6*time.Second, testneed.Patience, testneed.Patience
 	res, err := Run(t.Context(), cfg, func(s Sample) { t.Log(s) })
 	if err != nil { // memory use of such a short run in this process is not meaningful
 		require.NotContains(t, err.Error(), "goroutines")
@@ -105,62 +96,4 @@ func TestNodeKeepsNothingOfClients(t *testing.T) {
 	last := res.Samples[len(res.Samples)-1]
 	require.True(t, last.Rest)
 	require.Zero(t, last.Clients+last.Flows+last.Rooms)
-}
-
-const secret = "churnsecret-churnsecret-churnsecret"
-
-// startNode runs a mesh of one node until the test ends, and returns its address for clients once it accepts them.
-func startNode(t *testing.T) string {
-	t.Helper()
-	ca, err := meshnet.NewCA("churn test", time.Hour)
-	require.NoError(t, err)
-	dir := t.TempDir()
-	require.NoError(t, ca.Save(dir))
-	certPEM, keyPEM, err := ca.Issue("alone", time.Hour)
-	require.NoError(t, err)
-	cfg := node.DefaultConfig()
-	cfg.ID, cfg.Region, cfg.DataDir, cfg.Keys = "alone", "us-east", filepath.Join(dir, "data"), token.Keys{"key": secret}
-	cfg.Mesh.Listen, cfg.Mesh.Profile, cfg.Mesh.Bootstrap = freeAddr(t), "dev", true
-	cfg.HTTP.Listen, cfg.Rooms.DepartureTimeout = freeAddr(t), 100*time.Millisecond
-	cfg.Media.UDPPort, cfg.Media.TCPPort, cfg.Media.IncludeLoopback = 0, 0, true
-	cfg.Mesh.CAFile, cfg.Mesh.CertFile, cfg.Mesh.KeyFile = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "n.crt"), filepath.Join(dir, "n.key")
-	require.NoError(t, os.Mkdir(cfg.DataDir, 0o700))
-	require.NoError(t, os.WriteFile(cfg.Mesh.CertFile, certPEM, 0o600))
-	require.NoError(t, os.WriteFile(cfg.Mesh.KeyFile, keyPEM, 0o600))
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	n, err := node.New(cfg, slog.New(slog.DiscardHandler), reg)
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		require.NoError(t, <-ended)
-	})
-	require.Eventually(t, func() bool {
-		res, err := http.Get("http://" + cfg.HTTP.Listen.String() + "/readyz")
-		if err != nil {
-			return false
-		}
-		_ = res.Body.Close()
-		return res.StatusCode == http.StatusOK
-	}, 30*time.Second, 50*time.Millisecond)
-	return "ws://" + cfg.HTTP.Listen.String()
-}
-
-func freeAddr(t *testing.T) netip.AddrPort {
-	t.Helper()
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		a := l.Addr().(*net.TCPAddr).AddrPort()
-		require.NoError(t, l.Close())
-		if pc, err := net.ListenPacket("udp", a.String()); err == nil {
-			require.NoError(t, pc.Close())
-			return a
-		}
-	}
-	t.Fatal("no free port")
-	return netip.AddrPort{}
 }

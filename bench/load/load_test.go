@@ -4,98 +4,35 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"log/slog"
-	"net"
-	"net/netip"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/token"
-	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/bench/internal/testnode"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
-
-const secret = "loadsecret-loadsecret-loadsecret-"
-
-// startNode runs a mesh of one node until the test ends, and returns its address for clients.
-func startNode(t *testing.T) string {
-	t.Helper()
-	ca, err := meshnet.NewCA("load test", time.Hour)
-	require.NoError(t, err)
-	dir := t.TempDir()
-	require.NoError(t, ca.Save(dir))
-	certPEM, keyPEM, err := ca.Issue("alone", time.Hour)
-	require.NoError(t, err)
-	cfg := node.DefaultConfig()
-	cfg.ID, cfg.Region, cfg.DataDir = "alone", "us-east", filepath.Join(dir, "data")
-	cfg.Keys = token.Keys{"key": secret}
-	cfg.Mesh.Listen, cfg.Mesh.Profile, cfg.Mesh.Bootstrap = freeAddr(t), "dev", true
-	cfg.HTTP.Listen = freeAddr(t)
-	cfg.Media.UDPPort, cfg.Media.TCPPort, cfg.Media.IncludeLoopback = 0, 0, true
-	cfg.Mesh.CAFile, cfg.Mesh.CertFile, cfg.Mesh.KeyFile = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "n.crt"), filepath.Join(dir, "n.key")
-	require.NoError(t, os.Mkdir(cfg.DataDir, 0o700))
-	require.NoError(t, os.WriteFile(cfg.Mesh.CertFile, certPEM, 0o600))
-	require.NoError(t, os.WriteFile(cfg.Mesh.KeyFile, keyPEM, 0o600))
-	n, err := node.New(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		require.NoError(t, <-ended)
-	})
-	return "ws://" + cfg.HTTP.Listen.String()
-}
-
-func freeAddr(t *testing.T) netip.AddrPort {
-	t.Helper()
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		a := l.Addr().(*net.TCPAddr).AddrPort()
-		require.NoError(t, l.Close())
-		if pc, err := net.ListenPacket("udp", a.String()); err == nil {
-			require.NoError(t, pc.Close())
-			return a
-		}
-	}
-	t.Fatal("no free port")
-	return netip.AddrPort{}
-}
 
 func scenario(url string) Scenario {
 	sc := DefaultScenario()
-	sc.URLs, sc.Key, sc.Secret = []string{url}, "key", secret
-	sc.VideoRate, sc.Duration, sc.Warmup, sc.Patience = 300_000, time.Second, 100*time.Millisecond, 20*time.Second
+	sc.URLs, sc.Key, sc.Secret = []string{url}, testnode.Key, testnode.Secret
+	sc.VideoRate, sc.Duration, sc.Warmup, sc.Patience = 300_000, 0, 0, testneed.Patience
 	sc.ServerPIDs = []int{os.Getpid()}
 	return sc
 }
 
 // Runs the smallest load of each kind on a real node.
 func TestRun(t *testing.T) {
-	url := startNode(t)
-	ready := scenario(url)
-	ready.Patience = time.Second
-	require.Eventually(t, func() bool { // a node without a quorum rejects clients
-		s, err := dial(t.Context(), credentials{url: url, key: "key", secret: secret, room: "probe", identity: "probe"})
-		if err == nil {
-			s.leave()
-		}
-		return err == nil
-	}, 20*time.Second, 50*time.Millisecond)
-
+	url := testnode.Start(t)
 	t.Run("video", func(t *testing.T) {
 		sc := scenario(url)
 		sc.Subscribers, sc.Sample = 3, 4
-		r, err := Run(t.Context(), sc, nil)
+		r, err := runUntil(t.Context(), sc, nil, func(l *load, stage string) bool {
+			return stage != measuring || l.served() && l.every(func(s *subscriber) bool { return s.delays.n > 0 })
+		})
 		require.NoError(t, err)
 		require.Equal(t, 3, r.SubscribersConnected, r.Failures)
 		require.Len(t, r.PerSubscriber, 3)
@@ -131,7 +68,12 @@ func TestRun(t *testing.T) {
 		sc := scenario(url)
 		sc.Media, sc.Layout, sc.Publishers, sc.Rooms, sc.Subscribers, sc.Speakers = "both", "speaker", 4, 2, 2, 1
 		sc.Churn, sc.MuteStorm, sc.Duration = 2, 2*muteTime, 2500*time.Millisecond
-		r, err := Run(t.Context(), sc, nil)
+		r, err := runUntil(t.Context(), sc, nil, func(l *load, stage string) bool {
+			if stage == measuring {
+				return len(l.all()) > 2
+			}
+			return l.every(func(s *subscriber) bool { return len(s.streams) >= 4 })
+		})
 		require.NoError(t, err)
 		require.Greater(t, r.SubscribersConnected, 2, "some subscribers returned")
 		require.Zero(t, r.SubscribersFailed, r.Failures)
@@ -149,10 +91,10 @@ func TestRun(t *testing.T) {
 	})
 	t.Run("audio, ended early", func(t *testing.T) {
 		sc := scenario(url)
-		sc.Media, sc.Subscribers, sc.Duration = "audio", 2, time.Minute
+		sc.Media, sc.Subscribers, sc.Duration = "audio", 2, testneed.Patience
 		ctx, cancel := context.WithCancel(t.Context())
 		r, err := Run(ctx, sc, func(p Progress) {
-			if p.Stage == "measuring" {
+			if p.Stage == measuring && p.Packets > 0 {
 				cancel()
 			}
 		})

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // The kernel discards RTP for an unread subscriber, and nothing else.
@@ -37,7 +39,7 @@ func TestUnreadSocket(t *testing.T) {
 		select {
 		case d := <-to.queue:
 			require.Equal(t, want, d.b[1])
-		case <-time.After(5 * time.Second):
+		case <-time.After(testneed.Patience):
 			t.Fatal("no packet arrived")
 		}
 	}

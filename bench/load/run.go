@@ -37,6 +37,7 @@ type load struct {
 	publisherAPI *webrtc.API
 	certificates []webrtc.Certificate
 	progress     func(Progress)
+	enough       enough       // may be nil
 	stormy       atomic.Int64 // time until which all publishers are muted, or were last, including the time pictures take to return
 	muted        sync.Map     // the same per source: SID → time.Duration
 
@@ -61,6 +62,19 @@ type Progress struct {
 // Run runs the scenario and returns the result. progress is called about once a second and may be nil. If ctx ends early, Run
 // returns the measurements so far together with ctx's error.
 func Run(ctx context.Context, sc Scenario, progress func(Progress)) (Result, error) {
+	if sc.Duration > 0 {
+		return runUntil(ctx, sc, progress, nil)
+	}
+	return runUntil(ctx, sc, progress, func(l *load, stage string) bool { return stage != measuring || l.served() })
+}
+
+// measuring is the stage whose figures are the result.
+const measuring = "measuring"
+
+// enough reports whether a stage whose time is over may end. It ends anyway after the scenario's Patience.
+type enough func(l *load, stage string) bool
+
+func runUntil(ctx context.Context, sc Scenario, progress func(Progress), done enough) (Result, error) {
 	if err := sc.Validate(); err != nil {
 		return Result{}, err
 	}
@@ -74,6 +88,7 @@ func Run(ctx context.Context, sc Scenario, progress func(Progress)) (Result, err
 	if err != nil {
 		return Result{}, err
 	}
+	l.enough = done
 	defer l.reader.close()
 	readerCtx, stopReader := context.WithCancel(context.WithoutCancel(ctx))
 	var reading sync.WaitGroup
@@ -153,7 +168,7 @@ func (l *load) run(ctx context.Context) (Result, error) {
 	side.Go(func() { defer close(opened); l.openSessions(sideCtx, &more) })
 	var busy busyWindows
 	side.Go(func() { busy = l.watchBusy(sideCtx) })
-	l.wait(ctx, "measuring", max(l.sc.Duration, l.sc.sessionTime()))
+	l.wait(ctx, measuring, max(l.sc.Duration, l.sc.sessionTime()))
 	if l.sc.Sessions > 0 {
 		<-opened
 	}
@@ -362,6 +377,25 @@ func (l *load) runJoins(ctx context.Context) (Result, error) {
 func (l *load) wait(ctx context.Context, stage string, d time.Duration) {
 	defer l.report(ctx, stage, d)()
 	wait.For(ctx, d)
+	for end := l.now() + l.sc.Patience; l.enough != nil && !l.enough(l, stage) && l.now() < end; {
+		if !wait.For(ctx, 10*time.Millisecond) {
+			return
+		}
+	}
+}
+
+// served reports whether every subscriber has received packets in the measured time, and a picture if there is video.
+func (l *load) served() bool {
+	return l.every(func(s *subscriber) bool { return s.counted().received > 0 && (s.times.frame > 0 || !l.sc.video()) })
+}
+
+// every reports whether a condition holds for all subscribers whose packets are read. It calls f under the subscriber's lock.
+func (l *load) every(f func(*subscriber) bool) bool {
+	return !slices.ContainsFunc(l.all(), func(s *subscriber) bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return !s.unread && !f(s)
+	})
 }
 
 // report reports progress every second until stop is called.

@@ -56,7 +56,8 @@ type Scenario struct {
 	MuteStorm time.Duration
 	// Warmup is the time between the last subscriber's first packet and the measurement. Default 2 s.
 	Warmup time.Duration
-	// Duration is the length of the measurement. Default 20 s.
+	// Duration is the length of the measurement. With 0 it ends as soon as every subscriber has received media, or after Patience.
+	// Default 20 s.
 	Duration time.Duration
 	// Joins is the number of subscribers who join one after the other over JoinWindow and stay for Stay, instead of Subscribers and
 	// Duration. Default 0.
@@ -121,7 +122,7 @@ func (s Scenario) Validate() error {
 	bad(s.Churn >= 0 && s.Churn <= 1000, "churn must be 0 to 1000 a second, not %g", s.Churn)
 	bad(s.MuteStorm == 0 || s.MuteStorm >= 2*muteTime, "a mute storm must be at least %v apart, not %v", 2*muteTime, s.MuteStorm)
 	bad(s.Warmup >= 0, "warm-up must not be negative, is %v", s.Warmup)
-	bad(s.Duration >= 500*time.Millisecond, "duration must be at least 500ms, not %v", s.Duration)
+	bad(s.Duration == 0 || s.Duration >= 500*time.Millisecond, "duration must be 0 or at least 500ms, not %v", s.Duration)
 	bad(s.Joins == 0 || s.JoinWindow > 0 && s.Stay > 0, "join window and stay must be positive")
 	bad(s.Sessions >= 0 && s.Sessions <= maxClients, "sessions must be 0 to %d, not %d", maxClients, s.Sessions)
 	bad(s.Sessions == 0 || s.SessionRate >= 1 && s.SessionRate <= 10_000 && s.Joins == 0, "sessions need a rate of 1 to 10000 a second, and no joins")

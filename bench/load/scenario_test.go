@@ -28,7 +28,7 @@ func TestScenarioValidate(t *testing.T) {
 		`all, speaker, 3x3`:   func(s *Scenario) { s.Layout = "mosaic" },
 		"churn must":          func(s *Scenario) { s.Churn = -1 },
 		"a mute storm must":   func(s *Scenario) { s.MuteStorm = time.Second },
-		"duration must":       func(s *Scenario) { s.Duration = 0 },
+		"duration must":       func(s *Scenario) { s.Duration = 1 },
 		"join window and":     func(s *Scenario) { s.Joins, s.Stay = 5, 0 },
 		"joins must not":      func(s *Scenario) { s.Joins = -1 },
 		"parallel must":       func(s *Scenario) { s.Parallel = 0 },

@@ -88,7 +88,7 @@ Results:
 	fl.Float64Var(&f.Churn, "churn", 0, "changes per second: subscribers leave and return, publishers mute, pictures change size")
 	durationVar(fl, &f.MuteStorm, "mute-storm", 0, "interval at which all publishers mute at once for a second; 0: never")
 	durationVar(fl, &f.Warmup, "warmup", f.Warmup, "time between the last join and the start of the measurement")
-	durationVar(fl, &f.Duration, "duration", f.Duration, "measured time")
+	durationVar(fl, &f.Duration, "duration", f.Duration, "measured time; 0: until every subscriber has received media")
 	fl.IntVar(&f.Joins, "joins", 0, "number of subscribers who join one after the other and leave again, instead of --subscribers and --duration")
 	durationVar(fl, &f.JoinWindow, "join-window", f.JoinWindow, "time over which --joins are distributed")
 	durationVar(fl, &f.Stay, "stay", f.Stay, "how long each of --joins stays")

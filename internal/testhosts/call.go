@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // CallResult is the part of the report of 'meridian bench load --json' that says whether a call worked.
@@ -26,17 +29,17 @@ func (h *Host) Call(nodes ...*Node) CallResult {
 // CallAt is Call with URLs, for a node with several addresses: CallAt("ws://10.1.0.10:7880").
 func (h *Host) CallAt(urls ...string) CallResult {
 	h.net.t.Helper()
-	r, err := h.try(urls)
+	r, err := h.try(urls, testneed.Patience)
 	if err != nil {
 		h.net.t.Fatal(err)
 	}
 	return r
 }
 
-// TryCall is Call, but returns an error if a subscriber got no pictures.
+// TryCall is Call for a call that is expected to fail: it returns an error if a subscriber got no pictures within ten seconds.
 func (h *Host) TryCall(nodes ...*Node) (CallResult, error) {
 	h.net.t.Helper()
-	return h.try(urls(nodes))
+	return h.try(urls(nodes), 10*time.Second)
 }
 
 func urls(nodes []*Node) (out []string) {
@@ -46,10 +49,10 @@ func urls(nodes []*Node) (out []string) {
 	return out
 }
 
-func (h *Host) try(urls []string) (CallResult, error) {
+func (h *Host) try(urls []string, patience time.Duration) (CallResult, error) {
 	h.net.t.Helper()
 	cmd := h.Meridian(h.net.t.Context(), "bench", "load", "--json", "--key", Key, "--secret", Secret, "--url", strings.Join(urls, ","),
-		"--publishers", "1", "--subscribers", fmt.Sprint(len(urls)), "--rate", "500k", "--warmup", "0s", "--duration", "500ms", "--patience", "10s", "--strict")
+		"--publishers", "1", "--subscribers", fmt.Sprint(len(urls)), "--rate", "500k", "--warmup", "0s", "--duration", "0s", "--patience", patience.String(), "--strict")
 	var problems strings.Builder
 	cmd.Stderr = &problems
 	out, err := cmd.Output()
