@@ -43,13 +43,14 @@ func testConfig() Config {
 }
 
 // needNamespaces skips the test unless it can create an emulated network.
-func needNamespaces(t *testing.T) {
+func needNamespaces(t testing.TB) {
 	t.Helper()
 	testneed.Namespaces(t)
 	testneed.Privilege(t, wan.Available())
 }
 
-// TestRun makes a short run: media and TCP send in their own phases only. Their shares depend on the machine and are not checked.
+// TestRun makes a short run: media and TCP arrive, and the path limits them. In which phase a packet arrives depends on the machine, so
+// BenchmarkPhases checks that.
 func TestRun(t *testing.T) {
 	needNamespaces(t)
 	b, err := New(testConfig())
@@ -59,14 +60,15 @@ func TestRun(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, told, 8)
 	require.Len(t, res.Phases, 7)
+	require.Zero(t, res.Phases[0].Media, "media has not begun")
+	var mediaBits, tcpBits, rtt float64
 	for _, p := range res.Phases {
-		require.Equal(t, strings.HasPrefix(p.Name, "TCP alone"), p.Media == 0, "%s: media %v", p.Name, p.Media)
-		if p.Seconds >= 0.5 { // the machine may miss shorter phases
-			require.Positive(t, p.TCP, p.Name)
-			require.Positive(t, p.TCPRTT, p.Name)
-		}
-		require.Less(t, p.Media+p.TCP, 1.5*5e6, p.Name)
+		mediaBits, tcpBits, rtt = mediaBits+p.Media*p.Seconds, tcpBits+p.TCP*p.Seconds, max(rtt, p.TCPRTT)
 	}
+	require.Positive(t, mediaBits)
+	require.Positive(t, tcpBits)
+	require.Positive(t, rtt)
+	require.Less(t, (mediaBits+tcpBits)/b.cfg.schedule().end.Seconds(), 1.1*5e6)
 	require.NotEmpty(t, res.Course)
 	var table bytes.Buffer
 	require.NoError(t, WriteTable(&table, res))
@@ -74,6 +76,25 @@ func TestRun(t *testing.T) {
 	_, err = json.Marshal(res)
 	require.NoError(t, err)
 	requireNothingLeft(t)
+}
+
+// BenchmarkPhases fails unless media and TCP send in their own phases only. It needs a quiet machine.
+func BenchmarkPhases(b *testing.B) {
+	needNamespaces(b)
+	bench, err := New(testConfig())
+	require.NoError(b, err)
+	for b.Loop() {
+		res, err := bench.Run(b.Context(), nil)
+		require.NoError(b, err)
+		for _, p := range res.Phases {
+			require.Equal(b, strings.HasPrefix(p.Name, "TCP alone"), p.Media == 0, "%s: media %v", p.Name, p.Media)
+			if p.Seconds >= 0.5 { // the machine may miss shorter phases
+				require.Positive(b, p.TCP, p.Name)
+				require.Positive(b, p.TCPRTT, p.Name)
+			}
+			require.Less(b, p.Media+p.TCP, 1.5*5e6, p.Name)
+		}
+	}
 }
 
 func requireNothingLeft(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func TestGrowthIsSeen(t *testing.T) {
@@ -53,7 +55,7 @@ func TestSoakRunsAndLeavesNothing(t *testing.T) {
 	cfg.Duration, cfg.Every, cfg.Churn, cfg.RTT, cfg.Rate = 10*time.Minute, 100*time.Millisecond, 20*time.Millisecond, 10*time.Millisecond, 5e5
 	s, err := New(cfg, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testneed.Patience)
 	defer cancel()
 	res, err := s.Run(ctx, func(now Sample) {
 		if now.Arrived > 100 && now.Flows > 3 {
@@ -64,5 +66,5 @@ func TestSoakRunsAndLeavesNothing(t *testing.T) {
 	last := res.Samples[len(res.Samples)-1]
 	require.NotZero(t, last.Lanes)
 	require.NotZero(t, last.Heap)
-	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before+1 }, time.Minute, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before+1 }, testneed.Patience, 5*time.Millisecond)
 }

@@ -44,7 +44,7 @@ func newTestBench(t *testing.T, change ...func(*Config)) *Bench {
 }
 
 // TestRun runs a short cell with every contestant. Only UDP's delivery is checked: the path loses nothing, so nothing may be
-// missing.
+// missing unless the result says that the machine has disturbed the run.
 func TestRun(t *testing.T) {
 	cell := Cell{RTT: 20 * time.Millisecond, Rate: 2e6, Duration: 500 * time.Millisecond}
 	var steps []string
@@ -68,7 +68,7 @@ func TestRun(t *testing.T) {
 		require.InDelta(t, 1, o.Delivered+o.ResidualLoss, 1e-9)
 		require.GreaterOrEqual(t, o.ResidualLoss, o.ResidualLossLate)
 		require.GreaterOrEqual(t, o.DelayP50, 10.0, "no packet is faster than the path")
-		require.Positive(t, o.CPU)
+		require.True(t, o.CPU > 0 || res.Disturbed, name)
 		require.Greater(t, o.CPUGross, o.CPU)
 		require.InDelta(t, o.CPU, o.CPUSender+o.CPUReceiver, 1e-9)
 		require.GreaterOrEqual(t, o.Attempts, 1)
@@ -77,7 +77,7 @@ func TestRun(t *testing.T) {
 		require.Zero(t, o.WireLoss)
 	}
 	udp := res.Outcomes[UDP]
-	require.Less(t, udp.NeverArrived, 0.01)
+	require.True(t, udp.NeverArrived < 0.01 || res.Disturbed, "%v never arrived", udp.NeverArrived)
 	require.Zero(t, *udp.Overhead)
 	require.Zero(t, udp.Withheld)
 

@@ -87,7 +87,7 @@ func TestAddresses(t *testing.T) {
 		_, err := conns[i].WriteToUDPAddrPort([]byte("hello"), netip.AddrPortFrom(n.Host(to).Addr(), 7000))
 		require.NoError(t, err)
 		next := conns[(i+1)%3]
-		require.NoError(t, next.SetReadDeadline(time.Now().Add(20*time.Second)))
+		require.NoError(t, next.SetReadDeadline(time.Now().Add(testneed.Patience)))
 		_, from, err := next.ReadFromUDPAddrPort(b)
 		require.NoError(t, err)
 		require.Equal(t, n.Hosts()[i].Addr(), from.Addr())
@@ -102,7 +102,7 @@ func TestReaddress(t *testing.T) {
 	phone := sockets(t, n, "phone")[0]
 	_, err := server.WriteToUDPAddrPort([]byte("hello"), netip.AddrPortFrom(moved, 7000))
 	require.NoError(t, err)
-	require.NoError(t, phone.SetReadDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(t, phone.SetReadDeadline(time.Now().Add(testneed.Patience)))
 	_, _, err = phone.ReadFromUDPAddrPort(make([]byte, 16))
 	require.NoError(t, err)
 }
@@ -171,13 +171,13 @@ func TestBlockPartitionHeal(t *testing.T) {
 	}
 	read := func(at int) string {
 		b := make([]byte, 100)
-		require.NoError(t, c[at].SetReadDeadline(time.Now().Add(10*time.Second)))
+		require.NoError(t, c[at].SetReadDeadline(time.Now().Add(testneed.Patience)))
 		k, err := c[at].Read(b)
 		require.NoError(t, err)
 		return string(b[:k])
 	}
 	blocked := func(from, to string, want uint64) {
-		require.Eventually(t, func() bool { return n.Stats(from, to).Blocked == want }, time.Minute, 5*time.Millisecond)
+		require.Eventually(t, func() bool { return n.Stats(from, to).Blocked == want }, testneed.Patience, 5*time.Millisecond)
 	}
 	require.NoError(t, n.Block("a", "b"))
 	send(0, 1, "lost")
@@ -210,5 +210,5 @@ func TestBlockPartitionHeal(t *testing.T) {
 	require.Error(t, n.Set("a", "b", testnet.Link{Loss: 2}))
 	_, err := c[0].WriteTo([]byte("x"), &net.UDPAddr{IP: net.IPv4(10, 77, 5, 5), Port: 1})
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return n.Unrouted() > 0 }, time.Minute, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return n.Unrouted() > 0 }, testneed.Patience, 5*time.Millisecond)
 }
