@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // mediaPair returns both ends of a media connection between two nodes, which may or may not offer direct media.
@@ -30,7 +31,7 @@ func mediaPair(t *testing.T, dialDirect, acceptDirect bool) (dialled, accepted M
 		require.NoError(t, err)
 		cfg := meshnet.DefaultConfig()
 		cfg.Listen = netip.MustParseAddrPort("127.0.0.1:0")
-		cfg.Direct = direct
+		cfg.Direct, cfg.HandshakeTimeout, cfg.IdleTimeout = direct, testneed.Patience, testneed.Patience
 		nw, err := meshnet.New(cfg, identity, nil, linktest.Quiet(), nil)
 		require.NoError(t, err)
 		over := Over(nw)
@@ -43,7 +44,7 @@ func mediaPair(t *testing.T, dialDirect, acceptDirect bool) (dialled, accepted M
 		n.HandleMedia(func(c MediaConn) { got <- c; <-c.Done() })
 	})
 	_, a := start("a", dialDirect, func(Network) {})
-	limit, stop := context.WithTimeout(ctx, 10*time.Second)
+	limit, stop := context.WithTimeout(ctx, testneed.Patience)
 	defer stop()
 	dialled, err = a.DialMedia(limit, b.LocalAddr(), "b")
 	require.NoError(t, err)
@@ -59,7 +60,7 @@ func mediaPair(t *testing.T, dialDirect, acceptDirect bool) (dialled, accepted M
 func TestMediaCarriage(t *testing.T) {
 	for _, tc := range []struct{ dial, accept bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
 		x, y := mediaPair(t, tc.dial, tc.accept)
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testneed.Patience)
 		for _, pair := range [][2]MediaConn{{x, y}, {y, x}} {
 			from, to := pair[0], pair[1]
 			u, ok := from.(interface{ Unlimited() bool })

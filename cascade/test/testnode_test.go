@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 const ms = time.Millisecond
@@ -62,7 +63,7 @@ func startTestNode(t *testing.T, h *linktest.Hub, id mesh.NodeID, change ...func
 		})
 	}
 	t.Cleanup(s.stop)
-	require.Eventually(t, c.Inspect().Running, time.Minute, time.Millisecond)
+	require.Eventually(t, c.Inspect().Running, testneed.Patience, time.Millisecond)
 	return s
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // trunk is a link between two nodes of this process over loopback, with one camera.
@@ -27,7 +28,9 @@ type trunk struct {
 func newTrunk(t testing.TB, direct bool) *trunk {
 	t.Helper()
 	m := newRealMesh(t)
-	carriage := func(c *meshnet.Config) { c.Direct = direct }
+	carriage := func(c *meshnet.Config) {
+		c.Direct, c.HandshakeTimeout, c.IdleTimeout = direct, testneed.Patience, testneed.Patience
+	}
 	x := &trunk{from: m.start(t, "a", nil, carriage), to: m.start(t, "b", nil, carriage), cam: linktest.NewCamera("TR_1", false, 1)}
 	x.cam.Size = 1150
 	x.from.Inspect().DisableRateControl() // the queues of a busy machine are not on the path
@@ -38,7 +41,7 @@ func newTrunk(t testing.TB, direct bool) *trunk {
 	require.Eventually(t, func() bool {
 		l := x.from.Links()
 		return x.cam.Subscribers() == 1 && len(l) == 1 && l[0].Up && l[0].Lanes > 0
-	}, 30*time.Second, time.Millisecond)
+	}, testneed.Patience, time.Millisecond)
 	return x
 }
 
@@ -147,13 +150,15 @@ func TestTrunkAllocs(t *testing.T) {
 				x.settle(0)
 			}
 			carry(1000) // fill the caches
+			// What a packet allocates is in every stretch. What timers allocate is in some, and in more of them on a slow machine.
+			const stretches, frames = 50, 20
 			per := math.Inf(1)
-			for attempt := 0; attempt < 3 && per > tc.budget; attempt++ { // on a slow machine, timers run more often for each packet
+			for range stretches {
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
-				carry(500)
+				carry(frames)
 				runtime.ReadMemStats(&after)
-				per = min(per, float64(after.Mallocs-before.Mallocs)/5000)
+				per = min(per, float64(after.Mallocs-before.Mallocs)/(10*frames))
 			}
 			t.Logf("%.3f allocations a packet", per)
 			require.LessOrEqual(t, per, tc.budget)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -50,6 +52,7 @@ func diagnose(t *testing.T, n *testhosts.Node, env ...string) (map[string]api.Fi
 
 // The doctor finds no problems with a healthy node, running or stopped, and the mesh does not notice the doctor.
 func TestDoctorHealthy(t *testing.T) {
+	t.Parallel()
 	net := testhosts.New(t)
 	first := net.Host("eu", "eth0@world 203.0.113.10/24").Start(nil)
 	second := net.Host("us", "eth0@world 203.0.113.20/24").Start(nil)
@@ -64,7 +67,7 @@ func TestDoctorHealthy(t *testing.T) {
 			checks = append(checks, "mesh")
 		}
 		for _, check := range checks {
-			require.Equal(t, api.FindingOK, found[check].State, "%s, running: %v", check, running)
+			require.Equal(t, api.FindingOK, found[check].State, "%s, running: %v, findings: %v", check, running, found)
 		}
 	}
 	_, status := first.Get("/v1/edges")
@@ -74,6 +77,7 @@ func TestDoctorHealthy(t *testing.T) {
 
 // Every problem that prevents calls is reported by its own check.
 func TestDoctorFindsWhatIsWrong(t *testing.T) {
+	t.Parallel()
 	net := testhosts.New(t)
 	net.Host("eu", "eth0@world 203.0.113.10/24").Start(nil)
 	host := net.Host("us", "eth0@world 203.0.113.20/24 mtu 1280")
@@ -177,7 +181,9 @@ func TestDoctorClock(t *testing.T) {
 			for i, ahead := range tt.others {
 				seeds = append(seeds, startClock(t, ca, mesh.NodeID("eu-"+string(rune('a'+i))), ahead))
 			}
-			requireFindings(t, stoppedNode(t, ca, "ws://localhost:7880", seeds), tt.want)
+			web := httptest.NewServer(http.NotFoundHandler())
+			defer web.Close()
+			requireFindings(t, stoppedNode(t, ca, "ws://"+web.Listener.Addr().String(), seeds), tt.want)
 		})
 	}
 }

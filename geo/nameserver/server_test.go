@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func run(t *testing.T, s *Server) {
@@ -34,7 +35,7 @@ func TestRealQuestions(t *testing.T) {
 	s := newServer(t, func() []geo.Edge { return many })
 	run(t, s)
 	for _, network := range []string{"udp", "tcp"} {
-		c := dns.Client{Net: network, Timeout: 20 * time.Second}
+		c := dns.Client{Net: network, Timeout: testneed.Patience}
 		m, _, err := c.Exchange(question("call.example.org.", dns.TypeA), s.Addr().String())
 		require.NoError(t, err)
 		require.Len(t, m.Answer, maxAddresses)
@@ -123,5 +124,5 @@ func TestFloodIsNotAnsweredAtLength(t *testing.T) {
 				return true
 			}
 		}
-	}, 30*time.Second, time.Millisecond)
+	}, testneed.Patience, time.Millisecond)
 }

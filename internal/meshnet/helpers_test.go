@@ -12,9 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
-const patience = 10 * time.Second
+const patience = testneed.Patience
 
 func testCA(t testing.TB) *CA {
 	t.Helper()
@@ -35,6 +36,7 @@ func testIdentity(t testing.TB, ca *CA, id mesh.NodeID) *Identity {
 func testConfig() Config {
 	cfg := DefaultConfig()
 	cfg.Listen = netip.MustParseAddrPort("127.0.0.1:0")
+	cfg.HandshakeTimeout, cfg.IdleTimeout = patience, patience
 	return cfg
 }
 

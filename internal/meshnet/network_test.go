@@ -109,7 +109,7 @@ func TestListenerRefusesForeignCertificate(t *testing.T) {
 		err = c.Err()
 	}
 	require.ErrorIs(t, err, ErrCertificateRefused)
-	require.Equal(t, 1, failures(b, dirIn, reasonForeignCA))
+	require.Eventually(t, func() bool { return failures(b, dirIn, reasonForeignCA) == 1 }, patience, time.Millisecond)
 	require.Zero(t, accepted(b, ALPNMedia))
 }
 

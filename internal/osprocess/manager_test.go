@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // Verifies the sd_notify(3) messages by which systemd waits for the end of a drain.
@@ -17,7 +19,7 @@ func TestTellManager(t *testing.T) {
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	require.NoError(t, err)
 	defer l.Close()
-	require.NoError(t, l.SetReadDeadline(time.Now().Add(10*time.Second)))
+	require.NoError(t, l.SetReadDeadline(time.Now().Add(testneed.Patience)))
 	heard := func() string {
 		b := make([]byte, 512)
 		n, err := l.Read(b)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func TestCPUTimeGrowsWithWork(t *testing.T) {
@@ -16,14 +18,14 @@ func TestCPUTimeGrowsWithWork(t *testing.T) {
 			runtime.KeepAlive(before)
 		}
 		return CPUTime() > before
-	}, time.Minute, time.Microsecond)
+	}, testneed.Patience, time.Microsecond)
 }
 
 func TestStopEndsAChildInItsOwnGroup(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signal that asks a process to end")
 	}
-	cmd := exec.Command("sleep", "60")
+	cmd := exec.Command("sleep", "600")
 	cmd.SysProcAttr = OwnGroup()
 	require.NoError(t, cmd.Start())
 	require.NoError(t, SetPriority(cmd.Process.Pid, 1))

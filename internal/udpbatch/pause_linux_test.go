@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // The poller accepts the timer and reports each expiry. Otherwise Sleep would silently fall back to Go's timers.
 func TestPauseUsesTheSystemsTimer(t *testing.T) {
 	p := NewPause()
 	defer p.Close()
-	require.NoError(t, p.file.SetReadDeadline(time.Now().Add(10*time.Second)))
+	require.NoError(t, p.file.SetReadDeadline(time.Now().Add(testneed.Patience)))
 	for range 3 {
 		p.length, p.until = time.Millisecond, time.Time{}
 		require.NoError(t, p.raw.Read(p.await))

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // read returns the next n packets.
 func read(t *testing.T, c *net.UDPConn, r *Reader, n int) (out [][]byte, from []netip.AddrPort) {
 	t.Helper()
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(5*time.Second)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testneed.Patience)))
 	for len(out) < n {
 		runs, err := r.Read()
 		require.NoError(t, err)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func socket(t testing.TB, address string) *net.UDPConn {
@@ -24,7 +26,7 @@ func at(c *net.UDPConn) netip.AddrPort { return c.LocalAddr().(*net.UDPAddr).Add
 // arrive reads packets and checks their order, lengths and contents.
 func arrive(t *testing.T, c *net.UDPConn, fill byte, sizes ...int) {
 	t.Helper()
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(5*time.Second)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testneed.Patience)))
 	buf := make([]byte, 2000)
 	for _, size := range sizes {
 		n, _, err := c.ReadFromUDPAddrPort(buf)

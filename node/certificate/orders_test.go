@@ -19,10 +19,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/testacme"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // patience is how long a test waits for an expected event.
-const patience = 3 * time.Minute
+const patience = testneed.Patience
 
 // resolver starts a DNS server that resolves every name to the loopback address, and answers TXT queries from the challenges. It returns
 // the address.

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 
@@ -82,4 +83,4 @@ func srtpTo(c net.PacketConn, bandwidth *bandwidth) *Writer {
 	return o
 }
 
-const patience = time.Minute
+const patience = testneed.Patience

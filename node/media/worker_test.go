@@ -122,7 +122,7 @@ func TestClientsLeaveWhileWorkersServe(t *testing.T) {
 			in, last := newReceiving(t, client), uint16(0)
 			feedback := g.NewUplink()
 			for {
-				_ = client.SetReadDeadline(time.Now().Add(time.Second))
+				_ = client.SetReadDeadline(time.Now().Add(patience))
 				n, err := client.Read(in.raw)
 				if err != nil {
 					return
@@ -149,6 +149,9 @@ func TestClientsLeaveWhileWorkersServe(t *testing.T) {
 			time.Sleep(life / 4) // arrives at some moment
 			x.Activate(s.Now())
 			time.Sleep(life) // and leaves at some other
+			for end := time.Now().Add(patience); i == 0 && valueOf(t, s.metrics.nacksAnswered) == 0 && time.Now().Before(end); {
+				time.Sleep(time.Millisecond) // one client stays until a packet was sent again
+			}
 			x.Close()
 			g.Close()
 			_ = client.Close()

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
-const patience = time.Minute
+const patience = testneed.Patience
 
 func loopback(t testing.TB) *net.UDPConn {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/recording/storage"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
@@ -142,7 +143,7 @@ func TestLiveStreamOutlastsAStall(t *testing.T) {
 	leg := newRecorder(t, job.Store, "001-a")
 	leg.write("v.webm", clipOf(t, "ramp").between(0, 2*time.Second).bytes(t))
 	leg.write(timeline.FileName, lines(began(0), fileEvent(60_000, "ada", timeline.Camera, "v.webm"), timeline.Event{At: 63_000, Type: timeline.Alive}))
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testneed.Patience)
 	defer cancel()
 	results, err := Run(ctx, job, func(p Progress) { require.GreaterOrEqual(t, p.Done, 58*time.Second) })
 	require.NoError(t, err)
