@@ -132,7 +132,7 @@ func awaitTransport(c *connection) {
 	if c.pc.CurrentRemoteDescription() == nil {
 		return
 	}
-	for range 100 {
+	for range 2000 { // a busy machine may leave that goroutine waiting for long
 		if p, err := c.ice.GetRemoteParameters(); err == nil && p.UsernameFragment != "" {
 			return
 		}
