@@ -120,6 +120,8 @@ var allowed = map[string][]string{
 	"cascade/internal/work":     {},
 	"cascade/internal/wire":     {"cascade/internal/stats", "internal/meshpb/cascadepb"},
 
+	"bench/internal/testnode": {"node", "internal/meshnet", "internal/testneed"},
+
 	"calls":             {"calls/call", "calls/peers", "calls/push", "calls/store", "calls/user"},
 	"calls/api":         {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
 	"calls/auth":        {"calls/user"},
