@@ -20,6 +20,7 @@ type Switch struct {
 
 	mu        sync.Mutex
 	endpoints map[netip.AddrPort]*Endpoint // guarded by mu
+	listeners map[netip.AddrPort]*listener // guarded by mu
 	fallback  Link                         // guarded by mu
 	links     map[direction]Link           // guarded by mu; overrides fallback
 	paths     map[direction]*path          // guarded by mu
@@ -36,6 +37,7 @@ func NewSwitch(seed uint64) *Switch {
 	s := &Switch{
 		seed:      seed,
 		endpoints: make(map[netip.AddrPort]*Endpoint),
+		listeners: make(map[netip.AddrPort]*listener),
 		links:     make(map[direction]Link),
 		paths:     make(map[direction]*path),
 		blocked:   make(map[direction]struct{}),
@@ -58,8 +60,7 @@ func (s *Switch) Listen(addr netip.AddrPort) (*Endpoint, error) {
 	}
 	if addr.Port() == 0 {
 		for range 16384 {
-			try := netip.AddrPortFrom(addr.Addr(), s.nextPort)
-			s.nextPort = max(s.nextPort+1, 49152)
+			try := netip.AddrPortFrom(addr.Addr(), s.nextPortLocked())
 			if _, taken := s.endpoints[try]; !taken {
 				addr = try
 				break
@@ -237,6 +238,13 @@ func (s *Switch) arrive(d *datagram) {
 		return
 	}
 	d.release()
+}
+
+// nextPortLocked returns the dynamic ports (RFC 6335 §6) in turn.
+func (s *Switch) nextPortLocked() uint16 {
+	port := s.nextPort
+	s.nextPort = max(port+1, 49152)
+	return port
 }
 
 func (s *Switch) pathLocked(d direction) *path {
