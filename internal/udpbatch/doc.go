@@ -11,6 +11,7 @@
 //
 //   - [NewWriter] on a socket, which may have other users; [Writer.Write].
 //   - [NewReader] on a socket that has no other reader; [Reader.Read], or [Reader.Await] and [Reader.Take]; [Reader.Run].
+//   - [NewPlainWriter] and [NewPlainReader] do the same packet by packet, on any packet connection.
 //   - [NewPause] for the time in which packets accumulate.
 //   - [Listen] opens sockets that share an address. [NewQuiet] opens sockets that are read and written instead of those.
 //

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pause lets a goroutine sleep between two reads of a socket. It is owned by that goroutine.
+// Pause lets a goroutine sleep between two reads of a socket. It is owned by that goroutine. The zero Pause uses Go's timers.
 //
 // It is a timer of the system (timerfd_create(2)) that Go's poller watches. Go's own timers are up to a millisecond late
 // (runtime/netpoll_epoll.go), and ten or more during a garbage collection: processors that mark while they are idle look at the poller, but
