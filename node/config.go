@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -62,6 +63,8 @@ type Config struct {
 	Webhooks []Webhook
 	// Checks sets how often the node checks itself. For tests.
 	Checks Checks
+	// Host is an emulated machine whose ports take the place of the system's, for the mesh, HTTP and media. For tests.
+	Host *testnet.Host
 }
 
 // Checks contains the intervals at which a node checks itself. Zero selects the default.

@@ -52,8 +52,7 @@ func (s *clientServers) run(ctx context.Context) error { return serveHTTP(ctx, s
 
 // buildHTTP binds the HTTP port and routes requests to signalling, the API, reachability checks, ACME challenges or the web page.
 func (n *Node) buildHTTP() (err error) {
-	lc := net.ListenConfig{}
-	if n.servers.listener, err = lc.Listen(context.Background(), "tcp", n.cfg.HTTP.Listen.String()); err != nil {
+	if n.servers.listener, err = n.cfg.listenTCP(n.cfg.HTTP.Listen); err != nil {
 		return fmt.Errorf("node: http.listen: %w (is another program using the port?)", err)
 	}
 	n.servers.listener = rawtcp.Listen(n.servers.listener)

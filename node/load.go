@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 // maxVoterLinks limits the links kept open to the ownership group.
@@ -25,7 +24,7 @@ func (n *Node) runLoad(ctx context.Context) error {
 	tick, load := time.NewTicker(tickInterval), time.NewTicker(loadInterval)
 	defer tick.Stop()
 	defer load.Stop()
-	usage, links := newCPUMeter(), voterLinks{}
+	usage, links := newCPUMeter(n.cfg.cpuTime), voterLinks{}
 	for {
 		select {
 		case <-tick.C:
@@ -83,14 +82,15 @@ func (n *Node) publishLoad(cpu float64) {
 
 // cpuMeter measures the share of all processors that this process uses between two calls of share.
 type cpuMeter struct {
+	read func() time.Duration
 	at   time.Time
 	used time.Duration
 }
 
-func newCPUMeter() *cpuMeter { return &cpuMeter{time.Now(), osprocess.CPUTime()} }
+func newCPUMeter(read func() time.Duration) *cpuMeter { return &cpuMeter{read, time.Now(), read()} }
 
 func (m *cpuMeter) share() float64 {
-	now, used := time.Now(), osprocess.CPUTime()
+	now, used := time.Now(), m.read()
 	elapsed := now.Sub(m.at)
 	share := float64(used-m.used) / float64(elapsed) / float64(runtime.GOMAXPROCS(0))
 	m.at, m.used = now, used

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"net/http"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -125,6 +126,9 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	var err error
 	if n.audit, err = audit.New(cfg.ID, cfg.Audit, log, reg); err != nil {
 		return nil, err
+	}
+	if cfg.Host != nil {
+		cfg.Trace.Client = &http.Client{Transport: &http.Transport{DialContext: cfg.dialer(), DisableKeepAlives: true}}
 	}
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
@@ -247,8 +251,12 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	}
 	n.buildSurvey()
 	n.checker = reachability.New(n.mesh, n.log)
+	n.checker.Dial = n.cfg.dialer()
 	sc := n.cfg.sfm()
 	sc.Awaits = n.checker.Awaits
+	if err = n.cfg.emulateMedia(&sc); err != nil {
+		return err
+	}
 	if n.sfm, err = sfm.New(sc, n.log, reg); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ type Config struct {
 	URL string
 	// Sample is the fraction of joins that are traced, 0 to 1.
 	Sample float64
+	// Client sends the spans. If nil, the exporter makes its own, by the OTEL_EXPORTER_OTLP variables.
+	Client *http.Client
 }
 
 // Validate returns all problems of the configuration.
@@ -55,7 +58,7 @@ func New(cfg Config, node mesh.NodeID, region mesh.Region, version string, log *
 	if cfg.URL == "" {
 		return nil, nil //nolint:nilnil // a nil Tracer is a good one
 	}
-	exporter, err := otlptracehttp.New(context.Background(), otlptracehttp.WithEndpointURL(cfg.URL))
+	exporter, err := otlptracehttp.New(context.Background(), otlptracehttp.WithEndpointURL(cfg.URL), otlptracehttp.WithHTTPClient(cfg.Client))
 	if err != nil {
 		return nil, fmt.Errorf("trace: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -60,6 +61,9 @@ type Network interface {
 
 // Checker tests the addresses of other nodes, and requests tests of its own. It is safe for concurrent use.
 type Checker struct {
+	// Dial connects to the addresses under test. Set it before the network runs. Nil: a net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
 	net        Network
 	log        *slog.Logger
 	probeSlots chan struct{}
@@ -177,6 +181,7 @@ func (c *Checker) serve(peer mesh.NodeID, s *meshnet.Stream) {
 	}
 	tries, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	v.dialer = c.Dial
 	_ = meshnet.WriteMessage(s, v.run(tries)) // an error means that the peer no longer waits
 }
 

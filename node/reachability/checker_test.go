@@ -107,9 +107,9 @@ func TestTryMediaPorts(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	tcp := netip.MustParseAddrPort(l.Addr().String())
-	require.Equal(t, open, tryTCP(t.Context(), tcp))
+	require.Equal(t, open, probe{}.tryTCP(t.Context(), tcp))
 	require.NoError(t, l.Close())
-	require.Equal(t, refused, tryTCP(t.Context(), tcp))
+	require.Equal(t, refused, probe{}.tryTCP(t.Context(), tcp))
 
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	require.NoError(t, err)

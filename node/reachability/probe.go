@@ -27,6 +27,14 @@ type probe struct {
 	token    Token
 	url      *url.URL // nil: not tested
 	udp, tcp []netip.AddrPort
+	dialer   func(ctx context.Context, network, address string) (net.Conn, error) // nil: a net.Dialer
+}
+
+func (p probe) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if p.dialer != nil {
+		return p.dialer(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
 // run tests all addresses concurrently.
@@ -43,7 +51,7 @@ func (p probe) run(ctx context.Context) *knockpb.Response {
 		}
 		return out
 	}
-	res.Udp, res.Tcp = each(p.udp, p.tryUDP), each(p.tcp, tryTCP)
+	res.Udp, res.Tcp = each(p.udp, p.tryUDP), each(p.tcp, p.tryTCP)
 	wg.Wait()
 	return res
 }
@@ -53,7 +61,7 @@ func (p probe) tryURL(ctx context.Context) *knockpb.Finding {
 	var mu sync.Mutex // the addresses of a name are dialled concurrently
 	out := new(knockpb.Finding)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		c, err := p.dial(ctx, network, address)
 		var failed *net.OpError
 		mu.Lock()
 		defer mu.Unlock()
@@ -113,8 +121,8 @@ func errorState(err error) knockpb.State {
 }
 
 // tryTCP only tests whether the port accepts connections. The other tests identify the node.
-func tryTCP(ctx context.Context, to netip.AddrPort) knockpb.State {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
+func (p probe) tryTCP(ctx context.Context, to netip.AddrPort) knockpb.State {
+	c, err := p.dial(ctx, "tcp", to.String())
 	if err != nil {
 		return errorState(err)
 	}
@@ -153,7 +161,7 @@ func Answer(pc net.PacketConn, awaits func(Token) bool) {
 
 // tryUDP sends binding requests until one is answered.
 func (p probe) tryUDP(ctx context.Context, to netip.AddrPort) knockpb.State {
-	c, err := new(net.Dialer).DialContext(ctx, "udp", to.String())
+	c, err := p.dial(ctx, "udp", to.String())
 	if err != nil {
 		return errorState(err)
 	}

@@ -3,6 +3,7 @@ package sfm
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"time"
 
@@ -27,6 +28,10 @@ type Config struct {
 	// Awaits reports whether to answer a STUN binding request that belongs to no client, by its transaction ID. It
 	// serves reachability checks of the media port. The goroutines that read the sockets call it. Nil answers none.
 	Awaits func(transaction [12]byte) bool
+	// UDPConn and TCPListener take the place of the system's sockets, for an emulated network. Listen must hold their
+	// address. They are closed like the sockets. Default nil.
+	UDPConn     net.PacketConn
+	TCPListener net.Listener
 	// ICEDisconnectedTimeout is the silence after which a client counts as disconnected. Default 5 s.
 	ICEDisconnectedTimeout time.Duration
 	// ICEFailedTimeout is the further silence after which it counts as failed. Default 15 s.
@@ -71,7 +76,7 @@ func DefaultConfig() Config {
 func (c Config) transport() transport.Config {
 	return transport.Config{
 		UDPPort: c.UDPPort, TCPPort: c.TCPPort, Listen: c.Listen, Advertised: c.Advertised,
-		Exclude: c.Exclude, IncludeLoopback: c.IncludeLoopback, Awaits: c.Awaits,
+		Exclude: c.Exclude, IncludeLoopback: c.IncludeLoopback, Awaits: c.Awaits, UDPConn: c.UDPConn, TCPListener: c.TCPListener,
 	}
 }
 

@@ -46,12 +46,19 @@ func (e *Endpoint) connect(t Target, from api) (*connection, error) {
 	} else {
 		c.keys.attach(&from.settings)
 	}
+	emulated := e.sfm.cfg.UDPConn != nil
+	from.settings.DisableCloseByDTLS(emulated)
 	api := from.newAPI(e.sfm.sockets, c)
 	pc, err := e.sfm.newPeerConnection(api)
 	if err != nil {
 		return nil, err
 	}
 	c.pc, c.dtls, c.ice, c.api = pc, pc.SCTP().Transport(), pc.SCTP().Transport().ICETransport(), api
+	if emulated {
+		// When the client closes, Pion closes too, and holds a mutex for 200 ms that the reader of data channels still
+		// needs. A virtual clock stands still while a goroutine waits for a mutex, so here the reader ends first.
+		pc.SCTP().OnClose(func(error) { _ = pc.Close() })
+	}
 	c.ice.OnSelectedCandidatePairChange(func(*webrtc.ICECandidatePair) {
 		e.post(func() { e.updateDestination(c) })
 	})

@@ -24,6 +24,9 @@ const selfCallID = "self-call"
 // CallSelf makes a call to this node as a client would, over the loopback address: it connects to the media port, publishes a microphone
 // and receives it back. It returns nil when the first packet has returned, or the step that had not succeeded when ctx ended.
 func (s *SFM) CallSelf(ctx context.Context) error {
+	if s.cfg.UDPConn != nil {
+		return errors.New("sfm: an emulated network has no loopback address")
+	}
 	pc, microphone, err := s.newSelfCaller()
 	if err != nil {
 		return fmt.Errorf("sfm: client for the node's call to itself: %w", err)

@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 )
 
@@ -24,6 +25,10 @@ type Config struct {
 	// Awaits reports whether to answer a STUN binding request that belongs to no client, by its transaction ID. It
 	// serves reachability checks of the media port. The goroutines that read the sockets call it. Nil answers none.
 	Awaits func(transaction [12]byte) bool
+	// UDPConn and TCPListener take the place of the system's sockets, for an emulated network. Listen must hold their
+	// address. They are closed like the sockets. Default nil.
+	UDPConn     net.PacketConn
+	TCPListener net.Listener
 }
 
 // Validate returns every problem of the configuration, joined.

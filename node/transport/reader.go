@@ -30,13 +30,22 @@ const manyRuns = 4
 // Often the packet that wakes it is a report, or audio that is not forwarded. Once a batch has packets for clients,
 // reader collects more until the first of them has waited for MaxGather, and then has the workers send them all.
 type reader struct {
-	*udpbatch.Reader
+	packetReader
 	socket   *Socket
 	flusher  *Flusher
 	pause    *udpbatch.Pause
 	stamped  bool                            // the system provides arrival times
 	lookedAt time.Duration                   // when the socket was last read
 	runs     [udpbatch.ReadRuns]udpbatch.Run // of the latest read
+}
+
+// packetReader is a udpbatch.Reader or a udpbatch.PlainReader.
+type packetReader interface {
+	Stamp() bool
+	Await() error
+	Take() (int, error)
+	More() bool
+	Run(i int) udpbatch.Run
 }
 
 // Flusher connects the readers with the workers, so that packets are sent as soon as a batch was read.
@@ -49,7 +58,10 @@ type Flusher struct {
 
 // run reads until the socket is closed.
 func (r *reader) run() {
-	r.stamped, r.pause = r.Stamp(), udpbatch.NewPause()
+	r.stamped, r.pause = r.Stamp(), new(udpbatch.Pause)
+	if r.socket.plain == nil { // an emulated network may have a virtual clock, which the system's timers do not follow
+		r.pause = udpbatch.NewPause()
+	}
 	defer r.pause.Close()
 	many, late := false, false
 	for {

@@ -28,7 +28,7 @@ func TestMediaReader(t *testing.T) {
 			s.readers, socket = q.Readers, q
 		}
 		ended, start := make(chan struct{}), time.Now()
-		r := reader{Reader: s.readers[0], socket: s, flusher: &Flusher{
+		r := reader{packetReader: s.readers[0], socket: s, flusher: &Flusher{
 			Now: func() time.Duration { return time.Since(start) }, HasReady: func() bool { return false }, Flush: func() {},
 		}}
 		go func() {
@@ -78,7 +78,7 @@ func TestMediaReaderGathers(t *testing.T) {
 			hurried++
 			require.Zero(t, p.Gathering.Load())
 		}
-		r := reader{Reader: s.readers[0], socket: s, flusher: p, pause: new(udpbatch.Pause), lookedAt: time.Second}
+		r := reader{packetReader: s.readers[0], socket: s, flusher: p, pause: new(udpbatch.Pause), lookedAt: time.Second}
 		if r.stamped = r.Stamp(); !r.stamped {
 			t.Skip("the system does not say when packets came")
 		}
@@ -98,7 +98,7 @@ func TestMediaReaderGathers(t *testing.T) {
 // The arrival time of a packet is when it reached the socket.
 func TestMediaReaderReportsArrivalTimes(t *testing.T) {
 	s, x, start := newTestSocket(t), loopback(t), time.Now()
-	r := reader{Reader: s.readers[0], socket: s, flusher: &Flusher{
+	r := reader{packetReader: s.readers[0], socket: s, flusher: &Flusher{
 		Now: func() time.Duration { return time.Since(start) }, HasReady: func() bool { return true },
 	}}
 	if r.stamped = r.Stamp(); !r.stamped {

@@ -30,13 +30,15 @@ const socketWriteTimeout = 50 * time.Millisecond
 //
 // It also keeps the path of a client in use while that restarts ICE (heldpath.go).
 type Socket struct {
+	bound       netip.AddrPort
 	group       []*net.UDPConn
 	readers     []*udpbatch.Reader // one for each of the group
 	Writers     []*udpbatch.Writer // one for each of the group, used by the worker with that number
 	pionPackets rtpstream.Pool     // memory for packets that wait for Pion
 	heldCount   atomic.Int32       // length of held
 	sessions    *iceSessions
-	relay       *relay // takes the place of the group for relayed clients; otherwise nil
+	relay       *relay         // takes the place of the group for relayed clients; otherwise nil
+	plain       net.PacketConn // takes the place of the group in an emulated network; otherwise nil
 
 	awaits         func(transaction [12]byte) bool // see Config.Awaits; may be nil
 	noSegmentation func()                          // called after a write through a socket without UDP GSO
@@ -68,10 +70,10 @@ type route struct {
 
 // NewSocket wraps sockets that share a port. It does not start to read.
 func NewSocket(group ...*net.UDPConn) (*Socket, error) {
-	s := &Socket{
-		group: group, held: map[addressPair]heldPath{}, byClient: map[addressPair]route{}, noSegmentation: func() {},
-	}
+	s := newSocket()
+	s.group = group
 	for _, c := range group {
+		s.bound = boundAddress(c)
 		w, err := udpbatch.NewWriter(c)
 		if err != nil {
 			return nil, fmt.Errorf("transport: batches to UDP socket: %w", err)
@@ -86,17 +88,36 @@ func NewSocket(group ...*net.UDPConn) (*Socket, error) {
 	return s, nil
 }
 
+// newPlainSocket wraps a packet connection that is no socket of the system.
+func newPlainSocket(c net.PacketConn) *Socket {
+	s := newSocket()
+	s.bound, s.plain = boundAddress(c), c
+	return s
+}
+
+func newSocket() *Socket {
+	return &Socket{held: map[addressPair]heldPath{}, byClient: map[addressPair]route{}, noSegmentation: func() {}}
+}
+
+func boundAddress(c net.PacketConn) netip.AddrPort {
+	bound, _ := c.LocalAddr().(*net.UDPAddr)
+	return bound.AddrPort()
+}
+
 // Writer returns the socket of the i-th worker. All workers share one where the system does not support several sockets
 // on a port.
 func (s *Socket) Writer(i int) *udpbatch.Writer { return s.Writers[i%len(s.Writers)] }
 
 // Segments reports whether the i-th worker may write several packets of one size as one message.
-func (s *Socket) Segments(i int) bool { return s.relay == nil && s.Writer(i).Segments() }
+func (s *Socket) Segments(i int) bool { return len(s.Writers) > 0 && s.Writer(i).Segments() }
 
 // Write sends messages through the socket of the i-th worker, and waits up to socketWriteTimeout for room in it.
 func (s *Socket) Write(i int, ms []udpbatch.Message) (sent int, err error) {
 	if s.relay != nil {
 		return s.relay.write(ms), nil
+	}
+	if s.plain != nil {
+		return udpbatch.NewPlainWriter(s.plain).Write(ms, socketWriteTimeout)
 	}
 	by := s.Writer(i)
 	sent, err = by.Write(ms, socketWriteTimeout)
@@ -150,8 +171,7 @@ func (s *Socket) local(at netip.Addr) netip.Addr {
 	if at.IsValid() {
 		return at
 	}
-	bound, _ := s.group[0].LocalAddr().(*net.UDPAddr)
-	return bound.AddrPort().Addr().Unmap()
+	return s.bound.Addr().Unmap()
 }
 
 // port returns the media port.
@@ -159,8 +179,7 @@ func (s *Socket) port() int {
 	if s.relay != nil {
 		return s.relay.sockets.udpPort
 	}
-	bound, _ := s.group[0].LocalAddr().(*net.UDPAddr)
-	return bound.Port
+	return int(s.bound.Port())
 }
 
 // answerExpected answers a binding request (RFC 8489 §7.3.1) that Config.Awaits expects.

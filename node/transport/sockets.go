@@ -72,11 +72,7 @@ func Open(cfg Config, log *slog.Logger, pion logging.LoggerFactory) (*Sockets, e
 	if cfg.TCPPort < 0 {
 		return s, nil
 	}
-	host := ""
-	if len(cfg.Listen) == 1 {
-		host = cfg.Listen[0].String()
-	}
-	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(cfg.TCPPort)))
+	listener, err := cfg.listenTCP()
 	if err != nil {
 		return fail(fmt.Errorf("transport: listen for media on TCP port %d: %w", cfg.TCPPort, err))
 	}
@@ -90,6 +86,18 @@ func Open(cfg Config, log *slog.Logger, pion logging.LoggerFactory) (*Sockets, e
 	s.tcp = tcp
 	s.close = append(s.close, tcp.Close)
 	return s, nil
+}
+
+// listenTCP opens the TCP port.
+func (c Config) listenTCP() (net.Listener, error) {
+	if c.TCPListener != nil {
+		return c.TCPListener, nil
+	}
+	host := ""
+	if len(c.Listen) == 1 {
+		host = c.Listen[0].String()
+	}
+	return new(net.ListenConfig).Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(c.TCPPort)))
 }
 
 // listenEverywhere opens sockets for all current and future addresses of the machine.
@@ -124,6 +132,11 @@ func (s *Sockets) listenEach(cfg Config, log *slog.Logger) error {
 // listen opens the sockets of an address. For the unspecified address it returns errors.ErrUnsupported if the system
 // does not report the destination address of packets.
 func (s *Sockets) listen(a netip.Addr, cfg Config, log *slog.Logger) error {
+	if cfg.UDPConn != nil {
+		s.close = append(s.close, cfg.UDPConn.Close)
+		s.add(a, newPlainSocket(cfg.UDPConn), cfg)
+		return nil
+	}
 	group, err := udpbatch.Listen(netip.AddrPortFrom(a, uint16(s.udpPort)), runtime.GOMAXPROCS(0))
 	if err != nil {
 		return fmt.Errorf("transport: listen for media on UDP %s: %w", netip.AddrPortFrom(a, uint16(s.udpPort)), err)
@@ -134,14 +147,10 @@ func (s *Sockets) listen(a netip.Addr, cfg Config, log *slog.Logger) error {
 		_ = conn.SetWriteBuffer(socketBuffer)
 		s.close = append(s.close, conn.Close)
 	}
-	if local, ok := group[0].LocalAddr().(*net.UDPAddr); ok {
-		s.udpPort = local.Port
-	}
 	socket, err := NewSocket(group...)
 	if err != nil {
 		return err
 	}
-	socket.sessions, socket.awaits, socket.noSegmentation = s.sessions, cfg.Awaits, s.noSegmentation
 	if quiet, err := udpbatch.NewQuiet(group, socketBuffer); err == nil {
 		socket.readers, socket.Writers = quiet.Readers, quiet.Writers
 		s.close = append(s.close, quiet.Close)
@@ -154,8 +163,14 @@ func (s *Sockets) listen(a netip.Addr, cfg Config, log *slog.Logger) error {
 			return errors.Join(errors.ErrUnsupported, err)
 		}
 	}
-	s.media[a.Unmap()] = socket
+	s.add(a, socket, cfg)
 	return nil
+}
+
+// add makes a socket the one of an address.
+func (s *Sockets) add(a netip.Addr, socket *Socket, cfg Config) {
+	socket.sessions, socket.awaits, socket.noSegmentation = s.sessions, cfg.Awaits, s.noSegmentation
+	s.media[a.Unmap()], s.udpPort = socket, socket.port()
 }
 
 // newPath returns the path to a client that has not sent anything yet. Its source is the address the client was offered
@@ -205,7 +220,10 @@ func (s *Sockets) Read(p *Flusher) {
 	s.flusher = p
 	for _, m := range s.media {
 		for _, r := range m.readers {
-			s.readers.Go((&reader{Reader: r, socket: m, flusher: p}).run)
+			s.readers.Go((&reader{packetReader: r, socket: m, flusher: p}).run)
+		}
+		if m.plain != nil {
+			s.readers.Go((&reader{packetReader: udpbatch.NewPlainReader(m.plain), socket: m, flusher: p}).run)
 		}
 	}
 }
