@@ -19,6 +19,7 @@ import (
 
 // Three machines form a mesh with one issuer and join tokens: no certificate or key is copied.
 func TestMeshFromTokens(t *testing.T) {
+	t.Parallel()
 	ca, err := meshnet.NewCA("test mesh", time.Hour)
 	require.NoError(t, err)
 	dir := t.TempDir()
@@ -39,7 +40,7 @@ func TestMeshFromTokens(t *testing.T) {
 		cfg.Checks.Identity = 100 * time.Millisecond
 		return cfg
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), patience(t))
 	defer cancel()
 
 	cfg := machine("us-east")
@@ -65,7 +66,7 @@ func TestMeshFromTokens(t *testing.T) {
 		seeds, used = []string{cfg.Mesh.Listen.String()}, cfg.Mesh.JoinTokenFile // the next node joins through a node without an issuer
 		require.Eventually(t, func() bool {
 			return len(nodes[len(nodes)-1].gossip.Members()) == len(nodes) && len(nodes[len(nodes)-1].NotReady()) == 0
-		}, patience, 10*time.Millisecond, "%s is not ready", region)
+		}, patience(t), 10*time.Millisecond, "%s is not ready", region)
 	}
 
 	// A token for one use works only once in the whole mesh.
@@ -84,7 +85,7 @@ func TestMeshFromTokens(t *testing.T) {
 		require.Eventually(t, func() bool {
 			_, there := n.gossip.Lookup("eu-west")
 			return !there
-		}, patience, 10*time.Millisecond, "%s still knows a revoked node", n.cfg.ID)
+		}, patience(t), 10*time.Millisecond, "%s still knows a revoked node", n.cfg.ID)
 	}
 	select {
 	case err := <-out:
@@ -96,7 +97,7 @@ func TestMeshFromTokens(t *testing.T) {
 		`"actor":"token:`, `"action":"node.admit","object":"node/eu-west","change":"","outcome":"ok"`, `"change":"via=eu-west","outcome":"token_spent"`,
 		`"action":"token.revoke","object":"token/some other"`, `"actor":"ca","identity":"","address":"","action":"node.revoke","object":"node/eu-west"`,
 	} {
-		require.Eventuallyf(t, func() bool { return strings.Contains(kept.String(), line) }, patience, 10*time.Millisecond,
+		require.Eventuallyf(t, func() bool { return strings.Contains(kept.String(), line) }, patience(t), 10*time.Millisecond,
 			"the audit log of the node with the issuer lacks %s", line)
 	}
 	require.ErrorContains(t, admission.Obtain(ctx, nodes[1].cfg.Admission(), testLogger(t, "eu-west")), "the token is older")

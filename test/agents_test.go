@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -15,22 +14,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/osprocess"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // startAgent runs test/agent with LiveKit's Agents framework, connected to the node.
-func startAgent(t *testing.T, n *testNode, name string) {
+func startAgent(t *testing.T, n *testNode, modules, name string) {
 	t.Helper()
-	if _, err := exec.LookPath("npm"); err != nil {
-		t.Skip("Node.js is missing")
-	}
-	out, err := exec.Command("../scripts/need-agent").Output()
-	require.NoError(t, err, "the packages of test/agent cannot be installed")
 	dir := t.TempDir()
 	source, err := os.ReadFile("agent/agent.mjs")
 	require.NoError(t, err)
 	file := filepath.Join(dir, "agent.mjs")
 	require.NoError(t, os.WriteFile(file, source, 0o600))
-	require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(out)), "node_modules"), filepath.Join(dir, "node_modules")))
+	require.NoError(t, os.Symlink(modules, filepath.Join(dir, "node_modules")))
 	log, err := os.Create(filepath.Join(dir, "log"))
 	require.NoError(t, err)
 	cmd := exec.Command("node", file, "start")
@@ -50,8 +45,15 @@ func startAgent(t *testing.T, n *testNode, name string) {
 
 // An agent of LiveKit's framework is sent for by name, joins a room of another node, and is heard there.
 func TestAgentFrameworkJoinsAndSpeaks(t *testing.T) {
+	testneed.Programs(t, "node")
+	modules, err := filepath.Abs("../.tools/agent/node_modules")
+	require.NoError(t, err)
+	if _, err := os.Stat(filepath.Join(modules, ".package-lock.json")); err != nil {
+		t.Skip("needs the packages of test/agent: scripts/need-agent")
+	}
+	t.Parallel()
 	nodes := startMesh(t, "us-east", "eu-west")
-	startAgent(t, nodes[1], "humming")
+	startAgent(t, nodes[1], modules, "humming")
 	ada := join(t, nodes[0], "agents", "ada", personOptions{silent: true})
 	client := lksdk.NewAgentDispatchServiceClient(nodes[0].http(), testKey, testSecret)
 	d, err := client.CreateDispatch(t.Context(), &livekit.CreateAgentDispatchRequest{Room: "agents", AgentName: "humming"})
@@ -65,12 +67,12 @@ func TestAgentFrameworkJoinsAndSpeaks(t *testing.T) {
 		}
 		job = all.AgentDispatches[0].State.Jobs[0]
 		return true
-	}, patience, 50*time.Millisecond, "no worker has the job")
-	require.Eventually(t, func() bool { return ada.counter(job.State.ParticipantIdentity, "audio").Load() > 50 }, patience, 50*time.Millisecond, "the agent is not heard")
+	}, patience(t), 50*time.Millisecond, "no worker has the job")
+	require.Eventually(t, func() bool { return ada.counter(job.State.ParticipantIdentity, "audio").Load() > 50 }, patience(t), 50*time.Millisecond, "the agent is not heard")
 	agent := ada.GetParticipantByIdentity(job.State.ParticipantIdentity)
 	require.Equal(t, lksdk.ParticipantKind(livekit.ParticipantInfo_AGENT), agent.Kind())
 
 	_, err = client.DeleteDispatch(t.Context(), &livekit.DeleteAgentDispatchRequest{Room: "agents", DispatchId: d.Id})
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return len(ada.GetRemoteParticipants()) == 0 }, patience, 50*time.Millisecond, "the agent stays")
+	require.Eventually(t, func() bool { return len(ada.GetRemoteParticipants()) == 0 }, patience(t), 50*time.Millisecond, "the agent stays")
 }

@@ -46,47 +46,49 @@ func (n *testNode) asUser(t *testing.T, user, method, path, body string) (a call
 
 // A device that has connected while it rings neither gets nor gives media before it accepts, even if it sends.
 func TestDeviceThatRingsIsCutOff(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	us, eu := nodes[0], nodes[1]
-	ctx, cancel := context.WithTimeout(t.Context(), 10*patience)
-	defer cancel()
-	for _, single := range []bool{true, false} {
-		callee := fmt.Sprint("bob-", single)
-		require.Eventually(t, func() bool { return eu.asUser(t, callee, "PUT", "/v1/users/me", "").ID != "" }, patience, 100*time.Millisecond)
-		inbox, _, err := websocket.Dial(ctx, eu.url+"/v1/inbox?device=phone&access_token="+userToken(t, callee), nil)
-		require.NoError(t, err)
-		defer func() { _ = inbox.CloseNow() }()
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		ctx, cancel := context.WithTimeout(t.Context(), 10*patience(t))
+		defer cancel()
+		for _, single := range []bool{true, false} {
+			callee := fmt.Sprint("bob-", single)
+			require.Eventually(t, func() bool { return eu.asUser(t, callee, "PUT", "/v1/users/me", "").ID != "" }, patience(t), 100*time.Millisecond)
+			inbox, _, err := websocket.Dial(ctx, eu.url+"/v1/inbox?device=phone&access_token="+userToken(t, callee), nil)
+			require.NoError(t, err)
+			defer func() { _ = inbox.CloseNow() }()
 
-		c := us.asUser(t, "alice", "POST", "/v1/calls", `{"to":["`+callee+`"]}`)
-		alice := joinWith(t, us, c.Token, "alice", personOptions{})
-		var ring struct{ Prepare callAnswer }
-		require.NoError(t, wsjson.Read(ctx, inbox, &ring))
-		bob := joinWith(t, eu, ring.Prepare.Token, callee, personOptions{single: single})
-		bob.name = bob.LocalParticipant.Identity()
-		guest := join(t, eu, c.Room, "guest", personOptions{silent: true})
-		guest.gets(t, alice)
-		require.NoError(t, alice.LocalParticipant.PublishDataPacket(lksdk.UserData([]byte("secret")), lksdk.WithDataPublishReliable(true)))
-		require.Eventually(t, func() bool { return len(guest.messages()) == 1 }, patience, 10*time.Millisecond)
-		guest.gets(t, alice)
-		require.Zero(t, bob.counter("alice", "audio").Load()+bob.counter("alice", "video").Load()+alice.counter(bob.name, "audio").Load()+int64(len(bob.messages())))
+			c := us.asUser(t, "alice", "POST", "/v1/calls", `{"to":["`+callee+`"]}`)
+			alice := joinWith(t, us, c.Token, "alice", personOptions{})
+			var ring struct{ Prepare callAnswer }
+			require.NoError(t, wsjson.Read(ctx, inbox, &ring))
+			bob := joinWith(t, eu, ring.Prepare.Token, callee, personOptions{single: single})
+			bob.name = bob.LocalParticipant.Identity()
+			guest := join(t, eu, c.Room, "guest", personOptions{silent: true})
+			guest.gets(t, alice)
+			require.NoError(t, alice.LocalParticipant.PublishDataPacket(lksdk.UserData([]byte("secret")), lksdk.WithDataPublishReliable(true)))
+			require.Eventually(t, func() bool { return len(guest.messages()) == 1 }, patience(t), 10*time.Millisecond)
+			guest.gets(t, alice)
+			require.Zero(t, bob.counter("alice", "audio").Load()+bob.counter("alice", "video").Load()+alice.counter(bob.name, "audio").Load()+int64(len(bob.messages())))
 
-		eu.asUser(t, callee, "POST", "/v1/calls/"+c.ID+"/accept", `{"device":"phone","prepared":true}`)
-		bob.gets(t, alice)
-		alice.gets(t, bob)
+			eu.asUser(t, callee, "POST", "/v1/calls/"+c.ID+"/accept", `{"device":"phone","prepared":true}`)
+			bob.gets(t, alice)
+			alice.gets(t, bob)
 
-		allow(t, us, c.Room, "alice", &livekit.ParticipantPermission{Hidden: true})
-		require.Eventually(t, func() bool {
-			before := alice.counter(bob.name, "audio").Load()
-			time.Sleep(300 * time.Millisecond)
-			return alice.counter(bob.name, "audio").Load() == before
-		}, patience, time.Millisecond, "a user who loses the permission to subscribe is not taken for one that rings")
+			allow(t, us, c.Room, "alice", &livekit.ParticipantPermission{Hidden: true})
+			require.Eventually(t, func() bool {
+				before := alice.counter(bob.name, "audio").Load()
+				time.Sleep(300 * time.Millisecond)
+				return alice.counter(bob.name, "audio").Load() == before
+			}, patience(t), time.Millisecond, "a user who loses the permission to subscribe is not taken for one that rings")
 
-		us.asUser(t, "alice", "POST", "/v1/calls/"+c.ID+"/leave", "")
-		require.Equal(t, "completed", eu.asUser(t, callee, "POST", "/v1/calls/"+c.ID+"/leave", "").Outcome)
-		select {
-		case <-guest.left:
-		case <-ctx.Done():
-			t.Fatal("the room has not ended with its call")
+			us.asUser(t, "alice", "POST", "/v1/calls/"+c.ID+"/leave", "")
+			require.Equal(t, "completed", eu.asUser(t, callee, "POST", "/v1/calls/"+c.ID+"/leave", "").Outcome)
+			select {
+			case <-guest.left:
+			case <-ctx.Done():
+				t.Fatal("the room has not ended with its call")
+			}
 		}
-	}
+	})
 }

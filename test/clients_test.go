@@ -34,6 +34,7 @@ func (c connectionTestClient) Candidate(candidate string) {
 
 // A client can test whether its media reaches the node by UDP and by TCP, without joining a room.
 func TestTryConnection(t *testing.T) {
+	t.Parallel()
 	n := startMeshWith(t, func(c *node.Config) { c.Media.TCPPort = int(freePort(t)) }, "eu-west")[0]
 	for _, network := range []webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeTCP4} {
 		t.Run(network.String(), func(t *testing.T) {
@@ -53,14 +54,14 @@ func TestTryConnection(t *testing.T) {
 
 			client := connectionTestClient{make(chan func(*webrtc.PeerConnection) error, 64)}
 			require.NoError(t, n.Try(t.Context(), offer.SDP, client)) // without the client's candidates, like the web page
-			patience := time.After(20 * time.Second)
+			hang := time.After(patience(t))
 			for {
 				select {
 				case tell := <-client.told:
 					require.NoError(t, tell(pc))
 					continue
 				case <-opened:
-				case <-patience:
+				case <-hang:
 					require.Fail(t, "no media gets through", pc.ConnectionState())
 				}
 				break

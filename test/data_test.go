@@ -35,184 +35,194 @@ func (c *dataClient) texts() (out []string) {
 
 // The first message of each participant reaches everybody who has joined before, also on other nodes that open the room at that moment.
 func TestFirstMessageReachesAllRegions(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west", "ap-south")
-	for i := range 2 {
-		room := fmt.Sprint("first", i)
-		people := []*dataClient{joinForData(t, nodes[i%3], room, "alice"), joinForData(t, nodes[(i+1)%3], room, "bob"), joinForData(t, nodes[(i+2)%3], room, "chandra")}
-		for _, p := range people {
-			p.text("from " + p.name)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
+		for i := range 2 {
+			room := fmt.Sprint("first", i)
+			people := []*dataClient{joinForData(t, nodes[i%3], room, "alice"), joinForData(t, nodes[(i+1)%3], room, "bob"), joinForData(t, nodes[(i+2)%3], room, "chandra")}
+			for _, p := range people {
+				p.text("from " + p.name)
+			}
+			for _, p := range people {
+				p.eventually("both other messages", func() bool { return len(p.got["_reliable"]) == 2 })
+			}
 		}
-		for _, p := range people {
-			p.eventually("both other messages", func() bool { return len(p.got["_reliable"]) == 2 })
-		}
-	}
+	})
 }
 
 // A client whose data channel is not open yet does not count as a slow reader: it stays, and gets the latest messages when the channel opens.
 func TestDataBeforeChannelOpens(t *testing.T) {
-	n := startMesh(t, "us-east")[0]
-	const room = "cameras"
-	bob := joinForData(t, n, room, "bob")
-	dora := joinForData(t, n, room, "dora")
-	camera := enterForData(t, n, "camera", token.Grant{RoomJoin: true, Room: room, CanSubscribe: ptr(false)}, true)
-	late := enterForData(t, n, "late", token.Grant{RoomJoin: true, Room: room}, true)
-	const messages = 1500
-	var sent []string
-	for i := range messages {
-		sent = append(sent, fmt.Sprint(i))
-		bob.text(sent[i])
-	}
-	dora.eventually("everything", func() bool { return len(dora.got["_reliable"]) == messages })
-	late.listen()
-	late.eventually("the latest", func() bool {
-		got := late.texts()
-		return len(got) > 0 && got[len(got)-1] == sent[messages-1]
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		const room = "cameras"
+		bob := joinForData(t, n, room, "bob")
+		dora := joinForData(t, n, room, "dora")
+		camera := enterForData(t, n, "camera", token.Grant{RoomJoin: true, Room: room, CanSubscribe: ptr(false)}, true)
+		late := enterForData(t, n, "late", token.Grant{RoomJoin: true, Room: room}, true)
+		const messages = 1500
+		var sent []string
+		for i := range messages {
+			sent = append(sent, fmt.Sprint(i))
+			bob.text(sent[i])
+		}
+		dora.eventually("everything", func() bool { return len(dora.got["_reliable"]) == messages })
+		late.listen()
+		late.eventually("the latest", func() bool {
+			got := late.texts()
+			return len(got) > 0 && got[len(got)-1] == sent[messages-1]
+		})
+		late.note(func() {
+			got := late.texts()
+			require.GreaterOrEqual(t, len(got), 1000)
+			require.Equal(t, sent[messages-len(got):], got)
+		})
+		camera.text("here") // others still receive its messages
+		dora.eventually("the camera", func() bool { return len(dora.got["_reliable"]) == messages+1 })
 	})
-	late.note(func() {
-		got := late.texts()
-		require.GreaterOrEqual(t, len(got), 1000)
-		require.Equal(t, sent[messages-len(got):], got)
-	})
-	camera.text("here") // others still receive its messages
-	dora.eventually("the camera", func() bool { return len(dora.got["_reliable"]) == messages+1 })
 }
 
 // A client that stops reading misses only its own messages. Its media and the data of others are not affected.
 func TestSlowReaderHurtsOnlyItself(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	const room = "files"
-	alice := joinForData(t, nodes[0], room, "alice")
-	slow := joinForData(t, nodes[0], room, "slow")
-	others := []*dataClient{joinForData(t, nodes[0], room, "bob"), joinForData(t, nodes[1], room, "chandra")}
-	camera := join(t, nodes[1], room, "camera", personOptions{})
-	for _, c := range append(others, slow) {
-		alice.eventually(c.name+" is here", func() bool { return alice.people[c.name] != nil })
-		c.eventually("media", func() bool { return c.media.Load() > 100 })
-	}
-	resumeReading := slow.pauseReading()
-	const messages = 500 // 7.5 MB
-	filler := strings.Repeat("x", 15000)
-	number := func(s string) string { return strings.TrimRight(s, "x") }
-	var sent []string
-	for i := range messages {
-		sent = append(sent, fmt.Sprint(i))
-		alice.text(sent[i] + filler)
-	}
-	for _, c := range others {
-		c.eventually("everything", func() bool { return len(c.got["_reliable"]) == messages })
-		c.note(func() {
-			for i, s := range c.texts() {
-				require.Equal(t, sent[i], number(s), c.name)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		const room = "files"
+		alice := joinForData(t, nodes[0], room, "alice")
+		slow := joinForData(t, nodes[0], room, "slow")
+		others := []*dataClient{joinForData(t, nodes[0], room, "bob"), joinForData(t, nodes[1], room, "chandra")}
+		camera := join(t, nodes[1], room, "camera", personOptions{})
+		for _, c := range append(others, slow) {
+			alice.eventually(c.name+" is here", func() bool { return alice.people[c.name] != nil })
+			c.eventually("media", func() bool { return c.media.Load() > 100 })
+		}
+		resumeReading := slow.pauseReading()
+		const messages = 500 // 7.5 MB
+		filler := strings.Repeat("x", 15000)
+		number := func(s string) string { return strings.TrimRight(s, "x") }
+		var sent []string
+		for i := range messages {
+			sent = append(sent, fmt.Sprint(i))
+			alice.text(sent[i] + filler)
+		}
+		for _, c := range others {
+			c.eventually("everything", func() bool { return len(c.got["_reliable"]) == messages })
+			c.note(func() {
+				for i, s := range c.texts() {
+					require.Equal(t, sent[i], number(s), c.name)
+				}
+			})
+		}
+		watched := slow.media.Load()
+		slow.eventually("media", func() bool { return slow.media.Load() > watched+100 })
+
+		resumeReading()
+		slow.eventually("what comes later", func() bool {
+			alice.text("later")
+			got := slow.texts()
+			return len(got) > 0 && got[len(got)-1] == "later"
+		})
+		slow.note(func() {
+			for i, s := range slow.texts() {
+				if number(s) == "later" {
+					require.Greater(t, i, 60, "the messages that it had not read are not lost")
+					break
+				}
+				require.Equal(t, sent[i], number(s), "in order, without a gap")
 			}
 		})
-	}
-	watched := slow.media.Load()
-	slow.eventually("media", func() bool { return slow.media.Load() > watched+100 })
-
-	resumeReading()
-	slow.eventually("what comes later", func() bool {
-		alice.text("later")
-		got := slow.texts()
-		return len(got) > 0 && got[len(got)-1] == "later"
+		require.Empty(t, camera.left)
 	})
-	slow.note(func() {
-		for i, s := range slow.texts() {
-			if number(s) == "later" {
-				require.Greater(t, i, 60, "the messages that it had not read are not lost")
-				break
-			}
-			require.Equal(t, sent[i], number(s), "in order, without a gap")
-		}
-	})
-	require.Empty(t, camera.left)
 }
 
 // A stream of many chunks and a remote call between participants on two nodes arrive complete, in order, and only at their destinations.
 func TestStreamsAndCallsCrossRegions(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	const room = "work"
-	alice, chandra := joinForData(t, nodes[0], room, "alice"), joinForData(t, nodes[1], room, "chandra")
-	others := []*dataClient{joinForData(t, nodes[0], room, "bob"), joinForData(t, nodes[1], room, "dora")}
-	alice.eventually("chandra is here", func() bool { return alice.people["chandra"] != nil })
-	chandra.eventually("alice is here", func() bool { return chandra.people["alice"] != nil })
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		const room = "work"
+		alice, chandra := joinForData(t, nodes[0], room, "alice"), joinForData(t, nodes[1], room, "chandra")
+		others := []*dataClient{joinForData(t, nodes[0], room, "bob"), joinForData(t, nodes[1], room, "dora")}
+		alice.eventually("chandra is here", func() bool { return alice.people["chandra"] != nil })
+		chandra.eventually("alice is here", func() bool { return chandra.people["alice"] != nil })
 
-	sequence := map[*dataClient]uint32{}
-	send := func(from, to *dataClient, p *livekit.DataPacket) {
-		sequence[from]++
-		p.Sequence, p.DestinationIdentities = sequence[from], []string{to.name}
-		b, err := proto.Marshal(p)
-		require.NoError(t, err)
-		require.NoError(t, from.up["_reliable"].Send(b))
-	}
-	packets := func(c *dataClient) (out []*livekit.DataPacket) {
-		for _, b := range c.got["_reliable"] {
-			p := new(livekit.DataPacket)
-			require.NoError(t, proto.Unmarshal(b, p))
-			out = append(out, p)
+		sequence := map[*dataClient]uint32{}
+		send := func(from, to *dataClient, p *livekit.DataPacket) {
+			sequence[from]++
+			p.Sequence, p.DestinationIdentities = sequence[from], []string{to.name}
+			b, err := proto.Marshal(p)
+			require.NoError(t, err)
+			require.NoError(t, from.up["_reliable"].Send(b))
 		}
-		return out
-	}
+		packets := func(c *dataClient) (out []*livekit.DataPacket) {
+			for _, b := range c.got["_reliable"] {
+				p := new(livekit.DataPacket)
+				require.NoError(t, proto.Unmarshal(b, p))
+				out = append(out, p)
+			}
+			return out
+		}
 
-	const chunks = 200
-	file := make([]byte, chunks*15000)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(file)
-	send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamHeader{StreamHeader: &livekit.DataStream_Header{
-		StreamId: "s", Topic: "file", TotalLength: ptr(uint64(len(file))), ContentHeader: &livekit.DataStream_Header_ByteHeader{ByteHeader: &livekit.DataStream_ByteHeader{Name: "x"}},
-	}}})
-	for i := range chunks {
-		send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamChunk{StreamChunk: &livekit.DataStream_Chunk{
-			StreamId: "s", ChunkIndex: uint64(i), Content: file[i*15000 : (i+1)*15000],
+		const chunks = 200
+		file := make([]byte, chunks*15000)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(file)
+		send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamHeader{StreamHeader: &livekit.DataStream_Header{
+			StreamId: "s", Topic: "file", TotalLength: ptr(uint64(len(file))), ContentHeader: &livekit.DataStream_Header_ByteHeader{ByteHeader: &livekit.DataStream_ByteHeader{Name: "x"}},
 		}}})
-	}
-	send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamTrailer{StreamTrailer: &livekit.DataStream_Trailer{StreamId: "s"}}})
-	send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_RpcRequest{RpcRequest: &livekit.RpcRequest{Id: "r", Method: "greet", Payload: "hello"}}})
-
-	chandra.eventually("the stream and the request", func() bool { return len(chandra.got["_reliable"]) == chunks+3 })
-	chandra.note(func() {
-		got := packets(chandra)
-		require.EqualValues(t, len(file), got[0].GetStreamHeader().GetTotalLength())
-		var came []byte
-		for i, p := range got[1 : chunks+1] {
-			require.EqualValues(t, i, p.GetStreamChunk().GetChunkIndex())
-			came = append(came, p.GetStreamChunk().GetContent()...)
+		for i := range chunks {
+			send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamChunk{StreamChunk: &livekit.DataStream_Chunk{
+				StreamId: "s", ChunkIndex: uint64(i), Content: file[i*15000 : (i+1)*15000],
+			}}})
 		}
-		require.True(t, bytes.Equal(file, came))
-		require.Equal(t, "s", got[chunks+1].GetStreamTrailer().GetStreamId())
-		require.Equal(t, "hello", got[chunks+2].GetRpcRequest().GetPayload())
-		require.Equal(t, "alice", got[chunks+2].GetParticipantIdentity())
+		send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamTrailer{StreamTrailer: &livekit.DataStream_Trailer{StreamId: "s"}}})
+		send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_RpcRequest{RpcRequest: &livekit.RpcRequest{Id: "r", Method: "greet", Payload: "hello"}}})
+
+		chandra.eventually("the stream and the request", func() bool { return len(chandra.got["_reliable"]) == chunks+3 })
+		chandra.note(func() {
+			got := packets(chandra)
+			require.EqualValues(t, len(file), got[0].GetStreamHeader().GetTotalLength())
+			var came []byte
+			for i, p := range got[1 : chunks+1] {
+				require.EqualValues(t, i, p.GetStreamChunk().GetChunkIndex())
+				came = append(came, p.GetStreamChunk().GetContent()...)
+			}
+			require.True(t, bytes.Equal(file, came))
+			require.Equal(t, "s", got[chunks+1].GetStreamTrailer().GetStreamId())
+			require.Equal(t, "hello", got[chunks+2].GetRpcRequest().GetPayload())
+			require.Equal(t, "alice", got[chunks+2].GetParticipantIdentity())
+		})
+		send(chandra, alice, &livekit.DataPacket{Value: &livekit.DataPacket_RpcAck{RpcAck: &livekit.RpcAck{RequestId: "r"}}})
+		send(chandra, alice, &livekit.DataPacket{Value: &livekit.DataPacket_RpcResponse{RpcResponse: &livekit.RpcResponse{
+			RequestId: "r", Value: &livekit.RpcResponse_Payload{Payload: "hello yourself"},
+		}}})
+		alice.eventually("the response", func() bool { return len(alice.got["_reliable"]) == 2 })
+		alice.note(func() {
+			got := packets(alice)
+			require.Equal(t, "r", got[0].GetRpcAck().GetRequestId())
+			require.Equal(t, "hello yourself", got[1].GetRpcResponse().GetPayload())
+		})
+		for _, c := range others {
+			c.note(func() { require.Empty(t, c.got["_reliable"], c.name) })
+		}
 	})
-	send(chandra, alice, &livekit.DataPacket{Value: &livekit.DataPacket_RpcAck{RpcAck: &livekit.RpcAck{RequestId: "r"}}})
-	send(chandra, alice, &livekit.DataPacket{Value: &livekit.DataPacket_RpcResponse{RpcResponse: &livekit.RpcResponse{
-		RequestId: "r", Value: &livekit.RpcResponse_Payload{Payload: "hello yourself"},
-	}}})
-	alice.eventually("the response", func() bool { return len(alice.got["_reliable"]) == 2 })
-	alice.note(func() {
-		got := packets(alice)
-		require.Equal(t, "r", got[0].GetRpcAck().GetRequestId())
-		require.Equal(t, "hello yourself", got[1].GetRpcResponse().GetPayload())
-	})
-	for _, c := range others {
-		c.note(func() { require.Empty(t, c.got["_reliable"], c.name) })
-	}
 }
 
 // A slow reader slows down a sender in another region in the same way as a sender on its own node.
 func TestSlowReaderSlowsRemoteSender(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	const room = "far"
-	alice, chandra := joinForData(t, nodes[0], room, "alice"), joinForData(t, nodes[1], room, "chandra")
-	alice.eventually("chandra is here", func() bool { return alice.people["chandra"] != nil })
-	chandra.eventually("alice is here", func() bool { return chandra.people["alice"] != nil })
-	resumeReading := chandra.pauseReading()
-	handle, _ := nodes[0].directory.Open(t.Context(), room, mesh.Room{})
-	defer handle.Close()
-	behind := func() int { return handle.DataBehind("eu-west") }
-	const messages = 200 // 3 MB, of which the client's own buffer holds one
-	for range messages {
-		alice.text(strings.Repeat("x", 15000))
-	}
-	alice.eventually("is held back", func() bool { return behind() > 1<<20 })
-	resumeReading()
-	chandra.eventually("everything", func() bool { return len(chandra.got["_reliable"]) == messages })
-	alice.eventually("is not held back", func() bool { return behind() == 0 })
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		const room = "far"
+		alice, chandra := joinForData(t, nodes[0], room, "alice"), joinForData(t, nodes[1], room, "chandra")
+		alice.eventually("chandra is here", func() bool { return alice.people["chandra"] != nil })
+		chandra.eventually("alice is here", func() bool { return chandra.people["alice"] != nil })
+		resumeReading := chandra.pauseReading()
+		handle, _ := nodes[0].directory.Open(t.Context(), room, mesh.Room{})
+		defer handle.Close()
+		behind := func() int { return handle.DataBehind("eu-west") }
+		const messages = 200 // 3 MB, of which the client's own buffer holds one
+		for range messages {
+			alice.text(strings.Repeat("x", 15000))
+		}
+		alice.eventually("is held back", func() bool { return behind() > 1<<20 })
+		resumeReading()
+		chandra.eventually("everything", func() bool { return len(chandra.got["_reliable"]) == messages })
+		alice.eventually("is not held back", func() bool { return behind() == 0 })
+	})
 }

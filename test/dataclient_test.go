@@ -164,6 +164,7 @@ func (c *dataClient) connection(target livekit.SignalTarget) *webrtc.PeerConnect
 	var se webrtc.SettingEngine
 	se.SetIncludeLoopbackCandidate(true)
 	se.SetNetworkTypes(dataNetworks)
+	networkOf(c.t).attach(&se)
 	silent := &interceptor.Registry{} // without interceptors the client sends no reports about received media
 	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(se), webrtc.WithInterceptorRegistry(silent)).NewPeerConnection(webrtc.Configuration{})
 	require.NoError(c.t, err)
@@ -291,7 +292,7 @@ func (c *dataClient) eventually(what string, f func() bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return f()
-	}, time.Minute, 10*time.Millisecond, "%s: %s", c.name, what)
+	}, patience(c.t), 10*time.Millisecond, "%s: %s", c.name, what)
 }
 
 // answered waits for a message from the node for which f returns a value, and returns that value.

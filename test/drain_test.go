@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -67,46 +66,49 @@ func (n *testNode) drainStatus(t *testing.T) api.DrainStatus {
 
 // A draining node moves its clients to other nodes, although they know only its own URL. The other participants never see them leave.
 func TestDrainMovesClients(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west", "ap-south")
-	alice := join(t, nodes[0], "standup", "alice", personOptions{})
-	carol := join(t, nodes[0], "standup", "carol", personOptions{single: true})
-	bob := join(t, nodes[1], "standup", "bob", personOptions{})
-	bob.gets(t, alice, carol)
-	alice.gets(t, bob, carol)
-	missed := nodes[1].missing(t, "standup", "alice")
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
+		alice := join(t, nodes[0], "standup", "alice", personOptions{})
+		carol := join(t, nodes[0], "standup", "carol", personOptions{single: true})
+		bob := join(t, nodes[1], "standup", "bob", personOptions{})
+		bob.gets(t, alice, carol)
+		alice.gets(t, bob, carol)
+		missed := nodes[1].missing(t, "standup", "alice")
 
-	s := nodes[0].askDrain(t, http.MethodPost, "/v1/drain?within=40s")
-	require.True(t, s.Draining)
-	require.Equal(t, 2, s.Refuges)
-	require.NotEmpty(t, nodes[0].NotReady())
-	require.Eventually(t, func() bool { return nodes[0].rooms.Attached() == 0 }, patience, 20*time.Millisecond, "%+v", nodes[0].drainStatus(t))
-	s = nodes[0].askDrain(t, http.MethodGet, "/v1/drain")
-	require.Equal(t, 2, s.Asked)
-	require.Eventually(t, func() bool { return nodes[0].drainStatus(t).PassedOn == 2 }, patience, 10*time.Millisecond,
-		"they came back to the only URL they know")
-	bob.gets(t, alice, carol)
-	alice.gets(t, bob, carol)
-	carol.gets(t, alice, bob)
-	require.Zero(t, missed.Load(), "the others saw alice leave")
-	require.Eventually(t, func() bool {
-		e, ok := nodes[1].ownership.Lookup("standup")
-		return ok && e.Owner != nodes[0].cfg.ID
-	}, patience, 20*time.Millisecond, "the room's owner goes with its people")
+		s := nodes[0].askDrain(t, http.MethodPost, "/v1/drain?within=40s")
+		require.True(t, s.Draining)
+		require.Equal(t, 2, s.Refuges)
+		require.NotEmpty(t, nodes[0].NotReady())
+		require.Eventually(t, func() bool { return nodes[0].rooms.Attached() == 0 }, patience(t), 20*time.Millisecond, "%+v", nodes[0].drainStatus(t))
+		s = nodes[0].askDrain(t, http.MethodGet, "/v1/drain")
+		require.Equal(t, 2, s.Asked)
+		require.Eventually(t, func() bool { return nodes[0].drainStatus(t).PassedOn == 2 }, patience(t), 10*time.Millisecond,
+			"they came back to the only URL they know")
+		bob.gets(t, alice, carol)
+		alice.gets(t, bob, carol)
+		carol.gets(t, alice, bob)
+		require.Zero(t, missed.Load(), "the others saw alice leave")
+		require.Eventually(t, func() bool {
+			e, ok := nodes[1].ownership.Lookup("standup")
+			return ok && e.Owner != nodes[0].cfg.ID
+		}, patience(t), 20*time.Millisecond, "the room's owner goes with its people")
 
-	dora := join(t, nodes[0], "standup", "dora", personOptions{silent: true}) // new clients are forwarded, too
-	dora.gets(t, alice)
-	require.Zero(t, nodes[0].rooms.Attached())
+		dora := join(t, nodes[0], "standup", "dora", personOptions{silent: true}) // new clients are forwarded, too
+		dora.gets(t, alice)
+		require.Zero(t, nodes[0].rooms.Attached())
 
-	require.False(t, nodes[0].askDrain(t, http.MethodDelete, "/v1/drain").Draining)
-	require.Empty(t, nodes[0].NotReady())
-	emil := join(t, nodes[0], "standup", "emil", personOptions{silent: true})
-	emil.gets(t, bob)
-	require.Equal(t, 1, nodes[0].rooms.Attached())
+		require.False(t, nodes[0].askDrain(t, http.MethodDelete, "/v1/drain").Draining)
+		require.Empty(t, nodes[0].NotReady())
+		emil := join(t, nodes[0], "standup", "emil", personOptions{silent: true})
+		emil.gets(t, bob)
+		require.Equal(t, 1, nodes[0].rooms.Attached())
+	})
 }
 
 // balancer forwards connections to the first node that is ready, like a load balancer or a DNS name with health checks.
 func balancer(t *testing.T, nodes []*testNode) (url string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	host := networkOf(t).newHost()
+	l, err := host.ListenTCP(0)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	go func() {
@@ -120,7 +122,7 @@ func balancer(t *testing.T, nodes []*testNode) (url string) {
 				_ = c.Close()
 				continue
 			}
-			to, err := net.Dial("tcp", nodes[i].cfg.HTTP.Listen.String())
+			to, err := host.DialContext(t.Context(), "tcp", nodes[i].cfg.HTTP.Listen.String())
 			if err != nil {
 				_ = c.Close()
 				continue
@@ -134,50 +136,56 @@ func balancer(t *testing.T, nodes []*testNode) (url string) {
 
 // A node that shuts down stops as soon as its clients are on other nodes, before its deadline, and their call continues.
 func TestStoppedNodeDrainsFirst(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	entry := *nodes[0]
-	entry.url = balancer(t, nodes)
-	alice := join(t, &entry, "exit", "alice", personOptions{})
-	bob := join(t, nodes[1], "exit", "bob", personOptions{})
-	alice.gets(t, bob)
-	bob.gets(t, alice)
-	missed := nodes[1].missing(t, "exit", "alice")
-	nodes[0].stop()
-	require.Equal(t, 2, nodes[1].rooms.Attached(), "alice was on the other node before her first node stopped")
-	bob.gets(t, alice)
-	alice.gets(t, bob)
-	require.Zero(t, missed.Load(), "bob saw alice leave")
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		entry := *nodes[0]
+		entry.url = balancer(t, nodes)
+		alice := join(t, &entry, "exit", "alice", personOptions{})
+		bob := join(t, nodes[1], "exit", "bob", personOptions{})
+		alice.gets(t, bob)
+		bob.gets(t, alice)
+		missed := nodes[1].missing(t, "exit", "alice")
+		nodes[0].stop()
+		require.Equal(t, 2, nodes[1].rooms.Attached(), "alice was on the other node before her first node stopped")
+		bob.gets(t, alice)
+		alice.gets(t, bob)
+		require.Zero(t, missed.Load(), "bob saw alice leave")
+	})
 }
 
 // If no other node can take its clients, a node stops immediately, so that it can restart sooner.
 func TestLastNodeStopsAtOnce(t *testing.T) {
-	nodes := startMesh(t, "us-east")
-	join(t, nodes[0], "alone", "alice", personOptions{silent: true})
-	nodes[0].askDrain(t, http.MethodPost, "/v1/drain?within=1h")
-	done := make(chan struct{})
-	go func() { nodes[0].stop(); close(done) }()
-	select {
-	case <-done:
-	case <-time.After(20 * time.Second):
-		t.Fatal("it waits for an hour")
-	}
-	_, err := nodes[0].Join(context.Background(), signal.JoinRequest{Room: "alone", Identity: "bob", Claims: &token.Claims{}})
-	require.ErrorContains(t, err, "draining")
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east")
+		join(t, nodes[0], "alone", "alice", personOptions{silent: true})
+		nodes[0].askDrain(t, http.MethodPost, "/v1/drain?within=1h")
+		done := make(chan struct{})
+		go func() { nodes[0].stop(); close(done) }()
+		select {
+		case <-done:
+		case <-time.After(20 * time.Second):
+			t.Fatal("it waits for an hour")
+		}
+		_, err := nodes[0].Join(context.Background(), signal.JoinRequest{Room: "alone", Identity: "bob", Claims: &token.Claims{}})
+		require.ErrorContains(t, err, "draining")
+	})
 }
 
 // A client that was forwarded to another node and never closes its connection does not delay the shutdown of a node.
 func TestForwardedClientDoesNotDelayStop(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	nodes[0].askDrain(t, http.MethodPost, "/v1/drain?within=1h")
-	jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, Room: "open"}}, time.Hour, time.Now())
-	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	c, _, err := websocket.Dial(ctx, nodes[0].url+"/rtc?protocol=16&access_token="+jwt, nil)
-	require.NoError(t, err)
-	defer func() { _ = c.CloseNow() }()
-	require.Eventually(t, func() bool { return nodes[1].rooms.Attached() == 1 }, patience, 10*time.Millisecond)
-	require.Equal(t, 1, nodes[0].drainStatus(t).PassedOn)
-	nodes[1].stop()
-	require.Eventually(t, func() bool { return nodes[0].drainStatus(t).PassedOn == 0 }, patience, 10*time.Millisecond)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		nodes[0].askDrain(t, http.MethodPost, "/v1/drain?within=1h")
+		jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, Room: "open"}}, time.Hour, time.Now())
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		c, _, err := websocket.Dial(ctx, nodes[0].url+"/rtc?protocol=16&access_token="+jwt, nil)
+		require.NoError(t, err)
+		defer func() { _ = c.CloseNow() }()
+		require.Eventually(t, func() bool { return nodes[1].rooms.Attached() == 1 }, patience(t), 10*time.Millisecond)
+		require.Equal(t, 1, nodes[0].drainStatus(t).PassedOn)
+		nodes[1].stop()
+		require.Eventually(t, func() bool { return nodes[0].drainStatus(t).PassedOn == 0 }, patience(t), 10*time.Millisecond)
+	})
 }

@@ -3,7 +3,6 @@ package test
 import (
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"sync"
 	"testing"
 	"time"
@@ -84,35 +83,36 @@ func (o *otlpReceiver) seen() (all [][]string) {
 
 // The spans of a join form one trace across all nodes involved.
 func TestJoinIsTracedAcrossNodes(t *testing.T) {
-	receiver := &otlpReceiver{traces: map[string]map[string]*tracepb.Span{}}
-	server := httptest.NewServer(receiver)
-	t.Cleanup(server.Close)
-	nodes := startMeshWith(t, func(c *node.Config) { c.Trace.URL = server.URL + "/v1/traces" }, "us-east", "eu-west")
+	inVirtualTime(t, func(t *testing.T) {
+		receiver := &otlpReceiver{traces: map[string]map[string]*tracepb.Span{}}
+		server := serve(t, receiver)
+		nodes := startMeshWith(t, func(c *node.Config) { c.Trace.URL = server.URL + "/v1/traces" }, "us-east", "eu-west")
 
-	// The first participant opens the room on the node that is not the group's leader, so that the claim crosses the mesh.
-	leader, other := nodes[0], nodes[1]
-	if leader.ownership.Status().Leader == other.cfg.ID {
-		leader, other = other, leader
-	}
-	l, o := string(leader.cfg.ID)+": ", string(other.cfg.ID)+": "
-	expect := func(names ...string) map[string]*tracepb.Span {
-		t.Helper()
-		require.Eventually(t, func() bool { return receiver.find(names...) != nil }, patience, 20*time.Millisecond, "no trace has %q", names)
-		return receiver.find(names...)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("seen: %q", receiver.seen())
+		// The first participant opens the room on the node that is not the group's leader, so that the claim crosses the mesh.
+		leader, other := nodes[0], nodes[1]
+		if leader.ownership.Status().Leader == other.cfg.ID {
+			leader, other = other, leader
 		}
-	})
-	alice := join(t, other, "call", "alice", personOptions{})
-	expect(o+"join", o+"room.join", o+"directory.open", o+"ownership.claim", l+"ownership.commit", o+"negotiate", o+"connect", o+"media.in")
+		l, o := string(leader.cfg.ID)+": ", string(other.cfg.ID)+": "
+		expect := func(names ...string) map[string]*tracepb.Span {
+			t.Helper()
+			require.Eventually(t, func() bool { return receiver.find(names...) != nil }, patience(t), 20*time.Millisecond, "no trace has %q", names)
+			return receiver.find(names...)
+		}
+		t.Cleanup(func() {
+			if t.Failed() {
+				t.Logf("seen: %q", receiver.seen())
+			}
+		})
+		alice := join(t, other, "call", "alice", personOptions{})
+		expect(o+"join", o+"room.join", o+"directory.open", o+"ownership.claim", l+"ownership.commit", o+"negotiate", o+"connect", o+"media.in")
 
-	bob := join(t, leader, "call", "bob", personOptions{single: true})
-	bob.gets(t, alice)
-	spans := expect(l+"join", l+"room.join", l+"directory.open", o+"directory.attach", l+"negotiate", l+"connect", l+"media.in", l+"media.out")
-	require.Equal(t, spans[l+"directory.open"].GetSpanId(), spans[o+"directory.attach"].GetParentSpanId())
-	require.Equal(t, spans[l+"join"].GetSpanId(), spans[l+"connect"].GetParentSpanId())
-	require.Empty(t, spans[l+"join"].GetParentSpanId())
-	require.LessOrEqual(t, spans[l+"connect"].GetEndTimeUnixNano(), spans[l+"media.out"].GetEndTimeUnixNano())
+		bob := join(t, leader, "call", "bob", personOptions{single: true})
+		bob.gets(t, alice)
+		spans := expect(l+"join", l+"room.join", l+"directory.open", o+"directory.attach", l+"negotiate", l+"connect", l+"media.in", l+"media.out")
+		require.Equal(t, spans[l+"directory.open"].GetSpanId(), spans[o+"directory.attach"].GetParentSpanId())
+		require.Equal(t, spans[l+"join"].GetSpanId(), spans[l+"connect"].GetParentSpanId())
+		require.Empty(t, spans[l+"join"].GetParentSpanId())
+		require.LessOrEqual(t, spans[l+"connect"].GetEndTimeUnixNano(), spans[l+"media.out"].GetEndTimeUnixNano())
+	})
 }

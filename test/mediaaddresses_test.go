@@ -16,6 +16,11 @@ import (
 // A node with several interfaces behind a 1:1 NAT receives media at all its addresses, over UDP and TCP, from outside and from its own network. It
 // follows changes of its addresses while it runs.
 func TestMediaByEveryAddress(t *testing.T) {
+	if url := os.Getenv(tcpTo); url != "" { // this process runs on a client's host
+		dataNetworks = []webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeTCP4, webrtc.NetworkTypeTCP6}
+		joinForData(t, &testNode{url: url}, "standup", "alice")
+		return
+	}
 	t.Parallel()
 	n := testhosts.New(t)
 	nat := n.Host("nat", "eth0@world 203.0.113.10/24", "eth1@cloud 10.2.0.1/24")
@@ -35,8 +40,8 @@ func TestMediaByEveryAddress(t *testing.T) {
 	for _, client := range []*testhosts.Host{outside, office} {
 		client.NFT("table inet f { chain out { type filter hook output priority 0; meta l4proto udp drop; }; }")
 	}
-	outside.Test("TestTCPClient", tcpTo+"=ws://203.0.113.10:7880")
-	office.Test("TestTCPClient", tcpTo+"=ws://10.2.0.2:7880")
+	outside.Test(t.Name(), tcpTo+"=ws://203.0.113.10:7880")
+	office.Test(t.Name(), tcpTo+"=ws://10.2.0.2:7880")
 	office.NFT("flush ruleset")
 	outside.NFT("flush ruleset")
 
@@ -54,7 +59,7 @@ func TestMediaByEveryAddress(t *testing.T) {
 	sfu.IP("addr del 10.2.0.2/24 dev eth0", "addr add 10.2.0.77/24 dev eth0")
 	offered := func(addresses string) {
 		t.Helper()
-		require.Eventually(t, func() bool { return strings.Contains(node.Log(), "addresses="+addresses) }, time.Minute, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return strings.Contains(node.Log(), "addresses="+addresses) }, patience(t), 10*time.Millisecond)
 	}
 	offered("[10.2.0.77]")
 	office.CallAt("ws://10.2.0.77:7880")
@@ -85,15 +90,5 @@ func TestMediaOfContainersAndOverIPv6(t *testing.T) {
 	require.Contains(t, string(metrics), "meridian_sfm_udp_segmentation 1")
 }
 
-// tcpTo names the environment variable with the URL for TestTCPClient.
+// tcpTo names the environment variable that makes TestMediaByEveryAddress a client whose network blocks UDP. It holds the node's URL.
 const tcpTo = "MERIDIAN_TEST_TCP_TO"
-
-// TestTCPClient is run by tests between hosts: it is a client whose network blocks UDP.
-func TestTCPClient(t *testing.T) {
-	url := os.Getenv(tcpTo)
-	if url == "" {
-		t.Skip("run by tests between hosts")
-	}
-	dataNetworks = []webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeTCP4, webrtc.NetworkTypeTCP6}
-	joinForData(t, &testNode{url: url}, "standup", "alice")
-}

@@ -62,61 +62,65 @@ func (p *person) hearsNothing(t *testing.T, of *person, sent <-chan struct{}) {
 
 // Packets of a muted source reach no participant on any node, including those who join later, even if its client still sends.
 func TestMutedIsSilent(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	api := lksdk.NewRoomServiceClient(nodes[1].http(), testKey, testSecret)
-	alice := join(t, nodes[0], "talk", "alice", personOptions{silent: true})
-	tracks, sent := alice.bot(t)
-	bob := join(t, nodes[0], "talk", "bob", personOptions{silent: true})
-	carol := join(t, nodes[1], "talk", "carol", personOptions{silent: true})
-	bob.gets(t, alice)
-	carol.gets(t, alice)
-	for _, track := range tracks {
-		_, err := api.MutePublishedTrack(ctx, &livekit.MuteRoomTrackRequest{Room: "talk", Identity: "alice", TrackSid: track.SID(), Muted: true})
-		require.NoError(t, err)
-	}
-	bob.hearsNothing(t, alice, sent)
-	carol.hearsNothing(t, alice, sent)
-	for i, name := range []string{"dora", "emil"} {
-		late := join(t, nodes[i], "talk", name, personOptions{silent: true})
-		late.hearsNothing(t, alice, sent)
-		require.Zero(t, late.counter("alice", "audio").Load()+late.counter("alice", "video").Load())
-		defer late.gets(t, alice)
-	}
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		api := lksdk.NewRoomServiceClient(nodes[1].http(), testKey, testSecret)
+		alice := join(t, nodes[0], "talk", "alice", personOptions{silent: true})
+		tracks, sent := alice.bot(t)
+		bob := join(t, nodes[0], "talk", "bob", personOptions{silent: true})
+		carol := join(t, nodes[1], "talk", "carol", personOptions{silent: true})
+		bob.gets(t, alice)
+		carol.gets(t, alice)
+		for _, track := range tracks {
+			_, err := api.MutePublishedTrack(ctx, &livekit.MuteRoomTrackRequest{Room: "talk", Identity: "alice", TrackSid: track.SID(), Muted: true})
+			require.NoError(t, err)
+		}
+		bob.hearsNothing(t, alice, sent)
+		carol.hearsNothing(t, alice, sent)
+		for i, name := range []string{"dora", "emil"} {
+			late := join(t, nodes[i], "talk", name, personOptions{silent: true})
+			late.hearsNothing(t, alice, sent)
+			require.Zero(t, late.counter("alice", "audio").Load()+late.counter("alice", "video").Load())
+			defer late.gets(t, alice)
+		}
 
-	// Neither the server API can unmute her, nor a node of an earlier release, which sends the command without a check.
-	for _, track := range tracks {
-		_, err := api.MutePublishedTrack(ctx, &livekit.MuteRoomTrackRequest{Room: "talk", Identity: "alice", TrackSid: track.SID()})
-		require.ErrorContains(t, err, "failed_precondition")
-		require.ErrorContains(t, err, "remote_unmute")
-		require.NoError(t, nodes[1].directory.Moderate(ctx, "talk", "alice", directory.Mute{Source: mesh.SourceID(track.SID())}))
-	}
-	bob.hearsNothing(t, alice, sent)
-	for _, track := range tracks {
-		track.SetMuted(false)
-	}
-	bob.gets(t, alice)
-	carol.gets(t, alice)
+		// Neither the server API can unmute her, nor a node of an earlier release, which sends the command without a check.
+		for _, track := range tracks {
+			_, err := api.MutePublishedTrack(ctx, &livekit.MuteRoomTrackRequest{Room: "talk", Identity: "alice", TrackSid: track.SID()})
+			require.ErrorContains(t, err, "failed_precondition")
+			require.ErrorContains(t, err, "remote_unmute")
+			require.NoError(t, nodes[1].directory.Moderate(ctx, "talk", "alice", directory.Mute{Source: mesh.SourceID(track.SID())}))
+		}
+		bob.hearsNothing(t, alice, sent)
+		for _, track := range tracks {
+			track.SetMuted(false)
+		}
+		bob.gets(t, alice)
+		carol.gets(t, alice)
+	})
 }
 
 // The server API can unmute if the operator allows it.
 func TestRemoteUnmute(t *testing.T) {
-	nodes := startMeshWith(t, func(c *node.Config) { c.Rooms.RemoteUnmute = true }, "us-east")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	api := lksdk.NewRoomServiceClient(nodes[0].http(), testKey, testSecret)
-	alice := join(t, nodes[0], "talk", "alice", personOptions{silent: true})
-	tracks, sent := alice.bot(t)
-	bob := join(t, nodes[0], "talk", "bob", personOptions{silent: true})
-	bob.gets(t, alice)
-	for _, track := range tracks {
-		track.SetMuted(true)
-	}
-	bob.hearsNothing(t, alice, sent)
-	for _, track := range tracks {
-		_, err := api.MutePublishedTrack(ctx, &livekit.MuteRoomTrackRequest{Room: "talk", Identity: "alice", TrackSid: track.SID()})
-		require.NoError(t, err)
-	}
-	bob.gets(t, alice)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, func(c *node.Config) { c.Rooms.RemoteUnmute = true }, "us-east")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		api := lksdk.NewRoomServiceClient(nodes[0].http(), testKey, testSecret)
+		alice := join(t, nodes[0], "talk", "alice", personOptions{silent: true})
+		tracks, sent := alice.bot(t)
+		bob := join(t, nodes[0], "talk", "bob", personOptions{silent: true})
+		bob.gets(t, alice)
+		for _, track := range tracks {
+			track.SetMuted(true)
+		}
+		bob.hearsNothing(t, alice, sent)
+		for _, track := range tracks {
+			_, err := api.MutePublishedTrack(ctx, &livekit.MuteRoomTrackRequest{Room: "talk", Identity: "alice", TrackSid: track.SID()})
+			require.NoError(t, err)
+		}
+		bob.gets(t, alice)
+	})
 }

@@ -27,6 +27,7 @@ const testZone = "call.example.org"
 // Two nodes get certificates for their own names and the mesh's name, while the authority sends all its requests (DNS, HTTP-01, DNS-01) to a third node.
 // Clients are not directed to the two nodes before that.
 func TestNamesOfAMesh(t *testing.T) {
+	t.Parallel()
 	ca, err := meshnet.NewCA("test mesh", time.Hour)
 	require.NoError(t, err)
 	dir := t.TempDir()
@@ -48,11 +49,11 @@ func TestNamesOfAMesh(t *testing.T) {
 			Directory: authority.Directory, Roots: authority.Roots, Challenge: challenge,
 		}}
 		n := runNode(t, cfg)
-		require.Eventually(t, func() bool { return len(n.NotReady()) == 0 }, 3*time.Minute, 20*time.Millisecond, "%s: %v", challenge, n.NotReady())
+		require.Eventually(t, func() bool { return len(n.NotReady()) == 0 }, patience(t), 20*time.Millisecond, "%s: %v", challenge, n.NotReady())
 		require.Eventually(t, func() bool {
 			info, ok := first.gossip.Lookup(cfg.ID)
 			return ok && info.ClientURL == "wss://"+string(cfg.ID)+"."+testZone+":"+portText(cfg.HTTP.Listen)
-		}, time.Minute, 20*time.Millisecond)
+		}, patience(t), 20*time.Millisecond)
 
 		// A client that knows only a name connects, and accepts the certificate.
 		client := &http.Client{Transport: &http.Transport{
@@ -91,7 +92,7 @@ func portText(a netip.AddrPort) string {
 
 func ask(t *testing.T, server netip.AddrPort, name string, kind uint16) *dns.Msg {
 	t.Helper()
-	c := dns.Client{Timeout: time.Minute}
+	c := dns.Client{Timeout: patience(t)}
 	m, _, err := c.ExchangeContext(t.Context(), new(dns.Msg).SetQuestion(name, kind), server.String())
 	require.NoError(t, err)
 	require.NotEmpty(t, m.Answer, name)

@@ -23,56 +23,60 @@ func allow(t *testing.T, n *testNode, room, who string, p *livekit.ParticipantPe
 
 // A listener who gets the permission to publish is heard and seen until it is withdrawn. The permission to subscribe works in the same way.
 func TestPermissionsChangeDuringACall(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	for name, single := range map[string]bool{"dual": false, "single": true} {
-		t.Run(name, func(t *testing.T) {
-			alice := join(t, nodes[0], name, "alice", personOptions{silent: true, listen: true, single: single})
-			bob := join(t, nodes[1], name, "bob", personOptions{})
-			alice.gets(t, bob)
-			change := func(p *livekit.ParticipantPermission) {
-				t.Helper()
-				allow(t, nodes[1], name, "alice", p)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		for name, single := range map[string]bool{"dual": false, "single": true} {
+			step(t, name, func(t *testing.T) {
+				alice := join(t, nodes[0], name, "alice", personOptions{silent: true, listen: true, single: single})
+				bob := join(t, nodes[1], name, "bob", personOptions{})
+				alice.gets(t, bob)
+				change := func(p *livekit.ParticipantPermission) {
+					t.Helper()
+					allow(t, nodes[1], name, "alice", p)
+					require.Eventually(t, func() bool {
+						now := alice.LocalParticipant.Permissions()
+						return now.GetCanPublish() == p.CanPublish && now.GetCanSubscribe() == p.CanSubscribe
+					}, patience(t), 10*time.Millisecond)
+				}
+				for range 2 {
+					change(&livekit.ParticipantPermission{CanPublish: true, CanSubscribe: true})
+					alice.publish(t)
+					bob.gets(t, alice)
+					change(&livekit.ParticipantPermission{CanSubscribe: true})
+					require.Eventually(t, func() bool {
+						return len(bob.GetParticipantByIdentity("alice").TrackPublications()) == 0
+					}, patience(t), 10*time.Millisecond)
+				}
+				change(&livekit.ParticipantPermission{})
 				require.Eventually(t, func() bool {
-					now := alice.LocalParticipant.Permissions()
-					return now.GetCanPublish() == p.CanPublish && now.GetCanSubscribe() == p.CanSubscribe
-				}, patience, 10*time.Millisecond)
-			}
-			for range 2 {
-				change(&livekit.ParticipantPermission{CanPublish: true, CanSubscribe: true})
-				alice.publish(t)
-				bob.gets(t, alice)
+					was := alice.counter("bob", "audio").Load()
+					time.Sleep(200 * time.Millisecond)
+					return alice.counter("bob", "audio").Load() == was
+				}, patience(t), time.Millisecond)
 				change(&livekit.ParticipantPermission{CanSubscribe: true})
-				require.Eventually(t, func() bool {
-					return len(bob.GetParticipantByIdentity("alice").TrackPublications()) == 0
-				}, patience, 10*time.Millisecond)
-			}
-			change(&livekit.ParticipantPermission{})
-			require.Eventually(t, func() bool {
-				was := alice.counter("bob", "audio").Load()
-				time.Sleep(200 * time.Millisecond)
-				return alice.counter("bob", "audio").Load() == was
-			}, patience, time.Millisecond)
-			change(&livekit.ParticipantPermission{CanSubscribe: true})
-			alice.gets(t, bob)
-		})
-	}
+				alice.gets(t, bob)
+			})
+		}
+	})
 }
 
 // The token for reconnecting contains the client's current permissions, not its first ones.
 func TestTokensFollowPermissions(t *testing.T) {
-	nodes := startMesh(t, "us-east")
-	alice := joinForData(t, nodes[0], "tokens", "alice")
-	allow(t, nodes[0], "tokens", "alice", &livekit.ParticipantPermission{
-		CanPublish: true, CanPublishSources: []livekit.TrackSource{livekit.TrackSource_MICROPHONE}, CanSubscribe: true,
-	})
-	alice.eventually("a token for a microphone and no data", func() bool {
-		for _, m := range alice.answers {
-			if claims, err := token.Verify(token.Keys{testKey: testSecret}, m.GetRefreshToken(), time.Now()); err == nil {
-				if p := claims.Permission(); p.MayPublish(mesh.SourceMicrophone) && !p.MayPublish(mesh.SourceCamera) && !p.CanPublishData {
-					return true
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east")
+		alice := joinForData(t, nodes[0], "tokens", "alice")
+		allow(t, nodes[0], "tokens", "alice", &livekit.ParticipantPermission{
+			CanPublish: true, CanPublishSources: []livekit.TrackSource{livekit.TrackSource_MICROPHONE}, CanSubscribe: true,
+		})
+		alice.eventually("a token for a microphone and no data", func() bool {
+			for _, m := range alice.answers {
+				if claims, err := token.Verify(token.Keys{testKey: testSecret}, m.GetRefreshToken(), time.Now()); err == nil {
+					if p := claims.Permission(); p.MayPublish(mesh.SourceMicrophone) && !p.MayPublish(mesh.SourceCamera) && !p.CanPublishData {
+						return true
+					}
 				}
 			}
-		}
-		return false
+			return false
+		})
 	})
 }

@@ -35,25 +35,27 @@ func soundTrack(t *testing.T, codec webrtc.RTPCodecCapability) *lksdk.LocalTrack
 
 // A microphone in G.711 reaches subscribers as it is, and those that know only Opus get its second codec (ITU-T G.711, RFC 3551 §4.5.14).
 func TestPhoneCodecs(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
-	pcmu := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypePCMU, ClockRate: 8000, Channels: 1}
-	pcma := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypePCMA, ClockRate: 8000, Channels: 1}
-	opus := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2}
-	alice := join(t, nodes[0], "phones", "alice", personOptions{silent: true})
-	_, err := alice.LocalParticipant.PublishTrack(soundTrack(t, pcmu), &lksdk.TrackPublicationOptions{
-		Source: livekit.TrackSource_MICROPHONE, BackupCodecPolicy: livekit.BackupCodecPolicy_SIMULCAST,
-	}, lksdk.WithBackupCodec(soundTrack(t, opus)))
-	require.NoError(t, err)
-	bob := join(t, nodes[1], "phones", "bob", personOptions{silent: true})
-	getsCodec(t, bob, webrtc.MimeTypePCMU)
-	carol := join(t, nodes[1], "phones", "carol", personOptions{silent: true, codecs: []livekit.Codec{{Mime: "audio/opus"}}})
-	getsCodec(t, carol, webrtc.MimeTypeOpus)
-	getsCodec(t, bob, webrtc.MimeTypePCMU)
-	require.Zero(t, carol.counter("alice", webrtc.MimeTypePCMU).Load())
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		pcmu := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypePCMU, ClockRate: 8000, Channels: 1}
+		pcma := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypePCMA, ClockRate: 8000, Channels: 1}
+		opus := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2}
+		alice := join(t, nodes[0], "phones", "alice", personOptions{silent: true})
+		_, err := alice.LocalParticipant.PublishTrack(soundTrack(t, pcmu), &lksdk.TrackPublicationOptions{
+			Source: livekit.TrackSource_MICROPHONE, BackupCodecPolicy: livekit.BackupCodecPolicy_SIMULCAST,
+		}, lksdk.WithBackupCodec(soundTrack(t, opus)))
+		require.NoError(t, err)
+		bob := join(t, nodes[1], "phones", "bob", personOptions{silent: true})
+		getsCodec(t, bob, webrtc.MimeTypePCMU)
+		carol := join(t, nodes[1], "phones", "carol", personOptions{silent: true, codecs: []livekit.Codec{{Mime: "audio/opus"}}})
+		getsCodec(t, carol, webrtc.MimeTypeOpus)
+		getsCodec(t, bob, webrtc.MimeTypePCMU)
+		require.Zero(t, carol.counter("alice", webrtc.MimeTypePCMU).Load())
 
-	// A client that announces no codec sends the first one of its offer.
-	_, err = bob.LocalParticipant.PublishTrack(soundTrack(t, pcma), &lksdk.TrackPublicationOptions{Source: livekit.TrackSource_MICROPHONE})
-	require.NoError(t, err)
-	c := alice.counter("bob", webrtc.MimeTypePCMA)
-	require.Eventually(t, func() bool { return c.Load() > 20 }, patience, 10*time.Millisecond)
+		// A client that announces no codec sends the first one of its offer.
+		_, err = bob.LocalParticipant.PublishTrack(soundTrack(t, pcma), &lksdk.TrackPublicationOptions{Source: livekit.TrackSource_MICROPHONE})
+		require.NoError(t, err)
+		c := alice.counter("bob", webrtc.MimeTypePCMA)
+		require.Eventually(t, func() bool { return c.Load() > 20 }, patience(t), 10*time.Millisecond)
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/recording/timeline"
@@ -52,6 +53,8 @@ func noticeOf(ctx context.Context, n *testNode, room mesh.RoomName, name mesh.Id
 
 // The token of the first participant starts the recording. Only those who agree are in it, wherever and whenever they join.
 func TestRecordingWithConsent(t *testing.T) {
+	testneed.Programs(t, "ffmpeg")
+	t.Parallel()
 	var mu sync.Mutex
 	var events []string
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -98,27 +101,27 @@ func TestRecordingWithConsent(t *testing.T) {
 	}, time.Hour, time.Now())
 	require.NoError(t, err)
 	alice := joinWith(t, us, jwt, "alice", personOptions{manual: true})
-	require.Eventually(t, func() bool { return alice.IsRecording() && slices.Equal(recorded(), []string{"alice"}) }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return alice.IsRecording() && slices.Equal(recorded(), []string{"alice"}) }, patience(t), 50*time.Millisecond)
 
 	bob, carol := join(t, eu, "r", "bob", personOptions{manual: true}), join(t, eu, "r", "carol", personOptions{manual: true})
 	require.Eventually(t, func() bool {
 		return bob.IsRecording() && noticeOf(t.Context(), us, "r", "bob") == "required" && noticeOf(t.Context(), us, "r", "carol") == "required"
-	}, patience, 50*time.Millisecond)
+	}, patience(t), 50*time.Millisecond)
 	require.Nil(t, bob.GetParticipantByIdentity(current().GetEgressId()), "the recorder is hidden")
 	consent(t, eu, "r", "bob", "true")
 	consent(t, us, "r", "carol", "false")
 	select {
 	case <-carol.left:
-	case <-time.After(patience):
+	case <-time.After(patience(t)):
 		require.Fail(t, "a participant who declines stays in the room")
 	}
-	require.Eventually(t, func() bool { return slices.Equal(recorded(), []string{"alice", "bob"}) }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return slices.Equal(recorded(), []string{"alice", "bob"}) }, patience(t), 50*time.Millisecond)
 
 	_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: current().GetEgressId()})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		return !alice.IsRecording() && !bob.IsRecording() && noticeOf(t.Context(), us, "r", "bob") == "" && current().GetEndedAt() > 0
-	}, patience, 50*time.Millisecond)
+	}, patience(t), 50*time.Millisecond)
 	info := current()
 	require.Equal(t, livekit.EgressStatus_EGRESS_COMPLETE, info.Status, info.Error)
 	require.Equal(t, filepath.Join(folder, "r.ogg"), info.FileResults[0].Location)
@@ -128,5 +131,5 @@ func TestRecordingWithConsent(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		require.Equal(t, []string{"egress_started EGRESS_STARTING", "egress_updated EGRESS_ACTIVE", "egress_updated EGRESS_ENDING", "egress_ended EGRESS_COMPLETE"}, slices.Compact(slices.Clone(events)))
-	}, patience, 50*time.Millisecond)
+	}, patience(t), 50*time.Millisecond)
 }

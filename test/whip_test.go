@@ -52,7 +52,9 @@ func newHTTPPeer(t *testing.T, room, identity string) *httpPeer {
 		Identity: mesh.Identity(identity), Grant: token.Grant{RoomJoin: true, Room: room},
 	}, time.Hour, time.Now())
 	require.NoError(t, err)
-	pc, err := webrtc.NewPeerConnection(webrtc.Configuration{})
+	var se webrtc.SettingEngine
+	networkOf(t).attach(&se)
+	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(se)).NewPeerConnection(webrtc.Configuration{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = pc.Close() })
 	p := &httpPeer{PeerConnection: pc, jwt: jwt}
@@ -72,7 +74,7 @@ func (p *httpPeer) open(t *testing.T, n *testNode, path string) {
 	require.Equal(t, http.StatusCreated, res.StatusCode, answer)
 	require.NoError(t, p.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer}))
 	p.session, p.etag = res.Header.Get("Location"), res.Header.Get("ETag")
-	require.Eventually(t, p.connected.Load, patience, 10*time.Millisecond)
+	require.Eventually(t, p.connected.Load, patience(t), 10*time.Millisecond)
 }
 
 // send publishes frames of a codec on a new m-line until the test ends.
@@ -105,81 +107,83 @@ func (p *httpPeer) send(t *testing.T, mime string, frame func(int) []byte, every
 
 // Publishers use WHIP (RFC 9725), viewers WHEP, at any node and beside the clients of SDKs. Requests for a session may reach another node.
 func TestWHIP(t *testing.T) {
-	nodes := startMesh(t, "us-east", "eu-west")
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
 
-	// The viewer comes first: its m-lines get the sources when they are published.
-	viewer := newHTTPPeer(t, "stage", "viewer")
-	received := map[string]*atomic.Int64{webrtc.MimeTypeVP8: {}, webrtc.MimeTypeH264: {}, webrtc.MimeTypeOpus: {}}
-	var tracks atomic.Int64
-	viewer.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
-		tracks.Add(1)
-		for {
-			if _, _, err := track.ReadRTP(); err != nil {
-				return
+		// The viewer comes first: its m-lines get the sources when they are published.
+		viewer := newHTTPPeer(t, "stage", "viewer")
+		received := map[string]*atomic.Int64{webrtc.MimeTypeVP8: {}, webrtc.MimeTypeH264: {}, webrtc.MimeTypeOpus: {}}
+		var tracks atomic.Int64
+		viewer.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
+			tracks.Add(1)
+			for {
+				if _, _, err := track.ReadRTP(); err != nil {
+					return
+				}
+				received[track.Codec().MimeType].Add(1)
 			}
-			received[track.Codec().MimeType].Add(1)
+		})
+		for _, kind := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
+			_, err := viewer.AddTransceiverFromKind(kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+			require.NoError(t, err)
 		}
-	})
-	for _, kind := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
-		_, err := viewer.AddTransceiverFromKind(kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+		viewer.open(t, nodes[1], "/whep/v1")
+
+		camera := newHTTPPeer(t, "stage", "camera")
+		camera.send(t, webrtc.MimeTypeVP8, vp8Frame, 40*time.Millisecond)
+		camera.send(t, webrtc.MimeTypeOpus, opusFrame, 20*time.Millisecond)
+		camera.open(t, nodes[0], "/whip/v1")
+		gets := func(what *atomic.Int64) {
+			t.Helper()
+			from := what.Load()
+			require.Eventually(t, func() bool { return what.Load() > from+20 }, patience(t), 10*time.Millisecond)
+		}
+		gets(received[webrtc.MimeTypeVP8])
+		gets(received[webrtc.MimeTypeOpus])
+		guest := join(t, nodes[1], "stage", "guest", personOptions{silent: true})
+		gets(guest.counter("camera", webrtc.MimeTypeVP8))
+
+		// An ICE restart, by way of the other node.
+		offer, err := camera.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
 		require.NoError(t, err)
-	}
-	viewer.open(t, nodes[1], "/whep/v1")
+		gathered := webrtc.GatheringCompletePromise(camera.PeerConnection)
+		require.NoError(t, camera.SetLocalDescription(offer))
+		<-gathered
+		const fragment = "application/trickle-ice-sdpfrag"
+		old := camera.RemoteDescription().SDP
+		res, body := camera.request(t, http.MethodPatch, nodes[1].http()+camera.session, fragment, iceOf(camera.LocalDescription().SDP), "If-Match", "*")
+		require.Equal(t, http.StatusOK, res.StatusCode, body)
+		require.NotEqual(t, camera.etag, res.Header.Get("ETag"))
+		credentials := func(text string) (ufrag, password string) {
+			_, ufrag, _ = strings.Cut(text, "a=ice-ufrag:")
+			_, password, _ = strings.Cut(text, "a=ice-pwd:")
+			return strings.Fields(ufrag)[0], strings.Fields(password)[0]
+		}
+		oldUfrag, oldPassword := credentials(old)
+		ufrag, password := credentials(body)
+		require.NotEqual(t, oldUfrag, ufrag)
+		answer := strings.NewReplacer(oldUfrag, ufrag, oldPassword, password).Replace(old)
+		require.NoError(t, camera.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer}))
+		require.Eventually(t, camera.connected.Load, patience(t), 10*time.Millisecond)
+		gets(received[webrtc.MimeTypeVP8])
+		res, _ = camera.request(t, http.MethodPatch, nodes[0].http()+camera.session, fragment, "a=ice-ufrag:x\r\na=ice-pwd:y\r\n", "If-Match", camera.etag)
+		require.Equal(t, http.StatusPreconditionFailed, res.StatusCode, "the ETag is that of the first ICE session")
+		res, _ = viewer.request(t, http.MethodDelete, nodes[0].http()+camera.session, "", "")
+		require.Equal(t, http.StatusForbidden, res.StatusCode, "it is another participant's")
 
-	camera := newHTTPPeer(t, "stage", "camera")
-	camera.send(t, webrtc.MimeTypeVP8, vp8Frame, 40*time.Millisecond)
-	camera.send(t, webrtc.MimeTypeOpus, opusFrame, 20*time.Millisecond)
-	camera.open(t, nodes[0], "/whip/v1")
-	gets := func(what *atomic.Int64) {
-		t.Helper()
-		from := what.Load()
-		require.Eventually(t, func() bool { return what.Load() > from+20 }, patience, 10*time.Millisecond)
-	}
-	gets(received[webrtc.MimeTypeVP8])
-	gets(received[webrtc.MimeTypeOpus])
-	guest := join(t, nodes[1], "stage", "guest", personOptions{silent: true})
-	gets(guest.counter("camera", webrtc.MimeTypeVP8))
-
-	// An ICE restart, by way of the other node.
-	offer, err := camera.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
-	require.NoError(t, err)
-	gathered := webrtc.GatheringCompletePromise(camera.PeerConnection)
-	require.NoError(t, camera.SetLocalDescription(offer))
-	<-gathered
-	const fragment = "application/trickle-ice-sdpfrag"
-	old := camera.RemoteDescription().SDP
-	res, body := camera.request(t, http.MethodPatch, nodes[1].http()+camera.session, fragment, iceOf(camera.LocalDescription().SDP), "If-Match", "*")
-	require.Equal(t, http.StatusOK, res.StatusCode, body)
-	require.NotEqual(t, camera.etag, res.Header.Get("ETag"))
-	credentials := func(text string) (ufrag, password string) {
-		_, ufrag, _ = strings.Cut(text, "a=ice-ufrag:")
-		_, password, _ = strings.Cut(text, "a=ice-pwd:")
-		return strings.Fields(ufrag)[0], strings.Fields(password)[0]
-	}
-	oldUfrag, oldPassword := credentials(old)
-	ufrag, password := credentials(body)
-	require.NotEqual(t, oldUfrag, ufrag)
-	answer := strings.NewReplacer(oldUfrag, ufrag, oldPassword, password).Replace(old)
-	require.NoError(t, camera.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer}))
-	require.Eventually(t, camera.connected.Load, patience, 10*time.Millisecond)
-	gets(received[webrtc.MimeTypeVP8])
-	res, _ = camera.request(t, http.MethodPatch, nodes[0].http()+camera.session, fragment, "a=ice-ufrag:x\r\na=ice-pwd:y\r\n", "If-Match", camera.etag)
-	require.Equal(t, http.StatusPreconditionFailed, res.StatusCode, "the ETag is that of the first ICE session")
-	res, _ = viewer.request(t, http.MethodDelete, nodes[0].http()+camera.session, "", "")
-	require.Equal(t, http.StatusForbidden, res.StatusCode, "it is another participant's")
-
-	// The next publisher takes the viewer's m-line over, in another codec.
-	second := newHTTPPeer(t, "stage", "second")
-	second.send(t, webrtc.MimeTypeH264, h264Frame, 40*time.Millisecond)
-	second.open(t, nodes[1], "/whip/v1")
-	gets(guest.counter("second", webrtc.MimeTypeH264))
-	require.Zero(t, received[webrtc.MimeTypeH264].Load(), "the viewer has one m-line for video")
-	res, _ = camera.request(t, http.MethodDelete, nodes[1].http()+camera.session, "", "")
-	require.Equal(t, http.StatusOK, res.StatusCode)
-	require.Eventually(t, func() bool { return guest.GetParticipantByIdentity("camera") == nil }, patience, 10*time.Millisecond)
-	video := viewer.GetReceivers()[1]
-	require.Eventually(t, func() bool { return strings.EqualFold(video.Track().Codec().MimeType, webrtc.MimeTypeH264) }, patience, 10*time.Millisecond)
-	require.EqualValues(t, 2, tracks.Load(), "the tracks are the same ones")
+		// The next publisher takes the viewer's m-line over, in another codec.
+		second := newHTTPPeer(t, "stage", "second")
+		second.send(t, webrtc.MimeTypeH264, h264Frame, 40*time.Millisecond)
+		second.open(t, nodes[1], "/whip/v1")
+		gets(guest.counter("second", webrtc.MimeTypeH264))
+		require.Zero(t, received[webrtc.MimeTypeH264].Load(), "the viewer has one m-line for video")
+		res, _ = camera.request(t, http.MethodDelete, nodes[1].http()+camera.session, "", "")
+		require.Equal(t, http.StatusOK, res.StatusCode)
+		require.Eventually(t, func() bool { return guest.GetParticipantByIdentity("camera") == nil }, patience(t), 10*time.Millisecond)
+		video := viewer.GetReceivers()[1]
+		require.Eventually(t, func() bool { return strings.EqualFold(video.Track().Codec().MimeType, webrtc.MimeTypeH264) }, patience(t), 10*time.Millisecond)
+		require.EqualValues(t, 2, tracks.Load(), "the tracks are the same ones")
+	})
 }
 
 // iceOf returns the fragment with a description's ICE credentials and candidates (RFC 8840 §4.4).
