@@ -6,9 +6,10 @@ LDFLAGS   := -s -w -X main.version=$(VERSION)
 FUZZTIME  ?= 30s
 export PATH := $(TOOLS):$(PATH)
 
-# Programs, linters and tests without the race detector use the same flags, so they share the build cache.
+# Programs, linters and tests use the same flags, so they share the build cache. None of them keeps debug information, so none is generated.
+SHARED    := -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
+export GOFLAGS := $(strip $(filter-out $(SHARED),$(GOFLAGS)) $(SHARED))
 
 # golangci-lint caches absolute paths, so each checkout has its own cache.
 export GOLANGCI_LINT_CACHE := $(TOOLS)/lint-cache$(subst /,-,$(CURDIR))
@@ -21,7 +22,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help build run web page-check platforms test test-go test-race test-sims test-allocs chaos test-web test-browser test-sdks conformance lint fmt proto geodb clips terraform terraform-docs bench-peers bench-scenes bench-call bench-join fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-skew reference test-go test-race test-sims test-allocs chaos test-web test-browser test-sdks conformance lint fmt proto geodb clips terraform terraform-docs bench-peers bench-scenes bench-call bench-join fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -54,13 +55,15 @@ test/sdk/node_modules/.package-lock.json: test/sdk/package.json test/sdk/package
 	cd test/sdk && npm ci --no-audit --no-fund
 	@touch $@
 
-test: ## run all tests, browser tests included
+test: ## run the linters, all Go tests, the page's unit tests and three scenes in a browser; any machine will do, however busy
 	@scripts/test
 
-deploy-check: build ## test the systemd unit, the proxies, rules and dashboards of deploy/ with a running mesh
-	scripts/need-deploy-tools
-	@scripts/need-netns
-	$(NO_NETNS) MERIDIAN_DEPLOY_CHECK=$(CURDIR)/bin/meridian $(GO) test -count=1 ./deploy/...
+test-all: ## run 'make test', then what is long, large or needs a quiet machine
+	@scripts/test --all
+
+deploy-check: check-env ## test the systemd unit, the proxies, rules and dashboards of deploy/ with a running mesh; part of 'make test'
+	@scripts/need deploy netns
+	$(GO) test ./deploy/...
 
 chart-check: build ## test the image, the compose file and the chart with the libraries of their tools
 	cd deploy/check && MERIDIAN_DEPLOY_CHECK=$(CURDIR)/bin/meridian $(GO) test -count=1 ./...
@@ -71,24 +74,32 @@ release: check-env web ## build archives for Linux and macOS, checksums and bill
 dashboards: ## generate the dashboards of deploy/grafana
 	$(GO) run ./deploy/grafana deploy/grafana
 
-# Tests with network namespaces need root; other users skip them.
+reference: check-env ## generate the tables of docs/reference
+	MERIDIAN_WRITE_DOCS=1 $(GO) test -count=1 ./cmd/meridian -run TestReference
+
+# Browser tests with network namespaces need root; other users skip them.
 NO_NETNS := $(shell [ "$$(id -u)" = 0 ] || echo MERIDIAN_NO_NETNS=1)
 
-# The packages with the longest tests start first.
-LONGEST := ./test ./cascade/test ./node/sfm
-
-test-go: test-race test-sims test-allocs ## run all Go tests
+test-go: test-race test-sims ## run all Go tests
 
 test-race: check-env $(TOOLS)/$(GOTESTSUM) ## run Go tests with the race detector
-	@scripts/need-netns
-	@scripts/need-ffmpeg >/dev/null
-	$(NO_NETNS) scripts/with-postgres scripts/race $(TOOLS)/$(GOTESTSUM) $(LONGEST) ./...
+	@scripts/go-test $(TOOLS)/$(GOTESTSUM) race
 
-test-sims: check-env $(TOOLS)/$(GOTESTSUM) ## run the Go tests that simulate minutes of media, which the race detector would slow down
-	scripts/sims $(TOOLS)/$(GOTESTSUM) simulations
+test-sims: check-env $(TOOLS)/$(GOTESTSUM) ## run the Go tests that the race detector would slow down or falsify: simulations, and counts of allocations
+	@scripts/go-test $(TOOLS)/$(GOTESTSUM) plain
 
-test-allocs: check-env $(TOOLS)/$(GOTESTSUM) ## run the Go tests that count allocations, which the race detector would falsify
-	scripts/sims $(TOOLS)/$(GOTESTSUM) allocations
+test-allocs: test-sims
+
+test-scenes: build web/node_modules/.package-lock.json ## test a call over three regions, a ring and a recording in a real browser
+	@scripts/need chromium ffmpeg
+	cd web && npm run --silent scenes
+
+test-tutorial: check-env web/node_modules/.package-lock.json ## follow the tutorial that needs npm and a browser
+	@scripts/need chromium
+	$(GO) test -count=1 -timeout 30m -tags long -run WebApp ./internal/tutorial
+
+test-skew: check-env ## test the last release and this source in one mesh
+	scripts/skew
 
 terraform: check-env ## check format, validity and tests of terraform/; installs Terraform if it is missing
 	@terraform=$$(scripts/need-terraform) && scripts/check-terraform "$$terraform"
@@ -99,14 +110,12 @@ terraform-docs: $(TOOLS)/$(TFDOCS) ## write the tables of inputs and outputs int
 test-web: web/node_modules/.package-lock.json ## run type check, linter and unit tests of the web page
 	cd web && npm run --silent check && npm run --silent test
 
-test-browser: build ## test calls between real browsers over a real mesh
-	scripts/need-chromium
-	@scripts/need-netns
-	@scripts/need-ffmpeg >/dev/null
+test-browser: build web/node_modules/.package-lock.json ## run the rest of the browser suite, with a short chaos run; needs a quiet machine
+	@scripts/need chromium ffmpeg netns
 	cd web && $(NO_NETNS) npm run --silent e2e
 
-test-sdks: build test/sdk/node_modules/.package-lock.json ## test LiveKit's SDKs on one node and on three
-	scripts/need-chromium
+test-sdks: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-lock.json ## test LiveKit's SDKs on one node and on three
+	@scripts/need chromium
 	scripts/need-firefox >/dev/null
 	rm -f web/test-results/sdks.jsonl
 	cd test/sdk && npm run --silent test
@@ -116,7 +125,7 @@ conformance: test-sdks ## test LiveKit's SDKs, and write the results into docs/c
 	scripts/put-table sdks web/test-results/sdks.md docs/compatibility.md
 
 lint: check-env $(TOOLS)/$(GOLANGCI) $(TOOLS)/$(BUF) ## run golangci-lint (with gofumpt and the analyzers of go vet) and buf lint
-	GOGC=200 $(TOOLS)/$(GOLANGCI) run ./...
+	GOGC=200 $(TOOLS)/$(GOLANGCI) run --build-tags long ./...
 	$(TOOLS)/$(BUF) lint
 
 fmt: $(TOOLS)/$(GOFUMPT) ## format the Go code
@@ -139,22 +148,19 @@ bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under
 	scripts/put-table bench-peers bench/results/table.md docs/performance.md
 
 bench-scenes: build $(TOOLS)/$(PEER) ## compare Meridian and another server for browsers with little bandwidth; about 6 minutes
-	scripts/need-netns
-	scripts/need-chromium
+	@scripts/need chromium netns
 	mkdir -p bench/results
 	bin/meridian bench scenes --peer $(TOOLS)/$(PEER) --out bench/results/scenes.json >bench/results/scenes.md
 	scripts/put-table bench-scenes bench/results/scenes.md docs/performance.md
 	@cat bench/results/scenes.md
 
 bench-call: build $(TOOLS)/$(PEER) ## compare calls over bad paths through Meridian and another server; about an hour
-	scripts/need-netns
-	scripts/need-chromium
+	@scripts/need chromium netns
 	scripts/bench-call $(TOOLS)/$(PEER) bench/results
 	scripts/put-table bench-call bench/results/call.md docs/performance.md
 
 bench-join: build $(TOOLS)/$(PEER) ## compare how soon people see each other through Meridian and another server; about 8 minutes
-	scripts/need-netns
-	scripts/need-chromium
+	@scripts/need chromium netns
 	mkdir -p bench/results
 	bin/meridian bench join --peer $(TOOLS)/$(PEER) --out bench/results/join.json >/dev/null
 	bin/meridian bench join --peer $(TOOLS)/$(PEER) --rtt 100ms --rounds 1 --out bench/results/join-regions.json >/dev/null
@@ -163,9 +169,7 @@ bench-join: build $(TOOLS)/$(PEER) ## compare how soon people see each other thr
 	scripts/put-table bench-join bench/results/join.md docs/performance.md
 
 chaos: build web/node_modules/.package-lock.json ## cause every fault 30 times under a running call; about three hours
-	scripts/need-netns
-	scripts/need-chromium
-	@scripts/need-ffmpeg >/dev/null
+	@scripts/need chromium ffmpeg netns
 	bin/meridian chaos --out bench/results/chaos.json --figure bench/results/chaos.svg
 
 fuzz: ## run every fuzz target for FUZZTIME, or those of the folders in FUZZ
