@@ -86,7 +86,7 @@ describe('scenes', () => {
 /** Waits until the other's tile on a person's page shows the other's colour. */
 function shows(person, other, { colour }) {
   const middle = () => person.tile(other).locator('video').evaluate((video) => {
-    const pen = new OffscreenCanvas(3, 3).getContext('2d')
+    const pen = new OffscreenCanvas(3, 3).getContext('2d', { willReadFrequently: true })
     pen.drawImage(video, 0, 0, 3, 3)
     return [...pen.getImageData(1, 1, 1, 1).data]
   })
