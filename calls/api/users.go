@@ -196,11 +196,12 @@ func (a *API) export(r *request) (any, error) {
 	r.w.Header().Set("Content-Type", "application/json")
 	r.w.Header().Set("Content-Disposition", `attachment; filename="meridian-export.json"`)
 	_, _ = fmt.Fprintf(r.w, "%s,\"calls\":[\n", head[:len(head)-1]) // a later write returns the error
-	separator, out := "", json.NewEncoder(r.w)
+	separator := ""
 	err = a.Calls.EachCall(r.Context(), u.ID, func(c *call.Call, quality []call.Quality) error {
 		_, _ = fmt.Fprint(r.w, separator)
 		separator = ","
-		return out.Encode(callBody{Call: c, Quality: quality})
+		callBody{Call: c, Quality: quality}.write(r.w)
+		return r.Context().Err()
 	})
 	if err != nil {
 		panic(http.ErrAbortHandler)

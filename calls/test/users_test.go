@@ -81,6 +81,8 @@ func TestExportAndErase(t *testing.T) {
 	require.Contains(t, export.User.Device("phone").Push.Endpoint, m.push.Origin)
 	require.ElementsMatch(t, []string{"PUT /v1/devices/{id}", "welcome screen"}, []string{export.Consents[0].Where, export.Consents[1].Where})
 	require.Len(t, export.Calls, 2)
+	require.Equal(t, c.ID, export.Calls[0].ID, "the calls have their fields")
+	require.Len(t, export.Calls[0].Invitations, 2)
 
 	receipt := decode[calls.Erasure](t, m.b.as("").ok("DELETE", "/v1/users/bob", "").text)
 	require.Equal(t, []any{1, 2, []mesh.NodeID{"a", "b", "c"}}, []any{receipt.Erased.Users, receipt.Erased.Devices, receipt.Nodes})
