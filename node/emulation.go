@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"time"
 
@@ -63,6 +64,14 @@ func (c *Config) dialer() func(ctx context.Context, network, address string) (ne
 		return nil
 	}
 	return c.Host.DialContext
+}
+
+// transport returns what makes HTTP requests from an emulated host, or nil on a real one.
+func (c *Config) transport() http.RoundTripper {
+	if c.Host == nil {
+		return nil
+	}
+	return &http.Transport{DialContext: c.Host.DialContext, DisableKeepAlives: true}
 }
 
 // cpuTime returns the processor time that the node has used. An emulated host uses none: it shares its process with others, and its clock may be

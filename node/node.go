@@ -128,7 +128,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 		return nil, err
 	}
 	if cfg.Host != nil {
-		cfg.Trace.Client = &http.Client{Transport: &http.Transport{DialContext: cfg.dialer(), DisableKeepAlives: true}}
+		cfg.Trace.Client = &http.Client{Transport: cfg.transport()}
 	}
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err

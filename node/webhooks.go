@@ -48,7 +48,7 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 			}
 			return keys.Signer(key)
 		},
-		Own: n.cfg.isClientAddr,
+		Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
 	}, n.log, reg)
 	if len(wc.Receivers) > 0 {
 		n.observers.Add(n.sendWebhook)
