@@ -120,7 +120,7 @@
 // # Old and new releases
 //
 // test/oldnode_test.go packs and parses the wire of the previous release anew and is as strict as that release was.
-// With a release, bring it up to that release and record testdata/wire/fields.txt anew (wire_test.go).
+// With a release, bring it up to that release. scripts/promise records testdata/release/wire.txt anew (wire_test.go).
 //
 // # Known limits
 //
