@@ -103,6 +103,7 @@ var allowed = map[string][]string{
 	"bench/fairness":      {"bench/trunk", "bench/wan", "internal/testnet"},
 	"web":                 {},
 	"test":                {},
+	"test/stored":         {},
 
 	"cascade/internal/fec":      {"cascade/internal/loss", "cascade/internal/stats", "cascade/internal/wire", "cascade/internal/work"},
 	"cascade/internal/layers":   {},

@@ -1,0 +1,226 @@
+package stored
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/recording/storage"
+)
+
+func TestWhatTheReleaseStoredOpens(t *testing.T) {
+	if os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" && !t.Run("write", writeRelease) {
+		return
+	}
+	t.Run("data folder", testDataFolder)
+	t.Run("recordings", testRecordings)
+}
+
+func testDataFolder(t *testing.T) {
+	dir, want := unpack(t)
+	data := filepath.Join(dir, "data")
+	keeper := readFile(t, filepath.Join(data, "calls", "keeper.json"))
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(want.Stopped.Add(-time.Hour))) // a revocation refuses the certificates that were issued before it
+		ca, err := meshnet.NewCA("test", 24*time.Hour)
+		require.NoError(t, err)
+		revoked, other := identity(t, ca, revokedNode), identity(t, ca, "ap-south-2")
+		time.Sleep(time.Until(want.Stopped.Add(time.Minute)))
+
+		network := testnet.NewSwitch(1)
+		t.Cleanup(func() { require.NoError(t, network.Close()) })
+		host := network.Host(netip.MustParseAddr("127.0.0.1"))
+		hooks := new(receiver)
+		listener, err := host.ListenTCP(netip.MustParseAddrPort(want.Receiver).Port())
+		require.NoError(t, err)
+		serve(t, listener, hooks)
+		cfg := configure(t, data, ca, host)
+		cfg.Webhooks = []node.Webhook{{URL: "http://" + want.Receiver}}
+		parts := run(t, cfg).Parts()
+
+		c := client{t, &http.Client{Transport: &http.Transport{DialContext: host.DialContext, DisableKeepAlives: true}}, "http://" + cfg.HTTP.Listen.String()}
+		for question, answer := range c.ask(hooks, want.Stopped) {
+			requireAnswer(t, want, question, answer)
+		}
+
+		_, known := parts.Gossip.Remembered(secondNode)
+		assert.True(t, known, "the node remembers the other member")
+		use := ownership.TokenUse{Token: want.JoinToken.ID, Uses: want.JoinToken.Uses, Expires: want.JoinToken.Expires, Spender: "new", Now: time.Now().Unix()}
+		assert.ErrorIs(t, parts.Ownership.Spend(t.Context(), use), ownership.ErrTokenSpent)
+		c.twirp("RoomService/CreateRoom", `{"name":"new"}`)
+		room, _ := parts.Ownership.Lookup("new")
+		assert.Greater(t, room.Epoch, want.Epoch, "no epoch is used twice")
+		assert.NoError(t, connect(t, other, cfg))
+		assert.ErrorIs(t, connect(t, revoked, cfg), meshnet.ErrCertificateRefused)
+	})
+	require.Equal(t, keeper, readFile(t, filepath.Join(data, "calls", "keeper.json")), "no node is chosen anew to keep the database")
+	require.NoDirExists(t, filepath.Join(data, "ownership", "aside"))
+}
+
+func testRecordings(t *testing.T) {
+	dir, want := unpack(t)
+	for question, c := range storages(dir) {
+		requireAnswer(t, want, question, readRecording(t, c))
+	}
+}
+
+// storages returns the storages of the two recordings.
+func storages(dir string) map[string]storage.Config {
+	return map[string]storage.Config{
+		"recording":           {Folder: filepath.Join(dir, "data", "recordings")},
+		"encrypted recording": {Folder: filepath.Join(dir, "encrypted"), Key: storageKey},
+	}
+}
+
+// requireAnswer compares an answer with that of the release. Fields that have been added since do not count.
+func requireAnswer(t *testing.T, release answers, question string, answer any) {
+	t.Helper()
+	require.Contains(t, release.Found, question)
+	text, err := json.Marshal(answer)
+	require.NoError(t, err)
+	var got any
+	require.NoError(t, json.Unmarshal(text, &got))
+	dropAdded(got, release.Found[question])
+	require.Equal(t, indent(t, release.Found[question]), indent(t, got), question)
+}
+
+// dropAdded removes the fields from a JSON value that an older one does not have.
+func dropAdded(value, older any) {
+	switch value := value.(type) {
+	case map[string]any:
+		older, _ := older.(map[string]any)
+		for name, field := range value {
+			if was, ok := older[name]; ok {
+				dropAdded(field, was)
+			} else {
+				delete(value, name)
+			}
+		}
+	case []any:
+		older, _ := older.([]any)
+		for i := range min(len(value), len(older)) {
+			dropAdded(value[i], older[i])
+		}
+	}
+}
+
+// unpack returns a copy of the release's files, and its answers.
+func unpack(t *testing.T) (dir string, a answers) {
+	dir = t.TempDir()
+	copyFiles(t, folder, dir, func(name string, content []byte) (string, []byte) {
+		name, packed := strings.CutSuffix(name, ".gz")
+		if packed {
+			r, err := gzip.NewReader(bytes.NewReader(content))
+			require.NoError(t, err)
+			content, err = io.ReadAll(r)
+			require.NoError(t, err)
+		}
+		require.False(t, bytes.Contains(content, []byte("PRIVATE KEY")), "%s has a private key", name)
+		return name, content
+	})
+	require.NoError(t, json.Unmarshal(readFile(t, filepath.Join(dir, answersFile)), &a))
+	return dir, a
+}
+
+// copyFiles copies a folder. change returns the name and the content of each copy, or no name to leave the file out.
+func copyFiles(t *testing.T, from, to string, change func(name string, content []byte) (string, []byte)) {
+	require.NoError(t, fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		if name, content := change(name, readFile(t, filepath.Join(from, name))); name != "" {
+			writeFile(t, filepath.Join(to, name), content)
+		}
+		return nil
+	}))
+}
+
+// configure returns the configuration of the folder's node on an emulated machine, with a certificate of a further CA.
+func configure(t *testing.T, data string, ca *meshnet.CA, host *testnet.Host) node.Config {
+	cfg := node.DefaultConfig()
+	cfg.ID, cfg.Region, cfg.DataDir, cfg.Host = firstNode, "us-east", data, host
+	cfg.Keys = token.Keys{apiKey: apiSecret}
+	cfg.HTTP.Listen, cfg.HTTP.OpenStatus = netip.AddrPortFrom(host.Addr(), 7880), true
+	cfg.Mesh.Listen, cfg.Media.IncludeLoopback = netip.AddrPortFrom(host.Addr(), 7946), true
+	cfg.Checks.Health = time.Hour // the node's call to itself would need real sockets
+	m := &cfg.Mesh
+	m.Bootstrap = true // as in the release's configuration
+	m.CAFile, m.CertFile, m.KeyFile = filepath.Join(data, "ca.crt"), filepath.Join(data, "node.crt"), filepath.Join(data, "node.key")
+	cert, key, err := ca.Issue(cfg.ID, 12*time.Hour)
+	require.NoError(t, err)
+	writeFile(t, m.CAFile, append(ca.CertPEM(), readFile(t, m.CAFile)...))
+	writeFile(t, m.CertFile, cert)
+	writeFile(t, m.KeyFile, key)
+	return cfg
+}
+
+// run runs a node until the test ends.
+func run(t *testing.T, cfg node.Config) *node.Node {
+	n, err := node.New(cfg, slog.New(slog.NewTextHandler(t.Output(), nil)), prometheus.NewRegistry())
+	require.NoError(t, err)
+	ended := make(chan error)
+	go func() { ended <- n.Run(t.Context()) }()
+	t.Cleanup(func() { require.NoError(t, <-ended) })
+	return n
+}
+
+func identity(t *testing.T, ca *meshnet.CA, name mesh.NodeID) *meshnet.Identity {
+	cert, key, err := ca.Issue(name, 12*time.Hour)
+	require.NoError(t, err)
+	id, err := meshnet.NewIdentity(ca.CertPEM(), cert, key)
+	require.NoError(t, err)
+	return id
+}
+
+// connect opens a connection to a node's mesh port, and returns why it has ended a second later.
+func connect(t *testing.T, id *meshnet.Identity, to node.Config) error {
+	socket, err := to.Host.ListenUDP(0)
+	require.NoError(t, err)
+	n, err := meshnet.New(meshnet.DefaultConfig(), id, socket, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	require.NoError(t, err)
+	defer func() { _ = n.Close() }()
+	conn, err := n.Dial(t.Context(), to.Mesh.Listen, to.ID, meshnet.ALPNControl)
+	if err != nil {
+		return err
+	}
+	time.Sleep(time.Second)
+	return conn.Err()
+}
+
+func indent(t *testing.T, v any) string {
+	text, err := json.MarshalIndent(v, "", "\t")
+	require.NoError(t, err)
+	return string(text) + "\n"
+}
+
+func readFile(t *testing.T, name string) []byte {
+	content, err := os.ReadFile(name)
+	require.NoError(t, err)
+	return content
+}
+
+func writeFile(t *testing.T, name string, content []byte) {
+	require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o700))
+	require.NoError(t, os.WriteFile(name, content, 0o600))
+}
