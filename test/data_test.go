@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -83,6 +84,7 @@ func TestDataBeforeChannelOpens(t *testing.T) {
 
 // A client that stops reading misses only its own messages. Its media and the data of others are not affected.
 func TestSlowReaderHurtsOnlyItself(t *testing.T) {
+	testneed.WithoutRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		const room = "files"

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func quiet() *slog.Logger {
@@ -49,6 +51,7 @@ func trials(t *testing.T, n int) int {
 }
 
 func TestFailover(t *testing.T) {
+	testneed.WithoutRace(t)
 	for _, s := range Scenarios {
 		t.Run(string(s), func(t *testing.T) {
 			cfg := DefaultConfig()

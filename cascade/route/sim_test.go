@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 const (
@@ -268,6 +269,7 @@ func (w *simMesh) pullEverywhere(t *simResult, view func(mesh.NodeID) *Snapshot,
 // TestSimulation pulls sources to 30 regions of 100 nodes each during failures. In one run every node knows all links. In the other it
 // knows its own links, and has estimates for the others.
 func TestSimulation(t *testing.T) {
+	testneed.WithoutRace(t)
 	table := []string{
 		"                           path RTT over       cost over      copies on a link  copies  detoured  no       next hops changed by",
 		"                           direct, healthy  best possible  where any         over    pulls     way      failures (and by how",

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -16,7 +16,7 @@ import (
 // the route does this, or a host that was not scheduled. No layer is withheld because of it, even if it happens again
 // and again.
 func TestNoStepDownAfterAStall(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, stall := range []time.Duration{15 * ms, 60 * ms, 200 * ms, 300 * ms} {
 		t.Run(fmt.Sprint(stall), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestNoStepDownAfterAStall(t *testing.T) {
 // A delay that looks like a queue, while the path has none, reduces the rate for one round trip only: the round trip is
 // measured, and the cut is undone.
 func TestNeedlessCutIsUndone(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := newBottleneck(t, testnet.Link{Delay: 40 * ms}, 1)
 		n.conference(4)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -33,7 +33,7 @@ func (n *bottleneck) queueing(d time.Duration) (waits []time.Duration) {
 // The path suddenly carries half of what is sent. The queue grows for a round trip before anything can be known of it.
 // Then only audio is sent until the queue is short. This bounds both the queue and the delay of audio.
 func TestSuddenBottleneck(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		rtt, after time.Duration
 		late       float64 // share of audio that is more than 60 ms late

@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -415,7 +416,7 @@ func steppedDown(t *testing.T, path testnet.Link, queue time.Duration, change ..
 }
 
 func TestBottleneck(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		lanes        string
 		delay, queue time.Duration
@@ -463,7 +464,7 @@ func TestBottleneck(t *testing.T) {
 
 // If the peer sends no reports, the rate follows round trips and losses.
 func TestBottleneckWithoutReports(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		lanes        string
 		delay, queue time.Duration
@@ -504,7 +505,7 @@ func (n *bottleneck) report(on bool) {
 
 // Reports stop while media flows, before a bottleneck or during one.
 func TestReportsStop(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, in := range []bool{false, true} {
 		t.Run(fmt.Sprintf("in the bottleneck %v", in), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -551,7 +552,7 @@ func TestReportsStop(t *testing.T) {
 
 // A few lanes on a path with losses: the limit is their congestion windows, not the path.
 func TestWindowsLimit(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	const runs = 3
 	var dropped atomic.Uint64 // of all runs: which packets are late differs from run to run
 	t.Run("runs", func(t *testing.T) {
@@ -588,7 +589,7 @@ func windowsLimit(t *testing.T) uint64 {
 
 // Losses of a long path without a bottleneck do not reduce the layers that are sent.
 func TestNoStepDownOverAnOcean(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		lanes       string
 		rtt         time.Duration
@@ -621,7 +622,7 @@ func TestNoStepDownOverAnOcean(t *testing.T) {
 
 // On a bottleneck shared with a QUIC bulk flow (Reno), neither starves: RFC 8836 §2.
 func TestSharesBottleneckWithBulk(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct{ rtt, queue time.Duration }{{40 * ms, 50 * ms}, {150 * ms, 200 * ms}} {
 		t.Run(fmt.Sprintf("%v, queue %v", x.rtt, x.queue), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // arrivals notes when each packet first arrived.
@@ -170,7 +171,7 @@ func (a *arrivals) frozen(pictures []picture) (sum time.Duration) {
 // Two people call each other over a long path that loses packets in bursts. Pictures hardly ever freeze, and the audio
 // is in time. The bounds are means over some minutes.
 func TestSmallCallOverAnOcean(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, x := range map[string]struct {
 		calling
 		frozen, lateAudio float64 // shares of the time, and of packets

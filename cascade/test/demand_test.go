@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // offerFilm offers a publisher with one encoding at a node, where it is watched for two seconds.
@@ -121,7 +122,7 @@ func TestPreviousReleaseGetsEveryPacket(t *testing.T) {
 
 // A thousand people in three regions join one publisher within a minute, and every tenth asks for a larger picture.
 func TestJoinStorm(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const joins = 1000
 		h := linktest.NewHub(75 * time.Millisecond)

@@ -11,11 +11,12 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // A peer with false reports only harms itself, and still gets its audio.
 func TestFalseReportsAreBounded(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, tc := range []struct {
 		name    string
 		lie     func(i uint32, top uint32) wire.Report // one every 25 ms

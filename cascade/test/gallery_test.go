@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // microphone sends 32 kbit/s of audio without pause, with the audio level of speech or of background noise.
@@ -171,7 +172,7 @@ func (l *listener) WritePacket(p *rtpstream.Packet) {
 
 // The bytes between regions of a gallery view with nine people, compared with sending everything.
 func TestGalleryCrossesAThirdOfEverythingAtMost(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	everything, all := gallery(t, true)
 	watched, ears := gallery(t, false)
 	ratio := float64(watched) / float64(everything)

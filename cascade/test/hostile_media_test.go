@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // hostileTest is a node a with a hostile peer, and a link to node b that must not be affected.
@@ -198,7 +199,7 @@ func (s *hostileTest) push() *linktest.Screen {
 }
 
 func TestHostileLanesAreBounded(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	const closed = true
 	cases := []struct {
 		name   string
@@ -466,7 +467,7 @@ func TestFloodsOfRequests(t *testing.T) {
 }
 
 func TestFloodsOfFlows(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newHostileTest(t, false, func(c *cascade.Config) { c.MaxFlows = 200 })
 		s.lanes()

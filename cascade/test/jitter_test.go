@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // outcome says when a packet of a video stream left a link.
@@ -83,7 +84,7 @@ func variation(trace []outcome, hold time.Duration) (rms time.Duration, counted 
 // Packets that are recovered by parity or a copy arrive after others of their picture, and delay none of them
 // (reorder.go). A browser takes a whole picture that is late for jitter, and then delays all pictures that follow.
 func TestRepairIsNoJitter(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, rate := range map[string]int{"small": 600_000, "large": 2_500_000} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

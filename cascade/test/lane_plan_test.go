@@ -9,10 +9,11 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func TestLinkHasAsManyLanesAsItNeeds(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, x := range map[string]struct {
 		unlimited   bool
 		from, to    mesh.NodeID

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // publisherClock is a clock of a publisher's machine. At true time t it shows a value in units of rate, with an error
@@ -93,7 +94,7 @@ func (l *syncedStream) capture(t time.Duration) {
 // Audio and video of one publisher cross two hops with 100 ms of jitter each. Their sample clocks and the wall clock
 // drift. After ten minutes audio and video are as well synchronised as at the start.
 func TestLipSyncOverTwoHops(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const length = 10 * time.Minute
 		h := linktest.NewHub(60 * time.Millisecond)

@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // decoder shows pictures while no packet is missing, and again after a keyframe.
@@ -76,7 +77,7 @@ func video(id string) mesh.Source {
 // directions, the lost packets are sent again after the first report. Otherwise they arrive a round trip after the gap.
 // No keyframe is needed.
 func TestOutageOverAnOcean(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	const frame, oneWay = time.Second / 30, 75 * ms
 	for name, tc := range map[string]struct {
 		away   time.Duration

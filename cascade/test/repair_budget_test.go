@@ -7,13 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
-	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // Losses in bursts cost small links no more than large ones: 27 bytes for each 100 bytes sent, or, if nearly all media
 // is audio, the bytes of a second copy and a fifth more.
 func TestRepairStaysInItsBudget(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, x := range map[string]struct {
 		wan
 		audio float64 // share of audio that may be missing within the one-way delay and 60 ms, over minutes

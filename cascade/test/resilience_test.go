@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func TestKeepMakesOneLinkWithLiveness(t *testing.T) {
@@ -223,7 +224,7 @@ func TestLongRingIsRefused(t *testing.T) {
 }
 
 func TestManyFlowsSurviveANewLink(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const flows = 1500
 		h := linktest.NewHub(10 * time.Millisecond)

@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // soak is a mesh in which everything changes for hours of virtual time.
@@ -251,7 +252,7 @@ func soakLength(t *testing.T) (length time.Duration, rounds int) {
 // TestSoak runs for hours of virtual time. Links, nodes, sources and subscribers come and go, with losses and outages.
 // Each time everything is at rest, memory and tables must be no larger than the first time.
 func TestSoak(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	length, rounds := soakLength(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSoak(t)

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // between drops everything on the lanes between two nodes.
@@ -171,7 +172,7 @@ func TestCutOffNode(t *testing.T) {
 
 // A loss of 5 % in bursts with jitter hardly ever puts a link in doubt, even if it only carries audio.
 func TestLossDoesNotCauseDoubt(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := linktest.NewHub(40 * time.Millisecond)
 		paths := map[mesh.NodeID]*linktest.Gilbert{"a": linktest.NewGilbert(1, 0.05, 4), "b": linktest.NewGilbert(2, 0.05, 4), "c": linktest.NewGilbert(3, 0.05, 4)}

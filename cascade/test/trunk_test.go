@@ -135,7 +135,7 @@ func processor(t testing.TB) processorUse {
 // Allocations for each packet between two nodes over real sockets, on both sides together. With direct media there are
 // hardly any; with QUIC datagrams quic-go allocates. The race detector makes pools forget their contents.
 func TestTrunkAllocs(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, tc := range map[string]struct {
 		direct bool
 		budget float64

@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // wan is a link between two nodes over a path with losses, in virtual time, with video and microphones.
@@ -261,7 +262,7 @@ type wanBounds struct{ residual, audio, late, overhead float64 }
 // some four deviations above that mean, so that a change of the code is noticed, but not the order in which goroutines
 // run.
 func TestRepairOverAnOcean(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	length := wanSeconds(t, 20)
 	for name, x := range map[string]struct {
 		wan

@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 const ms = time.Millisecond
@@ -159,7 +160,7 @@ func TestParityRestoresAnyLostPackets(t *testing.T) {
 // Whichever packets and symbols of a graded block are lost, exactly those packets are recovered that the lengths allow.
 // After retransmissions, all are.
 func TestGradedParityRestoresWhatLengthsAllow(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	c := newCodec()
 	restored, partly := 0, 0
 	for round := range 200 {

@@ -9,12 +9,13 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/cascade/internal/loss"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // If a block cannot be recovered, its missing packets are requested once before the first retransmission can arrive.
 // These must suffice to recover the rest. The packets are those of frames, so successive ones have the same length.
 func TestRequestedPacketsSuffice(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	c := newCodec()
 	told, blind, enough, asked, needed := 0, 0, 0, 0, 0
 	for round := range 400 {

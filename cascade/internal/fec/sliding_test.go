@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/loss"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // slidingTest is an encoder, a decoder with its tracker, and the path between them.
@@ -103,7 +104,7 @@ func (s *slidingTest) mend(t *testing.T, path *linktest.Gilbert, now time.Durati
 // TestSlidingWindow runs the code on paths with losses. Recovered packets must equal those that were sent, and be in
 // time. The previous release gets blocks: TestResidualLossOfTheCode.
 func TestSlidingWindow(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, x := range map[string]struct {
 		loss, burst, residual, audio, overhead, rate float64
 		packets                                      int
@@ -371,7 +372,7 @@ func TestSlidingWindowIsForgotten(t *testing.T) {
 
 // Repair of a loss that is higher than parity is made for is expensive, but no frame of a correct peer is refused.
 func TestHonestRepairIsWithinTheAllowance(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct{ loss, burst, rate, left float64 }{
 		{0.05, 4, 60e6, 0.75},
 		{0.05, 4, 100e6, 0.75},

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -22,7 +22,7 @@ func (s *sim) print(t *testing.T) {
 
 // Loss without a queue belongs to the path, whatever its pattern: RFC 8836 §2.
 func TestRateIgnoresLossWithoutQueue(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		rate   float64
 		delay  time.Duration
@@ -51,7 +51,7 @@ func TestRateIgnoresLossWithoutQueue(t *testing.T) {
 }
 
 func TestRateFindsBottleneck(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		delay, queue time.Duration
 		loss, burst  float64
@@ -97,7 +97,7 @@ func TestRateFindsBottleneck(t *testing.T) {
 }
 
 func TestRateSharesWithTCP(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, cubic := range []bool{false, true} {
 		for _, delay := range []time.Duration{10 * ms, 40 * ms, 75 * ms} {
 			for _, queue := range []time.Duration{50 * ms, 100 * ms, 200 * ms} {
@@ -124,7 +124,7 @@ func TestRateSharesWithTCP(t *testing.T) {
 
 // Media that starts in a queue that TCP keeps full gets its share, and the whole path when TCP ends.
 func TestRateJoinsTCP(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		delay, queue time.Duration
 		demand       float64
@@ -175,7 +175,7 @@ func TestRateJoinsTCP(t *testing.T) {
 // withhold nothing. Only if they wait for 40 ms each time do they take the delay for a queue, and find out late that
 // there is room.
 func TestRateOnABusyMachine(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, turns := range []time.Duration{5 * ms, 10 * ms, 20 * ms, 40 * ms} {
 		for _, path := range []simPath{{delay: 10 * ms}, {delay: 75 * ms, loss: losses(3, 0.005, 1)}} {
 			for _, demand := range []float64{370e3, 2e6, 5e6} {
@@ -204,7 +204,7 @@ func TestRateOnABusyMachine(t *testing.T) {
 
 // If a path becomes longer for good, this is noticed within a second, and later queues are still noticed as well.
 func TestRateOnALongerPath(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for _, x := range []struct {
 		rate         float64 // of the path, 0 for no limit
 		from, to     time.Duration

@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // halfLink is a link without lanes that gets the most expensive input.
@@ -127,7 +128,7 @@ func worstFrames() map[string]func(i int) []byte {
 // Invented frames cost no more than the allowance of the peer, in steps: ten thousand datagrams at once, and as many in
 // a second.
 func TestWorstFramesStayWithinTheAllowance(t *testing.T) {
-	linktest.WithoutRace(t)
+	testneed.WithoutRace(t)
 	for name, frame := range worstFrames() {
 		t.Run(name, func(t *testing.T) {
 			v := newHalfLink(t)

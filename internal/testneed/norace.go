@@ -1,5 +1,5 @@
 //go:build !race
 
-package linktest
+package testneed
 
 const raceDetector = false
