@@ -112,7 +112,7 @@ test-web: web/node_modules/.package-lock.json ## run type check, linter and unit
 
 test-browser: build web/node_modules/.package-lock.json ## run the rest of the browser suite, with a short chaos run; needs a quiet machine
 	@scripts/need chromium ffmpeg netns
-	cd web && $(NO_NETNS) npm run --silent e2e
+	terraform=$$(scripts/need-terraform) && cd web && TERRAFORM=$$terraform $(NO_NETNS) npm run --silent e2e
 
 test-sdks: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-lock.json ## test LiveKit's SDKs on one node and on three
 	@scripts/need chromium
