@@ -106,7 +106,7 @@ func newDirect(c *Conn, n *Network, version byte) (*Direct, error) {
 			d.local = l
 		}
 	}
-	d.sizes.search = newSizeSearch(time.Now())
+	d.sizes.search = newSizeSearch(time.Now().Add(n.cfg.sizesAfter))
 	d.limit(initialPacketSize)
 	return d, nil
 }

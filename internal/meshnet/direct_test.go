@@ -72,7 +72,7 @@ func TestDirectBothWays(t *testing.T) {
 			if ip := tc.cfg.Listen.Addr(); ip.Is6() {
 				pc, err := net.ListenPacket("udp", net.JoinHostPort(ip.String(), "0"))
 				if err != nil {
-					t.Skip("no IPv6 here")
+					t.Skip("needs IPv6 on loopback: sudo sysctl net.ipv6.conf.lo.disable_ipv6=0")
 				}
 				require.NoError(t, pc.Close())
 			}
@@ -83,6 +83,7 @@ func TestDirectBothWays(t *testing.T) {
 			if tc.pcy != nil {
 				py = tc.pcy(t)
 			}
+			tc.cfg.sizesAfter = time.Hour
 			x, y := pairOf(t, tc.cfg, tc.cfg, px, py)
 			require.Equal(t, ALPNMedia, x.ALPN())
 			dx, dy := directOf(t, x, y)
@@ -367,6 +368,7 @@ func TestDirectVersions(t *testing.T) {
 	} {
 		cx, cy := testConfig(), testConfig()
 		cx.directBefore, cy.directBefore = tc.dialer, tc.listener
+		cx.sizesAfter, cy.sizesAfter = time.Hour, time.Hour
 		x, y := pairOf(t, cx, cy, nil, nil)
 		dx, dy := directOf(t, x, y)
 		require.Equal(t, ALPNMedia, x.ALPN())
