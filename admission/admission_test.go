@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -21,9 +22,10 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
-const patience = 20 * time.Second
+const patience = 20 * time.Second // of virtual time
 
 // testMesh is the state shared by the members of a mesh, which real nodes keep in gossip and Raft.
 type testMesh struct {
@@ -40,7 +42,23 @@ func newTestMesh(t testing.TB) *testMesh {
 	t.Helper()
 	ca, err := meshnet.NewCA("test mesh", 24*time.Hour)
 	require.NoError(t, err)
+	if testbubble.Inside(t) {
+		dialJoin = func(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerprint) (*meshnet.JoinConn, error) {
+			return meshnet.DialJoinFrom(ctx, newSocket(t), addr, ca)
+		}
+		t.Cleanup(func() { dialJoin = meshnet.DialJoin })
+	}
 	return &testMesh{t: t, ca: ca, dir: t.TempDir(), spent: map[string][]string{}}
+}
+
+// newSocket returns a socket on a new machine of the test's network. Outside a bubble it returns nil, and package meshnet opens a real one.
+func newSocket(t testing.TB) net.PacketConn {
+	if !testbubble.Inside(t) {
+		return nil
+	}
+	pc, err := testbubble.NewHost(t).ListenUDP(0)
+	require.NoError(t, err)
+	return pc
 }
 
 func (m *testMesh) list() []mesh.NodeInfo {
@@ -109,7 +127,7 @@ func (m *testMesh) keeper(t testing.TB, cfg Config) *Keeper {
 	require.NoError(t, err)
 	nc := meshnet.DefaultConfig()
 	nc.Listen = netip.MustParseAddrPort("127.0.0.1:0")
-	net, err := meshnet.New(nc, id, nil, log, prometheus.NewRegistry())
+	net, err := meshnet.New(nc, id, newSocket(t), log, prometheus.NewRegistry())
 	require.NoError(t, err)
 	net.SetResolver(func(id mesh.NodeID) (netip.AddrPort, bool) {
 		for _, o := range m.list() {
@@ -164,211 +182,221 @@ func (m *testMesh) startTwo() (a, b *member) {
 }
 
 func TestJoinByTokenAlone(t *testing.T) {
-	m := newTestMesh(t)
-	m.startTwo()
-	cfg := m.config("c")
-	cfg.Seeds = cfg.Seeds[1:] // b, which has no issuer, forwards the request
-	cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
-	require.NoError(t, m.join(cfg))
-	id, err := meshnet.LoadIdentity(cfg.CAFile, cfg.CertFile, cfg.KeyFile)
-	require.NoError(t, err)
-	require.Equal(t, mesh.NodeID("c"), id.NodeID())
-	info, err := os.Stat(cfg.KeyFile)
-	require.NoError(t, err)
-	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		m.startTwo()
+		cfg := m.config("c")
+		cfg.Seeds = cfg.Seeds[1:] // b, which has no issuer, forwards the request
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		require.NoError(t, m.join(cfg))
+		id, err := meshnet.LoadIdentity(cfg.CAFile, cfg.CertFile, cfg.KeyFile)
+		require.NoError(t, err)
+		require.Equal(t, mesh.NodeID("c"), id.NodeID())
+		info, err := os.Stat(cfg.KeyFile)
+		require.NoError(t, err)
+		require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 
-	// A machine whose answer was lost asks again with the same key, which counts as the same use. Another machine counts
-	// separately.
-	require.NoError(t, m.join(cfg))
-	other := m.config("d")
-	other.TokenFile = cfg.TokenFile
-	err = m.join(other)
-	require.ErrorContains(t, err, "was used already")
-	require.NotErrorIs(t, err, errTemporary)
-	require.NoFileExists(t, other.CertFile)
+		// A machine whose answer was lost asks again with the same key, which counts as the same use. Another machine counts
+		// separately.
+		require.NoError(t, m.join(cfg))
+		other := m.config("d")
+		other.TokenFile = cfg.TokenFile
+		err = m.join(other)
+		require.ErrorContains(t, err, "was used already")
+		require.NotErrorIs(t, err, errTemporary)
+		require.NoFileExists(t, other.CertFile)
+	})
 }
 
 func TestJoinErrors(t *testing.T) {
-	t.Parallel() // waits for an answer that never arrives
-	m := newTestMesh(t)
-	m.startTwo()
-	foreign, err := meshnet.NewCA("other mesh", time.Hour)
-	require.NoError(t, err)
-	strange, err := MintToken(foreign, "eu-west", 1, time.Hour)
-	require.NoError(t, err)
-	expired, err := m.ca.SignStatement(tokenKind, Token{ID: "x", Region: "eu-west", Uses: 1, Expires: 1, CA: m.ca.Fingerprint().String()})
-	require.NoError(t, err)
-	forged, err := foreign.SignStatement(tokenKind, Token{ID: "x", Region: "eu-west", Uses: 1, Expires: 1 << 40, CA: m.ca.Fingerprint().String()})
-	require.NoError(t, err)
-	good := m.token("eu-west", 9, time.Hour)
-	for name, tc := range map[string]struct {
-		token  string
-		change func(*Config)
-		says   string
-		later  bool
-	}{
-		"empty":        {"", nil, "is empty", false},
-		"not a token":  {"hello", nil, "mjt1.", false},
-		"long":         {strings.Repeat("x", 2000), nil, "at most 1024", false},
-		"other region": {m.token("us-east", 1, time.Hour), nil, "--region eu-west", false},
-		"expired":      {expired, nil, "has expired", false},
-		"other mesh":   {strange, nil, "another mesh", false},
-		"forged":       {forged, nil, "not signed by this mesh's CA", false},
-		"name taken":   {good, func(c *Config) { c.Node = "b" }, "is alive in the mesh", true},
-		"no answer":    {good, func(c *Config) { c.Seeds = []string{"127.0.0.1:9"} }, "UDP port 9 is open", true},
-		"bad seed":     {good, func(c *Config) { c.Seeds = []string{"nowhere"} }, "is not host:port", false},
-		"no seed":      {good, func(c *Config) { c.Seeds = nil }, "mesh.seeds", false},
-	} {
-		t.Run(name, func(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		m.startTwo()
+		foreign, err := meshnet.NewCA("other mesh", time.Hour)
+		require.NoError(t, err)
+		strange, err := MintToken(foreign, "eu-west", 1, time.Hour)
+		require.NoError(t, err)
+		expired, err := m.ca.SignStatement(tokenKind, Token{ID: "x", Region: "eu-west", Uses: 1, Expires: 1, CA: m.ca.Fingerprint().String()})
+		require.NoError(t, err)
+		forged, err := foreign.SignStatement(tokenKind, Token{ID: "x", Region: "eu-west", Uses: 1, Expires: 1 << 40, CA: m.ca.Fingerprint().String()})
+		require.NoError(t, err)
+		good := m.token("eu-west", 9, time.Hour)
+		for name, tc := range map[string]struct {
+			token  string
+			change func(*Config)
+			says   string
+			later  bool
+		}{
+			"empty":        {"", nil, "is empty", false},
+			"not a token":  {"hello", nil, "mjt1.", false},
+			"long":         {strings.Repeat("x", 2000), nil, "at most 1024", false},
+			"other region": {m.token("us-east", 1, time.Hour), nil, "--region eu-west", false},
+			"expired":      {expired, nil, "has expired", false},
+			"other mesh":   {strange, nil, "another mesh", false},
+			"forged":       {forged, nil, "not signed by this mesh's CA", false},
+			"name taken":   {good, func(c *Config) { c.Node = "b" }, "is alive in the mesh", true},
+			"no answer":    {good, func(c *Config) { c.Seeds = []string{"127.0.0.1:9"} }, "UDP port 9 is open", true},
+			"bad seed":     {good, func(c *Config) { c.Seeds = []string{"nowhere"} }, "is not host:port", false},
+			"no seed":      {good, func(c *Config) { c.Seeds = nil }, "mesh.seeds", false},
+		} {
 			cfg := m.config("new")
 			cfg.TokenFile = m.file("token", tc.token)
 			if tc.change != nil {
 				tc.change(&cfg)
 			}
 			err := m.join(cfg)
-			require.ErrorContains(t, err, tc.says)
-			require.Equal(t, tc.later, errors.Is(err, errTemporary), "%v", err)
-		})
-	}
+			require.ErrorContains(t, err, tc.says, name)
+			require.Equal(t, tc.later, errors.Is(err, errTemporary), "%s: %v", name, err)
+		}
+	})
 }
 
 func TestJoinWithoutAnIssuerAnywhere(t *testing.T) {
-	m := newTestMesh(t)
-	cfg := m.config("a")
-	cert, key, err := m.ca.Issue("a", time.Hour)
-	require.NoError(t, err)
-	for name, data := range map[string][]byte{cfg.CAFile: m.ca.CertPEM(), cfg.CertFile: cert, cfg.KeyFile: key} {
-		require.NoError(t, writeFile(name, data, 0o600))
-	}
-	m.start(cfg)
-	cfg = m.config("new")
-	cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
-	err = m.join(cfg)
-	require.ErrorContains(t, err, "no node with an issuer")
-	require.ErrorIs(t, err, errTemporary)
-	require.Empty(t, m.spent, "the token was not used up")
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		cfg := m.config("a")
+		cert, key, err := m.ca.Issue("a", time.Hour)
+		require.NoError(t, err)
+		for name, data := range map[string][]byte{cfg.CAFile: m.ca.CertPEM(), cfg.CertFile: cert, cfg.KeyFile: key} {
+			require.NoError(t, writeFile(name, data, 0o600))
+		}
+		m.start(cfg)
+		cfg = m.config("new")
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		err = m.join(cfg)
+		require.ErrorContains(t, err, "no node with an issuer")
+		require.ErrorIs(t, err, errTemporary)
+		require.Empty(t, m.spent, "the token was not used up")
+	})
 }
 
 // A member whose certificate is not valid by this machine's clock is asked for the time, but gets no token.
 func TestJoinSendsNoTokenToExpiredMember(t *testing.T) {
-	t.Parallel() // waits for a certificate to expire
-	m := newTestMesh(t)
-	cfg := m.config("a")
-	cfg.IssuerFile = m.issuerFile()
-	cert, key, err := m.ca.Issue("a", 5*time.Second)
-	require.NoError(t, err)
-	for name, data := range map[string][]byte{cfg.CAFile: m.ca.CertPEM(), cfg.CertFile: cert, cfg.KeyFile: key} {
-		require.NoError(t, writeFile(name, data, 0o600))
-	}
-	cfg.Interval = time.Hour // prevents renewal
-	a := m.start(cfg)
-	time.Sleep(time.Until(a.net.Identity().NotAfter().Add(time.Second)))
-	cfg = m.config("new")
-	cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
-	err = m.join(cfg)
-	require.ErrorContains(t, err, "the certificate of a, which answers at")
-	require.ErrorIs(t, err, errTemporary)
-	require.Empty(t, m.spent)
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		cfg := m.config("a")
+		cfg.IssuerFile = m.issuerFile()
+		cert, key, err := m.ca.Issue("a", 5*time.Second)
+		require.NoError(t, err)
+		for name, data := range map[string][]byte{cfg.CAFile: m.ca.CertPEM(), cfg.CertFile: cert, cfg.KeyFile: key} {
+			require.NoError(t, writeFile(name, data, 0o600))
+		}
+		cfg.Interval = time.Hour // prevents renewal
+		a := m.start(cfg)
+		time.Sleep(time.Until(a.net.Identity().NotAfter().Add(time.Second)))
+		cfg = m.config("new")
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		err = m.join(cfg)
+		require.ErrorContains(t, err, "the certificate of a, which answers at")
+		require.ErrorIs(t, err, errTemporary)
+		require.Empty(t, m.spent)
 
-	hourAhead := &admissionpb.Answer{NowUnix: time.Now().Add(-time.Hour).Unix()}
-	require.Regexp(t, `^(1h0m0s|59m59s|1h0m1s) ahead of that of the mesh$`, describeClock(clockError(hourAhead)))
+		hourAhead := &admissionpb.Answer{NowUnix: time.Now().Add(-time.Hour).Unix()}
+		require.Regexp(t, `^(1h0m0s|59m59s|1h0m1s) ahead of that of the mesh$`, describeClock(clockError(hourAhead)))
+	})
 }
 
 func TestRenewalAndRotation(t *testing.T) {
-	m := newTestMesh(t)
-	a, b := m.startTwo()
-	serial := func(n *member) string {
-		pair, err := tls.LoadX509KeyPair(n.cfg.CertFile, n.cfg.KeyFile)
-		require.NoError(t, err)
-		return pair.Leaf.SerialNumber.String()
-	}
-	before := serial(b)
-	require.NoError(t, b.renew(context.Background()))
-	require.NotEqual(t, before, serial(b))
-	require.Equal(t, b.currentFiles(), must(b.cfg.readIdentityFiles()))
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, b := m.startTwo()
+		serial := func(n *member) string {
+			pair, err := tls.LoadX509KeyPair(n.cfg.CertFile, n.cfg.KeyFile)
+			require.NoError(t, err)
+			return pair.Leaf.SerialNumber.String()
+		}
+		before := serial(b)
+		require.NoError(t, b.renew(context.Background()))
+		require.NotEqual(t, before, serial(b))
+		require.Equal(t, b.currentFiles(), must(b.cfg.readIdentityFiles()))
 
-	// Every node gets a CA bundle that begins with the new CA. After the issuers are replaced, all nodes renew their certificates
-	// by themselves.
-	next, err := meshnet.NewCA("next", 24*time.Hour)
-	require.NoError(t, err)
-	for _, n := range []*member{a, b} {
-		require.NoError(t, writeFile(n.cfg.CAFile, append(append([]byte{}, next.CertPEM()...), m.ca.CertPEM()...), 0o644))
-	}
-	eventually(t, func() bool { return !a.net.Identity().UnderFirstCA() && !b.net.Identity().UnderFirstCA() }, "the bundle is reloaded")
-	m.ca = next
-	m.issuerFile()
-	eventually(t, func() bool { return a.net.Identity().UnderFirstCA() && b.net.Identity().UnderFirstCA() }, "all nodes have a certificate of the new CA")
-	for _, n := range []*member{a, b} {
-		require.NoError(t, writeFile(n.cfg.CAFile, next.CertPEM(), 0o644))
-	}
-	eventually(t, func() bool { return bytes.Equal(a.net.Identity().CAs(), next.CertPEM()) }, "the old CA is removed")
-	cfg := m.config("c")
-	cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
-	require.NoError(t, m.join(cfg))
+		// Every node gets a CA bundle that begins with the new CA. After the issuers are replaced, all nodes renew their certificates
+		// by themselves.
+		next, err := meshnet.NewCA("next", 24*time.Hour)
+		require.NoError(t, err)
+		for _, n := range []*member{a, b} {
+			require.NoError(t, writeFile(n.cfg.CAFile, append(append([]byte{}, next.CertPEM()...), m.ca.CertPEM()...), 0o644))
+		}
+		eventually(t, func() bool { return !a.net.Identity().UnderFirstCA() && !b.net.Identity().UnderFirstCA() }, "the bundle is reloaded")
+		m.ca = next
+		m.issuerFile()
+		eventually(t, func() bool { return a.net.Identity().UnderFirstCA() && b.net.Identity().UnderFirstCA() }, "all nodes have a certificate of the new CA")
+		for _, n := range []*member{a, b} {
+			require.NoError(t, writeFile(n.cfg.CAFile, next.CertPEM(), 0o644))
+		}
+		eventually(t, func() bool { return bytes.Equal(a.net.Identity().CAs(), next.CertPEM()) }, "the old CA is removed")
+		cfg := m.config("c")
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		require.NoError(t, m.join(cfg))
+	})
 }
 
 func TestRevocation(t *testing.T) {
-	m := newTestMesh(t)
-	a, b := m.startTwo()
-	conn, err := b.net.OpenService(context.Background(), "a", serviceName)
-	require.NoError(t, err)
-	defer func() { _ = conn.Close() }()
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, b := m.startTwo()
+		conn, err := b.net.OpenService(context.Background(), "a", serviceName)
+		require.NoError(t, err)
+		defer func() { _ = conn.Close() }()
 
-	list, err := Revoke(m.ca, "", Revocation{Node: "b"}, time.Now())
-	require.NoError(t, err)
-	list, err = Revoke(m.ca, list, Revocation{Token: "lost"}, time.Now())
-	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	foreign, err := meshnet.NewCA("other mesh", time.Hour)
-	require.NoError(t, err)
-	forged, err := Revoke(foreign, "", Revocation{Node: "a"}, time.Now())
-	require.NoError(t, err)
-	addr := a.net.LocalAddr().String()
-	require.Error(t, Tell(ctx, addr, m.ca.Fingerprint(), forged))
-	require.NoError(t, Tell(ctx, addr, m.ca.Fingerprint(), list))
-	_, err = conn.Read(make([]byte, 1))
-	require.Error(t, err, "its connections are closed")
-	require.FileExists(t, a.cfg.RevokedFile, "the list is kept across restarts")
-	require.Len(t, a.list().list.Nodes, 1)
+		list, err := Revoke(m.ca, "", Revocation{Node: "b"}, time.Now())
+		require.NoError(t, err)
+		list, err = Revoke(m.ca, list, Revocation{Token: "lost"}, time.Now())
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		foreign, err := meshnet.NewCA("other mesh", time.Hour)
+		require.NoError(t, err)
+		forged, err := Revoke(foreign, "", Revocation{Node: "a"}, time.Now())
+		require.NoError(t, err)
+		addr := a.net.LocalAddr().String()
+		require.Error(t, Tell(ctx, addr, m.ca.Fingerprint(), forged))
+		require.NoError(t, Tell(ctx, addr, m.ca.Fingerprint(), list))
+		_, err = conn.Read(make([]byte, 1))
+		require.Error(t, err, "its connections are closed")
+		require.FileExists(t, a.cfg.RevokedFile, "the list is kept across restarts")
+		require.Len(t, a.list().list.Nodes, 1)
 
-	// After its old process has ended, the node can join again with a new token, but not with the revoked one.
-	m.mu.Lock()
-	m.members = m.members[:1]
-	m.mu.Unlock()
-	lost, err := m.ca.SignStatement(tokenKind, Token{ID: "lost", Region: "eu-west", Uses: 1, Expires: 1 << 40, CA: m.ca.Fingerprint().String()})
-	require.NoError(t, err)
-	cfg := b.cfg
-	cfg.Seeds = []string{addr}
-	cfg.TokenFile = m.file("token", lost)
-	require.ErrorContains(t, m.join(cfg), "revoked")
-	cfg.TokenFile = filepath.Join(m.dir, "token-b")
-	require.ErrorContains(t, m.join(cfg), "the token is older", "the token it joined with")
-	time.Sleep(time.Until(time.Unix(a.list().list.Nodes["b"]+1, 0))) // tokens, certificates and revocations have a resolution of one second
-	cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
-	require.NoError(t, m.join(cfg))
-	id, err := meshnet.LoadIdentity(cfg.CAFile, cfg.CertFile, cfg.KeyFile)
-	require.NoError(t, err)
-	require.NoError(t, id.WithRevocations(a.list().list).Revoked())
+		// After its old process has ended, the node can join again with a new token, but not with the revoked one.
+		m.mu.Lock()
+		m.members = m.members[:1]
+		m.mu.Unlock()
+		lost, err := m.ca.SignStatement(tokenKind, Token{ID: "lost", Region: "eu-west", Uses: 1, Expires: 1 << 40, CA: m.ca.Fingerprint().String()})
+		require.NoError(t, err)
+		cfg := b.cfg
+		cfg.Seeds = []string{addr}
+		cfg.TokenFile = m.file("token", lost)
+		require.ErrorContains(t, m.join(cfg), "revoked")
+		cfg.TokenFile = filepath.Join(m.dir, "token-b")
+		require.ErrorContains(t, m.join(cfg), "the token is older", "the token it joined with")
+		time.Sleep(time.Until(time.Unix(a.list().list.Nodes["b"]+1, 0))) // tokens, certificates and revocations have a resolution of one second
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		require.NoError(t, m.join(cfg))
+		id, err := meshnet.LoadIdentity(cfg.CAFile, cfg.CertFile, cfg.KeyFile)
+		require.NoError(t, err)
+		require.NoError(t, id.WithRevocations(a.list().list).Revoked())
+	})
 }
 
 // The list reaches a node that was not told directly, and the revoked node stops.
 func TestRevocationSpreads(t *testing.T) {
-	m := newTestMesh(t)
-	a, b := m.startTwo()
-	list, err := Revoke(m.ca, "", Revocation{Token: "x"}, time.Now())
-	require.NoError(t, err)
-	require.NoError(t, writeFile(a.cfg.RevokedFile, []byte(list), 0o600))
-	eventually(t, func() bool { return b.list().number() > 0 }, "forwarded to the other member")
-	list, err = Revoke(m.ca, list, Revocation{Node: "b"}, time.Now())
-	require.NoError(t, err)
-	require.NoError(t, writeFile(b.cfg.RevokedFile, []byte(list), 0o600))
-	select {
-	case err := <-b.err:
-		require.ErrorIs(t, err, meshnet.ErrRevoked)
-	case <-time.After(patience):
-		t.Fatal("a revoked node keeps running")
-	}
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, b := m.startTwo()
+		list, err := Revoke(m.ca, "", Revocation{Token: "x"}, time.Now())
+		require.NoError(t, err)
+		require.NoError(t, writeFile(a.cfg.RevokedFile, []byte(list), 0o600))
+		eventually(t, func() bool { return b.list().number() > 0 }, "forwarded to the other member")
+		list, err = Revoke(m.ca, list, Revocation{Node: "b"}, time.Now())
+		require.NoError(t, err)
+		require.NoError(t, writeFile(b.cfg.RevokedFile, []byte(list), 0o600))
+		select {
+		case err := <-b.err:
+			require.ErrorIs(t, err, meshnet.ErrRevoked)
+		case <-time.After(patience):
+			t.Fatal("a revoked node keeps running")
+		}
+	})
 }
 
 func must[T any](v T, err error) T {
@@ -384,17 +412,19 @@ func eventually(t *testing.T, ok func() bool, what string) {
 }
 
 func TestCertificateKeepsTheRegionOfItsToken(t *testing.T) {
-	m := newTestMesh(t)
-	_, b := m.startTwo()
-	before := b.net.Identity()
-	require.Equal(t, mesh.Region("eu-west"), before.Region())
-	require.NoError(t, b.renew(t.Context()))
-	require.NotSame(t, before, b.net.Identity())
-	require.Equal(t, mesh.Region("eu-west"), b.net.Identity().Region())
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		_, b := m.startTwo()
+		before := b.net.Identity()
+		require.Equal(t, mesh.Region("eu-west"), before.Region())
+		require.NoError(t, b.renew(t.Context()))
+		require.NotSame(t, before, b.net.Identity())
+		require.Equal(t, mesh.Region("eu-west"), b.net.Identity().Region())
 
-	moved := m.config("b")
-	moved.Region = "us-east"
-	err := Obtain(t.Context(), moved, slog.New(slog.DiscardHandler))
-	require.ErrorContains(t, err, `for the region "eu-west", but node.region is "us-east"`)
-	require.ErrorContains(t, err, "meridian ca token")
+		moved := m.config("b")
+		moved.Region = "us-east"
+		err := Obtain(t.Context(), moved, slog.New(slog.DiscardHandler))
+		require.ErrorContains(t, err, `for the region "eu-west", but node.region is "us-east"`)
+		require.ErrorContains(t, err, "meridian ca token")
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestEnding(t *testing.T) {
@@ -32,35 +34,37 @@ func TestEnding(t *testing.T) {
 
 // If no node can renew certificates any more, each node reports when its own expires, why it was not renewed, and what to do.
 func TestWarningsOfWhatEnds(t *testing.T) {
-	m := newTestMesh(t)
-	a, b := m.startTwo()
-	id := b.net.Identity()
-	late := id.NotAfter().Add(-time.Minute)
-	require.Empty(t, b.Warnings(time.Now()))
-	require.Empty(t, a.Warnings(time.Now()))
-	require.Len(t, a.Warnings(late), 1, "its issuer expires")
-	require.Contains(t, a.Warnings(late)[0].Text, "mesh.issuer")
-	require.Empty(t, b.Warnings(late), "it would be renewed in time")
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, b := m.startTwo()
+		id := b.net.Identity()
+		late := id.NotAfter().Add(-time.Minute)
+		require.Empty(t, b.Warnings(time.Now()))
+		require.Empty(t, a.Warnings(time.Now()))
+		require.Len(t, a.Warnings(late), 1, "its issuer expires")
+		require.Contains(t, a.Warnings(late)[0].Text, "mesh.issuer")
+		require.Empty(t, b.Warnings(late), "it would be renewed in time")
 
-	m.mu.Lock()
-	m.members[0].Issuer = false
-	m.mu.Unlock()
-	b.setRenewalResult(b.renew(context.Background()))
-	require.Empty(t, b.Warnings(time.Now()), "enough time is left")
-	w := b.Warnings(late)
-	require.Len(t, w, 1)
-	require.True(t, w[0].Urgent)
-	require.Contains(t, w[0].Text, "ends in 1 minutes")
-	require.Contains(t, w[0].Text, "mesh.issuer")
+		m.mu.Lock()
+		m.members[0].Issuer = false
+		m.mu.Unlock()
+		b.setRenewalResult(b.renew(context.Background()))
+		require.Empty(t, b.Warnings(time.Now()), "enough time is left")
+		w := b.Warnings(late)
+		require.Len(t, w, 1)
+		require.True(t, w[0].Urgent)
+		require.Contains(t, w[0].Text, "ends in 1 minutes")
+		require.Contains(t, w[0].Text, "mesh.issuer")
 
-	m.mu.Lock()
-	m.members[0].Issuer = true
-	m.mu.Unlock()
-	b.setRenewalResult(b.renew(context.Background()))
-	require.Empty(t, b.Warnings(late))
+		m.mu.Lock()
+		m.members[0].Issuer = true
+		m.mu.Unlock()
+		b.setRenewalResult(b.renew(context.Background()))
+		require.Empty(t, b.Warnings(late))
 
-	_, caEnds := id.LifeOfFirstCA()
-	w = b.Warnings(caEnds.Add(-time.Minute))
-	require.Len(t, w, 1)
-	require.Contains(t, w[0].Text, "rotate-ca")
+		_, caEnds := id.LifeOfFirstCA()
+		w = b.Warnings(caEnds.Add(-time.Minute))
+		require.Len(t, w, 1)
+		require.Contains(t, w[0].Text, "rotate-ca")
+	})
 }

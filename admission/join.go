@@ -132,9 +132,12 @@ func exchangeWith(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerpri
 	return a, nil
 }
 
+// dialJoin is a variable so that tests can dial on a network in memory.
+var dialJoin = meshnet.DialJoin
+
 // dial connects to a member without a certificate.
 func dial(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerprint) (*meshnet.JoinConn, error) {
-	conn, err := meshnet.DialJoin(ctx, addr, ca)
+	conn, err := dialJoin(ctx, addr, ca)
 	switch {
 	case errors.Is(err, meshnet.ErrForeignCertificate):
 		return nil, fmt.Errorf("%w: the token belongs to another mesh than this address, or the mesh has a new CA: create a new token", err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // certifiedIn returns the network of a node whose certificate has a region.
@@ -27,24 +28,25 @@ func certifiedIn(t *testing.T, ca *meshnet.CA, id mesh.NodeID, region mesh.Regio
 }
 
 func TestMemberInAnotherRegionIsRefused(t *testing.T) {
-	t.Parallel()
-	ca := testCA(t)
-	a := startNode(t, ca, "a")
-	b := startOn(t, certifiedIn(t, ca, "b", "eu-west"), a.addr.String())
-	liar := startOn(t, certifiedIn(t, ca, "c", "us-east"), a.addr.String()) // all announce eu-west
-	for _, n := range []*node{a, b} {
-		require.Eventually(t, func() bool { return n.logged.Count("member refused") > 0 }, patience, tick)
-	}
-	requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
+	testbubble.Run(t, func(t *testing.T) {
+		ca := testCA(t)
+		a := startNode(t, ca, "a")
+		b := startOn(t, certifiedIn(t, ca, "b", "eu-west"), a.addr.String())
+		liar := startOn(t, certifiedIn(t, ca, "c", "us-east"), a.addr.String()) // all announce eu-west
+		for _, n := range []*node{a, b} {
+			require.Eventually(t, func() bool { return n.logged.Count("member refused") > 0 }, patience, tick)
+		}
+		requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
 
-	refusals := func() float64 { return testutil.ToFloat64(a.metrics.claims.WithLabelValues(claimRegion)) }
-	before := refusals()
-	liar.UpdateSelf(func(n *mesh.NodeInfo) { n.Region = "ap-south" })
-	require.Eventually(t, func() bool { return refusals() > before }, patience, tick)
-	require.Equal(t, 1, a.logged.Count("member refused", "node=c", "certified=us-east"))
+		refusals := func() float64 { return testutil.ToFloat64(a.metrics.claims.WithLabelValues(claimRegion)) }
+		before := refusals()
+		liar.UpdateSelf(func(n *mesh.NodeInfo) { n.Region = "ap-south" })
+		require.Eventually(t, func() bool { return refusals() > before }, patience, tick)
+		require.Equal(t, 1, a.logged.Count("member refused", "node=c", "certified=us-east"))
 
-	liar.UpdateSelf(func(n *mesh.NodeInfo) { n.Region = "us-east" })
-	requireMembers(t, []mesh.NodeID{"a", "b", "c"}, a, b)
+		liar.UpdateSelf(func(n *mesh.NodeInfo) { n.Region = "us-east" })
+		requireMembers(t, []mesh.NodeID{"a", "b", "c"}, a, b)
+	})
 }
 
 // unconnected returns gossip that does not run, with the member b.

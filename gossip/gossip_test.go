@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"log/slog"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
@@ -12,32 +13,37 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
 func TestThreeNodes(t *testing.T) {
-	t.Parallel()
-	ca := testCA(t)
-	a := startNode(t, ca, "a")
-	b := startNode(t, ca, "b", "127.0.0.1:1", a.addr.String()) // the first seed does not answer
-	c := startNode(t, ca, "c", "localhost:"+port(b.addr))      // by name, and through any member
-	all := []mesh.NodeID{"a", "b", "c"}
-	requireMembers(t, all, a, b, c)
+	_, err := net.LookupHost("localhost") // the resolver makes its channels at the first use, which must be outside a bubble
+	require.NoError(t, err)
+	testbubble.Run(t, func(t *testing.T) {
+		require.NoError(t, testbubble.Switch(t).SetDefault(testnet.Link{Delay: time.Millisecond}))
+		ca := testCA(t)
+		a := startNode(t, ca, "a")
+		b := startNode(t, ca, "b", "127.0.0.1:1", a.addr.String()) // the first seed does not answer
+		c := startNode(t, ca, "c", "localhost:"+port(b.addr))      // by name, and through any member
+		all := []mesh.NodeID{"a", "b", "c"}
+		requireMembers(t, all, a, b, c)
 
-	want := info("c")
-	want.MeshAddr = c.addr
-	got, ok := a.Lookup("c")
-	require.True(t, ok)
-	require.Equal(t, want, got)
-	at, ok := c.Resolve("a")
-	require.True(t, ok)
-	require.Equal(t, a.addr, at)
-	_, ok = c.Resolve("nobody")
-	require.False(t, ok)
-	require.Equal(t, 3, b.Status().Members)
-	require.False(t, b.Status().Alone)
-	require.Eventually(t, a.seen(Joined, "c"), patience, tick)
+		want := info("c")
+		want.MeshAddr = c.addr
+		got, ok := a.Lookup("c")
+		require.True(t, ok)
+		require.Equal(t, want, got)
+		at, ok := c.Resolve("a")
+		require.True(t, ok)
+		require.Equal(t, a.addr, at)
+		_, ok = c.Resolve("nobody")
+		require.False(t, ok)
+		require.Equal(t, 3, b.Status().Members)
+		require.False(t, b.Status().Alone)
+		require.Eventually(t, a.seen(Joined, "c"), patience, tick)
 
-	t.Run("metadata update", func(t *testing.T) {
+		// A change of metadata spreads.
 		for i := range 50 { // published together
 			b.UpdateSelf(func(n *mesh.NodeInfo) { n.Load.Participants = uint32(i + 1); n.Draining = true })
 		}
@@ -50,19 +56,17 @@ func TestThreeNodes(t *testing.T) {
 		}
 		self, _ := b.Lookup("b")
 		require.True(t, self.Draining)
-	})
 
-	t.Run("RTT", func(t *testing.T) {
+		// Round-trip times become known.
 		require.Eventually(t, func() bool { _, ok := a.RTT("c"); return ok }, patience, tick)
 		require.Eventually(t, func() bool { _, ok := a.Distance("b", "c"); return ok }, patience, tick)
-		_, ok := a.RTT("nobody")
+		_, ok = a.RTT("nobody")
 		require.False(t, ok)
 		rtt, ok := a.RTT("a")
 		require.True(t, ok)
 		require.Zero(t, rtt)
-	})
 
-	t.Run("leave", func(t *testing.T) {
+		// A node leaves.
 		c.stop()
 		require.NoError(t, <-c.result)
 		requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
@@ -71,11 +75,10 @@ func TestThreeNodes(t *testing.T) {
 			require.False(t, n.seen(Failed, "c")())
 			require.Zero(t, n.Status().Lost)
 		}
-		_, ok := a.RTT("c")
+		_, ok = a.RTT("c")
 		require.False(t, ok)
-	})
 
-	t.Run("failure", func(t *testing.T) {
+		// A node fails.
 		b.kill()
 		requireMembers(t, []mesh.NodeID{"a"}, a)
 		require.Eventually(t, a.seen(Failed, "b"), patience, tick)
@@ -88,67 +91,70 @@ func port(a netip.AddrPort) string { return a.String()[strings.LastIndexByte(a.S
 
 // A seed that starts later is found.
 func TestSeedStartsLater(t *testing.T) {
-	t.Parallel()
-	ca := testCA(t)
-	place := testNetwork(t, ca, "late")
-	addr := place.LocalAddr()
-	require.NoError(t, place.Close())
-	a := startNode(t, ca, "a", addr.String())
-	require.Eventually(t, func() bool { return a.Status().JoinError != "" }, patience, tick)
-	require.True(t, a.Status().Alone)
-	late := startOn(t, testNetworkAt(t, ca, "late", addr), addr.String()) // its own address among the seeds is harmless
-	requireMembers(t, []mesh.NodeID{"a", "late"}, a, late)
-	require.Eventually(t, func() bool { return a.Status().JoinError == "" }, patience, tick)
+	testbubble.Run(t, func(t *testing.T) {
+		ca := testCA(t)
+		place := testNetwork(t, ca, "late")
+		addr := place.LocalAddr()
+		require.NoError(t, place.Close())
+		a := startNode(t, ca, "a", addr.String())
+		require.Eventually(t, func() bool { return a.Status().JoinError != "" }, patience, tick)
+		require.True(t, a.Status().Alone)
+		late := startOn(t, testNetworkAt(t, ca, "late", addr), addr.String()) // its own address among the seeds is harmless
+		requireMembers(t, []mesh.NodeID{"a", "late"}, a, late)
+		require.Eventually(t, func() bool { return a.Status().JoinError == "" }, patience, tick)
+	})
 }
 
 // Nodes keep trying to reach a failed member: when it returns, no seed is needed.
 func TestLostMemberIsFoundAgain(t *testing.T) {
-	t.Parallel()
-	ca := testCA(t)
-	a := startNode(t, ca, "a")
-	b := startNode(t, ca, "b", a.addr.String())
-	requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
-	b.kill()
-	require.Eventually(t, a.seen(Failed, "b"), patience, tick)
-	b.stop()
-	again := startOn(t, testNetworkAt(t, ca, "b", b.addr))
-	requireMembers(t, []mesh.NodeID{"a", "b"}, a, again)
-	require.Zero(t, a.Status().Lost)
+	testbubble.Run(t, func(t *testing.T) {
+		ca := testCA(t)
+		a := startNode(t, ca, "a")
+		b := startNode(t, ca, "b", a.addr.String())
+		requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
+		b.kill()
+		require.Eventually(t, a.seen(Failed, "b"), patience, tick)
+		b.stop()
+		again := startOn(t, testNetworkAt(t, ca, "b", b.addr))
+		requireMembers(t, []mesh.NodeID{"a", "b"}, a, again)
+		require.Zero(t, a.Status().Lost)
+	})
 }
 
 // A node that was killed and restarts at another address becomes a member again immediately.
 func TestRestartAtAnotherAddress(t *testing.T) {
-	t.Parallel()
-	ca := testCA(t)
-	a := startNode(t, ca, "a")
-	c := startNode(t, ca, "c", a.addr.String())
-	b := startNode(t, ca, "b", a.addr.String())
-	requireMembers(t, []mesh.NodeID{"a", "b", "c"}, a, b, c)
-	b.kill()
-	again := startNode(t, ca, "b", a.addr.String())
-	for _, n := range []*node{a, c} {
-		require.Eventually(t, func() bool { at, ok := n.Resolve("b"); return ok && at == again.addr }, patience, tick)
-	}
-	requireMembers(t, []mesh.NodeID{"a", "b", "c"}, again)
+	testbubble.Run(t, func(t *testing.T) {
+		ca := testCA(t)
+		a := startNode(t, ca, "a")
+		c := startNode(t, ca, "c", a.addr.String())
+		b := startNode(t, ca, "b", a.addr.String())
+		requireMembers(t, []mesh.NodeID{"a", "b", "c"}, a, b, c)
+		b.kill()
+		again := startNode(t, ca, "b", a.addr.String())
+		for _, n := range []*node{a, c} {
+			require.Eventually(t, func() bool { at, ok := n.Resolve("b"); return ok && at == again.addr }, patience, tick)
+		}
+		requireMembers(t, []mesh.NodeID{"a", "b", "c"}, again)
+	})
 }
 
 func TestForeignMeshIsRefused(t *testing.T) {
-	t.Parallel()
-	a := startNode(t, testCA(t), "a")
-	x := startNode(t, testCA(t), "x", a.addr.String())
-	require.Eventually(t, func() bool { return strings.Contains(x.Status().JoinError, "another mesh") }, patience, tick)
-	require.Equal(t, []mesh.NodeID{"a"}, ids(a.Members()))
-	require.Equal(t, []mesh.NodeID{"x"}, ids(x.Members()))
+	testbubble.Run(t, func(t *testing.T) {
+		a := startNode(t, testCA(t), "a")
+		x := startNode(t, testCA(t), "x", a.addr.String())
+		require.Eventually(t, func() bool { return strings.Contains(x.Status().JoinError, "another mesh") }, patience, tick)
+		require.Equal(t, []mesh.NodeID{"a"}, ids(a.Members()))
+		require.Equal(t, []mesh.NodeID{"x"}, ids(x.Members()))
+	})
 }
 
 func TestNameConflict(t *testing.T) {
-	t.Parallel()
-	ca := testCA(t)
-	a := startNode(t, ca, "a")
-	b := startNode(t, ca, "b", a.addr.String())
-	requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
-	for name, seed := range map[string]string{"seed is the other process": b.addr.String(), "seed is a third node": a.addr.String()} {
-		t.Run(name, func(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		ca := testCA(t)
+		a := startNode(t, ca, "a")
+		b := startNode(t, ca, "b", a.addr.String())
+		requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
+		for _, seed := range []string{b.addr.String(), a.addr.String()} { // the other process, and a third node
 			twin := startNode(t, ca, "b", seed)
 			select {
 			case err := <-twin.result:
@@ -158,19 +164,22 @@ func TestNameConflict(t *testing.T) {
 			case <-time.After(patience):
 				t.Fatal("two processes with one ID")
 			}
-		})
-	}
-	requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
-	at, _ := a.Resolve("b")
-	require.Equal(t, b.addr, at, "the older process stays")
+			twin.stop()
+			twin.kill()
+		}
+		requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
+		at, _ := a.Resolve("b")
+		require.Equal(t, b.addr, at, "the older process stays")
+	})
 }
 
 func TestStopAloneIsQuick(t *testing.T) {
-	t.Parallel()
-	a := startNode(t, testCA(t), "a")
-	a.stop()
-	require.NoError(t, <-a.result)
-	require.Error(t, a.Run(t.Context()), "Run may be called once")
+	testbubble.Run(t, func(t *testing.T) {
+		a := startNode(t, testCA(t), "a")
+		a.stop()
+		require.NoError(t, <-a.result)
+		require.Error(t, a.Run(t.Context()), "Run may be called once")
+	})
 }
 
 func TestNewRefuses(t *testing.T) {

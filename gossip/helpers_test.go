@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,11 +16,12 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testlog"
 )
 
 const (
-	patience = 15 * time.Second
+	patience = 15 * time.Second // of virtual time
 	tick     = 5 * time.Millisecond
 )
 
@@ -61,7 +63,12 @@ func testNetworkWith(t testing.TB, ca *meshnet.CA, cert, key []byte, listen neti
 	require.NoError(t, err)
 	cfg := meshnet.DefaultConfig()
 	cfg.Listen = listen
-	n, err := meshnet.New(cfg, identity, nil, slog.New(slog.DiscardHandler), nil)
+	var pc net.PacketConn // nil: a socket, for the tests that send nothing
+	if testbubble.Inside(t) {
+		pc, err = testbubble.Switch(t).Listen(listen)
+		require.NoError(t, err)
+	}
+	n, err := meshnet.New(cfg, identity, pc, slog.New(slog.DiscardHandler), nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = n.Close() })
 	return n

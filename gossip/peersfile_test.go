@@ -13,37 +13,39 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // All nodes were down and the only seed does not return: the others find each other by their stored members.
 func TestMembersReconnectWithoutSeed(t *testing.T) {
-	t.Parallel()
-	ca, dir := testCA(t), t.TempDir()
-	seed := startNode(t, ca, "seed")
-	run := func(id mesh.NodeID, at netip.AddrPort) *node {
-		cfg := testConfig(seed.addr.String())
-		cfg.PeersFile = filepath.Join(dir, string(id))
-		return startWith(t, testNetworkAt(t, ca, id, at), cfg)
-	}
-	anywhere := netip.MustParseAddrPort("127.0.0.1:0")
-	a, b := run("a", anywhere), run("b", anywhere)
-	requireMembers(t, []mesh.NodeID{"a", "b", "seed"}, a, b, seed)
-	for _, n := range []*node{a, b} {
-		require.Empty(t, n.Missing(), "no members were stored")
-		require.Eventually(t, func() bool {
-			peers, err := readPeers(n.cfg.PeersFile, time.Now())
-			return err == nil && len(peers) == 2
-		}, patience, tick)
-	}
-	for _, n := range []*node{seed, a, b} {
-		n.stop()
-		n.kill()
-	}
-	a = run("a", a.addr)
-	require.Len(t, a.Missing(), 2, "its mesh may still exist")
-	b = run("b", b.addr)
-	requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
-	require.Empty(t, a.Missing(), "one has answered")
+	testbubble.Run(t, func(t *testing.T) {
+		ca, dir := testCA(t), t.TempDir()
+		seed := startNode(t, ca, "seed")
+		run := func(id mesh.NodeID, at netip.AddrPort) *node {
+			cfg := testConfig(seed.addr.String())
+			cfg.PeersFile = filepath.Join(dir, string(id))
+			return startWith(t, testNetworkAt(t, ca, id, at), cfg)
+		}
+		anywhere := netip.MustParseAddrPort("127.0.0.1:0")
+		a, b := run("a", anywhere), run("b", anywhere)
+		requireMembers(t, []mesh.NodeID{"a", "b", "seed"}, a, b, seed)
+		for _, n := range []*node{a, b} {
+			require.Empty(t, n.Missing(), "no members were stored")
+			require.Eventually(t, func() bool {
+				peers, err := readPeers(n.cfg.PeersFile, time.Now())
+				return err == nil && len(peers) == 2
+			}, patience, tick)
+		}
+		for _, n := range []*node{seed, a, b} {
+			n.stop()
+			n.kill()
+		}
+		a = run("a", a.addr)
+		require.Len(t, a.Missing(), 2, "its mesh may still exist")
+		b = run("b", b.addr)
+		requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
+		require.Empty(t, a.Missing(), "one has answered")
+	})
 }
 
 // A node that returns with an empty disk and without seeds is found by the others, however soon. They may still consider it alive,
@@ -51,14 +53,15 @@ func TestMembersReconnectWithoutSeed(t *testing.T) {
 func TestMemberWithoutStateIsFound(t *testing.T) {
 	for name, end := range map[string]func(*node){"killed": func(n *node) { n.kill() }, "stopped": func(n *node) { n.stop(); n.kill() }} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			ca := testCA(t)
-			b := startNode(t, ca, "b")
-			a := startNode(t, ca, "a", b.addr.String())
-			requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
-			end(b)
-			again := startOn(t, testNetworkAt(t, ca, "b", b.addr))
-			requireMembers(t, []mesh.NodeID{"a", "b"}, again, a)
+			testbubble.Run(t, func(t *testing.T) {
+				ca := testCA(t)
+				b := startNode(t, ca, "b")
+				a := startNode(t, ca, "a", b.addr.String())
+				requireMembers(t, []mesh.NodeID{"a", "b"}, a, b)
+				end(b)
+				again := startOn(t, testNetworkAt(t, ca, "b", b.addr))
+				requireMembers(t, []mesh.NodeID{"a", "b"}, again, a)
+			})
 		})
 	}
 }

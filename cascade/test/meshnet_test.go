@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,9 +17,11 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
-// realMesh runs cascades over meshnet on loopback.
+// realMesh runs cascades over meshnet: on the network of the test's bubble, or else on loopback.
 type realMesh struct {
 	ca *meshnet.CA
 
@@ -56,10 +57,12 @@ func (m *realMesh) start(t testing.TB, id mesh.NodeID, wrap func(net.PacketConn)
 	identity, err := meshnet.NewIdentity(m.ca.CertPEM(), cert, key)
 	require.NoError(t, err)
 	var pc net.PacketConn
-	if wrap != nil {
-		udp, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if testbubble.Inside(t) {
+		pc, err = testbubble.NewHost(t).ListenUDP(0)
 		require.NoError(t, err)
-		pc = wrap(udp)
+	}
+	if wrap != nil {
+		pc = wrap(pc)
 	}
 	cfg := meshnet.DefaultConfig()
 	cfg.Listen = netip.MustParseAddrPort("127.0.0.1:0")
@@ -115,48 +118,49 @@ func (l *lossy) WriteTo(b []byte, to net.Addr) (int, error) {
 }
 
 func TestOverRealQUIC(t *testing.T) {
-	before := runtime.NumGoroutine()
-	m := newRealMesh(t)
-	a := m.start(t, "a", func(pc net.PacketConn) net.PacketConn { return &lossy{PacketConn: pc, every: 20} })
-	b := m.start(t, "b", nil)
-	cam := linktest.NewCamera("TR_1", false, 2)
-	a.src.Store(cam.Source)
-	r := b.Remote(linktest.Room, cam.MeshSource(), "a")
-	tv := new(linktest.Screen)
-	r.Media().Subscribe(tv).SetDemand(linktest.AllLayers(0))
-	eventually := func(f func() bool, what string) {
-		t.Helper()
-		require.Eventually(t, f, time.Minute, 5*time.Millisecond, what)
-	}
-	eventually(func() bool { return cam.Subscribers() == 1 && a.Links()[0].Up && a.Links()[0].Lanes == 2 }, "flow")
-	const packets = 400
-	for range packets {
-		cam.Write(0)
-		time.Sleep(500 * time.Microsecond) // about the rate of video; nothing depends on this sleep
-	}
-	eventually(func() bool { return tv.Count() == packets }, "every packet, repaired where lost")
-	cam.Stream(0).SetClock(rtpstream.SenderClock{NTP: 3})
-	eventually(func() bool { c := r.Media().Stream(0).Clock(); return c != nil && c.NTP == 3 }, "clock")
-	require.NotZero(t, a.Links()[0].RTT)
-	require.NotZero(t, a.Links()[0].Retransmissions)
+	testbubble.Run(t, func(t *testing.T) {
+		require.NoError(t, testbubble.Switch(t).SetDefault(testnet.Link{Delay: time.Millisecond}))
+		m := newRealMesh(t)
+		a := m.start(t, "a", func(pc net.PacketConn) net.PacketConn { return &lossy{PacketConn: pc, every: 20} })
+		b := m.start(t, "b", nil)
+		cam := linktest.NewCamera("TR_1", false, 2)
+		a.src.Store(cam.Source)
+		r := b.Remote(linktest.Room, cam.MeshSource(), "a")
+		tv := new(linktest.Screen)
+		r.Media().Subscribe(tv).SetDemand(linktest.AllLayers(0))
+		eventually := func(f func() bool, what string) {
+			t.Helper()
+			require.Eventually(t, f, time.Minute, 5*time.Millisecond, what)
+		}
+		eventually(func() bool { return cam.Subscribers() == 1 && a.Links()[0].Up && a.Links()[0].Lanes == 2 }, "flow")
+		const packets = 400
+		for range packets {
+			cam.Write(0)
+			time.Sleep(500 * time.Microsecond) // about the rate of video
+		}
+		eventually(func() bool { return tv.Count() == packets }, "every packet, repaired where lost")
+		cam.Stream(0).SetClock(rtpstream.SenderClock{NTP: 3})
+		eventually(func() bool { c := r.Media().Stream(0).Clock(); return c != nil && c.NTP == 3 }, "clock")
+		require.NotZero(t, a.Links()[0].RTT)
+		require.NotZero(t, a.Links()[0].Retransmissions)
 
-	families, err := b.reg.Gather()
-	require.NoError(t, err)
-	names := make(map[string]bool)
-	for _, f := range families {
-		names[f.GetName()] = true
-	}
-	for _, want := range []string{
-		"link_up", "link_rtt_seconds", "link_loss_ratio", "lanes_up", "flows_open", "packets_total", "bytes_total", "drops_total",
-		"nacks_total", "retransmissions_total", "keyframe_requests_total", "queue_delay_seconds",
-	} {
-		require.True(t, names["meridian_cascade_"+want], want)
-	}
+		families, err := b.reg.Gather()
+		require.NoError(t, err)
+		names := make(map[string]bool)
+		for _, f := range families {
+			names[f.GetName()] = true
+		}
+		for _, want := range []string{
+			"link_up", "link_rtt_seconds", "link_loss_ratio", "lanes_up", "flows_open", "packets_total", "bytes_total", "drops_total",
+			"nacks_total", "retransmissions_total", "keyframe_requests_total", "queue_delay_seconds",
+		} {
+			require.True(t, names["meridian_cascade_"+want], want)
+		}
 
-	r.Close()
-	eventually(func() bool { return cam.Subscribers() == 0 }, "flow closed")
-	a.stop()
-	eventually(func() bool { _, known := b.Alive("a"); return !known }, "the peer says goodbye")
-	b.stop()
-	eventually(func() bool { return runtime.NumGoroutine() <= before+1 }, "no goroutine left but the one that looks")
+		r.Close()
+		eventually(func() bool { return cam.Subscribers() == 0 }, "flow closed")
+		a.stop()
+		eventually(func() bool { _, known := b.Alive("a"); return !known }, "the peer says goodbye")
+		b.stop() // the bubble fails if a goroutine is left
+	})
 }

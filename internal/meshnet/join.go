@@ -140,6 +140,11 @@ func (s *joinStream) Close() error { return s.qc.CloseWithError(CodeOK, "") }
 // to the mesh whose CA has the given fingerprint (else ErrForeignCertificate). Further errors: ErrTimeout; ErrALPN from nodes of
 // earlier releases. The caller must close the connection, which ends with ctx at the latest.
 func DialJoin(ctx context.Context, addr netip.AddrPort, ca Fingerprint) (*JoinConn, error) {
+	return DialJoinFrom(ctx, nil, addr, ca)
+}
+
+// DialJoinFrom is DialJoin from a packet connection, which the caller closes. With nil it opens a socket.
+func DialJoinFrom(ctx context.Context, pc net.PacketConn, addr netip.AddrPort, ca Fingerprint) (*JoinConn, error) {
 	c := &JoinConn{}
 	conf := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -154,7 +159,13 @@ func DialJoin(ctx context.Context, addr netip.AddrPort, ca Fingerprint) (*JoinCo
 	cfg := DefaultConfig()
 	cfg.IdleTimeout, cfg.KeepAlive = joinTimeout, joinTimeout/4
 	cfg.Direct = false // QUIC itself determines the maximum packet size, for PathBytes
-	qc, err := quic.DialAddr(ctx, addr.String(), conf, cfg.quic())
+	var qc *quic.Conn
+	var err error
+	if pc == nil {
+		qc, err = quic.DialAddr(ctx, addr.String(), conf, cfg.quic())
+	} else {
+		qc, err = quic.Dial(ctx, pc, net.UDPAddrFromAddrPort(addr), conf, cfg.quic())
+	}
 	if err != nil {
 		return nil, fmt.Errorf("meshnet: join by %s: %w", addr, connError(err))
 	}
