@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -29,13 +28,15 @@ type journal struct {
 	qualities map[[2]string]call.Quality
 	visits    map[[2]string]store.Visit
 	wake      chan struct{}
-	writing   *sync.Mutex // held from taking a batch until the database has answered
+	// writing is a lock, held from taking a batch until the database has answered. It is a channel, because virtual time stands still
+	// while a goroutine waits for a mutex.
+	writing chan struct{}
 }
 
 func newJournal() journal {
 	return journal{
 		calls: map[string]struct{}{}, qualities: map[[2]string]call.Quality{}, visits: map[[2]string]store.Visit{},
-		wake: make(chan struct{}, 1), writing: new(sync.Mutex),
+		wake: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 	}
 }
 
@@ -91,8 +92,8 @@ func (s *Service) writeJournal() {
 
 // flush writes one batch, and reports whether more is waiting. all includes calls that have just started.
 func (s *Service) flush(ctx context.Context, all bool) (more bool) {
-	s.journal.writing.Lock()
-	defer s.journal.writing.Unlock()
+	s.journal.writing <- struct{}{}
+	defer func() { <-s.journal.writing }()
 	batch, more := s.takeBatch(all)
 	if len(batch.Calls)+len(batch.Qualities)+len(batch.Visits) == 0 {
 		return false

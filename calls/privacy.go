@@ -107,7 +107,7 @@ func (s *Service) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a 
 
 // forget removes a user from this node. Afterwards the node writes nothing about the user that it knew before.
 func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
-	s.journal.writing.Lock()
+	s.journal.writing <- struct{}{}
 	s.mu.Lock()
 	if p := s.people[id]; p != nil {
 		s.closeInboxesLocked(p, ErrErased)
@@ -131,7 +131,7 @@ func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
 	maps.DeleteFunc(s.journal.qualities, func(_ [2]string, q call.Quality) bool { return q.User == id })
 	maps.DeleteFunc(s.journal.visits, func(_ [2]string, v store.Visit) bool { return v.User == id })
 	s.mu.Unlock()
-	s.journal.writing.Unlock()
+	<-s.journal.writing
 	var inAudit, inRecordings error
 	if s.deps.EraseAudit != nil {
 		a.AuditLines, inAudit = s.deps.EraseAudit(ctx, id)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -50,6 +51,8 @@ type Deps struct {
 	Secret func() string // from which the VAPID key is derived, unless it is configured
 	URL    string        // of this node, as the default contact
 	TLS    *tls.Config   // nil: the roots of the system
+	// Dial connects to Apple, Google and the hosts of Config.Hosts, for an emulated network. Nil: a net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Pusher sends messages.
@@ -67,6 +70,9 @@ func New(cfg Config, deps Deps) (*Pusher, error) {
 		return nil, err
 	}
 	trusted, public := newClient(deps.TLS, false), newClient(deps.TLS, true)
+	if deps.Dial != nil {
+		trusted.Transport.(*http.Transport).DialContext = deps.Dial
+	}
 	p := &Pusher{clients: []*http.Client{trusted, public}, web: newWebPush(cfg, deps, trusted, public)}
 	var err, err2 error
 	p.apns, err = newAPNs(cfg.APNs, trusted)

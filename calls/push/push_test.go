@@ -25,6 +25,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testpush"
 )
 
@@ -50,16 +51,14 @@ type taken struct {
 }
 
 func serve(t *testing.T, h func(*server, http.ResponseWriter, *http.Request)) *server {
-	t.Parallel()
 	s := &server{}
-	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s.Server = testbubble.UnstartedServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		h(s, w, r)
 	}))
 	s.EnableHTTP2 = true
 	s.StartTLS()
-	t.Cleanup(s.Close)
 	return s
 }
 
@@ -93,7 +92,9 @@ func (s *server) last() taken {
 }
 
 func (s *server) pusher(t *testing.T, cfg Config) *Pusher {
-	p, err := New(cfg, Deps{Secret: func() string { return "secret" }, URL: "wss://node.example.org", TLS: s.Client().Transport.(*http.Transport).TLSClientConfig})
+	trust := s.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+	trust.ServerName = "example.com" // the name in httptest's certificate
+	p, err := New(cfg, Deps{Secret: func() string { return "secret" }, URL: "wss://node.example.org", TLS: trust, Dial: testbubble.NewHost(t).DialContext})
 	require.NoError(t, err)
 	t.Cleanup(p.Close)
 	return p
@@ -131,155 +132,161 @@ func requireDead(t *testing.T, err error, token string) {
 
 // The server follows "Sending notification requests to APNs" and "Handling notification responses from APNs".
 func TestAPNs(t *testing.T) {
-	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	reason := func(status int, text string) func(http.ResponseWriter) {
-		return answer(status, "", `{"reason":"`+text+`"}`)
-	}
-	bearers := map[string]bool{}
-	s := serve(t, func(s *server, w http.ResponseWriter, r *http.Request) {
-		raw := strings.TrimPrefix(r.Header.Get("Authorization"), "bearer ")
-		token, err := jwt.Parse(raw, func(*jwt.Token) (any, error) { return &key.PublicKey, nil }, jwt.WithValidMethods([]string{"ES256"}), jwt.WithIssuer("TEAM"), jwt.WithIssuedAt())
-		bearers[raw] = true
-		text, _ := io.ReadAll(r.Body)
-		got, kind := taken{path: r.URL.Path, header: r.Header}, r.Header.Get("Apns-Push-Type")
-		switch {
-		case r.ProtoMajor != 2:
-			w.WriteHeader(http.StatusHTTPVersionNotSupported)
-		case err != nil || token.Header["kid"] != "KEY":
-			reason(403, "InvalidProviderToken")(w)
-		case len(text) > 4096:
-			reason(413, "PayloadTooLarge")(w)
-		case r.Header.Get("Apns-Topic") != map[string]string{"voip": "org.example.app.voip", "alert": "org.example.app", "background": "org.example.app"}[kind]:
-			reason(400, "BadTopic")(w)
-		case kind == "background" && r.Header.Get("Apns-Priority") != "5":
-			reason(400, "BadPriority")(w)
-		case len(r.Header.Get("Apns-Collapse-Id")) > 64 || json.Unmarshal(text, &got.body) != nil:
-			reason(400, "BadCollapseId")(w)
-		case !s.scripted(w):
-			s.taken = append(s.taken, got)
+	testbubble.Run(t, func(t *testing.T) {
+		key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		reason := func(status int, text string) func(http.ResponseWriter) {
+			return answer(status, "", `{"reason":"`+text+`"}`)
 		}
+		bearers := map[string]bool{}
+		s := serve(t, func(s *server, w http.ResponseWriter, r *http.Request) {
+			raw := strings.TrimPrefix(r.Header.Get("Authorization"), "bearer ")
+			token, err := jwt.Parse(raw, func(*jwt.Token) (any, error) { return &key.PublicKey, nil }, jwt.WithValidMethods([]string{"ES256"}), jwt.WithIssuer("TEAM"), jwt.WithIssuedAt())
+			bearers[raw] = true
+			text, _ := io.ReadAll(r.Body)
+			got, kind := taken{path: r.URL.Path, header: r.Header}, r.Header.Get("Apns-Push-Type")
+			switch {
+			case r.ProtoMajor != 2:
+				w.WriteHeader(http.StatusHTTPVersionNotSupported)
+			case err != nil || token.Header["kid"] != "KEY":
+				reason(403, "InvalidProviderToken")(w)
+			case len(text) > 4096:
+				reason(413, "PayloadTooLarge")(w)
+			case r.Header.Get("Apns-Topic") != map[string]string{"voip": "org.example.app.voip", "alert": "org.example.app", "background": "org.example.app"}[kind]:
+				reason(400, "BadTopic")(w)
+			case kind == "background" && r.Header.Get("Apns-Priority") != "5":
+				reason(400, "BadPriority")(w)
+			case len(r.Header.Get("Apns-Collapse-Id")) > 64 || json.Unmarshal(text, &got.body) != nil:
+				reason(400, "BadCollapseId")(w)
+			case !s.scripted(w):
+				s.taken = append(s.taken, got)
+			}
+		})
+		p := s.pusher(t, Config{APNs: APNsConfig{KeyFile: file(t, pemOf(t, key)), KeyID: "KEY", TeamID: "TEAM", Topic: "org.example.app", URL: s.URL}})
+		a := &user.Address{Service: "apns", Token: strings.Repeat("a1", 32), VoIPToken: strings.Repeat("b2", 32)}
+
+		for event, want := range map[call.EventType][2]string{call.Ring: {"voip", a.VoIPToken}, call.Miss: {"alert", a.Token}, call.Over: {"background", a.Token}} {
+			require.NoError(t, p.Deliver(t.Context(), a, message(event)))
+			got := s.last()
+			require.Equal(t, want[0], got.header.Get("Apns-Push-Type"))
+			require.Equal(t, "/3/device/"+want[1], got.path)
+			require.Equal(t, callID, got.body["meridian"].(map[string]any)["call_id"])
+		}
+		require.Len(t, bearers, 1, "a token is used again")
+
+		attempts, err := s.deliver(p, a, reason(429, "TooManyRequests"))
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, attempts[1].Sub(attempts[0]), time.Second)
+		for _, final := range []func(http.ResponseWriter){reason(503, "ServiceUnavailable"), reason(400, "DeviceTokenNotForTopic"), reason(403, "ExpiredProviderToken")} {
+			attempts, err = s.deliver(p, a, final)
+			require.ErrorContains(t, err, "apns: ")
+			require.Len(t, attempts, 1)
+		}
+		p.apns.token.IssuedAt -= 30 * 60
+		_, err = s.deliver(p, a, reason(403, "ExpiredProviderToken"))
+		require.NoError(t, err)
+		require.Len(t, bearers, 2, "an old token is renewed")
+		for _, dead := range []func(http.ResponseWriter){reason(410, "Unregistered"), reason(400, "BadDeviceToken")} {
+			_, err = s.deliver(p, a, dead)
+			requireDead(t, err, a.VoIPToken)
+		}
+		require.Error(t, p.Check(&user.Address{Service: "apns", Token: "../../" + a.Token}))
 	})
-	p := s.pusher(t, Config{APNs: APNsConfig{KeyFile: file(t, pemOf(t, key)), KeyID: "KEY", TeamID: "TEAM", Topic: "org.example.app", URL: s.URL}})
-	a := &user.Address{Service: "apns", Token: strings.Repeat("a1", 32), VoIPToken: strings.Repeat("b2", 32)}
-
-	for event, want := range map[call.EventType][2]string{call.Ring: {"voip", a.VoIPToken}, call.Miss: {"alert", a.Token}, call.Over: {"background", a.Token}} {
-		require.NoError(t, p.Deliver(t.Context(), a, message(event)))
-		got := s.last()
-		require.Equal(t, want[0], got.header.Get("Apns-Push-Type"))
-		require.Equal(t, "/3/device/"+want[1], got.path)
-		require.Equal(t, callID, got.body["meridian"].(map[string]any)["call_id"])
-	}
-	require.Len(t, bearers, 1, "a token is used again")
-
-	attempts, err := s.deliver(p, a, reason(429, "TooManyRequests"))
-	require.NoError(t, err)
-	require.GreaterOrEqual(t, attempts[1].Sub(attempts[0]), time.Second)
-	for _, final := range []func(http.ResponseWriter){reason(503, "ServiceUnavailable"), reason(400, "DeviceTokenNotForTopic"), reason(403, "ExpiredProviderToken")} {
-		attempts, err = s.deliver(p, a, final)
-		require.ErrorContains(t, err, "apns: ")
-		require.Len(t, attempts, 1)
-	}
-	p.apns.token.IssuedAt -= 30 * 60
-	_, err = s.deliver(p, a, reason(403, "ExpiredProviderToken"))
-	require.NoError(t, err)
-	require.Len(t, bearers, 2, "an old token is renewed")
-	for _, dead := range []func(http.ResponseWriter){reason(410, "Unregistered"), reason(400, "BadDeviceToken")} {
-		_, err = s.deliver(p, a, dead)
-		requireDead(t, err, a.VoIPToken)
-	}
-	require.Error(t, p.Check(&user.Address{Service: "apns", Token: "../../" + a.Token}))
 }
 
 // The server follows RFC 7523 for the access token, and "FCM error codes".
 func TestFCM(t *testing.T) {
-	key, _ := rsa.GenerateKey(rand.Reader, 2048)
-	refusal := func(status int, retryAfter, code string) func(http.ResponseWriter) {
-		return answer(status, retryAfter, `{"error":{"details":[{"@type":"type.googleapis.com/google.firebase.fcm.v1.FcmError","errorCode":"`+code+`"}]}}`)
-	}
-	badMessage := answer(400, "", `{"error":{"status":"INVALID_ARGUMENT","details":[{"errorCode":"INVALID_ARGUMENT"},{"fieldViolations":[{"field":"message.data"}]}]}}`)
-	logins := 0
-	s := serve(t, func(s *server, w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/token" {
-			claims := jwt.MapClaims{}
-			_, err := jwt.ParseWithClaims(r.FormValue("assertion"), claims, func(*jwt.Token) (any, error) { return &key.PublicKey, nil }, jwt.WithAudience(s.URL+"/token"))
-			if logins++; err != nil || claims["scope"] != "https://www.googleapis.com/auth/firebase.messaging" {
-				w.WriteHeader(http.StatusBadRequest)
+	testbubble.Run(t, func(t *testing.T) {
+		key, _ := rsa.GenerateKey(rand.Reader, 2048)
+		refusal := func(status int, retryAfter, code string) func(http.ResponseWriter) {
+			return answer(status, retryAfter, `{"error":{"details":[{"@type":"type.googleapis.com/google.firebase.fcm.v1.FcmError","errorCode":"`+code+`"}]}}`)
+		}
+		badMessage := answer(400, "", `{"error":{"status":"INVALID_ARGUMENT","details":[{"errorCode":"INVALID_ARGUMENT"},{"fieldViolations":[{"field":"message.data"}]}]}}`)
+		logins := 0
+		s := serve(t, func(s *server, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/token" {
+				claims := jwt.MapClaims{}
+				_, err := jwt.ParseWithClaims(r.FormValue("assertion"), claims, func(*jwt.Token) (any, error) { return &key.PublicKey, nil }, jwt.WithAudience(s.URL+"/token"))
+				if logins++; err != nil || claims["scope"] != "https://www.googleapis.com/auth/firebase.messaging" {
+					w.WriteHeader(http.StatusBadRequest)
+				}
+				_, _ = io.WriteString(w, `{"access_token":"access","token_type":"Bearer","expires_in":3600}`)
+				return
 			}
-			_, _ = io.WriteString(w, `{"access_token":"access","token_type":"Bearer","expires_in":3600}`)
-			return
-		}
-		var body struct {
-			Message struct {
-				Token         string
-				Data, Android map[string]string
+			var body struct {
+				Message struct {
+					Token         string
+					Data, Android map[string]string
+				}
 			}
-		}
-		switch err := json.NewDecoder(r.Body).Decode(&body); {
-		case r.Header.Get("Authorization") != "Bearer access" || r.URL.Path != "/v1/projects/app/messages:send" || r.ProtoMajor != 2:
-			w.WriteHeader(http.StatusUnauthorized)
-		case err != nil || body.Message.Data["from"] != "" || body.Message.Data["message_type"] != "" || !strings.HasSuffix(body.Message.Android["ttl"], "s"):
-			badMessage(w)
-		case !s.scripted(w):
-			s.taken = append(s.taken, taken{body: map[string]any{"data": body.Message.Data, "android": body.Message.Android}})
-		}
-	})
-	account, _ := json.Marshal(map[string]string{"project_id": "app", "client_email": "push@example.org", "private_key": string(pemOf(t, key)), "token_uri": s.URL + "/token"})
-	p := s.pusher(t, Config{FCM: FCMConfig{CredentialsFile: file(t, account), URL: s.URL}})
-	a := &user.Address{Service: "fcm", Token: "registration"}
+			switch err := json.NewDecoder(r.Body).Decode(&body); {
+			case r.Header.Get("Authorization") != "Bearer access" || r.URL.Path != "/v1/projects/app/messages:send" || r.ProtoMajor != 2:
+				w.WriteHeader(http.StatusUnauthorized)
+			case err != nil || body.Message.Data["from"] != "" || body.Message.Data["message_type"] != "" || !strings.HasSuffix(body.Message.Android["ttl"], "s"):
+				badMessage(w)
+			case !s.scripted(w):
+				s.taken = append(s.taken, taken{body: map[string]any{"data": body.Message.Data, "android": body.Message.Android}})
+			}
+		})
+		account, _ := json.Marshal(map[string]string{"project_id": "app", "client_email": "push@example.org", "private_key": string(pemOf(t, key)), "token_uri": s.URL + "/token"})
+		p := s.pusher(t, Config{FCM: FCMConfig{CredentialsFile: file(t, account), URL: s.URL}})
+		a := &user.Address{Service: "fcm", Token: "registration"}
 
-	attempts, err := s.deliver(p, a, refusal(503, "1", "UNAVAILABLE"))
-	require.NoError(t, err)
-	require.GreaterOrEqual(t, attempts[1].Sub(attempts[0]), time.Second)
-	require.Subset(t, s.last().body["data"], map[string]string{"type": "ring", "call_id": callID, "caller_name": "Alice", "video": "true"})
-	require.Subset(t, s.last().body["android"], map[string]string{"priority": "HIGH", "collapse_key": callID})
-	for _, final := range []func(http.ResponseWriter){refusal(429, "", "QUOTA_EXCEEDED"), refusal(403, "", "SENDER_ID_MISMATCH"), badMessage} {
-		attempts, err = s.deliver(p, a, final)
-		require.ErrorContains(t, err, "fcm: ")
-		require.Len(t, attempts, 1, "the ring would be over before the next attempt")
-	}
-	for _, dead := range []func(http.ResponseWriter){refusal(404, "", "UNREGISTERED"), refusal(400, "", "INVALID_ARGUMENT")} {
-		_, err = s.deliver(p, a, dead)
-		requireDead(t, err, a.Token)
-	}
-	require.Equal(t, 1, logins)
+		attempts, err := s.deliver(p, a, refusal(503, "1", "UNAVAILABLE"))
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, attempts[1].Sub(attempts[0]), time.Second)
+		require.Subset(t, s.last().body["data"], map[string]string{"type": "ring", "call_id": callID, "caller_name": "Alice", "video": "true"})
+		require.Subset(t, s.last().body["android"], map[string]string{"priority": "HIGH", "collapse_key": callID})
+		for _, final := range []func(http.ResponseWriter){refusal(429, "", "QUOTA_EXCEEDED"), refusal(403, "", "SENDER_ID_MISMATCH"), badMessage} {
+			attempts, err = s.deliver(p, a, final)
+			require.ErrorContains(t, err, "fcm: ")
+			require.Len(t, attempts, 1, "the ring would be over before the next attempt")
+		}
+		for _, dead := range []func(http.ResponseWriter){refusal(404, "", "UNREGISTERED"), refusal(400, "", "INVALID_ARGUMENT")} {
+			_, err = s.deliver(p, a, dead)
+			requireDead(t, err, a.Token)
+		}
+		require.Equal(t, 1, logins)
+	})
 }
 
 func TestWebPush(t *testing.T) {
-	var service testpush.Service
-	var got testpush.Delivery
-	s := serve(t, func(_ *server, w http.ResponseWriter, r *http.Request) { service.ServeHTTP(w, r) })
-	service.Origin, service.Deliver, service.Refuse = s.URL, func(d testpush.Delivery) { got = d }, func(_ string, w http.ResponseWriter) bool { return s.scripted(w) }
-	p := s.pusher(t, Config{Hosts: []string{s.URL}})
-	a := &user.Address{Service: "unifiedpush"}
-	require.NoError(t, json.Unmarshal(service.Subscribe("secret-path", p.WebPushKey()), a))
+	testbubble.Run(t, func(t *testing.T) {
+		var service testpush.Service
+		var got testpush.Delivery
+		s := serve(t, func(_ *server, w http.ResponseWriter, r *http.Request) { service.ServeHTTP(w, r) })
+		service.Origin, service.Deliver, service.Refuse = s.URL, func(d testpush.Delivery) { got = d }, func(_ string, w http.ResponseWriter) bool { return s.scripted(w) }
+		p := s.pusher(t, Config{Hosts: []string{s.URL}})
+		a := &user.Address{Service: "unifiedpush"}
+		require.NoError(t, json.Unmarshal(service.Subscribe("secret-path", p.WebPushKey()), a))
 
-	attempts, err := s.deliver(p, a, answer(429, "2", ""), answer(502, "", ""))
-	require.NoError(t, err)
-	require.GreaterOrEqual(t, attempts[1].Sub(attempts[0]), 2*time.Second)
-	require.Subset(t, got.Message, map[string]any{"type": "ring", "call_id": callID, "caller": "alice", "video": true})
-	require.Equal(t, "high", got.Urgency)
-	require.Len(t, got.Topic, 32)
-	require.True(t, got.TTL > 0 && got.TTL <= 45*time.Second)
+		attempts, err := s.deliver(p, a, answer(429, "2", ""), answer(502, "", ""))
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, attempts[1].Sub(attempts[0]), 2*time.Second)
+		require.Subset(t, got.Message, map[string]any{"type": "ring", "call_id": callID, "caller": "alice", "video": true})
+		require.Equal(t, "high", got.Urgency)
+		require.Len(t, got.Topic, 32)
+		require.True(t, got.TTL > 0 && got.TTL <= 45*time.Second)
 
-	longest := message(call.Ring)
-	longest.User, longest.Caller, longest.CallerName = strings.Repeat("<", user.MaxID), strings.Repeat("<", user.MaxID), strings.Repeat("<", user.MaxName)
-	require.NoError(t, p.Deliver(t.Context(), a, longest))
+		longest := message(call.Ring)
+		longest.User, longest.Caller, longest.CallerName = strings.Repeat("<", user.MaxID), strings.Repeat("<", user.MaxID), strings.Repeat("<", user.MaxName)
+		require.NoError(t, p.Deliver(t.Context(), a, longest))
 
-	attempts, err = s.deliver(p, a, func(w http.ResponseWriter) {
-		w.Header().Set("Location", a.Endpoint)
-		w.WriteHeader(http.StatusTemporaryRedirect)
+		attempts, err = s.deliver(p, a, func(w http.ResponseWriter) {
+			w.Header().Set("Location", a.Endpoint)
+			w.WriteHeader(http.StatusTemporaryRedirect)
+		})
+		require.ErrorContains(t, err, "307")
+		require.Len(t, attempts, 1, "a redirect is not followed")
+		service.Unsubscribe("secret-path")
+		_, err = s.deliver(p, a)
+		requireDead(t, err, a.Endpoint)
+
+		p.web.trusted = p.web.public // as if a known service resolved to this machine
+		attempts, err = s.deliver(p, a)
+		require.ErrorIs(t, err, errPrivate)
+		require.NotContains(t, err.Error(), "secret-path")
+		require.Empty(t, attempts)
 	})
-	require.ErrorContains(t, err, "307")
-	require.Len(t, attempts, 1, "a redirect is not followed")
-	service.Unsubscribe("secret-path")
-	_, err = s.deliver(p, a)
-	requireDead(t, err, a.Endpoint)
-
-	p.web.trusted = p.web.public // as if a known service resolved to this machine
-	attempts, err = s.deliver(p, a)
-	require.ErrorIs(t, err, errPrivate)
-	require.NotContains(t, err.Error(), "secret-path")
-	require.Empty(t, attempts)
 }
 
 // Nothing is sent here: only texts are checked.

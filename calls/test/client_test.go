@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -47,7 +48,7 @@ func (c client) do(method, path, body string) (r response) {
 	req, err := http.NewRequest(method, c.node.server.URL+path, strings.NewReader(body))
 	require.NoError(c.t, err)
 	req.Header.Set("Authorization", "Bearer "+c.token)
-	res, err := http.DefaultClient.Do(req)
+	res, err := testbubble.Client(c.t).Do(req)
 	require.NoError(c.t, err)
 	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)
@@ -106,7 +107,7 @@ type device struct {
 // connect opens an inbox, and returns when all nodes know of it.
 func (c client) connect(name string) *device {
 	c.t.Helper()
-	conn, _, err := websocket.Dial(c.t.Context(), c.node.server.URL+"/v1/inbox?device="+name+"&access_token="+c.token, nil)
+	conn, _, err := websocket.Dial(c.t.Context(), c.node.server.URL+"/v1/inbox?device="+name+"&access_token="+c.token, &websocket.DialOptions{HTTPClient: testbubble.Client(c.t)})
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() { _ = conn.CloseNow() })
 	d := &device{t: c.t, conn: conn, messages: make(chan message, 1000), closed: make(chan error, 1)}

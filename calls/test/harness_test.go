@@ -25,12 +25,13 @@ import (
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testpush"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 const (
-	patience = 20 * time.Second
+	patience = 20 * time.Second // of virtual time
 	secret   = "0123456789abcdef0123456789abcdef"
 )
 
@@ -62,10 +63,8 @@ type node struct {
 }
 
 func newCluster(t *testing.T, change ...func(*calls.Config)) *cluster {
-	t.Parallel()
 	m := &cluster{t: t, cfg: calls.DefaultConfig(), nodes: map[mesh.NodeID]*node{}, pushed: make(chan testpush.Delivery, 100)}
-	service := httptest.NewServer(&m.push)
-	t.Cleanup(service.Close)
+	service := testbubble.Serve(t, &m.push)
 	m.push.Origin, m.push.Deliver = service.URL, func(d testpush.Delivery) { m.pushed <- d }
 	m.push.Refuse = func(_ string, w http.ResponseWriter) bool {
 		refuse := m.refuse.Load()
@@ -94,10 +93,10 @@ func (m *cluster) start(id mesh.NodeID, dir string) *node {
 		Net: n, Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b", "c"} }, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir,
 		RoomKnown: func(room string) bool { return len(m.rooms.in(room)) > 0 },
 		Quorum:    func() bool { return !n.cut.Load() }, Joined: func() bool { return true },
-		Push: push.Deps{Secret: func() string { return secret }, URL: "wss://example.org"},
+		Push: push.Deps{Secret: func() string { return secret }, URL: "wss://example.org", Dial: testbubble.NewHost(m.t).DialContext},
 	}, slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id), prometheus.NewRegistry())
 	require.NoError(m.t, err)
-	n.server = httptest.NewServer(api.New(auth.Config{}, api.Deps{
+	n.server = testbubble.Serve(m.t, api.New(auth.Config{}, api.Deps{
 		Calls: n.Service, Keys: keys, Operator: func(*http.Request) bool { return false }, Audit: func(audit.Entry) {},
 		Edges: func(*http.Request) (func(string) string, error) {
 			return func(string) string { return "wss://" + string(id) }, nil
