@@ -7,6 +7,8 @@ import (
 
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // Browsers check a candidate every 50 ms, in the order of arrival.
@@ -39,26 +41,29 @@ func TestReachableCandidatesComeFirst(t *testing.T) {
 
 // An endpoint sends all candidates to the client, the nearest first.
 func TestEndpointSendsNearestCandidateFirst(t *testing.T) {
-	s := newSFM(t, func(c *Config) {
-		c.Advertised = []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("127.0.0.1")}
-	})
-	var told []string
-	c := newClientOver(t, s, "PA_x", true, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, func(cfg *EndpointConfig) { cfg.Addr = netip.MustParseAddr("127.0.0.1") }, func(c *client) {
-		c.rewrite = func(text string) string {
-			if strings.Contains(text, " typ host") && strings.HasPrefix(text, "candidate:") {
-				c.mu.Lock()
-				told = append(told, text)
-				c.mu.Unlock()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, func(c *Config) {
+			c.Advertised = []netip.Addr{netip.MustParseAddr("198.51.100.1"), c.Listen[0]}
+		})
+		var told []string
+		loopback := s.cfg.Listen[0]
+		c := newClientOver(t, s, "PA_x", true, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, func(cfg *EndpointConfig) { cfg.Addr = netip.MustParseAddr("127.0.0.1") }, func(c *client) {
+			c.rewrite = func(text string) string {
+				if strings.Contains(text, " typ host") && strings.HasPrefix(text, "candidate:") {
+					c.mu.Lock()
+					told = append(told, text)
+					c.mu.Unlock()
+				}
+				return text
 			}
-			return text
-		}
+		})
+		a := mic("A")
+		c.ep.Expect(a)
+		c.publish(a)
+		c.connected()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		require.NotEmpty(t, told)
+		require.Contains(t, told[0], " "+loopback.String()+" ")
 	})
-	a := mic("A")
-	c.ep.Expect(a)
-	c.publish(a)
-	c.connected()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	require.NotEmpty(t, told)
-	require.Contains(t, told[0], " 127.0.0.1 ")
 }

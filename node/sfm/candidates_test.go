@@ -2,8 +2,6 @@ package sfm
 
 import (
 	"fmt"
-	"net"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node/media"
 )
 
@@ -44,56 +43,60 @@ func manyCandidates(n int) []string {
 // The number of checked candidates is bounded, whether they are trickled or in a description. The endpoint continues to
 // work.
 func TestCandidatesAreBounded(t *testing.T) {
-	s := newSFM(t, nil)
-	c := newMicClient(t, s)
-	dropped := func() float64 { return testutil.ToFloat64(s.metrics.drops[dropCandidate]) }
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		c := newMicClient(t, s)
+		dropped := func() float64 { return testutil.ToFloat64(s.metrics.drops[dropCandidate]) }
 
-	const n = 10_000
-	c.ep.do(func() {
-		for _, text := range manyCandidates(n) {
-			c.ep.addCandidate(Publisher, `{"candidate":"`+text+`"}`)
-		}
-	})
-	require.Less(t, remoteCandidates(c.ep), 80)
-	require.GreaterOrEqual(t, dropped(), float64(n-maxCandidates))
+		const n = 10_000
+		c.ep.do(func() {
+			for _, text := range manyCandidates(n) {
+				c.ep.addCandidate(Publisher, `{"candidate":"`+text+`"}`)
+			}
+		})
+		require.Less(t, remoteCandidates(c.ep), 80)
+		require.GreaterOrEqual(t, dropped(), float64(n-maxCandidates))
 
-	// The same in a description that restarts ICE, which has a new bound.
-	before := dropped()
-	c.do(func() {
-		offer, err := c.pub.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
-		c.fail(err)
-		c.fail(c.pub.SetLocalDescription(offer))
-		c.offering = true
-		lines := "a=" + strings.Join(manyCandidates(n/4), "\r\na=") + "\r\n"
-		section := strings.Index(offer.SDP, "a=mid:")
-		c.ep.HandleOffer(Description{Type: "offer", SDP: offer.SDP[:section] + lines + offer.SDP[section:], ID: 9})
+		// The same in a description that restarts ICE, which has a new bound.
+		before := dropped()
+		c.do(func() {
+			offer, err := c.pub.CreateOffer(&webrtc.OfferOptions{ICERestart: true})
+			c.fail(err)
+			c.fail(c.pub.SetLocalDescription(offer))
+			c.offering = true
+			lines := "a=" + strings.Join(manyCandidates(n/4), "\r\na=") + "\r\n"
+			section := strings.Index(offer.SDP, "a=mid:")
+			c.ep.HandleOffer(Description{Type: "offer", SDP: offer.SDP[:section] + lines + offer.SDP[section:], ID: 9})
+		})
+		c.eventually("answered", func() bool { return c.answers[len(c.answers)-1].ID == 9 })
+		require.Less(t, remoteCandidates(c.ep), 80)
+		require.GreaterOrEqual(t, dropped()-before, float64(n/4-maxCandidates))
+		c.eventually("connected anew", func() bool { return c.pub.ICEConnectionState() == webrtc.ICEConnectionStateConnected })
+		c.noFailures()
 	})
-	c.eventually("answered", func() bool { return c.answers[len(c.answers)-1].ID == 9 })
-	require.Less(t, remoteCandidates(c.ep), 80)
-	require.GreaterOrEqual(t, dropped()-before, float64(n/4-maxCandidates))
-	c.eventually("connected anew", func() bool { return c.pub.ICEConnectionState() == webrtc.ICEConnectionStateConnected })
-	c.noFailures()
 }
 
 // The addresses learned from a client's own checks are bounded as well.
 func TestChecksFromManyPortsAreBounded(t *testing.T) {
-	s := newSFM(t, nil)
-	c := newMicClient(t, s)
-	ours, theirs := c.pub.RemoteDescription().SDP, c.pub.LocalDescription().SDP
-	to := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(s.UDPPort()))
-	for range 400 {
-		check, err := stun.Build(stun.TransactionID, stun.BindingRequest,
-			stun.NewUsername(sdpValue(ours, "ice-ufrag")+":"+sdpValue(theirs, "ice-ufrag")), ice.AttrControlling(1),
-			stun.NewShortTermIntegrity(sdpValue(ours, "ice-pwd")), stun.Fingerprint)
-		require.NoError(t, err)
-		conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-		require.NoError(t, err)
-		defer func() { _ = conn.Close() }()
-		_, err = conn.WriteToUDPAddrPort(check.Raw, to)
-		require.NoError(t, err)
-	}
-	c.eventually("refuses some", func() bool { return testutil.ToFloat64(s.metrics.drops[dropCandidate]) > 50 })
-	require.Less(t, remoteCandidates(c.ep), 300)
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		c := newMicClient(t, s)
+		ours, theirs := c.pub.RemoteDescription().SDP, c.pub.LocalDescription().SDP
+		host, to := testbubble.NewHost(t), s.cfg.UDPConn.LocalAddr()
+		for range 400 {
+			check, err := stun.Build(stun.TransactionID, stun.BindingRequest,
+				stun.NewUsername(sdpValue(ours, "ice-ufrag")+":"+sdpValue(theirs, "ice-ufrag")), ice.AttrControlling(1),
+				stun.NewShortTermIntegrity(sdpValue(ours, "ice-pwd")), stun.Fingerprint)
+			require.NoError(t, err)
+			conn, err := host.ListenUDP(0)
+			require.NoError(t, err)
+			defer func() { _ = conn.Close() }()
+			_, err = conn.WriteTo(check.Raw, to)
+			require.NoError(t, err)
+		}
+		c.eventually("refuses some", func() bool { return testutil.ToFloat64(s.metrics.drops[dropCandidate]) > 50 })
+		require.Less(t, remoteCandidates(c.ep), 300)
+	})
 }
 
 func TestInvalidCandidates(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
@@ -126,18 +127,20 @@ func FuzzDescription(f *testing.F) {
 
 // The seeds of FuzzDescription are valid.
 func TestBrowserDescriptions(t *testing.T) {
-	s := newSFM(t, nil)
-	h := newFuzzHandler()
-	e, err := s.NewEndpoint(EndpointConfig{CanPublish: true, CanSubscribe: true}, h)
-	require.NoError(t, err)
-	require.Contains(t, awaitsAnswer(e, h).SDP, "m=video")
-	e.HandleAnswer(Description{Type: "answer", SDP: browserAnswer})
-	e.HandleOffer(Description{Type: "offer", SDP: browserOffer})
-	require.Contains(t, (<-h.described).SDP, "VP8")
-	e.Stats()
-	require.Empty(t, h.failed)
-	e.Close()
-	<-e.Done()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		h := newFuzzHandler()
+		e, err := s.NewEndpoint(EndpointConfig{CanPublish: true, CanSubscribe: true}, h)
+		require.NoError(t, err)
+		require.Contains(t, awaitsAnswer(e, h).SDP, "m=video")
+		e.HandleAnswer(Description{Type: "answer", SDP: browserAnswer})
+		e.HandleOffer(Description{Type: "offer", SDP: browserOffer})
+		require.Contains(t, (<-h.described).SDP, "VP8")
+		e.Stats()
+		require.Empty(t, h.failed)
+		e.Close()
+		<-e.Done()
+	})
 }
 
 // FuzzCandidate sends arbitrary candidates, before and after the offer.
@@ -163,24 +166,26 @@ func FuzzCandidate(f *testing.F) {
 
 // Firefox on Windows repeats a RID; the best encoding is still the third.
 func TestRIDNamedTwice(t *testing.T) {
-	for name, twice := range map[string]string{
-		"by itself":         strings.Replace(browserOffer, "a=rid:q send", "a=rid:q send\r\na=rid:q send", 1),
-		"in the list, too":  strings.Replace(strings.Replace(browserOffer, "a=rid:q send", "a=rid:q send\r\na=rid:q send", 1), "simulcast:send q;", "simulcast:send q;q;", 1),
-		"the last one, far": strings.Replace(browserOffer, "a=simulcast", "a=rid:f send\r\na=simulcast", 1),
-	} {
-		require.NotEqual(t, browserOffer, twice)
-		offer, err := description.Parse(twice)
-		require.NoError(t, err, name)
-		require.Equal(t, 3, strings.Count(offer.Text, "a=rid:"), name)
-		require.Contains(t, offer.Text, "a=simulcast:send q;h;f", name)
+	testbubble.Run(t, func(t *testing.T) {
+		for name, twice := range map[string]string{
+			"by itself":         strings.Replace(browserOffer, "a=rid:q send", "a=rid:q send\r\na=rid:q send", 1),
+			"in the list, too":  strings.Replace(strings.Replace(browserOffer, "a=rid:q send", "a=rid:q send\r\na=rid:q send", 1), "simulcast:send q;", "simulcast:send q;q;", 1),
+			"the last one, far": strings.Replace(browserOffer, "a=simulcast", "a=rid:f send\r\na=simulcast", 1),
+		} {
+			require.NotEqual(t, browserOffer, twice)
+			offer, err := description.Parse(twice)
+			require.NoError(t, err, name)
+			require.Equal(t, 3, strings.Count(offer.Text, "a=rid:"), name)
+			require.Contains(t, offer.Text, "a=simulcast:send q;h;f", name)
 
-		h := newFuzzHandler()
-		e, err := newSFM(t, nil).NewEndpoint(EndpointConfig{CanPublish: true, CanSubscribe: true}, h)
-		require.NoError(t, err)
-		e.HandleOffer(Description{Type: "offer", SDP: twice})
-		answer := (<-h.described).SDP
-		require.Equal(t, 3, strings.Count(answer, "a=rid:"), answer)
-		e.Close()
-		<-e.Done()
-	}
+			h := newFuzzHandler()
+			e, err := newSFM(t, nil).NewEndpoint(EndpointConfig{CanPublish: true, CanSubscribe: true}, h)
+			require.NoError(t, err)
+			e.HandleOffer(Description{Type: "offer", SDP: twice})
+			answer := (<-h.described).SDP
+			require.Equal(t, 3, strings.Count(answer, "a=rid:"), answer)
+			e.Close()
+			<-e.Done()
+		}
+	})
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node/media"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
@@ -53,53 +54,55 @@ func TestAudioIsRetransmitted(t *testing.T) {
 // Stock clients send feedback with every codec and with one or two peer connections. They get padding, which tests
 // whether a larger picture would fit that nobody sends yet.
 func TestClientsReportAndAreProbed(t *testing.T) {
-	modes(t, func(t *testing.T, single bool) {
+	realModes(t, func(t *testing.T, single bool) {
 		for _, x := range []struct {
 			mime string
 			rtx  bool
 		}{{webrtc.MimeTypeVP8, true}, {webrtc.MimeTypeH264, true}, {webrtc.MimeTypeVP8, false}} {
 			mime := x.mime
 			t.Run(fmt.Sprintf("%s,rtx=%t", mime, x.rtx), func(t *testing.T) {
-				s := newSFM(t, nil)
-				bob := newClientOver(t, s, "PA_bob", single, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) {
-					c.reports, c.bare = true, !x.rtx
-				})
-				bob.negotiate()
-				src := cam("V")
-				src.MIMEType, src.FMTP = mime, "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f"
-				src.Encodings = []mesh.Encoding{{Width: 320, Height: 180}, {Width: 1280, Height: 720, Bitrate: 1_500_000}} // the latter never comes
-				c := newRemoteSource(rtpstream.SourceInfo{ID: string(src.ID), MIMEType: mime, ClockRate: 90000, Encodings: 2})
-				bob.ep.Subscribe(Subscribe{Publisher: "PA_x", Source: src, Media: c.media})
-				stop := make(chan struct{})
-				var wg sync.WaitGroup
-				wg.Go(func() {
-					tick := time.NewTicker(10 * time.Millisecond)
-					defer tick.Stop()
-					for i := 0; ; i++ {
-						select {
-						case <-stop:
-							return
-						case <-tick.C:
-							payload := []byte{0x67, 0x80, 1, 2, 3} // a sequence parameter set, with which keyframes begin
-							if mime == webrtc.MimeTypeVP8 {
-								payload = []byte{0x10, 0, 0, 0, 0} // the first packet of a keyframe
-							}
-							c.write(t, rtp.Header{PayloadType: 96, Timestamp: uint32(i * 900), Marker: true}, payload, s.now())
-						}
-					}
-				})
-				defer wg.Wait()
-				defer close(stop)
-				bob.eventually("media", func() bool { return bob.count("TR_V") > 10 })
-				require.Eventually(t, func() bool { return metric(t, s, "probe_bytes_total") > 0 }, patience, 10*time.Millisecond, "padding")
-				require.Positive(t, bob.ep.Stats().Estimate)
-				if !x.rtx {
-					bob.eventually("it is among the pictures", func() bool {
-						return slices.ContainsFunc(bob.got["TR_V"], func(r received) bool { return len(r.payload) == 0 })
+				testbubble.Run(t, func(t *testing.T) {
+					s := newSFM(t, nil)
+					bob := newClientOver(t, s, "PA_bob", single, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) {
+						c.reports, c.bare = true, !x.rtx
 					})
-				}
-				bob.contiguous("TR_V")
-				bob.noFailures()
+					bob.negotiate()
+					src := cam("V")
+					src.MIMEType, src.FMTP = mime, "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f"
+					src.Encodings = []mesh.Encoding{{Width: 320, Height: 180}, {Width: 1280, Height: 720, Bitrate: 1_500_000}} // the latter never comes
+					c := newRemoteSource(rtpstream.SourceInfo{ID: string(src.ID), MIMEType: mime, ClockRate: 90000, Encodings: 2})
+					bob.ep.Subscribe(Subscribe{Publisher: "PA_x", Source: src, Media: c.media})
+					stop := make(chan struct{})
+					var wg sync.WaitGroup
+					wg.Go(func() {
+						tick := time.NewTicker(10 * time.Millisecond)
+						defer tick.Stop()
+						for i := 0; ; i++ {
+							select {
+							case <-stop:
+								return
+							case <-tick.C:
+								payload := []byte{0x67, 0x80, 1, 2, 3} // a sequence parameter set, with which keyframes begin
+								if mime == webrtc.MimeTypeVP8 {
+									payload = []byte{0x10, 0, 0, 0, 0} // the first packet of a keyframe
+								}
+								c.write(t, rtp.Header{PayloadType: 96, Timestamp: uint32(i * 900), Marker: true}, payload, s.now())
+							}
+						}
+					})
+					defer wg.Wait()
+					defer close(stop)
+					bob.eventually("media", func() bool { return bob.count("TR_V") > 10 })
+					require.Eventually(t, func() bool { return metric(t, s, "probe_bytes_total") > 0 }, patience, 10*time.Millisecond, "padding")
+					require.Positive(t, bob.ep.Stats().Estimate)
+					if !x.rtx {
+						bob.eventually("it is among the pictures", func() bool {
+							return slices.ContainsFunc(bob.got["TR_V"], func(r received) bool { return len(r.payload) == 0 })
+						})
+					}
+					bob.contiguous("TR_V")
+					bob.noFailures()
+				})
 			})
 		}
 	})
@@ -200,7 +203,7 @@ func TestPublishingWithAESCM(t *testing.T) {
 
 // Media of a publisher continues when the client moves to a network that blocks UDP, and back.
 func TestPublisherMovesBetweenUDPAndTCP(t *testing.T) {
-	modes(t, func(t *testing.T, single bool) {
+	realModes(t, func(t *testing.T, single bool) {
 		s := newSFM(t, nil)
 		alice := newClientOver(t, s, "PA_alice", single, []webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeTCP4}, nil)
 		bob := newClient(t, s, "PA_bob", false, nil)
@@ -275,31 +278,33 @@ func TestWhichConnectionsHaveAnSRTPWriter(t *testing.T) {
 // Redundancy is added for clients that negotiated RED, even if the publisher sends none, but not for sources that
 // disable it.
 func TestRedundancyIsAddedForClients(t *testing.T) {
-	s := newSFM(t, nil)
-	alice := newClient(t, s, "PA_alice", false, nil)
-	bob := newClientOver(t, s, "PA_bob", false, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) { c.more = registerRED })
-	plain, refusing := mic("A"), mic("B")
-	refusing.DisableRED = true
-	alice.ep.Expect(plain)
-	alice.publish(plain)
-	alice.ep.Expect(refusing)
-	alice.publish(refusing)
-	bob.ep.Subscribe(alice.source(plain))
-	bob.ep.Subscribe(alice.source(refusing))
-	bob.eventually("media", func() bool { return bob.count("TR_A") > 20 && bob.count("TR_B") > 20 })
-	bob.mu.Lock()
-	report := &rtcp.ReceiverReport{Reports: []rtcp.ReceptionReport{
-		{SSRC: uint32(bob.tracks["TR_A"].SSRC()), FractionLost: 9}, {SSRC: uint32(bob.tracks["TR_B"].SSRC()), FractionLost: 9},
-	}}
-	bob.mu.Unlock()
-	require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{report}))
-	latest := func(track string) string { return string(bob.got[track][bob.count(track)-1].payload) }
-	bob.eventually("redundancy", func() bool {
-		return latest("TR_A") == "\xef\x16\x80\x03\xef\x0f\x00\x03\xef\x07\x80\x03\x6f"+strings.Repeat("\x01\x02\x03", 4)
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		alice := newClient(t, s, "PA_alice", false, nil)
+		bob := newClientOver(t, s, "PA_bob", false, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) { c.more = registerRED })
+		plain, refusing := mic("A"), mic("B")
+		refusing.DisableRED = true
+		alice.ep.Expect(plain)
+		alice.publish(plain)
+		alice.ep.Expect(refusing)
+		alice.publish(refusing)
+		bob.ep.Subscribe(alice.source(plain))
+		bob.ep.Subscribe(alice.source(refusing))
+		bob.eventually("media", func() bool { return bob.count("TR_A") > 20 && bob.count("TR_B") > 20 })
+		bob.mu.Lock()
+		report := &rtcp.ReceiverReport{Reports: []rtcp.ReceptionReport{
+			{SSRC: uint32(bob.tracks["TR_A"].SSRC()), FractionLost: 9}, {SSRC: uint32(bob.tracks["TR_B"].SSRC()), FractionLost: 9},
+		}}
+		bob.mu.Unlock()
+		require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{report}))
+		latest := func(track string) string { return string(bob.got[track][bob.count(track)-1].payload) }
+		bob.eventually("redundancy", func() bool {
+			return latest("TR_A") == "\xef\x16\x80\x03\xef\x0f\x00\x03\xef\x07\x80\x03\x6f"+strings.Repeat("\x01\x02\x03", 4)
+		})
+		bob.mu.Lock()
+		defer bob.mu.Unlock()
+		require.Equal(t, "\x01\x02\x03", latest("TR_B"))
 	})
-	bob.mu.Lock()
-	defer bob.mu.Unlock()
-	require.Equal(t, "\x01\x02\x03", latest("TR_B"))
 }
 
 // The format of a published source does not change with later offers.

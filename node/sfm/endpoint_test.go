@@ -12,10 +12,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
-// modes runs a test with two peer connections and with one.
+// modes runs a test with two peer connections and with one, in virtual time.
 func modes(t *testing.T, f func(t *testing.T, single bool)) {
+	realModes(t, func(t *testing.T, single bool) {
+		testbubble.Run(t, func(t *testing.T) { f(t, single) })
+	})
+}
+
+// realModes is modes on the real clock, for tests of the system's sockets.
+func realModes(t *testing.T, f func(t *testing.T, single bool)) {
 	for _, single := range []bool{false, true} {
 		t.Run(fmt.Sprintf("single=%t", single), func(t *testing.T) {
 			t.Parallel()
@@ -104,49 +112,51 @@ func last(c *client, track string) byte {
 }
 
 func TestNACKAndPLIAreAnsweredFromTheCache(t *testing.T) {
-	s := newSFM(t, nil)
-	alice, bob := newClient(t, s, "PA_alice", false, nil), newClient(t, s, "PA_bob", true, nil)
-	bob.negotiate()
-	v := cam("V")
-	alice.ep.Expect(v)
-	camera := alice.publish(v)
-	camera.reports.Store(true)
-	bob.ep.Subscribe(alice.source(v))
-	bob.eventually("media", func() bool { return bob.count("TR_V") > 20 })
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		alice, bob := newClient(t, s, "PA_alice", false, nil), newClient(t, s, "PA_bob", true, nil)
+		bob.negotiate()
+		v := cam("V")
+		alice.ep.Expect(v)
+		camera := alice.publish(v)
+		camera.reports.Store(true)
+		bob.ep.Subscribe(alice.source(v))
+		bob.eventually("media", func() bool { return bob.count("TR_V") > 20 })
 
-	bob.mu.Lock()
-	again := bob.got["TR_V"][10]
-	ssrc := uint32(bob.tracks["TR_V"].SSRC())
-	bob.mu.Unlock()
-	nack := &rtcp.TransportLayerNack{MediaSSRC: ssrc, Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{again.seq})}
-	require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{nack}))
-	bob.eventually("sent again", func() bool {
-		n := 0
-		for _, p := range bob.got["TR_V"] {
-			if p.seq == again.seq {
-				n++
-				require.Equal(t, again, p, "exactly as before")
+		bob.mu.Lock()
+		again := bob.got["TR_V"][10]
+		ssrc := uint32(bob.tracks["TR_V"].SSRC())
+		bob.mu.Unlock()
+		nack := &rtcp.TransportLayerNack{MediaSSRC: ssrc, Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{again.seq})}
+		require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{nack}))
+		bob.eventually("sent again", func() bool {
+			n := 0
+			for _, p := range bob.got["TR_V"] {
+				if p.seq == again.seq {
+					n++
+					require.Equal(t, again, p, "exactly as before")
+				}
 			}
-		}
-		return n == 2
-	})
+			return n == 2
+		})
 
-	before := camera.plis.Load()
-	bob.mu.Lock()
-	was := bob.count("TR_V")
-	bob.mu.Unlock()
-	var asked time.Time
-	bob.eventually("keyframe", func() bool {
-		if time.Since(asked) > 250*time.Millisecond { // who began with the past a moment ago is not heard, and asks again
-			asked = time.Now()
-			for range 50 {
-				require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: ssrc}}))
+		before := camera.plis.Load()
+		bob.mu.Lock()
+		was := bob.count("TR_V")
+		bob.mu.Unlock()
+		var asked time.Time
+		bob.eventually("keyframe", func() bool {
+			if time.Since(asked) > 250*time.Millisecond { // who began with the past a moment ago is not heard, and asks again
+				asked = time.Now()
+				for range 50 {
+					require.NoError(t, bob.sub.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: ssrc}}))
+				}
 			}
-		}
-		return slices.ContainsFunc(bob.got["TR_V"][was:], func(p received) bool { return len(p.payload) > 1 && p.payload[len(p.payload)-2]&1 == 0 })
+			return slices.ContainsFunc(bob.got["TR_V"][was:], func(p received) bool { return len(p.payload) > 1 && p.payload[len(p.payload)-2]&1 == 0 })
+		})
+		require.LessOrEqual(t, camera.plis.Load()-before, int32(1), "the publisher is asked when that did not help")
+		require.Eventually(t, func() bool { return bob.ep.Stats().Subscriptions[0].Retransmits == 1 }, patience, time.Millisecond)
 	})
-	require.LessOrEqual(t, camera.plis.Load()-before, int32(1), "the publisher is asked when that did not help")
-	require.Eventually(t, func() bool { return bob.ep.Stats().Subscriptions[0].Retransmits == 1 }, patience, time.Millisecond)
 }
 
 func TestDataChannels(t *testing.T) {
@@ -275,37 +285,39 @@ func TestClientsMadeOfPion(t *testing.T) {
 
 // A subscription that is added while the client creates a requested offer gets an m-line in the next one.
 func TestSubscribedWhileAnOfferIsRequested(t *testing.T) {
-	s := newSFM(t, nil)
-	alice, bob := newClient(t, s, "PA_alice", true, nil), newClient(t, s, "PA_bob", true, nil)
-	bob.negotiate()
-	a, b := cam("1"), cam("2")
-	for _, x := range []mesh.Source{a, b} {
-		alice.ep.Expect(x)
-		alice.publish(x)
-	}
-	sa, sb := alice.source(a), alice.source(b)
-	bob.ep.Subscribe(sa)
-	bob.eventually("first", func() bool { return bob.count("TR_1") > 5 })
-	hold := make(chan struct{})
-	bob.do(func() { <-hold })
-	asked := func() int {
-		bob.mu.Lock()
-		defer bob.mu.Unlock()
-		return len(bob.asked)
-	}
-	was := asked()
-	bob.ep.Unsubscribe(a.ID)
-	require.Eventually(t, func() bool { return asked() > was }, patience, time.Millisecond)
-	bob.ep.Subscribe(sb)
-	require.Len(t, bob.ep.Stats().Subscriptions, 1, "it came before the offer")
-	close(hold)
-	bob.eventually("second", func() bool { return bob.count("TR_2") > 5 })
-	bob.noFailures()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		alice, bob := newClient(t, s, "PA_alice", true, nil), newClient(t, s, "PA_bob", true, nil)
+		bob.negotiate()
+		a, b := cam("1"), cam("2")
+		for _, x := range []mesh.Source{a, b} {
+			alice.ep.Expect(x)
+			alice.publish(x)
+		}
+		sa, sb := alice.source(a), alice.source(b)
+		bob.ep.Subscribe(sa)
+		bob.eventually("first", func() bool { return bob.count("TR_1") > 5 })
+		hold := make(chan struct{})
+		bob.do(func() { <-hold })
+		asked := func() int {
+			bob.mu.Lock()
+			defer bob.mu.Unlock()
+			return len(bob.asked)
+		}
+		was := asked()
+		bob.ep.Unsubscribe(a.ID)
+		require.Eventually(t, func() bool { return asked() > was }, patience, time.Millisecond)
+		bob.ep.Subscribe(sb)
+		require.Len(t, bob.ep.Stats().Subscriptions, 1, "it came before the offer")
+		close(hold)
+		bob.eventually("second", func() bool { return bob.count("TR_2") > 5 })
+		bob.noFailures()
+	})
 }
 
 // A client whose network blocks UDP connects over TCP (RFC 6544).
 func TestTCP(t *testing.T) {
-	modes(t, func(t *testing.T, single bool) {
+	realModes(t, func(t *testing.T, single bool) {
 		s := newSFM(t, nil)
 		tcp := []webrtc.NetworkType{webrtc.NetworkTypeTCP4}
 		alice := newClientOver(t, s, "PA_alice", single, tcp, nil)
@@ -352,27 +364,31 @@ func TestPermissionsChange(t *testing.T) {
 }
 
 func TestOfferBeforeExpect(t *testing.T) {
-	s := newSFM(t, nil)
-	c := newClient(t, s, "PA_x", true, nil)
-	a, b := mic("A"), mic("B")
-	c.publish(a)
-	renamed := b
-	renamed.ClientID = "a-name-of-the-client"
-	c.publish(renamed)
-	c.connected()
-	c.ep.Expect(b) // no track of this name: the first of its kind that is left over
-	c.ep.Expect(a)
-	require.NotEqual(t, c.source(a).Source.MID, c.source(b).Source.MID)
-	c.ep.Expect(a)
-	c.noFailures()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		c := newClient(t, s, "PA_x", true, nil)
+		a, b := mic("A"), mic("B")
+		c.publish(a)
+		renamed := b
+		renamed.ClientID = "a-name-of-the-client"
+		c.publish(renamed)
+		c.connected()
+		c.ep.Expect(b) // no track of this name: the first of its kind that is left over
+		c.ep.Expect(a)
+		require.NotEqual(t, c.source(a).Source.MID, c.source(b).Source.MID)
+		c.ep.Expect(a)
+		c.noFailures()
+	})
 }
 
 func TestInvalidDescriptionsAreRejected(t *testing.T) {
 	modes(t, func(t *testing.T, single bool) {
 		s := newSFM(t, nil)
 		c := newClient(t, s, "PA_x", single, nil)
-		good, err := c.newPC(Publisher).CreateOffer(nil)
+		empty := c.newPC(Publisher)
+		good, err := empty.CreateOffer(nil)
 		require.NoError(t, err)
+		require.NoError(t, empty.Close())
 		bad := []Description{
 			{Type: "offer", SDP: ""},
 			{Type: "offer", SDP: "garbage"},
@@ -416,27 +432,29 @@ func TestInvalidDescriptionsAreRejected(t *testing.T) {
 }
 
 func TestOffersAreNeverTwoInFlight(t *testing.T) {
-	s := newSFM(t, nil)
-	alice, bob := newClient(t, s, "PA_alice", false, nil), newClient(t, s, "PA_bob", false, nil)
-	bob.connected()
-	a, b := mic("A"), mic("B")
-	for _, x := range []mesh.Source{a, b} {
-		alice.ep.Expect(x)
-		alice.publish(x)
-	}
-	bob.do(func() { bob.mute = true })
-	bob.ep.Subscribe(alice.source(a))
-	bob.eventually("offer", func() bool { return len(bob.offers) == 2 })
-	bob.ep.Subscribe(alice.source(b))
-	_ = bob.ep.Stats() // the loop has seen it
-	bob.mu.Lock()
-	require.Len(t, bob.offers, 2)
-	require.Greater(t, bob.offers[1].ID, bob.offers[0].ID)
-	bob.mu.Unlock()
-	bob.do(func() { bob.mute = false })
-	bob.ep.RestartICE() // the client comes back and never saw that offer
-	bob.eventually("both", func() bool { return bob.count("TR_A") > 5 && bob.count("TR_B") > 5 })
-	bob.noFailures()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		alice, bob := newClient(t, s, "PA_alice", false, nil), newClient(t, s, "PA_bob", false, nil)
+		bob.connected()
+		a, b := mic("A"), mic("B")
+		for _, x := range []mesh.Source{a, b} {
+			alice.ep.Expect(x)
+			alice.publish(x)
+		}
+		bob.do(func() { bob.mute = true })
+		bob.ep.Subscribe(alice.source(a))
+		bob.eventually("offer", func() bool { return len(bob.offers) == 2 })
+		bob.ep.Subscribe(alice.source(b))
+		_ = bob.ep.Stats() // the loop has seen it
+		bob.mu.Lock()
+		require.Len(t, bob.offers, 2)
+		require.Greater(t, bob.offers[1].ID, bob.offers[0].ID)
+		bob.mu.Unlock()
+		bob.do(func() { bob.mute = false })
+		bob.ep.RestartICE() // the client comes back and never saw that offer
+		bob.eventually("both", func() bool { return bob.count("TR_A") > 5 && bob.count("TR_B") > 5 })
+		bob.noFailures()
+	})
 }
 
 func TestClientRestartsICE(t *testing.T) {
@@ -509,50 +527,53 @@ func TestMediaGoesOnWhileICERestarts(t *testing.T) {
 func TestDoubtedPath(t *testing.T) {
 	for _, heard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("heard=%v", heard), func(t *testing.T) {
-			t.Parallel()
-			s := newSFM(t, nil)
-			bob := newClient(t, s, "PA_bob", false, nil)
-			bob.connected()
-			offers := func() (n int, ufrag string) {
-				bob.mu.Lock()
-				defer bob.mu.Unlock()
-				return len(bob.offers), sdpValue(bob.offers[len(bob.offers)-1].SDP, "ice-ufrag")
-			}
-			before, was := offers()
-			if heard {
-				bob.ep.CheckPath()
-				_ = bob.ep.Stats()                  // the loop has begun to listen
-				require.Eventually(t, func() bool { // not before DTLS has started
-					return bob.sub.WriteRTCP([]rtcp.Packet{&rtcp.ReceiverReport{SSRC: 1}}) == nil
-				}, doubtTimeout/2, 10*time.Millisecond)
-				require.Never(t, func() bool { n, _ := offers(); return n != before }, doubtTimeout+2*demandTick, 50*time.Millisecond)
-				return
-			}
-			n, is := offers()
-			for deadline := time.Now().Add(patience); n == before && time.Now().Before(deadline); n, is = offers() {
-				bob.ep.CheckPath() // again: its data channels may have been opening
-				time.Sleep(doubtTimeout + 2*demandTick)
-			}
-			require.NotEqual(t, was, is)
-			bob.connected()
+			testbubble.Run(t, func(t *testing.T) {
+				s := newSFM(t, nil)
+				bob := newClient(t, s, "PA_bob", false, nil)
+				bob.connected()
+				offers := func() (n int, ufrag string) {
+					bob.mu.Lock()
+					defer bob.mu.Unlock()
+					return len(bob.offers), sdpValue(bob.offers[len(bob.offers)-1].SDP, "ice-ufrag")
+				}
+				before, was := offers()
+				if heard {
+					bob.ep.CheckPath()
+					_ = bob.ep.Stats()                  // the loop has begun to listen
+					require.Eventually(t, func() bool { // not before DTLS has started
+						return bob.sub.WriteRTCP([]rtcp.Packet{&rtcp.ReceiverReport{SSRC: 1}}) == nil
+					}, doubtTimeout/2, 10*time.Millisecond)
+					require.Never(t, func() bool { n, _ := offers(); return n != before }, doubtTimeout+2*demandTick, 50*time.Millisecond)
+					return
+				}
+				n, is := offers()
+				for deadline := time.Now().Add(patience); n == before && time.Now().Before(deadline); n, is = offers() {
+					bob.ep.CheckPath() // again: its data channels may have been opening
+					time.Sleep(doubtTimeout + 2*demandTick)
+				}
+				require.NotEqual(t, was, is)
+				bob.connected()
+			})
 		})
 	}
 }
 
 // A client that was silent as long as SDKs wait before they reconnect has lost its path: ICE restarts at once.
 func TestSilentPathIsLost(t *testing.T) {
-	s := newSFM(t, nil)
-	bob := newClient(t, s, "PA_bob", false, nil)
-	bob.connected()
-	require.Eventually(t, func() bool {
-		listens := make(chan bool, 1)
-		bob.ep.do(func() {
-			bob.ep.doubtedPath = pathDoubt{}
-			bob.ep.sub.transport.LastUDPAt.Store(1) // when the SFM started
-			bob.ep.checkPath()
-			listens <- bob.ep.doubtedPath.since != 0
-		})
-		return !<-listens
-	}, patience, 50*time.Millisecond)
-	bob.connected()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		bob := newClient(t, s, "PA_bob", false, nil)
+		bob.connected()
+		require.Eventually(t, func() bool {
+			listens := make(chan bool, 1)
+			bob.ep.do(func() {
+				bob.ep.doubtedPath = pathDoubt{}
+				bob.ep.sub.transport.LastUDPAt.Store(1) // when the SFM started
+				bob.ep.checkPath()
+				listens <- bob.ep.doubtedPath.since != 0
+			})
+			return !<-listens
+		}, patience, 50*time.Millisecond)
+		bob.connected()
+	})
 }

@@ -18,46 +18,49 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // A client that constantly sends PLIs causes few keyframes, and does not affect others.
 func TestPLIFlood(t *testing.T) {
-	s := newSFM(t, nil)
-	alice, bob, carol := newClient(t, s, "PA_alice", false, nil), newClient(t, s, "PA_bob", false, nil), newClient(t, s, "PA_carol", false, nil)
-	v := cam("V")
-	alice.ep.Expect(v)
-	camera := alice.publish(v)
-	watch := alice.source(v)
-	for _, c := range []*client{bob, carol} {
-		c.ep.Subscribe(watch)
-		c.eventually("media", func() bool { return c.count("TR_V") > 20 })
-	}
-	bob.mu.Lock()
-	ssrc := uint32(bob.tracks["TR_V"].SSRC())
-	bob.mu.Unlock()
-	flood := make([]rtcp.Packet, 80)
-	for i := range flood {
-		flood[i] = &rtcp.PictureLossIndication{MediaSSRC: ssrc}
-		if i%2 == 1 {
-			flood[i] = &rtcp.FullIntraRequest{MediaSSRC: ssrc, FIR: []rtcp.FIREntry{{SSRC: ssrc, SequenceNumber: uint8(i)}}}
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		alice, bob, carol := newClient(t, s, "PA_alice", false, nil), newClient(t, s, "PA_bob", false, nil), newClient(t, s, "PA_carol", false, nil)
+		v := cam("V")
+		alice.ep.Expect(v)
+		camera := alice.publish(v)
+		watch := alice.source(v)
+		for _, c := range []*client{bob, carol} {
+			c.ep.Subscribe(watch)
+			c.eventually("media", func() bool { return c.count("TR_V") > 20 })
 		}
-	}
-	before, began := camera.plis.Load(), s.now()
-	carol.mu.Lock()
-	seen := carol.count("TR_V")
-	carol.mu.Unlock()
-	for range 500 {
-		require.NoError(t, bob.sub.WriteRTCP(flood))
-	}
-	carol.eventually("goes on", func() bool { return carol.count("TR_V") > seen+100 })
-	most := 2*int32((s.now()-began)/s.cfg.KeyframeInterval) + 3 // for who begins there are more
-	require.LessOrEqual(t, camera.plis.Load()-before, most)
-	carol.contiguous("TR_V")
-	carol.noFailures()
-	bob.mu.Lock()
-	seen = bob.count("TR_V")
-	bob.mu.Unlock()
-	bob.eventually("is sent media still", func() bool { return bob.count("TR_V") > seen })
+		bob.mu.Lock()
+		ssrc := uint32(bob.tracks["TR_V"].SSRC())
+		bob.mu.Unlock()
+		flood := make([]rtcp.Packet, 80)
+		for i := range flood {
+			flood[i] = &rtcp.PictureLossIndication{MediaSSRC: ssrc}
+			if i%2 == 1 {
+				flood[i] = &rtcp.FullIntraRequest{MediaSSRC: ssrc, FIR: []rtcp.FIREntry{{SSRC: ssrc, SequenceNumber: uint8(i)}}}
+			}
+		}
+		before, began := camera.plis.Load(), s.now()
+		carol.mu.Lock()
+		seen := carol.count("TR_V")
+		carol.mu.Unlock()
+		for range 500 {
+			require.NoError(t, bob.sub.WriteRTCP(flood))
+		}
+		carol.eventually("goes on", func() bool { return carol.count("TR_V") > seen+100 })
+		most := 2*int32((s.now()-began)/s.cfg.KeyframeInterval) + 3 // for who begins there are more
+		require.LessOrEqual(t, camera.plis.Load()-before, most)
+		carol.contiguous("TR_V")
+		carol.noFailures()
+		bob.mu.Lock()
+		seen = bob.count("TR_V")
+		bob.mu.Unlock()
+		bob.eventually("is sent media still", func() bool { return bob.count("TR_V") > seen })
+	})
 }
 
 // Two m-lines may declare the same SSRC (RFC 8843 §9.2): each source gets the packets with its MID.
@@ -172,7 +175,7 @@ func TestStalledTCPReader(t *testing.T) {
 			send()
 		}
 		return metric(t, s, "drops_total", "write_failed") > 100
-	}, 3*patience, time.Millisecond)
+	}, patience, time.Millisecond)
 	carol.mu.Lock()
 	seen := carol.count("TR_V")
 	carol.mu.Unlock()

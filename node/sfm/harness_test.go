@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/ice/v4"
 	"github.com/pion/interceptor"
 	"github.com/pion/webrtc/v4"
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,13 +22,16 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/node/media"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
-const patience = 10 * time.Second
+const patience = testneed.Patience
 
-// newSFM runs an SFM on loopback until the test ends.
+// newSFM runs an SFM until the test ends: on the network of the test's bubble, or else on loopback.
 func newSFM(t testing.TB, change func(*Config)) *SFM {
 	t.Helper()
 	cfg := DefaultConfig()
@@ -34,6 +39,15 @@ func newSFM(t testing.TB, change func(*Config)) *SFM {
 	cfg.IncludeLoopback = true
 	cfg.DowngradeDelay = 200 * time.Millisecond
 	cfg.SectionRest = 0 // its clients wait for each step
+	if testbubble.Inside(t) {
+		require.NoError(t, testbubble.Switch(t).SetDefault(pionnet.Link))
+		host := testbubble.NewHost(t)
+		socket, err := host.ListenUDP(0)
+		require.NoError(t, err)
+		cfg.Listen, cfg.UDPConn, cfg.TCPPort = []netip.Addr{host.Addr()}, socket, -1
+	} else {
+		cfg.ICEDisconnectedTimeout, cfg.ICEFailedTimeout = patience, patience
+	}
 	if change != nil {
 		change(&cfg)
 	}
@@ -203,6 +217,13 @@ func (c *client) newPC(target Target) *webrtc.PeerConnection {
 	var se webrtc.SettingEngine
 	se.SetIncludeLoopbackCandidate(true)
 	se.SetNetworkTypes(c.networks)
+	se.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
+	if testbubble.Inside(c.t) {
+		pionnet.Attach(&se, testbubble.NewHost(c.t))
+	} else {
+		se.SetICETimeouts(patience, patience, 2*time.Second)
+		se.SetIPFilter(net.IP.IsLoopback)
+	}
 	if c.settings != nil {
 		c.settings(&se)
 	}

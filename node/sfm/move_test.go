@@ -9,6 +9,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node/sfm/handover"
 )
 
@@ -107,37 +108,41 @@ func (c abandoned) HandoverFailed(err error) { c.failed <- err }
 
 // Without the positions of the former node any index might be one that it has used.
 func TestNothingIsSentWithoutARelease(t *testing.T) {
-	first, next := newSFM(t, nil), newSFM(t, nil)
-	alice, bob := newMicClient(t, first), newClient(t, first, "PA_bob", true, nil)
-	heard := alice.source(mic("A"))
-	bob.negotiate()
-	bob.ep.Subscribe(heard)
-	bob.eventually("media", func() bool { return bob.count("TR_A") > 10 })
-	arrival, stream, err := ask(t, bob.ep)
-	require.NoError(t, err)
-	require.NoError(t, stream.Close())
+	testbubble.Run(t, func(t *testing.T) {
+		first, next := newSFM(t, nil), newSFM(t, nil)
+		alice, bob := newMicClient(t, first), newClient(t, first, "PA_bob", true, nil)
+		heard := alice.source(mic("A"))
+		bob.negotiate()
+		bob.ep.Subscribe(heard)
+		bob.eventually("media", func() bool { return bob.count("TR_A") > 10 })
+		arrival, stream, err := ask(t, bob.ep)
+		require.NoError(t, err)
+		require.NoError(t, stream.Close())
 
-	h := abandoned{bob, make(chan error, 1)}
-	ep := bob.arriveAt(next, arrival, h)
-	ep.Subscribe(heard)
-	require.ErrorContains(t, <-h.failed, "has not released")
-	bob.do(func() { bob.sendOffer(&webrtc.OfferOptions{ICERestart: true}) })
-	require.Eventually(t, func() bool {
-		up, _ := inLoop(t.Context(), ep, func() (bool, error) {
-			return ep.pub != nil && ep.pub.pc.ConnectionState() == webrtc.PeerConnectionStateConnected, nil
-		})
-		return up
-	}, patience, 5*time.Millisecond)
-	require.Never(t, func() bool { return ep.Stats().Subscriptions[0].Packets > 0 }, 200*time.Millisecond, 20*time.Millisecond)
-	require.Equal(t, 1.0, metric(t, next, "handovers_total", handoverFailed))
+		h := abandoned{bob, make(chan error, 1)}
+		ep := bob.arriveAt(next, arrival, h)
+		ep.Subscribe(heard)
+		require.ErrorContains(t, <-h.failed, "has not released")
+		bob.do(func() { bob.sendOffer(&webrtc.OfferOptions{ICERestart: true}) })
+		require.Eventually(t, func() bool {
+			up, _ := inLoop(t.Context(), ep, func() (bool, error) {
+				return ep.pub != nil && ep.pub.pc.ConnectionState() == webrtc.PeerConnectionStateConnected, nil
+			})
+			return up
+		}, patience, 5*time.Millisecond)
+		require.Never(t, func() bool { return ep.Stats().Subscriptions[0].Packets > 0 }, 200*time.Millisecond, 20*time.Millisecond)
+		require.Equal(t, 1.0, metric(t, next, "handovers_total", handoverFailed))
+	})
 }
 
 func TestOnlySomeConnectionsAreHandedOver(t *testing.T) {
-	s := newSFM(t, nil)
-	two := newClient(t, s, "PA_two", false, nil)
-	two.connected()
-	for _, c := range []*client{two, newClient(t, s, "PA_silent", true, nil)} {
-		_, _, err := ask(t, c.ep)
-		require.ErrorIs(t, err, io.EOF)
-	}
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		two := newClient(t, s, "PA_two", false, nil)
+		two.connected()
+		for _, c := range []*client{two, newClient(t, s, "PA_silent", true, nil)} {
+			_, _, err := ask(t, c.ep)
+			require.ErrorIs(t, err, io.EOF)
+		}
+	})
 }

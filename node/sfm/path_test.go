@@ -12,7 +12,7 @@ import (
 // A client that moves to a network that blocks UDP, and back, restarts ICE each time. Its media follows with the same
 // key, and no packet is sent twice.
 func TestClientMovesBetweenUDPAndTCP(t *testing.T) {
-	modes(t, func(t *testing.T, single bool) {
+	realModes(t, func(t *testing.T, single bool) {
 		s := newSFM(t, func(cfg *Config) { cfg.Advertised = nil })
 		alice := newClientOver(t, s, "PA_alice", single, []webrtc.NetworkType{webrtc.NetworkTypeTCP4}, nil) // all messages over UDP are to bob
 		bob := newClientOver(t, s, "PA_bob", single, []webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeTCP4}, nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
@@ -59,22 +60,24 @@ func TestDescriptionsOnABusyMachine(t *testing.T) {
 
 // A panic in Pion while it parses a client's input ends only that client's endpoint.
 func TestPanicEndsOneEndpoint(t *testing.T) {
-	s := newSFM(t, nil)
-	bad, good := newClient(t, s, "PA_bad", false, nil), newClient(t, s, "PA_good", false, nil)
-	bad.ep.do(func() { bad.ep.withSDPBudget(Description{}, func(Description) { panic("index out of range") }) })
-	select {
-	case <-bad.ep.Done():
-	case <-time.After(patience):
-		t.Fatal("goes on")
-	}
-	require.ErrorIs(t, bad.ep.Err(), ErrPanicked)
-	bad.eventually("told", func() bool { return bad.states[len(bad.states)-1] == Failed })
-	require.EqualValues(t, 1, testutil.ToFloat64(s.metrics.panics))
-	a := mic("A")
-	good.ep.Expect(a)
-	good.publish(a)
-	good.source(a)
-	good.noFailures()
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		bad, good := newClient(t, s, "PA_bad", false, nil), newClient(t, s, "PA_good", false, nil)
+		bad.ep.do(func() { bad.ep.withSDPBudget(Description{}, func(Description) { panic("index out of range") }) })
+		select {
+		case <-bad.ep.Done():
+		case <-time.After(patience):
+			t.Fatal("goes on")
+		}
+		require.ErrorIs(t, bad.ep.Err(), ErrPanicked)
+		bad.eventually("told", func() bool { return bad.states[len(bad.states)-1] == Failed })
+		require.EqualValues(t, 1, testutil.ToFloat64(s.metrics.panics))
+		a := mic("A")
+		good.ep.Expect(a)
+		good.publish(a)
+		good.source(a)
+		good.noFailures()
+	})
 }
 
 // M-lines that are much larger than those of real clients are rejected. Pion would need ten seconds for some of these.
@@ -98,14 +101,16 @@ func TestMLineSizeIsBounded(t *testing.T) {
 
 // A client that keeps adding m-lines must reconnect at some point, as Pion never releases any.
 func TestNumberOfMLinesIsBounded(t *testing.T) {
-	s := newSFM(t, nil)
-	c := newMicClient(t, s)
-	c.ep.do(func() {
-		for range description.MaxTransceivers {
-			_, err := c.ep.pub.pc.AddTransceiverFromKind(webrtc.RTPCodecTypeAudio)
-			c.fail(err)
-		}
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		c := newMicClient(t, s)
+		c.ep.do(func() {
+			for range description.MaxTransceivers {
+				_, err := c.ep.pub.pc.AddTransceiverFromKind(webrtc.RTPCodecTypeAudio)
+				c.fail(err)
+			}
+		})
+		c.negotiate()
+		c.eventually("ends", func() bool { return c.states[len(c.states)-1] == Failed })
 	})
-	c.negotiate()
-	c.eventually("ends", func() bool { return c.states[len(c.states)-1] == Failed })
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCallSelf(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	require.NoError(t, newSFM(t, func(c *Config) { c.Listen, c.IncludeLoopback = nil, false }).CallSelf(ctx))
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestPortInUse(t *testing.T) {
@@ -44,20 +46,22 @@ func TestRunEndsEndpoints(t *testing.T) {
 }
 
 func TestCommandOverflowEndsTheEndpoint(t *testing.T) {
-	s := newSFM(t, nil)
-	c := newClient(t, s, "PA_x", true, nil)
-	block := make(chan struct{})
-	c.ep.do(func() { <-block })
-	for range 2 * maxCommands {
-		c.ep.Unsubscribe("TR_x")
-	}
-	close(block)
-	select {
-	case <-c.ep.Done():
-	case <-time.After(patience):
-		t.Fatal("goes on")
-	}
-	require.ErrorIs(t, c.ep.Err(), ErrOverloaded)
+	testbubble.Run(t, func(t *testing.T) {
+		s := newSFM(t, nil)
+		c := newClient(t, s, "PA_x", true, nil)
+		block := make(chan struct{})
+		c.ep.do(func() { <-block })
+		for range 2 * maxCommands {
+			c.ep.Unsubscribe("TR_x")
+		}
+		close(block)
+		select {
+		case <-c.ep.Done():
+		case <-time.After(patience):
+			t.Fatal("goes on")
+		}
+		require.ErrorIs(t, c.ep.Err(), ErrOverloaded)
+	})
 }
 
 func TestConfigValidate(t *testing.T) {

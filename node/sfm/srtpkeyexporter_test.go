@@ -27,6 +27,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // overheard passes what arrives on a connection to an exporter, like the node's sockets.
@@ -174,23 +175,25 @@ func TestKeyExporterIgnoresMalformedLogs(t *testing.T) {
 // The DTLS handshake takes two round trips, without a cookie (RFC 6347 §4.2.1), because ICE has verified the client's
 // address.
 func TestHandshakeWithoutCookie(t *testing.T) {
-	var hellos, cookies atomic.Int64
-	s := newSFM(t, nil)
-	c := newClientOver(t, s, "PA_x", true, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) {
-		c.settings = func(e *webrtc.SettingEngine) {
-			e.SetDTLSClientHelloMessageHook(func(hello handshake.MessageClientHello) handshake.Message {
-				hellos.Add(1)
-				if len(hello.Cookie) > 0 {
-					cookies.Add(1)
-				}
-				return &hello
-			})
-		}
+	testbubble.Run(t, func(t *testing.T) {
+		var hellos, cookies atomic.Int64
+		s := newSFM(t, nil)
+		c := newClientOver(t, s, "PA_x", true, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil, func(c *client) {
+			c.settings = func(e *webrtc.SettingEngine) {
+				e.SetDTLSClientHelloMessageHook(func(hello handshake.MessageClientHello) handshake.Message {
+					hellos.Add(1)
+					if len(hello.Cookie) > 0 {
+						cookies.Add(1)
+					}
+					return &hello
+				})
+			}
+		})
+		a := mic("A")
+		c.ep.Expect(a)
+		c.publish(a)
+		c.connected()
+		require.NotZero(t, hellos.Load())
+		require.Zero(t, cookies.Load())
 	})
-	a := mic("A")
-	c.ep.Expect(a)
-	c.publish(a)
-	c.connected()
-	require.NotZero(t, hellos.Load())
-	require.Zero(t, cookies.Load())
 }

@@ -10,9 +10,10 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/livekit/protocol/livekit"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // countingConn counts the bytes of a connection.
@@ -39,8 +40,7 @@ func (f *fixture) dialCompressed(t *testing.T, sent, got *atomic.Int64) (*client
 	c := f.dial(t, "/rtc", queryV0(t), &websocket.DialOptions{
 		CompressionMode: websocket.CompressionContextTakeover, // the offer of browsers; the server decides
 		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			var d net.Dialer
-			conn, err := d.DialContext(ctx, network, addr)
+			conn, err := f.connect(ctx, network, addr)
 			return countingConn{conn, sent, got}, err
 		}}},
 	})
@@ -51,33 +51,37 @@ func (f *fixture) dialCompressed(t *testing.T, sent, got *atomic.Int64) (*client
 
 // Session descriptions are compressed (RFC 7692), which speeds up joins over slow connections.
 func TestDescriptionsAreCompressed(t *testing.T) {
-	f := newFixture(t)
-	var sent, got atomic.Int64
-	c, s := f.dialCompressed(t, &sent, &got)
-	conn := s.conn(t)
-	var sdp strings.Builder
-	for i := range 400 { // about as repetitive as a browser's
-		fmt.Fprintf(&sdp, "a=rtpmap:%d VP8/90000\r\na=rtcp-fb:%d transport-cc\r\n", i, i)
-	}
-	for range 3 { // each message is compressed on its own
-		sent.Store(0)
-		got.Store(0)
-		c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Offer{Offer: &livekit.SessionDescription{Sdp: sdp.String()}}})
-		require.Equal(t, sdp.String(), s.next(t).(offered).SDP)
-		conn.SendAnswer(SessionDescription{Type: "answer", SDP: sdp.String()}, nil)
-		require.Equal(t, sdp.String(), c.recv().GetAnswer().GetSdp())
-		require.Less(t, sent.Load(), int64(sdp.Len()/4))
-		require.Less(t, got.Load(), int64(sdp.Len()/4))
-	}
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		var sent, got atomic.Int64
+		c, s := f.dialCompressed(t, &sent, &got)
+		conn := s.conn(t)
+		var sdp strings.Builder
+		for i := range 400 { // about as repetitive as a browser's
+			fmt.Fprintf(&sdp, "a=rtpmap:%d VP8/90000\r\na=rtcp-fb:%d transport-cc\r\n", i, i)
+		}
+		for range 3 { // each message is compressed on its own
+			sent.Store(0)
+			got.Store(0)
+			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Offer{Offer: &livekit.SessionDescription{Sdp: sdp.String()}}})
+			require.Equal(t, sdp.String(), s.next(t).(offered).SDP)
+			conn.SendAnswer(SessionDescription{Type: "answer", SDP: sdp.String()}, nil)
+			require.Equal(t, sdp.String(), c.recv().GetAnswer().GetSdp())
+			require.Less(t, sent.Load(), int64(sdp.Len()/4))
+			require.Less(t, got.Load(), int64(sdp.Len()/4))
+		}
+	})
 }
 
 // A message that is too large after decompression is refused.
 func TestCompressedFramesObeyTheLimit(t *testing.T) {
-	f := newFixture(t)
-	var sent, got atomic.Int64
-	c, s := f.dialCompressed(t, &sent, &got)
-	c.write(websocket.MessageBinary, make([]byte, 10<<20))
-	require.Less(t, sent.Load(), int64(1<<20))
-	require.Equal(t, websocket.StatusMessageTooBig, c.closeError().Code)
-	require.ErrorIs(t, s.waitClosed(t), ErrMalformed)
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		var sent, got atomic.Int64
+		c, s := f.dialCompressed(t, &sent, &got)
+		c.write(websocket.MessageBinary, make([]byte, 10<<20))
+		require.Less(t, sent.Load(), int64(1<<20))
+		require.Equal(t, websocket.StatusMessageTooBig, c.closeError().Code)
+		require.ErrorIs(t, s.waitClosed(t), ErrMalformed)
+	})
 }

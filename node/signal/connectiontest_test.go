@@ -8,63 +8,69 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestConnectionTest(t *testing.T) {
-	f := newFixture(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	dial := func(token string) (*websocket.Conn, *http.Response) {
-		ws, resp, err := websocket.Dial(ctx, f.http.URL+"/base/rtc/check?access_token="+token, nil)
-		if err != nil {
-			return nil, resp
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		dial := func(token string) (*websocket.Conn, *http.Response) {
+			ws, resp, err := websocket.Dial(ctx, f.http.URL+"/base/rtc/check?access_token="+token, &websocket.DialOptions{HTTPClient: f.client})
+			if err != nil {
+				return nil, resp
+			}
+			return ws, resp
 		}
-		return ws, resp
-	}
-	ws, _ := dial(grant(t))
-	require.NotNil(t, ws)
-	require.NoError(t, ws.Write(ctx, websocket.MessageText, []byte(`{"offer":"mine"}`)))
-	for _, want := range []string{`{"answer":"answer to mine"}`, `{"candidate":{"candidate":"c"}}`} {
-		_, b, err := ws.Read(ctx)
+		ws, _ := dial(grant(t))
+		require.NotNil(t, ws)
+		require.NoError(t, ws.Write(ctx, websocket.MessageText, []byte(`{"offer":"mine"}`)))
+		for _, want := range []string{`{"answer":"answer to mine"}`, `{"candidate":{"candidate":"c"}}`} {
+			_, b, err := ws.Read(ctx)
+			require.NoError(t, err)
+			require.JSONEq(t, want, string(b))
+		}
+		f.joiner.mu.Lock()
+		tried := f.joiner.lastTest
+		f.joiner.mu.Unlock()
+		require.NoError(t, tried.Err())
+		require.NoError(t, ws.Close(websocket.StatusNormalClosure, ""))
+		<-tried.Done() // the peer connection ends with the client's connection
+		require.Empty(t, f.joiner.requests, "the test must not join")
+
+		ws, _ = dial(grant(t))
+		require.NoError(t, ws.Write(ctx, websocket.MessageText, []byte(`nonsense`)))
+		_, _, err := ws.Read(ctx)
+		require.Equal(t, websocket.StatusInvalidFramePayloadData, websocket.CloseStatus(err))
+
+		ws, resp := dial("abc")
+		require.Nil(t, ws)
+		require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
+
+		resp, err = f.client.Get(f.http.URL + "/rtc/check")
 		require.NoError(t, err)
-		require.JSONEq(t, want, string(b))
-	}
-	f.joiner.mu.Lock()
-	tried := f.joiner.lastTest
-	f.joiner.mu.Unlock()
-	require.NoError(t, tried.Err())
-	require.NoError(t, ws.Close(websocket.StatusNormalClosure, ""))
-	<-tried.Done() // the peer connection ends with the client's connection
-	require.Empty(t, f.joiner.requests, "the test must not join")
-
-	ws, _ = dial(grant(t))
-	require.NoError(t, ws.Write(ctx, websocket.MessageText, []byte(`nonsense`)))
-	_, _, err := ws.Read(ctx)
-	require.Equal(t, websocket.StatusInvalidFramePayloadData, websocket.CloseStatus(err))
-
-	ws, resp := dial("abc")
-	require.Nil(t, ws)
-	require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
-
-	resp, err = http.Get(f.http.URL + "/rtc/check")
-	require.NoError(t, err)
-	_, _ = io.Copy(io.Discard, resp.Body)
-	require.NoError(t, resp.Body.Close())
-	require.Equal(t, http.StatusUpgradeRequired, resp.StatusCode, "the status tells pages that the node supports the path")
+		_, _ = io.Copy(io.Discard, resp.Body)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, http.StatusUpgradeRequired, resp.StatusCode, "the status tells pages that the node supports the path")
+	})
 }
 
 // Clients that test their connection do not delay the shutdown, and there are at most maxConnectionTests of them.
 func TestConnectionTestsAreBounded(t *testing.T) {
-	f := newFixture(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	url := f.http.URL + "/rtc/check?access_token=" + grant(t)
-	for range maxConnectionTests {
-		_, _, err := websocket.Dial(ctx, url, nil)
-		require.NoError(t, err)
-	}
-	_, resp, err := websocket.Dial(ctx, url, nil)
-	require.Error(t, err)
-	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
-	require.NoError(t, f.stop())
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		url := f.http.URL + "/rtc/check?access_token=" + grant(t)
+		for range maxConnectionTests {
+			_, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: f.client})
+			require.NoError(t, err)
+		}
+		_, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: f.client})
+		require.Error(t, err)
+		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
+		require.NoError(t, f.stop())
+	})
 }

@@ -2,10 +2,12 @@ package signal
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/base64"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -15,20 +17,21 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/livekit/protocol/livekit"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/livekit/protocol/livekit"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 const (
 	testKey    = "devkey"
 	testSecret = "devsecret-devsecret-devsecret-32ch"
-	patience   = 30 * time.Second // how long a test waits for an expected event
+	patience   = testneed.Patience
 )
 
 // fakeJoiner hands out fakeSessions.
@@ -163,18 +166,24 @@ func (s *fakeSession) waitClosed(t *testing.T) error {
 }
 
 type fixture struct {
-	joiner *fakeJoiner
-	server *Server
-	http   *httptest.Server
-	reg    *prometheus.Registry
-	stop   func() error // ends Run
+	joiner  *fakeJoiner
+	server  *Server
+	http    *httptest.Server
+	client  *http.Client
+	connect func(ctx context.Context, network, address string) (net.Conn, error)
+	reg     *prometheus.Registry
+	stop    func() error // ends Run
 }
 
+// newFixture runs a server: on the network of the test's bubble, or else on loopback.
 func newFixture(t *testing.T, change ...func(*Config)) *fixture {
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.Region, cfg.SoftwareVersion = "n1", "eu-west", "0.1.0"
 	cfg.QuietInterval, cfg.LossyInterval = time.Hour, time.Hour // the test clients read one message at a time
+	if !testbubble.Inside(t) {
+		cfg.JoinTimeout, cfg.WriteTimeout, cfg.ReadTimeout = patience, patience, patience
+	}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -182,7 +191,12 @@ func newFixture(t *testing.T, change ...func(*Config)) *fixture {
 	var err error
 	f.server, err = New(cfg, func() token.Keys { return token.Keys{testKey: testSecret} }, f.joiner, slog.New(slog.DiscardHandler), f.reg)
 	require.NoError(t, err)
-	f.http = httptest.NewServer(f.server)
+	if testbubble.Inside(t) {
+		f.http, f.client, f.connect = testbubble.Serve(t, f.server), testbubble.Client(t), testbubble.NewHost(t).DialContext
+	} else {
+		f.http = httptest.NewServer(f.server)
+		f.client, f.connect = f.http.Client(), new(net.Dialer).DialContext
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- f.server.Run(ctx) }()
@@ -274,14 +288,15 @@ func (f *fixture) dial(t *testing.T, path string, q url.Values, opts ...*websock
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var o *websocket.DialOptions
+	o := new(websocket.DialOptions)
 	if len(opts) > 0 {
 		o = opts[0]
 	}
+	o.HTTPClient = cmp.Or(o.HTTPClient, f.client)
 	ws, resp, err := websocket.Dial(ctx, "ws"+strings.TrimPrefix(f.http.URL, "http")+path+"?"+q.Encode(), o)
 	require.NoError(t, err)
 	require.Equal(t, http.StatusSwitchingProtocols, resp.StatusCode)
-	if o == nil || o.CompressionMode == websocket.CompressionDisabled {
+	if o.CompressionMode == websocket.CompressionDisabled {
 		require.Empty(t, resp.Header.Get("Sec-WebSocket-Extensions"))
 	}
 	ws.SetReadLimit(-1)

@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/livekit/protocol/livekit"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/livekit/protocol/livekit"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -93,7 +93,7 @@ func TestStatuses(t *testing.T) {
 			f.joiner.refusal = tc.refusal
 			f.joiner.mu.Unlock()
 			tc.q.Set("sdk", "swift") // livekit-client: see the next test
-			resp, err := http.Get(f.http.URL + strings.TrimSuffix(tc.path, "/") + "/validate?" + tc.q.Encode())
+			resp, err := f.client.Get(f.http.URL + strings.TrimSuffix(tc.path, "/") + "/validate?" + tc.q.Encode())
 			require.NoError(t, err)
 			body, err := io.ReadAll(resp.Body)
 			require.NoError(t, err)
@@ -108,7 +108,7 @@ func TestStatuses(t *testing.T) {
 			// The refused WebSocket has the same text as validate, because native SDKs read it there.
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			defer cancel()
-			_, resp, err = websocket.Dial(ctx, f.http.URL+tc.path+"?"+tc.q.Encode(), nil)
+			_, resp, err = websocket.Dial(ctx, f.http.URL+tc.path+"?"+tc.q.Encode(), &websocket.DialOptions{HTTPClient: f.client})
 			require.Error(t, err)
 			require.Equal(t, tc.status, resp.StatusCode)
 			again, err := io.ReadAll(resp.Body)
@@ -151,7 +151,7 @@ func TestValidateStatusesForBrowsers(t *testing.T) {
 			f.joiner.mu.Lock()
 			f.joiner.refusal = tc.refusal
 			f.joiner.mu.Unlock()
-			resp, err := http.Get(f.http.URL + tc.path + "/validate?" + tc.q.Encode())
+			resp, err := f.client.Get(f.http.URL + tc.path + "/validate?" + tc.q.Encode())
 			require.NoError(t, err)
 			body, err := io.ReadAll(resp.Body)
 			require.NoError(t, err)
@@ -163,74 +163,78 @@ func TestValidateStatusesForBrowsers(t *testing.T) {
 }
 
 func TestPlainRequests(t *testing.T) {
-	f := newFixture(t)
-	for _, tc := range []struct {
-		method, path string
-		status       int
-	}{
-		{"GET", "/rtc", 404},
-		{"GET", "/rtc/v1", 404},
-		{"GET", "/other", 404},
-		{"DELETE", "/rtc/validate", 405},
-		{"OPTIONS", "/rtc/v1/validate", 204},
-	} {
-		req, err := http.NewRequest(tc.method, f.http.URL+tc.path, nil)
-		require.NoError(t, err)
-		req.Header.Set("Access-Control-Request-Headers", "authorization")
-		resp, err := http.DefaultClient.Do(req)
-		require.NoError(t, err)
-		body, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		require.NoError(t, resp.Body.Close())
-		require.Equal(t, tc.status, resp.StatusCode, "%s %s", tc.method, tc.path)
-		require.Empty(t, body)
-		require.Equal(t, "*", resp.Header.Get("Access-Control-Allow-Origin"))
-		if tc.method == "OPTIONS" {
-			require.Equal(t, "authorization", resp.Header.Get("Access-Control-Allow-Headers"))
-			require.Equal(t, "86400", resp.Header.Get("Access-Control-Max-Age"))
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		for _, tc := range []struct {
+			method, path string
+			status       int
+		}{
+			{"GET", "/rtc", 404},
+			{"GET", "/rtc/v1", 404},
+			{"GET", "/other", 404},
+			{"DELETE", "/rtc/validate", 405},
+			{"OPTIONS", "/rtc/v1/validate", 204},
+		} {
+			req, err := http.NewRequest(tc.method, f.http.URL+tc.path, nil)
+			require.NoError(t, err)
+			req.Header.Set("Access-Control-Request-Headers", "authorization")
+			resp, err := f.client.Do(req)
+			require.NoError(t, err)
+			body, err := io.ReadAll(resp.Body)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			require.Equal(t, tc.status, resp.StatusCode, "%s %s", tc.method, tc.path)
+			require.Empty(t, body)
+			require.Equal(t, "*", resp.Header.Get("Access-Control-Allow-Origin"))
+			if tc.method == "OPTIONS" {
+				require.Equal(t, "authorization", resp.Header.Get("Access-Control-Allow-Headers"))
+				require.Equal(t, "86400", resp.Header.Get("Access-Control-Max-Age"))
+			}
 		}
-	}
+	})
 }
 
 func TestJoinV0(t *testing.T) {
-	f := newFixture(t)
-	q := queryV0(t, "adaptive_stream", "1", "capabilities", "CAP_PACKET_TRAILER,CAP_NONE,CAP_COMPRESSION_DEFLATE_RAW", "subscriber_allow_pause", "0")
-	q.Del("access_token")
-	q.Del("auto_subscribe")
-	c := f.dial(t, "//base//rtc", q, &websocket.DialOptions{HTTPHeader: http.Header{
-		"Authorization": {"Bearer " + grant(t)},
-		"User-Agent":    {"Mozilla/5.0 (Windows NT 10.0) Gecko/20100101 Firefox/140.0"},
-		"Origin":        {"https://elsewhere.example"},
-	}})
-	join := c.recv().GetJoin()
-	require.Equal(t, "r", join.GetRoom().GetName())
-	require.Equal(t, "1.13.3", join.GetServerInfo().GetVersion())
-	require.Equal(t, "1.13.3", join.GetServerVersion())
-	require.Equal(t, "0.1.0", join.GetServerInfo().GetDebugInfo())
-	require.EqualValues(t, 17, join.GetServerInfo().GetProtocol())
-	require.EqualValues(t, 3, join.GetPingInterval())
-	require.EqualValues(t, 2, join.GetPingTimeout())
-	require.Equal(t, "video/VP8", join.GetEnabledPublishCodecs()[0].GetMime())
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		q := queryV0(t, "adaptive_stream", "1", "capabilities", "CAP_PACKET_TRAILER,CAP_NONE,CAP_COMPRESSION_DEFLATE_RAW", "subscriber_allow_pause", "0")
+		q.Del("access_token")
+		q.Del("auto_subscribe")
+		c := f.dial(t, "//base//rtc", q, &websocket.DialOptions{HTTPHeader: http.Header{
+			"Authorization": {"Bearer " + grant(t)},
+			"User-Agent":    {"Mozilla/5.0 (Windows NT 10.0) Gecko/20100101 Firefox/140.0"},
+			"Origin":        {"https://elsewhere.example"},
+		}})
+		join := c.recv().GetJoin()
+		require.Equal(t, "r", join.GetRoom().GetName())
+		require.Equal(t, "1.13.3", join.GetServerInfo().GetVersion())
+		require.Equal(t, "1.13.3", join.GetServerVersion())
+		require.Equal(t, "0.1.0", join.GetServerInfo().GetDebugInfo())
+		require.EqualValues(t, 17, join.GetServerInfo().GetProtocol())
+		require.EqualValues(t, 3, join.GetPingInterval())
+		require.EqualValues(t, 2, join.GetPingTimeout())
+		require.Equal(t, "video/VP8", join.GetEnabledPublishCodecs()[0].GetMime())
 
-	s := f.session(t)
-	r := s.req
-	require.Equal(t, mesh.RoomName("r"), r.Room)
-	require.Equal(t, mesh.Identity("alice"), r.Identity)
-	require.True(t, r.AutoSubscribe, "absent means true in v0")
-	require.True(t, r.AdaptiveStream)
-	require.False(t, r.SinglePC)
-	require.False(t, *r.SubscriberAllowPause)
-	require.Nil(t, r.AutoSubscribeData)
-	require.True(t, r.RemoteAddr.IsLoopback())
-	require.Equal(t, ClientInfo{
-		SDK: "js", Version: "2.23.0", Protocol: 17, ClientProtocol: 2, Capabilities: []int32{1, 2}, Browser: "firefox", OS: "windows",
-	}, r.Client)
-	require.Equal(t, map[string]string{"k": "v"}, r.Attributes)
-	require.EqualValues(t, 1, f.metric(t, "connections"))
-	require.EqualValues(t, 1, f.metric(t, "joins_total", joinOK))
+		s := f.session(t)
+		r := s.req
+		require.Equal(t, mesh.RoomName("r"), r.Room)
+		require.Equal(t, mesh.Identity("alice"), r.Identity)
+		require.True(t, r.AutoSubscribe, "absent means true in v0")
+		require.True(t, r.AdaptiveStream)
+		require.False(t, r.SinglePC)
+		require.False(t, *r.SubscriberAllowPause)
+		require.Nil(t, r.AutoSubscribeData)
+		require.True(t, r.RemoteAddr.IsLoopback())
+		require.Equal(t, ClientInfo{
+			SDK: "js", Version: "2.23.0", Protocol: 17, ClientProtocol: 2, Capabilities: []int32{1, 2}, Browser: "firefox", OS: "windows",
+		}, r.Client)
+		require.Equal(t, map[string]string{"k": "v"}, r.Attributes)
+		require.EqualValues(t, 1, f.metric(t, "connections"))
+		require.EqualValues(t, 1, f.metric(t, "joins_total", joinOK))
 
-	require.NoError(t, c.ws.Close(websocket.StatusNormalClosure, ""))
-	require.Error(t, s.waitClosed(t), "closed without leave: the signal is lost")
+		require.NoError(t, c.ws.Close(websocket.StatusNormalClosure, ""))
+		require.Error(t, s.waitClosed(t), "closed without leave: the signal is lost")
+	})
 }
 
 func TestJoinV1(t *testing.T) {
@@ -284,25 +288,27 @@ func TestJoinV1(t *testing.T) {
 }
 
 func TestResumeAndPublishSuffix(t *testing.T) {
-	f := newFixture(t)
-	f.joiner.session = func(JoinRequest) Session { return RefuseWithLeave(LeaveStateMismatch, ActionReconnect) }
-	c := f.dial(t, "/rtc", queryV0(t, "reconnect", "1", "reconnect_reason", "2", "sid", "PA_old"))
-	leave := c.recv().GetLeave()
-	require.Equal(t, livekit.DisconnectReason_STATE_MISMATCH, leave.GetReason())
-	require.Equal(t, livekit.LeaveRequest_RECONNECT, leave.GetAction())
-	require.True(t, leave.GetCanReconnect())
-	require.Equal(t, websocket.StatusNormalClosure, c.closeError().Code)
-	r := f.joiner.last()
-	require.True(t, r.Reconnect)
-	require.EqualValues(t, 2, r.ReconnectReason)
-	require.Equal(t, mesh.ParticipantID("PA_old"), r.ParticipantID)
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.joiner.session = func(JoinRequest) Session { return RefuseWithLeave(LeaveStateMismatch, ActionReconnect) }
+		c := f.dial(t, "/rtc", queryV0(t, "reconnect", "1", "reconnect_reason", "2", "sid", "PA_old"))
+		leave := c.recv().GetLeave()
+		require.Equal(t, livekit.DisconnectReason_STATE_MISMATCH, leave.GetReason())
+		require.Equal(t, livekit.LeaveRequest_RECONNECT, leave.GetAction())
+		require.True(t, leave.GetCanReconnect())
+		require.Equal(t, websocket.StatusNormalClosure, c.closeError().Code)
+		r := f.joiner.last()
+		require.True(t, r.Reconnect)
+		require.EqualValues(t, 2, r.ReconnectReason)
+		require.Equal(t, mesh.ParticipantID("PA_old"), r.ParticipantID)
 
-	c = f.dial(t, "/rtc", queryV0(t, "publish", "screen"))
-	require.NotNil(t, c.recv().GetLeave())
-	r = f.joiner.last()
-	require.Equal(t, mesh.Identity("alice#screen"), r.Identity)
-	require.False(t, r.Permission.CanSubscribe)
-	require.True(t, r.Permission.CanPublish)
+		c = f.dial(t, "/rtc", queryV0(t, "publish", "screen"))
+		require.NotNil(t, c.recv().GetLeave())
+		r = f.joiner.last()
+		require.Equal(t, mesh.Identity("alice#screen"), r.Identity)
+		require.False(t, r.Permission.CanSubscribe)
+		require.True(t, r.Permission.CanPublish)
+	})
 }
 
 func TestConfigValidate(t *testing.T) {
@@ -326,13 +332,15 @@ func TestConfigValidate(t *testing.T) {
 
 // A session runs in its own goroutine, where net/http does not recover its panics.
 func TestSessionPanicEndsOnlyItsConnection(t *testing.T) {
-	f := newFixture(t)
-	c, session, _ := f.join(t)
-	close(session.events) // makes every method of the session panic
-	c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Mute{Mute: &livekit.MuteTrackRequest{Sid: "TR_x", Muted: true}}})
-	_, _, err := c.read()
-	require.Error(t, err)
-	f.join(t)
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t)
+		c, session, _ := f.join(t)
+		close(session.events) // makes every method of the session panic
+		c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Mute{Mute: &livekit.MuteTrackRequest{Sid: "TR_x", Muted: true}}})
+		_, _, err := c.read()
+		require.Error(t, err)
+		f.join(t)
+	})
 }
 
 // Messages sent before the response are in the buffer of the HTTP server at the upgrade.
