@@ -3,7 +3,6 @@ package directory
 import (
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
 	"sync"
 	"testing"
