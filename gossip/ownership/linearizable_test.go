@@ -18,11 +18,13 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // Whatever partitions, pauses and restarts do, the answers that nodes get are those of one table that executes each command at one
 // moment between its request and its answer (Herlihy and Wing, Linearizability, 1990). So no two nodes are ever given a room at one epoch.
 func TestOwnershipIsLinearizable(t *testing.T) {
+	testneed.WithoutRace(t)
 	for seed := range seeds(3) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			var h operations

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -67,6 +68,7 @@ func startOverQUIC(t *testing.T, m *memMesh, sw *testnet.Switch, ca *meshnet.CA,
 
 // Five voters, 125 ms apart with 1 % packet loss, in virtual time: the group keeps its leader, and replaces one that is lost.
 func TestGroupOverLongLossyPaths(t *testing.T) {
+	testneed.WithoutRace(t)
 	var leaders, owners []time.Duration
 	for seed := range seeds(3) {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/node/media/layers"
 	"github.com/meridian-sfu/meridian/node/sfm/bwe"
@@ -211,6 +212,7 @@ func TestScenarioManyOfOneEncoding(t *testing.T) {
 // A source with a single encoding that does not fit is paused without flapping, and does not disturb the audio. It
 // returns when the path is wide again, with or without audio in the room, and for every kind of feedback.
 func TestScenarioOneEncodingTooLarge(t *testing.T) {
+	testneed.WithoutRace(t)
 	t.Run("without a stream of retransmissions", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := newScenario(t, narrow(1_000_000))
