@@ -164,7 +164,7 @@ func (c *dataClient) connection(target livekit.SignalTarget) *webrtc.PeerConnect
 	var se webrtc.SettingEngine
 	se.SetIncludeLoopbackCandidate(true)
 	se.SetNetworkTypes(dataNetworks)
-	networkOf(c.t).attach(&se)
+	attach(c.t, &se)
 	silent := &interceptor.Registry{} // without interceptors the client sends no reports about received media
 	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(se), webrtc.WithInterceptorRegistry(silent)).NewPeerConnection(webrtc.Configuration{})
 	require.NoError(c.t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/room"
@@ -107,7 +108,7 @@ func TestDrainMovesClients(t *testing.T) {
 
 // balancer forwards connections to the first node that is ready, like a load balancer or a DNS name with health checks.
 func balancer(t *testing.T, nodes []*testNode) (url string) {
-	host := networkOf(t).newHost()
+	host := testbubble.NewHost(t)
 	l, err := host.ListenTCP(0)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gorilla/websocket"
 	protologger "github.com/livekit/protocol/logger"
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,6 +31,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -50,7 +52,7 @@ const (
 
 // patience returns how long to wait for a condition: a minute of virtual time, or on the real clock a time that only a hang reaches.
 func patience(t *testing.T) time.Duration {
-	if networkOf(t) != nil {
+	if testbubble.Inside(t) {
 		return time.Minute
 	}
 	return testneed.Patience
@@ -135,8 +137,8 @@ func testConfig(t *testing.T, ca *meshnet.CA, dir string, region mesh.Region, id
 	cfg.DataDir = filepath.Join(dir, string(id))
 	cfg.Keys = token.Keys{testKey: testSecret}
 	addr := netip.MustParseAddr("127.0.0.1")
-	if network := networkOf(t); network != nil {
-		cfg.Host = network.newHost()
+	if testbubble.Inside(t) {
+		cfg.Host = testbubble.NewHost(t)
 		addr = cfg.Host.Addr()
 	}
 	cfg.Mesh.Listen = netip.AddrPortFrom(addr, freePort(t))
@@ -194,7 +196,8 @@ func TestMain(m *testing.M) {
 	}
 	lksdk.SetLogger(quiet)
 	sdkLogger = quiet
-	routeToVirtualNetworks()
+	testbubble.RouteDefaultTransport()
+	websocket.DefaultDialer.NetDialContext = testbubble.Dial            // the SDK takes no other dialer
 	if err := os.Setenv("OTEL_BSP_SCHEDULE_DELAY", "100"); err != nil { // milliseconds between batches of spans
 		panic(err)
 	}

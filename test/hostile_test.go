@@ -18,6 +18,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -25,7 +26,7 @@ import (
 func TestInvalidInputAffectsOnlyItsSender(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
-		target, host := nodes[0], networkOf(t).newHost()
+		target, host := nodes[0], testbubble.NewHost(t)
 		alice := join(t, target, "quiet room", "alice", personOptions{})
 		bob := join(t, nodes[1], "quiet room", "bob", personOptions{single: true})
 		alice.gets(t, bob)

@@ -12,6 +12,7 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -85,7 +86,7 @@ func (o *otlpReceiver) seen() (all [][]string) {
 func TestJoinIsTracedAcrossNodes(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		receiver := &otlpReceiver{traces: map[string]map[string]*tracepb.Span{}}
-		server := serve(t, receiver)
+		server := testbubble.Serve(t, receiver)
 		nodes := startMeshWith(t, func(c *node.Config) { c.Trace.URL = server.URL + "/v1/traces" }, "us-east", "eu-west")
 
 		// The first participant opens the room on the node that is not the group's leader, so that the claim crosses the mesh.

@@ -10,6 +10,7 @@ import (
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -57,7 +58,7 @@ func TestProfileChangedJustBeforeMoving(t *testing.T) {
 		bob := joinForData(t, nodes[0], "names", "bob")
 		watcher := join(t, nodes[1], "names", "watcher", personOptions{silent: true})
 		require.Eventually(t, func() bool { return watcher.GetParticipantByIdentity("bob") != nil }, patience(t), 10*time.Millisecond)
-		require.NoError(t, networkOf(t).Set(nodes[0].cfg.Host.Addr(), nodes[1].cfg.Host.Addr(), testnet.Link{Delay: 100 * time.Millisecond}))
+		require.NoError(t, testbubble.Switch(t).Set(nodes[0].cfg.Host.Addr(), nodes[1].cfg.Host.Addr(), testnet.Link{Delay: 100 * time.Millisecond}))
 		long := strings.Repeat("m", 6000)
 		api := lksdk.NewRoomServiceClient(nodes[0].http(), testKey, testSecret)
 		_, err := api.UpdateParticipant(t.Context(), &livekit.UpdateParticipantRequest{Room: "names", Identity: "bob", Name: "Bob II", Metadata: long})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/reachability"
 )
@@ -19,7 +20,7 @@ import (
 // Other nodes detect that clients cannot reach a node, and the reason.
 func TestUnreachableNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		other := serve(t, http.NotFoundHandler())
+		other := testbubble.Serve(t, http.NotFoundHandler())
 		nodes := startMeshWith(t, func(cfg *node.Config) {
 			cfg.Checks.Reachability, cfg.Media.TCPPort = 10*time.Millisecond, int(freePort(t))
 			if cfg.Region == "eu-west" { // its URL leads to another server, and nothing listens for media at its public address
@@ -59,7 +60,7 @@ func TestFailingNodeIsNotOffered(t *testing.T) {
 				return
 			}
 			forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: cfg.HTTP.Listen.String()})
-			proxy := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			proxy := testbubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if probes.Add(1); broken.Load() {
 					w.WriteHeader(http.StatusBadGateway)
 					return
@@ -88,7 +89,7 @@ func TestFailingNodeIsNotOffered(t *testing.T) {
 // A node without other nodes detects that its URL leads to another server.
 func TestOwnNameLeadsElsewhere(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		other := serve(t, http.NotFoundHandler())
+		other := testbubble.Serve(t, http.NotFoundHandler())
 		n := startMesh(t, "us-east")[0]
 		problems, sure := n.reachability.Check(t.Context(), n.reachability.Addresses())
 		require.False(t, sure)

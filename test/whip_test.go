@@ -53,7 +53,7 @@ func newHTTPPeer(t *testing.T, room, identity string) *httpPeer {
 	}, time.Hour, time.Now())
 	require.NoError(t, err)
 	var se webrtc.SettingEngine
-	networkOf(t).attach(&se)
+	attach(t, &se)
 	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(se)).NewPeerConnection(webrtc.Configuration{})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = pc.Close() })

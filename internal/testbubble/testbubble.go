@@ -22,28 +22,48 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
+// subnetBits is the length of a network's prefix. Each running test has its own part of 127.0.0.0/8, never the first.
+const subnetBits = 20
+
 // network is the network of one test.
 type network struct {
 	*testnet.Switch
-	hosts  atomic.Uint32
-	client *http.Client
+	subnet  netip.Prefix
+	hosts   atomic.Uint32
+	clients *testnet.Host
+	client  *http.Client
 }
 
-var networks sync.Map // *network by testing.TB
+var (
+	networks sync.Map // *network by testing.TB, and by its subnet
+	subnets  atomic.Uint32
+)
 
 // Run runs a test in a bubble with a network of its own. It fails if a goroutine outlives the test.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		n := &network{Switch: testnet.NewSwitch(1)}
-		networks.Store(t, n)
-		n.client = &http.Client{Transport: &http.Transport{DialContext: NewHost(t).DialContext, DisableKeepAlives: true}}
-		t.Cleanup(func() {
-			_ = n.Close()
-			time.Sleep(2 * time.Minute) // timeouts end the goroutines that still wait
-			networks.Delete(t)
-		})
+		addNetwork(t)
 		test(t)
+	})
+}
+
+// addNetwork gives a test its network.
+func addNetwork(t *testing.T) {
+	n := &network{Switch: testnet.NewSwitch(1)}
+	for taken := true; taken; {
+		number := 1 + subnets.Add(1)%4095
+		n.subnet = netip.PrefixFrom(netip.AddrFrom4([4]byte{127, byte(number >> 4), byte(number << 4), 0}), subnetBits)
+		_, taken = networks.LoadOrStore(n.subnet, n)
+	}
+	networks.Store(t, n)
+	n.clients = NewHost(t)
+	n.client = &http.Client{Transport: &http.Transport{DialContext: n.clients.DialContext, DisableKeepAlives: true}}
+	t.Cleanup(func() {
+		_ = n.Close()
+		time.Sleep(2 * time.Minute) // timeouts end the goroutines that still wait
+		networks.Delete(t)
+		networks.Delete(n.subnet)
 	})
 }
 
@@ -72,8 +92,8 @@ func Switch(t testing.TB) *testnet.Switch {
 func NewHost(t testing.TB) *testnet.Host {
 	t.Helper()
 	n := networkOf(t)
-	number := n.hosts.Add(1)
-	return n.Host(netip.AddrFrom4([4]byte{127, 99, byte(number >> 8), byte(number)}))
+	number, first := n.hosts.Add(1), n.subnet.Addr().As4()
+	return n.Host(netip.AddrFrom4([4]byte{127, first[1], first[2] + byte(number>>8), byte(number)}))
 }
 
 // Client returns an HTTP client on the test's network.
