@@ -62,7 +62,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	h.net.mu.Unlock()
 	err = syscall.ECONNREFUSED
 	if l != nil {
-		dialled, accepted := newStreams(from, to)
+		dialled, accepted := newTCPConns(from, to)
 		select {
 		case l.incoming <- accepted:
 			return dialled, nil

@@ -20,9 +20,9 @@ func twoHosts(t *testing.T) (client, server *Host) {
 	return s.Host(netip.MustParseAddr("192.0.2.1")), s.Host(netip.MustParseAddr("192.0.2.2"))
 }
 
-func TestStreamIsAConn(t *testing.T) {
+func TestTCPIsAConn(t *testing.T) {
 	nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
-		a, b := newStreams(netip.MustParseAddrPort("192.0.2.1:1"), netip.MustParseAddrPort("192.0.2.2:2"))
+		a, b := newTCPConns(netip.MustParseAddrPort("192.0.2.1:1"), netip.MustParseAddrPort("192.0.2.2:2"))
 		return a, b, func() { _, _ = a.Close(), b.Close() }, nil
 	})
 }
@@ -45,9 +45,9 @@ func TestHostTCP(t *testing.T) {
 		require.Equal(t, dialled.LocalAddr(), other.RemoteAddr())
 
 		require.NoError(t, dialled.SetWriteDeadline(time.Now().Add(time.Second)))
-		n, err := dialled.Write(make([]byte, StreamBufferBytes+1))
+		n, err := dialled.Write(make([]byte, TCPBufferBytes+1))
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded, "a write waits for the reader")
-		require.Equal(t, StreamBufferBytes, n)
+		require.Equal(t, TCPBufferBytes, n)
 		require.NoError(t, dialled.Close())
 		all, err := io.ReadAll(other)
 		require.NoError(t, err)

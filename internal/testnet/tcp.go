@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// StreamBufferBytes is the number of unread bytes in one direction of a TCP connection at which a write waits.
-const StreamBufferBytes = 256 << 10
+// TCPBufferBytes is the number of unread bytes in one direction of a TCP connection at which a write waits.
+const TCPBufferBytes = 256 << 10
 
 // pipe is one direction of a TCP connection.
 type pipe struct {
@@ -57,7 +57,7 @@ func (p *pipe) write(b []byte) (n int, wait <-chan struct{}, err error) {
 	case p.dropped:
 		return 0, nil, syscall.EPIPE
 	}
-	if n = min(len(b), StreamBufferBytes-len(p.unread)); n > 0 {
+	if n = min(len(b), TCPBufferBytes-len(p.unread)); n > 0 {
 		p.unread = append(p.unread, b[:n]...)
 		p.notifyLocked()
 	}
@@ -67,23 +67,23 @@ func (p *pipe) write(b []byte) (n int, wait <-chan struct{}, err error) {
 	return n, wait, nil
 }
 
-// stream is one end of a TCP connection.
-type stream struct {
+// tcpConn is one end of a TCP connection.
+type tcpConn struct {
 	in, out       *pipe
 	local, remote netip.AddrPort
 	read, write   deadline
 }
 
-var _ net.Conn = (*stream)(nil)
+var _ net.Conn = (*tcpConn)(nil)
 
-// newStreams returns both ends of a connection.
-func newStreams(client, server netip.AddrPort) (dialled, accepted *stream) {
+// newTCPConns returns both ends of a connection.
+func newTCPConns(client, server netip.AddrPort) (dialled, accepted *tcpConn) {
 	up, down := newPipe(), newPipe()
-	return &stream{down, up, client, server, newDeadline(), newDeadline()}, &stream{up, down, server, client, newDeadline(), newDeadline()}
+	return &tcpConn{down, up, client, server, newDeadline(), newDeadline()}, &tcpConn{up, down, server, client, newDeadline(), newDeadline()}
 }
 
 // Read implements net.Conn.
-func (s *stream) Read(b []byte) (int, error) {
+func (s *tcpConn) Read(b []byte) (int, error) {
 	for {
 		expired := s.read.expired()
 		if isClosed(expired) {
@@ -101,7 +101,7 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (s *stream) Write(b []byte) (written int, err error) {
+func (s *tcpConn) Write(b []byte) (written int, err error) {
 	for {
 		expired := s.write.expired()
 		if isClosed(expired) {
@@ -128,7 +128,7 @@ func isClosed(ch <-chan struct{}) bool {
 }
 
 // Close implements net.Conn. The other end still reads what was written before.
-func (s *stream) Close() error {
+func (s *tcpConn) Close() error {
 	s.in.mu.Lock()
 	s.in.dropped, s.in.unread = true, nil
 	s.in.notifyLocked()
@@ -141,26 +141,26 @@ func (s *stream) Close() error {
 }
 
 // LocalAddr implements net.Conn.
-func (s *stream) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(s.local) }
+func (s *tcpConn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(s.local) }
 
 // RemoteAddr implements net.Conn.
-func (s *stream) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(s.remote) }
+func (s *tcpConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(s.remote) }
 
 // SetDeadline implements net.Conn.
-func (s *stream) SetDeadline(t time.Time) error {
+func (s *tcpConn) SetDeadline(t time.Time) error {
 	s.read.set(t)
 	s.write.set(t)
 	return nil
 }
 
 // SetReadDeadline implements net.Conn.
-func (s *stream) SetReadDeadline(t time.Time) error {
+func (s *tcpConn) SetReadDeadline(t time.Time) error {
 	s.read.set(t)
 	return nil
 }
 
 // SetWriteDeadline implements net.Conn.
-func (s *stream) SetWriteDeadline(t time.Time) error {
+func (s *tcpConn) SetWriteDeadline(t time.Time) error {
 	s.write.set(t)
 	return nil
 }
