@@ -15,7 +15,7 @@ var bottleneckCell = Cell{
 }
 
 // Traffic of twice the bottleneck's rate for 700 ms, then of half of it.
-func TestBottleneck(t *testing.T) {
+func TestRunWithBottleneck(t *testing.T) {
 	const counted = int64(time.Hour)
 	n := newBottleneck(bottleneckCell, counted)
 	shaper := testnet.NewShaper(bottleneckCell.withoutBottleneck().link(), 1, 2)

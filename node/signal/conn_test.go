@@ -263,7 +263,7 @@ func TestWriteTimeout(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		f := newFixture(t, func(c *Config) { c.WriteTimeout, c.QueueBytes = 50*time.Millisecond, 1<<30 })
 		_, s, conn := f.join(t)
-		conn.SendRefreshToken(strings.Repeat("x", 2*testnet.StreamBufferBytes))
+		conn.SendRefreshToken(strings.Repeat("x", 2*testnet.TCPBufferBytes))
 		require.ErrorIs(t, s.waitClosed(t), ErrSlowClient)
 		require.EqualValues(t, 1, f.metric(t, "slow_client_closes_total", closeWrite))
 	})
