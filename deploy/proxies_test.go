@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -72,9 +73,12 @@ func TestProxies(t *testing.T) {
 			cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &log, &log
 			cmd.Env = append(os.Environ(), "HOME="+dir)
 			require.NoError(t, cmd.Start())
-			defer func() {
+			stop := sync.OnceFunc(func() {
 				_ = cmd.Process.Signal(syscall.SIGTERM)
 				_ = cmd.Wait()
+			})
+			defer func() {
+				stop()
 				if t.Failed() {
 					t.Logf("%s:\n%s", proxy.commands[0], log.String())
 				}
@@ -99,6 +103,7 @@ func TestProxies(t *testing.T) {
 			joinWithLongToken(t, client)
 			knowsTheClient(t, client, node, "203.0.113.30")
 			call(t, alice, dir)
+			stop()                                                         // the log is complete, and nothing writes to it
 			requests, _ := os.ReadFile(filepath.Join(dir, "meridian.log")) // written by nginx
 			require.NotContains(t, log.String()+string(requests), "eyJ", "an access token is in the log")
 		})
