@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // Everything that does not depend on windows and queues of lanes also holds for direct lanes.
@@ -19,7 +20,6 @@ func TestOverDirectMedia(t *testing.T) {
 		"KeyframeRequestsCollapse":          TestKeyframeRequestsCollapse,
 		"LanesAndLinkComeBack":              TestLanesAndLinkComeBack,
 		"LanesThatOvertakeDoNotReorder":     TestLanesThatOvertakeDoNotReorderStreams,
-		"LyingLanesAreBounded":              TestHostileLanesAreBounded,
 		"NackRepairsLoss":                   TestNackRepairsLoss,
 		"OneCopyForManyAndDemandUnion":      TestOneCopyForManyAndDemandUnion,
 		"OneSilentLaneIsAvoided":            TestOneSilentLaneIsAvoided,
@@ -32,4 +32,12 @@ func TestOverDirectMedia(t *testing.T) {
 	} {
 		t.Run(name, f)
 	}
+}
+
+// This case of TestOverDirectMedia stands alone, because it runs without the race detector.
+func TestHostileLanesOverDirectMedia(t *testing.T) {
+	testneed.WithoutRace(t)
+	linktest.HubsDirect = true
+	defer func() { linktest.HubsDirect = false }()
+	TestHostileLanesAreBounded(t)
 }
