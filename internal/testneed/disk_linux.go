@@ -11,7 +11,7 @@ func Disk(t testing.TB, options string) string {
 	t.Helper()
 	Root(t)
 	dir := t.TempDir()
-	switch err := syscall.Mount("tmpfs", dir, "tmpfs", 0, options); err { //nolint:errorlint // Mount returns a bare Errno
+	switch err := syscall.Mount("tmpfs", dir, "tmpfs", 0, options); err {
 	case nil:
 	case syscall.EPERM, syscall.EACCES:
 		Privilege(t, err)
