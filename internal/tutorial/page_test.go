@@ -117,7 +117,7 @@ func TestParse(t *testing.T) {
 
 	for page, problem := range map[string]string{
 		"~~~sh\nls\n":                            "has no end",
-		"~~~sh whenever\nls\n~~~":                  `"whenever" is none of`,
+		"~~~sh whenever\nls\n~~~":                `"whenever" is none of`,
 		"~~~yaml\na: 1\n~~~":                     "neither commands",
 		"~~~text output\nok\n~~~":                "must follow commands",
 		"Save `a`:\n~~~yaml file=b\na: 1\n~~~\n": "does not name the file b",
