@@ -554,20 +554,26 @@ func TestReportsStop(t *testing.T) {
 func TestWindowsLimit(t *testing.T) {
 	testneed.WithoutRace(t)
 	const runs = 3
-	var dropped atomic.Uint64 // of all runs: which packets are late differs from run to run
+	// The order of goroutines decides which lane loses a packet, and so how far the windows shrink. Rate and drops are judged over all runs.
+	var dropped, video atomic.Uint64
 	t.Run("runs", func(t *testing.T) {
 		for run := range runs {
 			t.Run(strconv.Itoa(run), func(t *testing.T) {
 				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { dropped.Add(windowsLimit(t)) })
+				synctest.Test(t, func(t *testing.T) {
+					late, rate := windowsLimit(t)
+					dropped.Add(late)
+					video.Add(uint64(rate))
+				})
 			})
 		}
 	})
 	require.Less(t, dropped.Load(), uint64(800*runs), "of 8000 each: a tenth")
+	require.Greater(t, video.Load(), uint64(6e6*runs), "bits of video a second")
 }
 
-// windowsLimit returns how many packets were dropped because they had waited too long, after the windows had shrunk.
-func windowsLimit(t *testing.T) uint64 {
+// windowsLimit returns what happens after the windows have shrunk: how many packets are dropped because they have waited too long, and the bit rate of video.
+func windowsLimit(t *testing.T) (dropped uint64, video float64) {
 	path := testnet.Link{Delay: 75 * ms, Loss: 0.005}
 	n := newBottleneck(t, path, 1, windowed, func(n *bottleneck) { n.cfg.MaxLanes = 8 })
 	n.conference(8)
@@ -577,14 +583,14 @@ func windowsLimit(t *testing.T) uint64 {
 	from, before := time.Now(), n.status().Drops["expired"]
 	n.watch(8 * time.Second)
 	require.Positive(t, n.status().Withheld, "video stepped down")
-	require.Greater(t, n.tally(from).video, 5e6)
-	dropped := n.status().Drops["expired"] - before
+	dropped, video = n.status().Drops["expired"]-before, n.tally(from).video
+	t.Logf("after the windows have shrunk: video %.2f Mbit/s, %d packets dropped", video/1e6, dropped)
 	n.set(testnet.Link{Delay: 10 * ms})
 	n.watch(10 * time.Second)
 	require.Zero(t, n.status().Withheld, "windows have grown")
 	n.finish()
 	require.LessOrEqual(t, n.silence(), 5, "of 10,000 audio packets, after repair of the path's loss")
-	return dropped
+	return dropped, video
 }
 
 // Losses of a long path without a bottleneck do not reduce the layers that are sent.
