@@ -136,6 +136,12 @@ func processor(t testing.TB) processorUse {
 // hardly any; with QUIC datagrams quic-go allocates. The race detector makes pools forget their contents.
 func TestTrunkAllocs(t *testing.T) {
 	testneed.WithoutRace(t)
+	// What a packet allocates is in every stretch. What timers allocate is in some, and in more of them on a slow machine.
+	trunkAllocs(t, 50, 20)
+}
+
+// trunkAllocs judges the best of some stretches of frames.
+func trunkAllocs(t *testing.T, stretches, frames int) {
 	for name, tc := range map[string]struct {
 		direct bool
 		budget float64
@@ -150,15 +156,13 @@ func TestTrunkAllocs(t *testing.T) {
 				x.settle(0)
 			}
 			carry(1000) // fill the caches
-			// What a packet allocates is in every stretch. What timers allocate is in some, and in more of them on a slow machine.
-			const stretches, frames = 50, 20
 			per := math.Inf(1)
 			for range stretches {
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
 				carry(frames)
 				runtime.ReadMemStats(&after)
-				per = min(per, float64(after.Mallocs-before.Mallocs)/(10*frames))
+				per = min(per, float64(after.Mallocs-before.Mallocs)/float64(10*frames))
 			}
 			t.Logf("%.3f allocations a packet", per)
 			require.LessOrEqual(t, per, tc.budget)
