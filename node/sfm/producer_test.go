@@ -235,7 +235,7 @@ func (c *client) source(src mesh.Source) Subscribe {
 }
 
 // contiguous checks what a client got of a track: no sequence number twice, none missing, timestamps and picture IDs
-// rising. Packets of nothing but padding have sequence numbers alone.
+// rising. Packets of nothing but padding have sequence numbers alone, but for those that announce the track ahead of its media.
 func (c *client) contiguous(track string) {
 	c.t.Helper()
 	c.mu.Lock()
@@ -243,7 +243,7 @@ func (c *client) contiguous(track string) {
 	got, last := c.got[track], 0
 	for i := 1; i < len(got); i++ {
 		require.Equal(c.t, got[i-1].seq+1, got[i].seq, "packet %d of %s", i, track)
-		if len(got[i].payload) == 0 {
+		if len(got[i].payload) == 0 && len(got[last].payload) > 0 {
 			require.Equal(c.t, got[last].ts, got[i].ts, "padding %d of %s", i, track)
 			continue
 		}

@@ -2,10 +2,11 @@
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
-// The range is below those from which the Go tests and the system take ports. A block is enough for three nodes.
-const firstPort = 10_000
+// The range is below those from which the Go tests and the system take ports, and above 10080, the highest port that browsers refuse to
+// open (Fetch Standard, "Port blocking"). A block is enough for three nodes.
+const firstPort = 10_100
 const blockPorts = 30
-const blocks = 66
+const blocks = 63
 
 // Each process starts at another block, so that two which start together do not choose the same.
 let next = process.pid
