@@ -22,7 +22,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-quiet test-skew reference test-go test-race test-sims test-allocs chaos test-web test-browser test-sdks conformance lint fmt proto geodb clips terraform terraform-docs bench-peers bench-scenes bench-call bench-join fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos test-web test-browser test-sdks conformance lint fmt proto geodb clips terraform terraform-docs bench-peers bench-scenes bench-call bench-join fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -98,8 +98,10 @@ test-tutorial: check-env web/node_modules/.package-lock.json ## follow the tutor
 	@scripts/need chromium
 	$(GO) test -count=1 -timeout 30m -tags long -run WebApp ./internal/tutorial
 
-test-quiet: check-env ## run the Go tests that need a quiet machine
-	$(GO) test -count=1 -p 1 -vet=off -ldflags=-w -tags long -run '^TestQuiet' ./bench/trunk ./cascade/test
+LONG_TESTS = $(wildcard ./*/long_test.go ./*/*/long_test.go ./*/*/*/long_test.go)
+
+test-long: check-env ## run the Go tests that are long or need a quiet machine
+	$(GO) test -count=1 -p 1 -vet=off -ldflags=-w -tags long -run "^($$(grep -ho '^func Test[[:alnum:]]*' $(LONG_TESTS) | cut -c6- | paste -sd'|' -))$$" $(dir $(LONG_TESTS))
 
 test-skew: check-env ## test the last release and this source in one mesh
 	scripts/skew

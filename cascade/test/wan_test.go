@@ -258,13 +258,16 @@ func environment(t *testing.T, name string, otherwise int) int {
 // missing within a round trip more, and bytes of repair.
 type wanBounds struct{ residual, audio, late, overhead float64 }
 
-// The bounds apply to the mean of several seeds, because a window that fails loses several packets at once. They are
-// some four deviations above that mean, so that a change of the code is noticed, but not the order in which goroutines
-// run.
 func TestRepairOverAnOcean(t *testing.T) {
 	testneed.WithoutRace(t)
+	repairOverAnOcean(t, "random", "bursts", "small", "clean")
+}
+
+// repairOverAnOcean runs the named cases. The bounds apply to the mean of several seeds, because a window that fails loses several packets at
+// once. They are some four deviations above that mean, so that a change of the code is noticed, but not the order in which goroutines run.
+func repairOverAnOcean(t *testing.T, names ...string) {
 	length := wanSeconds(t, 20)
-	for name, x := range map[string]struct {
+	cases := map[string]struct {
 		wan
 		seeds  int // MERIDIAN_WAN_SEEDS changes it
 		bounds wanBounds
@@ -299,7 +302,10 @@ func TestRepairOverAnOcean(t *testing.T) {
 			1,
 			wanBounds{0, 0, 0, 0.08 / length.Seconds()}, // in the first second the path is not known
 		},
-	} {
+	}
+	for _, name := range names {
+		x, ok := cases[name]
+		require.True(t, ok, name)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var mean wanBounds

@@ -23,6 +23,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 func testDeps(m *memMesh) Deps {
@@ -88,6 +89,7 @@ func startFrom(t *testing.T, dir string, id mesh.NodeID) error {
 // A truncated or modified file must not cause a panic. bbolt and Raft panic on unexpected data, bbolt even in goroutines of its
 // own.
 func TestDamagedLogIsNamed(t *testing.T) {
+	testneed.WithoutRace(t)
 	dir := usedFolder(t)
 	path := filepath.Join(dir, "raft.db")
 	whole, err := os.ReadFile(path)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/udpbatch"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
@@ -299,6 +300,7 @@ func sealedBench(t testing.TB, kind mesh.MediaKind, b Binding) (*bench, *receivi
 
 // A client can decrypt everything that is sent, in order, across wraps of sequence numbers and for all sizes.
 func TestSealedStream(t *testing.T) {
+	testneed.WithoutRace(t)
 	for _, segments := range []bool{true, false} {
 		x, client := sealedBench(t, mesh.Video, Binding{SSRC: 7, PayloadType: 96, Extensions: [3]ExtensionMap{{1, 2, 16}}})
 		x.s.writer.Load().Destination.Load().Socket.Writers[0].SetSegments(segments)

@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/node/media/layers"
 )
@@ -453,6 +454,7 @@ func TestScenarioGallery(t *testing.T) {
 // A client with enough bandwidth gets the largest picture soon, and its packets are not delayed: those of a picture
 // leave as one message.
 func TestScenarioWide(t *testing.T) {
+	testneed.WithoutRace(t)
 	for _, largest := range []int{600_000, 900_000, 1_300_000, 1_700_000, 2_500_000, 4_000_000} {
 		for _, cameras := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%d of %d", cameras, largest), func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 const ms = time.Millisecond
 
 func TestCauchyMatrixInverts(t *testing.T) {
+	testneed.WithoutRace(t)
 	rng := rand.New(rand.NewPCG(3, 4))
 	for i := range 300 {
 		code := []Code{EvenCode, GradedCode}[i%2]
@@ -225,6 +226,7 @@ func leftOver(lost, sizes []int) int {
 
 // TestLadder compares the ladder with losses drawn from the path that it is made for.
 func TestLadder(t *testing.T) {
+	testneed.WithoutRace(t)
 	for _, plan := range []Plan{{0.02, 1}, {0.05, 4}, {0.001, 1}} {
 		l := NewLadder(plan)
 		for _, n := range []int{10, 60, 128} {
@@ -261,6 +263,7 @@ func TestLadder(t *testing.T) {
 // TestResidualLossOfTheCode simulates the code for blocks on a path with losses. The previous release gets only blocks.
 // Packets are those of cameras and microphones, and parity symbols leave between the packets of the next block.
 func TestResidualLossOfTheCode(t *testing.T) {
+	testneed.WithoutRace(t)
 	for name, x := range map[string]struct {
 		loss, burst, residual, audio, overhead float64
 		rate                                   int

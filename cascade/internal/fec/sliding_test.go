@@ -182,6 +182,7 @@ func runSliding(t *testing.T, loss, burst, rate float64, seed uint64, packets in
 
 // The packets that a symbol covers may arrive in any order, before or after it, and may be of any kind and length.
 func TestSlidingSymbolsRestoreAnyPackets(t *testing.T) {
+	testneed.WithoutRace(t)
 	s := newSlidingTest(Plan{loss: 0.05, burst: 4})
 	path := linktest.NewGilbert(1, 0, 1)
 	var held []wire.Inbound

@@ -10,7 +10,7 @@ import (
 )
 
 // On a quiet machine every contestant costs more than the harness, and UDP's packets arrive. TestRun checks the rest of a result.
-func TestQuietRun(t *testing.T) {
+func TestRunOnAQuietMachine(t *testing.T) {
 	cell := Cell{RTT: 20 * time.Millisecond, Rate: 2e6, Duration: 500 * time.Millisecond}
 	res, err := newTestBench(t).Run(t.Context(), cell, func(string, time.Duration) {})
 	require.NoError(t, err)
