@@ -185,7 +185,11 @@ func TestSmallCallOverAnOcean(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const seeds = 5
+			// The order of goroutines decides which packet is lost, so any run may have a freeze. A bound has to be far above one.
+			seeds := 5.0
+			if x.frozen < 0.01 {
+				seeds = 15
+			}
 			frozen, late := 0.0, 0.0
 			x.length = wanSeconds(t, 42)
 			for seed := range uint64(seeds) {
