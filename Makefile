@@ -13,6 +13,7 @@ export GOFLAGS := $(strip $(filter-out $(SHARED),$(GOFLAGS)) $(SHARED))
 
 # golangci-lint caches absolute paths, so each checkout has its own cache.
 export GOLANGCI_LINT_CACHE := $(TOOLS)/lint-cache$(subst /,-,$(CURDIR))
+export BUF_CACHE_DIR := $(TOOLS)/buf-cache
 
 GOLANGCI  := golangci-lint-v2.12.2
 GOFUMPT   := gofumpt-v0.12.0
