@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // recordedRoom returns a folder with the recording EG_1 of a participant who sent nothing, and a configuration that names the folder.
@@ -22,6 +24,7 @@ func recordedRoom(t *testing.T) (dir, config string) {
 }
 
 func TestCompose(t *testing.T) {
+	testneed.Programs(t, "ffmpeg")
 	dir, config := recordedRoom(t)
 	film := filepath.Join(dir, "call.mp4")
 	out, err := run("compose", "EG_1", "--config", config, "-o", film, "--size", "160x90", "--video-only")

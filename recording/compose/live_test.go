@@ -98,6 +98,7 @@ func TestLiveFollowsIntoAnotherLeg(t *testing.T) {
 
 // The stream begins near the newest event, and goes on though nothing more is recorded.
 func TestLiveStreamOutlastsAStall(t *testing.T) {
+	testneed.Programs(t, "ffmpeg")
 	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
