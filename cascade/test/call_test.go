@@ -175,28 +175,24 @@ func TestSmallCallOverAnOcean(t *testing.T) {
 	for name, x := range map[string]struct {
 		calling
 		frozen, lateAudio float64 // shares of the time, and of packets
+		seeds             float64 // so many that the bound lies far above one freeze, which any run may have
 	}{
-		"bursts of 4":             {calling{loss: 0.05, burst: 4, rate: 490e3}, 0.008, 0.006},
-		"bursts of 8":             {calling{loss: 0.1, burst: 8, rate: 490e3}, 0.025, 0.025},
-		"bursts of 4, 2 Mbit/s":   {calling{loss: 0.05, burst: 4, rate: 2e6}, 0.035, 0.012},
-		"two people, bursts of 8": {calling{loss: 0.1, burst: 8, rate: 540e3, people: 2, redundant: 220}, 0.11, 0.02},
-		"each for itself":         {calling{loss: 0.02, burst: 1, rate: 490e3}, 0.001, 0.001},
-		"each for itself, slowly": {calling{loss: 0.02, burst: 1, rate: 100e3}, 0.001, 0.001},
+		"bursts of 4":             {calling{loss: 0.05, burst: 4, rate: 490e3}, 0.008, 0.006, 15},
+		"bursts of 8":             {calling{loss: 0.1, burst: 8, rate: 490e3}, 0.025, 0.025, 5},
+		"bursts of 4, 2 Mbit/s":   {calling{loss: 0.05, burst: 4, rate: 2e6}, 0.035, 0.012, 5},
+		"two people, bursts of 8": {calling{loss: 0.1, burst: 8, rate: 540e3, people: 2, redundant: 220}, 0.11, 0.02, 5},
+		"each for itself":         {calling{loss: 0.02, burst: 1, rate: 490e3}, 0.001, 0.001, 15},
+		"each for itself, slowly": {calling{loss: 0.02, burst: 1, rate: 100e3}, 0.001, 0.001, 15},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			// The order of goroutines decides which packet is lost, so any run may have a freeze. A bound has to be far above one.
-			seeds := 5.0
-			if x.frozen < 0.01 {
-				seeds = 15
-			}
 			frozen, late := 0.0, 0.0
 			x.length = wanSeconds(t, 42)
-			for seed := range uint64(seeds) {
+			for seed := range uint64(x.seeds) {
 				x.seed = seed
 				f, l := x.run(t)
-				frozen += f.Seconds() / x.length.Seconds() / seeds
-				late += l / seeds
+				frozen += f.Seconds() / x.length.Seconds() / x.seeds
+				late += l / x.seeds
 			}
 			t.Logf("frozen %.4f, late audio %.4f", frozen, late)
 			require.LessOrEqual(t, frozen, x.frozen)
