@@ -56,7 +56,7 @@ test/sdk/node_modules/.package-lock.json: test/sdk/package.json test/sdk/package
 	cd test/sdk && npm ci --no-audit --no-fund
 	@touch $@
 
-test: ## run the linters, all Go tests, the page's unit tests and three scenes in a browser; any machine will do, however busy
+test: ## run the linters, the Go tests, the page's unit tests and three scenes in a browser; any machine will do, however busy
 	@scripts/test
 
 test-all: ## run 'make test', then what is long, large or needs a quiet machine
@@ -81,7 +81,7 @@ reference: check-env ## generate the tables of docs/reference
 # Browser tests with network namespaces need root; other users skip them.
 NO_NETNS := $(shell [ "$$(id -u)" = 0 ] || echo MERIDIAN_NO_NETNS=1)
 
-test-go: test-race test-sims ## run all Go tests
+test-go: test-race test-sims ## run the Go tests of 'make test'
 
 test-race: check-env $(TOOLS)/$(GOTESTSUM) ## run Go tests with the race detector
 	@scripts/go-test $(TOOLS)/$(GOTESTSUM) race
