@@ -33,7 +33,7 @@ var allowed = map[string][]string{
 	"bench/join":          {"bench/stage", "bench/wan", "internal/testnet"},
 	"bench/rehearsal":     {"bench/wan", "internal/testnet", "geo"},
 	"bench/trunk":         {"bench/internal/machine", "cascade", "internal/meshnet", "internal/testnet"},
-	"node":                {"node/*", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "internal/meshnet", "internal/testnet", "web"},
+	"node":                {"node/*", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "internal/cluster", "internal/previous", "internal/meshnet", "internal/testnet", "web"},
 	"node/signal":         {},
 	"node/api":            {"geo", "recording", "recording/compose", "recording/storage", "recording/timeline"},
 	"node/certificate":    {"internal/meshnet", "internal/meshpb/challengepb"},
@@ -155,6 +155,11 @@ var allowed = map[string][]string{
 	"internal/videoheader":        {},
 	"internal/tests3":             {},
 
+	"internal/cluster":             {"internal/meshpb/clusterpb"},
+	"internal/cluster/clustertest": {"internal/cluster", "internal/previous", "internal/meshnet", "internal/testnet", "internal/testbubble", "internal/testlog"},
+	"internal/previous":            {"internal/cluster", "internal/meshnet", "internal/meshpb/*"},
+	"internal/meshpb/clusterpb":    {},
+
 	"internal/livekitconfig": {},
 	"internal/publicaddr":    {},
 
@@ -184,6 +189,7 @@ var exclusive = map[string][]string{
 	"github.com/pion/":                {"node/sfm", "node/sfm/description", "node/sfm/handover", "node/media", "node/transport", "node/turn", "internal/publicaddr", "bench/load", "internal/videoheader", "recording/compose/broadcast", "internal/testbubble/pionnet"}, // the only complete WebRTC in Go; test clients need it, too
 	"github.com/pion/webrtc/":         {"node/sfm", "bench/load", "recording/compose/broadcast", "internal/testbubble/pionnet"},                                                                                                                                          // negotiates; media does not pass through it
 	"github.com/pion/turn/":           {"node/turn"},                                                                                                                                                                                                                     // the TURN server of the same family, with a replaceable relay
+	"google.golang.org/grpc":          {"internal/cluster"},                                                                                                                                                                                                              // deadlines, cancellation and flow control on any stream; the trace exporter links it already
 	"github.com/quic-go/":             {"internal/meshnet"},                                                                                                                                                                                                              // has DATAGRAM frames, and several ALPNs on one socket; x/net/quic has no DATAGRAMs
 	"github.com/livekit/":             {"node/signal", "node/api", "node/agents", "internal/dispatch", "bench/load"},                                                                                                                                                     // LiveKit's own client messages: copies would become outdated; 18 MB of the program
 	"github.com/hashicorp/memberlist": {"gossip"},                                                                                                                                                                                                                        // SWIM with a replaceable transport
@@ -198,7 +204,7 @@ var exclusive = map[string][]string{
 	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast"},                                                                                                            // takes a context; gorilla's needs a lock and deadlines
 	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "internal/livekitconfig"},                                                                                                                                                                  // the maintained successor of yaml.v3, strict
 	"golang.org/x/time":               {"node/agents"},                                                                                                                                                                                                                   // the Go project's own rate limiter
-	"github.com/go-json-experiment/":  {"calls", "calls/call", "bench/rings"},                                                                                                                                                                                            // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
+	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "bench/rings"},                                                                                                                                                                                            // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
 	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                      // a cache of a fixed size; Raft's libraries use it too
 	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                // checks algorithms strictly
 	"modernc.org/":                    {"calls/store"},                                                                                                                                                                                                                   // SQLite without a C compiler

@@ -38,6 +38,9 @@ managed:
     - file_option: go_package
       path: meridian/handover/v1
       value: github.com/meridian-sfu/meridian/internal/meshpb/handoverpb
+    - file_option: go_package
+      path: meridian/cluster/v1
+      value: github.com/meridian-sfu/meridian/internal/meshpb/clusterpb
 plugins:
   - local: protoc-gen-go
     out: .

@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/challengepb"
+	"github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/gossippb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/handoverpb"
@@ -38,6 +39,7 @@ var wireFiles = []protoreflect.FileDescriptor{
 	agentspb.File_meridian_agents_v1_agents_proto,
 	cascadepb.File_meridian_cascade_v1_cascade_proto,
 	challengepb.File_meridian_challenge_v1_challenge_proto,
+	clusterpb.File_meridian_cluster_v1_cluster_proto,
 	directorypb.File_meridian_directory_v1_directory_proto,
 	gossippb.File_meridian_gossip_v1_gossip_proto,
 	handoverpb.File_meridian_handover_v1_handover_proto,

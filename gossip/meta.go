@@ -43,7 +43,7 @@ func encodeMeta(n mesh.NodeInfo) ([]byte, error) {
 		SoftwareVersion: n.Version, Draining: n.Draining, Failing: n.Failing, RaftCluster: n.RaftCluster,
 		CountsTokens: n.CountsTokens, Issuer: n.Issuer,
 		Ipv4: n.IPv4.AsSlice(), Ipv6: n.IPv6.AsSlice(), NameServer: n.NameServer,
-		KeepsSettings: n.KeepsSettings, MovesParticipants: n.MovesParticipants,
+		KeepsSettings: n.KeepsSettings, MovesParticipants: n.MovesParticipants, Incarnation: n.Incarnation,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMetadata, err)
@@ -76,7 +76,7 @@ func decodeMeta(b []byte) (mesh.NodeInfo, error) {
 		},
 		Version: m.SoftwareVersion, Draining: m.Draining, Failing: m.Failing, RaftCluster: m.RaftCluster,
 		CountsTokens: m.CountsTokens, Issuer: m.Issuer, NameServer: m.NameServer,
-		KeepsSettings: m.KeepsSettings, MovesParticipants: m.MovesParticipants,
+		KeepsSettings: m.KeepsSettings, MovesParticipants: m.MovesParticipants, Incarnation: m.Incarnation,
 	}
 	for _, a := range []struct {
 		to *netip.Addr

@@ -23,6 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -65,6 +66,7 @@ type Node struct {
 	socket      net.PacketConn // It is the mesh port with emulated delays, or nil if package meshnet opens the port.
 	mesh        *meshnet.Network
 	gossip      *gossip.Gossip
+	cluster     *cluster.Cluster
 	ownership   *ownership.Ownership
 	admission   *admission.Keeper
 	revocations *revocation.Store // It remembers which access tokens were revoked.
@@ -183,16 +185,18 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 	gc.Seeds, gc.Advertise, gc.Profile = n.cfg.Mesh.Seeds, n.cfg.Mesh.advertise(), n.cfg.Mesh.Profile
 	gc.PeersFile = n.cfg.peersFile()
 	v4, v6 := n.cfg.publicAddrs()
+	incarnation := cluster.NewIncarnation()
 	n.gossip, err = gossip.New(gc, n.mesh, mesh.NodeInfo{
 		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.cfg.HTTP.clientURL(),
 		Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude, Version: n.cfg.Version,
 		IPv4: v4, IPv6: v6, NameServer: n.cfg.DNS.Listen.IsValid(), Load: mesh.Load{Capacity: uint32(min(n.cfg.Limits.Participants, math.MaxInt32))},
-		CountsTokens: true, KeepsSettings: true, MovesParticipants: true, Issuer: n.cfg.Mesh.IssuerFile != "",
+		CountsTokens: true, KeepsSettings: true, MovesParticipants: true, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation,
 	}, n.log, reg)
 	if err != nil {
 		return err
 	}
 	n.mesh.SetResolver(n.gossip.Resolve)
+	n.buildCluster(incarnation)
 	n.handoff = newHandoff(n)
 	return nil
 }
@@ -323,6 +327,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"trace", n.trace.Run},
 		{"meshnet", n.mesh.Run},
 		{"gossip", n.gossip.Run},
+		{"cluster", n.cluster.Run},
 		{"ownership", n.ownership.Run},
 		{"admission", n.admission.Run},
 		{"revocation", n.revocations.Run},

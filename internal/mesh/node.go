@@ -30,6 +30,8 @@ type NodeInfo struct {
 	KeepsSettings bool // supports storing the settings of rooms as a voter; earlier releases do not
 
 	MovesParticipants bool // lets participants move to another node with their record; earlier releases do not
+
+	Incarnation uint64 // identifies the node's process; 0 for release d655461
 }
 
 // Load is the load that a node reports.

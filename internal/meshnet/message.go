@@ -25,11 +25,21 @@ func WriteMessage(w io.Writer, m proto.Message) error {
 	if err != nil {
 		return fmt.Errorf("meshnet: encode message: %w", err)
 	}
+	return writeFramed(w, b)
+}
+
+// WriteBytes is WriteMessage for a message that is encoded already.
+func WriteBytes(w io.Writer, b []byte) error {
+	return writeFramed(w, append(make([]byte, 4, 4+len(b)), b...))
+}
+
+// writeFramed writes a message that follows four bytes for its length.
+func writeFramed(w io.Writer, b []byte) error {
 	if n := len(b) - 4; n > MaxMessageBytes {
 		return fmt.Errorf("meshnet: %w: %d bytes, at most %d", ErrMessageTooLarge, n, MaxMessageBytes)
 	}
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
-	_, err = w.Write(b)
+	_, err := w.Write(b)
 	return err
 }
 
@@ -37,23 +47,32 @@ func WriteMessage(w io.Writer, m proto.Message) error {
 // grows with the received data, at most to twice its size, whatever the length field says. ReadMessage returns io.EOF if r ends
 // before a message, io.ErrUnexpectedEOF if it ends within one.
 func ReadMessage(r io.Reader, maxBytes int, m proto.Message) error {
+	b, err := ReadBytes(r, maxBytes)
+	if err != nil {
+		return err
+	}
+	if err := proto.Unmarshal(b, m); err != nil {
+		return fmt.Errorf("meshnet: decode message: %w", err)
+	}
+	return nil
+}
+
+// ReadBytes is ReadMessage without the decoding.
+func ReadBytes(r io.Reader, maxBytes int) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return err
+		return nil, err
 	}
 	n := int64(binary.BigEndian.Uint32(head[:]))
 	if n > int64(min(maxBytes, MaxMessageBytes)) {
-		return fmt.Errorf("meshnet: %w: %d bytes, at most %d", ErrMessageTooLarge, n, min(maxBytes, MaxMessageBytes))
+		return nil, fmt.Errorf("meshnet: %w: %d bytes, at most %d", ErrMessageTooLarge, n, min(maxBytes, MaxMessageBytes))
 	}
 	var buf bytes.Buffer // grows with the received data, because the length field cannot be trusted
 	if _, err := io.CopyN(&buf, r, n); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return err
+		return nil, err
 	}
-	if err := proto.Unmarshal(buf.Bytes(), m); err != nil {
-		return fmt.Errorf("meshnet: decode message: %w", err)
-	}
-	return nil
+	return buf.Bytes(), nil
 }

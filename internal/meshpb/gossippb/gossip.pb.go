@@ -62,7 +62,9 @@ type NodeMeta struct {
 	// The node lets participants move to another node with their record, which older releases do not.
 	MovesParticipants bool `protobuf:"varint,18,opt,name=moves_participants,json=movesParticipants,proto3" json:"moves_participants,omitempty"`
 	// The node has found that it serves clients badly. Earlier releases go on offering it.
-	Failing       bool `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`
+	Failing bool `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`
+	// Identifies the node's process. 0 from release d655461, which has no gRPC services.
+	Incarnation   uint64 `protobuf:"fixed64,20,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +230,13 @@ func (x *NodeMeta) GetFailing() bool {
 		return x.Failing
 	}
 	return false
+}
+
+func (x *NodeMeta) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
 }
 
 // Load is a node's load, reported by itself.
@@ -448,7 +457,7 @@ var File_meridian_gossip_v1_gossip_proto protoreflect.FileDescriptor
 
 const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmeridian/gossip/v1/gossip.proto\x12\x12meridian.gossip.v1\"\xd0\x04\n" +
+	"\x1fmeridian/gossip/v1/gossip.proto\x12\x12meridian.gossip.v1\"\xf2\x04\n" +
 	"\bNodeMeta\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x16\n" +
@@ -471,7 +480,8 @@ const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"nameServer\x12%\n" +
 	"\x0ekeeps_settings\x18\x11 \x01(\bR\rkeepsSettings\x12-\n" +
 	"\x12moves_participants\x18\x12 \x01(\bR\x11movesParticipants\x12\x18\n" +
-	"\afailing\x18\x13 \x01(\bR\afailing\"\x7f\n" +
+	"\afailing\x18\x13 \x01(\bR\afailing\x12 \n" +
+	"\vincarnation\x18\x14 \x01(\x06R\vincarnation\"\x7f\n" +
 	"\x04Load\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x02R\x03cpu\x12%\n" +
 	"\x0eegress_bitrate\x18\x02 \x01(\x04R\regressBitrate\x12\"\n" +

@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	pb "github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
+)
+
+const tickInterval = 250 * time.Millisecond
+
+// Network opens ordered byte streams to authenticated peers. meshnet.Services is one.
+type Network interface {
+	NodeID() mesh.NodeID
+	OpenService(ctx context.Context, peer mesh.NodeID, name string) (io.ReadWriteCloser, error)
+	HandleService(name string, h func(peer mesh.NodeID, s io.ReadWriteCloser))
+}
+
+// Deps has what a cluster needs of its node. Net and Members are required. No function may block.
+type Deps struct {
+	Net         Network
+	Incarnation uint64                 // It is the number from NewIncarnation that gossip tells the others.
+	Members     func() []mesh.NodeInfo // It returns the nodes that gossip lists, with or without this one.
+
+	Link     func(mesh.NodeID) (up, known bool) // It returns the state of the media link to a node.
+	Doubt    func(mesh.NodeID)                  // It makes Net dial a node anew.
+	Quorum   func() bool                        // It reports whether this node knows a leader of the Raft group.
+	Previous Bridge
+}
+
+// Cluster is this node's part of the cluster. It is safe for concurrent use.
+type Cluster struct {
+	deps  Deps
+	self  mesh.NodeID
+	log   *slog.Logger
+	probe *Method[pb.Probe, pb.Probe]
+	view  atomic.Pointer[view]
+	wake  chan struct{}
+
+	ctx  context.Context //nolint:containedctx // It ends the background work, and ends with Run.
+	stop func()
+	wg   sync.WaitGroup
+
+	mu          sync.Mutex
+	peers       map[mesh.NodeID]*peer // guarded by mu
+	services    []*Service            // guarded by mu
+	subscribers []func(Change)        // guarded by mu
+	tickers     []func(now time.Time) // guarded by mu
+}
+
+// NewIncarnation draws the number by which other nodes tell this process from earlier ones of the same node.
+func NewIncarnation() uint64 { return rand.Uint64() | 1 } // #nosec G404 -- it is no secret
+
+// New returns a cluster that knows no other members until it runs. Call it before the network runs.
+func New(deps Deps, log *slog.Logger) *Cluster { return newCluster("cluster", deps, log) }
+
+// NewPrivate returns a cluster for one feature alone, which has to run it. It serves programs that give a feature a network and its members, which
+// is deprecated. members may be nil.
+func NewPrivate(feature string, net Network, members func() []mesh.NodeID, quorum func() bool, log *slog.Logger) *Cluster {
+	return newCluster("cluster."+feature, Deps{Net: net, Incarnation: NewIncarnation(), Quorum: quorum, Members: func() (list []mesh.NodeInfo) {
+		if members != nil {
+			for _, id := range members() {
+				list = append(list, mesh.NodeInfo{ID: id})
+			}
+		}
+		return list
+	}}, log)
+}
+
+func newCluster(name string, deps Deps, log *slog.Logger) *Cluster {
+	c := &Cluster{deps: deps, self: deps.Net.NodeID(), log: log, wake: make(chan struct{}, 1), peers: map[mesh.NodeID]*peer{}}
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	c.view.Store(newView([]mesh.NodeID{c.self}))
+	c.probe = NewMethod(c.Service(name, Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 16}), "probe", goneAfter, c.answerProbe)
+	return c
+}
+
+// Self returns the ID of this node.
+func (c *Cluster) Self() mesh.NodeID { return c.self }
+
+// Incarnation returns the number that identifies this process.
+func (c *Cluster) Incarnation() uint64 { return c.deps.Incarnation }
+
+// Quorum reports whether this node knows a leader of the Raft group. A node that does not may be the one that is cut off.
+func (c *Cluster) Quorum() bool { return c.deps.Quorum == nil || c.deps.Quorum() }
+
+// Run follows the members until ctx ends. Then it closes all connections, and waits for the handlers.
+func (c *Cluster) Run(ctx context.Context) error {
+	tick := time.NewTicker(tickInterval)
+	defer tick.Stop()
+	c.review(time.Now(), 0)
+	for last := time.Now(); ctx.Err() == nil; {
+		ticked := false
+		select {
+		case <-tick.C:
+			ticked = true
+		case <-c.wake:
+		case <-ctx.Done():
+		}
+		now := time.Now()
+		c.review(now, max(now.Sub(last)-2*tickInterval, 0))
+		if last = now; ticked {
+			c.mu.Lock()
+			tickers := c.tickers
+			c.mu.Unlock()
+			for _, f := range tickers {
+				f(now)
+			}
+		}
+	}
+	c.mu.Lock()
+	c.stop()
+	services := c.services
+	c.mu.Unlock()
+	for _, s := range services {
+		s.close()
+	}
+	c.wg.Wait()
+	return nil
+}
+
+// Refresh makes the cluster read Deps.Members at once.
+func (c *Cluster) Refresh() { poke(c.wake) }
+
+// everyTick has f called four times a second by Run, without a lock.
+func (c *Cluster) everyTick(f func(now time.Time)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tickers = append(c.tickers, f)
+}
+
+// spawn runs f in a goroutine that Run waits for. It returns false if the cluster has stopped.
+func (c *Cluster) spawn(f func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return false
+	}
+	c.wg.Go(f)
+	return true
+}
+
+func poke(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,207 @@
+package clustertest
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/previous"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testnet"
+)
+
+const (
+	port     = 7700
+	certLife = 10 * 365 * 24 * time.Hour
+)
+
+// Mesh is the nodes of one test.
+type Mesh struct {
+	Switch *testnet.Switch // It delays and cuts the paths between the addresses of the nodes.
+
+	t  *testing.T
+	ca *meshnet.CA
+
+	mu      sync.Mutex
+	hosts   map[mesh.NodeID]*testnet.Host // guarded by mu
+	nodes   map[mesh.NodeID]*Node         // guarded by mu; the latest process of each
+	members map[mesh.NodeID]mesh.NodeInfo // guarded by mu
+}
+
+// Node is one process.
+type Node struct {
+	*cluster.Cluster
+	Net      meshnet.Services
+	Addr     netip.Addr
+	NoQuorum atomic.Bool
+
+	mesh   *Mesh
+	info   mesh.NodeInfo
+	socket *testnet.Endpoint
+	stop   func()
+}
+
+// New returns a mesh without nodes. t is that of testbubble.Run.
+func New(t *testing.T) *Mesh {
+	t.Helper()
+	ca, err := meshnet.NewCA("test mesh", certLife)
+	m := &Mesh{
+		Switch: testbubble.Switch(t), t: t, ca: ca,
+		hosts: map[mesh.NodeID]*testnet.Host{}, nodes: map[mesh.NodeID]*Node{}, members: map[mesh.NodeID]mesh.NodeInfo{},
+	}
+	m.check(err)
+	return m
+}
+
+func (m *Mesh) check(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// Add makes a process of a node, at the address of its former one if it had one. Give it its services, and then call Start.
+func (m *Mesh) Add(id mesh.NodeID) *Node { return m.add(id, cluster.NewIncarnation()) }
+
+// AddPrevious is Add for a node of the previous release. It has no cluster, so the test speaks for it on Net.
+func (m *Mesh) AddPrevious(id mesh.NodeID) *Node { return m.add(id, 0) }
+
+func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
+	m.t.Helper()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.hosts[id] == nil {
+		m.hosts[id] = testbubble.NewHost(m.t)
+	}
+	addr := netip.AddrPortFrom(m.hosts[id].Addr(), port)
+	cert, key, err := m.ca.Issue(id, certLife/2)
+	m.check(err)
+	identity, err := meshnet.NewIdentity(m.ca.CertPEM(), cert, key)
+	m.check(err)
+	socket, err := m.hosts[id].ListenUDP(port)
+	m.check(err)
+	log := slog.New(slog.DiscardHandler)
+	network, err := meshnet.New(meshnet.DefaultConfig(), identity, socket, log, prometheus.NewRegistry())
+	m.check(err)
+	network.SetResolver(func(id mesh.NodeID) (netip.AddrPort, bool) {
+		info, ok := m.Lookup(id)
+		return info.MeshAddr, ok
+	})
+	n := &Node{
+		Net: meshnet.Services{Network: network}, Addr: addr.Addr(), mesh: m, socket: socket,
+		info: mesh.NodeInfo{ID: id, MeshAddr: addr, Incarnation: incarnation},
+	}
+	if incarnation != 0 {
+		n.Cluster = cluster.New(cluster.Deps{
+			Net: n.Net, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
+			Quorum: func() bool { return !n.NoQuorum.Load() }, Previous: previous.NewBridge(n.Net, m.Lookup),
+		}, log)
+	}
+	m.nodes[id] = n
+	return n
+}
+
+// Start lists the node as a member, and runs it until Stop, Kill or the end of the test.
+func (n *Node) Start() {
+	stopNetwork, stopCluster := run(n.Net.Network.Run), func() {}
+	n.mesh.List(n.info.ID)
+	if n.Cluster != nil {
+		stopCluster = run(n.Run)
+	}
+	n.stop = sync.OnceFunc(func() {
+		stopCluster()
+		stopNetwork()
+		_ = n.socket.Close()
+	})
+	n.mesh.t.Cleanup(n.stop)
+}
+
+func run(f func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = f(ctx) }) // It fails after Kill.
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// Stop ends the node in order, and takes it off the members.
+func (n *Node) Stop() {
+	n.stop()
+	n.mesh.Unlist(n.info.ID)
+}
+
+// Kill ends the node without a word to the others. It stays a member until Unlist.
+func (n *Node) Kill() {
+	_ = n.socket.Close()
+	n.stop()
+}
+
+// List makes the latest process of a node a member.
+func (m *Mesh) List(id mesh.NodeID) { m.change(func() { m.members[id] = m.nodes[id].info }) }
+
+// Unlist takes a node off the members, as gossip does some seconds after a failure.
+func (m *Mesh) Unlist(id mesh.NodeID) { m.change(func() { delete(m.members, id) }) }
+
+// Describe changes what gossip says of a node.
+func (m *Mesh) Describe(id mesh.NodeID, f func(*mesh.NodeInfo)) {
+	m.change(func() {
+		f(&m.nodes[id].info)
+		if _, listed := m.members[id]; listed {
+			m.members[id] = m.nodes[id].info
+		}
+	})
+}
+
+func (m *Mesh) change(f func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f()
+	for _, n := range m.nodes {
+		if n.Cluster != nil {
+			n.Refresh()
+		}
+	}
+}
+
+// Members returns the members, sorted by ID.
+func (m *Mesh) Members() []mesh.NodeInfo {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	list := make([]mesh.NodeInfo, 0, len(m.members))
+	for _, id := range slices.Sorted(maps.Keys(m.members)) {
+		list = append(list, m.members[id])
+	}
+	return list
+}
+
+// Lookup returns a member.
+func (m *Mesh) Lookup(id mesh.NodeID) (mesh.NodeInfo, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	info, ok := m.members[id]
+	return info, ok
+}
+
+// Delay sets the delay of all paths, one way.
+func (m *Mesh) Delay(d time.Duration) { m.check(m.Switch.SetDefault(testnet.Link{Delay: d})) }
+
+// Cut drops all packets between a node and some others, until Switch.Heal.
+func (n *Node) Cut(others ...*Node) {
+	for _, o := range others {
+		n.mesh.Switch.Block(n.Addr, o.Addr)
+		n.mesh.Switch.Block(o.Addr, n.Addr)
+	}
+}

@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+)
+
+// Appender is a message that makes its JSON itself.
+type Appender interface{ AppendJSON(b []byte) []byte }
+
+// jsonOptions keep the meaning that encoding/json gives to types and tags.
+var jsonOptions = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false), json.MatchCaseInsensitiveNames(false))
+
+// encode returns the bytes of a message. Those of a *[]byte are its own.
+func encode(m any) (b []byte, err error) {
+	switch m := m.(type) {
+	case *[]byte:
+		return *m, nil
+	case proto.Message:
+		b, err = proto.Marshal(m)
+	case Appender:
+		b = m.AppendJSON(nil)
+	default:
+		b, err = json.Marshal(m, jsonOptions)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return b, nil
+}
+
+func decode[M any](b []byte) (_ *M, err error) {
+	m := new(M)
+	switch m := any(m).(type) {
+	case *[]byte:
+		*m = b
+	case proto.Message:
+		err = proto.Unmarshal(b, m)
+	default:
+		err = json.Unmarshal(b, m, jsonOptions)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return m, nil
+}
+
+// rawCodec has gRPC carry messages that are encoded already.
+type rawCodec struct{}
+
+func (rawCodec) Name() string { return "raw" }
+
+func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
+	return mem.BufferSlice{mem.SliceBuffer(*v.(*[]byte))}, nil
+}
+
+func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
+	*v.(*[]byte) = data.Materialize()
+	return nil
+}

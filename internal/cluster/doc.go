@@ -1,0 +1,38 @@
+// Package cluster is the only way for anything but media to reach another node.
+//
+//	Records    a writer, an epoch, a few copies, a successor          records.go
+//	Homes      where a key lives: a hash over the live nodes          homes.go
+//	Feed       messages in order, from one node to another            feed.go
+//	Method     a request and its answer · Stream: both ways at once   method.go, stream.go
+//	Live       who is there                                           members.go
+//	──────────────────────────────────────────────────────────────────────────────────────
+//	gRPC, on one stream of the mesh's QUIC socket for each peer and Service, opened when needed
+//
+// # Who is there
+//
+// A node is live while gossip lists it and it is not silent. Gossip takes many seconds to notice a failure, so nodes that matter are watched: those
+// that owe an answer, those whose media link is down, and those named to [Cluster.Watch]. A watched node is probed unless it has just been heard, and
+// is gone after two seconds of silence. An idle node probes nobody.
+//
+// # Where a key lives
+//
+// What needs exactly one owner, such as a room, has it from Raft. Everything else lives at the [Cluster.Homes] of its key. Two nodes can see different
+// homes for a moment, so a home keeps only what its source can send again, which the source does at each [Change].
+//
+// Nothing here is stored. What must last is in Raft, SQLite or PostgreSQL.
+//
+// # Using it
+//
+// A feature makes a [Service] before the network runs, and gives it methods, streams, feeds and records. Messages are Go types: protobuf messages
+// are sent as such, all others as JSON. Fields are only added, so that two releases in a row understand each other.
+//
+// # Goroutines
+//
+// [Cluster.Run] follows the members, and starts one goroutine for each probe. A feed has two for each peer that it has sent to within a minute, and one
+// for each that sends to it. gRPC has a few for each connection, and one for each request that is served.
+//
+// # Limits
+//
+// They hold for each peer, so a node that floods, stalls or lies hurts only itself. [Limits] has those of a service, [FeedConfig] and [RecordsConfig]
+// the others. Every request has a deadline.
+package cluster

@@ -1,0 +1,226 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	pb "github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
+)
+
+// This file keeps the copies of records right while nodes come and go.
+
+const (
+	offerInterval = 2 * time.Second
+	maxHoldBack   = 3 * goneAfter // It is longer than the probes take to find a node that has returned.
+)
+
+// targets returns the other nodes that are to have a record.
+func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
+	c := r.cluster
+	others := func(nodes []mesh.NodeID) []mesh.NodeID {
+		return slices.DeleteFunc(nodes, func(id mesh.NodeID) bool { return id == c.self || c.deps.Previous != nil && c.deps.Previous.Needs(id) })
+	}
+	nodes := others(c.Homes(e.head.Place, r.cfg.Copies+1))
+	nodes = append(nodes[:min(len(nodes), r.cfg.Copies)], e.head.Writer)
+	e.followers = slices.DeleteFunc(e.followers, c.Gone)
+	nodes = append(nodes, e.followers...)
+	if r.cfg.Readers != nil {
+		nodes = append(nodes, r.cfg.Readers(e.value)...)
+	}
+	slices.Sort(nodes)
+	return others(slices.Compact(nodes))
+}
+
+// spread sends a record to the targets that lack it, which all do if its version is new, and releases the holders that are no longer targets.
+func (r *Records[V]) spread(e *record[V], isNew bool) {
+	targets := r.targets(e)
+	var message Encoded[pb.Replica]
+	send := func(node mesh.NodeID) {
+		if message.bytes == nil {
+			message = Encode(e.replica())
+		}
+		r.feed.SendEncoded(node, message)
+	}
+	for _, node := range targets {
+		if isNew || !slices.Contains(e.holders, node) {
+			send(node)
+		}
+	}
+	for _, node := range e.holders {
+		if slices.Contains(targets, node) || r.cluster.Gone(node) {
+			continue
+		}
+		if isNew {
+			send(node)
+		}
+		if !e.head.Final {
+			r.feed.Send(node, &pb.Replica{Drop: e.head.Key})
+		}
+	}
+	if e.holders = targets; e.head.Writer != r.cluster.self {
+		e.followers = nil
+		if !e.head.Final {
+			r.feed.Send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
+		}
+	}
+}
+
+func (e *record[V]) replica() *pb.Replica { return &pb.Replica{Record: Encode(e.value).bytes} }
+
+// of returns the records of a writer, in a list that outlasts changes.
+func (r *Records[V]) of(node mesh.NodeID) []*record[V] {
+	if w := r.byWriter[node]; w != nil {
+		return slices.Collect(maps.Keys(w.records))
+	}
+	return nil
+}
+
+func (r *Records[V]) receive(_ context.Context, peer mesh.NodeID, m *pb.Replica) {
+	var v *V
+	if len(m.GetRecord()) > 0 {
+		v, _ = decode[V](m.GetRecord())
+	}
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	switch {
+	case v != nil:
+		r.receiveVersion(peer, v)
+	case m.GetFollow() != "":
+		r.addFollower(peer, m.GetFollow())
+	case m.GetDrop() != "":
+		if e := r.byKey[m.GetDrop()]; e != nil && e.head.Writer == peer {
+			r.drop(e)
+		}
+	case m.GetComplete():
+		r.settle(peer)
+	}
+}
+
+func (r *Records[V]) drop(e *record[V]) {
+	r.remove(e)
+	r.cfg.Changed(e.head.Writer, nil, e.value)
+}
+
+// receiveVersion takes a version from its writer, or from a node that offers or corrects it. A sender that is behind gets the latest one.
+func (r *Records[V]) receiveVersion(peer mesh.NodeID, v *V) {
+	head, ok := r.cfg.Head(v)
+	if !ok {
+		return
+	}
+	isNew := r.take(peer, v) != nil
+	e := r.byKey[head.Key]
+	switch {
+	case e == nil:
+	case e.head.Writer == r.cluster.self:
+		r.addFollower(peer, head.Key)
+	case !isNew && r.replaces(e.value, v):
+		if e.head.Writer != peer || e.head.Epoch != head.Epoch { // A writer's own versions are merely late.
+			r.feed.Send(peer, e.replica())
+		}
+	case e.head.Writer == peer:
+		e.unsure, e.incarnation = false, r.cluster.incarnationOf(peer)
+	case isNew && !e.head.Final && !r.cluster.Gone(e.head.Writer):
+		r.feed.Send(e.head.Writer, &pb.Replica{Follow: head.Key})
+	}
+}
+
+// addFollower sends a node the versions of a record from now on. If this node is no longer the writer, it sends the version that names the next.
+func (r *Records[V]) addFollower(peer mesh.NodeID, key string) {
+	e := r.byKey[key]
+	switch {
+	case e == nil:
+		r.feed.Send(peer, &pb.Replica{Drop: key})
+	case e.head.Writer != r.cluster.self:
+		r.feed.Send(peer, e.replica())
+	case !slices.Contains(e.holders, peer):
+		e.followers, e.holders = append(e.followers, peer), append(slices.Clip(e.holders), peer)
+		r.feed.Send(peer, e.replica())
+	}
+}
+
+// resync sends a peer all own records that it is to have.
+func (r *Records[V]) resync(peer mesh.NodeID) {
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	r.place()
+	for _, e := range r.of(r.cluster.self) {
+		if slices.Contains(e.holders, peer) {
+			r.feed.Send(peer, e.replica())
+		}
+	}
+	if r.feed.used(peer) {
+		r.feed.Send(peer, &pb.Replica{Complete: true})
+	}
+}
+
+func (r *Records[V]) lost(peer mesh.NodeID) {
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	for _, e := range r.of(peer) {
+		e.unsure = true
+	}
+}
+
+// settle deals with the records that their writer has not sent again. One that has restarted gets them back; any other is asked for them.
+func (r *Records[V]) settle(peer mesh.NodeID) {
+	now := r.cluster.incarnationOf(peer)
+	for _, e := range r.of(peer) {
+		switch {
+		case !e.unsure:
+		case e.incarnation != now:
+			r.feed.Send(peer, e.replica())
+		case !e.head.Final:
+			r.feed.Send(peer, &pb.Replica{Follow: e.head.Key})
+		}
+	}
+}
+
+// place moves the copies of the own records to their present homes.
+func (r *Records[V]) place() {
+	if v := r.cluster.view.Load(); v != r.placedFor {
+		r.placedFor = v
+		for _, e := range r.of(r.cluster.self) {
+			r.spread(e, false)
+		}
+	}
+}
+
+// tick hands copies over to new homes, and finds successors for the writers that are gone.
+//
+// A node without a quorum may be the one that is cut off, so it succeeds nobody. After a split the quorum can return before the other nodes are heard,
+// and its old versions would undo what they have decided. So it then waits for as long as it had no quorum, up to maxHoldBack.
+func (r *Records[V]) tick(now time.Time) {
+	quorum := r.cluster.Quorum()
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	r.place()
+	switch {
+	case len(r.byKey) == 0:
+		r.holdBack = 0
+	case quorum:
+		r.holdBack = max(r.holdBack-tickInterval, 0)
+	default:
+		r.holdBack = min(r.holdBack+tickInterval, maxHoldBack)
+	}
+	var orphans []*record[V]
+	for node, w := range r.byWriter {
+		if w.open > 0 && r.cluster.Gone(node) {
+			orphans = append(orphans, r.of(node)...)
+		}
+	}
+	for _, e := range orphans {
+		if e.head.Final || r.byKey[e.head.Key] != e || !r.cluster.Gone(e.head.Writer) {
+			continue
+		}
+		switch successor := r.Decider(e.value); {
+		case successor == r.cluster.self && r.holdBack == 0:
+			r.cfg.Inherit(e.value)
+		case successor != r.cluster.self && (successor != e.offeredTo || now.Sub(e.offeredAt) >= offerInterval):
+			e.offeredTo, e.offeredAt = successor, now
+			r.feed.Send(successor, e.replica())
+		}
+	}
+}

@@ -1,0 +1,217 @@
+package cluster_test
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+)
+
+type note struct {
+	cluster.Head
+	Text string
+}
+
+type noteNode struct {
+	*clustertest.Node
+	mu    sync.Mutex
+	notes *cluster.Records[note]
+}
+
+type noteMesh struct {
+	*clustertest.Mesh
+	nodes map[mesh.NodeID]*noteNode
+}
+
+func newNoteMesh(t *testing.T, nodes int) *noteMesh {
+	m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
+	m.Delay(oneWay)
+	for i := range nodes {
+		m.start(mesh.NodeID(fmt.Sprint("n", i)))
+	}
+	time.Sleep(time.Second)
+	return m
+}
+
+func (m *noteMesh) start(id mesh.NodeID) *noteNode {
+	n := &noteNode{Node: m.Add(id)}
+	s := n.Service("notes", cluster.Limits{RequestBytes: 1 << 20, AnswerBytes: 1 << 20, Parallel: 16})
+	n.notes = cluster.NewRecords(s, "notes", cluster.RecordsConfig[note]{
+		Lock: &n.mu, Copies: 2, PerPeer: 100,
+		Head:    func(v *note) (cluster.Head, bool) { return v.Head, v.Key != "" },
+		Changed: func(mesh.NodeID, *note, *note) {},
+		Inherit: func(v *note) {
+			next := *v
+			next.Writer, next.Epoch = id, v.Epoch+1
+			n.notes.Put(&next)
+		},
+	})
+	n.Start()
+	m.nodes[id] = n
+	return n
+}
+
+func (n *noteNode) write(key, text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	next := note{Head: cluster.Head{Key: key, Place: key, Writer: n.Self()}}
+	if old := n.notes.Get(key); old != nil {
+		next = *old
+	}
+	next.Version, next.Text = next.Version+1, text
+	n.notes.Put(&next)
+}
+
+func (n *noteNode) read(key string) *note {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.notes.Get(key)
+}
+
+// requireSettled checks that the writer and the first two other homes, and nobody else but some followers, have the same version, and returns it.
+func (m *noteMesh) requireSettled(t *testing.T, key string, followers ...mesh.NodeID) *note {
+	t.Helper()
+	var holders []mesh.NodeID
+	var version *note
+	for id, n := range m.nodes {
+		if v := n.read(key); v != nil {
+			if version != nil {
+				require.Equal(t, version, v, id)
+			}
+			holders, version = append(holders, id), v
+		}
+	}
+	require.NotNil(t, version)
+	homes := slices.DeleteFunc(m.nodes[version.Writer].Homes(key, 3), func(id mesh.NodeID) bool { return id == version.Writer })
+	want := append(homes[:2:2], version.Writer)
+	require.Subset(t, holders, want)
+	require.Subset(t, append(want, followers...), holders)
+	return version
+}
+
+func (m *noteMesh) ids() (ids []mesh.NodeID) {
+	for id := range m.nodes {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+func TestRecordHasCopiesThatMoveWithTheHomes(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 4)
+		for i := range 20 {
+			m.nodes["n0"].write(fmt.Sprint(i), "first")
+		}
+		require.True(t, m.nodes["n0"].notes.Confirm(t.Context(), "0"))
+		for i := range 4 {
+			m.start(mesh.NodeID(fmt.Sprint("late", i)))
+		}
+		time.Sleep(2 * time.Second)
+		for i := range 20 {
+			m.requireSettled(t, fmt.Sprint(i))
+			found, err := m.nodes["late0"].notes.Find(t.Context(), fmt.Sprint(i))
+			require.NoError(t, err)
+			require.Len(t, found, 1)
+		}
+	})
+}
+
+func TestSuccessorTakesOverAndFollowersFollow(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 8)
+		m.nodes["n0"].write("k", "first")
+		time.Sleep(time.Second)
+		var follower *noteNode
+		for _, n := range m.nodes {
+			if n.read("k") == nil {
+				follower = n
+			}
+		}
+		found, err := follower.notes.Find(t.Context(), "k")
+		require.NoError(t, err)
+		follower.mu.Lock()
+		follower.notes.Take("n0", found[0])
+		follower.mu.Unlock()
+		time.Sleep(time.Second)
+
+		m.nodes["n0"].Kill()
+		delete(m.nodes, "n0")
+		time.Sleep(3 * time.Second)
+		v := m.requireSettled(t, "k", m.ids()...)
+		require.EqualValues(t, 1, v.Epoch)
+		m.nodes[v.Writer].write("k", "second")
+		time.Sleep(time.Second)
+		require.Equal(t, "second", follower.read("k").Text)
+	})
+}
+
+func TestRestartedWriterGetsItsRecordsBack(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 5)
+		m.nodes["n0"].write("k", "first")
+		time.Sleep(time.Second)
+		m.nodes["n0"].Kill()
+		m.start("n0")
+		time.Sleep(3 * time.Second)
+		require.Equal(t, mesh.NodeID("n0"), m.requireSettled(t, "k").Writer)
+	})
+}
+
+func TestRestartedCopyIsFilledAgain(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 3)
+		m.nodes["n0"].write("k", "first")
+		time.Sleep(5 * time.Minute)
+		m.nodes["n1"].Kill()
+		m.start("n1")
+		time.Sleep(2 * time.Second)
+		m.requireSettled(t, "k")
+	})
+}
+
+func TestWriterThatWasCutOffYields(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 5)
+		cut := m.nodes["n0"]
+		cut.write("k", "first")
+		time.Sleep(time.Second)
+		cut.NoQuorum.Store(true)
+		for _, n := range m.nodes {
+			cut.Cut(n.Node)
+		}
+		cut.write("k", "unheard")
+		require.False(t, cut.notes.Confirm(t.Context(), "k"))
+		time.Sleep(time.Minute)
+		m.Switch.Heal()
+		cut.NoQuorum.Store(false)
+		time.Sleep(10 * time.Second)
+		v := m.requireSettled(t, "k", m.ids()...)
+		require.Equal(t, "first", v.Text)
+		require.EqualValues(t, 1, v.Epoch)
+	})
+}
+
+func TestFloodOfRecordsHurtsOnlyItsSender(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 3)
+		for i := range 500 {
+			m.nodes["n0"].write(fmt.Sprint(i), "flood")
+		}
+		time.Sleep(time.Second)
+		m.nodes["n1"].write("k", "first")
+		time.Sleep(time.Second)
+		m.requireSettled(t, "k")
+		n := m.nodes["n2"]
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		require.Len(t, slices.Collect(n.notes.All()), 101)
+	})
+}

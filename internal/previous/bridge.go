@@ -1,0 +1,117 @@
+package previous
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
+)
+
+// requestTimeout limits the wait for a request on a stream that a peer has opened.
+const requestTimeout = 10 * time.Second
+
+// protocol is how the previous release carries one method.
+type protocol struct {
+	stream string // It is the name of the stream on the network.
+
+	// client and server make the pipes of both ends. If they are nil, the method's own messages are sent, each after its length.
+	client, server func(ctx context.Context, s io.ReadWriteCloser, r cluster.Route) cluster.Pipe
+}
+
+// protocols are by service and method. The previous release has no counterpart of the other methods.
+var protocols = map[string]protocol{}
+
+// Bridge implements cluster.Bridge.
+type Bridge struct {
+	net    cluster.Network
+	lookup func(mesh.NodeID) (mesh.NodeInfo, bool)
+}
+
+// NewBridge returns a bridge. lookup returns what gossip says of a member.
+func NewBridge(net cluster.Network, lookup func(mesh.NodeID) (mesh.NodeInfo, bool)) *Bridge {
+	return &Bridge{net, lookup}
+}
+
+// Needs reports whether a node is of the previous release.
+func (b *Bridge) Needs(peer mesh.NodeID) bool {
+	info, member := b.lookup(peer)
+	return member && info.Incarnation == 0
+}
+
+// Open calls a method in the protocol of the previous release.
+func (b *Bridge) Open(ctx context.Context, peer mesh.NodeID, r cluster.Route) (cluster.Pipe, error) {
+	p, known := protocols[r.Service+"/"+r.Method]
+	if r.Service == "cluster" && r.Method == "probe" {
+		p, known = probeProtocol, true
+	}
+	if !known {
+		return nil, fmt.Errorf("%w: upgrade it", cluster.ErrUnknown)
+	}
+	s, err := b.net.OpenService(ctx, peer, p.stream)
+	if err != nil {
+		return nil, explain(ctx, err)
+	}
+	context.AfterFunc(ctx, func() { _ = s.Close() })
+	if p.client != nil {
+		return p.client(ctx, s, r), nil
+	}
+	return &framed{ctx, s, r.Limits.RequestBytes, r.Limits.AnswerBytes}, nil
+}
+
+// Handle serves a method in the protocol of the previous release, if it has one. A stream may have several requests, one after the other.
+func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler) {
+	p, known := protocols[r.Service+"/"+r.Method]
+	if !known {
+		return
+	}
+	b.net.HandleService(p.stream, func(peer mesh.NodeID, s io.ReadWriteCloser) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		context.AfterFunc(ctx, func() { _ = s.Close() })
+		var pipe cluster.Pipe = &framed{ctx, s, r.Limits.AnswerBytes, r.Limits.RequestBytes}
+		if p.server != nil {
+			pipe = p.server(ctx, s, r)
+		}
+		if !r.Unary {
+			_ = h(ctx, peer, pipe) // The protocol has no errors but the end of the stream.
+			return
+		}
+		for {
+			timeout := time.AfterFunc(requestTimeout, cancel)
+			request, err := pipe.Receive()
+			if !timeout.Stop() || err != nil || h(ctx, peer, received{pipe, request}) != nil {
+				return
+			}
+		}
+	})
+}
+
+// received is a pipe whose request has been read.
+type received struct {
+	cluster.Pipe
+	request []byte
+}
+
+func (p received) Receive() ([]byte, error) { return p.request, nil }
+
+// explain turns an error of the network into one of package cluster.
+func explain(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, io.EOF):
+		return err
+	case errors.Is(err, meshnet.ErrUnknownService):
+		return cluster.ErrUnknown
+	case errors.Is(err, meshnet.ErrMessageTooLarge):
+		return fmt.Errorf("%w: %w", cluster.ErrLimit, err)
+	}
+	return fmt.Errorf("%w (%w)", cluster.ErrDown, err)
+}
