@@ -129,7 +129,7 @@ var allowed = map[string][]string{
 	"calls/api":         {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
 	"calls/auth":        {"calls/user"},
 	"calls/call":        {},
-	"calls/peers":       {},
+	"calls/peers":       {"internal/cluster", "internal/previous"},
 	"calls/push":        {"calls/call", "calls/user"},
 	"calls/store":       {"calls/call", "calls/user"},
 	"calls/test":        {},
@@ -204,7 +204,7 @@ var exclusive = map[string][]string{
 	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast"},                                                                                                            // takes a context; gorilla's needs a lock and deadlines
 	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "internal/livekitconfig"},                                                                                                                                                                  // the maintained successor of yaml.v3, strict
 	"golang.org/x/time":               {"node/agents"},                                                                                                                                                                                                                   // the Go project's own rate limiter
-	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "bench/rings"},                                                                                                                                                                                            // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
+	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "bench/rings"},                                                                                                                                                                        // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
 	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                      // a cache of a fixed size; Raft's libraries use it too
 	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                // checks algorithms strictly
 	"modernc.org/":                    {"calls/store"},                                                                                                                                                                                                                   // SQLite without a C compiler
