@@ -18,6 +18,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
+// settleTime is how long a mesh that has just started gets to choose its voters, before it counts as idle.
+const settleTime = 5 * time.Second
+
 // Config describes a run.
 type Config struct {
 	Nodes       []string // base URLs of HTTP
@@ -30,13 +33,14 @@ type Config struct {
 	PushEvery int     // one of so many calls goes to a user who is not connected; 0: none
 	Duration  time.Duration
 	Pause     time.Duration // before the first call; nodes forget a user who is not connected after two minutes
+	Idle      time.Duration // for which the nodes are measured before any device connects; 0: not at all
 }
 
 // Validate returns all problems of the settings that a person chooses.
 func (c *Config) Validate() error {
 	var errs []error
-	if c.Devices < 2 || c.Rate < 0 || c.PushEvery < 0 || c.Pause < 0 || c.Duration <= 0 {
-		errs = append(errs, errors.New("--devices must be at least 2, --duration positive, --rate, --pause and --push-every not negative"))
+	if c.Devices < 2 || c.Rate < 0 || c.PushEvery < 0 || c.Pause < 0 || c.Idle < 0 || c.Duration <= 0 {
+		errs = append(errs, errors.New("--devices must be at least 2, --duration positive, --rate, --pause, --idle and --push-every not negative"))
 	}
 	if least := 4 * c.Rate; float64(c.Devices) < least {
 		errs = append(errs, fmt.Errorf("--rate %g needs --devices %g, or users would be busy", c.Rate, least))
@@ -54,7 +58,9 @@ type Spread struct {
 // Result has the figures of a run.
 type Result struct {
 	DatabaseRTTMs float64 `json:"database_rtt_ms,omitempty"` // added by a Relay; set by the caller
+	Program       string  `json:"program,omitempty"`         // of the nodes, if it is not this one; set by the caller
 
+	Nodes   int     `json:"nodes"`
 	Devices int     `json:"devices"`
 	Calls   int     `json:"calls"`
 	Rang    int     `json:"rang"`   // reached their device or its push service
@@ -66,9 +72,10 @@ type Result struct {
 	Push     Spread `json:"push_ms"`     // from when the call was due to the request at the push service
 	Baseline Spread `json:"baseline_ms"` // of GET /healthz during the run
 
-	MemoryMB     float64 `json:"memory_mb"`         // resident, of the largest node
-	CPUPerRingMs float64 `json:"cpu_per_ring_ms"`   // of all nodes
-	Problem      string  `json:"problem,omitempty"` // the first failure
+	MemoryMB     float64 `json:"memory_mb"`             // resident, of the largest node
+	CPUPerRingMs float64 `json:"cpu_per_ring_ms"`       // of all nodes
+	IdleCPUMs    float64 `json:"idle_cpu_ms,omitempty"` // of one idle node in a second, as the mean of all
+	Problem      string  `json:"problem,omitempty"`     // the first failure
 }
 
 // run is the state of one run.
@@ -103,6 +110,15 @@ func Run(ctx context.Context, cfg Config, progress func(string)) (res Result, er
 	r.wg.Go(func() { _ = server.Serve(cfg.Push) }) // ends with Close
 	defer func() { _ = server.Close() }()
 
+	if r.backend, err = r.mint(""); err != nil {
+		return res, err
+	}
+	if res.Nodes = len(cfg.Nodes); cfg.Idle > 0 {
+		progress(fmt.Sprintf("leaving %d nodes idle for %s", res.Nodes, cfg.Idle))
+		if res.IdleCPUMs, err = r.idle(ctx); err != nil {
+			return res, err
+		}
+	}
 	progress(fmt.Sprintf("connecting %d devices", cfg.Devices))
 	if err := r.connect(ctx, service); err != nil {
 		return res, err
@@ -115,11 +131,15 @@ func Run(ctx context.Context, cfg Config, progress func(string)) (res Result, er
 	if err != nil {
 		return res, err
 	}
+	stored, err := r.stored(ctx)
+	if err != nil {
+		return res, err
+	}
 	progress(fmt.Sprintf("ringing for %s", cfg.Duration))
 	began := time.Now()
 	res.Devices, res.Calls = cfg.Devices, r.call(ctx)
 	progress("waiting for the database")
-	res.Stored = r.awaitStored(ctx, res.Calls, before.calls)
+	res.Stored = r.awaitStored(ctx, res.Calls, stored)
 	after, err := r.usage(ctx)
 
 	r.mu.Lock()
@@ -133,6 +153,20 @@ func Run(ctx context.Context, cfg Config, progress func(string)) (res Result, er
 		res.Problem = (*problem).Error()
 	}
 	return res, err
+}
+
+// idle returns the milliseconds of processor time that a node takes in a second.
+func (r *run) idle(ctx context.Context) (float64, error) {
+	wait.For(ctx, settleTime)
+	began := time.Now()
+	before, err := r.usage(ctx)
+	if err != nil {
+		return 0, err
+	}
+	wait.For(ctx, r.Idle)
+	elapsed := time.Since(began)
+	after, err := r.usage(ctx)
+	return (after.cpu - before.cpu) * 1000 / elapsed.Seconds() / float64(len(r.Nodes)), err
 }
 
 // call starts calls until the time is over, and returns their number. Users of the first half call those of the second in turn.
@@ -190,6 +224,9 @@ func spread(times []time.Duration) Spread {
 // String returns the result as lines of text.
 func (r Result) String() string {
 	text := fmt.Sprintf("%d devices, %.0f MB in the largest node\n", r.Devices, r.MemoryMB)
+	if r.IdleCPUMs > 0 {
+		text += fmt.Sprintf("an idle node takes %.1f ms of processor time a second\n", r.IdleCPUMs)
+	}
 	if r.Calls == 0 {
 		return text
 	}

@@ -40,10 +40,7 @@ func (r *run) find(id string) *caller {
 }
 
 // connect creates the users, and opens their inboxes or subscribes them.
-func (r *run) connect(ctx context.Context, service *testpush.Service) (err error) {
-	if r.backend, err = r.mint(""); err != nil {
-		return err
-	}
+func (r *run) connect(ctx context.Context, service *testpush.Service) error {
 	create := func(prefix string, n int) (list []*caller) {
 		for i := range n {
 			u := &caller{id: prefix + strconv.Itoa(i), node: i % len(r.Nodes)}
@@ -140,7 +137,6 @@ func (r *run) do(ctx context.Context, u *caller, method, path, body string, into
 // usage is what the nodes have used so far.
 type usage struct {
 	cpu, memory float64 // seconds of all, bytes of the largest
-	calls       int     // stored
 }
 
 func (r *run) usage(ctx context.Context) (u usage, err error) {
@@ -159,8 +155,7 @@ func (r *run) usage(ctx context.Context) (u usage, err error) {
 			}
 		}
 	}
-	u.calls, err = r.stored(ctx)
-	return u, err
+	return u, nil
 }
 
 func (r *run) stored(ctx context.Context) (int, error) {

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +19,8 @@ import (
 type ringsFlags struct {
 	rings.Config
 	regions, delays, database string
+	baseline                  string
+	sizes                     []int
 	databaseRTT               time.Duration
 	port                      int
 	json                      bool
@@ -30,11 +35,14 @@ func newBenchRingsCommand() *cobra.Command {
 decline. Some are reached by Web Push, through a service in this process. It fails if a call did not ring or is not in the database.
 
 With --database-rtt it runs twice: first with the database as near as it is, then with that round trip added. A --pause of more than two
-minutes lets the nodes forget the users who are not connected, so that each push has to ask the database.`,
+minutes lets the nodes forget the users who are not connected, so that each push has to ask the database.
+
+With --nodes it measures a mesh of each size, and ends with a table that compares them with the first.`,
 		Example: `  meridian bench rings --delay us-east:eu-west=40ms,eu-west:ap-south=65ms,us-east:ap-south=100ms
   meridian bench rings --regions us-east --devices 10000 --rate 0
   meridian bench rings --rate 2000 --devices 9000 --database postgres://…
-  meridian bench rings --rate 100 --push-every 5 --pause 130s --database postgres://… --database-rtt 250ms`,
+  meridian bench rings --rate 100 --push-every 5 --pause 130s --database postgres://… --database-rtt 250ms
+  meridian bench rings --nodes 3,12,24 --idle 20s --rate 100 --devices 480`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -44,6 +52,9 @@ minutes lets the nodes forget the users who are not connected, so that each push
 	fl.IntVar(&f.PushEvery, "push-every", 50, "one of so many calls goes to a user who is not connected; 0: none")
 	durationVar(fl, &f.Duration, "duration", 20*time.Second, "how long users call")
 	fl.StringVar(&f.regions, "regions", "us-east,eu-west,ap-south", "regions of the mesh, as for 'meridian dev'")
+	fl.IntSliceVar(&f.sizes, "nodes", nil, "sizes of meshes to compare, each spread over --regions: 3,12,24")
+	fl.StringVar(&f.baseline, "baseline", "", "program of another release, whose meshes are measured first")
+	durationVar(fl, &f.Idle, "idle", 0, "how long the processor time of idle nodes is measured, before devices connect")
 	fl.StringVar(&f.delays, "delay", "", "emulated one-way delays between regions: us-east:eu-west=40ms,…")
 	fl.StringVar(&f.database, "database", "", "URL of a PostgreSQL database without real users (default: SQLite)")
 	durationVar(fl, &f.databaseRTT, "database-rtt", 0, "emulated round trip between all nodes and --database")
@@ -54,25 +65,78 @@ minutes lets the nodes forget the users who are not connected, so that each push
 }
 
 func (f *ringsFlags) run(cmd *cobra.Command) error {
-	nodes, err := parseRegions(f.regions, f.port)
+	meshes, err := f.meshes()
 	if err != nil {
-		return usageError("--regions: %w", err)
-	}
-	delay, err := parseDelays(f.delays, nodes)
-	if err != nil {
-		return usageError("--delay: %w", err)
+		return err
 	}
 	if err := f.Validate(); err != nil {
 		return usageError("%w", err)
 	}
+	if f.databaseRTT < 0 || f.databaseRTT > 0 && (f.database == "" || len(meshes) > 1) {
+		return usageError("--database-rtt must be positive, needs --database, and measures one mesh")
+	}
 	f.Key, f.Secret = devKey, devSecret
-	f.Delay = func(from, to int) time.Duration { return delay[[2]mesh.Region{nodes[from].region, nodes[to].region}] }
-	if f.databaseRTT == 0 {
-		return f.measure(cmd, f.database, 0)
+	if f.databaseRTT > 0 {
+		return f.compareDatabases(cmd, meshes[0])
 	}
-	if f.databaseRTT < 0 || f.database == "" {
-		return usageError("--database-rtt must be positive, and needs --database")
+	var results []rings.Result
+	for _, m := range meshes {
+		if len(meshes) > 1 && !f.json {
+			cmd.Printf("%d nodes of %s:\n", len(m.nodes), cmp.Or(m.program, "this program"))
+		}
+		res, err := f.measure(cmd, m, f.database, 0)
+		if err != nil {
+			return err
+		}
+		results = append(results, res)
 	}
+	if len(results) > 1 && !f.json {
+		_, err = fmt.Fprint(cmd.OutOrStdout(), "\n", rings.Compare(results))
+	}
+	return err
+}
+
+// ringsMesh is a mesh to measure.
+type ringsMesh struct {
+	program string // It is empty for this program.
+	regions string
+	nodes   []*devNode
+	delay   map[[2]mesh.Region]time.Duration
+}
+
+// meshes returns a mesh for each size and program.
+func (f *ringsFlags) meshes() (meshes []ringsMesh, err error) {
+	layouts := []string{f.regions}
+	if len(f.sizes) > 0 {
+		layouts = nil
+	}
+	for _, size := range f.sizes {
+		names := strings.Split(f.regions, ",")
+		if size < len(names) || strings.Contains(f.regions, "*") {
+			return nil, usageError("--nodes needs --regions without numbers, and at least one node for each of them")
+		}
+		for i := range names {
+			names[i] += fmt.Sprintf("*%d", (size+len(names)-1-i)/len(names))
+		}
+		layouts = append(layouts, strings.Join(names, ","))
+	}
+	for _, program := range slices.Compact([]string{f.baseline, ""}) {
+		for _, regions := range layouts {
+			m := ringsMesh{program: program, regions: regions}
+			if m.nodes, err = parseRegions(regions, f.port); err != nil {
+				return nil, usageError("--regions: %w", err)
+			}
+			if m.delay, err = parseDelays(f.delays, m.nodes); err != nil {
+				return nil, usageError("--delay: %w", err)
+			}
+			meshes = append(meshes, m)
+		}
+	}
+	return meshes, nil
+}
+
+// compareDatabases measures a mesh with its database near, and far away.
+func (f *ringsFlags) compareDatabases(cmd *cobra.Command, m ringsMesh) error {
 	for _, rtt := range []time.Duration{0, f.databaseRTT} {
 		relay, err := rings.NewRelay(cmd.Context(), f.database, rtt)
 		if err != nil {
@@ -81,7 +145,7 @@ func (f *ringsFlags) run(cmd *cobra.Command) error {
 		if !f.json {
 			cmd.Printf("with the database %s away:\n", rtt)
 		}
-		err = f.measure(cmd, relay.URL, rtt)
+		_, err = f.measure(cmd, m, relay.URL, rtt)
 		if relay.Close(); err != nil {
 			return err
 		}
@@ -90,26 +154,35 @@ func (f *ringsFlags) run(cmd *cobra.Command) error {
 }
 
 // measure starts a mesh with a database, and prints the result of one run.
-func (f *ringsFlags) measure(cmd *cobra.Command, database string, rtt time.Duration) (err error) {
+func (f *ringsFlags) measure(cmd *cobra.Command, m ringsMesh, database string, rtt time.Duration) (res rings.Result, err error) {
+	program := m.program
+	if program == "" {
+		if program, err = os.Executable(); err != nil {
+			return res, err
+		}
+	}
 	if f.Push, err = new(net.ListenConfig).Listen(cmd.Context(), "tcp", "127.0.0.1:0"); err != nil {
-		return err
+		return res, err
 	}
 	defer func() { _ = f.Push.Close() }()
-	dev, err := startDevWith(cmd.Context(), cmd.ErrOrStderr(), nil, "--regions", f.regions, "--port", fmt.Sprint(f.port), "--delay", f.delays,
+	dev, err := startDevOf(cmd.Context(), cmd.ErrOrStderr(), []string{program}, "--regions", m.regions, "--port", fmt.Sprint(f.port), "--delay", f.delays,
 		"--database", database, "--push-host", "http://"+f.Push.Addr().String())
 	if err != nil {
-		return err
+		return res, err
 	}
 	defer dev.stop()
+	f.Delay = func(from, to int) time.Duration {
+		return m.delay[[2]mesh.Region{m.nodes[from].region, m.nodes[to].region}]
+	}
 	f.Nodes = nil
 	for _, url := range dev.urls {
 		f.Nodes = append(f.Nodes, "http"+strings.TrimPrefix(url, "ws"))
 	}
-	res, err := rings.Run(cmd.Context(), f.Config, func(line string) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), line) })
+	res, err = rings.Run(cmd.Context(), f.Config, func(line string) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), line) })
 	if err != nil {
-		return err
+		return res, err
 	}
-	if res.DatabaseRTTMs = rtt.Seconds() * 1000; f.json {
+	if res.Program, res.DatabaseRTTMs = m.program, rtt.Seconds()*1000; f.json {
 		err = json.NewEncoder(cmd.OutOrStdout()).Encode(res)
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), res)
@@ -117,5 +190,5 @@ func (f *ringsFlags) measure(cmd *cobra.Command, database string, rtt time.Durat
 	if err == nil && (res.Rang != res.Calls || res.Stored != res.Calls || res.Failed > 0) {
 		err = fmt.Errorf("of %d calls %d rang and %d are stored; %d requests failed", res.Calls, res.Rang, res.Stored, res.Failed)
 	}
-	return err
+	return res, err
 }

@@ -31,9 +31,14 @@ func startDevWith(ctx context.Context, stderr io.Writer, prefix []string, flags 
 	if err != nil {
 		return devMesh{}, err
 	}
+	return startDevOf(ctx, stderr, append(slices.Clone(prefix), self), flags...)
+}
+
+// startDevOf is startDevWith for any release. program is the command that runs it.
+func startDevOf(ctx context.Context, stderr io.Writer, program []string, flags ...string) (devMesh, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	command := slices.Concat(prefix, []string{self, "dev", "--log", "error"}, flags)
-	dev := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // our own program
+	command := slices.Concat(program, []string{"dev", "--log", "error"}, flags)
+	dev := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // our own program, or one that its user names
 	dev.Cancel = func() error { return dev.Process.Signal(os.Interrupt) }
 	dev.WaitDelay = 2 * devStopTimeout
 	dev.Stderr = stderr
