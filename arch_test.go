@@ -15,7 +15,7 @@ import (
 const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch"}
+var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch", "internal/ratelimit"}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here and
 // in ARCHITECTURE.md.
@@ -87,6 +87,7 @@ var allowed = map[string][]string{
 	"internal/logonce":    {},
 	"internal/workers":    {},
 	"internal/prefetch":   {},
+	"internal/ratelimit":  {},
 	"internal/meshnet":    {},
 	"internal/testnet":    {},
 	"internal/netns":      {},
@@ -203,7 +204,7 @@ var exclusive = map[string][]string{
 	"github.com/letsencrypt/":         {"internal/testacme"},                                                                                                                                                                                                             // Let's Encrypt's test server as a library
 	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast"},                                                                                                            // takes a context; gorilla's needs a lock and deadlines
 	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "internal/livekitconfig"},                                                                                                                                                                  // the maintained successor of yaml.v3, strict
-	"golang.org/x/time":               {"node/agents"},                                                                                                                                                                                                                   // the Go project's own rate limiter
+	"golang.org/x/time":               {"internal/ratelimit", "node/agents"},                                                                                                                                                                                             // the Go project's own rate limiter
 	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "bench/rings"},                                                                                                                                                                        // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
 	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                      // a cache of a fixed size; Raft's libraries use it too
 	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                // checks algorithms strictly

@@ -1,0 +1,14 @@
+// Package ratelimit limits how often something may happen: requests, joins and messages. A [Limiter] is a token bucket of golang.org/x/time/rate, and
+// [Keyed] has one for each user, address or room, in bounded memory.
+//
+// The caller says what happens above the limit. Allow refuses. Take counts the events anyway, and returns how long to wait. Delay only looks.
+//
+// # Goroutines
+//
+// None. All methods are told the time, and are safe for concurrent use.
+//
+// # Units and limits
+//
+// An event is whatever the caller counts, such as a request or a byte. A call takes a lock, so limits on the packet path are kept elsewhere
+// (BenchmarkAllow).
+package ratelimit
