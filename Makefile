@@ -102,7 +102,7 @@ test-tutorial: check-env web/node_modules/.package-lock.json ## follow the tutor
 LONG_TESTS = $(wildcard ./*/long_test.go ./*/*/long_test.go ./*/*/*/long_test.go)
 
 test-long: check-env ## run the Go tests that are long or need a quiet machine
-	$(GO) test -count=1 -p 1 -vet=off -ldflags=-w -tags long -run "^($$(grep -ho '^func Test[[:alnum:]]*' $(LONG_TESTS) | cut -c6- | paste -sd'|' -))$$" $(dir $(LONG_TESTS))
+	$(GO) test -count=1 -p 1 -timeout 30m -vet=off -ldflags=-w -tags long -run "^($$(grep -ho '^func Test[[:alnum:]]*' $(LONG_TESTS) | cut -c6- | paste -sd'|' -))$$" $(dir $(LONG_TESTS))
 
 test-skew: check-env ## test the last release and this source in one mesh
 	scripts/skew

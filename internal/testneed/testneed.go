@@ -1,5 +1,5 @@
-// Package testneed gives a test what it needs beyond Go: programs, root, network namespaces, a small disk, the meridian program, and
-// time.
+// Package testneed gives a test what it needs beyond Go: programs, root, network namespaces, a small disk, the meridian program of
+// this source or of the last release, and time.
 //
 //	testneed.Programs(t, "ffmpeg", "ffprobe")
 //	cmd := exec.CommandContext(t.Context(), testneed.Meridian(t), "version")
