@@ -43,6 +43,8 @@ type Cluster struct {
 	view  atomic.Pointer[view]
 	wake  chan struct{}
 
+	witness *Method[sighting, sighting]
+
 	ctx  context.Context //nolint:containedctx // It ends the background work, and ends with Run.
 	stop func()
 	wg   sync.WaitGroup
@@ -78,6 +80,7 @@ func newCluster(name string, deps Deps, log *slog.Logger) *Cluster {
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.view.Store(newView([]mesh.NodeID{c.self}))
 	c.probe = NewMethod(c.Service(name, Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 16}), "probe", goneAfter, c.answerProbe)
+	c.witness = NewMethod(c.probe.service, "witness", goneAfter, c.answerWitness)
 	return c
 }
 
@@ -86,6 +89,12 @@ func (c *Cluster) Self() mesh.NodeID { return c.self }
 
 // Incarnation returns the number that identifies this process.
 func (c *Cluster) Incarnation() uint64 { return c.deps.Incarnation }
+
+// Members returns what gossip says of the nodes that it lists, whether they are live or not.
+func (c *Cluster) Members() []mesh.NodeInfo { return c.deps.Members() }
+
+// Bridge returns Deps.Previous.
+func (c *Cluster) Bridge() Bridge { return c.deps.Previous }
 
 // Quorum reports whether this node knows a leader of the Raft group. A node that does not may be the one that is cut off.
 func (c *Cluster) Quorum() bool { return c.deps.Quorum == nil || c.deps.Quorum() }

@@ -1,6 +1,7 @@
 // Package cluster is the only way for anything but media to reach another node.
 //
 //	Records    a writer, an epoch, a few copies, a successor          records.go
+//	Index      which nodes have something under a key                 index.go
 //	Homes      where a key lives: a hash over the live nodes          homes.go
 //	Feed       messages in order, from one node to another            feed.go
 //	Method     a request and its answer · Stream: both ways at once   method.go, stream.go
@@ -12,7 +13,7 @@
 //
 // A node is live while gossip lists it and it is not silent. Gossip takes many seconds to notice a failure, so nodes that matter are watched: those
 // that owe an answer, those whose media link is down, and those named to [Cluster.Watch]. A watched node is probed unless it has just been heard, and
-// is gone after two seconds of silence. An idle node probes nobody.
+// is gone after two seconds of silence. An idle node probes nobody. [Cluster.HeardByOthers] tells a failed node from a failed path.
 //
 // # Where a key lives
 //

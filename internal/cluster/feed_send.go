@@ -112,7 +112,7 @@ func (o *outFeed[M]) run() {
 			o.dropLocked()
 			o.resync = true
 		}
-		if c.ctx.Err() != nil || time.Since(failing) > giveUpAfter && c.Gone(o.peer) {
+		if c.ctx.Err() != nil || errors.Is(err, ErrUnknown) || time.Since(failing) > giveUpAfter && c.Gone(o.peer) {
 			o.dropLocked()
 			o.resync = false // It follows when the peer is live.
 		}

@@ -169,6 +169,7 @@ func (c *Cluster) review(now time.Time, stood time.Duration) {
 	for id, p := range c.peers {
 		m, member := members[id]
 		if p.member = member; member && m.incarnation != p.listed {
+			p.restarted = p.restarted || p.live && p.listed == 0 // It was of a release without incarnations.
 			p.listed = m.incarnation
 			p.setIncarnation(m.incarnation)
 		}

@@ -18,6 +18,8 @@ const requestTimeout = 10 * time.Second
 // protocol is how the previous release carries one method.
 type protocol struct {
 	stream string // It is the name of the stream on the network.
+	// outgoing means that another method serves the stream.
+	outgoing bool
 
 	// client and server make the pipes of both ends. If they are nil, the method's own messages are sent, each after its length.
 	client, server func(ctx context.Context, s io.ReadWriteCloser, r cluster.Route) cluster.Pipe
@@ -30,11 +32,19 @@ var protocols = map[string]protocol{}
 type Bridge struct {
 	net    cluster.Network
 	lookup func(mesh.NodeID) (mesh.NodeInfo, bool)
+
+	carriers map[string]carrier // It is by service, and filled before the network runs.
+}
+
+// carrier carries all methods of a service whose former protocol has them on one stream.
+type carrier interface {
+	open(ctx context.Context, peer mesh.NodeID, r cluster.Route) (cluster.Pipe, error)
+	handle(r cluster.Route, h cluster.Handler)
 }
 
 // NewBridge returns a bridge. lookup returns what gossip says of a member.
 func NewBridge(net cluster.Network, lookup func(mesh.NodeID) (mesh.NodeInfo, bool)) *Bridge {
-	return &Bridge{net, lookup}
+	return &Bridge{net: net, lookup: lookup, carriers: map[string]carrier{}}
 }
 
 // Needs reports whether a node is of the previous release.
@@ -55,6 +65,9 @@ func Nodes(members []mesh.NodeInfo) (ids []mesh.NodeID) {
 
 // Open calls a method in the protocol of the previous release.
 func (b *Bridge) Open(ctx context.Context, peer mesh.NodeID, r cluster.Route) (cluster.Pipe, error) {
+	if c := b.carriers[r.Service]; c != nil {
+		return c.open(ctx, peer, r)
+	}
 	p, known := protocols[r.Service+"/"+r.Method]
 	if r.Service == "cluster" && r.Method == "probe" {
 		p, known = probeProtocol, true
@@ -75,8 +88,12 @@ func (b *Bridge) Open(ctx context.Context, peer mesh.NodeID, r cluster.Route) (c
 
 // Handle serves a method in the protocol of the previous release, if it has one. A stream may have several requests, one after the other.
 func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler) {
+	if c := b.carriers[r.Service]; c != nil {
+		c.handle(r, h)
+		return
+	}
 	p, known := protocols[r.Service+"/"+r.Method]
-	if !known {
+	if !known || p.outgoing {
 		return
 	}
 	b.net.HandleService(p.stream, func(peer mesh.NodeID, s io.ReadWriteCloser) {
