@@ -156,7 +156,7 @@ var allowed = map[string][]string{
 	"internal/videoheader":        {},
 	"internal/tests3":             {},
 
-	"internal/cluster":             {"internal/meshpb/clusterpb"},
+	"internal/cluster":             {"internal/meshnet", "internal/meshpb/clusterpb"},
 	"internal/cluster/clustertest": {"internal/cluster", "internal/previous", "internal/meshnet", "internal/testnet", "internal/testbubble", "internal/testlog"},
 	"internal/previous":            {"internal/cluster", "internal/meshnet", "internal/meshpb/*"},
 	"internal/meshpb/clusterpb":    {},

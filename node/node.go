@@ -196,7 +196,7 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 		return err
 	}
 	n.mesh.SetResolver(n.gossip.Resolve)
-	n.buildCluster(incarnation)
+	n.buildCluster(incarnation, reg)
 	n.handoff = newHandoff(n)
 	return nil
 }

@@ -2,17 +2,21 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/grpclog"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
 const (
@@ -24,16 +28,53 @@ const (
 	readBuffer   = 4 << 10
 )
 
-// client is the gRPC connection of a service to a peer. It is used for one stream of the network: when that ends, the next request makes a new client,
-// and so does not wait for gRPC's pauses between attempts.
-type client struct {
-	conn   *grpc.ClientConn
-	broken atomic.Bool
-	users  int       // guarded by Service.mu
-	usedAt time.Time // guarded by Service.mu
+// init keeps gRPC from writing lines of its own to standard error, which a peer could provoke. Its errors reach the callers. The variable with which
+// gRPC's log is turned on keeps its effect.
+func init() {
+	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
+		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
+	}
 }
 
-// open begins a request or a stream, which ends with ctx. The caller has to end ctx.
+// client is the gRPC connection of a service to a peer. It has one stream of the network and never dials again: when that ends, the next request makes a
+// new client, and so does not wait for gRPC's pauses between attempts.
+type client struct {
+	conn    *grpc.ClientConn
+	dialled atomic.Bool
+	stream  atomic.Pointer[peerConn]
+	cause   atomic.Pointer[error] // It is the first reason why the stream is of no use, or nil.
+	users   int                   // guarded by Service.mu
+	usedAt  time.Time             // guarded by Service.mu
+}
+
+func (c *client) fail(cause error) { c.cause.CompareAndSwap(nil, &cause) }
+
+func (c *client) broken() bool { return c.cause.Load() != nil }
+
+// close does not wait. The stream is closed first, because gRPC would wait for a peer that does not read.
+func (c *client) close() {
+	if stream := c.stream.Load(); stream != nil {
+		_ = stream.Close()
+	}
+	_ = c.conn.Close()
+}
+
+// explain is fromStatus, with the network's reason for a connection that has failed. c may be nil.
+func (c *client) explain(ctx context.Context, err error) error {
+	if err = fromStatus(ctx, err); c == nil || !c.broken() || !errors.Is(err, ErrDown) || ctx.Err() != nil {
+		return err
+	}
+	cause := *c.cause.Load()
+	if errors.Is(cause, meshnet.ErrUnknownService) {
+		return fmt.Errorf("%w (%w)", ErrUnknown, cause)
+	}
+	if errors.Is(cause, io.EOF) { // Callers take io.EOF for the orderly end of a stream.
+		cause = errors.New("it has closed the connection")
+	}
+	return fmt.Errorf("%w (%w)", ErrDown, cause)
+}
+
+// open begins a stream, which ends with ctx. The caller has to end ctx.
 func (s *Service) open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, error) {
 	if b := s.cluster.deps.Previous; b != nil && b.Needs(peer) {
 		return b.Open(ctx, peer, r)
@@ -42,33 +83,52 @@ func (s *Service) open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, er
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { s.release(c) })
 	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, r.path())
 	if err != nil {
-		return nil, fromStatus(ctx, err)
+		s.release(c)
+		return nil, c.explain(ctx, err)
 	}
-	return grpcPipe{ctx, stream}, nil
+	context.AfterFunc(ctx, func() { s.release(c) })
+	return grpcPipe{ctx, stream, c}, nil
 }
 
 // invoke sends one message, and returns the one that answers it.
 func (s *Service) invoke(ctx context.Context, peer mesh.NodeID, r Route, request []byte) (answer []byte, err error) {
-	if b := s.cluster.deps.Previous; b != nil && b.Needs(peer) {
-		p, err := b.Open(ctx, peer, r)
-		if err == nil {
-			err = p.Send(request)
+	b := s.cluster.deps.Previous
+	if b == nil || !b.Needs(peer) {
+		began := time.Now()
+		answer, err = s.invokeOnce(ctx, peer, r, request)
+		// The connection was one with an earlier process. A process that has got the request does not forget its connection so soon, so none gets
+		// it twice.
+		if errors.Is(err, meshnet.ErrForgotten) && time.Since(began) < goneAfter {
+			answer, err = s.invokeOnce(ctx, peer, r, request)
 		}
-		if err != nil {
-			return nil, err
+		// The release of a node that gossip does not list shows only in its refusal.
+		if b == nil || !errors.Is(err, meshnet.ErrUnknownService) {
+			return answer, err
 		}
-		return p.Receive()
 	}
+	p, err := b.Open(ctx, peer, r)
+	if err != nil {
+		return nil, err
+	}
+	if err = p.Send(request); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if answer, err = p.Receive(); errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w (it has ended the request)", ErrDown)
+	}
+	return answer, err
+}
+
+func (s *Service) invokeOnce(ctx context.Context, peer mesh.NodeID, r Route, request []byte) (answer []byte, err error) {
 	c, err := s.use(peer)
 	if err != nil {
 		return nil, err
 	}
 	defer s.release(c)
 	err = c.conn.Invoke(ctx, r.path(), &request, &answer)
-	return answer, fromStatus(ctx, err)
+	return answer, c.explain(ctx, err)
 }
 
 func (r Route) path() string { return "/" + r.Service + "/" + r.Method }
@@ -78,10 +138,10 @@ func (s *Service) use(peer mesh.NodeID) (*client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cluster.ctx.Err() != nil {
-		return nil, fmt.Errorf("%w: this node stops", ErrDown)
+		return nil, errStopping
 	}
 	c := s.clients[peer]
-	if c != nil && c.broken.Load() {
+	if c != nil && c.broken() {
 		s.retireLocked(peer)
 		c = nil
 	}
@@ -99,17 +159,23 @@ func (s *Service) use(peer mesh.NodeID) (*client, error) {
 func (s *Service) newClient(peer mesh.NodeID) (_ *client, err error) {
 	c := new(client)
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
+		if c.dialled.Swap(true) {
+			c.fail(net.ErrClosed)
+			return nil, net.ErrClosed
+		}
 		stream, err := s.cluster.deps.Net.OpenService(ctx, peer, streamPrefix+s.name)
 		if err != nil {
-			c.broken.Store(true)
+			c.fail(err)
 			return nil, err
 		}
-		return &peerConn{ReadWriteCloser: stream, peer: peer, preface: []byte(emptySettings), closed: func() { c.broken.Store(true) }}, nil
+		conn := &peerConn{ReadWriteCloser: stream, peer: peer, preface: []byte(emptySettings), failed: c.fail, closed: func() { c.fail(net.ErrClosed) }}
+		c.stream.Store(conn)
+		return conn, nil
 	}
 	c.conn, err = grpc.NewClient("passthrough:///node",
 		grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials()), // The network has mutual TLS.
 		grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithIdleTimeout(0), grpc.WithMaxHeaderListSize(16<<10),
-		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow), grpc.WithReadBufferSize(readBuffer),
+		grpc.WithStaticStreamWindowSize(s.limits.window()), grpc.WithStaticConnWindowSize(connWindow), grpc.WithReadBufferSize(readBuffer),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(rawCodec{}), grpc.MaxCallSendMsgSize(s.limits.RequestBytes), grpc.MaxCallRecvMsgSize(s.limits.AnswerBytes)),
 	)
 	return c, err
@@ -141,7 +207,7 @@ func (s *Service) closeIdle(now time.Time) {
 	var idle []*client
 	s.mu.Lock()
 	for peer, c := range s.clients {
-		if c.users == 0 && (c.broken.Load() || now.Sub(c.usedAt) > idleAfter) {
+		if c.users == 0 && (c.broken() || now.Sub(c.usedAt) > idleAfter) {
 			s.retireLocked(peer)
 		}
 	}
@@ -153,9 +219,7 @@ func (s *Service) closeIdle(now time.Time) {
 	}
 	s.mu.Unlock()
 	for _, c := range idle {
-		if !s.cluster.spawn(func() { _ = c.conn.Close() }) { // Close can wait for a peer that does not read.
-			_ = c.conn.Close()
-		}
+		c.close()
 	}
 }
 
@@ -167,7 +231,8 @@ const emptySettings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 type peerConn struct {
 	io.ReadWriteCloser
 	peer    mesh.NodeID
-	preface []byte // It is read before the stream.
+	preface []byte      // It is read before the stream.
+	failed  func(error) // It gets the errors of the stream, and may be nil.
 	closed  func()
 	closing sync.Once
 }
@@ -178,7 +243,16 @@ func (c *peerConn) Read(b []byte) (int, error) {
 		c.preface = c.preface[n:]
 		return n, nil
 	}
-	return c.ReadWriteCloser.Read(b)
+	return c.note(c.ReadWriteCloser.Read(b))
+}
+
+func (c *peerConn) Write(b []byte) (int, error) { return c.note(c.ReadWriteCloser.Write(b)) }
+
+func (c *peerConn) note(n int, err error) (int, error) {
+	if err != nil && c.failed != nil {
+		c.failed(err)
+	}
+	return n, err
 }
 
 func (c *peerConn) Close() error {
@@ -186,8 +260,12 @@ func (c *peerConn) Close() error {
 	return c.ReadWriteCloser.Close()
 }
 
-func (*peerConn) LocalAddr() net.Addr    { return nodeAddr("") }
-func (c *peerConn) RemoteAddr() net.Addr { return nodeAddr(c.peer) }
+func (*peerConn) LocalAddr() net.Addr { return nodeAddr("") }
+
+// RemoteAddr returns the connection itself, because the address is all that gRPC shows a handler of it.
+func (c *peerConn) RemoteAddr() net.Addr { return c }
+func (c *peerConn) Network() string      { return nodeAddr(c.peer).Network() }
+func (c *peerConn) String() string       { return string(c.peer) }
 
 // The deadlines do nothing. A peer has only a few connections, so one that stalls holds little.
 func (*peerConn) SetDeadline(time.Time) error      { return nil }
@@ -207,13 +285,14 @@ type grpcPipe struct {
 		SendMsg(m any) error
 		RecvMsg(m any) error
 	}
+	client *client // It is nil at the server's end.
 }
 
-func (p grpcPipe) Send(b []byte) error { return fromStatus(p.ctx, p.stream.SendMsg(&b)) }
+func (p grpcPipe) Send(b []byte) error { return p.client.explain(p.ctx, p.stream.SendMsg(&b)) }
 
 func (p grpcPipe) Receive() (b []byte, err error) {
 	err = p.stream.RecvMsg(&b)
-	return b, fromStatus(p.ctx, err)
+	return b, p.client.explain(p.ctx, err)
 }
 
 // CloseSend does nothing at the server's end, which closes when its handler returns.

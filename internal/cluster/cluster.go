@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
 )
@@ -32,6 +34,7 @@ type Deps struct {
 	Doubt    func(mesh.NodeID)                  // It makes Net dial a node anew.
 	Quorum   func() bool                        // It reports whether this node knows a leader of the Raft group.
 	Previous Bridge
+	Metrics  prometheus.Registerer
 }
 
 // Cluster is this node's part of the cluster. It is safe for concurrent use.
@@ -43,7 +46,8 @@ type Cluster struct {
 	view  atomic.Pointer[view]
 	wake  chan struct{}
 
-	witness *Method[sighting, sighting]
+	witness  *Method[sighting, sighting]
+	requests requestMetric
 
 	ctx  context.Context //nolint:containedctx // It ends the background work, and ends with Run.
 	stop func()
@@ -77,6 +81,7 @@ func NewPrivate(feature string, net Network, members func() []mesh.NodeID, quoru
 
 func newCluster(name string, deps Deps, log *slog.Logger) *Cluster {
 	c := &Cluster{deps: deps, self: deps.Net.NodeID(), log: log, wake: make(chan struct{}, 1), peers: map[mesh.NodeID]*peer{}}
+	c.requests = newRequestMetric(deps.Metrics)
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.view.Store(newView([]mesh.NodeID{c.self}))
 	c.probe = NewMethod(c.Service(name, Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 16}), "probe", goneAfter, c.answerProbe)

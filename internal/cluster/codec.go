@@ -12,8 +12,12 @@ import (
 // Appender is a message that makes its JSON itself.
 type Appender interface{ AppendJSON(b []byte) []byte }
 
-// jsonOptions keep the meaning that encoding/json gives to types and tags.
-var jsonOptions = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false), json.MatchCaseInsensitiveNames(false))
+// Both options keep the meaning that encoding/json gives to types and tags. The fast ones read a message once instead of twice, but refuse some types
+// that encoding/json accepts, such as a struct without exported fields. The exact ones decide then.
+var (
+	exactJSON = jsonv1.DefaultOptionsV1()
+	fastJSON  = json.JoinOptions(exactJSON, jsonv1.ReportErrorsWithLegacySemantics(false), json.MatchCaseInsensitiveNames(false))
+)
 
 // encode returns the bytes of a message. Those of a *[]byte are its own.
 func encode(m any) (b []byte, err error) {
@@ -25,7 +29,9 @@ func encode(m any) (b []byte, err error) {
 	case Appender:
 		b = m.AppendJSON(nil)
 	default:
-		b, err = json.Marshal(m, jsonOptions)
+		if b, err = json.Marshal(m, fastJSON); err != nil {
+			b, err = json.Marshal(m, exactJSON)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -35,13 +41,16 @@ func encode(m any) (b []byte, err error) {
 
 func decode[M any](b []byte) (_ *M, err error) {
 	m := new(M)
-	switch m := any(m).(type) {
+	switch into := any(m).(type) {
 	case *[]byte:
-		*m = b
+		*into = b
 	case proto.Message:
-		err = proto.Unmarshal(b, m)
+		err = proto.Unmarshal(b, into)
 	default:
-		err = json.Unmarshal(b, m, jsonOptions)
+		if err = json.Unmarshal(b, m, fastJSON); err != nil {
+			m = new(M)
+			err = json.Unmarshal(b, m, exactJSON)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)

@@ -5,6 +5,7 @@
 //	Homes      where a key lives: a hash over the live nodes          homes.go
 //	Feed       messages in order, from one node to another            feed.go
 //	Method     a request and its answer · Stream: both ways at once   method.go, stream.go
+//	ConnMethod a stream of bytes, as a net.Conn                       conn.go
 //	Live       who is there                                           members.go
 //	──────────────────────────────────────────────────────────────────────────────────────
 //	gRPC, on one stream of the mesh's QUIC socket for each peer and Service, opened when needed
@@ -30,7 +31,7 @@
 // # Goroutines
 //
 // [Cluster.Run] follows the members, and starts one goroutine for each probe. A feed has two for each peer that it has sent to within a minute, and one
-// for each that sends to it. gRPC has a few for each connection, and one for each request that is served.
+// for each that sends to it. gRPC has a few for each connection, one for each request that is served, and a net.Conn has three.
 //
 // # Limits
 //

@@ -21,15 +21,22 @@ var (
 	ErrInvalid = errors.New("malformed message")
 )
 
-var errorCodes = []struct {
-	err  error
-	code codes.Code
+var errStopping = fmt.Errorf("%w: it stops", ErrDown)
+
+// maxErrorText limits the characters of an error between nodes, so that it fits into gRPC's headers.
+const maxErrorText = 1000
+
+var errorCodes = [...]struct {
+	err     error
+	code    codes.Code
+	outcome string // It is the label in the metric.
 }{
-	{ErrDown, codes.Unavailable},
-	{ErrUnknown, codes.Unimplemented},
-	{ErrLimit, codes.ResourceExhausted},
-	{ErrInvalid, codes.InvalidArgument},
-	{context.DeadlineExceeded, codes.DeadlineExceeded},
+	{ErrDown, codes.Unavailable, "down"},
+	{ErrUnknown, codes.Unimplemented, "unknown"},
+	{ErrLimit, codes.ResourceExhausted, "limit"},
+	{ErrInvalid, codes.InvalidArgument, "invalid"},
+	{context.DeadlineExceeded, codes.DeadlineExceeded, "timeout"},
+	{context.Canceled, codes.Canceled, "canceled"},
 }
 
 // remoteError has the text of an error from gRPC or from a handler, and matches the error for its code.
@@ -46,26 +53,38 @@ func toStatus(err error) error {
 	if err == nil {
 		return nil
 	}
-	for _, e := range errorCodes {
+	code := codes.Unknown
+	if i := kindOf(err); i < len(errorCodes) {
+		code = errorCodes[i].code
+	}
+	return status.Errorf(code, "%.*s", maxErrorText, err.Error())
+}
+
+// kindOf returns the index of an error in errorCodes, or their number if it has none.
+func kindOf(err error) int {
+	for i, e := range errorCodes {
 		if errors.Is(err, e.err) {
-			return status.Error(e.code, err.Error())
+			return i
 		}
 	}
-	return status.Error(codes.Unknown, err.Error())
+	return len(errorCodes)
 }
 
 // fromStatus is the inverse of toStatus. It leaves other errors as they are.
 func fromStatus(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
 	s, ok := status.FromError(err)
 	switch {
-	case err == nil || !ok:
+	case !ok:
 		return err
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case s.Code() == codes.Unavailable || s.Code() == codes.Canceled:
 		return fmt.Errorf("%w (%.200s)", ErrDown, s.Message())
 	}
-	remote := &remoteError{text: fmt.Sprintf("%.1000s", s.Message())}
+	remote := &remoteError{text: fmt.Sprintf("%.*s", maxErrorText, s.Message())}
 	for _, e := range errorCodes {
 		if s.Code() == e.code {
 			remote.kind = e.err

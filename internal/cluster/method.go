@@ -22,10 +22,12 @@ type Method[Q, A any] struct {
 }
 
 // NewMethod adds a method to a service. timeout limits each request on both sides; the context of answer also has the caller's deadline. The caller
-// gets the text of answer's error, so that must contain no secret.
+// gets the text of answer's error, so that must contain no secret. A nil answer is an empty one.
+//
+// The same process never gets a request twice. A node that has just restarted may get one that its former process got, too.
 func NewMethod[Q, A any](s *Service, name string, timeout time.Duration, answer func(ctx context.Context, peer mesh.NodeID, q *Q) (*A, error)) *Method[Q, A] {
 	m := &Method[Q, A]{service: s, timeout: timeout, answer: answer}
-	m.route = s.handle(name, true, m.serve)
+	m.route = s.handle(name, timeout, m.serve)
 	return m
 }
 
@@ -38,6 +40,7 @@ func (m *Method[Q, A]) Call(ctx context.Context, peer mesh.NodeID, q *Q) (*A, er
 	p, heard := c.watch(peer)
 	defer c.unwatch(p)
 	if heard.Err() != nil {
+		m.service.out.count(ErrDown)
 		return nil, fmt.Errorf("node %s: %w", peer, ErrDown)
 	}
 	ctx, fail := context.WithCancelCause(ctx)
@@ -55,7 +58,7 @@ func (m *Method[Q, A]) call(ctx context.Context, peer mesh.NodeID, q *Q) (*A, er
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	if peer == m.service.cluster.self {
-		return m.answer(ctx, peer, q)
+		return m.answerOrEmpty(ctx, peer, q)
 	}
 	b, err := encode(q)
 	if err == nil {
@@ -66,7 +69,7 @@ func (m *Method[Q, A]) call(ctx context.Context, peer mesh.NodeID, q *Q) (*A, er
 		m.service.cluster.hear(peer, true)
 		a, err = decode[A](b)
 	}
-	if err != nil {
+	if m.service.out.count(err); err != nil {
 		return nil, fmt.Errorf("node %s: %w", peer, err)
 	}
 	return a, nil
@@ -96,16 +99,22 @@ func (m *Method[Q, A]) CallAll(ctx context.Context, nodes []mesh.NodeID, q *Q) [
 }
 
 func (m *Method[Q, A]) serve(ctx context.Context, peer mesh.NodeID, p Pipe) error {
-	ctx, cancel := context.WithTimeout(ctx, m.timeout)
-	defer cancel()
 	stream := Stream[A, Q]{p}
 	q, err := stream.Receive()
 	if err != nil {
 		return err
 	}
-	a, err := m.answer(ctx, peer, q)
+	a, err := m.answerOrEmpty(ctx, peer, q)
 	if err != nil {
 		return err
 	}
 	return stream.Send(a)
+}
+
+func (m *Method[Q, A]) answerOrEmpty(ctx context.Context, peer mesh.NodeID, q *Q) (*A, error) {
+	a, err := m.answer(ctx, peer, q)
+	if a == nil && err == nil {
+		a = new(A)
+	}
+	return a, err
 }

@@ -1,16 +1,20 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	grpcpeer "google.golang.org/grpc/peer"
+	"google.golang.org/grpc/tap"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -25,6 +29,7 @@ type Limits struct {
 	RequestBytes int // It limits each message to the node that serves.
 	AnswerBytes  int // It limits each message from it.
 	Parallel     int // It limits the requests and streams that are served at once. Further ones get ErrLimit.
+	WindowBytes  int // It limits what each stream holds unread, and so what it carries in a round trip. The least is 64 KiB. Default 4 MiB.
 }
 
 // Service has the methods of one feature. Each has a connection of its own to a peer, so a service that sends much does not delay the others.
@@ -32,15 +37,22 @@ type Service struct {
 	cluster *Cluster
 	name    string
 	limits  Limits
+	in, out counters
 
 	mu       sync.Mutex
-	handlers map[string]Handler          // guarded by mu; by method
+	methods  map[string]*endpoint        // guarded by mu; by path
 	server   *grpc.Server                // guarded by mu; nil until a peer connects
 	accepted chan net.Conn               // It passes connections to server.
 	incoming map[mesh.NodeID][]*peerConn // guarded by mu; oldest first
 	serving  map[mesh.NodeID]int         // guarded by mu
 	clients  map[mesh.NodeID]*client     // guarded by mu
 	retired  map[*client]struct{}        // guarded by mu; still in use
+}
+
+// endpoint is the serving side of a method.
+type endpoint struct {
+	route  Route
+	handle Handler
 }
 
 // Pipe carries the encoded messages of one request or stream. One goroutine may send while another receives.
@@ -59,7 +71,8 @@ type Handler func(ctx context.Context, peer mesh.NodeID, p Pipe) error
 type Route struct {
 	Service, Method string
 	Limits          Limits
-	Unary           bool // The handler receives one message, and sends one.
+	Unary           bool          // The handler receives one message, and sends one.
+	Timeout         time.Duration // It limits a unary request from its first byte to its answer.
 }
 
 // Bridge carries methods to and from the nodes of a release that has other protocols for them.
@@ -75,7 +88,8 @@ type Bridge interface {
 // Service registers a service. Call it, and add the methods, before the network runs.
 func (c *Cluster) Service(name string, limits Limits) *Service {
 	s := &Service{
-		cluster: c, name: name, limits: limits, handlers: map[string]Handler{}, accepted: make(chan net.Conn),
+		cluster: c, name: name, limits: limits, methods: map[string]*endpoint{}, accepted: make(chan net.Conn),
+		in: c.requests.of(name, "in"), out: c.requests.of(name, "out"),
 		incoming: map[mesh.NodeID][]*peerConn{}, serving: map[mesh.NodeID]int{}, clients: map[mesh.NodeID]*client{}, retired: map[*client]struct{}{},
 	}
 	c.deps.Net.HandleService(streamPrefix+name, s.accept)
@@ -89,37 +103,51 @@ func (c *Cluster) Service(name string, limits Limits) *Service {
 // Cluster returns the cluster of the service.
 func (s *Service) Cluster() *Cluster { return s.cluster }
 
-func (s *Service) handle(method string, unary bool, h Handler) Route {
-	route := Route{Service: s.name, Method: method, Limits: s.limits, Unary: unary}
-	limited := func(ctx context.Context, peer mesh.NodeID, p Pipe) error {
-		if !s.admit(peer) {
-			return fmt.Errorf("%w: node %s serves %d requests to %s of each node at once", ErrLimit, s.cluster.self, s.limits.Parallel, s.name)
+// handle adds a method. It is unary if it has a timeout.
+func (s *Service) handle(method string, timeout time.Duration, h Handler) Route {
+	route := Route{Service: s.name, Method: method, Limits: s.limits, Unary: timeout > 0, Timeout: timeout}
+	guarded := func(ctx context.Context, peer mesh.NodeID, p Pipe) (err error) {
+		defer func() {
+			if cause := recover(); cause != nil {
+				s.cluster.log.Error("panic while serving another node", "node", string(peer), "method", route.path(), "err", cause, "stack", string(debug.Stack()))
+				err = errors.New("the request met an internal error: see that node's log")
+			}
+			s.in.count(err)
+		}()
+		if err := s.admit(peer); err != nil {
+			return err
 		}
 		defer s.dismiss(peer)
 		s.cluster.hear(peer, false)
-		return h(ctx, peer, p)
+		if err := h(ctx, peer, p); err != io.EOF { //nolint:errorlint // Only the stream's own end is no failure.
+			return err
+		}
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.handlers[method] != nil {
-		panic("cluster: second handler for " + s.name + "/" + method)
+	if s.methods[route.path()] != nil {
+		panic("cluster: second handler for " + route.path())
 	}
-	s.handlers[method] = limited
+	s.methods[route.path()] = &endpoint{route, guarded}
 	if b := s.cluster.deps.Previous; b != nil {
-		b.Handle(s.cluster.ctx, route, limited)
+		b.Handle(s.cluster.ctx, route, guarded)
 	}
 	return route
 }
 
-func (s *Service) admit(peer mesh.NodeID) bool {
+func (s *Service) admit(peer mesh.NodeID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.serving[peer] >= s.limits.Parallel || s.cluster.ctx.Err() != nil {
-		return false
+	switch {
+	case s.cluster.ctx.Err() != nil:
+		return errStopping
+	case s.serving[peer] >= s.limits.Parallel:
+		return fmt.Errorf("%w: node %s serves %d requests to %s of each node at once", ErrLimit, s.cluster.self, s.limits.Parallel, s.name)
 	}
 	s.serving[peer]++
 	s.cluster.wg.Add(1)
-	return true
+	return nil
 }
 
 func (s *Service) dismiss(peer mesh.NodeID) {
@@ -136,7 +164,12 @@ func (s *Service) accept(peer mesh.NodeID, stream io.ReadWriteCloser) {
 	conn := &peerConn{ReadWriteCloser: stream, peer: peer}
 	conn.closed = func() { s.forget(conn) }
 	s.mu.Lock()
-	if s.server == nil && s.cluster.ctx.Err() == nil {
+	if s.cluster.ctx.Err() != nil {
+		s.mu.Unlock()
+		_ = stream.Close()
+		return
+	}
+	if s.server == nil {
 		s.startServerLocked()
 	}
 	s.incoming[peer] = append(s.incoming[peer], conn)
@@ -161,26 +194,87 @@ func (s *Service) forget(conn *peerConn) {
 }
 
 func (s *Service) startServerLocked() {
+	// An answer keeps its HTTP/2 stream until the peer has read it, so the limit on streams bounds what a peer that never reads can leave here. It is
+	// above Parallel, because gRPC makes a caller wait at it, and a caller above Parallel is to be refused.
+	streams := uint32(2*s.limits.Parallel + 16) // #nosec G115 -- a small number
 	server := grpc.NewServer(
-		grpc.UnknownServiceHandler(s.serve), grpc.ForceServerCodecV2(rawCodec{}),
+		grpc.InTapHandle(s.begin), grpc.UnknownServiceHandler(s.serve), grpc.ForceServerCodecV2(rawCodec{}), grpc.MaxConcurrentStreams(streams),
 		grpc.MaxRecvMsgSize(s.limits.RequestBytes), grpc.MaxSendMsgSize(s.limits.AnswerBytes), grpc.MaxHeaderListSize(4<<10),
-		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow), grpc.ReadBufferSize(readBuffer),
+		grpc.StaticStreamWindowSize(s.limits.window()), grpc.StaticConnWindowSize(connWindow), grpc.ReadBufferSize(readBuffer),
 	)
 	s.server = server
 	s.cluster.wg.Go(func() { _ = server.Serve(listener{s}) }) // It fails only when the cluster stops.
 }
 
+func (l Limits) window() int32 {
+	return int32(min(max(cmp.Or(l.WindowBytes, streamWindow), 64<<10), streamWindow)) // #nosec G115 -- at most streamWindow
+}
+
+// request is what begin leaves in the context for serve.
+type request struct {
+	*endpoint
+	cancel func()
+}
+
+type requestKey struct{}
+
+// begin finds the method of a request, and starts its timeout. Only a context that is set here ends gRPC's own waits for the peer.
+func (s *Service) begin(ctx context.Context, info *tap.Info) (context.Context, error) {
+	s.mu.Lock()
+	r := request{s.methods[info.FullMethodName], func() {}}
+	s.mu.Unlock()
+	if r.endpoint == nil {
+		s.in.count(ErrUnknown)
+		return ctx, toStatus(fmt.Errorf("%w: %.80q", ErrUnknown, info.FullMethodName))
+	}
+	if r.route.Unary {
+		ctx, r.cancel = context.WithTimeout(ctx, r.route.Timeout)
+	}
+	return context.WithValue(ctx, requestKey{}, r), nil
+}
+
 func (s *Service) serve(_ any, stream grpc.ServerStream) error {
 	ctx := stream.Context()
-	path, _ := grpc.Method(ctx)
+	r := ctx.Value(requestKey{}).(request)
+	defer r.cancel()
 	from, _ := grpcpeer.FromContext(ctx)
-	s.mu.Lock()
-	h := s.handlers[strings.TrimPrefix(path, "/"+s.name+"/")]
-	s.mu.Unlock()
-	if h == nil {
-		return toStatus(fmt.Errorf("%w: %.80q", ErrUnknown, path))
+	conn := from.Addr.(*peerConn)
+	var p Pipe = grpcPipe{ctx: ctx, stream: stream}
+	if r.route.Unary {
+		p = unaryPipe{p}
 	}
-	return toStatus(h(ctx, mesh.NodeID(from.Addr.String()), grpcPipe{ctx, stream}))
+	return toStatus(r.handle(WithStream(ctx, conn.ReadWriteCloser), conn.peer, p))
+}
+
+// unaryPipe refuses a request of several messages, which would wait in memory while the first is served.
+type unaryPipe struct{ Pipe }
+
+func (p unaryPipe) Receive() ([]byte, error) {
+	b, err := p.Pipe.Receive()
+	if err == nil {
+		if _, err = p.Pipe.Receive(); errors.Is(err, io.EOF) {
+			return b, nil
+		}
+	}
+	if err == nil || errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w: a request has exactly one message", ErrInvalid)
+	}
+	return nil, err
+}
+
+type streamKey struct{}
+
+// WithStream returns the context for a Handler whose request has come on a stream of the network. It is for a Bridge.
+func WithStream(ctx context.Context, s io.ReadWriteCloser) context.Context {
+	return context.WithValue(ctx, streamKey{}, s)
+}
+
+// PeerRegion returns the region in the certificate of the node that a handler serves. It is empty if the certificate names none.
+func PeerRegion(ctx context.Context) mesh.Region {
+	if s, ok := ctx.Value(streamKey{}).(interface{ PeerRegion() mesh.Region }); ok {
+		return s.PeerRegion()
+	}
+	return ""
 }
 
 // close ends all connections. The cluster's context has ended.
@@ -200,7 +294,7 @@ func (s *Service) close() {
 		_ = conn.Close()
 	}
 	for c := range clients {
-		_ = c.conn.Close()
+		c.close()
 	}
 	if server != nil {
 		server.Stop()

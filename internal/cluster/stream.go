@@ -15,7 +15,7 @@ type StreamMethod[Q, A any] struct {
 
 // NewStreamMethod adds a method for streams to a service. A stream ends when serve returns, and the caller receives its error, or io.EOF.
 func NewStreamMethod[Q, A any](s *Service, name string, serve func(ctx context.Context, peer mesh.NodeID, s *Stream[A, Q]) error) *StreamMethod[Q, A] {
-	route := s.handle(name, false, func(ctx context.Context, peer mesh.NodeID, p Pipe) error {
+	route := s.handle(name, 0, func(ctx context.Context, peer mesh.NodeID, p Pipe) error {
 		return serve(ctx, peer, &Stream[A, Q]{p})
 	})
 	return &StreamMethod[Q, A]{s, route}
@@ -34,7 +34,8 @@ func (m *StreamMethod[Q, A]) Open(ctx context.Context, peer mesh.NodeID) (*Strea
 // Stream is one end of a stream. One goroutine may send while another receives.
 type Stream[Out, In any] struct{ pipe Pipe }
 
-// Send waits while the other end is too far behind. If the stream has ended it returns io.EOF, and Receive returns the reason.
+// Send waits while the other end is too far behind. If the stream has ended it fails, and Receive returns the reason. A message of type []byte must
+// not be changed afterwards.
 func (s *Stream[Out, In]) Send(m *Out) error {
 	b, err := encode(m)
 	if err != nil {

@@ -31,6 +31,8 @@ var (
 	ErrUnknownNode = errors.New("unknown node")
 	// ErrUnknownService: the peer has no such service.
 	ErrUnknownService = errors.New("peer has no such service")
+	// ErrForgotten: the peer does not know the connection, usually because it has restarted (RFC 9000 §10.3).
+	ErrForgotten = errors.New("peer has forgotten the connection")
 	// ErrClosed: the network, connection or stream was closed by this side.
 	ErrClosed = fmt.Errorf("meshnet: %w", net.ErrClosed)
 	// ErrMessageTooLarge: a message exceeds the given limit.
@@ -107,6 +109,9 @@ func connError(err error) error {
 			}
 		}
 		return err
+	}
+	if _, ok := errors.AsType[*quic.StatelessResetError](err); ok {
+		return fmt.Errorf("%w: %w", ErrForgotten, err)
 	}
 	_, idle := errors.AsType[*quic.IdleTimeoutError](err)
 	_, shake := errors.AsType[*quic.HandshakeTimeoutError](err)

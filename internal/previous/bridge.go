@@ -97,7 +97,7 @@ func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler)
 		return
 	}
 	b.net.HandleService(p.stream, func(peer mesh.NodeID, s io.ReadWriteCloser) {
-		ctx, cancel := context.WithCancel(ctx)
+		ctx, cancel := context.WithCancel(cluster.WithStream(ctx, s))
 		defer cancel()
 		context.AfterFunc(ctx, func() { _ = s.Close() })
 		var pipe cluster.Pipe = &framed{ctx, s, r.Limits.AnswerBytes, r.Limits.RequestBytes}
@@ -108,10 +108,17 @@ func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler)
 			_ = h(ctx, peer, pipe) // The protocol has no errors but the end of the stream.
 			return
 		}
-		for {
-			timeout := time.AfterFunc(requestTimeout, cancel)
+		for patience := min(r.Timeout, requestTimeout); ; patience = requestTimeout {
+			late := time.AfterFunc(patience, cancel)
 			request, err := pipe.Receive()
-			if !timeout.Stop() || err != nil || h(ctx, peer, received{pipe, request}) != nil {
+			if !late.Stop() || err != nil {
+				return
+			}
+			serving, served := context.WithTimeout(ctx, r.Timeout)
+			stop := context.AfterFunc(serving, cancel) // It ends the wait for a peer that does not read the answer.
+			err = h(serving, peer, received{pipe, request})
+			stop()
+			if served(); err != nil {
 				return
 			}
 		}
@@ -136,7 +143,7 @@ func explain(ctx context.Context, err error) error {
 	case errors.Is(err, io.EOF):
 		return err
 	case errors.Is(err, meshnet.ErrUnknownService):
-		return cluster.ErrUnknown
+		return fmt.Errorf("%w (%w)", cluster.ErrUnknown, err)
 	case errors.Is(err, meshnet.ErrMessageTooLarge):
 		return fmt.Errorf("%w: %w", cluster.ErrLimit, err)
 	}

@@ -45,6 +45,7 @@ type Node struct {
 	Net      meshnet.Services
 	Addr     netip.Addr
 	NoQuorum atomic.Bool
+	Metrics  *prometheus.Registry // It has those of the cluster.
 
 	mesh   *Mesh
 	info   mesh.NodeInfo
@@ -85,10 +86,7 @@ func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
 		m.hosts[id] = testbubble.NewHost(m.t)
 	}
 	addr := netip.AddrPortFrom(m.hosts[id].Addr(), port)
-	cert, key, err := m.ca.Issue(id, certLife/2)
-	m.check(err)
-	identity, err := meshnet.NewIdentity(m.ca.CertPEM(), cert, key)
-	m.check(err)
+	identity := m.identityLocked(id)
 	socket, err := m.hosts[id].ListenUDP(port)
 	m.check(err)
 	log := slog.New(slog.DiscardHandler)
@@ -99,17 +97,29 @@ func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
 		return info.MeshAddr, ok
 	})
 	n := &Node{
-		Net: meshnet.Services{Network: network}, Addr: addr.Addr(), mesh: m, socket: socket,
+		Net: meshnet.Services{Network: network}, Addr: addr.Addr(), mesh: m, socket: socket, Metrics: prometheus.NewRegistry(),
 		info: mesh.NodeInfo{ID: id, MeshAddr: addr, Incarnation: incarnation},
 	}
 	if incarnation != 0 {
 		n.Cluster = cluster.New(cluster.Deps{
-			Net: n.Net, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
+			Net: n.Net, Metrics: n.Metrics, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
 			Quorum: func() bool { return !n.NoQuorum.Load() }, Previous: previous.NewBridge(n.Net, m.Lookup),
 		}, log)
 	}
 	m.nodes[id] = n
 	return n
+}
+
+// identityLocked gives a process the key of its former one, as in production. With it the process resets the connections that the former one has left.
+func (m *Mesh) identityLocked(id mesh.NodeID) *meshnet.Identity {
+	if former := m.nodes[id]; former != nil {
+		return former.Net.Network.Identity()
+	}
+	cert, key, err := m.ca.Issue(id, certLife/2)
+	m.check(err)
+	identity, err := meshnet.NewIdentity(m.ca.CertPEM(), cert, key)
+	m.check(err)
+	return identity
 }
 
 // Start lists the node as a member, and runs it until Stop, Kill or the end of the test.
