@@ -169,7 +169,7 @@ func (c *Cluster) review(now time.Time, stood time.Duration) {
 	for id, p := range c.peers {
 		m, member := members[id]
 		if p.member = member; member && m.incarnation != p.listed {
-			p.restarted = p.restarted || p.live && p.listed == 0 // It was of a release without incarnations.
+			p.restarted = p.restarted || p.live && (p.listed == 0 || m.incarnation == 0) // One of the two releases has no incarnations.
 			p.listed = m.incarnation
 			p.setIncarnation(m.incarnation)
 		}

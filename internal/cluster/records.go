@@ -53,7 +53,7 @@ type RecordsConfig[V any] struct {
 //
 // Nodes that cannot reach each other may both write. When they meet, the greater version replaces the other. Versions are never changed after Put.
 //
-// The caller holds the lock, except for Confirm and Find.
+// The caller holds the lock, except for Homes, Confirm, Await and Find.
 type Records[V any] struct {
 	cluster *Cluster
 	cfg     RecordsConfig[V]
@@ -65,8 +65,9 @@ type Records[V any] struct {
 	byWriter map[mesh.NodeID]*writer[V]
 	taken    map[mesh.NodeID]int // It counts the records by the node that sent them first.
 
-	placedFor *view         // The own records have their copies at the homes of this view.
-	holdBack  time.Duration // It is for how long this node still succeeds nobody.
+	watching  map[mesh.NodeID]func() // It has the holders of the own records that are not final.
+	placedFor *view                  // The own records have their copies at the homes of this view.
+	holdBack  time.Duration          // It is for how long this node still succeeds nobody.
 }
 
 // record is the latest version of a record, and what this node knows besides.
@@ -98,12 +99,14 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 	r := &Records[V]{
 		cluster: s.cluster, cfg: cfg,
 		byKey: map[string]*record[V]{}, byPlace: map[string][]*record[V]{}, byWriter: map[mesh.NodeID]*writer[V]{}, taken: map[mesh.NodeID]int{},
+		watching: map[mesh.NodeID]func(){},
 	}
 	r.feed = NewFeed(s, name, FeedConfig[pb.Replica]{
 		Messages: 2*cfg.PerPeer + 1024, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Receive: r.receive, Resync: r.resync, Lost: r.lost,
 	})
 	r.find = NewMethod(s, name+".find", findTimeout, r.answerFind)
 	s.cluster.everyTick(r.tick)
+	s.cluster.Subscribe(r.giveBack)
 	return r
 }
 
@@ -126,6 +129,35 @@ func (r *Records[V]) All() iter.Seq[*V] {
 	}
 }
 
+// Own returns the number of records that this node writes.
+func (r *Records[V]) Own() int {
+	if w := r.byWriter[r.cluster.self]; w != nil {
+		return len(w.records)
+	}
+	return 0
+}
+
+// Holders returns the nodes to which this node has sent a record. The result must not be changed.
+func (r *Records[V]) Holders(key string) []mesh.NodeID {
+	if e := r.byKey[key]; e != nil {
+		return e.holders
+	}
+	return nil
+}
+
+// Homes is Cluster.Homes among the nodes that keep records, which those of the previous release do not.
+func (r *Records[V]) Homes(key string, n int) []mesh.NodeID {
+	homes := r.cluster.Homes(key, n)
+	if slices.ContainsFunc(homes, r.lacksRecords) {
+		homes = slices.DeleteFunc(r.cluster.Homes(key, len(r.cluster.Live())), r.lacksRecords)
+	}
+	return homes[:min(n, len(homes))]
+}
+
+func (r *Records[V]) lacksRecords(id mesh.NodeID) bool {
+	return id != r.cluster.self && r.cluster.deps.Previous != nil && r.cluster.deps.Previous.Needs(id)
+}
+
 // Put makes v the latest version, and sends it to the other nodes. This node is its writer, or hands the record to the writer that v names.
 func (r *Records[V]) Put(v *V) {
 	head, _ := r.cfg.Head(v)
@@ -134,10 +166,20 @@ func (r *Records[V]) Put(v *V) {
 	r.cfg.Changed(r.cluster.self, v, old)
 }
 
+// Amend replaces the version of a known record on this node alone, without calling Changed. It is for what each holder learns in another way.
+func (r *Records[V]) Amend(v *V) {
+	if head, ok := r.cfg.Head(v); ok && r.byKey[head.Key] != nil {
+		e := r.byKey[head.Key]
+		unsure, incarnation := e.unsure, e.incarnation
+		r.store(r.cluster.self, v, head)
+		e.unsure, e.incarnation = unsure, incarnation
+	}
+}
+
 // Take keeps a version that came in another way, such as an answer, unless a later one is known. Its writer is asked for those that follow.
 func (r *Records[V]) Take(from mesh.NodeID, v *V) {
 	if e := r.take(from, v); e != nil && !e.head.Final {
-		r.feed.Send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
+		r.send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
 	}
 }
 
@@ -176,18 +218,20 @@ func (r *Records[V]) Decider(v *V) mesh.NodeID {
 			return node
 		}
 	}
-	return r.cluster.Home(head.Place)
+	return r.Homes(head.Place, 1)[0]
 }
 
 // Confirm waits until another node has the version that this one has put. It reports whether one has, or the mesh has no other.
 func (r *Records[V]) Confirm(ctx context.Context, key string) bool {
 	r.cfg.Lock.Lock()
-	var holders []mesh.NodeID
-	if e := r.byKey[key]; e != nil {
-		holders = e.holders
-	}
+	holders := r.Holders(key)
 	r.cfg.Lock.Unlock()
 	return len(holders) == 0 || r.feed.Sync(ctx, holders, 1) > 0
+}
+
+// Await waits until some nodes have all versions that this one has sent to them, or are gone.
+func (r *Records[V]) Await(ctx context.Context, nodes []mesh.NodeID) {
+	r.feed.Sync(ctx, nodes, len(nodes))
 }
 
 // Find asks the homes of a place for its records, and returns the latest versions that they and this node know. It does not keep them. It fails if
@@ -195,7 +239,7 @@ func (r *Records[V]) Confirm(ctx context.Context, key string) bool {
 func (r *Records[V]) Find(ctx context.Context, place string) (found []*V, err error) {
 	answered := false
 	var versions []*V
-	for _, result := range r.find.CallAll(ctx, r.cluster.Homes(place, r.cfg.Copies), &pb.Find{Place: place}) {
+	for _, result := range r.find.CallAll(ctx, r.Homes(place, r.cfg.Copies), &pb.Find{Place: place}) {
 		answered, err = answered || result.Err == nil, cmp.Or(err, result.Err)
 		for _, b := range result.Answer.GetRecords() {
 			if v, err := decode[V](b); err == nil {

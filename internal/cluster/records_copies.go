@@ -21,9 +21,9 @@ const (
 func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
 	c := r.cluster
 	others := func(nodes []mesh.NodeID) []mesh.NodeID {
-		return slices.DeleteFunc(nodes, func(id mesh.NodeID) bool { return id == c.self || c.deps.Previous != nil && c.deps.Previous.Needs(id) })
+		return slices.DeleteFunc(nodes, func(id mesh.NodeID) bool { return id == c.self || r.lacksRecords(id) })
 	}
-	nodes := others(c.Homes(e.head.Place, r.cfg.Copies+1))
+	nodes := others(r.Homes(e.head.Place, r.cfg.Copies+1))
 	nodes = append(nodes[:min(len(nodes), r.cfg.Copies)], e.head.Writer)
 	e.followers = slices.DeleteFunc(e.followers, c.Gone)
 	nodes = append(nodes, e.followers...)
@@ -31,7 +31,14 @@ func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
 		nodes = append(nodes, r.cfg.Readers(e.value)...)
 	}
 	slices.Sort(nodes)
-	return others(slices.Compact(nodes))
+	return slices.DeleteFunc(others(slices.Compact(nodes)), func(id mesh.NodeID) bool { return id != e.head.Writer && c.Gone(id) })
+}
+
+// send sends a message to a node that may be of the previous release, which gets none.
+func (r *Records[V]) send(node mesh.NodeID, m *pb.Replica) {
+	if !r.lacksRecords(node) {
+		r.feed.Send(node, m)
+	}
 }
 
 // spread sends a record to the targets that lack it, which all do if its version is new, and releases the holders that are no longer targets.
@@ -63,7 +70,7 @@ func (r *Records[V]) spread(e *record[V], isNew bool) {
 	if e.holders = targets; e.head.Writer != r.cluster.self {
 		e.followers = nil
 		if !e.head.Final {
-			r.feed.Send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
+			r.send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
 		}
 	}
 }
@@ -123,7 +130,7 @@ func (r *Records[V]) receiveVersion(peer mesh.NodeID, v *V) {
 	case e.head.Writer == peer:
 		e.unsure, e.incarnation = false, r.cluster.incarnationOf(peer)
 	case isNew && !e.head.Final && !r.cluster.Gone(e.head.Writer):
-		r.feed.Send(e.head.Writer, &pb.Replica{Follow: head.Key})
+		r.send(e.head.Writer, &pb.Replica{Follow: head.Key})
 	}
 }
 
@@ -152,7 +159,7 @@ func (r *Records[V]) resync(peer mesh.NodeID) {
 		}
 	}
 	if r.feed.used(peer) {
-		r.feed.Send(peer, &pb.Replica{Complete: true})
+		r.send(peer, &pb.Replica{Complete: true})
 	}
 }
 
@@ -178,6 +185,41 @@ func (r *Records[V]) settle(peer mesh.NodeID) {
 	}
 }
 
+// giveBack sends a writer that has restarted the records that nobody has taken over, also if they did not come by its feed.
+func (r *Records[V]) giveBack(c Change) {
+	now := r.cluster.incarnationOf(c.Node)
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	for _, e := range r.of(c.Node) {
+		if c.Live && e.incarnation != now {
+			r.send(c.Node, e.replica())
+		}
+	}
+}
+
+// watchHolders watches the holders of the own records that are not final, so that a copy that fails is replaced as fast as a writer.
+func (r *Records[V]) watchHolders() {
+	holders := map[mesh.NodeID]bool{}
+	if w := r.byWriter[r.cluster.self]; w != nil && w.open > 0 {
+		for e := range w.records {
+			for _, node := range e.holders {
+				holders[node] = holders[node] || !e.head.Final
+			}
+		}
+	}
+	for node, release := range r.watching {
+		if !holders[node] {
+			release()
+			delete(r.watching, node)
+		}
+	}
+	for node, needed := range holders {
+		if needed && r.watching[node] == nil {
+			r.watching[node] = r.cluster.Watch(node)
+		}
+	}
+}
+
 // place moves the copies of the own records to their present homes.
 func (r *Records[V]) place() {
 	if v := r.cluster.view.Load(); v != r.placedFor {
@@ -197,6 +239,7 @@ func (r *Records[V]) tick(now time.Time) {
 	r.cfg.Lock.Lock()
 	defer r.cfg.Lock.Unlock()
 	r.place()
+	r.watchHolders()
 	switch {
 	case len(r.byKey) == 0:
 		r.holdBack = 0
@@ -220,7 +263,7 @@ func (r *Records[V]) tick(now time.Time) {
 			r.cfg.Inherit(e.value)
 		case successor != r.cluster.self && (successor != e.offeredTo || now.Sub(e.offeredAt) >= offerInterval):
 			e.offeredTo, e.offeredAt = successor, now
-			r.feed.Send(successor, e.replica())
+			r.send(successor, e.replica())
 		}
 	}
 }

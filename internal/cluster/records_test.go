@@ -215,3 +215,52 @@ func TestFloodOfRecordsHurtsOnlyItsSender(t *testing.T) {
 		require.Len(t, slices.Collect(n.notes.All()), 101)
 	})
 }
+
+func TestCopyThatFailsIsReplaced(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 6)
+		writer := m.nodes["n0"]
+		writer.write("k", "first")
+		time.Sleep(time.Minute)
+		writer.mu.Lock()
+		holder := writer.notes.Holders("k")[0]
+		writer.mu.Unlock()
+		m.nodes[holder].Kill() // It stays a member.
+		delete(m.nodes, holder)
+		time.Sleep(3 * time.Second)
+		m.requireSettled(t, "k")
+	})
+}
+
+func TestNodesOfThePreviousReleaseAreNoHomesOfRecords(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 3)
+		for i := range 6 {
+			m.AddPrevious(mesh.NodeID(fmt.Sprint("old", i))).Start()
+		}
+		time.Sleep(time.Second)
+		m.nodes["n0"].write("k", "first")
+		time.Sleep(time.Second)
+		m.nodes["n0"].Kill()
+		time.Sleep(3 * time.Second)
+		require.EqualValues(t, 1, m.nodes["n1"].read("k").Epoch)
+		require.Equal(t, m.nodes["n1"].read("k"), m.nodes["n2"].read("k"))
+	})
+}
+
+func TestUpgradedWriterGetsItsRecordsBack(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 2)
+		old := m.AddPrevious("old")
+		old.Start()
+		time.Sleep(time.Second)
+		n := m.nodes["n0"]
+		n.mu.Lock()
+		n.notes.Take("old", &note{cluster.Head{Key: "k", Place: "k", Writer: "old"}, "first"})
+		n.mu.Unlock()
+		old.Kill()
+		m.start("old")
+		time.Sleep(3 * time.Second)
+		require.Equal(t, mesh.NodeID("old"), m.requireSettled(t, "k").Writer)
+	})
+}
