@@ -11,9 +11,12 @@
 // A participant is subscribed to a source if it requested the source or subscribes automatically, if it may subscribe, and if the publisher is not
 // hidden and allows it. No participant receives its own sources. If an identity joins again, the new participant replaces the old one.
 //
+// The work for a listener that joins, changes or leaves does not grow with the other listeners (index.go). In a large room its record is not sent at once,
+// but gathered with those of others (gather.go).
+//
 // # Entry points
 //
-// [New], [Room.Attach], [Room.Upsert], [Room.Remove], [Room.Subscribe], [Room.SetMeta], [Room.RemoteSubscriber], and the queries in view.go.
+// [New], [Room.Attach], [Room.Upsert], [Room.Remove], [Room.Subscribe], [Room.SetMeta], [Room.RemoteSubscriber], [Room.Flush], and the queries in view.go.
 //
 // # Goroutines
 //

@@ -24,11 +24,18 @@ type Options struct {
 // neither side may change them afterwards.
 type Room struct {
 	meta       mesh.Room
-	members    []*member // in order of joining
+	members    memberSet
+	joins uint64 // numbers the members
 	byID       map[mesh.ParticipantID]*member
 	byIdentity map[mesh.Identity]*member
 	publishers map[mesh.SourceID]*member // the publisher of each source
 	subscribed map[mesh.SourceID]bool    // sources that have had a subscriber on any node
+
+	index
+
+	gatherAbove int // participants; 0: nothing is gathered
+	gathered gathered
+	revision uint64 // grows with each announcement
 
 	maxSubscriptions int    // of each local participant; 0: no limit
 	postponements    uint64 // numbers the subscriptions that had to wait
@@ -38,6 +45,7 @@ type Room struct {
 func New(name mesh.RoomName) *Room {
 	return &Room{
 		meta:       mesh.Room{Name: name},
+		index: newIndex(),
 		byID:       make(map[mesh.ParticipantID]*member),
 		byIdentity: make(map[mesh.Identity]*member),
 		publishers: make(map[mesh.SourceID]*member),
@@ -55,13 +63,11 @@ func (r *Room) Attach(p mesh.Participant, opt Options) []Effect {
 	if old := r.byIdentity[p.Identity]; old != nil {
 		out = append(out, r.remove(old, reasonDuplicateIdentity)...)
 	}
-	m := r.add(p)
-	m.local, m.auto = true, opt.AutoSubscribe
 	c := changes{}
-	c.announce(r.others(m), r.announce(m))
-	for _, pub := range r.members {
-		r.reconcile(&c, m, pub)
-	}
+	m := r.add(p, true)
+	m.auto = opt.AutoSubscribe
+	r.announceChange(&c, m, true)
+	r.reconcileSubscriptions(&c, m)
 	r.reconcileSubscribers(&c, m)
 	return append(out, r.finish(&c)...)
 }
@@ -72,7 +78,7 @@ func (r *Room) TakeOver(p mesh.Participant, opt Options) []Effect {
 	if m == nil {
 		return r.Attach(p, opt)
 	}
-	m.local = true
+	r.change(m, m.record, true)
 	return r.Automatic(p.ID, opt.AutoSubscribe)
 }
 
@@ -84,9 +90,7 @@ func (r *Room) Automatic(id mesh.ParticipantID, auto bool) []Effect {
 	}
 	m.auto = auto
 	c := changes{}
-	for _, pub := range r.members {
-		r.reconcile(&c, m, pub)
-	}
+	r.reconcileSubscriptions(&c, m)
 	return r.finish(&c)
 }
 
@@ -100,7 +104,8 @@ func (r *Room) HandOver(id mesh.ParticipantID) []Effect {
 	for _, src := range r.sortedSubscriptions(m) {
 		c.detach(m, src)
 	}
-	m.local, m.auto = false, false
+	r.change(m, m.record, false)
+	m.auto = false
 	m.requests, m.requestOrder = make(map[mesh.SourceID]bool), nil
 	clear(m.denied)
 	clear(m.postponed)
@@ -120,25 +125,21 @@ func (r *Room) Upsert(p mesh.Participant) []Effect {
 	case p.Version <= m.record.Version || p.Identity != m.record.Identity:
 		return nil
 	case clientsUnaffected(m.record, p):
-		m.record = p
+		r.change(m, p, m.local)
 		return nil
 	}
 	c := changes{}
+	listened := Listens(&m.record)
 	gone := r.replaceRecord(m, p)
 	for _, id := range gone {
 		r.dropSource(&c, id)
 	}
-	told := r.announce(m)
 	if m.local {
 		c.announce([]mesh.ParticipantID{p.ID}, &m.record)
 	}
-	c.announce(r.others(m), told)
+	r.announceChange(&c, m, listened)
 	r.reconcileSubscribers(&c, m)
-	if m.local {
-		for _, pub := range r.members {
-			r.reconcile(&c, m, pub)
-		}
-	}
+	r.reconcileSubscriptions(&c, m)
 	return r.finish(&c)
 }
 
@@ -187,20 +188,24 @@ func (r *Room) join(p mesh.Participant) []Effect {
 		}
 		out = r.remove(old, reasonDuplicateIdentity)
 	}
-	m := r.add(p)
+	m := r.add(p, false)
 	c := changes{}
-	c.announce(r.others(m), r.announce(m))
+	r.announceChange(&c, m, true)
 	r.reconcileSubscribers(&c, m)
 	return append(out, r.finish(&c)...)
 }
 
-func (r *Room) add(p mesh.Participant) *member {
+func (r *Room) add(p mesh.Participant, local bool) *member {
+	r.joins++
 	m := &member{
+		number: r.joins,
+		local: local,
 		requests:      make(map[mesh.SourceID]bool),
 		subscriptions: make(map[mesh.SourceID]bool),
 		denied:        make(map[mesh.SourceID]bool),
 	}
-	r.members = append(r.members, m)
+	r.members.set(m, true)
+	r.enter(m)
 	r.byID[p.ID] = m
 	r.byIdentity[p.Identity] = m
 	r.replaceRecord(m, p)
@@ -213,7 +218,8 @@ func (r *Room) remove(m *member, reason int32) []Effect {
 	for _, src := range r.sortedSubscriptions(m) {
 		c.detach(m, src)
 	}
-	r.members = slices.DeleteFunc(r.members, func(o *member) bool { return o == m })
+	r.members.set(m, false)
+	r.leave(m)
 	delete(r.byID, m.record.ID)
 	if r.byIdentity[m.record.Identity] == m {
 		delete(r.byIdentity, m.record.Identity)
@@ -224,9 +230,7 @@ func (r *Room) remove(m *member, reason int32) []Effect {
 			r.dropSource(&c, id)
 		}
 	}
-	if m.announced {
-		c.announce(r.others(m), departed(m.record, reason))
-	}
+	r.announceDeparture(&c, m, reason)
 	return r.finish(&c)
 }
 
@@ -247,13 +251,13 @@ func (r *Room) replaceRecord(m *member, p mesh.Participant) (dropped []mesh.Sour
 	for i := range p.Sources {
 		r.publishers[p.Sources[i].ID] = m
 	}
-	m.record = p
+	r.change(m, p, m.local)
 	return dropped
 }
 
 // dropSource ends all subscriptions to a source that is no longer published.
 func (r *Room) dropSource(c *changes, id mesh.SourceID) {
-	for _, sub := range r.members {
+	for _, sub := range r.locals {
 		if sub.subscriptions[id] {
 			c.detach(sub, id)
 		}

@@ -41,13 +41,26 @@ func (r *Room) RemoteSubscriber(source mesh.SourceID) []Effect {
 
 // reconcileSubscribers updates the subscriptions of all local participants to pub's sources.
 func (r *Room) reconcileSubscribers(c *changes, pub *member) {
-	for _, sub := range r.members {
+	if len(pub.record.Sources) == 0 {
+		return
+	}
+	for _, sub := range r.locals {
+		r.reconcile(c, sub, pub)
+	}
+}
+
+// reconcileSubscriptions updates the subscriptions of a participant to all sources, if it is local.
+func (r *Room) reconcileSubscriptions(c *changes, sub *member) {
+	if !sub.local {
+		return
+	}
+	for _, pub := range r.withSources {
 		r.reconcile(c, sub, pub)
 	}
 }
 
 func (r *Room) reconcile(c *changes, sub, pub *member) {
-	if !sub.local || sub == pub {
+	if sub == pub {
 		return
 	}
 	for i := range pub.record.Sources {
@@ -100,20 +113,6 @@ func (r *Room) recordSubscriber(c *changes, pub *member, id mesh.SourceID) {
 	}
 }
 
-// announce returns the record to send to others after m changed, or nil if there is none for them.
-func (r *Room) announce(m *member) *mesh.Participant {
-	switch show := m.isVisible(); {
-	case show:
-		m.announced = true
-		p := m.record
-		return &p
-	case m.announced: // it became hidden
-		m.announced = false
-		return departed(m.record, 0)
-	}
-	return nil
-}
-
 // changes collects the effects of one operation, in the order of the fields. For the reasons see the package comment.
 type changes struct {
 	detaches      []Effect
@@ -134,8 +133,14 @@ func (c *changes) detach(sub *member, id mesh.SourceID) {
 }
 
 func (c *changes) announce(to []mesh.ParticipantID, p *mesh.Participant) {
-	if len(to) > 0 && p != nil {
-		c.announcements = append(c.announcements, ParticipantsChanged{To: to, Participants: []mesh.Participant{*p}})
+	if p != nil {
+		c.announceAll(to, []mesh.Participant{*p})
+	}
+}
+
+func (c *changes) announceAll(to []mesh.ParticipantID, ps []mesh.Participant) {
+	if len(to) > 0 && len(ps) > 0 {
+		c.announcements = append(c.announcements, ParticipantsChanged{To: to, Participants: ps})
 	}
 }
 
@@ -148,9 +153,9 @@ func (r *Room) finish(c *changes) []Effect {
 }
 
 func (r *Room) others(m *member) []mesh.ParticipantID {
-	var ids []mesh.ParticipantID
-	for _, o := range r.members {
-		if o.local && o != m {
+	ids := make([]mesh.ParticipantID, 0, len(r.locals))
+	for _, o := range r.locals {
+		if o != m {
 			ids = append(ids, o.record.ID)
 		}
 	}

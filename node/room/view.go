@@ -14,8 +14,8 @@ func (r *Room) Meta() mesh.Room { return r.meta }
 // Visible returns the other participants that a participant can see, in order of joining.
 func (r *Room) Visible(subscriber mesh.ParticipantID) []mesh.Participant {
 	var out []mesh.Participant
-	for _, m := range r.members {
-		if m.announced && m.record.ID != subscriber {
+	for _, m := range r.shown {
+		if m.record.ID != subscriber && !m.record.Permission.Hidden { // the others may not have been told yet that it is hidden
 			out = append(out, m.record)
 		}
 	}
@@ -45,29 +45,37 @@ func (r *Room) IsLocal(id mesh.ParticipantID) bool {
 }
 
 // All iterates over all participants in order of joining. The room must not be changed meanwhile.
-func (r *Room) All() iter.Seq[mesh.Participant] {
-	return func(yield func(mesh.Participant) bool) {
-		for _, m := range r.members {
-			if !yield(m.record) {
-				return
-			}
-		}
-	}
+func (r *Room) All() iter.Seq[mesh.Participant] { return r.members.records() }
+
+// Publishers is All for the participants that have sources.
+func (r *Room) Publishers() iter.Seq[mesh.Participant] { return r.withSources.records() }
+
+// DataPublishers is All for the participants that have data tracks.
+func (r *Room) DataPublishers() iter.Seq[mesh.Participant] { return r.withDataTracks.records() }
+
+// Recorders is All for the participants with the permission Recorder.
+func (r *Room) Recorders() iter.Seq[mesh.Participant] { return r.recorders.records() }
+
+// Counts are the numbers of a room that clients get. Hidden participants are in neither.
+type Counts struct {
+	Participants int // without agents and recorders
+	Publishers   int // have published at least once
 }
+
+// Counts returns the present numbers.
+func (r *Room) Counts() Counts { return Counts{r.participants, r.publishing} }
+
+// BackupWanted reports whether a participant needs the second codec of a source.
+func (r *Room) BackupWanted(id mesh.SourceID) bool { return r.backupsWanted[id] > 0 }
+
+// DataNodes iterates over the other nodes with subscribers of a data track.
+func (r *Room) DataNodes(id mesh.DataTrackID) iter.Seq[mesh.NodeID] { return maps.Keys(r.dataWanted[id]) }
 
 // Len returns the number of participants, including hidden ones.
 func (r *Room) Len() int { return len(r.members) }
 
 // RemoteNodes returns the other nodes with participants in the room, sorted.
-func (r *Room) RemoteNodes() []mesh.NodeID {
-	nodes := make(map[mesh.NodeID]bool)
-	for _, m := range r.members {
-		if !m.local {
-			nodes[m.record.Node] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(nodes))
-}
+func (r *Room) RemoteNodes() []mesh.NodeID { return slices.Sorted(maps.Keys(r.remoteNodes)) }
 
 // Publisher returns a source and the participant that publishes it.
 func (r *Room) Publisher(id mesh.SourceID) (mesh.Participant, mesh.Source, bool) {
@@ -91,7 +99,7 @@ func (r *Room) Source(id mesh.SourceID) (mesh.Source, bool) {
 // Wanted returns the sources of other nodes that have subscribers on this node, each with its node.
 func (r *Room) Wanted() map[mesh.SourceID]mesh.NodeID {
 	wanted := make(map[mesh.SourceID]mesh.NodeID)
-	for _, m := range r.members {
+	for _, m := range r.locals {
 		for id := range m.subscriptions {
 			if pub := r.publishers[id]; pub != nil && !pub.local {
 				wanted[id] = pub.record.Node
@@ -104,7 +112,7 @@ func (r *Room) Wanted() map[mesh.SourceID]mesh.NodeID {
 // Subscribers returns the local participants that receive a source, in order of joining.
 func (r *Room) Subscribers(id mesh.SourceID) []mesh.ParticipantID {
 	var ids []mesh.ParticipantID
-	for _, m := range r.members {
+	for _, m := range r.locals {
 		if m.subscriptions[id] {
 			ids = append(ids, m.record.ID)
 		}
