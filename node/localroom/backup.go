@@ -116,36 +116,50 @@ func (s *Session) unpublishBackup(id mesh.SourceID) bool {
 	return true
 }
 
-// reconcileBackups switches clients to the codecs they should receive, and requests the necessary backups from the publishers.
-func (r *Room) reconcileBackups() {
+// reconcileBackups switches clients to the codecs they should receive, and requests the necessary backups from the publishers. changed are
+// the records that were just applied or removed. That of a listener concerns only itself and the publishers.
+func (r *Room) reconcileBackups(changed ...mesh.Participant) {
 	if !r.secondCodecs {
 		return
 	}
-	wanted, there := map[mesh.SourceID]bool{}, map[mesh.SourceID]bool{}
-	for p := range r.state.All() {
-		for _, id := range p.BackupsWanted {
-			wanted[id] = true
-		}
+	var backedUp []mesh.SourceID
+	for p := range r.state.Publishers() {
 		for i := range p.Backups {
-			there[p.Backups[i].Of] = true
+			backedUp = append(backedUp, p.Backups[i].Of)
+		}
+		if s := r.sessions[p.ID]; s != nil && s.endpoint != nil {
+			s.requestBackups()
 		}
 	}
-	for _, s := range r.sessions {
-		if s.endpoint == nil {
-			continue
+	switchCodecs := func(s *Session) {
+		if s == nil || s.endpoint == nil {
+			return
 		}
-		for id := range there {
+		for _, id := range backedUp {
 			r.reconcileCodec(s, id)
 		}
 		for id := range s.backups.received { // the backup may have ended
 			r.reconcileCodec(s, id)
 		}
-		for i := range s.record.Sources {
-			id := s.record.Sources[i].ID
-			if s.record.Sources[i].Backup != "" && wanted[id] != s.backups.requested[id] {
-				s.backups.requested[id] = wanted[id]
-				s.sendSubscribedQualities(id)
-			}
+	}
+	if onlyListeners(changed) {
+		for i := range changed {
+			switchCodecs(r.sessions[changed[i].ID])
+		}
+		return
+	}
+	for _, s := range r.sessions {
+		switchCodecs(s)
+	}
+}
+
+// requestBackups tells a publisher which of its second codecs are needed, if that has changed.
+func (s *Session) requestBackups() {
+	for i := range s.record.Sources {
+		id := s.record.Sources[i].ID
+		if wanted := s.room.state.BackupWanted(id); s.record.Sources[i].Backup != "" && wanted != s.backups.requested[id] {
+			s.backups.requested[id] = wanted
+			s.sendSubscribedQualities(id)
 		}
 	}
 }

@@ -39,25 +39,22 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 		return
 	}
 	var now recordingState
-	for p := range r.state.All() {
-		if !p.Permission.Recorder {
-			continue
-		}
+	for p := range r.state.Recorders() {
 		now.active = true
 		// Only a node's own recorder has a policy: noteRecording removes the attribute from clients that record.
 		if policy := mesh.ConsentPolicy(p.Attributes[mesh.RecordingAttribute]); policy.Strictness() > now.policy.Strictness() {
 			now.policy = policy
 		}
 	}
-	r.wakeRecorders()
+	r.wakeRecordersFor(changed)
 	if now == r.recording {
 		return
 	}
 	r.recording = now
-	meta, counts := r.state.Meta(), r.counts()
+	update := signal.BroadcastRoomUpdate(r.state.Meta(), r.counts())
 	for _, s := range r.sessions {
 		if s.conn != nil {
-			s.conn.SendRoomUpdate(meta, counts)
+			s.conn.Send(update)
 		}
 	}
 	for _, s := range r.sessions {

@@ -169,6 +169,7 @@ func (r *Room) deliver(m mesh.DataMessage) (behind []*reader) {
 	if m.Sender == "" && r.pastData.nonces.repeated(signal.DataNonce(m.Payload)) {
 		return nil
 	}
+	r.apply(r.state.Introduce(m.Sender)) // clients look up the sender of a message
 	now := time.Now()
 	send := func(s *Session) {
 		if s.messages.held != nil && m.Reliable && s.record.ID != m.Sender {

@@ -233,7 +233,7 @@ func (s *Session) sendDataHandles() {
 
 // ---- the room
 
-// dataIndex contains the data tracks and their subscribers, from the records of the room's participants.
+// dataIndex contains the data tracks, from the records of the room's participants.
 type dataIndex struct {
 	tracks map[mesh.DataTrackID]publishedData
 	nodes  map[mesh.DataTrackID]map[mesh.NodeID]bool // other nodes with subscribers
@@ -250,31 +250,34 @@ func (r *Room) data() *dataIndex {
 		return r.dataIndex
 	}
 	x := &dataIndex{map[mesh.DataTrackID]publishedData{}, map[mesh.DataTrackID]map[mesh.NodeID]bool{}}
-	for p := range r.state.All() {
+	for p := range r.state.DataPublishers() {
 		for _, t := range p.DataTracks {
-			x.tracks[t.ID] = publishedData{p, t}
-		}
-		for _, id := range p.DataWanted {
-			if p.Node == r.rooms.cfg.Node {
-				break
+			x.tracks[t.ID], x.nodes[t.ID] = publishedData{p, t}, map[mesh.NodeID]bool{}
+			for node := range r.state.DataNodes(t.ID) {
+				x.nodes[t.ID][node] = true
 			}
-			if x.nodes[id] == nil {
-				x.nodes[id] = map[mesh.NodeID]bool{}
-			}
-			x.nodes[id][p.Node] = true
 		}
 	}
 	r.dataIndex = x
 	return x
 }
 
-// reconcileData updates the data tracks that each client receives, and informs the clients whose set changed.
+// reconcileData updates the data tracks that each client receives, if one has begun or ended.
 func (r *Room) reconcileData() {
 	tracks := r.data().tracks
+	if maps.EqualFunc(tracks, r.dataTracks, func(a, b publishedData) bool { return a.publisher.ID == b.publisher.ID }) {
+		return
+	}
+	r.dataTracks = tracks
 	for _, s := range r.sessions {
-		if s.reconcileData(tracks) {
-			s.announceDataTracks()
-		}
+		s.updateData()
+	}
+}
+
+// updateData updates the data tracks that the client receives, and informs it if the set changed.
+func (s *Session) updateData() {
+	if s.reconcileData(s.room.data().tracks) {
+		s.announceDataTracks()
 	}
 }
 

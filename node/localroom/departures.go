@@ -1,7 +1,6 @@
 package localroom
 
 import (
-	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -30,7 +29,10 @@ func (d *departures) add(told []mesh.Participant, now time.Time) {
 }
 
 func (d *departures) expire(now time.Time) {
-	*d = slices.DeleteFunc(*d, func(x departure) bool { return now.Sub(x.at) > departureMemory })
+	for len(*d) > 0 && now.Sub((*d)[0].at) > departureMemory {
+		(*d)[0] = departure{}
+		*d = (*d)[1:]
+	}
 }
 
 // missed returns the records to send to a client that resumed. It omits participants who have returned, because clients know participants

@@ -9,6 +9,12 @@
 //     rooms in a mesh of a hundred nodes cause about 7,000 small messages a second in total.
 //   - A session without signalling is kept for 15 s. Another node takes the participant over if its client resumes there (takeover.go).
 //
+// # Audiences
+//
+//   - The work for a listener that joins, changes or leaves does not depend on the size of its room. A message for many clients is encoded
+//     once (signal.Broadcast). A large room also sends fewer of them: see audience.go.
+//   - Every client gets the record of every visible participant, as the SDKs expect. Those bytes grow with the square of a visible audience.
+//
 // # Data
 //
 //   - One stream between two nodes carries all rooms. Reliable data may fill half of its queue, and a single room no more than the

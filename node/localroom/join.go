@@ -224,18 +224,19 @@ func (s *Session) welcome(record mesh.Participant) {
 	r, own, servers := s.room, record, s.iceServers()
 	own.Sources = nil
 	own.State = mesh.StateJoining // the state that clients expect in their JoinResponse
-	s.conn.SendJoin(signal.JoinResponse{
+	join := signal.JoinResponse{
 		Room:              r.state.Meta(),
 		Counts:            r.counts(),
 		Participant:       own,
-		Others:            r.state.Visible(record.ID),
 		SubscriberPrimary: !s.req.SinglePC && record.Permission.CanSubscribe,
 		FastPublish:       record.Permission.CanPublish,
 		SIFTrailer:        r.sifTrailer,
 		ICEServers:        servers,
 		ForceRelay:        s.forcesRelay(servers),
-	})
-	r.qualities = map[mesh.ParticipantID]mesh.Quality{} // so that the new client gets all qualities
+	}
+	r.listOthers(&join)
+	s.conn.SendJoin(join)
+	r.unrated[record.ID] = true
 	s.refreshToken()
 	r.sendCurrentSpeakers(s.conn, nil)
 }
@@ -253,7 +254,7 @@ func (s *Session) setEndpoint(endpoint *sfm.Endpoint) {
 	}
 	s.endpoint, s.messages.reader = endpoint, &reader{backlog: endpoint.DataBehind}
 	s.joinTrace.reach(joinNegotiating)
-	s.room.reconcileData()
+	s.updateData()
 	early := s.onReady
 	s.onReady = nil
 	for _, f := range early {
@@ -334,7 +335,7 @@ func (s *Session) sendResumed(c *signal.Conn) {
 	if len(s.paused) > 0 {
 		c.SendStreamState(slices.Collect(maps.Values(s.paused)))
 	}
-	s.room.qualities = map[mesh.ParticipantID]mesh.Quality{} // the client may have missed some
+	s.room.unrated[s.record.ID] = true // the client may have missed some
 	s.room.sendCurrentSpeakers(c, present)
 	if len(s.dataTracks.subscriptions) > 0 {
 		s.sendDataHandles()

@@ -14,7 +14,7 @@ func (s *Session) applyChange(c directory.Change) {
 		s.setPermission(*c.Permission)
 	}
 	s.room.publish(s)
-	s.room.reconcileData()
+	s.updateData()
 	if s.conn != nil {
 		s.refreshToken()
 	}

@@ -162,10 +162,12 @@ func compareVideo(source *mesh.Source, received []receivedEncoding, wanted rtpst
 	return p, min(max(rate, 0.95*recentRate), 30)
 }
 
-// A room's clients are rated a few at a time, because collecting all statistics at once would delay media.
+// A room's clients are rated a few at a time, because collecting all statistics at once would delay media. A batch has ratingBatch
+// clients, or as many more as end the round within the interval.
 const (
-	ratingBatch = 8
-	ratingPause = 10 * time.Millisecond
+	ratingBatch   = 8
+	ratingBatches = int(qualityInterval * 4 / 5 / ratingPause)
+	ratingPause   = 10 * time.Millisecond
 )
 
 // rateConnections rates the connection of every participant on this node. It collects the statistics outside the room's goroutine, because
@@ -186,7 +188,7 @@ func (r *Room) rateConnections() {
 		}
 	}
 	r.rooms.wg.Go(func() {
-		for some := range slices.Chunk(all, ratingBatch) {
+		for some := range slices.Chunk(all, max(ratingBatch, len(all)/ratingBatches+1)) {
 			stats, now := make([]sfm.EndpointStats, len(some)), time.Now()
 			for i, s := range some {
 				stats[i] = s.endpoint.Stats()
@@ -238,27 +240,47 @@ func (r *Room) demandOf(id mesh.SourceID) rtpstream.EncodingSet {
 	return 0
 }
 
-// sendConnectionQualities sends the clients all connection qualities that changed since the last call.
+// sendConnectionQualities sends the clients the connection qualities that changed since the last call, and all of them to those that joined
+// or resumed since. In a large room the quality of a participant without sources goes only to itself, as in every room of LiveKit's server.
 func (r *Room) sendConnectionQualities() {
-	var changed []signal.ConnectionQuality
-	for p := range r.state.All() {
-		if p.Permission.Hidden || p.Quality == (mesh.Quality{}) || r.qualities[p.ID] == p.Quality {
+	var all, changed []signal.ConnectionQuality
+	told, large := r.qualities, r.state.Large()
+	if large != r.audience.ratedLarge { // told has listeners that only some clients know of
+		r.audience.ratedLarge, told = large, nil
+	}
+	r.qualities = make(map[mesh.ParticipantID]mesh.Quality, len(told))
+	rate := func(p *mesh.Participant) (q signal.ConnectionQuality, known bool) {
+		if known = !p.Permission.Hidden && p.Quality != (mesh.Quality{}); known {
+			r.qualities[p.ID] = p.Quality
+		}
+		return signal.ConnectionQuality{Participant: p.ID, Level: signal.ConnectionLevel(p.Quality.Level), Score: p.Quality.Score}, known
+	}
+	shown := r.state.All()
+	if large {
+		shown = r.state.Publishers()
+	}
+	for p := range shown {
+		if q, known := rate(&p); known {
+			if all = append(all, q); told[p.ID] != p.Quality {
+				changed = append(changed, q)
+			}
+		}
+	}
+	allMessage, changedMessage := signal.BroadcastConnectionQuality(all), signal.BroadcastConnectionQuality(changed)
+	for id, s := range r.sessions {
+		if s.conn == nil {
 			continue
 		}
-		r.qualities[p.ID] = p.Quality
-		changed = append(changed, signal.ConnectionQuality{Participant: p.ID, Level: signal.ConnectionLevel(p.Quality.Level), Score: p.Quality.Score})
-	}
-	for id := range r.qualities {
-		if _, here := r.state.Participant(id); !here {
-			delete(r.qualities, id)
+		if r.unrated[id] && len(all) > 0 {
+			s.conn.Send(allMessage)
+		} else if len(changed) > 0 {
+			s.conn.Send(changedMessage)
+		}
+		if large && len(s.record.Sources) == 0 {
+			if q, known := rate(&s.record); known && (r.unrated[id] || told[id] != s.record.Quality) {
+				s.conn.SendConnectionQuality([]signal.ConnectionQuality{q})
+			}
 		}
 	}
-	if len(changed) == 0 {
-		return
-	}
-	for _, s := range r.sessions {
-		if s.conn != nil {
-			s.conn.SendConnectionQuality(changed)
-		}
-	}
+	clear(r.unrated)
 }

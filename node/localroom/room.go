@@ -38,23 +38,27 @@ type Room struct {
 	sifTrailer []byte
 
 	qualities map[mesh.ParticipantID]mesh.Quality // The clients were last sent these.
+	unrated   map[mesh.ParticipantID]bool         // These clients have joined or resumed since, and get all qualities.
 	ratedAt   time.Time                           // The latest rating of the connections was due then.
 	rating    bool                                // A rating that rateConnections began is still in progress.
 
 	speakers       room.Speakers
+	speakerNews    speakerNews
 	micActivity    map[mesh.SourceID]micActivity
 	reportedLevels map[mesh.SourceID]reportedLevel // of microphones on other nodes
 	rankPending    atomic.Bool                     // a microphone became loud since the speakers were last ranked
 
+	audience   audience
 	departures departures
 	recording  recordingState
 	recorders  []*Recorder // of this node
 
 	secondCodecs bool // a participant has needed or published a second codec
 
-	rankedAt  time.Time
-	dataIndex *dataIndex // nil after a record changed
-	pastData  pastData
+	rankedAt   time.Time
+	dataIndex  *dataIndex                         // nil after a record changed
+	dataTracks map[mesh.DataTrackID]publishedData // as of the latest reconcileData
+	pastData   pastData
 }
 
 // remoteMedia is a source of another node, kept while a client on this node is subscribed to it.
@@ -78,12 +82,14 @@ func newRoom(ctx context.Context, g *Registry, name mesh.RoomName, meta mesh.Roo
 		throttled:      map[mesh.NodeID]bool{},
 		sifTrailer:     randomBytes(16),
 		qualities:      map[mesh.ParticipantID]mesh.Quality{},
+		unrated:        map[mesh.ParticipantID]bool{},
 		ratedAt:        time.Now(),
 		speakers:       room.Speakers{Places: g.cfg.Speakers},
 		micActivity:    map[mesh.SourceID]micActivity{},
 		reportedLevels: map[mesh.SourceID]reportedLevel{},
 	}
 	r.state.LimitSubscriptions(g.cfg.Subscriptions)
+	r.state.GatherAbove(largeAbove)
 	var known mesh.Room
 	if mustExist {
 		r.handle, known = g.deps.Directory.OpenExisting(ctx, name)
@@ -137,7 +143,7 @@ func (r *Room) updateRemote(changed []mesh.Participant) {
 		r.secondCodecs = r.secondCodecs || len(p.Backups)+len(p.BackupsWanted) > 0
 	}
 	r.reconcileData()
-	r.reconcileBackups()
+	r.reconcileBackups(changed...)
 	r.reconcileRecording(changed...)
 	r.keepLinks()
 }
@@ -181,7 +187,7 @@ func (r *Room) publish(s *Session) {
 	r.handle.Put(record)
 	r.rooms.forwards.update(record)
 	r.secondCodecs = r.secondCodecs || len(record.Backups)+len(record.BackupsWanted) > 0
-	r.reconcileBackups()
+	r.reconcileBackups(record)
 	r.reconcileRecording(record)
 }
 
@@ -192,9 +198,7 @@ func (r *Room) apply(effects []room.Effect) {
 		case room.ParticipantsChanged:
 			r.departures.add(e.Participants, time.Now())
 			r.sendSpeakers(r.speakers.Leave(e.Participants)) // before the update below: a client ignores speakers it no longer knows
-			for _, to := range e.To {
-				r.sendTo(to, func(c *signal.Conn) { c.SendUpdate(e.Participants) })
-			}
+			r.broadcast(e.To, signal.BroadcastUpdate(e.Participants))
 		case room.Attach:
 			r.whenReady(e.Subscriber, func(s *Session) { r.attachMedia(s, e.Publisher, e.Source) })
 		case room.Detach:
@@ -208,11 +212,10 @@ func (r *Room) apply(effects []room.Effect) {
 		case room.FirstSubscriber:
 			r.sendTo(e.Publisher, func(c *signal.Conn) { c.SendTrackSubscribed(e.Source) })
 		case room.RoomChanged:
-			for _, to := range e.To {
-				r.sendTo(to, func(c *signal.Conn) { c.SendRoomUpdate(e.Room, r.counts()) })
-			}
+			r.broadcast(e.To, signal.BroadcastRoomUpdate(e.Room, r.counts()))
 		}
 	}
+	r.scheduleFlush()
 }
 
 // whenReady calls f with a participant's session as soon as its endpoint exists.
@@ -323,19 +326,8 @@ func (r *Room) releaseMedia(id mesh.SourceID) {
 
 // counts returns the room's counts for clients. They match directory.RoomFigures, which the server API returns.
 func (r *Room) counts() signal.RoomCounts {
-	c := signal.RoomCounts{Recording: r.recording.active}
-	for p := range r.state.All() {
-		if p.Permission.Hidden {
-			continue
-		}
-		if !p.Helper() {
-			c.Participants++
-		}
-		if p.Publisher {
-			c.Publishers++
-		}
-	}
-	return c
+	c := r.state.Counts()
+	return signal.RoomCounts{Participants: uint32(c.Participants), Publishers: uint32(c.Publishers), Recording: r.recording.active} // #nosec G115 -- counts
 }
 
 func (r *Room) identityOf(id mesh.ParticipantID) (mesh.Identity, bool) {
@@ -372,8 +364,8 @@ func (r *Room) leave(s *Session, reason int32) {
 	}
 	r.dataIndex = nil
 	r.reconcileData()
-	r.reconcileBackups()
-	r.reconcileRecording()
+	r.reconcileBackups(s.record)
+	r.reconcileRecording(s.record)
 	r.keepLinks()
 	r.rooms.release(r)
 }
@@ -410,6 +402,9 @@ func (r *Room) shutdown() {
 		delete(r.remotes, id)
 		r.rooms.deps.Upstreams.Unwatch(m.key)
 	}
+	if r.audience.flush != nil {
+		r.audience.flush.Stop()
+	}
 	r.handle.Close()
 	r.close()
 }
@@ -417,6 +412,10 @@ func (r *Room) shutdown() {
 // tick does periodic work: it ends sessions whose client did not return, refreshes tokens and rates connections.
 func (r *Room) tick(now time.Time) {
 	r.departures.expire(now)
+	if r.audience.recordersDue {
+		r.audience.recordersDue = false
+		r.wakeRecorders()
+	}
 	for _, s := range r.sessions {
 		if s.tick(now); !s.ended {
 			s.tickConsent(now)

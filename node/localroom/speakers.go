@@ -1,6 +1,8 @@
 package localroom
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +23,7 @@ import (
 const (
 	speakerInterval = 300 * time.Millisecond // between two rankings of a room's microphones
 	minRankInterval = 40 * time.Millisecond  // minimum time between two rankings, for microphones that become loud
+	maxLevelDelay   = time.Second            // for the level of a speaker in a large room
 	silentAfter     = 450 * time.Millisecond // after its last packet a microphone counts as silent; Opus with DTX sends one every 400 ms
 )
 
@@ -34,6 +37,35 @@ type micActivity struct {
 type reportedLevel struct {
 	loudness uint8
 	at       time.Time
+}
+
+// speakerNews is what the clients know of the speakers, and what they are still to be told.
+type speakerNews struct {
+	speaking map[mesh.ParticipantID]bool
+	pending  map[mesh.ParticipantID]room.Speaker
+	sentAt   time.Time
+}
+
+// next takes the speakers that changed, and returns those to send now. Levels alone wait until interval has passed since the last message.
+// A participant who begins or ceases to speak does not.
+func (n *speakerNews) next(changed []room.Speaker, now time.Time, interval time.Duration) []room.Speaker {
+	if n.pending == nil {
+		n.speaking, n.pending = map[mesh.ParticipantID]bool{}, map[mesh.ParticipantID]room.Speaker{}
+	}
+	due := now.Sub(n.sentAt) >= interval
+	for _, s := range changed {
+		n.pending[s.Participant] = s
+		due = due || s.Active != n.speaking[s.Participant]
+		if n.speaking[s.Participant] = true; !s.Active {
+			delete(n.speaking, s.Participant)
+		}
+	}
+	if !due || len(n.pending) == 0 {
+		return nil
+	}
+	defer clear(n.pending)
+	n.sentAt = now
+	return slices.SortedFunc(maps.Values(n.pending), func(a, b room.Speaker) int { return cmp.Compare(a.Participant, b.Participant) })
 }
 
 // rankSoon schedules an early ranking, because a participant begins to speak. Any goroutine may call it.
@@ -59,7 +91,7 @@ func (r *Room) rankSpeakers(now time.Time) {
 	var voices []mesh.Voice
 	own := map[mesh.SourceID]*rtpstream.Source{}
 	microphones := 0
-	for p := range r.state.All() {
+	for p := range r.state.Publishers() {
 		if p.Permission.Hidden {
 			continue
 		}
@@ -163,20 +195,26 @@ func (r *Room) loudness(id mesh.SourceID, media *rtpstream.Source, now time.Time
 
 // sendSpeakers sends all clients the participants whose speaking state or level changed.
 func (r *Room) sendSpeakers(changed []room.Speaker) {
-	if len(changed) == 0 {
+	if len(changed) > 0 {
+		r.wakeRecorders()
+	}
+	var interval time.Duration
+	if r.state.Large() {
+		interval = min(r.gatherInterval(), maxLevelDelay)
+	}
+	if changed = r.speakerNews.next(changed, time.Now(), interval); len(changed) == 0 {
 		return
 	}
-	r.wakeRecorders()
 	active := map[mesh.ParticipantID]bool{}
 	for _, s := range changed {
 		active[s.Participant] = s.Active
 	}
-	speakers := speakersOf(changed)
+	speakers := signal.BroadcastSpeakers(speakersOf(changed))
 	for _, s := range r.sessions {
 		if s.conn != nil {
-			s.conn.SendSpeakers(speakers)
+			s.conn.Send(speakers)
 		}
-		if s.endpoint != nil {
+		if s.endpoint != nil && len(s.media) > 0 {
 			s.endpoint.SetSpeakers(active)
 		}
 	}

@@ -15,7 +15,7 @@ const (
 // member is a participant and, if it is connected to this node, its subscriptions.
 type member struct {
 	record        mesh.Participant
-	number uint64 // counts the joins of the room
+	number        uint64 // counts the joins of the room
 	local         bool
 	auto          bool
 	announced     bool                   // others have received its record

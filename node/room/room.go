@@ -25,7 +25,7 @@ type Options struct {
 type Room struct {
 	meta       mesh.Room
 	members    memberSet
-	joins uint64 // numbers the members
+	joins      uint64 // numbers the members
 	byID       map[mesh.ParticipantID]*member
 	byIdentity map[mesh.Identity]*member
 	publishers map[mesh.SourceID]*member // the publisher of each source
@@ -34,8 +34,8 @@ type Room struct {
 	index
 
 	gatherAbove int // participants; 0: nothing is gathered
-	gathered gathered
-	revision uint64 // grows with each announcement
+	gathered    gathered
+	revision    uint64 // grows with each announcement
 
 	maxSubscriptions int    // of each local participant; 0: no limit
 	postponements    uint64 // numbers the subscriptions that had to wait
@@ -45,7 +45,7 @@ type Room struct {
 func New(name mesh.RoomName) *Room {
 	return &Room{
 		meta:       mesh.Room{Name: name},
-		index: newIndex(),
+		index:      newIndex(),
 		byID:       make(map[mesh.ParticipantID]*member),
 		byIdentity: make(map[mesh.Identity]*member),
 		publishers: make(map[mesh.SourceID]*member),
@@ -198,8 +198,8 @@ func (r *Room) join(p mesh.Participant) []Effect {
 func (r *Room) add(p mesh.Participant, local bool) *member {
 	r.joins++
 	m := &member{
-		number: r.joins,
-		local: local,
+		number:        r.joins,
+		local:         local,
 		requests:      make(map[mesh.SourceID]bool),
 		subscriptions: make(map[mesh.SourceID]bool),
 		denied:        make(map[mesh.SourceID]bool),

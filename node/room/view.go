@@ -69,7 +69,9 @@ func (r *Room) Counts() Counts { return Counts{r.participants, r.publishing} }
 func (r *Room) BackupWanted(id mesh.SourceID) bool { return r.backupsWanted[id] > 0 }
 
 // DataNodes iterates over the other nodes with subscribers of a data track.
-func (r *Room) DataNodes(id mesh.DataTrackID) iter.Seq[mesh.NodeID] { return maps.Keys(r.dataWanted[id]) }
+func (r *Room) DataNodes(id mesh.DataTrackID) iter.Seq[mesh.NodeID] {
+	return maps.Keys(r.dataWanted[id])
+}
 
 // Len returns the number of participants, including hidden ones.
 func (r *Room) Len() int { return len(r.members) }

@@ -69,8 +69,9 @@ type Conn struct {
 }
 
 type outgoing struct {
-	msg  *livekit.SignalResponse
-	size int
+	msg    *livekit.SignalResponse
+	shared *sharedMessage // nil if no other client gets the message or a part of it
+	size   int
 }
 
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
@@ -142,16 +143,19 @@ func (c *Conn) wait() error {
 	return c.cause
 }
 
-// send queues a message. If the queue is full, the connection is ended.
 func (c *Conn) send(msg *livekit.SignalResponse) {
-	size := proto.Size(msg)
+	c.enqueue(outgoing{msg: msg, size: proto.Size(msg)})
+}
+
+// enqueue queues a message. If the queue is full, the connection is ended.
+func (c *Conn) enqueue(o outgoing) {
 	c.mu.Lock()
 	if c.closing {
 		c.mu.Unlock()
 		return
 	}
 	waiting := len(c.queue) - c.head
-	if waiting >= c.cfg.QueueMessages || (waiting > 0 && c.queued+size > c.cfg.QueueBytes) {
+	if waiting >= c.cfg.QueueMessages || (waiting > 0 && c.queued+o.size > c.cfg.QueueBytes) {
 		c.mu.Unlock()
 		c.abortSlow(closeQueue, nil)
 		return
@@ -161,8 +165,8 @@ func (c *Conn) send(msg *livekit.SignalResponse) {
 		clear(c.queue[n:])
 		c.queue, c.head = c.queue[:n], 0
 	}
-	c.queue = append(c.queue, outgoing{msg, size})
-	c.queued += size
+	c.queue = append(c.queue, o)
+	c.queued += o.size
 	c.mu.Unlock()
 	c.wakeWriter()
 }
@@ -175,18 +179,18 @@ func (c *Conn) wakeWriter() {
 }
 
 // next returns the next message to write, and whether another one follows. If there is none, it reports whether to close the connection.
-func (c *Conn) next() (msg *livekit.SignalResponse, more, closing bool) {
+func (c *Conn) next() (o outgoing, more, closing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.head == len(c.queue) {
 		c.queue, c.head = c.queue[:0], 0
-		return nil, false, c.closing
+		return o, false, c.closing
 	}
-	o := c.queue[c.head]
+	o = c.queue[c.head]
 	c.queue[c.head] = outgoing{}
 	c.head++
 	c.queued -= o.size
-	return o.msg, c.head < len(c.queue), false
+	return o, c.head < len(c.queue), false
 }
 
 // writeLoop writes the queued messages, and unsolicited pongs while there are none. If nothing is received from the client any more, the
@@ -201,7 +205,7 @@ func (c *Conn) writeLoop() {
 		case <-c.wake:
 		case <-idle.C:
 			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.pingInterval+c.cfg.ClientPingTimeout-c.cfg.ClientPingInterval {
-				if err := c.writeMessage(&livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}}, false); err != nil {
+				if err := c.writeMessage(outgoing{msg: &livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}}}, false); err != nil {
 					c.writeFailed(err)
 					return
 				}
@@ -212,7 +216,7 @@ func (c *Conn) writeLoop() {
 			return
 		}
 		for c.ctx.Err() == nil {
-			msg, more, closing := c.next()
+			o, more, closing := c.next()
 			if closing {
 				c.mu.Lock()
 				code, reason := c.code, c.reason
@@ -220,10 +224,10 @@ func (c *Conn) writeLoop() {
 				_ = c.ws.Close(websocket.StatusCode(code), reason) // a missing answer to the close does not matter
 				return
 			}
-			if msg == nil {
+			if o.msg == nil {
 				break
 			}
-			if err := c.writeMessage(msg, more); err != nil {
+			if err := c.writeMessage(o, more); err != nil {
 				c.writeFailed(err)
 				return
 			}
@@ -244,25 +248,41 @@ func (c *Conn) writeFailed(err error) {
 }
 
 // writeMessage writes a message within Config.WriteTimeout. With more, it may wait in the socket for the next one.
-func (c *Conn) writeMessage(msg *livekit.SignalResponse, more bool) error {
-	kind, typ, marshal := kindOf(msg.ProtoReflect(), responseOneof), websocket.MessageBinary, proto.Marshal
-	if c.text.Load() {
-		typ, marshal = websocket.MessageText, protojson.Marshal
-	}
-	b, err := marshal(msg)
-	if err != nil {
-		return err
-	}
+func (c *Conn) writeMessage(o outgoing, more bool) error {
 	c.raw.more.Store(more)
-	_ = c.raw.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout))   // fails only on a closed socket, as the write will
-	if err := c.ws.Write(context.Background(), typ, b); err != nil { // see readFrame
+	_ = c.raw.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)) // fails only on a closed socket, as the write will
+	if err := c.encodeAndWrite(o); err != nil {
 		return err
 	}
 	if !more {
 		_ = c.raw.SetWriteDeadline(time.Time{}) // the library's control frames have their own timeouts
 	}
-	c.m.out[kind].Inc()
+	c.m.out[kindOf(o.msg.ProtoReflect(), responseOneof)].Inc()
 	return nil
+}
+
+func (c *Conn) encodeAndWrite(o outgoing) (err error) {
+	var b []byte
+	typ := websocket.MessageBinary
+	switch {
+	case c.text.Load():
+		typ = websocket.MessageText
+		b, err = protojson.Marshal(o.whole())
+	case o.shared == nil:
+		b, err = proto.Marshal(o.msg)
+	case o.size < compressFrom && o.shared.others == nil:
+		b, err = o.shared.bytes()
+	default:
+		frame, err := o.frame(c.raw.compresses)
+		if err != nil {
+			return err
+		}
+		return c.raw.writeFrame(frame)
+	}
+	if err != nil {
+		return err
+	}
+	return c.ws.Write(context.Background(), typ, b) // see readFrame
 }
 
 // keepalive sends WebSocket pings to a client that is silent, and closes the socket when the connection is given up.

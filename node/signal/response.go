@@ -62,6 +62,7 @@ type JoinResponse struct {
 	Counts            RoomCounts
 	Participant       mesh.Participant
 	Others            []mesh.Participant // the visible participants except this one
+	Roster            *Roster            // takes the place of Others, unless it is nil
 	SubscriberPrimary bool               // the client connects its subscriber's peer connection first; needs two peer connections and CanSubscribe
 	FastPublish       bool               // the client may negotiate before it publishes its first source
 	ICEServers        []ICEServer

@@ -16,6 +16,13 @@ type regionScreen struct {
 	withheld map[mesh.ParticipantID]mesh.Participant // guarded by mu; those in the room that were sent without their region
 }
 
+// active reports whether the client rings.
+func (s *regionScreen) active() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ringing != ""
+}
+
 // pass returns what the client is sent of some records. It does not change them.
 func (s *regionScreen) pass(ps []mesh.Participant) []mesh.Participant {
 	s.mu.Lock()

@@ -17,7 +17,15 @@ const maxUpdateBytes = 128 << 10
 func (c *Conn) SendJoin(r JoinResponse) {
 	info := c.cfg.serverInfo()
 	c.regions.pass([]mesh.Participant{r.Participant}) // notes whether it rings
-	c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_Join{Join: &livekit.JoinResponse{
+	var roster *sharedMessage
+	if r.Roster != nil {
+		if c.regions.active() {
+			r.Others = r.Roster.records
+		} else {
+			r.Others, roster = nil, r.Roster.message()
+		}
+	}
+	msg := &livekit.SignalResponse{Message: &livekit.SignalResponse_Join{Join: &livekit.JoinResponse{
 		Room:                 c.cfg.room(&r.Room, r.Counts),
 		Participant:          participantInfo(&r.Participant),
 		OtherParticipants:    participantInfos(c.regions.pass(r.Others)),
@@ -32,7 +40,12 @@ func (c *Conn) SendJoin(r JoinResponse) {
 		SifTrailer:           r.SIFTrailer,
 		EnabledPublishCodecs: c.cfg.codecs(),
 		FastPublish:          r.FastPublish,
-	}}})
+	}}}
+	o := outgoing{msg: msg, shared: roster, size: proto.Size(msg)}
+	if roster != nil {
+		o.size += roster.size
+	}
+	c.enqueue(o)
 }
 
 // SendReconnect sends the ReconnectResponse. It must be the first message to a client that resumed; an update with all participants follows.
@@ -45,12 +58,17 @@ func (c *Conn) SendReconnect(r ReconnectResponse) {
 
 // SendUpdate sends changed records of participants, which may include the client's own. Long lists are split over several messages.
 func (c *Conn) SendUpdate(ps []mesh.Participant) {
-	ps = c.regions.pass(ps)
+	for _, msg := range updates(c.regions.pass(ps)) {
+		c.send(msg)
+	}
+}
+
+func updates(ps []mesh.Participant) (out []*livekit.SignalResponse) {
 	var batch []*livekit.ParticipantInfo
 	size := 0
 	flush := func() {
 		if len(batch) > 0 {
-			c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_Update{Update: &livekit.ParticipantUpdate{Participants: batch}}})
+			out = append(out, &livekit.SignalResponse{Message: &livekit.SignalResponse_Update{Update: &livekit.ParticipantUpdate{Participants: batch}}})
 		}
 		batch, size = nil, 0
 	}
@@ -63,6 +81,7 @@ func (c *Conn) SendUpdate(ps []mesh.Participant) {
 		batch, size = append(batch, info), size+n
 	}
 	flush()
+	return out
 }
 
 // SendOffer sends an offer of the subscriber's peer connection.
@@ -101,26 +120,34 @@ func (c *Conn) SendMute(id mesh.SourceID, muted bool) {
 }
 
 // SendRoomUpdate sends the changed record of the room.
-func (c *Conn) SendRoomUpdate(r mesh.Room, counts RoomCounts) {
-	c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_RoomUpdate{RoomUpdate: &livekit.RoomUpdate{Room: c.cfg.room(&r, counts)}}})
+func (c *Conn) SendRoomUpdate(r mesh.Room, counts RoomCounts) { c.send(c.cfg.roomUpdate(&r, counts)) }
+
+func (c *Config) roomUpdate(r *mesh.Room, counts RoomCounts) *livekit.SignalResponse {
+	return &livekit.SignalResponse{Message: &livekit.SignalResponse_RoomUpdate{RoomUpdate: &livekit.RoomUpdate{Room: c.room(r, counts)}}}
 }
 
 // SendSpeakers sends the participants whose speaking state changed since the last call.
-func (c *Conn) SendSpeakers(speakers []Speaker) {
+func (c *Conn) SendSpeakers(speakers []Speaker) { c.send(speakersChanged(speakers)) }
+
+func speakersChanged(speakers []Speaker) *livekit.SignalResponse {
 	out := make([]*livekit.SpeakerInfo, len(speakers))
 	for i, s := range speakers {
 		out[i] = &livekit.SpeakerInfo{Sid: string(s.Participant), Level: s.Level, Active: s.Active}
 	}
-	c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_SpeakersChanged{SpeakersChanged: &livekit.SpeakersChanged{Speakers: out}}})
+	return &livekit.SignalResponse{Message: &livekit.SignalResponse_SpeakersChanged{SpeakersChanged: &livekit.SpeakersChanged{Speakers: out}}}
 }
 
 // SendConnectionQuality sends connection qualities that changed, which may include the client's own.
 func (c *Conn) SendConnectionQuality(updates []ConnectionQuality) {
+	c.send(connectionQualities(updates))
+}
+
+func connectionQualities(updates []ConnectionQuality) *livekit.SignalResponse {
 	out := make([]*livekit.ConnectionQualityInfo, len(updates))
 	for i, u := range updates {
 		out[i] = &livekit.ConnectionQualityInfo{ParticipantSid: string(u.Participant), Quality: livekit.ConnectionQuality(u.Level), Score: u.Score}
 	}
-	c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_ConnectionQuality{ConnectionQuality: &livekit.ConnectionQualityUpdate{Updates: out}}})
+	return &livekit.SignalResponse{Message: &livekit.SignalResponse_ConnectionQuality{ConnectionQuality: &livekit.ConnectionQualityUpdate{Updates: out}}}
 }
 
 // SendStreamState tells the client which of its subscriptions are paused or resumed.

@@ -78,10 +78,11 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, req *JoinRequest
 	catch := &socketKeeper{ResponseWriter: w}
 	var c *Conn // the callbacks below run during reads, after it is set
 	ws, err := websocket.Accept(catch, r, &websocket.AcceptOptions{
-		InsecureSkipVerify: true,                                   // pages of any origin may connect: the token decides
-		CompressionMode:    websocket.CompressionNoContextTakeover, // SDP shrinks to a sixth; a persistent window would take 32 kB per client
-		OnPingReceived:     func(context.Context, []byte) bool { c.touch(); return true },
-		OnPongReceived:     func(context.Context, []byte) { c.touch() },
+		InsecureSkipVerify:   true,                                   // pages of any origin may connect: the token decides
+		CompressionMode:      websocket.CompressionNoContextTakeover, // SDP shrinks to a sixth; a persistent window would take 32 kB per client
+		CompressionThreshold: compressFrom,
+		OnPingReceived:       func(context.Context, []byte) bool { c.touch(); return true },
+		OnPongReceived:       func(context.Context, []byte) { c.touch() },
 	})
 	if err != nil {
 		s.m.joins.WithLabelValues(joinUpgrade).Inc()

@@ -15,11 +15,19 @@ import (
 type socket struct {
 	net.Conn
 	more atomic.Bool // another message will be written at once
-	held []byte      // written, and not sent yet; the library serialises writes
+
+	compresses bool // the client has agreed to permessage-deflate
+
+	turn chan struct{} // holds an element during a write, so that a control frame of the library does not interrupt writeFrame
+	held []byte        // guarded by turn; written, and not sent yet
 }
+
+func newSocket(conn net.Conn) *socket { return &socket{Conn: conn, turn: make(chan struct{}, 1)} }
 
 // Write implements net.Conn.
 func (s *socket) Write(b []byte) (int, error) {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	if len(s.held) > 0 && len(s.held)+len(b) > signalBuffer {
 		if err := s.flush(); err != nil {
 			return 0, err
@@ -35,6 +43,17 @@ func (s *socket) Write(b []byte) (int, error) {
 		}
 	}
 	return len(b), nil
+}
+
+// writeFrame sends a whole frame past the library, which must not be writing a message.
+func (s *socket) writeFrame(frame net.Buffers) error {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	if len(s.held) > 0 {
+		frame[0], s.held = append(s.held, frame[0]...), nil
+	}
+	_, err := frame.WriteTo(s.Conn)
+	return err
 }
 
 func (s *socket) flush() error {
@@ -58,8 +77,9 @@ func (h *socketKeeper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	h.conn = &socket{Conn: conn}
-	early := make([]byte, rw.Reader.Buffered()) // sent by the client before it got the response
+	h.conn = newSocket(conn)
+	h.conn.compresses = h.Header().Get("Sec-WebSocket-Extensions") != "" // the library knows no other extension
+	early := make([]byte, rw.Reader.Buffered())                          // sent by the client before it got the response
 	if _, err := io.ReadFull(rw.Reader, early); err != nil {
 		return nil, nil, errors.Join(err, conn.Close())
 	}

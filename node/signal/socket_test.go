@@ -34,7 +34,7 @@ func TestSocketJoinsShortMessages(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			conn := new(writeRecorder)
-			s := &socket{Conn: conn}
+			s := newSocket(conn)
 			for i, m := range c.messages {
 				s.more.Store(i < len(c.messages)-1)
 				n, err := s.Write([]byte(m))
@@ -48,7 +48,7 @@ func TestSocketJoinsShortMessages(t *testing.T) {
 }
 
 func TestSocketReportsErrorsOfHeldMessages(t *testing.T) {
-	s := &socket{Conn: &writeRecorder{err: net.ErrClosed}}
+	s := newSocket(&writeRecorder{err: net.ErrClosed})
 	s.more.Store(true)
 	_, err := s.Write([]byte("a"))
 	require.NoError(t, err)

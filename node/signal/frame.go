@@ -1,0 +1,71 @@
+package signal
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"math"
+	"net"
+	"sync"
+)
+
+// This file builds the WebSocket frames of long messages that many clients get, because the library would compress them again for each.
+
+// compressFrom is the size in bytes from which messages are compressed.
+const compressFrom = 512
+
+// flushMarker ends the output of deflate. The end of a message is sent without it (RFC 7692 §7.2.1).
+const flushMarker = "\x00\x00\xff\xff"
+
+var deflaters = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // fails only for an unknown level
+	return w
+}}
+
+// deflate compresses b into blocks that end at a byte boundary and refer to nothing before them. So the results of several calls may follow
+// each other in one message.
+func deflate(b []byte) []byte {
+	var out bytes.Buffer
+	w := deflaters.Get().(*flate.Writer)
+	defer deflaters.Put(w)
+	w.Reset(&out)
+	_, _ = w.Write(b) // a buffer does not fail
+	_ = w.Flush()
+	return out.Bytes()
+}
+
+// binaryFrame returns a server's frame whose payload is head followed by tail (RFC 6455 §5.2). tail is not copied.
+func binaryFrame(compressed bool, head, tail []byte) net.Buffers {
+	const final, rsv1, opBinary = 0x80, 0x40, 2
+	b := append(make([]byte, 0, 10+len(head)), final|opBinary)
+	if compressed {
+		b[0] |= rsv1
+	}
+	switch n := len(head) + len(tail); {
+	case n < 126:
+		b = append(b, byte(n))
+	case n <= math.MaxUint16:
+		b = binary.BigEndian.AppendUint16(append(b, 126), uint16(n))
+	default:
+		b = binary.BigEndian.AppendUint64(append(b, 127), uint64(n))
+	}
+	return net.Buffers{append(b, head...), tail}
+}
+
+// frame returns the frame of a queued message with a shared part.
+func (o outgoing) frame(compress bool) (net.Buffers, error) {
+	tail, err := o.shared.bytes()
+	if err != nil {
+		return nil, err
+	}
+	head, err := o.head()
+	if err != nil {
+		return nil, err
+	}
+	if compress {
+		if tail = bytes.TrimSuffix(o.shared.compressed(), []byte(flushMarker)); len(head) > 0 {
+			head = deflate(head)
+		}
+	}
+	return binaryFrame(compress, head, tail), nil
+}

@@ -1,0 +1,94 @@
+package test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/livekit/protocol/livekit"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
+)
+
+// joinToSignal adds a client to the room "hall" that reads what it is sent, with compression like a browser, and connects no media.
+func joinToSignal(t *testing.T, n *testNode, name string, got func(*livekit.SignalResponse)) {
+	t.Helper()
+	jwt, err := token.Mint(testKey, testSecret, token.Claims{
+		Identity: mesh.Identity(name), Grant: token.Grant{RoomJoin: true, Room: "hall", CanSubscribe: new(false)},
+	}, time.Hour, time.Now())
+	require.NoError(t, err)
+	ws, _, err := websocket.Dial(t.Context(), n.url+"/rtc?protocol=16&access_token="+jwt, &websocket.DialOptions{CompressionMode: websocket.CompressionNoContextTakeover})
+	require.NoError(t, err)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for {
+			_, b, err := ws.Read(context.Background())
+			m := new(livekit.SignalResponse)
+			if err != nil || proto.Unmarshal(b, m) != nil {
+				return
+			}
+			got(m)
+		}
+	}()
+	t.Cleanup(func() {
+		_ = ws.CloseNow()
+		<-ended
+	})
+}
+
+// In a large room every client still learns of every visible listener, on any node, but changes that follow each other share a message. A
+// listener's connection quality goes only to itself.
+func TestLargeRoomGathersItsListeners(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		for i := range 200 {
+			joinToSignal(t, nodes[0], fmt.Sprint("silent-", i), func(*livekit.SignalResponse) {})
+		}
+		var listeners []*dataClient
+		for i := range 6 {
+			listeners = append(listeners, joinForData(t, nodes[i%2], "hall", fmt.Sprint("listener-", i)))
+		}
+		for _, c := range listeners {
+			c.eventually("knows the listeners and its own quality", func() bool { return len(c.people) == len(listeners) && len(qualitiesOf(c)) > 0 })
+		}
+		time.Sleep(10 * time.Second)
+		for _, c := range listeners {
+			c.note(func() { require.Equal(t, map[string]bool{c.people[c.name].GetSid(): true}, qualitiesOf(c)) })
+		}
+
+		late, present, updates := listeners[0], 0, 0 // guarded by late.mu
+		joinToSignal(t, nodes[0], "late", func(m *livekit.SignalResponse) {
+			late.note(func() {
+				present += len(m.GetJoin().GetOtherParticipants())
+				if u := m.GetUpdate(); u != nil {
+					updates++
+					present -= len(u.GetParticipants())
+				}
+			})
+		})
+		late.eventually("a late client is given the listeners", func() bool { return present == len(listeners) })
+		for _, c := range listeners {
+			c.say(&livekit.SignalRequest{Message: &livekit.SignalRequest_Leave{Leave: &livekit.LeaveRequest{}}})
+			time.Sleep(10 * time.Millisecond)
+		}
+		late.eventually("it is told of all departures", func() bool { return present == 0 })
+		late.note(func() { require.Equal(t, 2, updates, "the first departure at once, the others together") })
+	})
+}
+
+// qualitiesOf returns the participants whose quality a client was sent. The caller holds its lock.
+func qualitiesOf(c *dataClient) map[string]bool {
+	rated := map[string]bool{}
+	for _, m := range c.answers {
+		for _, q := range m.GetConnectionQuality().GetUpdates() {
+			rated[q.GetParticipantSid()] = true
+		}
+	}
+	return rated
+}
