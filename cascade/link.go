@@ -16,9 +16,9 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/cascade/internal/work"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
@@ -264,8 +264,8 @@ func (l *link) sendClose() {
 
 // readControl reads and handles control messages until the stream ends.
 func (l *link) readControl() {
-	flows := float64(l.c.cfg.MaxFlows)
-	messages := work.NewAllowance(controlFewest+controlSteps*flows, controlFewest+controlSaved*flows)
+	flows := l.c.cfg.MaxFlows
+	messages := ratelimit.New(ratelimit.Rate{PerSecond: float64(controlFewest + controlSteps*flows), Burst: controlFewest + controlSaved*flows})
 	from := countedReader{Reader: l.control}
 	for {
 		m := new(cascadepb.LinkMessage)
@@ -287,8 +287,7 @@ func (l *link) readControl() {
 			l.closeAndBan(cascadepb.CloseReason_CLOSE_REASON_PROTOCOL)
 			return
 		}
-		messages.Spend(1 + from.bytes/controlBytes)
-		if pause := messages.Debt(l.c.now()); pause > 0 && !l.pauseReading(pause) {
+		if pause := messages.Take(1+from.bytes/controlBytes, ratelimit.At(l.c.now())); pause > 0 && !l.pauseReading(pause) {
 			return
 		}
 	}

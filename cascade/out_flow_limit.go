@@ -7,6 +7,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/layers"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
@@ -110,21 +111,19 @@ const (
 
 // demandPacer delays the demands of a peer that come too fast.
 type demandPacer struct {
-	left    int                              // changes that are allowed now; readControl only
-	filled  time.Duration                    // when left was last refilled; readControl only
+	limit   *ratelimit.Limiter               // readControl only; nil before the first change
 	delayed atomic.Pointer[cascadepb.Demand] // the latest demand that came too fast; the ticker applies it
 }
 
 // pass reports whether a demand may be applied. If not, it is kept for the ticker.
 func (d *demandPacer) pass(m *cascadepb.Demand, now time.Duration) bool {
-	if grown := int((now - d.filled) * flowDemandRate / time.Second); grown > 0 {
-		d.left, d.filled = min(d.left+grown, flowDemandBurst), now
+	if d.limit == nil {
+		d.limit = ratelimit.New(ratelimit.Rate{PerSecond: flowDemandRate, Burst: flowDemandBurst})
 	}
-	if d.left == 0 || d.delayed.Load() != nil { // demands keep their order
+	if d.delayed.Load() != nil || !d.limit.Allow(1, ratelimit.At(now)) { // demands keep their order
 		d.delayed.Store(m)
 		return false
 	}
-	d.left--
 	return true
 }
 

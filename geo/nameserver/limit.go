@@ -3,8 +3,10 @@ package nameserver
 import (
 	"hash/maphash"
 	"net/netip"
-	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
@@ -25,21 +27,18 @@ const (
 // limiter limits the answers sent over UDP, where source addresses can be forged. Networks share a fixed number of buckets by a
 // keyed hash. So memory does not grow, and an attacker cannot choose which networks share a victim's bucket.
 type limiter struct {
-	seed maphash.Seed
-
-	mu       sync.Mutex
-	total    bucket          // guarded by mu
-	networks [buckets]bucket // guarded by mu
-	slip     bool            // guarded by mu; alternates, so that every other question above the limit gets a truncated answer
+	seed     maphash.Seed
+	total    *ratelimit.Limiter
+	networks *ratelimit.Keyed[uint64] // by bucket
+	refused  atomic.Uint32            // Every other question above the limit gets a truncated answer.
 }
 
-// bucket is a token bucket. It fills up while unused; the zero value is full.
-type bucket struct {
-	used float32       // tokens taken and not yet restored
-	at   time.Duration // time for which used is valid
+func newLimiter() *limiter {
+	return &limiter{
+		seed: maphash.MakeSeed(), total: ratelimit.New(ratelimit.PerSecond(totalRate, time.Second)),
+		networks: ratelimit.NewKeyed[uint64](ratelimit.Rate{PerSecond: networkRate, Burst: networkBurst}, buckets),
+	}
 }
-
-func newLimiter() *limiter { return &limiter{seed: maphash.MakeSeed()} }
 
 // take decides about a question from addr at the given time, which is relative to any fixed moment.
 func (l *limiter) take(addr netip.Addr, now time.Duration) verdict {
@@ -52,27 +51,13 @@ func (l *limiter) take(addr netip.Addr, now time.Duration) verdict {
 	if err != nil || !addr.IsValid() {
 		return drop
 	}
-	i := maphash.Comparable(l.seed, network) % buckets
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.total.take(now, totalRate, totalRate) {
+	switch at := ratelimit.At(now); {
+	case !l.total.Allow(1, at):
 		return drop
-	}
-	if l.networks[i].take(now, networkRate, networkBurst) {
+	case l.networks.Allow(maphash.Comparable(l.seed, network)%buckets, 1, at):
 		return allow
-	}
-	if l.slip = !l.slip; l.slip {
+	case l.refused.Add(1)%2 == 1:
 		return truncate
 	}
 	return drop
-}
-
-func (b *bucket) take(now time.Duration, rate, burst float32) bool {
-	b.used = max(0, b.used-rate*float32((now-b.at).Seconds()))
-	b.at = now
-	if b.used+1 > burst {
-		return false
-	}
-	b.used++
-	return true
 }

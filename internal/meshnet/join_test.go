@@ -160,7 +160,7 @@ func TestJoinLimiter(t *testing.T) {
 			d.leave(b)
 		}
 	}
-	require.LessOrEqual(t, len(d.sources), maxJoinSources)
+	require.LessOrEqual(t, d.sources.Len(), maxJoinSources)
 	require.Equal(t, joinServed, d.enter(netip.MustParseAddr("12.0.0.1"), now.Add(time.Minute)), "addresses that have their burst again are forgotten")
 }
 

@@ -2,8 +2,11 @@ package meshnet
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // Limits for connections of nodes without a certificate. A whole region that starts at once needs a few attempts.
@@ -25,63 +28,41 @@ const (
 // joinLimiter limits the connections of nodes without a certificate. IPv6 addresses count by their /64, because one machine usually has a
 // whole /64.
 type joinLimiter struct {
-	mu      sync.Mutex
-	open    int                          // guarded by mu
-	sources map[netip.Prefix]*joinSource // guarded by mu
+	sources *ratelimit.Keyed[netip.Prefix]
+
+	mu   sync.Mutex
+	open []netip.Prefix // guarded by mu; the source of each open connection
 }
 
-type joinSource struct {
-	open     int
-	refilled time.Time // time from which the address has its full burst again
+func newJoinLimiter() *joinLimiter {
+	return &joinLimiter{sources: ratelimit.NewKeyed[netip.Prefix](ratelimit.Per(joinBurst, joinBurst*joinInterval), maxJoinSources)}
 }
-
-func newJoinLimiter() *joinLimiter { return &joinLimiter{sources: make(map[netip.Prefix]*joinSource)} }
 
 // enter decides whether a connection is accepted. For an accepted one the caller must call leave.
 func (d *joinLimiter) enter(from netip.Addr, now time.Time) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.open >= maxJoins {
+	if len(d.open) >= maxJoins {
 		return joinBusy
 	}
-	key := addressBlock(from)
-	v := d.sources[key]
-	if v == nil {
-		if len(d.sources) >= maxJoinSources {
-			d.forget(now)
+	source, same := addressBlock(from), 0
+	for _, other := range d.open {
+		if other == source {
+			same++
 		}
-		if len(d.sources) >= maxJoinSources {
-			return joinBusy
-		}
-		v = &joinSource{refilled: now}
-		d.sources[key] = v
 	}
-	if v.refilled.Before(now) {
-		v.refilled = now
-	}
-	if v.open >= maxJoinsPerSource || v.refilled.Sub(now) >= joinBurst*joinInterval {
+	if same >= maxJoinsPerSource || !d.sources.Allow(source, 1, now) {
 		return joinTooOften
 	}
-	v.refilled = v.refilled.Add(joinInterval)
-	v.open++
-	d.open++
+	d.open = append(d.open, source)
 	return joinServed
 }
 
 func (d *joinLimiter) leave(from netip.Addr) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.open--
-	d.sources[addressBlock(from)].open-- // exists, because the address has an open connection
-}
-
-// forget removes addresses that have their full burst again. The caller holds mu.
-func (d *joinLimiter) forget(now time.Time) {
-	for key, v := range d.sources {
-		if v.open == 0 && !v.refilled.After(now) {
-			delete(d.sources, key)
-		}
-	}
+	i := slices.Index(d.open, addressBlock(from))
+	d.open = slices.Delete(d.open, i, i+1)
 }
 
 func addressBlock(a netip.Addr) netip.Prefix {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -72,6 +73,8 @@ type Agents struct {
 	calls chan struct{}  // holds an entry for each call in progress
 	wake  chan struct{}
 
+	arrivals, warnings *ratelimit.Keyed[netip.Addr] // They limit the connections of workers, and the log lines about refused ones.
+
 	mu       sync.Mutex
 	ctx      context.Context             // guarded by mu; nil unless Run is running
 	workers  map[string]*worker          // guarded by mu
@@ -80,7 +83,6 @@ type Agents struct {
 	due      map[mesh.RoomName]time.Time // guarded by mu; when to step the plans
 	announce bool                        // guarded by mu; the workers of this node changed
 	quiet    bool                        // guarded by mu; the other nodes know that this one has no workers
-	arrivals map[netip.Addr]*arrivals    // guarded by mu
 }
 
 const (
@@ -95,7 +97,9 @@ const (
 func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 	a := &Agents{
 		deps: deps, log: log, self: deps.Net.NodeID(), calls: make(chan struct{}, maxCalls), wake: make(chan struct{}, 1),
-		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{}, quiet: true, arrivals: map[netip.Addr]*arrivals{},
+		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{}, quiet: true,
+		arrivals: ratelimit.NewKeyed[netip.Addr](ratelimit.Rate{PerSecond: arrivalRate, Burst: arrivalBurst}, maxAddresses),
+		warnings: ratelimit.NewKeyed[netip.Addr](ratelimit.Per(1, scanEvery), maxAddresses),
 	}
 	a.supply = supply{self: a.self, alive: deps.Alive, nodes: map[mesh.NodeID]*stock{}}
 	a.m = newMetrics(reg, a.count)

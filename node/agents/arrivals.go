@@ -2,51 +2,19 @@ package agents
 
 import (
 	"net/netip"
-
-	"golang.org/x/time/rate"
+	"time"
 )
 
 const (
 	arrivalRate  = 20 // workers a second from one address, which may be that of a whole cluster
 	arrivalBurst = maxPerAddress
+	maxAddresses = 4 * maxWorkers // that are remembered
 	tooOften     = "workers from this address connect too often: wait a few seconds"
 )
 
-// arrivals limits how often workers of one address may connect.
-type arrivals struct {
-	limit  *rate.Limiter
-	warned bool // since the last scan
-}
-
-func (a *Agents) arriveLocked(from netip.Addr) bool {
-	x := a.arrivals[from]
-	if x == nil {
-		x = &arrivals{limit: rate.NewLimiter(arrivalRate, arrivalBurst)}
-		a.arrivals[from] = x
-	}
-	return x.limit.Allow()
-}
-
-// warnOnce logs a refusal, but not thousands of them.
+// warnOnce logs a refusal, but only one for each address in a few seconds.
 func (a *Agents) warnOnce(from netip.Addr, problem string) {
-	a.mu.Lock()
-	x := a.arrivals[from]
-	warn := x != nil && !x.warned
-	if warn {
-		x.warned = true
-	}
-	a.mu.Unlock()
-	if warn {
+	if a.warnings.Allow(from, 1, time.Now()) {
 		a.log.Warn("agent workers refused", "address", from.String(), "err", problem)
-	}
-}
-
-// forgetArrivals drops the addresses from which no worker came lately. The caller holds mu.
-func (a *Agents) forgetArrivals() {
-	for from, x := range a.arrivals {
-		x.warned = false
-		if x.limit.Tokens() >= arrivalBurst {
-			delete(a.arrivals, from)
-		}
 	}
 }

@@ -50,7 +50,7 @@ func (a *Agents) scan(now time.Time) {
 			a.due[room] = now
 		}
 	}
-	a.forgetArrivals()
+	a.arrivals.Sweep(now)
 	idle := len(a.supply.nodes) == 0 && len(a.plans) == 0
 	a.mu.Unlock()
 	if idle {

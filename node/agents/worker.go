@@ -11,12 +11,12 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/livekit/protocol/livekit"
-	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
@@ -155,13 +155,13 @@ func (w *worker) keepalive(ctx context.Context) {
 
 // listen handles the worker's messages until its connection ends.
 func (a *Agents) listen(ctx context.Context, w *worker) error {
-	limit := rate.NewLimiter(messageRate, messageBurst)
+	limit := ratelimit.New(ratelimit.Rate{PerSecond: messageRate, Burst: messageBurst})
 	for {
 		m, err := w.read(ctx)
 		if err != nil {
 			return err
 		}
-		if !limit.Allow() {
+		if !limit.Allow(1, time.Now()) {
 			return &refusal{refusedFlood, websocket.StatusPolicyViolation, fmt.Sprintf("more than %d messages a second", messageRate)}
 		}
 		switch m := m.GetMessage().(type) {

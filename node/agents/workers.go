@@ -84,7 +84,7 @@ func (a *Agents) enter(w *worker) (ctx context.Context, leave func(), problem st
 	if a.ctx == nil {
 		return nil, nil, "this node is shutting down"
 	}
-	if !a.arriveLocked(w.addr) {
+	if !a.arrivals.Allow(w.addr, 1, time.Now()) {
 		return nil, nil, tooOften
 	}
 	same := 0

@@ -180,9 +180,7 @@ func TestManyRegistrations(t *testing.T) {
 		_, _, problem = a.enter(from(1))
 		require.Equal(t, tooOften, problem)
 		time.Sleep(time.Minute)
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		require.Empty(t, a.arrivals)
+		require.Zero(t, a.arrivals.Len())
 	})
 }
 

@@ -14,10 +14,6 @@
 //
 // # Units and limits
 //
-// Rates are per second. Ten seconds' worth may come at once, except for the node's turn. At most maxTracked addresses, rooms, keys and
-// participants are remembered, until their rate has recovered.
-//
-// # References
-//
-// ITU-T I.371 (generic cell rate algorithm).
+// Rates are per second. Ten seconds' worth may come at once, except for the node's turn. Each limit remembers at most maxTracked
+// addresses, rooms, keys or participants, until their rate has recovered.
 package limits

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 	burst = 10 * time.Second
 	// turnBurst is the same for the node itself: people who join a call together do not wait for each other.
 	turnBurst = 500 * time.Millisecond
-	// maxTracked bounds the remembered addresses, rooms, keys and participants.
+	// maxTracked bounds the remembered addresses, rooms, keys and participants, each.
 	maxTracked = 100_000
 )
 
@@ -44,52 +45,42 @@ func (e *ExceededError) Error() string {
 
 // Joins limits the joins at a node. It is safe for concurrent use.
 type Joins struct {
-	kinds   []kind // from the narrowest
+	kinds   []kind // The node's own comes first, then the others from the narrowest.
 	delayed prometheus.Counter
 	refused *prometheus.CounterVec
 
-	mu   sync.Mutex
-	next recoveries[subject] // guarded by mu
-	turn time.Time           // guarded by mu; of the node's next join
-	each time.Duration       // between two joins at the node; 0: no limit
-	most int                 // subjects that are remembered
-	cfg  Config
+	mu sync.Mutex // It is held while a join is counted, because a refused one counts for no limit.
 }
 
-// kind is a limit for each of many subjects.
+// kind is a limit for each of many subjects: addresses, keys, rooms or participants.
 type kind struct {
 	limit, of string
 	rate      int
 	subject   func(Who) string
-}
-
-// subject is an address, key, room or participant that has joined lately.
-type subject struct {
-	limit, name string
+	joins     *ratelimit.Keyed[string]
 }
 
 // New returns the limits of a configuration.
 func New(cfg Config, reg prometheus.Registerer) *Joins {
 	j := &Joins{
-		cfg: cfg, next: recoveries[subject]{}, most: maxTracked,
 		delayed: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_limits_joins_delayed_total", Help: "Joins that waited for their turn."}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "meridian_limits_joins_refused_total", Help: "Joins refused by a limit, by its key in the configuration."}, []string{"limit"}),
 	}
-	if cfg.Joins > 0 {
-		j.each = time.Second / time.Duration(cfg.Joins)
-	}
-	for _, k := range []kind{
-		{"joins_per_participant", " of this participant", cfg.JoinsPerParticipant, func(w Who) string { return string(w.Room) + "\x00" + string(w.Identity) }},
-		{"joins_per_room", " to this room", cfg.JoinsPerRoom, func(w Who) string { return string(w.Room) }},
-		{"joins_per_address", " from your network", cfg.JoinsPerAddress, func(w Who) string { return network(w.Address) }},
-		{"joins_per_key", " with this API key", cfg.JoinsPerKey, func(w Who) string { return w.Key }},
-	} {
-		j.refused.WithLabelValues(k.limit)
-		if k.rate > 0 {
-			j.kinds = append(j.kinds, k)
+	add := func(limit, of string, rate int, saved ratelimit.Rate, subject func(Who) string) {
+		j.refused.WithLabelValues(limit)
+		if rate > 0 {
+			j.kinds = append(j.kinds, kind{limit, of, rate, subject, ratelimit.NewKeyed[string](saved, maxTracked)})
 		}
 	}
-	j.refused.WithLabelValues("joins")
+	each := func(limit, of string, rate int, subject func(Who) string) {
+		add(limit, of, rate, ratelimit.PerSecond(rate, burst), subject)
+	}
+	turns := ratelimit.Rate{PerSecond: float64(cfg.Joins), Burst: 1 + int(float64(cfg.Joins)*turnBurst.Seconds())}
+	add("joins", "", cfg.Joins, turns, func(Who) string { return "" })
+	each("joins_per_participant", " of this participant", cfg.JoinsPerParticipant, func(w Who) string { return string(w.Room) + "\x00" + string(w.Identity) })
+	each("joins_per_room", " to this room", cfg.JoinsPerRoom, func(w Who) string { return string(w.Room) })
+	each("joins_per_address", " from your network", cfg.JoinsPerAddress, func(w Who) string { return network(w.Address) })
+	each("joins_per_key", " with this API key", cfg.JoinsPerKey, func(w Who) string { return w.Key })
 	reg.MustRegister(j.delayed, j.refused)
 	return j
 }
@@ -129,26 +120,14 @@ func (j *Joins) Wait(ctx context.Context, w Who) error {
 func (j *Joins) reserve(w Who, now time.Time) (time.Duration, *ExceededError) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	wait := time.Duration(0)
-	if j.turn.Before(now) {
-		j.turn = now
-	}
-	if wait = max(0, j.turn.Sub(now)-turnBurst); wait > maxWait {
-		return 0, &ExceededError{"joins", j.cfg.Joins, ""}
-	}
-	after := make([]time.Time, len(j.kinds))
-	for i, k := range j.kinds {
-		var own time.Duration
-		after[i], own = j.next.after(subject{k.limit, k.subject(w)}, k.rate, now)
-		if own > maxWait {
+	for _, k := range j.kinds {
+		if k.joins.Delay(k.subject(w), 1, now) > maxWait {
 			return 0, &ExceededError{k.limit, k.rate, k.of}
 		}
-		wait = max(wait, own)
 	}
-	j.next.makeRoom(len(j.kinds), j.most, now)
-	for i, k := range j.kinds {
-		j.next[subject{k.limit, k.subject(w)}] = after[i]
+	var wait time.Duration
+	for _, k := range j.kinds {
+		wait = max(wait, k.joins.Take(k.subject(w), 1, now))
 	}
-	j.turn = j.turn.Add(j.each)
 	return wait, nil
 }

@@ -58,12 +58,11 @@ func TestEachLimitIsNamed(t *testing.T) {
 
 func TestMemoryIsBounded(t *testing.T) {
 	j, now := New(Config{JoinsPerParticipant: 1}, prometheus.NewRegistry()), time.Now()
-	j.most = 100
-	for i := range 110 {
+	for i := range maxTracked + 10 {
 		_, err := j.reserve(phone(i), now)
 		require.Nil(t, err)
 	}
-	require.LessOrEqual(t, len(j.next), j.most)
+	require.LessOrEqual(t, j.kinds[0].joins.Len(), maxTracked)
 }
 
 func TestAddressesOfAHousehold(t *testing.T) {

@@ -2,7 +2,6 @@ package localroom
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -28,7 +27,7 @@ type messages struct {
 
 // Data implements sfm.Handler.
 func (s *Session) Data(reliable bool, label string, payload []byte) {
-	wait := s.dataPace.wait(len(payload), s.room.rooms.cfg.DataRate, !reliable, time.Now())
+	wait := s.dataWait(len(payload), !reliable, time.Now())
 	if wait > 0 && !reliable {
 		s.room.rooms.metrics.dataRefused.Inc()
 		return
@@ -59,28 +58,13 @@ func (s *Session) Data(reliable bool, label string, payload []byte) {
 // dataPaceBurst is for how long a participant may save up its data rate.
 const dataPaceBurst = 2 * time.Second
 
-// dataPace limits the bytes of data messages of a participant. Its channels use it concurrently.
-type dataPace struct {
-	mu sync.Mutex
-	at time.Time // guarded by mu; when the rate is fully recovered
-}
-
-// wait counts a message, and returns how long to wait before it is forwarded. With mayDrop, a message that would have to wait does not count.
-func (p *dataPace) wait(size, rate int, mayDrop bool, now time.Time) time.Duration {
-	if rate <= 0 {
-		return 0
+// dataWait counts the bytes of a data message, and returns how long to wait before it is forwarded. With mayDrop, a message that would have to wait does
+// not count.
+func (s *Session) dataWait(size int, mayDrop bool, now time.Time) time.Duration {
+	if wait := s.dataPace.Delay(size, now); wait > 0 && mayDrop {
+		return wait
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.at.Before(now) {
-		p.at = now
-	}
-	at := p.at.Add(time.Duration(size) * time.Second / time.Duration(rate))
-	wait := max(0, at.Sub(now)-dataPaceBurst)
-	if wait == 0 || !mayDrop {
-		p.at = at
-	}
-	return wait
+	return s.dataPace.Take(size, now)
 }
 
 // forwardUnreliable forwards an unreliable message.

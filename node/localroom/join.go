@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/room"
@@ -99,6 +100,8 @@ func newSession(r *Room, req signal.JoinRequest) *Session {
 		kind = "standard"
 	}
 	s := &Session{
+		dataPace: ratelimit.New(ratelimit.PerSecond(r.rooms.cfg.DataRate, dataPaceBurst)),
+
 		room: r,
 		req:  req,
 		log:  r.log.With("participant", req.Identity),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
@@ -41,7 +42,7 @@ type Session struct {
 	postponed  bool                   // A subscription has had to wait, and the log has said so.
 	backups    backups
 	messages   messages
-	dataPace   dataPace
+	dataPace   *ratelimit.Limiter
 	dataTracks dataTracks
 	paused     map[mesh.SourceID]signal.StreamState // state last sent to the client, for every source that has been paused
 

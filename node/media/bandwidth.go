@@ -403,7 +403,8 @@ func (w *bandwidth) noteDivision(estimate bwe.Bitrate, d bwe.Divided, now time.D
 }
 
 // RateLimit limits how often a client may cause an expensive operation (a generic cell rate algorithm). Its value is
-// the time at which the whole burst is available again.
+// the time at which the whole burst is available again. It is for the packet path, where the lock and the clock arithmetic of package ratelimit cost
+// several times as much (BenchmarkAllow there).
 type RateLimit time.Duration
 
 // Allow adds the cost of one operation. It returns false, and adds nothing, if that would exceed burst.

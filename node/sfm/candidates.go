@@ -12,7 +12,7 @@ import (
 	"github.com/pion/ice/v4"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/meridian-sfu/meridian/node/media"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
@@ -25,14 +25,13 @@ const (
 	// Addresses per client over all ICE sessions, including those its own checks come from: 256 at once, then one more
 	// per candidateCost.
 	candidateCost = time.Second
-	maxChecked    = 4 * maxCandidates * candidateCost
+	maxChecked    = 4 * maxCandidates
 )
 
 // addressChecks limits how many addresses of a client are checked.
 type addressChecks struct {
-	mu     sync.Mutex
-	limit  media.RateLimit // guarded by mu
-	warned sync.Once       // logs once that the client has too many
+	limit  *ratelimit.Limiter
+	warned sync.Once // logs once that the client has too many
 }
 
 // candidates are the addresses that a client named in one ICE session.
@@ -136,9 +135,7 @@ func parseCandidate(text string) (address netip.AddrPort, ok bool, err error) {
 // mayCheck reports whether Pion may check another address of the client, whether from a candidate or learned from the
 // client's own checks (RFC 8445 §7.3.1.3). Pion's ICE agents call it.
 func (e *Endpoint) mayCheck(net.IP) bool {
-	e.checks.mu.Lock()
-	ok := e.checks.limit.Allow(candidateCost, maxChecked, e.sfm.now())
-	e.checks.mu.Unlock()
+	ok := e.checks.limit.Allow(1, ratelimit.At(e.sfm.now()))
 	if !ok {
 		e.refuseCandidate()
 	}

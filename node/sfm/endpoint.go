@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/media"
 )
@@ -40,13 +41,13 @@ type Endpoint struct {
 	pub           *connection // receives the client's media; with a single peer connection the only one; nil before the first offer
 	sub           *connection // sends media to the client; equals pub with a single peer connection
 	publishing    *publishing
-	subscriptions []*subscription // in the order of the Subscribe calls
-	offers        offerState      // for two peer connections
-	doubtedPath   pathDoubt       // for two peer connections
-	sections      sectionState    // for a single peer connection
-	sdpLimit      media.RateLimit // limits the time spent on the client's descriptions
-	state         atomic.Uint32   // State; written by the loop
-	createdAt     time.Time       // zero once it was connected
+	subscriptions []*subscription    // in the order of the Subscribe calls
+	offers        offerState         // for two peer connections
+	doubtedPath   pathDoubt          // for two peer connections
+	sections      sectionState       // for a single peer connection
+	sdpLimit      *ratelimit.Limiter // limits the time spent on the client's descriptions
+	state         atomic.Uint32      // State; written by the loop
+	createdAt     time.Time          // zero once it was connected
 }
 
 func newEndpoint(s *SFM, cfg EndpointConfig, h Handler) *Endpoint {
@@ -56,6 +57,8 @@ func newEndpoint(s *SFM, cfg EndpointConfig, h Handler) *Endpoint {
 		ctx: ctx, cancel: cancel, done: make(chan struct{}), createdAt: time.Now(),
 		commands: newCommandQueue(), demand: make(chan struct{}, 1),
 		publishing: newPublishing(),
+		checks:     addressChecks{limit: ratelimit.New(ratelimit.Per(maxChecked, maxChecked*candidateCost))},
+		sdpLimit:   ratelimit.New(ratelimit.Rate{PerSecond: sdpMicrosPerSecond, Burst: sdpMicrosAtOnce}),
 	}
 	e.sections.resumed = cfg.Resumed.bindings()
 	e.down = s.media.NewDownlink(e.demandChanged)

@@ -4,21 +4,21 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/meridian-sfu/meridian/node/media"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // Pion may take more than a second for the largest descriptions. Each client may use a processor for five seconds at
 // once, and for a quarter of the time in the long run.
 const (
-	sdpShare       = 4
-	maxSDPTime     = sdpShare * 5 * time.Second
-	sdpTimePerByte = 5 * time.Microsecond // worst case; more than that is time spent waiting for a processor
+	sdpMicrosPerSecond = 250_000
+	sdpMicrosAtOnce    = 5_000_000
+	sdpTimePerByte     = 5 * time.Microsecond // worst case; more than that is time spent waiting for a processor
 )
 
 // withSDPBudget runs f, in which Pion processes a description of the client. If the client has exceeded its processor
 // time, it waits first.
 func (e *Endpoint) withSDPBudget(d Description, f func(Description)) {
-	if wait := time.Duration(e.sdpLimit) - maxSDPTime - e.sfm.now(); wait > 0 {
+	if wait := e.sdpLimit.Delay(0, ratelimit.At(e.sfm.now())); wait > 0 {
 		e.sfm.metrics.negotiationsHeld.Inc()
 		late := time.NewTimer(wait)
 		defer late.Stop()
@@ -31,7 +31,7 @@ func (e *Endpoint) withSDPBudget(d Description, f func(Description)) {
 	began := e.sfm.now()
 	e.failOnPanic(func() { f(d) })
 	took := min(e.sfm.now()-began, time.Duration(len(d.SDP))*sdpTimePerByte)
-	e.sdpLimit = max(e.sdpLimit, media.RateLimit(began)) + media.RateLimit(sdpShare*took)
+	e.sdpLimit.Take(int(took.Microseconds()), ratelimit.At(began))
 }
 
 // failOnPanic runs f, in which Pion parses input of the client. A panic ends this endpoint instead of the node. It does

@@ -76,7 +76,7 @@ type outgoing struct {
 
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
 func newConn(cfg *Config, m *metrics, ws *websocket.Conn, raw *socket, sdk string) *Conn {
-	c := &Conn{cfg: cfg, m: m, ws: ws, raw: raw, pingInterval: cfg.pingInterval(sdk), wake: make(chan struct{}, 1)}
+	c := &Conn{cfg: cfg, pace: newPace(cfg), m: m, ws: ws, raw: raw, pingInterval: cfg.pingInterval(sdk), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(c.writeLoop)
 	c.wg.Go(c.keepalive)

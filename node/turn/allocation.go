@@ -7,19 +7,23 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // client is a participant on this node, who may be relayed.
 type client struct {
-	up, down bucket // from and to the client
+	up, down *ratelimit.Limiter // They limit the bytes from and to the client.
 
 	mu          sync.Mutex
 	allocations map[*allocation]struct{} // guarded by mu
 	closed      bool                     // guarded by mu
 }
 
+// newClient allows a burst of one second, because a newcomer gets the packets since the latest keyframe at once.
 func newClient(bitrate int) *client {
-	return &client{up: bucket{rate: float64(bitrate) / 8}, down: bucket{rate: float64(bitrate) / 8}}
+	rate := ratelimit.Rate{PerSecond: float64(bitrate) / 8, Burst: bitrate / 8}
+	return &client{up: ratelimit.New(rate), down: ratelimit.New(rate)}
 }
 
 var errTooMany = errors.New("turn: too many allocations of one participant")
@@ -73,7 +77,7 @@ type queued interface{ Waiting() int }
 // WriteTo implements net.PacketConn: it takes a packet from the client.
 func (a *allocation) WriteTo(b []byte, to net.Addr) (int, error) {
 	m := a.server.metrics
-	if !a.client.up.allow(len(b), time.Now()) {
+	if !a.client.up.Allow(len(b), time.Now()) {
 		m.dropped.Inc()
 		return len(b), nil
 	}
@@ -94,7 +98,7 @@ func (a *allocation) ReadFrom(b []byte) (n int, from net.Addr, err error) {
 			}
 		}
 		n, from, err = a.PacketConn.ReadFrom(b)
-		if err != nil || a.client.down.allow(n, time.Now()) {
+		if err != nil || a.client.down.Allow(n, time.Now()) {
 			a.server.metrics.bytesOut.Add(float64(n))
 			return n, from, err
 		}
@@ -110,27 +114,4 @@ func (a *allocation) Close() error {
 	a.client.remove(a)
 	a.server.metrics.allocations.Dec()
 	return a.PacketConn.Close()
-}
-
-// bucket limits a rate. A burst of one second passes: a newcomer gets the packets since the latest keyframe at once.
-type bucket struct {
-	mu    sync.Mutex
-	rate  float64   // bytes per second; 0: no limit
-	spent float64   // guarded by mu; bytes
-	at    time.Time // guarded by mu; when spent was right
-}
-
-func (b *bucket) allow(n int, now time.Time) bool {
-	if b.rate == 0 {
-		return true
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.spent = max(0, b.spent-b.rate*now.Sub(b.at).Seconds())
-	b.at = now
-	if b.spent+float64(n) > b.rate {
-		return false
-	}
-	b.spent += float64(n)
-	return true
 }

@@ -224,11 +224,11 @@ func TestOtherDestinationsAreRefused(t *testing.T) {
 }
 
 func TestBucket(t *testing.T) {
-	b, now := bucket{rate: 1000}, time.Unix(1e9, 0)
-	require.True(t, b.allow(1000, now), "a second's worth at once")
-	require.False(t, b.allow(1, now))
-	require.True(t, b.allow(500, now.Add(500*time.Millisecond)))
-	require.False(t, b.allow(500, now.Add(600*time.Millisecond)))
+	b, now := newClient(8000).up, time.Unix(1e9, 0)
+	require.True(t, b.Allow(1000, now), "a second's worth at once")
+	require.False(t, b.Allow(1, now))
+	require.True(t, b.Allow(500, now.Add(500*time.Millisecond)))
+	require.False(t, b.Allow(500, now.Add(600*time.Millisecond)))
 }
 
 // coturn accepts these credentials: draft-uberti-behave-turn-rest-00 §2.2.

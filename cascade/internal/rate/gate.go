@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // Limits for the reports of a peer. False reports only harm the peer's own link: impossible ones are refused, and the
@@ -14,13 +15,12 @@ const (
 	gateClock   = 3 * time.Second // a report is not delayed longer, or the link is down: a larger difference means that the clock has jumped
 )
 
-// Gate checks the reports of a peer. It has no lock and no clock.
+// Gate checks the reports of a peer. It has no clock, and is not safe for concurrent use.
 type Gate struct {
-	tokens float64
-	filled time.Duration
-	last   wire.Report
-	at     time.Duration // arrival of last
-	known  bool          // a report has arrived
+	limit *ratelimit.Limiter // nil before the first report
+	last  wire.Report
+	at    time.Duration // arrival of last
+	known bool          // a report has arrived
 }
 
 // News is what a report adds to the one before.
@@ -44,14 +44,12 @@ func (g *Gate) Silent(r wire.Report) bool { return g.known && r.Packets == g.las
 
 // Pass checks a report and returns what is new in it. Of an impossible report, only the time is returned.
 func (g *Gate) Pass(r wire.Report, now time.Duration) (n News, v Verdict) {
-	g.tokens = min(g.tokens+gateReports*(now-g.filled).Seconds(), gateBurst)
-	if g.filled = now; !g.known {
-		g.tokens = gateBurst
+	if !g.known {
+		g.limit = ratelimit.New(ratelimit.Rate{PerSecond: gateReports, Burst: gateBurst})
 	}
-	if g.tokens < 1 {
+	if !g.limit.Allow(1, ratelimit.At(now)) {
 		return n, Refused
 	}
-	g.tokens--
 	if !g.known {
 		g.last, g.at, g.known = r, now, true
 		return n, Passed

@@ -6,6 +6,8 @@ import "time"
 // Allowance limits the work that a peer may cause. Work is counted in steps that follow from the input, not in time, so
 // that slow and fast machines refuse the same frames. The cost of a frame is known only afterwards. The allowance may
 // then be negative, and no work starts until it is positive again. It has no lock and no clock.
+//
+// It is asked for every packet, which is why it is no ratelimit.Limiter: that costs several times as much (BenchmarkAllow there).
 type Allowance struct {
 	rate, most float64 // steps per second, and steps that can be saved up
 	Left       float64 // steps that may be done now; negative if the last work took more
@@ -27,11 +29,3 @@ func (a *Allowance) Low(now time.Duration) bool { return !a.Open(now) || a.Left 
 
 // Spend subtracts the steps that were done.
 func (a *Allowance) Spend(steps int) { a.Left -= float64(steps) }
-
-// Debt returns how long it takes until work may start.
-func (a *Allowance) Debt(now time.Duration) time.Duration {
-	if a.Open(now) {
-		return 0
-	}
-	return time.Duration((1 - a.Left) / a.rate * float64(time.Second))
-}
