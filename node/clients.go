@@ -64,14 +64,8 @@ func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session
 	if req.Reconnect {
 		return signal.RefuseWithLeave(signal.LeaveStateMismatch, signal.ActionReconnect), nil
 	}
-	if err := n.awaitTurn(ctx, req); err != nil {
-		return nil, err
-	}
-	if err := n.refuseUnmade(ctx, &req); err != nil {
-		return nil, err
-	}
 	var s *localroom.Session
-	err := n.recordingJoin(ctx, &req, func() (err error) {
+	err := n.admit(ctx, &req, func() (err error) {
 		s, err = n.rooms.Join(ctx, req)
 		return err
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/participant"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/reachability"
@@ -21,6 +22,7 @@ type Parts struct {
 	Upstreams    *upstream.Router
 	Directory    *directory.Directory
 	Rooms        *localroom.Registry
+	Entrance     participant.Rooms // for further kinds of participants
 	Reachability *reachability.Monitor
 }
 
@@ -28,6 +30,6 @@ type Parts struct {
 func (n *Node) Parts() Parts {
 	return Parts{
 		Socket: n.socket, Gossip: n.gossip, Ownership: n.ownership, Cascade: n.cascade, Upstreams: n.upstreams,
-		Directory: n.directory, Rooms: n.rooms, Reachability: n.reachability(),
+		Directory: n.directory, Rooms: n.rooms, Entrance: entrance{n}, Reachability: n.reachability(),
 	}
 }

@@ -121,12 +121,6 @@ func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) 
 	if err := g.node.refuseIfFull(g.req); err != nil {
 		return nil, whipRefusal(err)
 	}
-	if err := g.node.awaitTurn(ctx, g.req); err != nil {
-		return nil, whipRefusal(err)
-	}
-	if err := g.node.refuseUnmade(ctx, &g.req); err != nil {
-		return nil, whipRefusal(err)
-	}
 	terms := localroom.PeerTerms{Watch: g.watch}
 	for _, m := range media {
 		if g.req.Permission.CanPublish {
@@ -134,7 +128,7 @@ func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) 
 		}
 	}
 	var p *localroom.PeerSession
-	err := g.node.recordingJoin(ctx, &g.req, func() (err error) {
+	err := g.node.admit(ctx, &g.req, func() (err error) {
 		p, err = g.node.rooms.JoinPeer(ctx, g.req, terms, c)
 		return err
 	})

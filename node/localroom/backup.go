@@ -12,12 +12,12 @@ import (
 //
 //  1. A subscriber's client cannot decode the first codec (CodecRefused). Its participant record lists the source in BackupsWanted.
 //  2. The publisher's node requests the backup from the publisher (sendSubscribedQualities) and lists it in the publisher's record (Backups).
-//  3. The subscriber's node subscribes to the backup and forwards it under the ID of the first codec (Room.subscribeTo).
+//  3. The subscriber's node subscribes to the backup and forwards it under the ID of the first codec (seat.subscribe).
 //
 // The room and the clients see one source. A publisher may prefer to send a single codec. Then all subscribers get the backup as soon as one of
 // them needs it (shouldRegress).
 
-// backups is the state of a session for second codecs.
+// backups is the state of a participant for second codecs.
 type backups struct {
 	received  map[mesh.SourceID]mesh.SourceID    // by source: the backup that this client receives instead
 	refused   map[mesh.SourceID]bool             // sources whose backup this client cannot decode
@@ -44,12 +44,12 @@ func (s *Session) CodecRefused(id mesh.SourceID) {
 		switch second := s.backups.received[id] != ""; {
 		case second && !needs: // the client receives the backup because all subscribers do
 			s.backups.refused[id] = true
-			s.room.reconcileCodec(s, id)
+			s.room.reconcileCodec(s.seat, id)
 			return
 		case !second && source.Backup != "":
 			if !needs {
 				s.record.BackupsWanted = append(slices.Clone(s.record.BackupsWanted), id)
-				s.room.publish(s)
+				s.publish()
 			}
 			return
 		}
@@ -111,7 +111,7 @@ func (s *Session) unpublishBackup(id mesh.SourceID) bool {
 	delete(s.backups.primary, id)
 	delete(s.backups.demands, id)
 	s.record.Backups = slices.DeleteFunc(slices.Clone(s.record.Backups), func(b mesh.Backup) bool { return b.Of == of })
-	s.room.publish(s)
+	s.publish()
 	s.room.rooms.media.remove(id)
 	return true
 }
@@ -131,8 +131,8 @@ func (r *Room) reconcileBackups(changed ...mesh.Participant) {
 			s.requestBackups()
 		}
 	}
-	switchCodecs := func(s *Session) {
-		if s == nil || s.endpoint == nil {
+	switchCodecs := func(s *seat) {
+		if s == nil {
 			return
 		}
 		for _, id := range backedUp {
@@ -144,11 +144,11 @@ func (r *Room) reconcileBackups(changed ...mesh.Participant) {
 	}
 	if onlyListeners(changed) {
 		for i := range changed {
-			switchCodecs(r.sessions[changed[i].ID])
+			switchCodecs(r.seats[changed[i].ID])
 		}
 		return
 	}
-	for _, s := range r.sessions {
+	for _, s := range r.seats {
 		switchCodecs(s)
 	}
 }
@@ -165,19 +165,19 @@ func (s *Session) requestBackups() {
 }
 
 // reconcileCodec switches a client to another codec of a source if it should receive a different one now.
-func (r *Room) reconcileCodec(s *Session, id mesh.SourceID) {
+func (r *Room) reconcileCodec(s *seat, id mesh.SourceID) {
 	if !s.media[id] {
 		return
 	}
 	if publisher, source, ok := r.state.Publisher(id); ok {
 		if codec := s.codecFor(publisher, source); codec.ID != s.receivedMedia(id) {
-			r.subscribeTo(s, publisher, id, codec)
+			s.subscribe(publisher, id, codec)
 		}
 	}
 }
 
 // codecFor returns the codec of a source that the client should receive: the backup if it needs that or all subscribers get it, else the first.
-func (s *Session) codecFor(publisher mesh.Participant, source mesh.Source) mesh.Source {
+func (s *seat) codecFor(publisher mesh.Participant, source mesh.Source) mesh.Source {
 	for i := range publisher.Backups {
 		b := &publisher.Backups[i]
 		if b.Of == source.ID && (slices.Contains(s.record.BackupsWanted, source.ID) || b.ForAll && !s.backups.refused[source.ID]) {
@@ -188,7 +188,7 @@ func (s *Session) codecFor(publisher mesh.Participant, source mesh.Source) mesh.
 }
 
 // receivedMedia returns the ID of the media that the client receives for a source: the source's own or that of its backup.
-func (s *Session) receivedMedia(id mesh.SourceID) mesh.SourceID {
+func (s *seat) receivedMedia(id mesh.SourceID) mesh.SourceID {
 	if backup := s.backups.received[id]; backup != "" {
 		return backup
 	}
@@ -196,7 +196,7 @@ func (s *Session) receivedMedia(id mesh.SourceID) mesh.SourceID {
 }
 
 // forgetBackup withdraws the request for a source's backup after the client's subscription ended.
-func (s *Session) forgetBackup(id mesh.SourceID) {
+func (s *seat) forgetBackup(id mesh.SourceID) {
 	delete(s.backups.received, id)
 	delete(s.backups.refused, id)
 	if !slices.Contains(s.record.BackupsWanted, id) {
@@ -207,7 +207,7 @@ func (s *Session) forgetBackup(id mesh.SourceID) {
 			return
 		}
 		s.record.BackupsWanted = slices.DeleteFunc(slices.Clone(s.record.BackupsWanted), func(o mesh.SourceID) bool { return o == id })
-		s.room.publish(s)
+		s.publish()
 	})
 }
 

@@ -20,7 +20,7 @@ func TestCodecFor(t *testing.T) {
 		{forAll: true, want: second.ID},
 		{forAll: true, refused: true, want: first.ID},
 	} {
-		s := &Session{backups: newBackups()}
+		s := &seat{backups: newBackups()}
 		s.backups.refused[first.ID] = tc.refused
 		if tc.needs {
 			s.record.BackupsWanted = []mesh.SourceID{first.ID}
@@ -48,7 +48,7 @@ func TestShouldRegress(t *testing.T) {
 		for i := range tc.people {
 			r.state.Upsert(mesh.Participant{ID: mesh.ParticipantID(rune('a' + i)), Identity: mesh.Identity(rune('a' + i))})
 		}
-		s := &Session{room: r, backups: newBackups()}
+		s := &Session{seat: &seat{room: r, backups: newBackups()}}
 		s.record.Sources = []mesh.Source{{ID: "TR_V", BackupPolicy: tc.policy}}
 		s.backups.requested["TR_V"] = tc.needed
 		require.Equal(t, tc.all, s.shouldRegress("TR_V"), "%+v", tc)

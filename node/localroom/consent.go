@@ -57,20 +57,19 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 			s.conn.Send(update)
 		}
 	}
-	for _, s := range r.sessions {
+	for _, s := range r.seats {
 		if s.noteRecording() {
-			r.publish(s)
+			s.publish()
 		}
 	}
 }
 
-// noteRecording sets mesh.RecordingAttribute in the participant's record, and reports whether that changed it. A client with a connection
-// has been sent the room's present state. A Peer cannot be told anything: its application answers for it.
-func (s *Session) noteRecording() bool {
+// noteRecording sets mesh.RecordingAttribute in the participant's record, and reports whether that changed it.
+func (s *seat) noteRecording() bool {
 	switch policy := s.room.recording.policy; {
 	case s.record.Permission.Recorder:
-		s.consent.policy = ""
-	case policy == "" || s.conn != nil || s.peer != nil:
+		s.consent.policy = s.records
+	case policy == "" || policy == s.consent.policy || s.who.Recorded(policy):
 		s.consent.policy = policy
 	}
 	if s.record.Attributes[mesh.RecordingAttribute] == string(s.consent.policy) {
@@ -86,7 +85,7 @@ func (s *Session) noteRecording() bool {
 }
 
 // noteAnswer handles an answer that the participant has just given. One from an earlier visit does not remove it.
-func (s *Session) noteAnswer(answer string) {
+func (s *seat) noteAnswer(answer string) {
 	if answer == mesh.ConsentNo && s.consent.policy == mesh.ConsentRequired {
 		s.consent.due = time.Now().Add(declinedStay)
 	}
@@ -101,9 +100,9 @@ func dropAgreement(attributes, given map[string]string) {
 }
 
 // tickConsent covers a client that has resumed, and removes a participant without the consent that the room requires.
-func (s *Session) tickConsent(now time.Time) {
+func (s *seat) tickConsent(now time.Time) {
 	if s.noteRecording() {
-		s.room.publish(s)
+		s.publish()
 	}
 	p := &s.record
 	switch {
@@ -113,6 +112,6 @@ func (s *Session) tickConsent(now time.Time) {
 		s.consent.due = now.Add(consentWithin)
 	case now.After(s.consent.due):
 		s.log.Info("participant removed: the room requires consent to its recording")
-		s.room.evict(s, signal.LeaveParticipantRemoved, signal.ActionDisconnect)
+		s.leave(signal.LeaveParticipantRemoved)
 	}
 }

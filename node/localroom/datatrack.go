@@ -133,7 +133,7 @@ func (s *Session) PublishData(p signal.PublishData) {
 		if s.conn != nil {
 			s.conn.SendDataPublished(track)
 		}
-		s.room.publish(s)
+		s.publish()
 		s.room.reconcileData()
 	})
 }
@@ -175,7 +175,7 @@ func (s *Session) UnpublishData(handle uint32) {
 		if s.conn != nil {
 			s.conn.SendDataUnpublished(track)
 		}
-		s.room.publish(s)
+		s.publish()
 		s.room.reconcileData()
 	})
 }
@@ -215,7 +215,7 @@ func (s *Session) announceDataTracks() {
 	s.sendDataHandles()
 	if !slices.Equal(wanted, s.record.DataWanted) {
 		s.record.DataWanted = wanted
-		s.room.publish(s)
+		s.publish()
 	}
 }
 

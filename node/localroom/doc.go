@@ -1,5 +1,6 @@
-// Package localroom contains the rooms with participants on this node. A session connects its client's signalling with the endpoint for its
-// media, and the room connects sessions with each other and with the directory.
+// Package localroom contains the rooms with participants on this node. Every participant has a seat (seat.go), through which it enters,
+// publishes, subscribes, is moderated and leaves. Its kind implements participant.Participant: client.go, peer.go, recorder.go, forward.go, or
+// another package. A session is the seat of a WebRTC client, with its signalling and the endpoint for its media.
 //
 //	clients ─ws─▶ signal ─▶ Session ─┬─▶ sfm endpoint ─▶ rtpstream.Source ─▶ senders
 //	                 ▲               │                        ▲   │
@@ -13,6 +14,7 @@
 //
 //   - New, Registry.Use, Registry.Run: the rooms of a node.
 //   - Registry.Check, Join, Resume, TakeOver: for a client that connects. Registry is also the directory's Handler.
+//   - Registry.JoinPeer, JoinRecorder, Enter: for the other kinds of participants.
 //   - Registry.Find, All; Room.View: the state of rooms. Room.Connected, Session.Move, Registry.ServeHandover: clients that move to other nodes.
 //
 // # Goroutines

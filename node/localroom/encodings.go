@@ -26,6 +26,6 @@ func (s *Session) EncodingsMeasured(id mesh.SourceID, measured []mesh.Encoding) 
 		if best := measured[len(measured)-1]; best.Width > 0 {
 			source.Width, source.Height = best.Width, best.Height
 		}
-		s.room.publish(s)
+		s.publish()
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -45,12 +44,12 @@ func (g *Registry) Join(ctx context.Context, req signal.JoinRequest) (*Session, 
 	entering := trace.FromContext(ctx).Child("room.join")
 	entering.Set("room", string(req.Room))
 	entering.Set("participant", string(req.Identity))
-	r, err := g.admit(trace.NewContext(ctx, entering), req)
+	place, err := g.reserve(trace.NewContext(ctx, entering), req, nil)
 	if err != nil {
 		entering.End(err)
-		return nil, refusal(err)
+		return nil, err
 	}
-	s := newSession(r, req)
+	s := newSession(place)
 	s.joinTrace = newJoinTrace(trace.FromContext(ctx), entering)
 	return s, nil
 }
@@ -94,43 +93,16 @@ func refusal(err error) error {
 	return err
 }
 
-func newSession(r *Room, req signal.JoinRequest) *Session {
-	kind := req.Claims.Kind
-	if kind == "" {
-		kind = "standard"
-	}
+func newSession(place *seat) *Session {
 	s := &Session{
-		dataPace: ratelimit.New(ratelimit.PerSecond(r.rooms.cfg.DataRate, dataPaceBurst)),
-
-		room: r,
-		req:  req,
-		log:  r.log.With("participant", req.Identity),
-		record: mesh.Participant{
-			ID:             mesh.ParticipantID(mesh.NewID("PA_")),
-			Identity:       req.Identity,
-			Name:           req.Claims.Name,
-			Metadata:       req.Metadata,
-			Kind:           kind,
-			State:          mesh.StateJoined,
-			Permission:     req.Permission,
-			JoinedAt:       time.Now(),
-			Version:        1,
-			Node:           r.rooms.cfg.Node,
-			Region:         r.rooms.cfg.Region,
-			ClientProtocol: req.Client.ClientProtocol,
-			Capabilities:   req.Client.Capabilities,
-		},
+		seat:       place,
+		protocol:   place.room.rooms.protocols.take(&place.req),
+		dataPace:   ratelimit.New(ratelimit.PerSecond(place.room.rooms.cfg.DataRate, dataPaceBurst)),
 		announced:  announced{pending: map[string]mesh.Source{}},
-		media:      map[mesh.SourceID]bool{},
-		backups:    newBackups(),
 		paused:     map[mesh.SourceID]signal.StreamState{},
 		dataTracks: dataTracks{subscriptions: map[mesh.DataTrackID]*dataSubscription{}, preferences: map[mesh.DataTrackID]dataPreference{}},
 	}
-	s.protocol = r.rooms.protocols.take(&req)
-	s.record.Attributes = map[string]string{}
-	maps.Copy(s.record.Attributes, req.Attributes)
-	s.record.Attributes[regionAttribute] = s.regionAttribute()
-	s.markGuest()
+	s.who, s.record.State = client{s}, mesh.StateJoined // it is active when its media is connected
 	return s
 }
 
@@ -148,17 +120,17 @@ func (s *Session) Attach(c *signal.Conn) {
 		}
 		return
 	}
-	if !s.room.call(func() { s.enter(c) }) {
+	if !s.room.call(func() { s.join(c) }) {
 		c.SendLeave(signal.LeaveRoomClosed, signal.ActionReconnect)
 		c.Close(signal.CloseNormal, "room ended")
 		return
 	}
-	_ = s.connectMedia(nil) // the client was told of an error
+	_ = s.connectMedia(s, nil) // the client was told of an error
 }
 
 // connectMedia creates the session's endpoint. If that fails, the participant is removed. resumed describes the connection that the client
 // brings from another node, if any.
-func (s *Session) connectMedia(resumed *sfm.Resumed) error {
+func (s *Session) connectMedia(events sfm.Handler, resumed *sfm.Resumed) error {
 	endpoint, err := s.room.rooms.deps.Media.NewEndpoint(sfm.EndpointConfig{
 		ID:             s.record.ID,
 		Addr:           s.req.RemoteAddr,
@@ -172,11 +144,11 @@ func (s *Session) connectMedia(resumed *sfm.Resumed) error {
 		Pion:           s.req.Client.SDK == "go",
 		Resumed:        resumed,
 		OnlyTCP:        s.protocol == onlyTCP,
-		OneOffer:       s.peer != nil,
-	}, s)
+		OneOffer:       s.offerOnly,
+	}, events)
 	if err != nil {
 		s.log.Error("endpoint not created", "err", err)
-		s.room.post(func() { s.room.evict(s, signal.LeaveMediaFailure, signal.ActionReconnect) })
+		s.room.post(func() { s.evict(signal.LeaveMediaFailure, signal.ActionReconnect) })
 		return err
 	}
 	if !s.room.post(func() { s.setEndpoint(endpoint) }) {
@@ -185,41 +157,26 @@ func (s *Session) connectMedia(resumed *sfm.Resumed) error {
 	return nil
 }
 
-// enter adds the participant to the room and sends the JoinResponse. c is nil for a Peer. It runs in the room's goroutine.
-func (s *Session) enter(c *signal.Conn) {
+// join adds the participant to the room and sends the JoinResponse. c is nil for a Peer. It runs in the room's goroutine.
+func (s *Session) join(c *signal.Conn) {
 	r := s.room
-	s.conn = c
-	if old, ok := r.state.ByIdentity(s.record.Identity); ok {
-		if o := r.sessions[old.ID]; o != nil {
-			r.evict(o, signal.LeaveDuplicateIdentity, signal.ActionDisconnect)
-		}
-	}
-	join := r.state.Attach
+	s.removeNamesake() // whose profile this client may get
 	if s.arrival != nil {
-		join, s.arrival.synced = r.state.TakeOver, true
-		s.messages.rejoins = s.req.Claims.Rejoins + 1
+		s.arrival.synced, s.messages.rejoins = true, s.req.Claims.Rejoins+1
 		r.rooms.metrics.resumes.WithLabelValues(resumeRejoined).Inc()
 	} else {
 		s.restoreProfile()
 	}
-	s.noteRecording()
-	record := s.record.Clone()
-	r.sessions[record.ID] = s
-	effects := join(record, room.Options{AutoSubscribe: s.req.AutoSubscribe})
-	if c != nil {
-		s.welcome(record)
-	}
-	s.joinTrace.entered()
-	r.apply(effects)
-	if s.arrival == nil {
-		r.handle.Put(record)
-	}
-	r.reconcileRecording(record)
+	r.sessions[s.record.ID], s.conn, s.entering = s, c, true
+	s.enter(func(record mesh.Participant) {
+		if c != nil {
+			s.welcome(record)
+		}
+		s.joinTrace.entered()
+	})
+	s.entering = false
 	r.rooms.metrics.joins.Inc()
 	s.log.Info("participant joined", "sdk", s.req.Client.SDK, "single_pc", s.req.SinglePC, "protocol", s.req.Client.Protocol)
-	if r.handle.Ended() { // since the client was admitted
-		r.evict(s, signal.LeaveRoomClosed, signal.ActionReconnect)
-	}
 }
 
 // welcome sends the first messages to a client that joined. record is the participant's.

@@ -83,7 +83,7 @@ func (g *Registry) Published(id mesh.SourceID) *rtpstream.Source { return g.medi
 // MediaFor returns the media of a source for a node that pulls it.
 func (g *Registry) MediaFor(_ mesh.NodeID, room mesh.RoomName, id mesh.SourceID) (*rtpstream.Source, bool) {
 	s := g.media.get(id)
-	if s.media == nil || s.room != room && !g.forwards.connect(s.room, room) {
+	if s.media == nil || s.room != room {
 		return nil, false
 	}
 	g.toRoom(s.room, func(r *Room) { r.apply(r.state.RemoteSubscriber(id)) })

@@ -19,7 +19,7 @@ import (
 func (r *Room) Connected() (list []*Session) {
 	r.call(func() {
 		for _, s := range r.sessions {
-			if (s.conn != nil || s.peer != nil) && s.endpoint != nil {
+			if s.present() && s.endpoint != nil {
 				list = append(list, s)
 			}
 		}
@@ -41,8 +41,8 @@ func (s *Session) From() (addr netip.Addr, room mesh.RoomName) {
 func (s *Session) Move(to []signal.Destination) { s.room.post(func() { s.move(to) }) }
 
 func (s *Session) move(to []signal.Destination) {
-	if s.peer != nil { // it cannot be asked to move: its connection ends, and the client begins anew
-		s.room.leave(s, int32(signal.LeaveServerShutdown))
+	if s.offerOnly { // it cannot be asked to move: its connection ends, and the client begins anew
+		s.leave(signal.LeaveServerShutdown)
 		return
 	}
 	if s.ended || s.conn == nil {
@@ -125,7 +125,7 @@ func (s *Session) HandoverFailed(err error) {
 	s.room.postWait(func() {
 		if !s.ended {
 			s.log.Warn("participant has to connect anew", "err", err)
-			s.room.evict(s, signal.LeaveMediaFailure, signal.ActionReconnect)
+			s.evict(signal.LeaveMediaFailure, signal.ActionReconnect)
 		}
 	})
 }

@@ -9,7 +9,9 @@ import "github.com/meridian-sfu/meridian/internal/mesh"
 // silent before clients learn that it is muted.
 func (r *Room) applyMute(p *mesh.Participant) {
 	for i := range p.Sources {
-		r.muteSource(p, p.Sources[i].ID, p.Sources[i].Muted)
+		if source := &p.Sources[i]; source.ForwardedFrom == "" || p.Node != r.rooms.cfg.Node { // else its own room has done so
+			r.muteSource(p, source.ID, source.Muted)
+		}
 	}
 	for i := range p.Backups {
 		if of, ok := p.Source(p.Backups[i].Of); ok {

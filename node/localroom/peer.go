@@ -34,12 +34,31 @@ type PeerTerms struct {
 type PeerSession struct {
 	Peer
 	session *Session
-	watch   mesh.Identity
 }
 
-// watches reports whether the client receives the sources of a participant.
-func (p *PeerSession) watches(publisher mesh.Identity) bool {
-	return p == nil || p.watch == "" || p.watch == publisher
+// peerClient is a client whose negotiation and end are reported to a Peer.
+type peerClient struct {
+	client
+	peer Peer
+}
+
+func (p peerClient) SendDescription(_ sfm.Target, d sfm.Description) { p.peer.Answered(d.SDP) }
+
+func (p peerClient) NegotiationFailed(t sfm.Target, err error) {
+	if p.client.NegotiationFailed(t, err); !errors.Is(err, sfm.ErrCandidate) {
+		p.peer.Refused(err)
+	}
+}
+
+func (p peerClient) StateChanged(state sfm.State) {
+	if p.client.StateChanged(state); state == sfm.Connected {
+		p.peer.Connected()
+	}
+}
+
+func (p peerClient) Left(reason int32) {
+	p.client.Left(reason)
+	p.peer.Ended()
 }
 
 // JoinPeer admits a client without a signalling connection, as a participant. An offer has to follow. The errors are those of
@@ -56,11 +75,10 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	if err != nil {
 		return nil, err
 	}
-	s.peer = &PeerSession{peer, s, terms.Watch}
-	if !s.room.call(func() { s.enter(nil) }) {
-		return nil, errors.New("localroom: the room ended while joining")
-	}
-	if err := s.connectMedia(nil); err != nil {
+	who := peerClient{client{s}, peer}
+	s.who, s.offerOnly, s.watches = who, true, terms.Watch
+	s.room.call(func() { s.join(nil) }) // the queue is open for as long as the room is acquired
+	if err := s.connectMedia(who, nil); err != nil {
 		if errors.Is(err, sfm.ErrFull) || errors.Is(err, sfm.ErrClosed) {
 			err = &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "this node is full"}
 		}
@@ -69,7 +87,7 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	for _, t := range tracks {
 		s.AddTrack(t)
 	}
-	return s.peer, nil
+	return &PeerSession{peer, s}, nil
 }
 
 // announcementOf returns the announcement of a source that a client offers without one: a camera or microphone, or a shared screen if the

@@ -17,11 +17,12 @@ var _ directory.Performer = (*Registry)(nil)
 // Perform implements directory.Performer.
 func (g *Registry) Perform(ctx context.Context, room mesh.RoomName, id mesh.ParticipantID, t directory.Task) (directory.Outcome, bool) {
 	r := g.Find(room)
-	if r == nil {
+	var s *seat
+	if r == nil || !r.call(func() { s = r.seats[id] }) || s == nil {
 		return directory.Outcome{}, false
 	}
-	if g.forwards.find(r, id) != nil {
-		return refusedTask("the participant is forwarded from another room: do this there"), true
+	if s.fixed != "" {
+		return refusedTask(s.fixed), true
 	}
 	switch t := t.(type) {
 	case directory.Call:
@@ -71,10 +72,7 @@ func (r *Room) callClient(ctx context.Context, id mesh.ParticipantID, c director
 			s.messages.calls[callID] = answers
 		}
 	})
-	if s == nil {
-		return out, false
-	}
-	if err != nil {
+	if s == nil || err != nil { // only clients take calls
 		return failedCall(signal.ErrRPCSendFailed), true
 	}
 	defer r.post(func() { delete(s.messages.calls, callID) })

@@ -40,7 +40,7 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 				c.Metadata = &u.Metadata
 			}
 			s.changeProfile(c)
-			s.room.publish(s)
+			s.publish()
 		} else {
 			answer.Reason, answer.Message = signal.RequestNotAllowed, "the token does not allow the participant to update its own metadata"
 		}
@@ -51,7 +51,7 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 }
 
 // changeProfile applies the parts of the profile that c sets. An attribute with an empty value is deleted.
-func (s *Session) changeProfile(c directory.Change) {
+func (s *seat) changeProfile(c directory.Change) {
 	if c.Name == nil && c.Metadata == nil && len(c.Attributes) == 0 {
 		return
 	}
@@ -102,7 +102,7 @@ func (s *Session) restoreProfile() {
 			for _, c := range since {
 				s.changeProfile(c)
 			}
-			s.room.publish(s)
+			s.publish()
 		})
 	})
 }
@@ -126,14 +126,14 @@ func (s *Session) applyProfile(p mesh.Participant) {
 }
 
 // markGuest sets mesh.GuestAttribute as the token says, whatever the client or the server API have set.
-func (s *Session) markGuest() {
+func (s *seat) markGuest() {
 	if s.record.Attributes[mesh.GuestAttribute] = s.req.Claims.Guest; s.req.Claims.Guest == "" {
 		delete(s.record.Attributes, mesh.GuestAttribute)
 	}
 }
 
 // regionAttribute returns the region shown to other participants: the token's, if it sets one, else this node's.
-func (s *Session) regionAttribute() string {
+func (s *seat) regionAttribute() string {
 	if region := s.req.Attributes[regionAttribute]; region != "" {
 		return region
 	}

@@ -223,12 +223,12 @@ func (r *Room) rate(s *Session, stats sfm.EndpointStats, now time.Time) {
 	r.reportMeasurement(s, before)
 	r.rooms.metrics.opinions.Observe(float64(opinion(heard)))
 	quality := mesh.Quality{Level: uint8(s.quality.level), Score: opinion(s.quality.rating)}
-	if s.conn == nil && s.peer == nil || !s.mediaFailedAt.IsZero() || stats.State == sfm.Disconnected {
+	if !s.present() || !s.mediaFailedAt.IsZero() || stats.State == sfm.Disconnected {
 		quality = mesh.Quality{Level: uint8(signal.ConnectionLost)}
 	}
 	if quality.Level != s.record.Quality.Level || s.record.Quality == (mesh.Quality{}) {
 		s.record.Quality = quality
-		r.publish(s)
+		s.publish()
 	}
 }
 

@@ -67,7 +67,6 @@ type Registry struct {
 	metrics *metrics
 	media   publishedMedia
 
-	forwards  forwards
 	protocols requestedProtocols
 
 	mu    sync.Mutex
@@ -141,7 +140,7 @@ func (g *Registry) RemoveRevoked(revoked func(*token.Claims) bool) {
 		r.post(func() {
 			for _, s := range r.sessions {
 				if revoked(s.req.Claims) {
-					r.evict(s, signal.LeaveParticipantRemoved, signal.ActionDisconnect)
+					s.leave(signal.LeaveParticipantRemoved)
 				}
 			}
 		})

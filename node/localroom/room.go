@@ -5,8 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,10 +25,11 @@ type Room struct {
 	name   mesh.RoomName
 	log    *slog.Logger
 	handle *directory.Handle
-	users  int // guarded by rooms.mu; sessions and joins in progress: at 0 the room is closed on this node
+	users  int // guarded by rooms.mu; seats and joins in progress: at 0 the room is closed on this node
 
 	state      *room.Room
-	sessions   map[mesh.ParticipantID]*Session
+	seats      map[mesh.ParticipantID]*seat    // all participants of this node
+	sessions   map[mesh.ParticipantID]*Session // those of them that are WebRTC clients
 	remotes    map[mesh.SourceID]*remoteMedia
 	links      map[mesh.NodeID]func()  // by node with participants in the room: releases the link to it
 	readers    map[mesh.NodeID]*reader // backlog of reliable data towards each of these nodes
@@ -75,6 +74,7 @@ func newRoom(ctx context.Context, g *Registry, name mesh.RoomName, meta mesh.Roo
 		name:           name,
 		log:            g.log.With("room", name),
 		state:          room.New(name),
+		seats:          map[mesh.ParticipantID]*seat{},
 		sessions:       map[mesh.ParticipantID]*Session{},
 		remotes:        map[mesh.SourceID]*remoteMedia{},
 		links:          map[mesh.NodeID]func(){},
@@ -126,7 +126,7 @@ func (r *Room) updateRemote(changed []mesh.Participant) {
 			if p.State == mesh.StateDisconnected {
 				s.settle()
 			} else if s.arriving() && s.conn == nil && p.Node != s.record.Node { // it has given up here, and resumed at a third node
-				r.leave(s, int32(signal.LeaveSignalClose))
+				s.leave(signal.LeaveSignalClose)
 			}
 			continue
 		}
@@ -173,24 +173,6 @@ func (r *Room) keepLinks() {
 	}
 }
 
-// publish applies the changed record of a participant on this node, and sends it to the other nodes.
-func (r *Room) publish(s *Session) {
-	if s.arriving() {
-		return // settle publishes all changes
-	}
-	s.record.Version++
-	s.noteRecording()
-	r.dataIndex = nil
-	record := s.record.Clone()
-	r.applyMute(&record)
-	r.apply(r.state.Upsert(record))
-	r.handle.Put(record)
-	r.rooms.forwards.update(record)
-	r.secondCodecs = r.secondCodecs || len(record.Backups)+len(record.BackupsWanted) > 0
-	r.reconcileBackups(record)
-	r.reconcileRecording(record)
-}
-
 // apply executes the effects of an operation of package room, in their order.
 func (r *Room) apply(effects []room.Effect) {
 	for _, effect := range effects {
@@ -200,9 +182,13 @@ func (r *Room) apply(effects []room.Effect) {
 			r.sendSpeakers(r.speakers.Leave(e.Participants)) // before the update below: a client ignores speakers it no longer knows
 			r.broadcast(e.To, signal.BroadcastUpdate(e.Participants))
 		case room.Attach:
-			r.whenReady(e.Subscriber, func(s *Session) { r.attachMedia(s, e.Publisher, e.Source) })
+			if s := r.seats[e.Subscriber]; s != nil {
+				s.attach(e.Publisher, e.Source)
+			}
 		case room.Detach:
-			r.whenReady(e.Subscriber, func(s *Session) { r.detachMedia(s, e.Source) })
+			if s := r.seats[e.Subscriber]; s != nil {
+				s.detach(e.Source)
+			}
 		case room.SubscriptionPermission:
 			r.sendTo(e.To, func(c *signal.Conn) { c.SendSubscriptionPermission(e.Publisher, e.Source, e.Allowed) })
 		case room.SubscriptionError:
@@ -237,64 +223,6 @@ func (r *Room) sendTo(id mesh.ParticipantID, send func(*signal.Conn)) {
 			send(s.conn)
 		}
 	})
-}
-
-func (r *Room) attachMedia(s *Session, publisher mesh.Participant, source mesh.Source) {
-	if s.media[source.ID] || !s.peer.watches(publisher.Identity) {
-		return
-	}
-	if latest, ok := r.state.Participant(publisher.ID); ok { // it may have moved while the subscriber had no endpoint
-		publisher.Node = latest.Node
-	}
-	if from := r.sessions[publisher.ID]; from != nil && !from.arriving() && from.awaits(source.ID) {
-		return // followSources attaches it
-	}
-	if !r.subscribeTo(s, publisher, source.ID, s.codecFor(publisher, source)) {
-		r.log.Warn("source without media", "source", source.ID, "participant", publisher.ID)
-	}
-}
-
-// subscribeTo sends a source to a client in the given codec, and ends an earlier subscription to another codec of it. It reports
-// whether the source has media.
-func (r *Room) subscribeTo(s *Session, publisher mesh.Participant, id mesh.SourceID, codec mesh.Source) bool {
-	media := r.media(publisher, codec)
-	if media == nil {
-		return false
-	}
-	if s.media[id] {
-		r.releaseMedia(s.receivedMedia(id))
-	}
-	s.media[id] = true
-	if s.backups.received[id] = codec.ID; codec.ID == id {
-		delete(s.backups.received, id)
-	}
-	codec.ID = id // clients know every codec of a source by the source's ID
-	s.endpoint.Subscribe(r.subscribe(s, publisher, codec, media))
-	return true
-}
-
-// subscribe describes a client's subscription to a source, including the room's settings for playout.
-func (r *Room) subscribe(s *Session, publisher mesh.Participant, source mesh.Source, media *rtpstream.Source) sfm.Subscribe {
-	meta := r.state.Meta()
-	out := sfm.Subscribe{
-		Publisher: publisher.ID, Source: source, Media: media, Playout: sfm.PlayoutDelay{Min: meta.MinPlayoutDelay, Max: meta.MaxPlayoutDelay},
-	}
-	// Clients before protocol 10 match a source by its stream name; Firefox keeps only one source of a kind in a stream.
-	if meta.SyncStreams && s.req.Client.Protocol > 9 && !strings.EqualFold(s.req.Client.Browser, "firefox") {
-		out.Stream = source.StreamName
-	}
-	return out
-}
-
-func (r *Room) detachMedia(s *Session, id mesh.SourceID) {
-	if !s.media[id] {
-		return
-	}
-	delete(s.media, id)
-	delete(s.paused, id)
-	s.endpoint.Unsubscribe(id)
-	r.releaseMedia(s.receivedMedia(id))
-	s.forgetBackup(id)
 }
 
 // media returns a source's media. A source of another node is pulled once for all its subscribers on this node. Each call is paired with
@@ -335,60 +263,10 @@ func (r *Room) identityOf(id mesh.ParticipantID) (mesh.Identity, bool) {
 	return p.Identity, ok
 }
 
-// leave removes a participant from the room and ends its session and media. The caller has informed the client.
-func (r *Room) leave(s *Session, reason int32) {
-	if r.sessions[s.record.ID] != s {
-		return
-	}
-	remove := func() []room.Effect { return r.state.Remove(s.record.ID, reason) }
-	if s.arriving() { // the record still names another node
-		remove = func() []room.Effect { return r.state.HandOver(s.record.ID) }
-	}
-	effects := remove()
-	r.apply(effects) // informs the other clients, and ends the participant's subscriptions
-	for id := range s.media {
-		r.detachMedia(s, id)
-	}
-	delete(r.sessions, s.record.ID)
-	s.end()
-	for _, source := range s.record.Sources {
-		r.rooms.media.remove(source.ID)
-	}
-	for _, b := range s.record.Backups {
-		r.rooms.media.remove(b.ID)
-	}
-	r.handle.Remove(s.record.ID, reason)
-	if s.arriving() { // changes of its record were ignored meanwhile
-		_, others := r.handle.Snapshot()
-		r.updateRemote(slices.DeleteFunc(others, func(p mesh.Participant) bool { return p.ID != s.record.ID }))
-	}
-	r.dataIndex = nil
-	r.reconcileData()
-	r.reconcileBackups(s.record)
-	r.reconcileRecording(s.record)
-	r.keepLinks()
-	r.rooms.release(r)
-}
-
-// evict tells a client to leave and removes its participant.
-func (r *Room) evict(s *Session, reason signal.LeaveReason, action signal.LeaveAction) {
-	if s.conn != nil {
-		s.conn.SendLeave(reason, action)
-		s.conn.Close(signal.CloseNormal, "")
-	}
-	r.leave(s, int32(reason))
-}
-
 // endForAll removes all participants on this node, after the owner ended the room.
 func (r *Room) endForAll(reason int32) {
-	for _, s := range r.sessions {
-		r.evict(s, signal.LeaveReason(reason), signal.ActionDisconnect)
-	}
-	for _, f := range r.rooms.forwards.matching(func(f *forwarded) bool { return f.to == r }) {
-		f.end(reason)
-	}
-	for _, rec := range r.recorders {
-		rec.end(signal.LeaveReason(reason))
+	for _, s := range r.seats {
+		s.leave(signal.LeaveReason(reason))
 	}
 }
 
@@ -417,9 +295,10 @@ func (r *Room) tick(now time.Time) {
 		r.wakeRecorders()
 	}
 	for _, s := range r.sessions {
-		if s.tick(now); !s.ended {
-			s.tickConsent(now)
-		}
+		s.tick(now)
+	}
+	for _, s := range r.seats {
+		s.tickConsent(now)
 	}
 	if now.Sub(r.ratedAt) >= qualityInterval {
 		r.ratedAt = now

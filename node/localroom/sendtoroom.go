@@ -14,7 +14,8 @@ import (
 func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Outcome, here bool) {
 	r.call(func() {
 		s := r.sessions[id]
-		if here = s != nil; !here {
+		if here = r.seats[id] != nil; s == nil {
+			out = refusedTask("the participant has no client that could join another room: forward it instead")
 			return
 		}
 		if s.conn == nil {
@@ -36,7 +37,7 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 		}
 		s.conn.SendRoomMoved(signal.RoomMoved{Room: to, Token: jwt, Participant: s.record.Clone()}, s.req.Client.Protocol)
 		s.log.Info("participant sent to another room", "to", string(to.Name))
-		r.evict(s, signal.LeaveMigration, s.reconnectAction())
+		s.evict(signal.LeaveMigration, s.reconnectAction())
 	})
 	return out, here
 }

@@ -1,7 +1,6 @@
 package localroom
 
 import (
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -20,27 +19,22 @@ const (
 	tokenRefresh = token.MinRenewal / 2
 )
 
-// Session is a participant on this node. It connects the client's signalling with the endpoint for its media. Both call its methods, which
+// Session is a WebRTC client on this node. It connects the client's signalling with the endpoint for its media. Both call its methods, which
 // post commands to the room; apart from the fields set once, everything is owned by the room's goroutine.
 type Session struct {
-	room *Room
-	req  signal.JoinRequest
-	log  *slog.Logger
+	*seat
 
 	// These two fields are set before the session enters the room.
-	peer     *PeerSession // It is nil unless the client has no signalling, as with WHIP.
-	protocol protocol     // The client's media has to use it.
+	offerOnly bool     // The client has no signalling, as with WHIP.
+	protocol  protocol // The client's media has to use it.
 
-	record     mesh.Participant
 	conn       *signal.Conn // nil while signalling is lost, and for a Peer
 	signalling signalling
 	endpoint   *sfm.Endpoint    // nil until created
 	onReady    []func(*Session) // calls that wait for the endpoint
 
 	announced  announced
-	media      map[mesh.SourceID]bool // sources the client is subscribed to
-	postponed  bool                   // A subscription has had to wait, and the log has said so.
-	backups    backups
+	postponed  bool // A subscription has had to wait, and the log has said so.
 	messages   messages
 	dataPace   *ratelimit.Limiter
 	dataTracks dataTracks
@@ -52,12 +46,10 @@ type Session struct {
 	negotiationErrors int               // invalid descriptions and candidates from the client; owned by the endpoint's goroutine
 
 	token       issuedToken
-	profile     profile
-	consent     consent
 	joinTrace   *joinTrace // nil unless the join is traced
 	askedToMove bool       // the client was asked to move to another node
 	arrival     *arrival   // nil unless the participant has come from another node; see takeover.go
-	ended       bool
+	entering    bool       // the client is being added to the room
 }
 
 // signalling is the state of a client's signalling connections.
@@ -91,19 +83,21 @@ func (s *Session) postToClient(f func(*signal.Conn)) {
 	})
 }
 
-// end closes the endpoint and marks the session as ended, which makes later calls do nothing.
-func (s *Session) end() {
-	s.ended = true
-	s.room.rooms.forwards.end(s.record.ID)
-	s.joinTrace.end()
-	s.room.rooms.deps.Left(s.record.ID)
-	s.reportIfNeverConnected()
-	s.onReady = nil
-	if s.endpoint != nil {
-		s.endpoint.Close()
-	}
-	if s.peer != nil {
-		s.peer.Ended()
+// present reports whether the client has its signalling connection, or needs none.
+func (s *Session) present() bool { return s.conn != nil || s.offerOnly }
+
+// evict removes the participant, and tells its client what to do next.
+func (s *Session) evict(reason signal.LeaveReason, action signal.LeaveAction) {
+	s.dismiss(reason, action)
+	s.leave(reason)
+}
+
+// dismiss tells the client to leave, and closes its signalling connection.
+func (s *Session) dismiss(reason signal.LeaveReason, action signal.LeaveAction) {
+	if s.conn != nil {
+		s.conn.SendLeave(reason, action)
+		s.conn.Close(signal.CloseNormal, "")
+		s.conn = nil
 	}
 }
 
@@ -132,20 +126,19 @@ func (s *Session) Trickle(t signal.Target, candidate string, _ bool) {
 
 // Mute implements signal.Session.
 func (s *Session) Mute(id mesh.SourceID, muted bool) {
-	s.postReady(func() { s.setMuted(id, muted) })
+	s.postReady(func() {
+		s.muteAnnounced(id, muted)
+		s.setMuted(id, muted)
+	})
 }
 
-func (s *Session) setMuted(id mesh.SourceID, muted bool) {
+// muteAnnounced sets the state in which a source begins that is not negotiated yet.
+func (s *Session) muteAnnounced(id mesh.SourceID, muted bool) {
 	for clientID, source := range s.announced.pending {
 		if source.ID == id {
 			source.Muted = muted
 			s.announced.pending[clientID] = source
-			return
 		}
-	}
-	if source, ok := s.record.Source(id); ok && source.Muted != muted {
-		source.Muted = muted
-		s.room.publish(s)
 	}
 }
 
@@ -191,7 +184,7 @@ func (s *Session) SubscriptionPermission(p signal.SubscriptionPermission) {
 			return // the default, which every client sends once after it connected
 		}
 		s.record.Subscribers = acl
-		s.room.publish(s)
+		s.publish()
 	})
 }
 
@@ -200,7 +193,7 @@ func (s *Session) UpdateAudioTrack(u signal.UpdateAudioTrack) {
 	s.postReady(func() {
 		if source, ok := s.record.Source(u.Source); ok {
 			source.Stereo, source.DisableDTX = u.Stereo, u.NoDTX
-			s.room.publish(s)
+			s.publish()
 		}
 	})
 }
@@ -210,7 +203,7 @@ func (s *Session) UpdateVideoTrack(u signal.UpdateVideoTrack) {
 	s.postReady(func() {
 		if source, ok := s.record.Source(u.Source); ok {
 			source.Width, source.Height = u.Width, u.Height
-			s.room.publish(s)
+			s.publish()
 		}
 	})
 }
@@ -221,7 +214,7 @@ func (s *Session) SyncState(state signal.SyncState) {
 	s.postReady(func() {
 		for _, p := range state.Published {
 			if _, known := s.record.Source(p.ID); !known && s.announced.pending[p.ClientID].ID != p.ID {
-				s.room.evict(s, signal.LeaveStateMismatch, signal.ActionReconnect)
+				s.evict(signal.LeaveStateMismatch, signal.ActionReconnect)
 				return
 			}
 		}
@@ -245,14 +238,15 @@ func (s *Session) Simulate(scenario signal.Scenario) {
 	s.postReady(func() {
 		switch scenario.Kind {
 		case signal.SimulateServerLeave:
-			s.room.evict(s, signal.LeaveServerShutdown, signal.ActionDisconnect)
+			s.evict(signal.LeaveServerShutdown, signal.ActionDisconnect)
 		case signal.SimulateLeaveFullReconnect, signal.SimulateMigration:
-			s.room.evict(s, signal.LeaveUnknown, signal.ActionReconnect)
+			s.evict(signal.LeaveUnknown, signal.ActionReconnect)
 		case signal.SimulateNodeFailure:
 			if s.conn != nil {
 				s.conn.Close(signal.CloseInternal, "simulated node failure")
+				s.conn = nil
 			}
-			s.room.leave(s, int32(signal.LeaveSignalClose))
+			s.leave(signal.LeaveSignalClose)
 		default:
 			s.log.Debug("simulation not supported", "scenario", scenario.Kind)
 		}
@@ -263,8 +257,9 @@ func (s *Session) Simulate(scenario signal.Scenario) {
 func (s *Session) Leave(reason signal.LeaveReason) {
 	s.room.postWait(func() {
 		if !s.askedToMove { // else the leave only confirms the request to move
-			s.settle() // so that the others learn of the departure
-			s.room.leave(s, int32(reason))
+			s.settle()   // so that the others learn of the departure
+			s.conn = nil // the client needs no request to leave
+			s.leave(reason)
 		}
 	})
 }
@@ -289,7 +284,7 @@ func (s *Session) Closed(err error) {
 		}
 		s.conn = nil
 		if err == nil {
-			s.room.leave(s, int32(signal.LeaveClientInitiated))
+			s.leave(signal.LeaveClientInitiated)
 			return
 		}
 		s.signalling.lostAt = time.Now()
@@ -303,7 +298,7 @@ func (s *Session) tick(now time.Time) {
 	if expels := s.room.rooms.deps.Expels; expels != nil {
 		if reason, out := expels(&s.req); out {
 			s.settle() // so that the others learn of the departure
-			s.room.evict(s, reason, signal.ActionDisconnect)
+			s.evict(reason, signal.ActionDisconnect)
 			return
 		}
 	}
@@ -313,11 +308,11 @@ func (s *Session) tick(now time.Time) {
 	switch {
 	case !s.signalling.lostAt.IsZero() && now.Sub(s.signalling.lostAt) > signalGrace:
 		s.log.Info("participant did not resume in time")
-		s.room.leave(s, int32(signal.LeaveSignalClose))
+		s.leave(signal.LeaveSignalClose)
 	case !s.mediaFailedAt.IsZero() && s.mayArriveElsewhere() && now.Sub(s.mediaFailedAt) > arrivalGrace:
-		s.room.leave(s, int32(signal.LeaveConnectionTimeout))
+		s.leave(signal.LeaveConnectionTimeout)
 	case !s.mediaFailedAt.IsZero() && now.Sub(s.mediaFailedAt) > mediaGrace:
-		s.room.evict(s, signal.LeaveMediaFailure, signal.ActionReconnect)
+		s.evict(signal.LeaveMediaFailure, signal.ActionReconnect)
 	case s.conn != nil && (now.Sub(s.token.issued) > tokenRefresh || s.room.rooms.deps.Keys()[s.token.key] == ""): // also if the key that signed it was removed
 		s.refreshToken()
 	}

@@ -1,7 +1,6 @@
 package localroom
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -15,10 +14,6 @@ import (
 
 // SendDescription implements sfm.Handler.
 func (s *Session) SendDescription(t sfm.Target, d sfm.Description) {
-	if s.peer != nil {
-		s.peer.Answered(d.SDP)
-		return
-	}
 	s.postToClient(func(c *signal.Conn) {
 		out := signal.SessionDescription{Type: d.Type, SDP: d.SDP, ID: d.ID}
 		if d.Type == "offer" {
@@ -48,9 +43,6 @@ func (s *Session) NegotiationFailed(t sfm.Target, err error) {
 	if s.negotiationErrors++; s.negotiationErrors&(s.negotiationErrors-1) == 0 { // log errors 1, 2, 4, 8, … only, so that a client cannot flood the log
 		s.log.Warn("negotiation failed", "target", t, "err", err, "times", s.negotiationErrors)
 	}
-	if s.peer != nil && !errors.Is(err, sfm.ErrCandidate) {
-		s.peer.Refused(err)
-	}
 	s.postToClient(func(c *signal.Conn) {
 		c.SendRequestResponse(signal.RequestResponse{Reason: signal.RequestFailed, Message: "the session description could not be used: " + err.Error()})
 	})
@@ -66,19 +58,13 @@ func (s *Session) Published(source mesh.Source, media *rtpstream.Source) {
 		}
 		source.Muted = p.Muted
 		delete(s.announced.pending, source.ClientID)
-		s.room.rooms.media.add(source.ID, s.room.name, media)
 		if of, ok := s.backups.primary[source.ID]; ok {
+			s.room.rooms.media.add(source.ID, s.room.name, media)
 			s.record.Backups = append(slices.Clone(s.record.Backups), mesh.Backup{Of: of, ForAll: s.shouldRegress(of), Source: source})
-			s.room.publish(s)
+			s.publish()
 			return
 		}
-		if known, ok := s.record.Source(source.ID); ok { // it was published on the participant's former node
-			*known = source
-		} else {
-			s.record.Sources = append(s.record.Sources, source)
-		}
-		s.record.Publisher = true
-		s.room.publish(s)
+		s.addSource(source, media)
 		s.arrived(source.ID)
 	})
 }
@@ -89,14 +75,10 @@ func (s *Session) Unpublished(id mesh.SourceID) {
 		if s.unpublishBackup(id) {
 			return
 		}
-		for i, source := range s.record.Sources {
-			if source.ID == id {
-				s.record.Sources = append(s.record.Sources[:i:i], s.record.Sources[i+1:]...)
-				s.room.publish(s)
-				s.room.rooms.media.remove(id)
-				s.addDeferred(source.ClientID)
-				return
-			}
+		if source, ok := s.record.Source(id); ok {
+			clientID := source.ClientID
+			s.removeSource(id)
+			s.addDeferred(clientID)
 		}
 	})
 }
@@ -128,14 +110,11 @@ func (s *Session) StateChanged(state sfm.State) {
 		}
 		switch state {
 		case sfm.Connected:
-			if s.peer != nil {
-				s.peer.Connected()
-			}
 			s.mediaFailedAt = time.Time{}
 			s.traceFirstMedia()
 			if s.record.State != mesh.StateActive {
 				s.record.State = mesh.StateActive
-				s.room.publish(s)
+				s.publish()
 			}
 			if s.arrival != nil {
 				s.arrival.connected = true
@@ -145,7 +124,7 @@ func (s *Session) StateChanged(state sfm.State) {
 			s.mediaFailedAt = time.Now()
 			s.log.Info("participant's media failed")
 			if s.conn == nil && !s.askedToMove && !s.mayArriveElsewhere() { // a client that moves closes its media here before it has joined the other node
-				s.room.leave(s, int32(signal.LeaveConnectionTimeout))
+				s.leave(signal.LeaveConnectionTimeout)
 			}
 		}
 	})

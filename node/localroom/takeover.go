@@ -119,7 +119,7 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	case req.Reconnect && needsNewConnections(req):
 		return refuse(resumeNewPeers, nil)
 	}
-	s := newSession(r, req)
+	s := newSession(newSeat(r, req, nil))
 	s.record = record
 	s.record.Version += directory.MoveVersions
 	s.arrival = &arrival{at: time.Now(), joins: !req.Reconnect, missing: map[mesh.SourceID]time.Time{}}
@@ -153,7 +153,7 @@ func (s *Session) mayArriveElsewhere() bool {
 func (s *Session) SSRCsChanged(id mesh.SourceID, ssrcs []uint32) {
 	s.room.postWait(func() {
 		source, ok := s.record.Source(id)
-		if !ok || s.ended || s.peer != nil || needsNewConnections(s.req) {
+		if !ok || s.ended || s.offerOnly || needsNewConnections(s.req) {
 			return
 		}
 		encodings := slices.Clone(source.Encodings)
@@ -162,7 +162,7 @@ func (s *Session) SSRCsChanged(id mesh.SourceID, ssrcs []uint32) {
 		}
 		if !slices.Equal(encodings, source.Encodings) {
 			source.Encodings = encodings
-			s.room.publish(s)
+			s.publish()
 		}
 	})
 }
@@ -173,7 +173,7 @@ var _ sfm.SSRCHandler = (*Session)(nil)
 func (s *Session) arrive(c *signal.Conn) {
 	r := s.room
 	s.conn = c
-	r.sessions[s.record.ID] = s
+	r.seats[s.record.ID], r.sessions[s.record.ID] = s.seat, s
 	r.apply(r.state.TakeOver(s.record.Clone(), room.Options{}))
 	for _, source := range s.record.Sources {
 		s.announced.pending[source.ClientID] = source
@@ -223,7 +223,7 @@ func (s *Session) resumeMedia(state signal.SyncState) {
 	if s.req.SinglePC { // keys are handed over for one connection only
 		resumed.Handover = s.askHandover(from, resumed.Fingerprint())
 	}
-	if s.connectMedia(resumed) != nil && resumed.Handover != nil { // the client was told of the error
+	if s.connectMedia(s, resumed) != nil && resumed.Handover != nil { // the client was told of the error
 		resumed.Handover.Close()
 	}
 	s.room.post(func() {
@@ -246,9 +246,6 @@ func (s *Session) awaits(id mesh.SourceID) bool {
 	_, missing := s.arrival.missing[id]
 	return missing
 }
-
-// arriving reports whether the participant's record still names another node.
-func (s *Session) arriving() bool { return s.arrival != nil && !s.arrival.settled }
 
 // arrived records that a source is published here. If it was the last one, the record can name this node.
 func (s *Session) arrived(id mesh.SourceID) {
@@ -283,7 +280,7 @@ func (s *Session) settle() {
 	}
 	attributes[regionAttribute] = s.regionAttribute()
 	s.record.Attributes = attributes
-	s.room.publish(s)
+	s.publish()
 	s.room.followSources(s.record)
 	s.room.keepLinks()
 	s.releaseData()
@@ -294,7 +291,7 @@ func (s *Session) settle() {
 func (s *Session) tickArrival(now time.Time) {
 	if now.Sub(s.arrival.at) > settleAfter && (!s.arrival.handover || s.arrival.connected) {
 		if !s.arrival.synced {
-			s.room.evict(s, signal.LeaveStateMismatch, signal.ActionReconnect)
+			s.evict(signal.LeaveStateMismatch, signal.ActionReconnect)
 			return
 		}
 		s.settle()
@@ -307,7 +304,7 @@ func (s *Session) tickArrival(now time.Time) {
 			_, missing := s.arrival.missing[o.ID]
 			return missing
 		})
-		s.room.publish(s)
+		s.publish()
 	}
 	s.arrival = nil
 }
@@ -342,8 +339,8 @@ func (r *Room) followSources(p mesh.Participant) {
 	}
 	for _, source := range p.Sources { // who subscribed between the record and the media has none yet
 		for _, id := range r.state.Subscribers(source.ID) {
-			if s := r.sessions[id]; s != nil && s.endpoint != nil {
-				r.attachMedia(s, p, source)
+			if s := r.seats[id]; s != nil {
+				s.attach(p, source)
 			}
 		}
 	}
@@ -356,14 +353,12 @@ func (r *Room) followSource(p mesh.Participant, source, codec mesh.Source) {
 		return // the media is the present one, or not here yet
 	}
 	delete(r.remotes, codec.ID)
-	for _, s := range r.sessions {
-		if !s.media[source.ID] || s.receivedMedia(source.ID) != codec.ID || s.endpoint == nil {
-			continue
+	shown := codec
+	shown.ID = source.ID
+	for _, s := range r.seats {
+		if s.media[source.ID] && s.receivedMedia(source.ID) == codec.ID {
+			s.who.Subscribed(p.ID, shown, r.media(p, codec))
 		}
-		media := r.media(p, codec)
-		shown := codec
-		shown.ID = source.ID
-		s.endpoint.Subscribe(r.subscribe(s, p, shown, media))
 	}
 	if before != nil {
 		r.rooms.deps.Upstreams.Unwatch(before.key)
@@ -374,19 +369,15 @@ func (r *Room) followSource(p mesh.Participant, source, codec mesh.Source) {
 // subscribers change to that of the other node.
 func (r *Room) handOver(s *Session) {
 	r.apply(r.state.HandOver(s.record.ID))
-	delete(r.sessions, s.record.ID)
 	if s.conn != nil {
 		s.conn.Close(signal.CloseGoingAway, "resumed on another node")
 	}
 	endpoint := s.endpoint
-	s.endpoint = nil
-	s.end()
+	s.conn, s.endpoint = nil, nil
+	s.end(signal.LeaveMigration)
 	ending := map[mesh.SourceID]*rtpstream.Source{}
-	for _, source := range s.record.Sources {
-		ending[source.ID] = r.rooms.media.find(source.ID)
-	}
-	for _, b := range s.record.Backups {
-		ending[b.ID] = r.rooms.media.find(b.ID)
+	for _, id := range s.ownSources() {
+		ending[id] = r.rooms.media.find(id)
 	}
 	time.AfterFunc(handOverTime, func() {
 		if endpoint != nil {
@@ -397,8 +388,5 @@ func (r *Room) handOver(s *Session) {
 		}
 	})
 	s.log.Info("participant moved to another node")
-	r.dataIndex = nil
-	r.reconcileData()
-	r.keepLinks()
-	r.rooms.release(r)
+	s.vacate()
 }

@@ -115,6 +115,9 @@ func (s *SFM) Run(ctx context.Context) error {
 	return err
 }
 
+// Now returns the time on the clock of rtpstream.Packet.Arrival.
+func (s *SFM) Now() time.Duration { return s.now() }
+
 // NewEndpoint creates the endpoint of a client, which begins to call its Handler. It returns ErrFull if there are too
 // many clients, and ErrClosed after Run has ended.
 func (s *SFM) NewEndpoint(cfg EndpointConfig, h Handler) (*Endpoint, error) {

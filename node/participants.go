@@ -1,0 +1,46 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/participant"
+	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node/signal"
+)
+
+// admit applies the node's rules for new participants of any kind, and calls join if they let one in.
+func (n *Node) admit(ctx context.Context, req *signal.JoinRequest, join func() error) error {
+	if err := n.awaitTurn(ctx, *req); err != nil {
+		return err
+	}
+	if err := n.refuseUnmade(ctx, req); err != nil {
+		return err
+	}
+	return n.recordingJoin(ctx, req, join)
+}
+
+// entrance implements participant.Rooms.
+type entrance struct{ n *Node }
+
+func (e entrance) Enter(ctx context.Context, r participant.Request, p participant.Participant) (seat participant.Seat, err error) {
+	req := signal.JoinRequest{
+		Room: r.Room, Identity: r.Identity, Metadata: r.Metadata, Attributes: r.Attributes, Permission: r.Permission, AutoSubscribe: r.AutoSubscribe,
+		Claims: &token.Claims{Identity: r.Identity, Name: r.Name, Kind: r.Kind, Grant: token.Grant{RoomJoin: true, Room: string(r.Room)}},
+	}
+	if e.n.drain.active.Load() {
+		return nil, errors.New("this node is draining: use another one")
+	}
+	_, badRoom := mesh.ParseRoomName(string(r.Room))
+	_, badIdentity := mesh.ParseIdentity(string(r.Identity))
+	if err := cmp.Or(badRoom, badIdentity, e.n.refuseIfFull(req), e.n.allowJoin(ctx, req)); err != nil {
+		return nil, err
+	}
+	err = e.n.admit(ctx, &req, func() (err error) {
+		seat, err = e.n.rooms.Enter(ctx, req, p)
+		return err
+	})
+	return seat, err
+}
