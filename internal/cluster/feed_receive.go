@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,117 +11,163 @@ import (
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
 )
 
-// ackAfter is how long an acknowledgement waits for further messages. It is shorter than probeAfter, so that it saves the probe on most paths.
-const ackAfter = 300 * time.Millisecond
-
-var errReplaced = errors.New("cluster: the stream of the feed is no longer read")
+// ackEvery is the shortest time between two acknowledgements that nobody waits for. It is shorter than probeAfter, so a feed causes no probes.
+const ackEvery = 300 * time.Millisecond
 
 // inFeed is the receiving end of a feed from one peer.
 type inFeed struct {
-	owed   atomic.Bool // What the peer has said was given up, and it has not begun a new session.
-	asking atomic.Bool // The peer is being asked for that session.
+	turn        chan struct{} // It has an element while messages are handled, or the feature is told about the peer.
+	incarnation atomic.Uint64 // It is that of the peer's latest process, and is changed by the holder of the turn.
+	former      uint64        // guarded by turn; the incarnation before, whose messages may still be on their way
 
-	turn    chan struct{} // It has an element while messages are handled, and guards the fields below.
-	streams uint64        // It counts the peer's streams, of which only the latest is read.
-	session uint64        // It is 0 if there is none.
-	next    uint64
+	mu    sync.Mutex
+	at    position      // guarded by mu, and changed by the holder of the turn
+	moved chan struct{} // guarded by mu; closed when at changes; nil unless somebody waits for that
 }
 
-// receive reads a stream of a peer.
-func (f *Feed[M]) receive(ctx context.Context, peer mesh.NodeID, stream *Stream[pb.Ack, pb.Batch]) error {
+// position is the number of the next message in a session. The session is 0 if there is none.
+type position struct{ session, next uint64 }
+
+// follows reports whether a session is a later one than another of the same process. Each process counts its sessions from a random number.
+func follows(session, other uint64) bool { return session > other && session-other < 1<<32 }
+
+func (in *inFeed) position() position {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.at
+}
+
+func (in *inFeed) move(to position) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.at = to; in.moved != nil {
+		close(in.moved)
+		in.moved = nil
+	}
+}
+
+// inTurn runs f when no other goroutine handles anything of the peer, unless ctx ends before.
+func (in *inFeed) inTurn(ctx context.Context, f func()) {
+	select {
+	case in.turn <- struct{}{}:
+		defer func() { <-in.turn }()
+		f()
+	case <-ctx.Done():
+	}
+}
+
+func (f *Feed[M]) inFor(peer mesh.NodeID) *inFeed {
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	in := f.in[peer]
 	if in == nil {
 		in = &inFeed{turn: make(chan struct{}, 1)}
 		f.in[peer] = in
 	}
-	f.mu.Unlock()
-	in.turn <- struct{}{}
-	in.streams++
-	own := in.streams
-	<-in.turn
+	return in
+}
 
+// receive reads a stream of a peer. A stream that the peer has replaced may still be read, and the numbers keep the order between the two.
+func (f *Feed[M]) receive(ctx context.Context, peer mesh.NodeID, stream *Stream[pb.Ack, pb.Batch]) error {
+	in := f.inFor(peer)
 	acks := &acknowledger{stream: stream}
 	defer acks.stop()
-	for {
+	for first := true; ; first = false {
 		batch, err := stream.Receive()
 		if err != nil {
 			return err
 		}
-		in.turn <- struct{}{}
-		if own != in.streams {
-			<-in.turn
-			return errReplaced
+		f.meet(ctx, peer, in, batch.GetIncarnation())
+		var ack *pb.Ack
+		if in.inTurn(ctx, func() { ack = f.take(ctx, peer, in, batch) }); ack == nil {
+			return ctx.Err()
 		}
-		ack := f.take(ctx, peer, in, batch)
-		<-in.turn
-		acks.send(ack, batch.GetUrgent() || ack.GetGap())
+		if ack.Incarnation = f.cluster.deps.Incarnation; first || !f.cfg.Lossy {
+			acks.send(ack, batch.GetUrgent() || ack.GetGap())
+		}
 	}
+}
+
+// meet notes the incarnation in a batch or an acknowledgement, and tells the feature if the peer has restarted.
+func (f *Feed[M]) meet(ctx context.Context, peer mesh.NodeID, in *inFeed, incarnation uint64) {
+	if f.cfg.Restarted == nil || incarnation == 0 || incarnation == in.incarnation.Load() {
+		return
+	}
+	in.inTurn(ctx, func() {
+		if before := in.incarnation.Load(); incarnation != before && incarnation != in.former {
+			if in.former = before; before != 0 {
+				f.cfg.Restarted(peer)
+			}
+			in.incarnation.Store(incarnation)
+		}
+	})
 }
 
 // take hands the new messages of a batch to the feature. The caller has the turn.
 func (f *Feed[M]) take(ctx context.Context, peer mesh.NodeID, in *inFeed, batch *pb.Batch) *pb.Ack {
-	if batch.GetSession() != in.session && batch.GetFirst() == 0 {
-		if in.session != 0 && f.cfg.Lost != nil {
-			f.cfg.Lost(peer)
-		}
-		in.session, in.next = batch.GetSession(), 0
+	messages := batch.GetMessages()
+	if f.cfg.Lossy {
+		f.deliver(ctx, peer, messages...)
+		return &pb.Ack{}
 	}
-	if batch.GetSession() != in.session || batch.GetFirst() > in.next || in.session == 0 {
+	at, session := in.position(), batch.GetSession()
+	if session == 0 || follows(at.session, session) || in.former != 0 && batch.GetIncarnation() == in.former {
 		return &pb.Ack{Gap: true}
 	}
-	messages := batch.GetMessages()
-	for _, b := range messages[min(in.next-batch.GetFirst(), uint64(len(messages))):] {
-		in.next++
+	if session != at.session && batch.GetFirst() == 0 {
+		if at.session != 0 && f.cfg.Lost != nil {
+			f.cfg.Lost(peer)
+		}
+		at = position{session, 0}
+	}
+	if session != at.session || batch.GetFirst() > at.next {
+		return &pb.Ack{Gap: true}
+	}
+	messages = messages[min(at.next-batch.GetFirst(), uint64(len(messages))):]
+	f.deliver(ctx, peer, messages...)
+	at.next += uint64(len(messages))
+	in.move(at)
+	return &pb.Ack{Next: at.next}
+}
+
+func (f *Feed[M]) deliver(ctx context.Context, peer mesh.NodeID, messages ...[]byte) {
+	for _, b := range messages {
 		if m, err := decode[M](b); err == nil {
 			f.cfg.Receive(ctx, peer, m)
 		} else {
 			f.cluster.log.Debug("message of another node skipped", "feed", f.name, "node", string(peer), "err", err)
 		}
 	}
-	return &pb.Ack{Next: in.next}
 }
 
 // abandon gives up what a peer that is gone has said.
 func (f *Feed[M]) abandon(peer mesh.NodeID, in *inFeed) {
 	giveUp := func() {
-		if in.session != 0 && f.cfg.Lost != nil {
+		if in.position().session != 0 {
 			f.cfg.Lost(peer)
-			in.owed.Store(true)
+			in.move(position{})
+			f.owe(peer, in)
 		}
-		in.session = 0
-		in.streams++
-		<-in.turn
 	}
 	select {
 	case in.turn <- struct{}{}:
 		giveUp()
+		<-in.turn
 	default: // FeedConfig.Receive is running, and must not hold up the cluster.
-		f.cluster.spawn(func() {
-			in.turn <- struct{}{}
-			giveUp()
-		})
+		f.cluster.spawn(func() { in.inTurn(f.cluster.ctx, giveUp) })
 	}
 }
 
-// askAgain asks the peers that have returned for a new session. They may not have noticed that they were given up.
-func (f *Feed[M]) askAgain(time.Time) {
+func (f *Feed[M]) owe(peer mesh.NodeID, in *inFeed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for peer, in := range f.in {
-		if !in.owed.Load() || in.asking.Load() {
-			continue
-		}
-		if _, live := slices.BinarySearch(f.cluster.Live(), peer); live {
-			in.asking.Store(true)
-			in.owed.Store(false)
-			f.cluster.spawn(func() {
-				defer in.asking.Store(false)
-				if _, err := f.again.Call(f.cluster.ctx, peer, &pb.Again{}); err != nil && !errors.Is(err, ErrUnknown) {
-					in.owed.Store(true)
-				}
-			})
-		}
+	f.owing[peer] = in
+}
+
+// askAgain asks a peer that has returned for a new session. It may not have noticed that it was given up.
+func (f *Feed[M]) askAgain(peer mesh.NodeID, in *inFeed) {
+	if _, err := f.again.Call(f.cluster.ctx, peer, &pb.Again{}); err != nil && !errors.Is(err, ErrUnknown) {
+		f.owe(peer, in)
 	}
 }
 
@@ -133,6 +178,7 @@ type acknowledger struct {
 	mu      sync.Mutex
 	waiting *pb.Ack     // guarded by mu
 	timer   *time.Timer // guarded by mu; nil unless an acknowledgement waits
+	sentAt  time.Time   // guarded by mu
 	stopped bool        // guarded by mu
 	sending bool        // guarded by mu
 	sent    sync.WaitGroup
@@ -140,8 +186,10 @@ type acknowledger struct {
 
 func (a *acknowledger) send(ack *pb.Ack, now bool) {
 	a.mu.Lock()
+	pause := ackEvery - min(time.Since(a.sentAt), ackEvery)
+	now = now || pause == 0
 	if a.waiting = ack; !now && a.timer == nil {
-		a.timer = time.AfterFunc(ackAfter, a.flush)
+		a.timer = time.AfterFunc(pause, a.flush)
 	}
 	a.mu.Unlock()
 	if now {
@@ -159,7 +207,7 @@ func (a *acknowledger) flush() {
 	}
 	for !a.sending && !a.stopped && a.waiting != nil {
 		ack := a.waiting
-		a.waiting, a.sending = nil, true
+		a.waiting, a.sending, a.sentAt = nil, true, time.Now()
 		a.sent.Add(1)
 		a.mu.Unlock()
 		_ = a.stream.Send(ack) // Receive notices the end of the stream.

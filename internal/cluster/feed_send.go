@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -18,7 +19,7 @@ const (
 	pausePerMessage = 2 * time.Millisecond
 	firstRetry      = 50 * time.Millisecond
 	maxRetry        = time.Second
-	giveUpAfter     = 30 * time.Second // Messages for a node that is not live are dropped after this long without a connection.
+	giveUpAfter     = 30 * time.Second // Messages for a node that is gone are dropped after this long without an answer.
 )
 
 var (
@@ -28,21 +29,23 @@ var (
 
 // outFeed is the sending end of a feed to one peer.
 type outFeed[M any] struct {
-	feed *Feed[M]
-	peer mesh.NodeID
-	wake chan struct{}
+	feed  *Feed[M]
+	peer  mesh.NodeID
+	wake  chan struct{} // There is something to write.
+	retry chan struct{} // The peer has returned, so the pause before the next stream ends.
 
 	mu      sync.Mutex
-	session uint64   // guarded by mu
-	first   uint64   // guarded by mu; the number of queue[0]
-	queue   [][]byte // guarded by mu; not acknowledged, oldest first
-	written int      // guarded by mu; how many of queue are on the present stream
-	bytes   int      // guarded by mu; of queue
-	waiters []waiter // guarded by mu; by their numbers
-	urgent  bool     // guarded by mu; the peer has yet to learn of a waiter
-	resync  bool     // guarded by mu; messages were dropped, and FeedConfig.Resync is due
-	running bool     // guarded by mu
-	abort   func()   // guarded by mu; ends the present stream, or is nil
+	session uint64    // guarded by mu
+	first   uint64    // guarded by mu; the number of the oldest message in queue
+	queue   feedQueue // guarded by mu
+	waiters []waiter  // guarded by mu; by their numbers
+	spoken  bool      // guarded by mu; the peer may have messages of a session
+	greet   bool      // guarded by mu; a batch and its acknowledgement are due, even without messages
+	urgent  bool      // guarded by mu; the peer has yet to be asked for an acknowledgement at once
+	resync  bool      // guarded by mu; messages were dropped, and FeedConfig.Resync is due
+	running bool      // guarded by mu
+	up      bool      // guarded by mu; the peer has answered on the present stream
+	abort   func()    // guarded by mu; ends the present stream, or is nil
 }
 
 // waiter waits for the messages before a number.
@@ -51,15 +54,30 @@ type waiter struct {
 	reply chan<- bool
 }
 
-func (o *outFeed[M]) add(b []byte) {
+func (o *outFeed[M]) limit() amount { return amount{o.feed.cfg.Messages, o.feed.cfg.Bytes} }
+
+func (o *outFeed[M]) add(m queued) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if cfg := &o.feed.cfg; len(o.queue) > 0 && (len(o.queue) >= cfg.Messages || o.bytes+len(b) > cfg.Bytes) {
-		o.dropLocked()
+	switch {
+	case m.share != "":
+		if !o.queue.admits(m, o.limit()) {
+			o.feed.dropped(DropShare, 1)
+			return false
+		}
+	case o.feed.cfg.Lossy:
+		for o.queue.overflows(m, o.limit()) {
+			o.queue.pop(1)
+			o.feed.dropped(DropFull, 1)
+		}
+	case o.queue.overflows(m, o.limit()):
+		o.feed.dropped(DropFull, o.queue.dropPlain())
+		o.renewLocked()
 		o.resync = true
 	}
-	o.queue, o.bytes = append(o.queue, b), o.bytes+len(b)
+	o.queue.push(m)
 	o.startLocked()
+	return true
 }
 
 func (o *outFeed[M]) startLocked() {
@@ -69,32 +87,95 @@ func (o *outFeed[M]) startLocked() {
 	poke(o.wake)
 }
 
+// endLocked returns the number of the next message.
+func (o *outFeed[M]) endLocked() uint64 { return o.first + uint64(len(o.queue.list)) }
+
 // await has reply told whether the peer has handled the messages queued so far. reply has room for that.
 func (o *outFeed[M]) await(reply chan<- bool) {
 	gone := o.feed.cluster.Gone(o.peer)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.queue) == 0 || gone || !o.running {
-		reply <- len(o.queue) == 0 && !gone
+	if failed := gone || o.resync || o.feed.cfg.Lossy; len(o.queue.list) == 0 || failed || !o.running {
+		reply <- len(o.queue.list) == 0 && !failed
 		return
 	}
-	o.waiters, o.urgent = append(o.waiters, waiter{o.first + uint64(len(o.queue)), reply}), true
+	o.waiters, o.urgent = append(o.waiters, waiter{o.endLocked(), reply}), true
 	poke(o.wake)
 }
 
-// drop drops what waits, and begins a new session.
-func (o *outFeed[M]) drop() {
+// forget undoes await.
+func (o *outFeed[M]) forget(reply chan<- bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.dropLocked()
+	o.waiters = slices.DeleteFunc(o.waiters, func(w waiter) bool { return w.reply == reply })
 }
 
+// interrupt deals with a peer that is gone.
+func (o *outFeed[M]) interrupt() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.feed.cfg.Patient {
+		o.abortLocked()
+	} else {
+		o.dropLocked()
+	}
+}
+
+// resume deals with a peer that has become live. An attempt to connect that began before may have backed off, so a new one replaces it.
+func (o *outFeed[M]) resume() {
+	o.mu.Lock()
+	stuck := o.running && !o.up && !o.feed.cfg.Lossy
+	o.mu.Unlock()
+	if stuck {
+		o.feed.service.retire(o.peer)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if stuck && o.abort != nil {
+		o.abort()
+	}
+	if o.running {
+		poke(o.retry)
+	} else if o.greet {
+		o.startLocked()
+	}
+}
+
+// restart begins a new session, because the peer has lost the present one.
+func (o *outFeed[M]) restart() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.restartLocked()
+}
+
+func (o *outFeed[M]) restartLocked() {
+	if !o.feed.cfg.Patient {
+		o.feed.dropped(DropDown, o.queue.dropPlain())
+	}
+	o.spoken = false
+	o.renewLocked()
+}
+
+// dropLocked drops all messages, and begins a new session.
 func (o *outFeed[M]) dropLocked() {
+	o.feed.dropped(DropDown, len(o.queue.list))
+	o.queue = feedQueue{}
+	o.renewLocked()
+}
+
+// renewLocked begins a new session with the messages in the queue. A peer that has messages of an earlier one has to learn of it.
+func (o *outFeed[M]) renewLocked() {
+	o.session, o.first, o.greet = o.feed.sessions.Add(1), 0, o.greet || o.spoken && o.feed.cfg.Lost != nil
+	o.queue.rewind()
+	o.abortLocked()
+}
+
+// abortLocked ends the present stream, and disappoints the waiters.
+func (o *outFeed[M]) abortLocked() {
 	for _, w := range o.waiters {
 		w.reply <- false
 	}
-	o.session, o.first, o.queue, o.written, o.bytes, o.waiters, o.urgent = NewIncarnation(), 0, nil, 0, 0, nil, false
-	if o.abort != nil {
+	if o.waiters, o.up = nil, false; o.abort != nil {
 		o.abort()
 	}
 }
@@ -107,31 +188,49 @@ func (o *outFeed[M]) run() {
 		if answered {
 			pause, failing = firstRetry, time.Now()
 		}
+		gone := c.Gone(o.peer)
 		o.mu.Lock()
-		if errors.Is(err, errGap) {
+		o.queue.rewind()
+		o.up, o.abort = false, nil
+		switch {
+		case c.ctx.Err() != nil || errors.Is(err, ErrUnknown) || time.Since(failing) > giveUpAfter && gone:
 			o.dropLocked()
+			o.resync, gone = false, true // Resync follows when the peer is live.
+		case errors.Is(err, errGap):
+			o.restartLocked()
 			o.resync = true
+		case answered && !errors.Is(err, errIdle) && o.feed.cfg.Restarted != nil:
+			o.greet = true // The stream may have ended with the peer's process.
 		}
-		if c.ctx.Err() != nil || errors.Is(err, ErrUnknown) || time.Since(failing) > giveUpAfter && c.Gone(o.peer) {
+		o.mu.Unlock()
+		if !errors.Is(err, errIdle) {
+			o.pause(pause)
+		}
+		o.mu.Lock()
+		if o.feed.cfg.Lossy && !errors.Is(err, errIdle) && !answered {
 			o.dropLocked()
-			o.resync = false // It follows when the peer is live.
 		}
-		o.running = len(o.queue) > 0 || o.resync
-		running := o.running
+		resync := o.resync
+		running := resync || len(o.queue.list) > 0 || o.greet && !gone
+		o.running, o.resync = running, false
 		o.mu.Unlock()
 		if !running {
 			return
 		}
-		if !errors.Is(err, errIdle) {
-			wait.For(c.ctx, pause/2+rand.N(pause/2+1)) // #nosec G404 -- it only spreads the attempts
-		}
-		o.mu.Lock()
-		resync := o.resync && o.feed.cfg.Resync != nil
-		o.resync = false
-		o.mu.Unlock()
 		if resync {
-			o.feed.cfg.Resync(o.peer)
+			o.feed.resync(o.peer)
 		}
+	}
+}
+
+// pause waits for between half of d and d, which spreads the attempts of many nodes.
+func (o *outFeed[M]) pause(d time.Duration) {
+	t := time.NewTimer(d/2 + rand.N(d/2+1)) // #nosec G404 -- it is no secret
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-o.retry:
+	case <-o.feed.cluster.ctx.Done():
 	}
 }
 
@@ -141,7 +240,7 @@ func (o *outFeed[M]) connect() (answered bool, err error) {
 	defer fail(nil)
 	o.mu.Lock()
 	session, due := o.session, o.resync
-	o.written, o.urgent, o.abort = 0, len(o.waiters) > 0, func() { fail(nil) }
+	o.urgent, o.abort = len(o.waiters) > 0 || o.greet, func() { fail(nil) }
 	o.mu.Unlock()
 	if due {
 		return false, nil
@@ -155,11 +254,13 @@ func (o *outFeed[M]) connect() (answered bool, err error) {
 	}
 	var reading sync.WaitGroup
 	reading.Go(func() {
+		in := o.feed.inFor(o.peer)
 		for {
 			ack, err := stream.Receive()
 			if err == nil {
-				answered = true
+				answered = answered || !ack.GetGap()
 				o.feed.cluster.hear(o.peer, true)
+				o.feed.meet(ctx, o.peer, in, ack.GetIncarnation())
 				err = o.acknowledge(session, ack, overdue)
 			}
 			if err != nil {
@@ -168,10 +269,10 @@ func (o *outFeed[M]) connect() (answered bool, err error) {
 			}
 		}
 	})
-	if err := o.write(ctx, session, stream, overdue); errors.Is(err, errIdle) {
+	if err := o.write(ctx, session, stream, overdue); !errors.Is(err, io.EOF) { // After io.EOF the reader has the reason.
 		fail(err)
 	}
-	reading.Wait() // It has the reason why a write has failed.
+	reading.Wait()
 	return answered, context.Cause(ctx)
 }
 
@@ -204,46 +305,58 @@ func (o *outFeed[M]) write(ctx context.Context, session uint64, stream *Stream[p
 func (o *outFeed[M]) next(session uint64, overdue *overdueWatch) *pb.Batch {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if session != o.session || o.written == len(o.queue) && !o.urgent {
+	if session != o.session {
 		return nil
 	}
-	const overhead = 5 // Each message is preceded by a tag and its length.
-	from := o.written
-	for size := 0; o.written < len(o.queue); o.written++ {
-		if size += len(o.queue[o.written]) + overhead; size > min(batchBytes, o.feed.limit) && o.written > from {
-			break
-		}
+	q, limit := &o.queue, o.limit()
+	first := o.first + uint64(q.written.messages) // #nosec G115 -- a count
+	messages := q.write(min(batchBytes, o.feed.limit), limit)
+	if len(messages) == 0 && !o.urgent {
+		overdue.set(o.owedLocked())
+		return nil
 	}
-	batch := &pb.Batch{Session: session, First: o.first + uint64(from), Messages: slices.Clone(o.queue[from:o.written])} // #nosec G115 -- an index
-	if o.written == len(o.queue) {
+	if o.feed.cfg.Lossy {
+		q.pop(len(messages))
+		return &pb.Batch{Messages: messages}
+	}
+	batch := &pb.Batch{Session: session, First: first, Messages: messages, Incarnation: o.feed.cluster.deps.Incarnation}
+	if q.written.messages == len(q.list) || len(messages) == 0 {
 		batch.Urgent, o.urgent = o.urgent, false
 	}
-	cfg := &o.feed.cfg
-	batch.Urgent = batch.Urgent || len(o.queue) > cfg.Messages/4 || o.bytes > cfg.Bytes/4
-	overdue.set(len(o.queue) > 0)
+	batch.Urgent = batch.Urgent || q.written.messages > limit.messages/4 || q.written.bytes > limit.bytes/4
+	o.spoken = true
+	overdue.set(o.owedLocked())
 	return batch
+}
+
+// owedLocked reports whether the peer owes an answer. In a lossy feed it answers only the first batch of a stream.
+func (o *outFeed[M]) owedLocked() bool {
+	if o.feed.cfg.Lossy {
+		return !o.up
+	}
+	return len(o.queue.list) > 0 || o.greet
 }
 
 func (o *outFeed[M]) acknowledge(session uint64, ack *pb.Ack, overdue *overdueWatch) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
-	case session != o.session || ack.GetNext() <= o.first && !ack.GetGap():
+	case session != o.session:
 		return nil
-	case ack.GetGap() || ack.GetNext() > o.first+uint64(len(o.queue)):
+	case ack.GetGap() || ack.GetNext() > o.endLocked():
 		return errGap
+	case ack.GetNext() > o.first:
+		o.queue.pop(int(ack.GetNext() - o.first)) // #nosec G115 -- at most the length of the queue
+		o.first = ack.GetNext()
 	}
-	n := int(ack.GetNext() - o.first) // #nosec G115 -- at most the length of the queue
-	for _, b := range o.queue[:n] {
-		o.bytes -= len(b)
-	}
-	clear(o.queue[:n])
-	o.first, o.queue, o.written = ack.GetNext(), o.queue[n:], max(o.written-n, 0)
 	for len(o.waiters) > 0 && o.waiters[0].next <= o.first {
 		o.waiters[0].reply <- true
 		o.waiters = o.waiters[1:]
 	}
-	overdue.set(len(o.queue) > 0)
+	if o.up, o.greet = true, false; o.queue.written.messages < len(o.queue.list) {
+		poke(o.wake) // The window has moved.
+	}
+	overdue.set(o.owedLocked())
 	return nil
 }
 
@@ -251,15 +364,15 @@ func (o *outFeed[M]) acknowledge(session uint64, ack *pb.Ack, overdue *overdueWa
 type overdueWatch struct {
 	cluster *Cluster
 	peer    mesh.NodeID
-	watched *peer
+	release func()
 }
 
 func (w *overdueWatch) set(owes bool) {
 	switch {
-	case owes && w.watched == nil:
-		w.watched, _ = w.cluster.watch(w.peer)
-	case !owes && w.watched != nil:
-		w.cluster.unwatch(w.watched)
-		w.watched = nil
+	case owes && w.release == nil:
+		w.release = w.cluster.Watch(w.peer)
+	case !owes && w.release != nil:
+		w.release()
+		w.release = nil
 	}
 }

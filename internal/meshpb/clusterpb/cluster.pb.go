@@ -73,13 +73,15 @@ func (x *Probe) GetIncarnation() uint64 {
 // Batch has the next messages of a feed.
 type Batch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The sender draws a new session whenever it has dropped messages.
+	// The sender takes a higher session whenever it has dropped messages. It is 0 in a lossy feed.
 	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
 	// The number of the first message. A session begins with 0.
 	First    uint64   `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
 	Messages [][]byte `protobuf:"bytes,3,rep,name=messages,proto3" json:"messages,omitempty"`
 	// Somebody waits for the acknowledgement.
-	Urgent        bool `protobuf:"varint,4,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	Urgent bool `protobuf:"varint,4,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	// Identifies the sender's process.
+	Incarnation   uint64 `protobuf:"fixed64,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,13 +144,22 @@ func (x *Batch) GetUrgent() bool {
 	return false
 }
 
+func (x *Batch) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
 // Ack answers batches.
 type Ack struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The messages of the session before this number have been handled.
 	Next uint64 `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
 	// The receiver lacks earlier messages of the session, so the sender has to begin a new one.
-	Gap           bool `protobuf:"varint,2,opt,name=gap,proto3" json:"gap,omitempty"`
+	Gap bool `protobuf:"varint,2,opt,name=gap,proto3" json:"gap,omitempty"`
+	// Identifies the receiver's process.
+	Incarnation   uint64 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +208,75 @@ func (x *Ack) GetGap() bool {
 	return false
 }
 
+func (x *Ack) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+// Ordered is a request or an answer that must not overtake the messages of a feed.
+type Ordered struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Message []byte                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	// The messages of this session before the number next come first. The session is 0 if none are on their way.
+	Session       uint64 `protobuf:"varint,2,opt,name=session,proto3" json:"session,omitempty"`
+	Next          uint64 `protobuf:"varint,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ordered) Reset() {
+	*x = Ordered{}
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ordered) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ordered) ProtoMessage() {}
+
+func (x *Ordered) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ordered.ProtoReflect.Descriptor instead.
+func (*Ordered) Descriptor() ([]byte, []int) {
+	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Ordered) GetMessage() []byte {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *Ordered) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *Ordered) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
 // Again asks the sender of a feed for a new session, and is the answer.
 type Again struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -206,7 +286,7 @@ type Again struct {
 
 func (x *Again) Reset() {
 	*x = Again{}
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -218,7 +298,7 @@ func (x *Again) String() string {
 func (*Again) ProtoMessage() {}
 
 func (x *Again) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -231,7 +311,7 @@ func (x *Again) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Again.ProtoReflect.Descriptor instead.
 func (*Again) Descriptor() ([]byte, []int) {
-	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 // Replica is a message about replicated records. It has one of its fields.
@@ -251,7 +331,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -263,7 +343,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -276,7 +356,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Replica) GetRecord() []byte {
@@ -317,7 +397,7 @@ type Find struct {
 
 func (x *Find) Reset() {
 	*x = Find{}
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +409,7 @@ func (x *Find) String() string {
 func (*Find) ProtoMessage() {}
 
 func (x *Find) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +422,7 @@ func (x *Find) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Find.ProtoReflect.Descriptor instead.
 func (*Find) Descriptor() ([]byte, []int) {
-	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Find) GetPlace() string {
@@ -362,7 +442,7 @@ type Found struct {
 
 func (x *Found) Reset() {
 	*x = Found{}
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +454,7 @@ func (x *Found) String() string {
 func (*Found) ProtoMessage() {}
 
 func (x *Found) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_meridian_cluster_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +467,7 @@ func (x *Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Found.ProtoReflect.Descriptor instead.
 func (*Found) Descriptor() ([]byte, []int) {
-	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Found) GetRecords() [][]byte {
@@ -403,15 +483,21 @@ const file_meridian_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"!meridian/cluster/v1/cluster.proto\x12\x13meridian.cluster.v1\")\n" +
 	"\x05Probe\x12 \n" +
-	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\"k\n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\"\x8d\x01\n" +
 	"\x05Batch\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x1a\n" +
 	"\bmessages\x18\x03 \x03(\fR\bmessages\x12\x16\n" +
-	"\x06urgent\x18\x04 \x01(\bR\x06urgent\"+\n" +
+	"\x06urgent\x18\x04 \x01(\bR\x06urgent\x12 \n" +
+	"\vincarnation\x18\x05 \x01(\x06R\vincarnation\"M\n" +
 	"\x03Ack\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x04R\x04next\x12\x10\n" +
-	"\x03gap\x18\x02 \x01(\bR\x03gap\"\a\n" +
+	"\x03gap\x18\x02 \x01(\bR\x03gap\x12 \n" +
+	"\vincarnation\x18\x03 \x01(\x06R\vincarnation\"Q\n" +
+	"\aOrdered\x12\x18\n" +
+	"\amessage\x18\x01 \x01(\fR\amessage\x12\x18\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\x04R\x04next\"\a\n" +
 	"\x05Again\"i\n" +
 	"\aReplica\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x16\n" +
@@ -436,15 +522,16 @@ func file_meridian_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_meridian_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_meridian_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_meridian_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_meridian_cluster_v1_cluster_proto_goTypes = []any{
 	(*Probe)(nil),   // 0: meridian.cluster.v1.Probe
 	(*Batch)(nil),   // 1: meridian.cluster.v1.Batch
 	(*Ack)(nil),     // 2: meridian.cluster.v1.Ack
-	(*Again)(nil),   // 3: meridian.cluster.v1.Again
-	(*Replica)(nil), // 4: meridian.cluster.v1.Replica
-	(*Find)(nil),    // 5: meridian.cluster.v1.Find
-	(*Found)(nil),   // 6: meridian.cluster.v1.Found
+	(*Ordered)(nil), // 3: meridian.cluster.v1.Ordered
+	(*Again)(nil),   // 4: meridian.cluster.v1.Again
+	(*Replica)(nil), // 5: meridian.cluster.v1.Replica
+	(*Find)(nil),    // 6: meridian.cluster.v1.Find
+	(*Found)(nil),   // 7: meridian.cluster.v1.Found
 }
 var file_meridian_cluster_v1_cluster_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -465,7 +552,7 @@ func file_meridian_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meridian_cluster_v1_cluster_proto_rawDesc), len(file_meridian_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
