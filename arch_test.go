@@ -141,7 +141,7 @@ var allowed = map[string][]string{
 	"internal/testlog":  {},
 	"internal/testpush": {},
 
-	"recording":                   {"calls/peers", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
+	"recording":                   {"internal/cluster", "internal/previous", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
 	"bench/record":                {"bench/load", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose":           {"recording/compose/*", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose/broadcast": {},

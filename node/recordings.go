@@ -14,7 +14,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
@@ -36,8 +35,7 @@ func (c *Config) RecordingsFolder() string { return filepath.Join(c.DataDir, "re
 
 func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
 	n.recordings, err = recording.New(n.cfg.Media.Recording, recording.Deps{
-		Net: meshnet.Services{Network: n.mesh}, Members: n.gossip.Members, Quorum: func() bool { return n.ownership.Status().Ready },
-		Rooms: recordedRooms{n}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
+		Cluster: n.cluster, Rooms: recordedRooms{n}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
 		Announce: n.announceRecording, Audit: n.audit.Add,
 		CheckWebhook: func(w recording.Webhook) error {
 			return n.webhooks.CheckRequested(webhook.Receiver{URL: w.URL, Key: w.Key})

@@ -47,8 +47,8 @@ func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.
 			}
 		}
 	}
-	figures := n.directory.Figures(ctx, names)
-	out, recorded := make([]api.RoomInfo, len(figures)), n.recordings.Recorded()
+	figures, recorded := n.figures(ctx, names)
+	out := make([]api.RoomInfo, len(figures))
 	for i, f := range figures {
 		out[i] = api.RoomInfo{Room: f.Room, Participants: f.Participants, Publishers: f.Publishers, Recording: recorded[f.Room.Name]}
 	}
@@ -57,11 +57,19 @@ func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.
 
 // info adds the numbers of participants to the record of a room.
 func (n *roomsAPI) info(ctx context.Context, meta mesh.Room) api.RoomInfo {
-	info := api.RoomInfo{Room: meta, Recording: n.recordings.Recorded()[meta.Name]}
-	for _, f := range n.directory.Figures(ctx, []mesh.RoomName{meta.Name}) {
+	figures, recorded := n.figures(ctx, []mesh.RoomName{meta.Name})
+	info := api.RoomInfo{Room: meta, Recording: recorded[meta.Name]}
+	for _, f := range figures {
 		info.Participants, info.Publishers = f.Participants, f.Publishers
 	}
 	return info
+}
+
+// figures asks the owners of some rooms for their figures, and meanwhile their homes whether they are being recorded.
+func (n *roomsAPI) figures(ctx context.Context, names []mesh.RoomName) ([]directory.RoomFigures, map[mesh.RoomName]bool) {
+	recorded := make(chan map[mesh.RoomName]bool, 1)
+	go func() { recorded <- n.recordings.RecordedAmong(ctx, names) }()
+	return n.directory.Figures(ctx, names), <-recorded
 }
 
 // CreateRoom implements api.Rooms. A new room gets the node's defaults for zero fields; an open room keeps its values.

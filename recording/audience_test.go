@@ -12,7 +12,7 @@ import (
 )
 
 func TestTimelineNamesTheAudience(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		for name, change := range map[mesh.Identity]func(*mesh.Participant){
 			"speaker":  func(*mesh.Participant) {},
 			"viewer":   func(p *mesh.Participant) { p.Permission.CanPublish = false },

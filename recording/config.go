@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls/peers"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -118,14 +118,25 @@ func (c *Config) storageIn(folder string) storage.Config {
 	return s
 }
 
-// Deps holds the functions of the node. All but CheckWebhook are required, and only those with a context may block.
+// Deps holds the functions of the node. All but CheckWebhook and the deprecated ones are required, and only those with a context may block.
 type Deps struct {
-	Net     peers.Network
-	Members func() []mesh.NodeInfo // with this node
-	Quorum  func() bool            // the ownership group has a leader that this node reaches
-	Rooms   Rooms
-	Folder  string // the storage unless one is configured
-	Dir     string // for the spool, the composer and the list; both are created when they are needed
+	Cluster *cluster.Cluster
+	// Net reaches the other nodes if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Net cluster.Network
+	// Members returns the nodes of the mesh with this one, if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Members func() []mesh.NodeInfo
+	// Quorum reports whether this node reaches a leader of the ownership group, if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Quorum func() bool
+
+	Rooms  Rooms
+	Folder string // the storage unless one is configured
+	Dir    string // for the spool, the composer and the list; both are created when they are needed
 
 	// Announce gets each change of state of this node's recordings, in order. It must not use the Service.
 	Announce func(Recording)

@@ -1,17 +1,18 @@
 // Package recording records rooms. The node that records takes part in the room as a hidden participant, and writes each source as it was published;
 // the picture is composed by another process, while the call runs or after it.
 //
-//	Start ─▶ coordinator of the room ─▶ Recording, known to all nodes ─▶ its node: job ─▶ leg ─▶ track ─▶ storage ─▶ compose ─▶ outputs
+//	Start ─▶ first home of the room ─▶ the recording's node: job ─▶ leg ─▶ track ─▶ storage ─▶ compose ─▶ outputs
 //
 // A recording is starting until it has a source, active while its leg runs, ending while it is uploaded and composed, and then complete, failed,
-// aborted or at its limit. Only its node changes it. All nodes know the recordings that have not ended, so that one of them can go on:
+// aborted or at its limit. Only its node changes it. It is a record of package cluster, with copies at three homes of its room and at its
+// successor, so that another node can go on:
 //
 //	nobody hears its node for 2 s      │ a successor begins the next leg, if it has a quorum, and names the gap
 //	its node drains                    │ it names a successor, and records on until that one does
 //	its node restarts                  │ it goes on from its folder, unless another node has
 //	two nodes record it                │ the later leg wins; the composer uses both
 //
-// A recording that has ended is kept by its last node, and found by asking all.
+// A recording that has ended is kept by its last node. The cluster's index leads from an ID or a room to the nodes that have such recordings.
 //
 // An output claims its path in the operator's storage before it is written (claim.go). Only the holder of the claim serves or deletes the files there.
 //
@@ -22,13 +23,13 @@
 //
 // # Goroutines
 //
-//   - Run: takes over recordings of silent nodes, and deletes expired ones. Those of packages peers and storage run beside it.
+//   - Run: takes over recordings of silent nodes, and deletes expired ones. Those of packages previous and storage run beside it.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
 //     waits for a live composer, and one reads how far the former leg got.
 //
 // # Units and limits
 //
-// A mesh has at most maxOpen recordings that have not ended. A node lists maxListed that have, unless they expire; older ones stay in the storage.
+// A node has at most maxOpen recordings that have not ended. It lists maxListed that have, unless they expire; older ones stay in the storage.
 //
 // # References
 //

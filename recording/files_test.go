@@ -41,12 +41,12 @@ func (n *node) recordFor(d time.Duration, q Request) Recording {
 	id := n.record(q)
 	time.Sleep(d)
 	r := n.end(id)
-	require.Equal(n.cluster.t, Complete, r.State, r.Error)
+	require.Equal(n.mesh.t, Complete, r.State, r.Error)
 	return r
 }
 
 func TestLaterRecordingOverwritesNothing(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		first := m.b.recordFor(2*time.Second, to("ada", "x.webm"))
 		started, err := m.b.Start(t.Context(), to("ada", "x.webm"))
 		require.NoError(t, err)
@@ -69,10 +69,7 @@ func TestLaterRecordingOverwritesNothing(t *testing.T) {
 func TestRecordingsOfARuleGetAFileEach(t *testing.T) {
 	for _, place := range []string{"storage", "bucket of the request"} {
 		t.Run(place, func(t *testing.T) {
-			inCluster(t, nil, func(t *testing.T, m *cluster) {
-				m.b.kill() // a transport is not sent to other nodes
-				m.c.kill()
-				time.Sleep(3 * time.Second)
+			inMeshOf(t, "a", nil, func(t *testing.T, m *testMesh) { // A transport is not sent to other nodes.
 				m.enter("bob")
 				s3 := tests3.New()
 				q := to("ada", "{room_name}.webm")
@@ -102,10 +99,7 @@ func TestRecordingsOfARuleGetAFileEach(t *testing.T) {
 }
 
 func TestRequestIsToldThatItReplacesAFileInItsBucket(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
-		m.b.kill()
-		m.c.kill()
-		time.Sleep(3 * time.Second)
+	inMeshOf(t, "a", nil, func(t *testing.T, m *testMesh) {
 		s3 := tests3.New()
 		s3.SetObject("latest.webm", []byte("old"))
 		q := to("ada", "latest.webm")
@@ -129,13 +123,16 @@ func TestDeletionLeavesNoFile(t *testing.T) {
 				if !folder {
 					c.Storage.Folder = ""
 				}
-			}, func(t *testing.T, m *cluster) {
+			}, func(t *testing.T, m *testMesh) {
 				id := m.b.record(to("ada", "calls/x"))
 				time.Sleep(2 * time.Second)
-				m.a.draining.Store(true)
+				m.drain("a")
 				time.Sleep(6 * time.Second)
 				require.Equal(t, 2, m.b.end(id).Leg)
-				folders := []string{m.a.storage.Folder, m.b.storage.Folder, m.c.storage.Folder}
+				var folders []string
+				for _, n := range m.nodes {
+					folders = append(folders, n.storage.Folder)
+				}
 				require.Contains(t, filesIn(t, folders...), "calls/x.webm")
 				require.NoError(t, m.b.Delete(t.Context(), id))
 				require.Empty(t, filesIn(t, folders...))
@@ -145,7 +142,7 @@ func TestDeletionLeavesNoFile(t *testing.T) {
 }
 
 func TestErasureDeletesTheRecordingsOfOneUser(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		m.change("ada", func(p *mesh.Participant) { p.Attributes[mesh.UserAttribute] = "user-1" })
 		m.a.recordFor(time.Second, ofAda())
 		m.answer("ada", mesh.ConsentNo)
@@ -163,7 +160,8 @@ func TestErasureDeletesTheRecordingsOfOneUser(t *testing.T) {
 		require.Empty(t, ids)
 		time.Sleep(time.Second)
 		require.Empty(t, filesIn(t, m.cfg.Storage.Folder, m.a.dir))
-		for _, n := range []*node{m.a, m.b, m.c} {
+		for _, n := range m.nodes {
+			require.False(t, n.knows(open), n.id)
 			require.Empty(t, n.List(t.Context(), Query{ID: open}))
 			require.Empty(t, n.List(t.Context(), Query{}))
 		}
@@ -179,7 +177,7 @@ func live(name string) Request {
 
 func TestLiveOutputGoesToANodeWithRoom(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
-	inCluster(t, func(c *Config) { c.Composers = 1 }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Composers, c.Regions = 1, []mesh.Region{"a", "b", "c"} }, func(t *testing.T, m *testMesh) {
 		m.answer("ada", mesh.ConsentNo)
 		results := make(chan Recording)
 		for _, n := range []*node{m.a, m.b, m.c} {
@@ -201,7 +199,7 @@ func TestLiveOutputGoesToANodeWithRoom(t *testing.T) {
 
 func TestAutomaticRecordingWithoutAComposerIsListedAsFailed(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
-	inCluster(t, func(c *Config) { c.Composers, c.Regions = 1, []mesh.Region{"a"} }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Composers, c.Regions = 1, []mesh.Region{"a"} }, func(t *testing.T, m *testMesh) {
 		m.answer("ada", mesh.ConsentNo)
 		m.b.record(live("a"))
 		r, err := m.b.StartAutomatic(t.Context(), live("b"))
@@ -214,7 +212,7 @@ func TestAutomaticRecordingWithoutAComposerIsListedAsFailed(t *testing.T) {
 }
 
 func (n *node) content(id, name string) (string, error) {
-	f, err := n.OpenFile(n.cluster.t.Context(), id, name)
+	f, err := n.OpenFile(n.mesh.t.Context(), id, name)
 	if err != nil {
 		return "", err
 	}
@@ -224,7 +222,7 @@ func (n *node) content(id, name string) (string, error) {
 }
 
 func TestPathIsFreeOnceItsFileIsMoved(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		first := m.b.recordFor(time.Second, to("ada", "x.webm"))
 		file := filepath.Join(m.cfg.Storage.Folder, "x.webm")
 		require.NoError(t, os.Remove(file))
@@ -240,7 +238,7 @@ func TestPathIsFreeOnceItsFileIsMoved(t *testing.T) {
 
 func TestSegmentsBelongToTheirRecording(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		m.answer("ada", mesh.ConsentNo)
 		q := live("d/p")
 		q.Job.Outputs[0].SegmentPrefix, q.Job.Outputs[0].LivePlaylist = "d/s", "d/l"
@@ -266,7 +264,7 @@ func TestSegmentsBelongToTheirRecording(t *testing.T) {
 
 // An older release has recorded twice to one path.
 func TestFileWithoutAClaimBelongsToItsLastWriter(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		require.NoError(t, m.a.store.Put(t.Context(), "x.mp4", strings.NewReader("second")))
 		m.a.stop()
 		for i, id := range []string{"EG_first", "EG_second"} {
@@ -287,7 +285,7 @@ func TestFileWithoutAClaimBelongsToItsLastWriter(t *testing.T) {
 }
 
 func TestEveryNodeGivesAFileThatOneHas(t *testing.T) {
-	inCluster(t, func(c *Config) { c.Storage.Folder = "" }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Storage.Folder = "" }, func(t *testing.T, m *testMesh) {
 		r := m.b.recordFor(time.Second, to("ada", "x.webm"))
 		want := strings.Repeat("0123456789", readBytes/4)
 		require.NoError(t, m.a.store.Put(t.Context(), "x.webm", strings.NewReader(want)))
@@ -350,7 +348,7 @@ func TestNamesOfFiles(t *testing.T) {
 }
 
 func TestWebhooksOfARequestFollowItsRecording(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		q := ofAda()
 		q.Webhooks = []Webhook{{URL: "https://app.example.org/secret"}}
 		id := m.b.record(q)
@@ -372,7 +370,7 @@ func TestWebhooksOfARequestFollowItsRecording(t *testing.T) {
 }
 
 func TestErasureNamesARecordingThatHasOnlyTheName(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		m.enter("bob")
 		m.answer("bob", mesh.ConsentNo)
 		q := ofAda()
@@ -387,7 +385,7 @@ func TestErasureNamesARecordingThatHasOnlyTheName(t *testing.T) {
 
 // An older release has streamed twice to one path, on two nodes.
 func TestSegmentsWithoutAClaimBelongToTheirLastWriter(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		files := []string{"x.m3u8", "x_00000.ts", "x_00001.ts"}
 		for _, name := range files {
 			require.NoError(t, m.a.store.Put(t.Context(), name, strings.NewReader("second")))
@@ -411,7 +409,7 @@ func TestSegmentsWithoutAClaimBelongToTheirLastWriter(t *testing.T) {
 // With the prefix {room_name}, the one image of the room cam_1 or cam_00001 looks like one of the series of the room cam.
 func TestImageIsNoPartOfAnotherRecordingsSeries(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
-	inCluster(t, func(c *Config) { c.Composers = 1 }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Composers = 1 }, func(t *testing.T, m *testMesh) {
 		m.answer("ada", mesh.ConsentNo)
 		record := func(prefix string, suffix compose.Suffix) Recording {
 			q := live("")
@@ -435,7 +433,7 @@ func TestImageIsNoPartOfAnotherRecordingsSeries(t *testing.T) {
 
 // The file of a second codec has no claim. It was moved, and a later recording has asked for its name.
 func TestFileOfASecondCodecGivesWayToAClaim(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		first := m.b.recordFor(time.Second, to("ada", "x.webm"))
 		m.a.stop()
 		first.Results = []compose.Result{{Path: "x.webm", More: []string{"x-2.webm"}, Size: 1}}
@@ -468,7 +466,7 @@ func TestMP3IsRefusedWithoutItsEncoder(t *testing.T) {
 
 // The path of a rule is a pattern, which many rooms have at once.
 func TestRuleClaimsNoPath(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		m.answer("ada", mesh.ConsentNo)
 		for _, audioOnly := range []bool{false, true} {
 			q := to("ada", "{room_name}-{track_id}.webm")

@@ -62,12 +62,14 @@ func (f fileSet) stored(ctx context.Context, store *storage.Store) ([]string, er
 	return slices.DeleteFunc(names, func(name string) bool { return !f.has(name) }), err
 }
 
-// sameFiles reports whether two outputs would write the same file in the same bucket, which their requests name.
-func sameFiles(a, b *compose.Output) bool {
-	if a.Store == nil || b.Store == nil || a.Store.S3.Endpoint != b.Store.S3.Endpoint || a.Store.String() != b.Store.String() {
-		return false
+// bucketKeys name the files that an output is still to write to a bucket of its request. Outputs that would write the same file share a key.
+func (r *Recording) bucketKeys(output int) (keys []string) {
+	if o := &r.Request.Job.Outputs[output]; o.Store != nil && !r.Ended() && !r.Request.Kind.rule() {
+		for _, set := range fileSets(o) {
+			keys = append(keys, strings.Join([]string{o.Store.S3.Endpoint, o.Store.String(), set.prefix, set.extension}, "\x00"))
+		}
 	}
-	return slices.ContainsFunc(fileSets(a), func(f fileSet) bool { return slices.Contains(fileSets(b), f) })
+	return keys
 }
 
 // inFolder reports whether a file is in the recording's own folder, where no other recording writes.

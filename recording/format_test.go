@@ -20,7 +20,7 @@ func TestEveryFormatOpens(t *testing.T) {
 			dir := t.TempDir()
 			require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", name))))
 			stored := func(c *Config) { c.Storage.Folder, c.Storage.Key = filepath.Join(dir, "storage"), key }
-			inCluster(t, stored, func(t *testing.T, m *cluster) {
+			inCluster(t, stored, func(t *testing.T, m *testMesh) {
 				m.c.stop()
 				n := m.start("c", dir)
 				all := n.listKnown(&Query{})

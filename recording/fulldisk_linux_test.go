@@ -16,7 +16,7 @@ import (
 
 func TestFullDiskEndsARecordingWithWhatItHas(t *testing.T) {
 	dir := testneed.Disk(t, "size=4m")
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		m.a.stop()
 		m.a = m.start("a", dir)
 		time.Sleep(3 * time.Second)

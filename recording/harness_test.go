@@ -2,32 +2,32 @@ package recording
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"maps"
-	"net"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/recording/compose"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 	"github.com/meridian-sfu/meridian/recording/track"
 )
 
-// cluster has the nodes a, b and c, one folder as their storage, and the room "r", in which ada speaks at node a.
-type cluster struct {
+// testMesh has the nodes a, b, c and some more, one folder as their storage, and the room "r", in which ada speaks at node a.
+type testMesh struct {
+	net     *clustertest.Mesh
 	t       *testing.T
 	cfg     Config
 	a, b, c *node
@@ -45,101 +45,113 @@ type cluster struct {
 
 type node struct {
 	*Service
-	cluster  *cluster
-	id       mesh.NodeID
-	dir      string
-	handle   func(mesh.NodeID, io.ReadWriteCloser)
-	cut      atomic.Bool
-	quorate  atomic.Bool // although it is cut off
-	draining atomic.Bool
-	stop     func()
+	mesh *testMesh
+	peer *clustertest.Node
+	id   mesh.NodeID
+	dir  string
+	halt func() // It ends the service.
 }
 
-func inCluster(t *testing.T, change func(*Config), test func(*testing.T, *cluster)) {
+// inCluster runs a test in a mesh of eight nodes, of which at most five know a recording.
+func inCluster(t *testing.T, change func(*Config), test func(*testing.T, *testMesh)) {
+	inMeshOf(t, "abcdefgh", change, test)
+}
+
+// inMeshOf runs a test with a node for each letter.
+func inMeshOf(t *testing.T, letters string, change func(*Config), test func(*testing.T, *testMesh)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := &cluster{t: t, cfg: DefaultConfig(), nodes: map[mesh.NodeID]*node{}, media: map[mesh.SourceID]*rtpstream.Source{}}
+	testbubble.Run(t, func(t *testing.T) {
+		m := &testMesh{net: clustertest.New(t), t: t, cfg: DefaultConfig(), nodes: map[mesh.NodeID]*node{}, media: map[mesh.SourceID]*rtpstream.Source{}}
 		m.cfg.Storage.Folder = t.TempDir()
 		if change != nil {
 			change(&m.cfg)
 		}
 		require.NoError(t, m.cfg.Validate())
-		m.a, m.b, m.c = m.start("a", t.TempDir()), m.start("b", t.TempDir()), m.start("c", t.TempDir())
+		for _, letter := range letters {
+			m.start(mesh.NodeID(letter), t.TempDir())
+		}
+		m.a, m.b, m.c = m.nodes["a"], m.nodes["b"], m.nodes["c"]
 		m.enter("ada")
 		time.Sleep(time.Second)
 		test(t, m)
 	})
 }
 
-func (m *cluster) locked(f func()) {
+func (m *testMesh) locked(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
 }
 
-func (m *cluster) start(id mesh.NodeID, dir string) *node {
-	n := &node{cluster: m, id: id, dir: dir}
+func (m *testMesh) start(id mesh.NodeID, dir string) *node {
+	n := &node{mesh: m, peer: m.net.Add(id), id: id, dir: dir}
+	m.net.Describe(id, func(info *mesh.NodeInfo) { info.Region = mesh.Region(id) })
 	var err error
 	n.Service, err = New(m.cfg, Deps{
-		Net: n, Members: m.members, Quorum: func() bool { return !n.cut.Load() || n.quorate.Load() }, Rooms: m, Folder: filepath.Join(dir, "own"), Dir: dir,
+		Cluster: n.peer.Cluster, Rooms: m, Folder: filepath.Join(dir, "own"), Dir: dir,
 		Announce:     func(r Recording) { m.locked(func() { m.announced = append(m.announced, r) }) },
 		CheckWebhook: func(Webhook) error { return nil },
 		Audit:        func(e audit.Entry) { m.locked(func() { m.audited = append(m.audited, e.Identity+" "+e.Change) }) },
 	}, slog.New(slog.NewTextHandler(m.t.Output(), nil)).With("at", id), prometheus.NewRegistry())
 	require.NoError(m.t, err)
 	m.locked(func() { m.nodes[id] = n })
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() { _ = n.Run(ctx) })
-	n.stop = func() { cancel(); wg.Wait() }
-	m.t.Cleanup(n.stop)
+	n.peer.Start()
+	n.halt = runUntilHalted(m.t, n.Run)
 	return n
 }
 
-func (m *cluster) members() (all []mesh.NodeInfo) {
-	m.locked(func() {
-		for _, id := range slices.Sorted(maps.Keys(m.nodes)) {
-			all = append(all, mesh.NodeInfo{ID: id, Region: mesh.Region(id), Draining: m.nodes[id].draining.Load()})
-		}
-	})
-	return all
+func runUntilHalted(t *testing.T, run func(context.Context) error) (halt func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = run(ctx) })
+	halt = func() { cancel(); wg.Wait() }
+	t.Cleanup(halt)
+	return halt
 }
 
-func (n *node) NodeID() mesh.NodeID { return n.id }
-
-func (n *node) HandleService(_ string, h func(mesh.NodeID, io.ReadWriteCloser)) { n.handle = h }
-
-func (n *node) OpenService(_ context.Context, id mesh.NodeID, _ string) (io.ReadWriteCloser, error) {
-	var peer *node
-	n.cluster.locked(func() { peer = n.cluster.nodes[id] })
-	if peer == nil || peer.cut.Load() || n.cut.Load() {
-		return nil, errors.New("unreachable")
-	}
-	near, far := net.Pipe()
-	go peer.handle(n.id, far)
-	return lossy{near, n, peer}, nil
-}
-
-// lossy discards what is written while one of its nodes is cut off.
-type lossy struct {
-	net.Conn
-	from, to *node
-}
-
-func (c lossy) Write(b []byte) (int, error) {
-	if c.from.cut.Load() || c.to.cut.Load() {
-		return len(b), nil
-	}
-	return c.Conn.Write(b)
+// stop ends a node in order.
+func (n *node) stop() {
+	n.halt()
+	n.peer.Stop()
 }
 
 // kill stops a node without a word to the others.
 func (n *node) kill() {
-	n.cut.Store(true)
-	n.stop()
+	n.peer.Kill()
+	n.halt()
 }
 
-func (m *cluster) Find(_ context.Context, room mesh.RoomName) (id mesh.RoomID, people []mesh.Participant, err error) {
+// cutOff separates a node from the others, and so from the quorum.
+func (n *node) cutOff() {
+	n.peer.NoQuorum.Store(true)
+	for _, other := range n.mesh.nodes {
+		n.peer.Cut(other.peer)
+	}
+}
+
+func (m *testMesh) heal() {
+	m.net.Switch.Heal()
+	for _, n := range m.nodes {
+		n.peer.NoQuorum.Store(false)
+	}
+}
+
+func (m *testMesh) drain(id mesh.NodeID) {
+	m.net.Describe(id, func(info *mesh.NodeInfo) { info.Draining = true })
+}
+
+func (n *node) recorded() map[mesh.RoomName]bool {
+	return n.RecordedAmong(n.mesh.t.Context(), []mesh.RoomName{"r", "other"})
+}
+
+func (n *node) knows(id string) bool { return len(n.listKnown(&Query{ID: id})) > 0 }
+
+// heirOfA returns the node that would go on with a recording of node a.
+func (m *testMesh) heirOfA() *node {
+	return m.nodes[m.a.heir(&Recording{Node: "a", State: Active, Request: ofAda()})]
+}
+
+func (m *testMesh) Find(_ context.Context, room mesh.RoomName) (id mesh.RoomID, people []mesh.Participant, err error) {
 	m.locked(func() {
 		if id, people = "RM_1", m.people; room != "r" || m.closed {
 			err = ErrNotFound
@@ -148,15 +160,15 @@ func (m *cluster) Find(_ context.Context, room mesh.RoomName) (id mesh.RoomID, p
 	return id, people, err
 }
 
-func (m *cluster) Join(context.Context, mesh.RoomName, mesh.Identity, mesh.ConsentPolicy) (Recorder, error) {
+func (m *testMesh) Join(context.Context, mesh.RoomName, mesh.Identity, mesh.ConsentPolicy) (Recorder, error) {
 	m.locked(func() { m.recorders++ })
 	return m, nil
 }
 
-func (m *cluster) Leave()                 { m.locked(func() { m.recorders-- }) }
-func (*cluster) Changed() <-chan struct{} { return nil }
+func (m *testMesh) Leave()                 { m.locked(func() { m.recorders-- }) }
+func (*testMesh) Changed() <-chan struct{} { return nil }
 
-func (m *cluster) Look(want func(*mesh.Participant, *mesh.Source) bool) (s Scene) {
+func (m *testMesh) Look(want func(*mesh.Participant, *mesh.Source) bool) (s Scene) {
 	m.locked(func() {
 		if m.closed {
 			s = Scene{Ended: true, Closed: true}
@@ -178,7 +190,7 @@ func (deaf) RequestKeyframe(uint8, rtpstream.KeyframeReason) {}
 func (deaf) DemandChanged()                                  {}
 
 // enter adds a participant who has been told of recordings, and whose microphone TR_name sends until the test ends.
-func (m *cluster) enter(name mesh.Identity) {
+func (m *testMesh) enter(name mesh.Identity) {
 	id := mesh.SourceID("TR_" + name)
 	source := rtpstream.NewSource(rtpstream.SourceInfo{ID: string(id), Audio: true, MIMEType: "audio/opus", ClockRate: 48000}, deaf{})
 	m.locked(func() {
@@ -207,7 +219,7 @@ func (m *cluster) enter(name mesh.Identity) {
 
 const frameTime = 60 * time.Millisecond
 
-func (m *cluster) change(name mesh.Identity, f func(*mesh.Participant)) {
+func (m *testMesh) change(name mesh.Identity, f func(*mesh.Participant)) {
 	m.locked(func() {
 		m.people = slices.Clone(m.people)
 		i := slices.IndexFunc(m.people, func(p mesh.Participant) bool { return p.Identity == name })
@@ -218,7 +230,7 @@ func (m *cluster) change(name mesh.Identity, f func(*mesh.Participant)) {
 	})
 }
 
-func (m *cluster) answer(name mesh.Identity, answer string) {
+func (m *testMesh) answer(name mesh.Identity, answer string) {
 	m.change(name, func(p *mesh.Participant) { p.Attributes[mesh.ConsentAttribute] = answer })
 }
 
@@ -228,33 +240,33 @@ func ofAda() Request {
 }
 
 func (n *node) record(q Request) string {
-	r, err := n.Start(n.cluster.t.Context(), q)
-	require.NoError(n.cluster.t, err)
+	r, err := n.Start(n.mesh.t.Context(), q)
+	require.NoError(n.mesh.t, err)
 	return r.ID
 }
 
 func (n *node) find(id string) Recording {
-	r, err := n.Find(n.cluster.t.Context(), id)
-	require.NoError(n.cluster.t, err)
+	r, err := n.Find(n.mesh.t.Context(), id)
+	require.NoError(n.mesh.t, err)
 	return r
 }
 
 // end stops a recording if it runs, and returns its final state.
 func (n *node) end(id string) Recording {
-	_, _ = n.Stop(n.cluster.t.Context(), id)
+	_, _ = n.Stop(n.mesh.t.Context(), id)
 	for range 600 {
 		if r := n.find(id); r.Ended() {
 			return r
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	require.FailNow(n.cluster.t, "the recording does not end", "%+v", n.find(id))
+	require.FailNow(n.mesh.t, "the recording does not end", "%+v", n.find(id))
 	return Recording{}
 }
 
 func (n *node) events(id string, types ...timeline.Type) []timeline.Event {
-	legs, err := n.timelines(n.cluster.t.Context(), id)
-	require.NoError(n.cluster.t, err)
+	legs, err := n.timelines(n.mesh.t.Context(), id)
+	require.NoError(n.mesh.t, err)
 	var all [][]timeline.Event
 	for _, name := range slices.Sorted(maps.Keys(legs)) {
 		all = append(all, legs[name])
@@ -264,8 +276,8 @@ func (n *node) events(id string, types ...timeline.Type) []timeline.Event {
 
 // sound returns how much sound a file in the storage has.
 func (n *node) sound(name string) (total time.Duration) {
-	f, err := n.store.Open(n.cluster.t.Context(), name)
-	require.NoError(n.cluster.t, err)
+	f, err := n.store.Open(n.mesh.t.Context(), name)
+	require.NoError(n.mesh.t, err)
 	defer func() { _ = f.Close() }()
 	r, err := track.NewReader(f)
 	for err == nil {
@@ -274,11 +286,11 @@ func (n *node) sound(name string) (total time.Duration) {
 			total += frameTime
 		}
 	}
-	require.ErrorIs(n.cluster.t, err, io.EOF)
+	require.ErrorIs(n.mesh.t, err, io.EOF)
 	return total
 }
 
-func (m *cluster) states() (all []State) {
+func (m *testMesh) states() (all []State) {
 	m.locked(func() {
 		for _, r := range m.announced {
 			all = append(all, r.State)
@@ -287,7 +299,7 @@ func (m *cluster) states() (all []State) {
 	return slices.Compact(all)
 }
 
-func (m *cluster) recording() (n int) {
+func (m *testMesh) recording() (n int) {
 	m.locked(func() { n = m.recorders })
 	return n
 }

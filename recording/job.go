@@ -49,12 +49,7 @@ func newJob(s *Service, r *Recording) *job {
 	}
 }
 
-func (j *job) wake() {
-	select {
-	case j.changed <- struct{}{}:
-	default:
-	}
-}
+func (j *job) wake() { poke(j.changed) }
 
 // state returns the recording, and whether it is still this job's.
 func (j *job) state() (r *Recording, own bool) {
@@ -79,10 +74,10 @@ func (j *job) update(change func(*Recording)) *Recording {
 	if r.Ended() {
 		r = r.withoutSecrets()
 		delete(s.jobs, j.id)
+		s.ended[j.id] = &r
 	}
 	j.last = &r
-	s.keepLocked(&r)
-	s.peers.Broadcast(notice{Recording: &r})
+	s.records.Put(&r)
 	s.mu.Unlock()
 	news := r.State != old.State || r.Details != old.Details || r.Warning != old.Warning || r.Request.Job.Layout != old.Request.Job.Layout ||
 		!slices.Equal(r.Request.Job.Outputs, old.Request.Job.Outputs) || r.failedOutputs() > old.failedOutputs()

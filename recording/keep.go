@@ -20,7 +20,7 @@ import (
 const (
 	maxListed      = 50_000
 	expireInterval = 10 * time.Minute
-	remembered     = time.Hour // a recording that has ended on another node, for a node that missed its end
+	remembered     = time.Hour // The record of a recording that has ended is kept this long, for a node that has missed its end.
 )
 
 func (s *Service) delete(ctx context.Context, id string) *failure {
@@ -53,12 +53,24 @@ func (s *Service) purgeEverywhere(ctx context.Context, p *purge) error {
 	if p.Recording.Leg == 1 || s.cfg.shared() {
 		return s.purge(ctx, p)
 	}
-	for _, node := range s.peers.Up() {
-		if _, err := s.ask(ctx, node, request{Purge: p}); err != nil && !errors.Is(err, ErrInvalid) { // an older release does not know the request
-			return err
+	for _, result := range s.methods.purge.CallAll(ctx, s.cluster.Others(), p) {
+		if result.Err != nil {
+			return unreachable(result.Err)
+		} else if result.Answer.Problem != nil {
+			return result.Answer.Problem
 		}
 	}
 	return s.purge(ctx, p)
+}
+
+func (s *Service) purgeForPeer(ctx context.Context, p *purge) (*Recording, *failure) {
+	if !valid(&p.Recording) {
+		return nil, fail(ErrInvalid, "the recording has no valid ID, node or leg")
+	}
+	if err := s.purge(ctx, p); err != nil {
+		return nil, fail(ErrUnavailable, "node %s: %s", s.self, causeOf(err))
+	}
+	return nil, nil
 }
 
 func (s *Service) purge(ctx context.Context, p *purge) error {
@@ -126,19 +138,19 @@ func (s *Service) forget(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.ended, id)
-	s.peers.Broadcast(notice{Deleted: id})
+	s.records.Withdraw(id)
+	s.indexLocked(id)
+	s.previous.TellDeleted(id)
 }
 
 // expire deletes recordings after Config.Keep, and shortens the list.
 func (s *Service) expire(ctx context.Context) {
 	for ctx.Err() == nil {
-		var own []*Recording
 		s.mu.Lock()
-		for id, r := range s.ended {
-			if r.Node == s.self {
-				own = append(own, r)
-			} else if time.Since(r.EndedAt) > remembered {
-				delete(s.ended, id)
+		own := slices.Collect(maps.Values(s.ended))
+		for r := range s.records.All() {
+			if r.Ended() && time.Since(r.EndedAt) > remembered {
+				s.records.Forget(r.ID)
 			}
 		}
 		s.mu.Unlock()
@@ -160,15 +172,8 @@ func (s *Service) expire(ctx context.Context) {
 // media files. It returns the recordings that still have something of the user, for the caller to name: those that have not ended, those with
 // other people, and those with a file in a request's bucket, whose credentials are gone. These stay listed, so that the file can be found.
 func (s *Service) Erase(ctx context.Context, user string) (ids []string, err error) {
-	var found []*Recording
 	s.mu.Lock()
-	for _, all := range []map[string]*Recording{s.open, s.ended} {
-		for _, r := range all {
-			if r.Node == s.self && slices.Contains(r.users(), user) {
-				found = append(found, r)
-			}
-		}
-	}
+	found := slices.DeleteFunc(s.allLocked(), func(r *Recording) bool { return r.Node != s.self || !slices.Contains(r.users(), user) })
 	s.mu.Unlock()
 	for _, r := range found {
 		var problem error

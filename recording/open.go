@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
@@ -16,7 +17,7 @@ import (
 // This file reads the outputs of recordings on any node: from the storage if the nodes share it, and otherwise from the recording's node.
 
 const (
-	// A node asks another for at most maxReads pieces of readBytes at once, since they share a stream with the signs of life.
+	// A node asks another for at most maxReads pieces of readBytes at once, so that downloads leave the path between them to the media.
 	readBytes = 256 << 10
 	maxReads  = 2
 )
@@ -88,14 +89,8 @@ func (s *Service) findNear(ctx context.Context, id string) (Recording, error) {
 
 func (s *Service) openOf(ctx context.Context, r *Recording, name string) (storage.File, error) {
 	if r.Node != s.self && !s.cfg.shared() {
-		f := &remoteFile{fetch: func(offset int64) (answer, error) {
-			select {
-			case s.reads <- struct{}{}:
-				defer func() { <-s.reads }()
-			case <-ctx.Done():
-				return answer{}, fail(ErrUnavailable, "%v", ctx.Err())
-			}
-			return s.ask(ctx, r.Node, request{ID: r.ID, Read: &readRequest{Name: name, Offset: offset}})
+		f := &remoteFile{fetch: func(offset int64) (*piece, error) {
+			return s.fetch(ctx, r.Node, &readRequest{r.ID, position{name, offset}})
 		}}
 		a, err := f.fetch(0)
 		if err != nil {
@@ -202,15 +197,13 @@ func (s *Service) haveSize(ctx context.Context, names []string, size int64) (boo
 func (s *Service) askedForLater(r *Recording, set fileSet) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, all := range []map[string]*Recording{s.open, s.ended} {
-		for _, other := range all {
-			if other.Claims || other.StartedAt.IsZero() || other.ID == r.ID || other.Ended() && !other.EndedAt.After(r.EndedAt) {
-				continue
-			}
-			for _, o := range other.Request.Job.Outputs {
-				if slices.Contains(other.claimable(&o), set) {
-					return true
-				}
+	for _, other := range s.allLocked() {
+		if other.Claims || other.StartedAt.IsZero() || other.ID == r.ID || other.Ended() && !other.EndedAt.After(r.EndedAt) {
+			continue
+		}
+		for _, o := range other.Request.Job.Outputs {
+			if slices.Contains(other.claimable(&o), set) {
+				return true
 			}
 		}
 	}
@@ -219,34 +212,63 @@ func (s *Service) askedForLater(r *Recording, set fileSet) bool {
 
 // readRequest asks for readBytes of a file of a recording, or as many as there are.
 type readRequest struct {
+	ID   string
+	Read position
+}
+
+type position struct {
 	Name   string
 	Offset int64
 }
 
-func (s *Service) read(ctx context.Context, id string, q *readRequest) (a answer) {
-	known := s.listKnown(&Query{ID: id})
-	if id == "" || len(known) == 0 {
-		return answer{Problem: fail(ErrNotFound, "egress %.80q does not exist", id)}
+// piece answers a readRequest.
+type piece struct {
+	Data    []byte   `json:",omitempty"`
+	Size    int64    `json:",omitempty"` // of the whole file
+	Problem *failure `json:",omitempty"`
+}
+
+func (s *Service) fetch(ctx context.Context, node mesh.NodeID, q *readRequest) (*piece, error) {
+	select {
+	case s.reads <- struct{}{}:
+		defer func() { <-s.reads }()
+	case <-ctx.Done():
+		return nil, fail(ErrUnavailable, "%v", ctx.Err())
 	}
-	f, problem := s.openStored(ctx, &known[0], q.Name)
+	a, err := s.methods.read.Call(ctx, node, q)
+	if err != nil {
+		return nil, unreachable(err)
+	} else if a.Problem != nil {
+		return nil, a.Problem
+	}
+	return a, nil
+}
+
+func (s *Service) read(ctx context.Context, q *readRequest) *piece {
+	known := s.listKnown(&Query{ID: q.ID})
+	if q.ID == "" || len(known) == 0 {
+		return &piece{Problem: fail(ErrNotFound, "egress %.80q does not exist", q.ID)}
+	}
+	f, problem := s.openStored(ctx, &known[0], q.Read.Name)
 	if problem != nil {
-		return answer{Problem: problem}
+		return &piece{Problem: problem}
 	}
 	defer func() { _ = f.Close() }()
-	_, err := f.Seek(q.Offset, io.SeekStart)
+	var data []byte
+	_, err := f.Seek(q.Read.Offset, io.SeekStart)
 	if err == nil {
-		a.Data, err = io.ReadAll(io.LimitReader(f, readBytes))
+		data, err = io.ReadAll(io.LimitReader(f, readBytes))
 	}
-	if a.Size = f.Size(); err != nil {
-		return answer{Problem: fail(ErrUnavailable, "the storage does not give the file of recording %s", id)}
+	if err != nil {
+		return &piece{Problem: fail(ErrUnavailable, "the storage does not give the file of recording %s", q.ID)}
 	}
-	return a
+	return &piece{Data: data, Size: f.Size()}
 }
 
 // remoteFile is a whole file in the storage of another node.
 type remoteFile struct {
 	*io.SectionReader
-	fetch func(offset int64) (answer, error)
+	fetch func(offset int64) (*piece, error)
 	piece []byte
 	at    int64 // the offset of piece
 }

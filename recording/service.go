@@ -10,8 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls/peers"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
@@ -27,7 +28,13 @@ type Service struct {
 	self    mesh.NodeID
 	log     *slog.Logger
 	metrics *metrics
-	peers   *peers.Peers
+
+	cluster  *cluster.Cluster
+	members  func() []mesh.NodeInfo
+	methods  methods
+	index    *cluster.Index
+	previous *previous.Recordings[Recording]
+	wake     chan struct{} // has an element when there may be orphans
 
 	storage   storage.Config
 	store     *storage.Store
@@ -37,42 +44,43 @@ type Service struct {
 	reads     chan struct{} // has an element for each piece of a file that another node is asked for
 	wg        sync.WaitGroup
 
-	mu     sync.Mutex
-	ctx    context.Context                 //nolint:containedctx // guarded by mu; that of Run, nil before and after it
-	open   map[string]*Recording           // guarded by mu; of all nodes, not ended
-	ended  map[string]*Recording           // guarded by mu; of this node, and recent ones of others
-	jobs   map[string]*job                 // guarded by mu
-	paused map[string]bool                 // guarded by mu; open ones of this node without a job, which it is about to go on with
-	missed map[mesh.NodeID]map[string]bool // guarded by mu; ended ones that a node has called open since it was greeted
+	mu       sync.Mutex
+	ctx      context.Context             //nolint:containedctx // guarded by mu; that of Run, nil before and after it
+	records  *cluster.Records[Recording] // guarded by mu; open and recently ended ones, of this node and of the rooms whose home it is
+	jobs     map[string]*job             // guarded by mu
+	paused   map[string]*Recording       // guarded by mu; open ones of this node without a job, which it is about to go on with
+	ended    map[string]*Recording       // guarded by mu; of this node
+	creating map[string]*Recording       // guarded by mu; those that this node coordinates, and no node has accepted yet
+	orphans  map[string]*Recording       // guarded by mu; those that this node is about to take over
 }
 
 // New reads the list of this node's recordings. cfg has been validated.
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Service, error) {
+	c, members := clusterOf(&deps, log)
 	s := &Service{
-		cfg: cfg, deps: deps, self: deps.Net.NodeID(), log: log, storage: cfg.storageIn(deps.Folder),
+		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, members: members, wake: make(chan struct{}, 1), storage: cfg.storageIn(deps.Folder),
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
 		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads),
-		open: map[string]*Recording{}, ended: map[string]*Recording{}, jobs: map[string]*job{}, paused: map[string]bool{},
-		missed: map[mesh.NodeID]map[string]bool{},
+		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
+		creating: map[string]*Recording{}, orphans: map[string]*Recording{},
 	}
 	var err error
 	if s.store, err = storage.Open(s.storage); err != nil {
 		return nil, fmt.Errorf("recording.storage: %w", err)
 	}
 	s.spool.Renew(s.storage)
+	s.previous = previous.NewRecordings[Recording](c, previousHook{s}, log)
+	service := c.Service("recording", limits)
+	s.methods, s.records, s.index = s.newMethods(service), s.newRecords(service), cluster.NewIndex(service, "index", maxKeys)
 	for _, r := range s.files.load(log) {
-		s.keepLocked(r)
-		if !r.Ended() {
-			s.paused[r.ID] = true
+		if r.Ended() {
+			s.ended[r.ID] = r
+		} else {
+			s.paused[r.ID] = r
 		}
+		s.indexLocked(r.ID)
 	}
 	s.metrics = newMetrics(reg, s)
-	s.peers = peers.NewService("recording", deps.Net, func() (ids []mesh.NodeID) {
-		for _, m := range deps.Members() {
-			ids = append(ids, m.ID)
-		}
-		return ids
-	}, (*peerHandler)(s), log)
 	return s, nil
 }
 
@@ -80,7 +88,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func (s *Service) Run(ctx context.Context) error {
 	var beside sync.WaitGroup
 	last, stop := context.WithCancel(context.WithoutCancel(ctx))
-	beside.Go(func() { s.peers.Run(last) })
+	if s.deps.Cluster == nil {
+		beside.Go(func() { _ = s.cluster.Run(last) }) // It has no errors.
+	}
+	beside.Go(func() { s.previous.Run(last) })
 	beside.Go(func() {
 		if err := s.spool.Run(last); err != nil && last.Err() == nil {
 			s.log.Error("recordings are not uploaded", "err", err)
@@ -92,16 +103,13 @@ func (s *Service) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.expire(ctx) })
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
-	var quorate time.Time // zero while the quorum has never been missing
 	for began := time.Now(); ctx.Err() == nil; {
 		select {
 		case <-tick.C:
 			s.resume(ctx, time.Since(began))
-			if !s.deps.Quorum() {
-				quorate = time.Now()
-			}
-			s.takeOver(ctx, quorate)
-			s.handOver()
+			s.handOver(ctx)
+		case <-s.wake:
+			s.takeOver(ctx)
 		case <-ctx.Done():
 		}
 	}
@@ -117,70 +125,9 @@ func (s *Service) Run(ctx context.Context) error {
 // Policy returns the policy of a room.
 func (s *Service) Policy(room mesh.RoomName) mesh.ConsentPolicy { return s.cfg.Policy(room) }
 
-// Recorded returns the rooms that are being recorded.
-func (s *Service) Recorded() map[mesh.RoomName]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	rooms := map[mesh.RoomName]bool{}
-	for _, r := range s.open {
-		if r.Records() {
-			rooms[r.Request.Room] = true
-		}
-	}
-	return rooms
-}
-
-// findLocked returns what this node knows of a recording, or nil.
-func (s *Service) findLocked(id string) *Recording {
-	if r := s.open[id]; r != nil {
-		return r
-	}
-	return s.ended[id]
-}
-
-// keepLocked replaces what this node knows of a recording. r is not changed afterwards.
-func (s *Service) keepLocked(r *Recording) {
-	if r.Ended() {
-		delete(s.open, r.ID)
-		s.ended[r.ID] = r
-	} else {
-		delete(s.ended, r.ID)
-		s.open[r.ID] = r
-	}
-}
-
-// adoptLocked keeps a state that another node has not sent, tells all nodes, and starts the job if the recording is this node's.
-func (s *Service) adoptLocked(r *Recording) {
-	s.learnLocked(r)
-	s.peers.Broadcast(notice{Recording: r})
-}
-
-// learnLocked keeps a state unless a later one is known, and starts or supersedes this node's job.
-func (s *Service) learnLocked(r *Recording) {
-	old := s.findLocked(r.ID)
-	if old != nil && !r.supersedes(old) {
-		return
-	}
-	if r.Node == s.self && old != nil && old.Node == s.self && old.Leg == r.Leg {
-		return // only this node changes its recordings: this is its own from before a restart
-	}
-	s.keepLocked(r)
-	delete(s.paused, r.ID)
-	if j := s.jobs[r.ID]; j != nil {
-		delete(s.jobs, r.ID)
-		j.wake()
-	}
-	switch {
-	case r.Node != s.self:
-		if old != nil && old.Node == s.self {
-			s.files.remove(r.ID)
-		}
-	case r.Ended():
-	case s.ctx == nil || time.Since(r.UpdatedAt) > staleAfter:
-		s.paused[r.ID] = true
+func poke(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
 	default:
-		j, ctx := newJob(s, r), s.ctx
-		s.jobs[r.ID] = j
-		s.wg.Go(func() { j.run(ctx) })
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func TestRecordingFromStartToDeletion(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		again, err := m.c.Start(t.Context(), ofAda())
 		require.ErrorIs(t, err, ErrExists)
@@ -24,7 +24,7 @@ func TestRecordingFromStartToDeletion(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		m.change("ada", func(p *mesh.Participant) { p.Sources[0].Muted = true })
 		time.Sleep(2 * time.Second)
-		require.Equal(t, map[mesh.RoomName]bool{"r": true}, m.c.Recorded())
+		require.Equal(t, map[mesh.RoomName]bool{"r": true}, m.c.recorded())
 		require.ErrorIs(t, m.c.Delete(t.Context(), id), ErrState)
 
 		r := m.c.end(id)
@@ -35,7 +35,7 @@ func TestRecordingFromStartToDeletion(t *testing.T) {
 		require.Equal(t, []State{Starting, Active, Ending, Complete}, m.states())
 		require.Len(t, m.c.events(id, timeline.Began, timeline.Joined, timeline.Consent, timeline.Speaking, timeline.File, timeline.Muted, timeline.FileEnded, timeline.Ended), 8)
 		require.Zero(t, m.recording())
-		require.Empty(t, m.c.Recorded())
+		require.Empty(t, m.c.recorded())
 		_, err = m.b.Stop(t.Context(), id)
 		require.ErrorIs(t, err, ErrState)
 
@@ -56,7 +56,7 @@ func TestRecordingFromStartToDeletion(t *testing.T) {
 func TestOnlyWhatWasConsentedToIsRecorded(t *testing.T) {
 	inCluster(t, func(c *Config) {
 		c.Rooms = map[string]mesh.ConsentPolicy{"*": mesh.ConsentTold, "r*": mesh.ConsentAsked}
-	}, func(t *testing.T, m *cluster) {
+	}, func(t *testing.T, m *testMesh) {
 		id := m.a.record(ofAda())
 		time.Sleep(2 * time.Second)
 		require.Equal(t, Starting, m.a.find(id).State)
@@ -74,7 +74,7 @@ func TestOnlyWhatWasConsentedToIsRecorded(t *testing.T) {
 }
 
 func TestParticipantWhoWasNotToldIsNotRecorded(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		m.change("ada", func(p *mesh.Participant) { p.Attributes = map[string]string{mesh.ConsentAttribute: mesh.ConsentYes} })
 		id := m.a.record(ofAda())
 		time.Sleep(2 * time.Second)
@@ -85,16 +85,16 @@ func TestParticipantWhoWasNotToldIsNotRecorded(t *testing.T) {
 
 func TestRecordingEndsByItself(t *testing.T) {
 	for name, c := range map[string]struct {
-		then  func(*cluster)
+		then  func(*testMesh)
 		state State
 		after time.Duration
 	}{
-		"the source goes": {func(m *cluster) { m.change("ada", func(p *mesh.Participant) { p.State = mesh.StateDisconnected }) }, Complete, 2 * time.Second},
-		"the room ends":   {func(m *cluster) { m.locked(func() { m.closed = true }) }, Complete, 2 * time.Second},
-		"at the limit":    {func(*cluster) {}, LimitReached, 6 * time.Second},
+		"the source goes": {func(m *testMesh) { m.change("ada", func(p *mesh.Participant) { p.State = mesh.StateDisconnected }) }, Complete, 2 * time.Second},
+		"the room ends":   {func(m *testMesh) { m.locked(func() { m.closed = true }) }, Complete, 2 * time.Second},
+		"at the limit":    {func(*testMesh) {}, LimitReached, 6 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inCluster(t, func(c *Config) { c.MaxDuration = 6 * time.Second }, func(t *testing.T, m *cluster) {
+			inCluster(t, func(c *Config) { c.MaxDuration = 6 * time.Second }, func(t *testing.T, m *testMesh) {
 				id := m.a.record(ofAda())
 				time.Sleep(2 * time.Second)
 				c.then(m)
@@ -108,7 +108,7 @@ func TestRecordingEndsByItself(t *testing.T) {
 }
 
 func TestAnotherNodeGoesOnAndNamesTheGap(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		time.Sleep(4 * time.Second)
 		m.a.kill()
@@ -131,29 +131,30 @@ func TestAnotherNodeGoesOnAndNamesTheGap(t *testing.T) {
 }
 
 func TestNodeThatIsCutOffTakesNothingOver(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		time.Sleep(time.Second)
-		m.c.cut.Store(true)
+		heir := m.heirOfA()
+		heir.cutOff()
 		time.Sleep(5 * time.Second)
 		require.Equal(t, 1, m.recording())
-		require.Equal(t, 1, m.b.end(id).Leg)
-		m.c.cut.Store(false)
+		require.Equal(t, 1, m.a.end(id).Leg)
+		m.heal()
 		time.Sleep(15 * time.Second)
-		require.Empty(t, m.c.Recorded(), "it learns of the end")
+		require.True(t, heir.listKnown(&Query{ID: id})[0].Ended(), "it learns of the end")
 		require.Zero(t, m.recording())
 	})
 }
 
 func TestStopAtANodeThatIsCutOffReachesItsSuccessor(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		time.Sleep(time.Second)
-		m.a.cut.Store(true)
+		m.a.cutOff()
 		time.Sleep(5 * time.Second)
 		require.Equal(t, 2, m.recording())
 		m.a.end(id)
-		m.a.cut.Store(false)
+		m.heal()
 		time.Sleep(20 * time.Second)
 		require.Zero(t, m.recording())
 		r := m.a.find(id)
@@ -163,26 +164,27 @@ func TestStopAtANodeThatIsCutOffReachesItsSuccessor(t *testing.T) {
 }
 
 func TestNodeThatMissedTheEndDoesNotGoOn(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		time.Sleep(time.Second)
-		m.c.cut.Store(true)
+		heir := m.heirOfA()
+		heir.cutOff()
 		time.Sleep(3 * time.Second)
 		m.a.end(id)
-		m.c.quorate.Store(true) // Raft is back before the streams
+		heir.peer.NoQuorum.Store(false) // Raft is back before the streams
 		time.Sleep(2 * time.Second)
-		m.c.cut.Store(false)
+		m.heal()
 		time.Sleep(20 * time.Second)
-		r := m.c.find(id)
+		r := heir.find(id)
 		require.Equal(t, []any{Complete, 1}, []any{r.State, r.Leg})
 	})
 }
 
 func TestDrainLeavesNoGap(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		time.Sleep(2 * time.Second)
-		m.a.draining.Store(true)
+		m.drain("a")
 		time.Sleep(6 * time.Second)
 		require.Equal(t, 1, m.recording())
 		r := m.b.end(id)
@@ -193,12 +195,16 @@ func TestDrainLeavesNoGap(t *testing.T) {
 }
 
 func TestMeshThatRestartsGoesOn(t *testing.T) {
-	inCluster(t, func(c *Config) { c.Storage.Folder = "" }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Storage.Folder = "" }, func(t *testing.T, m *testMesh) {
 		id := m.b.record(ofAda())
 		time.Sleep(2 * time.Second)
-		m.b.kill()
-		m.c.kill()
-		m.a.kill()
+		for _, n := range m.nodes {
+			n.cutOff()
+		}
+		for _, n := range m.nodes {
+			n.kill()
+		}
+		m.heal()
 		time.Sleep(time.Minute)
 		a := m.start("a", m.a.dir)
 		time.Sleep(6 * time.Second)
@@ -210,13 +216,13 @@ func TestMeshThatRestartsGoesOn(t *testing.T) {
 }
 
 func TestRegionsChooseTheNode(t *testing.T) {
-	inCluster(t, func(c *Config) { c.Regions = []mesh.Region{"c"} }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Regions = []mesh.Region{"c"} }, func(t *testing.T, m *testMesh) {
 		require.EqualValues(t, "c", m.a.find(m.a.record(ofAda())).Node)
 	})
 }
 
 func TestRuleRecordsEachSource(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		q := ofAda()
 		q.Kind, q.Sources = EachSource, nil
 		m.b.record(q)
@@ -233,7 +239,7 @@ func TestRuleRecordsEachSource(t *testing.T) {
 }
 
 func TestEraseAndExpiry(t *testing.T) {
-	inCluster(t, func(c *Config) { c.Keep = time.Hour }, func(t *testing.T, m *cluster) {
+	inCluster(t, func(c *Config) { c.Keep = time.Hour }, func(t *testing.T, m *testMesh) {
 		m.change("ada", func(p *mesh.Participant) { p.Attributes[mesh.UserAttribute] = "user-1" })
 		m.enter("bob")
 		q := ofAda()
@@ -267,13 +273,13 @@ func TestEraseAndExpiry(t *testing.T) {
 }
 
 func TestStorageThatRefusesFailsTheRecordingBeforeAnybodyIsTold(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inMeshOf(t, "a", nil, func(t *testing.T, m *testMesh) { // A transport is not sent to other nodes.
 		s3 := tests3.New()
 		bucket := bucketOf(s3)
 		bucket.S3.AccessKey = "wrong"
 		q := ofAda()
 		q.Job.Outputs[0].Store = &bucket
-		id := m.a.record(q) // at its own node, because a transport is not sent to others
+		id := m.a.record(q)
 		time.Sleep(time.Second)
 		r := m.a.find(id)
 		require.Equal(t, Failed, r.State)
@@ -286,7 +292,7 @@ func TestStorageThatRefusesFailsTheRecordingBeforeAnybodyIsTold(t *testing.T) {
 }
 
 func TestRequestsThatAreRefused(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		for want, change := range map[string]func(*Request){
 			"room does not exist":      func(q *Request) { q.Room = "other" },
 			`"TR_x" is not in the`:     func(q *Request) { q.Sources = []mesh.SourceID{"TR_x"} },
@@ -339,9 +345,7 @@ func bucketOf(s3 *tests3.Server) storage.Config {
 
 func TestRecordingEndsWhenTheStorageIsBack(t *testing.T) {
 	s3 := tests3.New()
-	inCluster(t, func(c *Config) { c.Storage = bucketOf(s3) }, func(t *testing.T, m *cluster) {
-		m.b.kill()
-		m.c.kill()
+	inMeshOf(t, "a", func(c *Config) { c.Storage = bucketOf(s3) }, func(t *testing.T, m *testMesh) {
 		s3.SetOutage(tests3.Refuse)
 		time.Sleep(3 * time.Second)
 		id := m.a.record(ofAda())
@@ -361,7 +365,7 @@ func TestRecordingEndsWhenTheStorageIsBack(t *testing.T) {
 }
 
 func TestPublisherThatLiesAboutTimeIsNamed(t *testing.T) {
-	inCluster(t, nil, func(t *testing.T, m *cluster) {
+	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		id := m.a.record(ofAda())
 		time.Sleep(2 * time.Second)
 		require.Empty(t, m.a.find(id).Warning)

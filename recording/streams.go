@@ -21,7 +21,11 @@ func (s *Service) UpdateStreams(ctx context.Context, id string, add []compose.Ou
 	if len(add)+len(remove) == 0 || len(add) > compose.MaxOutputs || len(remove) > compose.MaxOutputs {
 		return Recording{}, fail(ErrInvalid, "name 1 to %d streams to add or to remove", compose.MaxOutputs)
 	}
-	return s.askItsNode(ctx, request{ID: id, Streams: &streamChange{add, remove}})
+	return askItsNode(ctx, s, s.methods.streams, id, &streamsRequest{id, streamChange{add, remove}})
+}
+
+func (s *Service) updateStreams(_ context.Context, q *streamsRequest) (*Recording, *failure) {
+	return s.control(q.ID, func(j *job, _ *Recording) (*Recording, *failure) { return j.changeStreams(&q.Streams) })
 }
 
 // changeStreams returns nil without a problem if the recording is no longer this job's.

@@ -1,13 +1,10 @@
 package recording
 
 import (
-	"bytes"
 	"encoding/json"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -25,7 +22,7 @@ func rtmp(key string) compose.Output {
 }
 
 func TestStreamsAreUpdatedAtAnyNode(t *testing.T) {
-	inCluster(t, onWorkers, func(t *testing.T, m *cluster) {
+	inCluster(t, onWorkers, func(t *testing.T, m *testMesh) {
 		id := m.b.record(Request{Kind: OfRoom, Room: "r", Job: compose.Job{AwaitsStreams: true}})
 		update := func(add []compose.Output, remove ...string) (Recording, error) {
 			return m.c.UpdateStreams(t.Context(), id, add, remove)
@@ -87,7 +84,7 @@ func TestFailedStreamCanBeAddedAgainAndStreamsHaveABound(t *testing.T) {
 }
 
 func TestRoutesSelectSoundsAndTheirChannels(t *testing.T) {
-	inCluster(t, onWorkers, func(t *testing.T, m *cluster) {
+	inCluster(t, onWorkers, func(t *testing.T, m *testMesh) {
 		m.enter("bob")
 		m.change("bob", func(p *mesh.Participant) { p.Kind = "AGENT" })
 		m.enter("cy")
@@ -107,34 +104,6 @@ func TestRoutesSelectSoundsAndTheirChannels(t *testing.T) {
 			channels[e.Identity] = e.Channel
 		}
 		require.Equal(t, map[string]timeline.Channel{"ada": "right", "bob": "left", "di": ""}, channels)
-	})
-}
-
-// olderStream reads as a node of the release before does, which does not know the request Upgraded.
-type olderStream struct{ io.ReadWriteCloser }
-
-func (s olderStream) Read(b []byte) (int, error) {
-	n, err := s.ReadWriteCloser.Read(b)
-	copy(b, bytes.ReplaceAll(b[:n], []byte(`"Upgraded"`), []byte(`"Whatever"`)))
-	return n, err
-}
-
-func TestOptionsAreRefusedWhileANodeWouldDropThem(t *testing.T) {
-	inCluster(t, onWorkers, func(t *testing.T, m *cluster) {
-		handle := m.c.handle
-		synctest.Wait()
-		m.locked(func() {
-			m.c.handle = func(id mesh.NodeID, stream io.ReadWriteCloser) { handle(id, olderStream{stream}) }
-		})
-		m.a.stop()
-		m.a = m.start("a", m.a.dir)
-		time.Sleep(3 * time.Second)
-		q := Request{Kind: OfRoom, Room: "r", Job: compose.Job{Outputs: []compose.Output{{Format: compose.MP4}}}}
-		m.a.record(q)
-		q.Job.KeyframeSeconds = 4
-		_, err := m.a.Start(t.Context(), q)
-		require.ErrorIs(t, err, ErrState)
-		require.ErrorContains(t, err, "node c")
 	})
 }
 

@@ -1,8 +1,6 @@
 package peers
 
 import (
-	"context"
-	"io"
 	"log/slog"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
@@ -14,11 +12,7 @@ import (
 var ErrDown = cluster.ErrDown
 
 // Network opens streams to other nodes.
-type Network interface {
-	NodeID() mesh.NodeID
-	OpenService(ctx context.Context, peer mesh.NodeID, name string) (io.ReadWriteCloser, error)
-	HandleService(name string, h func(peer mesh.NodeID, s io.ReadWriteCloser))
-}
+type Network = cluster.Network
 
 type (
 	// Handler receives what peers send.

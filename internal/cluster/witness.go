@@ -20,10 +20,11 @@ type sighting struct {
 	Heard bool        `json:",omitempty"`
 }
 
-// HeardByOthers reports whether a node answers any of the first homes of a key. Such a node has not failed, even if it is gone for this one, and
+// HeardByOthers reports whether a node answers any of the first three other homes of a key. Such a node has not failed, even if it is gone for this one, and
 // keeps its work. Homes that watch the node, because they have its records, answer soonest.
 func (c *Cluster) HeardByOthers(ctx context.Context, node mesh.NodeID, key string) bool {
-	homes := slices.DeleteFunc(c.Homes(key, witnesses+1), func(id mesh.NodeID) bool { return id == c.self || id == node })
+	homes := slices.DeleteFunc(c.Homes(key, witnesses+1), func(id mesh.NodeID) bool { return id == node })
+	homes = slices.DeleteFunc(homes[:min(len(homes), witnesses)], func(id mesh.NodeID) bool { return id == c.self })
 	return slices.ContainsFunc(c.witness.CallAll(ctx, homes, &sighting{Node: node}), func(r Result[sighting]) bool { return r.Err == nil && r.Answer.Heard })
 }
 

@@ -1,0 +1,187 @@
+package recording
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// This file finds recordings in the mesh.
+
+// MaxPage is the largest number of recordings that List returns.
+const MaxPage = 500
+
+// Query selects recordings. Zero fields select all.
+type Query struct {
+	ID    string        `json:",omitempty"`
+	Room  mesh.RoomName `json:",omitempty"`
+	Open  bool          `json:",omitempty"` // not ended
+	After string        `json:",omitempty"` // the Position of the last one of the page before
+	Rules bool          `json:",omitempty"` // also those of the kinds EachParticipant and EachSource
+}
+
+// Position orders recordings: later ones have a greater one.
+func (r *Recording) Position() string {
+	return r.CreatedAt.UTC().Format("20060102150405.000000") + r.ID
+}
+
+// Find returns a recording. Errors: ErrNotFound.
+func (s *Service) Find(ctx context.Context, id string) (Recording, error) {
+	if id != "" {
+		if found := s.List(ctx, Query{ID: id}); len(found) > 0 {
+			return found[0], nil
+		}
+	}
+	return Recording{}, fail(ErrNotFound, "egress %.80q does not exist", id)
+}
+
+// List returns at most MaxPage recordings, newest first, without secrets. Ended ones of nodes that do not answer are missing.
+//
+// It asks all nodes only if the query names neither an ID nor a room, or an ID that no live node has.
+func (s *Service) List(ctx context.Context, q Query) []Recording {
+	nodes := s.holders(ctx, &q)
+	list := s.listAt(ctx, nodes, &q)
+	if q.ID != "" && len(list) > 0 && !slices.Contains(nodes, list[0].Node) { // It has just moved.
+		return s.listAt(ctx, append(slices.Clip(nodes), list[0].Node), &q)
+	}
+	return list
+}
+
+// holders returns the nodes that know the recordings of a query.
+func (s *Service) holders(ctx context.Context, q *Query) []mesh.NodeID {
+	var nodes []mesh.NodeID
+	switch {
+	case s.previous.Mixed():
+	case q.ID != "":
+		nodes, _ = s.index.Find(ctx, q.ID)
+	case q.Room != "":
+		if found, err := s.index.Find(ctx, string(q.Room)); err == nil {
+			nodes = append(found, s.cluster.Homes(string(q.Room), copies)...)
+		}
+	}
+	if len(nodes) == 0 {
+		return s.cluster.Live()
+	}
+	nodes = append(nodes, s.self)
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// listAt returns the latest states that some nodes know.
+func (s *Service) listAt(ctx context.Context, nodes []mesh.NodeID, q *Query) []Recording {
+	latest := map[string]Recording{}
+	hasNone := map[mesh.NodeID]bool{}
+	for _, result := range s.methods.list.CallAll(ctx, nodes, q) {
+		if result.Err != nil {
+			continue
+		}
+		hasNone[result.Node] = len(result.Answer.List) == 0
+		for _, r := range result.Answer.List {
+			if old, ok := latest[r.ID]; !ok || r.supersedes(&old) {
+				latest[r.ID] = r
+			}
+		}
+	}
+	maps.DeleteFunc(latest, func(_ string, r Recording) bool { return r.Ended() && hasNone[r.Node] }) // A copy has missed its deletion.
+	list := slices.AppendSeq(make([]Recording, 0, len(latest)), maps.Values(latest))
+	slices.SortFunc(list, func(a, b Recording) int { return strings.Compare(b.Position(), a.Position()) })
+	return list[:min(len(list), MaxPage)]
+}
+
+// listKnown is List for what this node knows. Other nodes' recordings count while they are open, or if asked by ID.
+func (s *Service) listKnown(q *Query) []Recording {
+	type entry struct {
+		position string
+		r        *Recording
+	}
+	var found []entry
+	add := func(r *Recording) {
+		if r == nil || q.Room != "" && r.Request.Room != q.Room || q.Open && r.Ended() || r.Request.Kind.rule() && !q.Rules {
+			return
+		}
+		if p := r.Position(); q.After == "" || p < q.After {
+			found = append(found, entry{p, r})
+		}
+	}
+	s.mu.Lock()
+	if q.ID != "" {
+		add(s.findLocked(q.ID))
+	} else {
+		for _, r := range s.allLocked() {
+			if !r.Ended() || r.Node == s.self {
+				add(r)
+			}
+		}
+	}
+	s.mu.Unlock()
+	slices.SortFunc(found, func(a, b entry) int { return strings.Compare(b.position, a.position) })
+	list := make([]Recording, min(len(found), MaxPage))
+	for i := range list {
+		list[i] = found[i].r.withoutSecrets()
+	}
+	return list
+}
+
+// Recorded returns the rooms that are being recorded. It asks all nodes.
+//
+// Deprecated: use RecordedAmong, which asks only the homes of some rooms.
+func (s *Service) Recorded() map[mesh.RoomName]bool {
+	asked := map[mesh.NodeID][]mesh.RoomName{}
+	for _, node := range s.cluster.Live() {
+		asked[node] = nil
+	}
+	return s.recordedAt(context.Background(), asked)
+}
+
+// RecordedAmong returns those of some rooms that are being recorded. It asks the first home of each.
+func (s *Service) RecordedAmong(ctx context.Context, rooms []mesh.RoomName) map[mesh.RoomName]bool {
+	asked, mixed := map[mesh.NodeID][]mesh.RoomName{}, s.previous.Mixed()
+	for _, room := range rooms {
+		home := s.self
+		if homes := s.cluster.Homes(string(room), copies); !mixed && !slices.Contains(homes, s.self) {
+			if home = homes[0]; !s.cluster.Alive(home) {
+				home = homes[1]
+			}
+		}
+		asked[home] = append(asked[home], room)
+	}
+	return s.recordedAt(ctx, asked)
+}
+
+func (s *Service) recordedAt(ctx context.Context, asked map[mesh.NodeID][]mesh.RoomName) map[mesh.RoomName]bool {
+	recorded := map[mesh.RoomName]bool{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for node, rooms := range asked {
+		wg.Go(func() {
+			a, err := s.methods.recorded.Call(ctx, node, &roomList{rooms})
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for _, room := range a.Rooms {
+				recorded[room] = true
+			}
+		})
+	}
+	wg.Wait()
+	return recorded
+}
+
+// recordedHere returns those of some rooms that this node knows to be recorded, or all if none is named.
+func (s *Service) recordedHere(_ context.Context, q *roomList) *roomList {
+	asked, a := slices.Sorted(slices.Values(q.Rooms)), new(roomList)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for r := range s.knownLocked() {
+		if _, named := slices.BinarySearch(asked, r.Request.Room); r.Records() && (named || len(asked) == 0) {
+			a.Rooms = append(a.Rooms, r.Request.Room)
+		}
+	}
+	return a
+}
