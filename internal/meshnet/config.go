@@ -13,9 +13,10 @@ import (
 type Config struct {
 	// Listen is the UDP address and port of the mesh. Port 0 selects a free port. Default 0.0.0.0:7700.
 	Listen netip.AddrPort
-	// KeepAlive is the interval of keep-alive packets on an idle connection; at most half of IdleTimeout. Default 2 s.
+	// KeepAlive is the interval of keep-alive packets on an idle media or Raft connection; at most half of IdleTimeout. Default 2 s.
 	KeepAlive time.Duration
-	// IdleTimeout is how long a connection stays open without packets from the peer. Default 10 s.
+	// IdleTimeout is how long a connection stays open without packets from the peer. For control and gossip it counts from the first
+	// packet that is not answered (quiet.go). Default 10 s.
 	IdleTimeout time.Duration
 	// HandshakeTimeout limits handshakes for which the caller sets no shorter timeout. Default 5 s.
 	HandshakeTimeout time.Duration

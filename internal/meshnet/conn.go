@@ -24,6 +24,8 @@ type Conn struct {
 
 	direct *Direct // nil if one side does not support it
 
+	traffic traffic // used by Network.closeUnanswered only
+
 	provoking atomic.Bool // a datagram of Network.provoke is queued
 
 	trustedFrom atomic.Uint64 // number of received packets at which the connection is trusted again after Network.Doubt; 0 if never doubted

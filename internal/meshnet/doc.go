@@ -39,6 +39,7 @@
 //
 //   - accept, one: accepts connections. Ends with the listener.
 //   - stray, one: reads packets that are not QUIC. Ends with Run.
+//   - closeUnanswered, one: closes control and gossip connections whose packets get no answer. Ends with Run.
 //   - one per accepted connection: runs its handler, for joining nodes at most 20 s.
 //   - one per control connection, accepted or dialled: accepts service streams. Ends with the connection.
 //   - one per service stream: reads the header, then runs the handler.
@@ -51,7 +52,7 @@
 // # Units and limits
 //
 //   - Streams a peer may have open on one connection: Config.MaxStreams. Service names: 64 bytes. Messages: MaxMessageBytes.
-//   - Control connections per peer: 4.
+//   - Control connections per peer: 4. An unused control or gossip connection sends a keep-alive every 25 s.
 //   - Joining nodes: 32 at once, 4 per address; 20 in a row per address, then one every 3 s.
 //   - Datagrams: [Conn.MaxDatagramBytes].
 //   - A direct session: 64 packets wait for a flush, 1024 for Receive. Packets may be late by 8128 numbers. A key encrypts 2^24

@@ -49,6 +49,7 @@ const (
 	CodeBusy           = 3
 	CodeShutdown       = 4
 	CodeUntrusted      = 5
+	codeUnanswered     = 6
 )
 
 // ResetError reports that a stream was reset, by which side and with which code.
@@ -115,7 +116,8 @@ func connError(err error) error {
 	}
 	_, idle := errors.AsType[*quic.IdleTimeoutError](err)
 	_, shake := errors.AsType[*quic.HandshakeTimeoutError](err)
-	if idle || shake || errors.Is(err, context.DeadlineExceeded) {
+	closed, ok := errors.AsType[*quic.ApplicationError](err)
+	if idle || shake || ok && closed.ErrorCode == codeUnanswered || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", ErrTimeout, err)
 	}
 	return err

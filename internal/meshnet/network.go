@@ -194,7 +194,11 @@ func (n *Network) Dial(ctx context.Context, addr netip.AddrPort, want mesh.NodeI
 	ctx, cancel := context.WithTimeout(ctx, 2*n.cfg.HandshakeTimeout)
 	defer cancel()
 	defer context.AfterFunc(n.ctx, cancel)()
-	qc, err := n.transport.Dial(ctx, net.UDPAddrFromAddrPort(addr), n.identity.Load().clientTLS(want, n.offer(alpn)), n.cfg.quic())
+	cfg := n.cfg.quic()
+	if alpn.quiet() {
+		cfg = n.cfg.quietQUIC()
+	}
+	qc, err := n.transport.Dial(ctx, net.UDPAddrFromAddrPort(addr), n.identity.Load().clientTLS(want, n.offer(alpn)), cfg)
 	if err != nil {
 		err = connError(err)
 		if n.ctx.Err() != nil {

@@ -70,18 +70,25 @@ func (p *pool) liveLocked(peer mesh.NodeID, at netip.AddrPort) *Conn {
 
 // dial runs in its own goroutine. It ends within the handshake timeout, or with the network.
 func (p *pool) dial(peer mesh.NodeID, d *dialing) {
-	d.conn, d.err = p.connect(peer)
-	if d.err == nil {
-		p.add(d.conn)
-		if !p.n.spawn(func() { p.n.serveControl(d.conn) }) {
-			_ = d.conn.Close(CodeShutdown, "node stops")
-			d.conn, d.err = nil, ErrClosed
+	c, err := p.connect(peer)
+	if err == nil {
+		p.add(c)
+		if !p.n.spawn(func() { p.n.serveControl(c) }) {
+			_ = c.Close(CodeShutdown, "node stops")
 		}
 	}
 	p.mu.Lock()
-	delete(p.dials, peer)
-	p.mu.Unlock()
-	close(d.done)
+	defer p.mu.Unlock()
+	p.settleLocked(peer, d, c, err)
+}
+
+// settleLocked ends the wait for a dial, unless that has happened. A connection that the peer has dialled meanwhile ends it too.
+func (p *pool) settleLocked(peer mesh.NodeID, d *dialing, c *Conn, err error) {
+	if d != nil && p.dials[peer] == d {
+		delete(p.dials, peer)
+		d.conn, d.err = c, err
+		close(d.done)
+	}
 }
 
 func (p *pool) connect(peer mesh.NodeID) (*Conn, error) {
@@ -101,12 +108,13 @@ func (p *pool) connect(peer mesh.NodeID) (*Conn, error) {
 	return p.n.Dial(ctx, addr, peer, ALPNControl)
 }
 
-// doubt excludes the current connections with a peer until a packet arrives on them.
+// doubt excludes the current connections with a peer until a packet arrives on them. It asks for one, so that they are soon trusted or closed.
 func (p *pool) doubt(peer mesh.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.conns[peer] {
 		c.trustedFrom.Store(c.qc.ConnectionStats().PacketsReceived + 1)
+		p.n.provoke(c)
 	}
 }
 
@@ -119,9 +127,13 @@ func (p *pool) doubts(peer mesh.NodeID) bool {
 }
 
 // add makes c available to OpenService. Beyond controlsPerPeer the oldest connection is closed, so that a peer cannot accumulate
-// them.
+// them. The older ones are tested, because the peer may have dialled after giving them up.
 func (p *pool) add(c *Conn) {
 	p.mu.Lock()
+	for _, older := range p.conns[c.peer] {
+		p.n.provoke(older)
+	}
+	p.settleLocked(c.peer, p.dials[c.peer], c, nil)
 	p.conns[c.peer] = append(p.conns[c.peer], c)
 	var evicted *Conn
 	if list := p.conns[c.peer]; len(list) > controlsPerPeer {

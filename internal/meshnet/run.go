@@ -26,12 +26,13 @@ func (n *Network) Run(ctx context.Context) error {
 
 	ln, err := n.transport.Listen(&tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return n.tlsConfigFor(hello, alpns), nil
-	}}, n.cfg.quic())
+	}}, n.cfg.quietQUIC())
 	if err != nil {
 		return fmt.Errorf("meshnet: listen: %w", err)
 	}
 	defer context.AfterFunc(ctx, n.cancel)()
 	n.wg.Go(n.countStray)
+	n.wg.Go(n.closeUnanswered)
 	for {
 		qc, err := ln.Accept(n.ctx)
 		if err != nil {
