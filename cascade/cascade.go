@@ -208,6 +208,23 @@ func (c *Cascade) Alive(node mesh.NodeID) (alive, known bool) {
 	return p.link.up.Load(), p.link.wasUp.Load()
 }
 
+// Answers returns, for each link that is or was up, when the peer last answered a probe.
+func (c *Cascade) Answers() map[mesh.NodeID]time.Time {
+	var links []*link
+	c.mu.Lock()
+	for _, p := range c.peers {
+		if p.link != nil && p.link.wasUp.Load() {
+			links = append(links, p.link)
+		}
+	}
+	c.mu.Unlock()
+	answers := make(map[mesh.NodeID]time.Time, len(links))
+	for _, l := range links {
+		answers[l.peer.id] = c.start.Add(l.lastAnswer() - time.Millisecond)
+	}
+	return answers
+}
+
 // Steady reports whether the link to a node is up, and nothing that was expected of the node is overdue. It changes before Alive does.
 func (c *Cascade) Steady(node mesh.NodeID) bool {
 	c.mu.Lock()
@@ -220,6 +237,8 @@ func (c *Cascade) Steady(node mesh.NodeID) bool {
 const silentFor = time.Minute
 
 // Silent reports whether the latest link to a node was closed because the node did not answer, and a new one is being tried in vain.
+//
+// Deprecated: Use Answers, or Alive.
 func (c *Cascade) Silent(node mesh.NodeID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

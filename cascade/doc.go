@@ -31,7 +31,7 @@
 //     or from a node that relays it. RemoteSource.PullFrom changes that node without a gap. RemoteSource.Standby names a
 //     second node, for standby or for all packets twice.
 //   - Deps.Local, Deps.Relay: the sources that other nodes can pull from this one.
-//   - Cascade.Keep, Alive, WatchLinks, Links, Legs: the links, their state, and what other nodes report about theirs.
+//   - Cascade.Keep, Alive, Answers, WatchLinks, Links, Legs: the links, their state, and what other nodes report about theirs.
 //   - Over: the network, made from a meshnet.Network.
 //
 // # Goroutines

@@ -7,8 +7,8 @@
 //	Subscribe ◀─ events (one goroutine)           │        packets: DATAGRAMs, bounded queue per peer
 //	RTT, Distance ◀─ coordinates ◀─ ping acks ────┘        streams: QUIC streams
 //
-// Membership does not tell whether media flows: the failure detector takes seconds. Packages that forward media monitor their own
-// links.
+// Membership does not tell whether media flows: the failure detector takes seconds. Package internal/cluster notices failures
+// sooner, and sends its reports over the connections of this package (reports.go).
 //
 // A node can only describe itself: metadata is rejected unless it names the memberlist name it arrived under. A connection to a
 // member is rejected unless the certificate names that member, so a false address is discovered at the first probe. If a member
@@ -21,7 +21,7 @@
 // # Entry points
 //
 // [New], [Gossip.Run]; [Gossip.Members], [Gossip.Lookup], [Gossip.Resolve] (for meshnet.SetResolver), [Gossip.UpdateSelf],
-// [Gossip.Subscribe], [Gossip.RTT], [Gossip.Distance], [Gossip.Status], [Gossip.Observe], [Gossip.Missing].
+// [Gossip.Subscribe], [Gossip.RTT], [Gossip.Distance], [Gossip.Status], [Gossip.Observe], [Gossip.Missing], [Gossip.Report].
 //
 // # Goroutines
 //

@@ -28,14 +28,15 @@ const (
 // node is one process of a test mesh.
 type node struct {
 	*Gossip
-	net    *meshnet.Network
-	stop   func()     // ends gossip and returns after it has announced its departure
-	kill   func()     // ends the network while gossip runs
-	result chan error // of gossip's Run
-	mu     sync.Mutex
-	events []Event
-	addr   netip.AddrPort
-	logged testlog.Log
+	net     *meshnet.Network
+	stop    func()     // ends gossip and returns after it has announced its departure
+	kill    func()     // ends the network while gossip runs
+	result  chan error // of gossip's Run
+	mu      sync.Mutex
+	events  []Event
+	reports []mesh.NodeID // each sender, followed by the nodes that it reported
+	addr    netip.AddrPort
+	logged  testlog.Log
 }
 
 func testCA(t testing.TB) *meshnet.CA {
@@ -116,6 +117,11 @@ func startWith(t testing.TB, network *meshnet.Network, cfg Config) *node {
 		defer n.mu.Unlock()
 		n.events = append(n.events, e)
 	})
+	g.HandleReports(func(by mesh.NodeID, nodes []mesh.NodeID) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.reports = append(append(n.reports, by), nodes...)
+	})
 	netCtx, kill := context.WithCancel(context.Background())
 	netDone := make(chan struct{})
 	go func() { defer close(netDone); _ = n.net.Run(netCtx) }()
@@ -146,6 +152,12 @@ func (n *node) seen(t EventType, id mesh.NodeID) func() bool {
 		}
 		return false
 	}
+}
+
+func (n *node) reported() []mesh.NodeID {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.reports)
 }
 
 func ids(nodes []mesh.NodeInfo) []mesh.NodeID {

@@ -191,6 +191,10 @@ func (p *peer) readPackets(c *meshnet.Conn) {
 			return
 		}
 		p.t.metrics.packets.WithLabelValues(dirIn).Inc()
+		if nodes, ok := decodeReport(b); ok {
+			p.t.onReport(c.Peer(), nodes)
+			continue
+		}
 		select {
 		case p.t.packets <- &memberlist.Packet{Buf: b, From: p.t.from(c), Timestamp: time.Now()}:
 		default:

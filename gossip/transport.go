@@ -43,10 +43,11 @@ type transport struct {
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 
-	onSelf        func(netip.AddrPort)           // called when an address answered with this node's own ID; must not block
-	onCall        func(caller)                   // called when a node dialled this one; must not block
-	onCertificate func(mesh.NodeID, mesh.Region) // called for each connection, before anything is read; must not block
-	selfAccepted  chan struct{}                  // capacity 1; signalled when this node has reached itself
+	onSelf        func(netip.AddrPort)             // called when an address answered with this node's own ID; must not block
+	onCall        func(caller)                     // called when a node dialled this one; must not block
+	onCertificate func(mesh.NodeID, mesh.Region)   // called for each connection, before anything is read; must not block
+	onReport      func(mesh.NodeID, []mesh.NodeID) // called with the sender and the content of a report; must not block
+	selfAccepted  chan struct{}                    // capacity 1; signalled when this node has reached itself
 
 	ctx      context.Context // ends with Shutdown
 	cancel   context.CancelFunc
@@ -83,6 +84,7 @@ func newTransport(n *meshnet.Network, advertise netip.AddrPort, resolve func(mes
 		net: n, self: n.NodeID(), advertise: advertise, resolve: resolve, log: log, metrics: m,
 		packets: make(chan *memberlist.Packet, receiveQueue), streams: make(chan net.Conn),
 		onSelf: func(netip.AddrPort) {}, onCall: func(caller) {}, onCertificate: func(mesh.NodeID, mesh.Region) {},
+		onReport:     func(mesh.NodeID, []mesh.NodeID) {},
 		selfAccepted: make(chan struct{}, 1),
 		ctx:          ctx, cancel: cancel, stopping: make(chan struct{}),
 		peers: make(map[peerKey]*peer),

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/gossip"
@@ -16,8 +18,18 @@ func (n *Node) buildCluster(incarnation uint64, reg prometheus.Registerer) {
 	n.cluster = cluster.New(cluster.Deps{
 		Net: services, Metrics: reg, Incarnation: incarnation, Members: n.gossip.Members, Doubt: n.mesh.Doubt,
 		Link:     func(id mesh.NodeID) (up, known bool) { return n.cascade.Alive(id) },
+		Answers:  func() map[mesh.NodeID]time.Time { return n.cascade.Answers() },
+		Keep:     func(id mesh.NodeID) func() { return n.cascade.Keep(id) },
+		Report:   n.gossip.Report,
 		Quorum:   func() bool { return n.ownership.Status().Ready },
 		Previous: previous.NewBridge(services, n.gossip.Lookup),
 	}, n.log)
-	n.gossip.Subscribe(func(gossip.Event) { n.cluster.Refresh() })
+	n.gossip.HandleReports(n.cluster.Reported)
+	n.gossip.Subscribe(func(e gossip.Event) {
+		if e.Type == gossip.Updated {
+			n.cluster.Describe(e.Node)
+		} else {
+			n.cluster.Refresh()
+		}
+	})
 }

@@ -15,7 +15,7 @@
 //
 //   - Run: one per component (meshnet, gossip, ownership, cascade, directory, sfm, signal, HTTP server and others), stopped in the
 //     reverse order of their start.
-//   - runLoad: publishes this node's load by gossip, and keeps links to the voters of the ownership group.
+//   - runLoad: publishes this node's load by gossip.
 //   - runDrain: while the node drains, asks a few clients per second to move to other nodes.
 //   - handoff.run: an HTTP server for clients whose signalling a draining node forwards to this one.
 //

@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/previous"
 )
-
-// maxVoterLinks limits the links kept open to the ownership group.
-const maxVoterLinks = 8
 
 // load contains the measurements of the node's load.
 type load struct {
@@ -19,46 +17,20 @@ type load struct {
 	cpu   atomic.Uint64 // share of all processors in use, 0 to 1, as the bits of a float64
 }
 
-// runLoad publishes this node's load, and keeps links to the ownership group, until ctx ends.
+// runLoad publishes this node's load until ctx ends.
 func (n *Node) runLoad(ctx context.Context) error {
-	tick, load := time.NewTicker(tickInterval), time.NewTicker(loadInterval)
+	tick := time.NewTicker(loadInterval)
 	defer tick.Stop()
-	defer load.Stop()
-	usage, links := newCPUMeter(n.cfg.cpuTime), voterLinks{}
+	usage, links := newCPUMeter(n.cfg.cpuTime), previous.VoterLinks{}
 	for {
 		select {
 		case <-tick.C:
-			n.keepVoterLinks(links)
-		case <-load.C:
 			n.load.rates.update(time.Now(), n.sfm.EgressBytes(), n.cascade.Links())
 			n.publishLoad(usage.share())
 			n.gossip.Observe(n.directory.Census())
+			links.Update(n.ownership.Status().Voters, n.gossip.Lookup, n.cascade.Keep)
 		case <-ctx.Done():
 			return nil
-		}
-	}
-}
-
-// voterLinks contains the links kept open to the voters of the ownership group, each with the function that releases it.
-type voterLinks map[mesh.NodeID]func()
-
-// keepVoterLinks keeps links open to the voters of the ownership group, because a link notices the failure of its peer before gossip does.
-func (n *Node) keepVoterLinks(links voterLinks) {
-	want := map[mesh.NodeID]bool{}
-	for _, id := range n.ownership.Status().Voters {
-		if _, member := n.gossip.Lookup(id); member && id != n.cfg.ID && len(want) < maxVoterLinks {
-			want[id] = true
-		}
-	}
-	for id, release := range links {
-		if !want[id] {
-			release()
-			delete(links, id)
-		}
-	}
-	for id := range want {
-		if links[id] == nil {
-			links[id] = n.cascade.Keep(id)
 		}
 	}
 }

@@ -244,6 +244,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.upstreams.Use(n.cascade)
+	n.cascade.WatchLinks(func(mesh.NodeID, bool) { n.cluster.Refresh() })
 	dc := directory.DefaultConfig()
 	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = n.cfg.Rooms.EmptyTimeout, n.cfg.Rooms.DepartureTimeout, n.cfg.Rooms.MaxParticipants
 	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = n.cfg.Rooms.MinPlayoutDelay, n.cfg.Rooms.MaxPlayoutDelay, n.cfg.Rooms.SyncStreams
@@ -393,15 +394,5 @@ func (n *Node) memberIDs() (ids []mesh.NodeID) {
 	return ids
 }
 
-// alive reports whether a node is reachable. An open link detects a failure before gossip does, so gossip decides only if there is no link, and none
-// has just fallen silent.
-func (n *Node) alive(id mesh.NodeID) bool {
-	if id == n.cfg.ID {
-		return true
-	}
-	_, member := n.gossip.Lookup(id)
-	if alive, known := n.cascade.Alive(id); known {
-		return alive && member
-	}
-	return member && !n.cascade.Silent(id)
-}
+// alive is the cluster's answer, for the components that are built with a function.
+func (n *Node) alive(id mesh.NodeID) bool { return n.cluster.Alive(id) }

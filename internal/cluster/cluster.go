@@ -15,7 +15,10 @@ import (
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
 )
 
-const tickInterval = 250 * time.Millisecond
+const (
+	tickInterval = 250 * time.Millisecond
+	listInterval = 2 * time.Second // The members are read this often, in case nobody calls Refresh.
+)
 
 // Network opens ordered byte streams to authenticated peers. meshnet.Services is one.
 type Network interface {
@@ -30,9 +33,16 @@ type Deps struct {
 	Incarnation uint64                 // It is the number from NewIncarnation that gossip tells the others.
 	Members     func() []mesh.NodeInfo // It returns the nodes that gossip lists, with or without this one.
 
-	Link     func(mesh.NodeID) (up, known bool) // It returns the state of the media link to a node.
-	Doubt    func(mesh.NodeID)                  // It makes Net dial a node anew.
-	Quorum   func() bool                        // It reports whether this node knows a leader of the Raft group.
+	// Link returns the state of the media link to a node. Answers returns, for each link that is or was up, when its latest probe was answered.
+	Link    func(mesh.NodeID) (up, known bool)
+	Answers func() map[mesh.NodeID]time.Time
+
+	// With Keep and Report the node watches its neighbours. Keep holds a link open, and Report passes nodes to Reported of all members.
+	Keep   func(mesh.NodeID) (release func())
+	Report func([]mesh.NodeID)
+
+	Doubt    func(mesh.NodeID) // It makes Net dial a node anew.
+	Quorum   func() bool       // It reports whether this node knows a leader of the Raft group.
 	Previous Bridge
 	Metrics  prometheus.Registerer
 }
@@ -46,6 +56,10 @@ type Cluster struct {
 	view  atomic.Pointer[view]
 	wake  chan struct{}
 
+	relist    atomic.Bool // Deps.Members has changed.
+	listEvery time.Duration
+	kept      map[mesh.NodeID]func() // It has the links to the neighbours, and belongs to Run.
+
 	witness  *Method[sighting, sighting]
 	requests requestMetric
 
@@ -55,6 +69,8 @@ type Cluster struct {
 
 	mu          sync.Mutex
 	peers       map[mesh.NodeID]*peer // guarded by mu
+	watched     map[*peer]bool        // guarded by mu
+	ring        ring                  // guarded by mu
 	services    []*Service            // guarded by mu
 	subscribers []func(Change)        // guarded by mu
 	tickers     []func(now time.Time) // guarded by mu
@@ -64,7 +80,7 @@ type Cluster struct {
 func NewIncarnation() uint64 { return rand.Uint64() | 1 } // #nosec G404 -- it is no secret
 
 // New returns a cluster that knows no other members until it runs. Call it before the network runs.
-func New(deps Deps, log *slog.Logger) *Cluster { return newCluster("cluster", deps, log) }
+func New(deps Deps, log *slog.Logger) *Cluster { return newCluster("cluster", deps, listInterval, log) }
 
 // NewPrivate returns a cluster for one feature alone, which has to run it. It serves programs that give a feature a network and its members, which
 // is deprecated. members may be nil.
@@ -76,12 +92,13 @@ func NewPrivate(feature string, net Network, members func() []mesh.NodeID, quoru
 			}
 		}
 		return list
-	}}, log)
+	}}, 0, log)
 }
 
-func newCluster(name string, deps Deps, log *slog.Logger) *Cluster {
+func newCluster(name string, deps Deps, listEvery time.Duration, log *slog.Logger) *Cluster {
 	c := &Cluster{deps: deps, self: deps.Net.NodeID(), log: log, wake: make(chan struct{}, 1), peers: map[mesh.NodeID]*peer{}}
 	c.requests = newRequestMetric(deps.Metrics)
+	c.listEvery, c.kept, c.watched, c.ring = listEvery, map[mesh.NodeID]func(){}, map[*peer]bool{}, newRing()
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.view.Store(newView([]mesh.NodeID{c.self}))
 	c.probe = NewMethod(c.Service(name, Limits{RequestBytes: 1 << 10, AnswerBytes: 1 << 10, Parallel: 16}), "probe", goneAfter, c.answerProbe)
@@ -108,8 +125,9 @@ func (c *Cluster) Quorum() bool { return c.deps.Quorum == nil || c.deps.Quorum()
 func (c *Cluster) Run(ctx context.Context) error {
 	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
-	c.review(time.Now(), 0)
-	for last := time.Now(); ctx.Err() == nil; {
+	defer c.keepLinks(nil)
+	c.review(time.Now(), 0, true)
+	for last, listed := time.Now(), time.Now(); ctx.Err() == nil; {
 		ticked := false
 		select {
 		case <-tick.C:
@@ -118,7 +136,11 @@ func (c *Cluster) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		now := time.Now()
-		c.review(now, max(now.Sub(last)-2*tickInterval, 0))
+		relist := c.relist.Swap(false) || now.Sub(listed) >= c.listEvery
+		if relist {
+			listed = now
+		}
+		c.review(now, max(now.Sub(last)-tickInterval, 0), relist)
 		if last = now; ticked {
 			c.mu.Lock()
 			tickers := c.tickers
@@ -139,8 +161,11 @@ func (c *Cluster) Run(ctx context.Context) error {
 	return nil
 }
 
-// Refresh makes the cluster read Deps.Members at once.
-func (c *Cluster) Refresh() { poke(c.wake) }
+// Refresh makes the cluster read Deps.Members and the links at once.
+func (c *Cluster) Refresh() {
+	c.relist.Store(true)
+	poke(c.wake)
+}
 
 // everyTick has f called four times a second by Run, without a lock.
 func (c *Cluster) everyTick(f func(now time.Time)) {

@@ -13,8 +13,9 @@
 // # Who is there
 //
 // A node is live while gossip lists it and it is not silent. Gossip takes many seconds to notice a failure, so nodes that matter are watched: those
-// that owe an answer, those whose media link is down, and those named to [Cluster.Watch]. A watched node is probed unless it has just been heard, and
-// is gone after two seconds of silence. An idle node probes nobody. [Cluster.HeardByOthers] tells a failed node from a failed path.
+// that owe an answer or have a media link, and those named to [Cluster.Watch]. A watched node is probed unless it has just been heard, and is gone after
+// two seconds of silence (silence.go). Each node also keeps a link to two neighbours, and reports their silence to all members, which then probe for
+// themselves (neighbours.go). [Cluster.HeardByOthers] tells a failed node from a failed path.
 //
 // # Where a key lives
 //

@@ -3,16 +3,9 @@ package cluster
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	pb "github.com/meridian-sfu/meridian/internal/meshpb/clusterpb"
-)
-
-const (
-	probeAfter = 500 * time.Millisecond // A watched node is probed after this much silence.
-	goneAfter  = 2 * time.Second
 )
 
 // Change says that another node has become live, or is gone. A node that has restarted is gone, and then live.
@@ -31,14 +24,8 @@ type peer struct {
 	listed      uint64 // It is the incarnation that gossip lists, which can be behind the one in a probe.
 	restarted   bool   // Subscribers have yet to learn of it.
 
-	watchers int
-	heardAt  time.Time // It is the time of the latest sign of life, or of the start of the watch if that is later.
-	watched  bool      // heardAt is being kept.
-	silent   bool
-	probing  bool
-
-	ctx  context.Context //nolint:containedctx // It ends when the node falls silent.
-	fail func()
+	hearing
+	reporting
 }
 
 func (c *Cluster) peerLocked(id mesh.NodeID) *peer {
@@ -59,11 +46,15 @@ func (c *Cluster) Others() []mesh.NodeID {
 	return slices.DeleteFunc(slices.Clone(c.Live()), func(id mesh.NodeID) bool { return id == c.self })
 }
 
-// Alive reports whether a node is live and its media link, if there is one, is up. It notices a failure sooner than Gone, and errs more often.
+// Alive reports whether a member's media link is up or, if it has none, whether it answers. It notices a failure sooner than Gone, and errs more
+// often. Only on a node that hears none of its links do they stay up after their peers are gone: that node has probably lost its own network, and
+// should not drop anybody.
 func (c *Cluster) Alive(id mesh.NodeID) bool {
-	_, live := slices.BinarySearch(c.Live(), id)
 	up, known := c.link(id)
-	return live && (up || !known)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.peers[id]
+	return id == c.self || p != nil && p.member && (up || !known && !p.silent && !p.overdue)
 }
 
 // Gone reports whether a node has been silent for two seconds, or is neither a member nor watched. Its work may then be taken over.
@@ -71,30 +62,7 @@ func (c *Cluster) Gone(id mesh.NodeID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
-	return id != c.self && (p == nil || p.silent || !p.member && !p.watched)
-}
-
-// Watch makes the cluster notice within two seconds when a node falls silent, until release is called.
-func (c *Cluster) Watch(id mesh.NodeID) (release func()) {
-	p, _ := c.watch(id)
-	return sync.OnceFunc(func() { c.unwatch(p) })
-}
-
-// watch also returns a context that ends when the node is silent.
-func (c *Cluster) watch(id mesh.NodeID) (*peer, context.Context) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.peerLocked(id)
-	if p.watchers++; !p.watched {
-		p.watched, p.heardAt = true, time.Now()
-	}
-	return p, p.ctx
-}
-
-func (c *Cluster) unwatch(p *peer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p.watchers--
+	return id != c.self && (p == nil || p.silent || !p.member && p.watchers == 0)
 }
 
 // Subscribe has f called for each later change, in order, after Live and Homes have changed. f runs without a lock, and must not block.
@@ -102,25 +70,6 @@ func (c *Cluster) Subscribe(f func(Change)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.subscribers = append(c.subscribers, f)
-}
-
-// hear notes a sign of life. Only an answer ends a silence, because a node whose packets arrive may itself hear nothing.
-func (c *Cluster) hear(id mesh.NodeID, answer bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if p := c.peers[id]; p != nil && answer {
-		c.hearLocked(p, time.Now())
-	} else if p != nil && p.silent {
-		c.Refresh()
-	}
-}
-
-func (c *Cluster) hearLocked(p *peer, now time.Time) {
-	if p.heardAt = now; p.silent {
-		p.silent = false
-		p.ctx, p.fail = context.WithCancel(context.Background())
-		c.Refresh()
-	}
 }
 
 // incarnationOf returns the incarnation of a node, or 0 if it is unknown.
@@ -133,65 +82,52 @@ func (c *Cluster) incarnationOf(id mesh.NodeID) uint64 {
 	return 0
 }
 
-func (p *peer) setIncarnation(n uint64) {
-	if n != 0 && n != p.incarnation {
-		p.restarted, p.incarnation = p.restarted || p.incarnation != 0, n
-	}
-}
-
-func (c *Cluster) link(id mesh.NodeID) (up, known bool) {
-	if c.deps.Link == nil || id == c.self {
-		return false, false
-	}
-	return c.deps.Link(id)
-}
-
-// review decides who is live, and tells the subscribers. stood is for how long this process has not run, which says nothing about the others.
-func (c *Cluster) review(now time.Time, stood time.Duration) {
-	type sight struct {
-		incarnation uint64
-		up, linked  bool
-	}
-	listed := c.deps.Members()
-	members := make(map[mesh.NodeID]sight, len(listed))
-	for i := range listed {
-		up, linked := c.link(listed[i].ID)
-		members[listed[i].ID] = sight{listed[i].Incarnation, up, linked}
-	}
-	delete(members, c.self)
-
-	var changes []Change
-	var stale []mesh.NodeID // The connections to these nodes are no longer trusted.
+// Describe takes what gossip now says of a member. Unlike Refresh it costs little if the member is the same process as before.
+func (c *Cluster) Describe(m mesh.NodeInfo) {
 	c.mu.Lock()
-	for id := range members {
-		c.peerLocked(id)
+	defer c.mu.Unlock()
+	if p := c.peers[m.ID]; p == nil || !p.member || p.listed != m.Incarnation {
+		c.Refresh()
 	}
-	for id, p := range c.peers {
-		m, member := members[id]
-		if p.member = member; member && m.incarnation != p.listed {
-			p.restarted = p.restarted || p.live && (p.listed == 0 || m.incarnation == 0) // One of the two releases has no incarnations.
-			p.listed = m.incarnation
-			p.setIncarnation(m.incarnation)
-		}
-		if m.up {
-			c.hearLocked(p, now)
-		}
-		if fellSilent := c.reviewSilenceLocked(p, m.linked && !m.up, now, stood); fellSilent || p.restarted {
-			stale = append(stale, id)
-		}
-		live := member && !p.silent
-		if p.live && (!live || p.restarted) {
-			changes = append(changes, Change{id, false})
-		}
-		if live && (!p.live || p.restarted) {
-			changes = append(changes, Change{id, true})
-		}
-		if p.live, p.restarted = live, false; !member && p.watchers == 0 {
-			p.fail()
-			delete(c.peers, id)
-		}
+}
+
+// outcome is what a review has found.
+type outcome struct {
+	changes []Change
+	stale   []mesh.NodeID // The connections to these nodes are no longer trusted.
+}
+
+// review decides who is live, and tells the subscribers. Unless it reads the members anew, it looks only at the nodes that are watched or linked. stood
+// is for how long this process has not run, which says nothing about the others.
+func (c *Cluster) review(now time.Time, stood time.Duration, relist bool) {
+	var listed []mesh.NodeInfo
+	if relist {
+		listed = c.deps.Members()
 	}
-	if len(changes) > 0 {
+	links := c.links()
+
+	var o outcome
+	var neighbours, reports []mesh.NodeID
+	c.mu.Lock()
+	if relist {
+		c.listLocked(listed, now, &o)
+	}
+	c.hearLinksLocked(links, now)
+	for p := range c.watched {
+		p.heardAt = p.heardAt.Add(min(stood, now.Sub(p.heardAt)))
+	}
+	if c.deps.Keep != nil {
+		neighbours, reports = c.watchNeighboursLocked(now)
+	}
+	for p := range c.watched {
+		if p.watchers == 0 && !p.owes {
+			delete(c.watched, p)
+		} else if c.reviewSilenceLocked(p, now) {
+			o.stale = append(o.stale, p.id)
+		}
+		c.concludeLocked(p, &o)
+	}
+	if len(o.changes) > 0 {
 		live := []mesh.NodeID{c.self}
 		for id, p := range c.peers {
 			if p.live {
@@ -203,60 +139,69 @@ func (c *Cluster) review(now time.Time, stood time.Duration) {
 	subscribers, services := c.subscribers, c.services
 	c.mu.Unlock()
 
-	for _, id := range stale {
+	c.keepLinks(neighbours)
+	if len(reports) > 0 {
+		c.deps.Report(reports)
+	}
+	for _, id := range o.stale {
 		c.distrust(id, services)
 	}
-	for _, change := range changes {
+	for _, change := range o.changes {
 		for _, f := range subscribers {
 			f(change)
 		}
 	}
 }
 
-// reviewSilenceLocked probes a node if that is due, and reports whether it has just fallen silent.
-func (c *Cluster) reviewSilenceLocked(p *peer, linkDown bool, now time.Time, stood time.Duration) bool {
-	switch {
-	case p.id == c.self || p.watchers == 0 && !linkDown && !p.silent && (!p.probing || now.Sub(p.heardAt) < probeAfter):
-		p.watched = false
-		return false
-	case !p.watched:
-		p.watched, p.heardAt = true, now
+// listLocked takes the members that gossip lists.
+func (c *Cluster) listLocked(listed []mesh.NodeInfo, now time.Time, o *outcome) {
+	members := make(map[mesh.NodeID]uint64, len(listed))
+	for i := range listed {
+		if id := listed[i].ID; id != c.self {
+			members[id] = listed[i].Incarnation
+			c.peerLocked(id)
+		}
 	}
-	p.heardAt = p.heardAt.Add(min(stood, now.Sub(p.heardAt)))
-	silence := now.Sub(p.heardAt)
-	if (silence >= probeAfter || p.silent) && !p.probing && c.ctx.Err() == nil {
-		p.probing = true
-		c.wg.Go(func() { c.sendProbe(p) })
+	moved := false
+	for id, p := range c.peers {
+		incarnation, member := members[id]
+		if member && incarnation != p.listed {
+			// An incarnation of 0 is that of a release without them, or of a node that was not listed before.
+			p.restarted = p.restarted || incarnation != p.incarnation && p.incarnation != 0 || p.live && p.listed == 0
+			p.listed, p.incarnation = incarnation, incarnation
+		}
+		if member && !p.member || p.restarted { // The silence so far is not that of this process, or it had no address to be probed at.
+			if p.heardAt, p.overdue = now, false; p.endProbe != nil {
+				p.endProbe()
+			}
+		}
+		if p.member && !member {
+			o.stale = append(o.stale, id)
+		}
+		moved, p.member = moved || member != p.member, member
+		c.concludeLocked(p, o)
 	}
-	if p.silent || silence < goneAfter {
-		return false
+	if moved {
+		c.arrangeLocked()
 	}
-	p.silent = true
-	p.fail()
-	return true
 }
 
-// distrust makes later requests to a node take new connections, which come up sooner than old ones whose retransmissions have backed off.
-func (c *Cluster) distrust(id mesh.NodeID, services []*Service) {
-	if c.deps.Doubt != nil {
-		c.deps.Doubt(id)
+// concludeLocked notes what subscribers have to learn of a node, and forgets it if nobody needs it.
+func (c *Cluster) concludeLocked(p *peer, o *outcome) {
+	live := p.member && !p.silent
+	if p.restarted {
+		o.stale = append(o.stale, p.id)
 	}
-	for _, s := range services {
-		s.retire(id)
+	if p.live && (!live || p.restarted) {
+		o.changes = append(o.changes, Change{p.id, false})
 	}
-}
-
-func (c *Cluster) sendProbe(p *peer) {
-	a, err := c.probe.call(c.ctx, p.id, &pb.Probe{Incarnation: c.deps.Incarnation})
-	if err != nil {
-		c.distrust(p.id, []*Service{c.probe.service})
+	if live && (!p.live || p.restarted) {
+		o.changes = append(o.changes, Change{p.id, true})
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p.probing = false
-	p.setIncarnation(a.GetIncarnation())
-}
-
-func (c *Cluster) answerProbe(context.Context, mesh.NodeID, *pb.Probe) (*pb.Probe, error) {
-	return &pb.Probe{Incarnation: c.deps.Incarnation}, nil
+	if p.live, p.restarted = live, false; !p.member && p.watchers == 0 {
+		p.fail()
+		c.settleReportLocked(p, false)
+		delete(c.peers, p.id)
+		delete(c.watched, p)
+	}
 }

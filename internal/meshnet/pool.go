@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -21,9 +22,10 @@ type pool struct {
 
 // dialing is a dial that any number of callers wait for.
 type dialing struct {
-	done chan struct{} // closed after conn or err is set
-	conn *Conn
-	err  error
+	began time.Time     // of the latest attempt; guarded by pool.mu
+	done  chan struct{} // closed after conn or err is set
+	conn  *Conn
+	err   error
 }
 
 func newPool(n *Network) *pool {
@@ -40,7 +42,7 @@ func (p *pool) get(ctx context.Context, peer mesh.NodeID) (*Conn, error) {
 	}
 	d, ok := p.dials[peer]
 	if !ok {
-		d = &dialing{done: make(chan struct{})}
+		d = &dialing{began: time.Now(), done: make(chan struct{})}
 		if !p.n.spawn(func() { p.dial(peer, d) }) {
 			p.mu.Unlock()
 			return nil, ErrClosed
@@ -115,6 +117,10 @@ func (p *pool) doubt(peer mesh.NodeID) {
 	for _, c := range p.conns[peer] {
 		c.trustedFrom.Store(c.qc.ConnectionStats().PacketsReceived + 1)
 		p.n.provoke(c)
+	}
+	if d := p.dials[peer]; d != nil && time.Since(d.began) >= doubtfulDial { // its retransmissions have backed off
+		d.began = time.Now()
+		p.n.spawn(func() { p.dial(peer, d) })
 	}
 }
 

@@ -2,10 +2,12 @@ package clustertest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,6 +32,9 @@ const (
 type Mesh struct {
 	Switch *testnet.Switch // It delays and cuts the paths between the addresses of the nodes.
 
+	// Neighbours makes the nodes that are added later watch their neighbours, as real ones do. They have no links, so they send probes.
+	Neighbours bool
+
 	t  *testing.T
 	ca *meshnet.CA
 
@@ -47,10 +52,11 @@ type Node struct {
 	NoQuorum atomic.Bool
 	Metrics  *prometheus.Registry // It has those of the cluster.
 
-	mesh   *Mesh
-	info   mesh.NodeInfo
-	socket *testnet.Endpoint
-	stop   func()
+	mesh    *Mesh
+	info    mesh.NodeInfo
+	socket  *testnet.Endpoint
+	reports *testnet.Endpoint // It is nil without Mesh.Neighbours.
+	stop    func()
 }
 
 // New returns a mesh without nodes. t is that of testbubble.Run.
@@ -101,10 +107,16 @@ func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
 		info: mesh.NodeInfo{ID: id, MeshAddr: addr, Incarnation: incarnation},
 	}
 	if incarnation != 0 {
-		n.Cluster = cluster.New(cluster.Deps{
+		deps := cluster.Deps{
 			Net: n.Net, Metrics: n.Metrics, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
 			Quorum: func() bool { return !n.NoQuorum.Load() }, Previous: previous.NewBridge(n.Net, m.Lookup),
-		}, log)
+		}
+		if m.Neighbours {
+			n.reports, err = m.hosts[id].ListenUDP(port + 1)
+			m.check(err)
+			deps.Keep, deps.Report = func(mesh.NodeID) func() { return func() {} }, n.Report
+		}
+		n.Cluster = cluster.New(deps, log)
 	}
 	m.nodes[id] = n
 	return n
@@ -129,7 +141,13 @@ func (n *Node) Start() {
 	if n.Cluster != nil {
 		stopCluster = run(n.Run)
 	}
+	if n.reports != nil {
+		go n.readReports()
+	}
 	n.stop = sync.OnceFunc(func() {
+		if n.reports != nil {
+			_ = n.reports.Close()
+		}
 		stopCluster()
 		stopNetwork()
 		_ = n.socket.Close()
@@ -213,5 +231,32 @@ func (n *Node) Cut(others ...*Node) {
 	for _, o := range others {
 		n.mesh.Switch.Block(n.Addr, o.Addr)
 		n.mesh.Switch.Block(o.Addr, n.Addr)
+	}
+}
+
+// Report passes a report of failed nodes to all members that the node can reach, as gossip does.
+func (n *Node) Report(nodes []mesh.NodeID) {
+	for _, m := range n.mesh.Members() {
+		n.mesh.mu.Lock()
+		to := n.mesh.nodes[m.ID]
+		n.mesh.mu.Unlock()
+		if to != n && to.reports != nil {
+			_, _ = n.reports.WriteTo([]byte(fmt.Sprint(n.info.ID, " ", strings.Trim(fmt.Sprint(nodes), "[]"))), to.reports.LocalAddr()) // It fails after Kill.
+		}
+	}
+}
+
+// readReports passes reports to the cluster until their socket is closed.
+func (n *Node) readReports() {
+	for b := make([]byte, 1<<16); ; {
+		size, _, err := n.reports.ReadFrom(b)
+		if err != nil {
+			return
+		}
+		var ids []mesh.NodeID
+		for name := range strings.FieldsSeq(string(b[:size])) {
+			ids = append(ids, mesh.NodeID(name))
+		}
+		n.Reported(ids[0], ids[1:])
 	}
 }

@@ -1,0 +1,42 @@
+package gossip
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+)
+
+func FuzzReport(f *testing.F) {
+	f.Add(encodeReport([]mesh.NodeID{"a", "eu-west-1"}))
+	f.Add([]byte("\xc8" + strings.Repeat("a\x00", 100) + "not an ID"))
+	f.Add([]byte{})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		nodes, _ := decodeReport(b)
+		require.LessOrEqual(t, len(nodes), maxReported)
+		b = encodeReport(nodes)
+		require.LessOrEqual(t, len(b), packetBytes)
+		again, ok := decodeReport(b)
+		require.True(t, ok)
+		require.Equal(t, nodes, again)
+	})
+}
+
+func TestReportIsNotSentToANodeThatCannotReadIt(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		ca := testCA(t)
+		a := startNode(t, ca, "a")
+		old := startNode(t, ca, "old", a.addr.String())
+		b := startNode(t, ca, "b", a.addr.String())
+		b.UpdateSelf(func(self *mesh.NodeInfo) { self.Incarnation = 1 })
+		time.Sleep(3 * time.Second)
+		a.Report([]mesh.NodeID{"x", "y"})
+		time.Sleep(time.Second)
+		require.Equal(t, []mesh.NodeID{"a", "x", "y"}, b.reported())
+		require.Empty(t, old.reported())
+	})
+}

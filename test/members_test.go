@@ -1,0 +1,75 @@
+package test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/node/api"
+)
+
+// idleMesh starts nodes in three regions, and lets them settle.
+func idleMesh(t *testing.T, size int) []*testNode {
+	nodes := startMesh(t, slices.Repeat([]mesh.Region{"us-east", "eu-west", "ap-south"}, size/3)...)
+	time.Sleep(10 * time.Second)
+	return nodes
+}
+
+// heldAlive returns the nodes that a node's status calls alive.
+func (n *testNode) heldAlive(t *testing.T) (ids []mesh.NodeID) {
+	for _, m := range slices.DeleteFunc(n.status(t).Nodes, func(m api.NodeStatus) bool { return m.State != "alive" }) {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
+func TestAllNodesNoticeAFailedRegionBeforeGossipDoes(t *testing.T) {
+	testneed.WithoutRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := idleMesh(t, 12)
+		var failed, left []*testNode
+		var want []mesh.NodeID
+		for _, n := range nodes {
+			if n.cfg.Region == "eu-west" {
+				failed = append(failed, n)
+			} else {
+				left, want = append(left, n), append(want, n.cfg.ID)
+			}
+			require.Len(t, n.heldAlive(t), len(nodes))
+		}
+		for _, n := range failed {
+			n.cut(t, nodes...)
+		}
+		time.Sleep(2500 * time.Millisecond)
+		for _, n := range left {
+			require.ElementsMatch(t, want, n.heldAlive(t), "on %s", n.cfg.ID)
+		}
+		for _, n := range failed {
+			n.mend(t, nodes...)
+		}
+		time.Sleep(20 * time.Second)
+		for _, n := range nodes {
+			require.Len(t, n.heldAlive(t), len(nodes), "on %s", n.cfg.ID)
+		}
+	})
+}
+
+func TestIdleNodeSendsAsMuchInALargerMesh(t *testing.T) {
+	testneed.WithoutRace(t)
+	packets := map[int]float64{}
+	for _, size := range []int{3, 24} {
+		testbubble.RunWithLibraries(t, func(t *testing.T) {
+			idleMesh(t, size)
+			before := testbubble.Switch(t).Stats().Sent()
+			time.Sleep(25 * time.Second)
+			packets[size] = float64(testbubble.Switch(t).Stats().Sent()-before) / 25 / float64(size)
+		})
+	}
+	t.Logf("packets of a node in a second, by the size of the mesh: %v", packets)
+	require.Less(t, packets[24], 1.25*packets[3])
+}
