@@ -23,7 +23,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos test-web test-browser test-sdks conformance lint fmt proto geodb clips terraform terraform-docs bench-peers bench-scenes bench-call bench-join fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos test-web test-browser test-sdks conformance lint fmt proto geodb clips terraform terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -152,6 +152,10 @@ clips: ## generate the video and audio of bench/load (needs libvpx-dev and libop
 bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under the same load; about 20 minutes on an idle machine
 	scripts/bench-peers $(TOOLS)/$(PEER) bench/results
 	scripts/put-table bench-peers bench/results/table.md docs/performance.md
+
+bench-audience: build $(TOOLS)/$(PEER) ## compare the largest audience of one room in Meridian and another server; about 10 minutes
+	bin/meridian bench audience --peer $(TOOLS)/$(PEER)
+	bin/meridian bench audience --peer $(TOOLS)/$(PEER) --media --hidden
 
 bench-scenes: build $(TOOLS)/$(PEER) ## compare Meridian and another server for browsers with little bandwidth; about 6 minutes
 	@scripts/need chromium netns

@@ -22,6 +22,7 @@
 //
 //   - Scenario: the load; Validate returns what is wrong with it.
 //   - Run: runs a scenario, reports progress, returns a Result.
+//   - Listen: one client that only signals. ReadUsage: processor time and memory of servers.
 //   - WriteTable: Results as Markdown. Results themselves are JSON.
 //
 // # Goroutines

@@ -33,6 +33,8 @@ type Scenario struct {
 	// Subscribers is the total number of subscribers, who publish nothing. With 0, others can subscribe if they know the Room.
 	// Default 10.
 	Subscribers int
+	// Hidden gives the subscribers the grant hidden, so that they do not learn of each other. Default false.
+	Hidden bool
 	// Media is what publishers send: "video", "audio" or "both". Default video.
 	Media string
 	// Encodings is the number of simulcast encodings, 1 to 3. Default 3.

@@ -55,7 +55,7 @@ func (l *load) openSessions(ctx context.Context, s *sessions) {
 				return
 			}
 			s.joined.Add(1)
-			l.keepSession(c)
+			_ = c.Stay(l.ctx) // only joins are counted
 		})
 	}
 	joining.Wait()
@@ -64,23 +64,12 @@ func (l *load) openSessions(ctx context.Context, s *sessions) {
 	}
 }
 
-func (l *load) openSession(i int) (*signalling, error) {
+func (l *load) openSession(i int) (*Listener, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, l.sc.Patience)
 	defer cancel()
-	return dial(ctx, credentials{
-		url: l.url(i), key: l.sc.Key, secret: l.sc.Secret, room: fmt.Sprintf("%s-session-%d", l.room, i/sessionsPerRoom), identity: fmt.Sprintf("session-%d", i),
+	return Listen(ctx, ListenerConfig{
+		URL: l.url(i), Key: l.sc.Key, Secret: l.sc.Secret, Room: fmt.Sprintf("%s-session-%d", l.room, i/sessionsPerRoom), Identity: fmt.Sprintf("session-%d", i),
 	})
-}
-
-// keepSession reads what the server sends, and pings it like an SDK, until the run ends.
-func (l *load) keepSession(c *signalling) {
-	defer c.leave()
-	l.wg.Go(func() { c.ping(l.ctx) })
-	for l.ctx.Err() == nil {
-		if _, err := c.receive(l.ctx); err != nil {
-			return
-		}
-	}
 }
 
 // addTo puts the figures into a result.

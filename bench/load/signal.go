@@ -1,8 +1,10 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -37,7 +39,7 @@ type signalling struct {
 // credentials identifies a client and its room.
 type credentials struct {
 	url, key, secret, room, identity string
-	publishes, autoSubscribe         bool
+	publishes, autoSubscribe, hidden bool
 }
 
 // dial connects and waits for the server's first message.
@@ -45,7 +47,7 @@ func dial(ctx context.Context, c credentials) (*signalling, error) {
 	subscribes := !c.publishes
 	jwt, err := token.Mint(c.key, c.secret, token.Claims{
 		Identity: mesh.Identity(c.identity), Name: c.identity,
-		Grant: token.Grant{RoomJoin: true, Room: c.room, CanPublish: &c.publishes, CanSubscribe: &subscribes},
+		Grant: token.Grant{RoomJoin: true, Room: c.room, CanPublish: &c.publishes, CanSubscribe: &subscribes, Hidden: c.hidden},
 	}, time.Hour, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("load: token: %w", err)
@@ -61,6 +63,9 @@ func dial(ctx context.Context, c credentials) (*signalling, error) {
 		HTTPHeader: http.Header{"Authorization": {"Bearer " + jwt}},
 	})
 	if res != nil && res.Body != nil {
+		if refusal, _ := io.ReadAll(res.Body); err != nil && len(refusal) > 0 { // the library has kept its first kilobyte
+			err = fmt.Errorf("%s: %s", res.Status, bytes.TrimSpace(refusal))
+		}
 		_ = res.Body.Close()
 	}
 	if err != nil {

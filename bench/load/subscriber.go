@@ -101,7 +101,7 @@ func (l *load) subscribe(ctx context.Context, i int, name string) (*subscriber, 
 	}
 	s.ctx, s.cancel = context.WithCancel(l.ctx)
 	sig, err := dial(ctx, credentials{
-		url: url, key: l.sc.Key, secret: l.sc.Secret, room: room, identity: name, autoSubscribe: s.screen.free == nil,
+		url: url, key: l.sc.Key, secret: l.sc.Secret, room: room, identity: name, autoSubscribe: s.screen.free == nil, hidden: l.sc.Hidden,
 	})
 	if err != nil {
 		s.cancel()

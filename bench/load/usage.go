@@ -14,6 +14,18 @@ type process struct {
 	ok  bool  // the values could be read
 }
 
+// Usage is what processes have used.
+type Usage struct {
+	CPU    time.Duration
+	Memory int64 // resident bytes
+}
+
+// ReadUsage returns the sum over processes of this machine. It is zero if one of them cannot be read.
+func ReadUsage(pids []int) Usage {
+	p := readProcesses(pids)
+	return Usage{p.cpu, p.rss}
+}
+
 // readProcesses returns the sum over processes of this machine.
 func readProcesses(pids []int) process {
 	total := process{ok: len(pids) > 0}

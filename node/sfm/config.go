@@ -55,7 +55,7 @@ type Config struct {
 	SectionRest time.Duration
 	// EgressPackets is how many packets may wait for one client. It bounds the memory for a slow client. Default 1024.
 	EgressPackets int
-	// MaxEndpoints is the maximum number of clients. Default 5000.
+	// MaxEndpoints is the maximum number of clients. Default 10000.
 	MaxEndpoints int
 }
 
@@ -70,7 +70,7 @@ func DefaultConfig() Config {
 		DowngradeDelay:         5 * time.Second,
 		SectionRest:            2 * time.Second,
 		EgressPackets:          1024,
-		MaxEndpoints:           5000,
+		MaxEndpoints:           10000,
 	}
 }
 
