@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/limits"
@@ -53,13 +52,10 @@ func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session
 	if err := n.passOnIfFull(ctx, req); err != nil {
 		return nil, err
 	}
-	if n.canMoveParticipants() {
-		if s, err := n.rooms.TakeOver(ctx, req); s != nil || err != nil {
-			if err != nil {
-				return nil, err
-			}
-			return s, nil
-		}
+	if s, err := n.rooms.TakeOver(ctx, req); err != nil {
+		return nil, err
+	} else if s != nil {
+		return s, nil
 	}
 	if req.Reconnect {
 		return signal.RefuseWithLeave(signal.LeaveStateMismatch, signal.ActionReconnect), nil
@@ -108,10 +104,4 @@ func (n *Node) awaitTurn(ctx context.Context, req signal.JoinRequest) error {
 		return &signal.RefusedError{Status: http.StatusTooManyRequests, Text: exceeded.Error()}
 	}
 	return err
-}
-
-// canMoveParticipants reports whether every node of the mesh knows that participants can change their node. Nodes of earlier releases would tell
-// their clients that the participant left.
-func (n *Node) canMoveParticipants() bool {
-	return !slices.ContainsFunc(n.gossip.Members(), func(m mesh.NodeInfo) bool { return !m.MovesParticipants })
 }
