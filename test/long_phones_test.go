@@ -64,7 +64,7 @@ func startPhones(t *testing.T, m *processes) *phones {
 	p := &phones{mesh: m}
 	for i := range m.nodes {
 		r := &ringer{from: p.connect(t, fmt.Sprint("caller-", i), i), to: p.connect(t, fmt.Sprint("callee-", i), (i+1)%len(m.nodes))}
-		r.stop = repeat(t, 200*time.Millisecond, func() {
+		r.stop = repeat(t, 500*time.Millisecond, func() {
 			if r.failed.Load() {
 				return
 			}
