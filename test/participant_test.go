@@ -77,6 +77,7 @@ func (l *line) Unsubscribed(id mesh.SourceID) {
 }
 
 func (l *line) Muted(_ mesh.SourceID, muted bool)               { l.muted.Store(muted) }
+func (l *line) Recorded(mesh.ConsentPolicy) bool                { return true }
 func (l *line) Left(reason int32)                               { l.reason.Store(reason) }
 func (l *line) WritePacket(*rtpstream.Packet)                   { l.heard.Add(1) }
 func (l *line) RequestKeyframe(uint8, rtpstream.KeyframeReason) {}
@@ -148,6 +149,10 @@ func TestNewKindOfParticipant(t *testing.T) {
 		fourth, err := dial(t, us, "r", "fourth")
 		require.NoError(t, err, "its seat is free")
 		fourth.Leave()
+		require.True(t, grows(listener.heard.Load))
+		_, err = api.RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "r", Identity: "listener"})
+		require.NoError(t, err)
+		require.False(t, grows(listener.heard.Load), "it hears alice, who is on its node, after it has left")
 		require.Eventually(t, func() bool { return us.rooms.Attached() == 0 }, patience(t), 10*time.Millisecond)
 	})
 }
@@ -174,6 +179,10 @@ func TestNewKindFollowsTheRules(t *testing.T) {
 			listener.Subscribe([]mesh.SourceID{id}, want)
 			require.Equal(t, want, grows(listener.heard.Load))
 		}
+		recorder, err := eu.rooms.JoinRecorder(t.Context(), "r", "recorder", mesh.ConsentTold)
+		require.NoError(t, err)
+		told := func(p *mesh.Participant, _ *mesh.Source) bool { return p.Attributes[mesh.RecordingAttribute] != "" }
+		require.Eventually(t, func() bool { return recorder.Look(told).Media[id] != nil }, patience(t), 10*time.Millisecond)
 		caller.Unpublish(id)
 		<-tone.Done()
 
@@ -194,5 +203,6 @@ func TestNewKindFollowsTheRules(t *testing.T) {
 		require.Eventually(t, func() bool {
 			return caller.reason.Load() == int32(livekit.DisconnectReason_ROOM_DELETED) && listener.reason.Load() == caller.reason.Load()
 		}, patience(t), 10*time.Millisecond)
+		require.True(t, recorder.Look(told).Closed)
 	})
 }

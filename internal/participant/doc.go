@@ -12,12 +12,12 @@
 //  1. Implement [Participant]. Embed [Passive] for the events that do not matter.
 //  2. Authenticate the caller, and call [Rooms.Enter] with its identity and permissions.
 //  3. To send, call [Seat.Publish], and write RTP packets to the source's streams.
-//  4. To receive, attach an rtpstream.Sink to the source in [Participant.Subscribed], and set its demand.
+//  4. To receive, attach an rtpstream.Sink to the source in [Participant.Subscribed], and set its demand. Close it in Unsubscribed.
 //  5. Call [Seat.Leave] when the caller hangs up. A draining node waits for that until its deadline.
 //
 // test/participant_test.go has a complete example. Data messages and moves to another node or room need a LiveKit client.
 //
 // # Goroutines
 //
-// None. The room's goroutine calls a Participant, beginning before Enter returns. Its methods must not block, nor wait for the Seat.
+// None. The room's goroutine calls a Participant, beginning before Enter returns. Its methods must neither block nor call the Seat.
 package participant

@@ -30,7 +30,7 @@ type Request struct {
 type Participant interface {
 	// Subscribed passes the media of a source. A later call for the same source replaces the media, as when its publisher changes its node.
 	Subscribed(publisher mesh.ParticipantID, source mesh.Source, media *rtpstream.Source)
-	// Unsubscribed takes the media back.
+	// Unsubscribed takes the media back: the participant closes its rtpstream.Subscription.
 	Unsubscribed(mesh.SourceID)
 	// Muted reports that the server API mutes or unmutes one of its sources. The room stops the packets.
 	Muted(id mesh.SourceID, muted bool)
@@ -38,7 +38,7 @@ type Participant interface {
 	Changed(record *mesh.Participant, ended []mesh.SourceID)
 	// Recorded reports that the room is recorded. The participant is left out of the recording, and asked again, until it returns true.
 	Recorded(mesh.ConsentPolicy) (told bool)
-	// Left is the last call. All sources and subscriptions end with it. The reason is a number of LiveKit's DisconnectReason.
+	// Left is the last call, after Unsubscribed for all sources. Its own sources end. The reason is a number of LiveKit's DisconnectReason.
 	Left(reason int32)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -72,6 +73,7 @@ func (h sharedSeat) Mute(id mesh.SourceID, muted bool) {
 func (h sharedSeat) Unpublish(id mesh.SourceID) { h.post(func(s *seat) { s.removeSource(id) }) }
 
 func (h sharedSeat) Subscribe(sources []mesh.SourceID, want bool) {
+	sources = slices.Clone(sources)
 	h.post(func(s *seat) { s.room.apply(s.room.state.Subscribe(s.record.ID, sources, want)) })
 }
 

@@ -184,9 +184,7 @@ func (s *seat) detach(id mesh.SourceID) {
 		return
 	}
 	delete(s.media, id)
-	if !s.ended {
-		s.who.Unsubscribed(id)
-	}
+	s.who.Unsubscribed(id)
 	s.room.releaseMedia(s.receivedMedia(id))
 	s.forgetBackup(id)
 }
@@ -265,10 +263,10 @@ func (s *seat) leave(reason signal.LeaveReason) {
 func (s *seat) end(reason signal.LeaveReason) {
 	s.ended = true
 	delete(s.room.seats, s.record.ID)
-	s.who.Left(int32(reason))
 	for id := range s.media {
 		s.detach(id)
 	}
+	s.who.Left(int32(reason))
 	for _, f := range s.shownIn {
 		f.seat.room.post(func() { f.seat.leave(signal.LeaveClientInitiated) })
 	}
