@@ -93,7 +93,7 @@ func socketDrops(port uint16) uint64 {
 	return parseDrops(b, port)
 }
 
-func parseDrops(table []byte, port uint16) uint64 {
+func parseDrops(table []byte, port uint16) (drops uint64) {
 	want := fmt.Sprintf(":%04X", port)
 	for sc := bufio.NewScanner(bytes.NewReader(table)); sc.Scan(); {
 		f := strings.Fields(sc.Text())
@@ -102,8 +102,8 @@ func parseDrops(table []byte, port uint16) uint64 {
 		}
 		n, err := strconv.ParseUint(f[len(f)-1], 10, 64)
 		if err == nil {
-			return n
+			drops += n // several sockets may share the port
 		}
 	}
-	return 0
+	return drops
 }

@@ -23,9 +23,9 @@ var (
 // repeated, modified or forged. A Direct ends with its connection. It is safe for concurrent use.
 type Direct struct {
 	conn    *Conn
-	socket  directSocket
+	socket  runWriter
 	metrics *metrics
-	pause   chan struct{} // capacity 1; signalled when Send leaves packets in the batch
+	pause   chan struct{} // capacity 1; signalled when Send or Flush leaves packets in the batch
 	sendID  uint64        // session ID in sent packets
 	recvID  uint64        // session ID in received packets
 	local   netip.Addr
@@ -34,14 +34,18 @@ type Direct struct {
 	sizes    sizeFinder
 	stats    directCounters
 
-	mu    sync.Mutex // guards the next five fields, which belong to the sending side
-	ended bool
-	next  uint64 // packet number
-	keys  epochCiphers
-	batch batch
-	to    netip.AddrPort // the peer's verified address
+	mu      sync.Mutex // guards the next nine fields, which belong to the sending side
+	ended   bool
+	next    uint64 // packet number
+	keys    epochCiphers
+	batch   batch
+	to      netip.AddrPort // the peer's verified address
+	spare   batch          // takes the place of batch while Flush writes that; it has a buffer only if packets were added meanwhile
+	writing bool           // Flush is writing a batch, without mu
+	overdue bool           // Flush was called meanwhile
+	written sync.Cond      // signalled when writing ends
 
-	in      opener // owned by the reading goroutine
+	in      opener
 	handler atomic.Pointer[Handler]
 	queue   directQueue
 }
@@ -90,7 +94,7 @@ func newDirect(c *Conn, n *Network, version byte) (*Direct, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Direct{conn: c, socket: n.direct, metrics: n.metrics, pause: make(chan struct{}, 1), to: c.RemoteAddr(), queue: newDirectQueue()}
+	d := &Direct{conn: c, metrics: n.metrics, pause: make(chan struct{}, 1), to: c.RemoteAddr(), queue: newDirectQueue()}
 	if c.Incoming() {
 		d.sendID, d.keys.secret = k.serverID, k.server
 		d.recvID, d.in.keys.secret = k.clientID, k.client
@@ -100,7 +104,7 @@ func newDirect(c *Conn, n *Network, version byte) (*Direct, error) {
 	}
 	d.sendID, d.recvID = sessionOf(version, d.sendID), sessionOf(version, d.recvID)
 	d.keys.tag, d.in.keys.tag = tagOf(d.sendID), tagOf(d.recvID)
-	d.in.from = d.to
+	d.in.from, d.socket, d.written.L = d.to, n.direct.writerFor(d.sendID), &d.mu
 	if n.LocalAddr().Addr().IsUnspecified() { // reply from the address that the peer knows
 		if l := addrPort(c.qc.LocalAddr()).Addr(); l.IsValid() && !l.IsUnspecified() {
 			d.local = l
@@ -115,7 +119,7 @@ func newDirect(c *Conn, n *Network, version byte) (*Direct, error) {
 func (d *Direct) end() {
 	d.mu.Lock()
 	d.ended = true
-	d.batch, d.keys = batch{}, epochCiphers{}
+	d.batch, d.spare, d.keys = batch{}, batch{}, epochCiphers{}
 	d.mu.Unlock()
 	d.queue.close()
 }
@@ -148,9 +152,9 @@ func (d *Direct) Receive(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// Handler receives a session's datagrams instead of Receive. Both functions run on the goroutine that reads the node's socket, one
-// call at a time. They must never block, because all links depend on this goroutine; the metric direct_read_seconds measures it. A
-// call may be in progress when the connection ends.
+// Handler receives a session's datagrams instead of Receive. Both functions run on the goroutine that reads the peer's packets,
+// one call at a time. They must never block, because other peers share this goroutine; the metric direct_read_seconds measures it.
+// A call may be in progress when the connection ends.
 type Handler struct {
 	// Each is called for every datagram, without a copy: b is valid only during the call and may be modified. at is the time when
 	// the system call that read b returned; all datagrams of one read share it.

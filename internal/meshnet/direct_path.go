@@ -16,7 +16,7 @@ const (
 	pathPause = 50 * time.Millisecond
 )
 
-// pathCheck is the pending challenge. It is owned by the goroutine that reads the socket.
+// pathCheck is the pending challenge. It is guarded by opener.mu.
 type pathCheck struct {
 	to    netip.AddrPort // invalid if no challenge is pending
 	token [pathToken]byte
@@ -63,11 +63,7 @@ func (d *Direct) sendAlone(k kind, payload []byte, to netip.AddrPort) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.flushLocked() // losses are counted; the batch goes to the verified address
-	if d.sealLocked(k, payload) != nil {
-		return
+	if d.sealLocked(k, payload) == nil {
+		_ = d.write(&d.batch, to) // losses are counted
 	}
-	proven := d.to
-	d.to = to
-	_ = d.flushLocked() // losses are counted
-	d.to = proven
 }

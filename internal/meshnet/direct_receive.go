@@ -6,8 +6,10 @@ import (
 	"time"
 )
 
-// opener is the receiving side of a session. It is owned by the goroutine that reads the socket.
+// opener is the receiving side of a session. One goroutine reads all packets from an address, so only packets from another
+// address, after a NAT has changed its mapping or from a forger, can make a reader wait for mu.
 type opener struct {
+	mu     sync.Mutex // guards the other fields, and is held while the handler runs
 	keys   epochCiphers
 	replay replayGuard
 	from   netip.AddrPort // the peer's verified address
@@ -19,6 +21,8 @@ type opener struct {
 // datagram of the current read. b may be modified.
 func (d *Direct) receive(p directPacket, b []byte, from netip.AddrPort, at time.Time) (begun bool) {
 	in := &d.in
+	in.mu.Lock()
+	defer in.mu.Unlock()
 	p.complete(in.replay.next())
 	if !in.replay.fresh(p.number) {
 		d.refuse(refusedReplay)
@@ -76,6 +80,8 @@ func (d *Direct) deliver(payload []byte, at time.Time) (begun bool) {
 
 // done calls the handler's End after the last datagram of a read.
 func (d *Direct) done() {
+	d.in.mu.Lock()
+	defer d.in.mu.Unlock()
 	d.in.busy = false
 	d.handler.Load().End()
 }

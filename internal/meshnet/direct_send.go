@@ -3,6 +3,7 @@ package meshnet
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 )
 
@@ -13,11 +14,16 @@ func (d *Direct) Send(b []byte) error {
 	if err := d.Gather(b); err != nil {
 		return err
 	}
+	d.flushSoon()
+	return nil
+}
+
+// flushSoon has flushPauses send the batch.
+func (d *Direct) flushSoon() {
 	select {
 	case d.pause <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 // Gather is like Send, but the caller must call Flush to send a batch that is not full.
@@ -40,14 +46,39 @@ func (d *Direct) SendBatch(bs [][]byte) error {
 	return d.flushLocked()
 }
 
-// Flush sends the current batch. It returns an error if packets were lost because the socket did not accept them.
+// Flush sends the current batch. It returns an error if packets were lost because the socket did not accept them. Other goroutines
+// can add packets during the system call. If one of them calls Flush, it does not wait: its packets follow when the call is over.
 func (d *Direct) Flush() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.flushLocked()
+	if d.batch.n == 0 {
+		return nil
+	}
+	if d.writing {
+		d.overdue = true
+		return nil
+	}
+	full, to := d.batch, d.to
+	d.batch, d.spare, d.writing = d.spare, batch{}, true
+	d.mu.Unlock()
+	err := d.write(&full, to)
+	d.mu.Lock()
+	switch {
+	case d.ended:
+	case d.batch.buf == nil:
+		d.batch = full
+	default:
+		d.spare = full
+	}
+	if d.overdue {
+		d.flushSoon()
+	}
+	d.writing, d.overdue = false, false
+	d.written.Broadcast()
+	return err
 }
 
-// flushPauses sends packets left in the batch by Send, and probes the maximum packet size. It ends with the session.
+// flushPauses sends packets left in the batch by Send or Flush, and probes the maximum packet size. It ends with the session.
 func (d *Direct) flushPauses() {
 	size := time.NewTimer(sizeFirst)
 	defer size.Stop()
@@ -65,6 +96,10 @@ func (d *Direct) flushPauses() {
 
 // sealLocked encrypts a packet into the batch.
 func (d *Direct) sealLocked(k kind, b []byte) error {
+	size := len(b) + overheadOf(d.sendID)
+	if !d.batch.fits(size) {
+		_ = d.flushLocked() // losses are counted
+	}
 	if d.ended {
 		return d.closedErr()
 	}
@@ -75,10 +110,6 @@ func (d *Direct) sealLocked(k kind, b []byte) error {
 		return fmt.Errorf("meshnet: %w", ErrExhausted)
 	}
 	p := directPacket{kind: k, session: d.sendID, number: d.next}
-	size := len(b) + p.header() + tagOf(p.session)
-	if !d.batch.fits(size) {
-		_ = d.flushLocked() // losses are counted
-	}
 	c := d.keys.at(d.next, d.next)
 	if c == nil {
 		return errors.New("meshnet: no media key")
@@ -90,13 +121,22 @@ func (d *Direct) sealLocked(k kind, b []byte) error {
 	return nil
 }
 
+// flushLocked sends the batch and leaves it empty. It releases mu while it waits for a Flush that is writing earlier packets.
 func (d *Direct) flushLocked() error {
-	if d.batch.n == 0 || d.ended {
+	for d.writing {
+		d.written.Wait()
+	}
+	if d.batch.n == 0 {
 		return nil
 	}
-	n, bytes := d.batch.n, len(d.batch.buf)
-	sent, err := d.socket.writeRuns(d.to, d.local, d.batch.buf, d.batch.runs)
-	d.batch.reset()
+	return d.write(&d.batch, d.to)
+}
+
+// write sends a batch that is not empty, counts its packets and empties it.
+func (d *Direct) write(b *batch, to netip.AddrPort) error {
+	n, bytes := b.n, len(b.buf)
+	sent, err := d.socket.writeRuns(to, d.local, b.buf, b.runs)
+	b.reset()
 	d.stats.packetsSent.Add(uint64(sent))
 	d.stats.bytesSent.Add(uint64(bytes * sent / n)) // exact unless packets were lost
 	if sent < n {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -14,15 +13,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeSocket is a directSocket that records what is sent.
+// fakeSocket is a runWriter that records what is sent.
 type fakeSocket struct {
-	net.PacketConn
 	packets [][]byte
 	to      []netip.AddrPort
 	err     error
+	during  func() // called once, inside the next write
 }
 
 func (w *fakeSocket) writeRuns(to netip.AddrPort, _ netip.Addr, buf []byte, runs []run) (int, error) {
+	if f := w.during; f != nil {
+		w.during = nil
+		f()
+	}
 	if w.err != nil {
 		return 0, w.err
 	}
@@ -53,7 +56,7 @@ var (
 type sessionEnd struct {
 	*Direct
 	socket *fakeSocket
-	ss     *sessions
+	ss     dispatcher
 	got    []string
 }
 
@@ -98,7 +101,7 @@ func sessionPairOf(t testing.TB, version byte) (x, y *sessionEnd) {
 	for i := range ends {
 		m, err := newMetrics(nil, nil, nil)
 		require.NoError(t, err)
-		e := &sessionEnd{socket: new(fakeSocket), ss: newSessions(m)}
+		e := &sessionEnd{socket: new(fakeSocket), ss: dispatcher{sessions: newSessions(m)}}
 		e.Direct = &Direct{
 			conn: &Conn{peer: "peer"}, socket: e.socket, metrics: m, to: addrA,
 			sendID: ids[i], recvID: ids[1-i], queue: newDirectQueue(),
@@ -106,6 +109,7 @@ func sessionPairOf(t testing.TB, version byte) (x, y *sessionEnd) {
 		}
 		e.keys.secret, e.in.keys.secret, e.in.from = secrets[i], secrets[1-i], addrA
 		e.keys.tag, e.in.keys.tag = tagOf(ids[i]), tagOf(ids[1-i])
+		e.written.L = &e.mu
 		e.maxBytes.Store(largestPayload)
 		e.Handle(Handler{Each: func(b []byte, _ time.Time) { e.got = append(e.got, string(b)) }})
 		require.NoError(t, e.ss.add(e.Direct))
@@ -418,4 +422,43 @@ func TestDirectAllocs(t *testing.T) {
 		y.ss.done()
 	}))
 	require.Equal(t, 501, ends)
+}
+
+// A system call does not hold up goroutines that add packets or flush, and their packets leave behind its own.
+func TestDirectGathersDuringWrite(t *testing.T) {
+	x, y := sessionPair(t)
+	var want []string
+	gather := func() {
+		word := strconv.Itoa(len(want))
+		want = append(want, word)
+		require.NoError(t, x.Gather([]byte(word)))
+	}
+	for range 3 {
+		gather()
+		x.socket.during = func() {
+			gather()
+			require.NoError(t, x.Flush())
+		}
+		require.NoError(t, x.Flush())
+		require.Len(t, x.pause, 1, "the session's goroutine is told to send the rest")
+		<-x.pause
+		require.NoError(t, x.Flush())
+	}
+	gather()
+	overflowed := make(chan struct{})
+	x.socket.during = func() {
+		for range maxBatch {
+			gather()
+		}
+		go func() { // the batch is full, so this waits for the write
+			defer close(overflowed)
+			gather()
+		}()
+	}
+	require.NoError(t, x.Flush())
+	<-overflowed
+	for _, p := range x.sendAll(t) {
+		y.feed(p, addrA)
+	}
+	require.Equal(t, want, y.got)
 }

@@ -1,7 +1,7 @@
-// Package meshnet connects the nodes of a mesh. Each node has one UDP socket for QUIC with mutual TLS 1.3, one ALPN per service,
+// Package meshnet connects the nodes of a mesh. Each node has one UDP port for QUIC with mutual TLS 1.3, one ALPN per service,
 // and peers identified by the node ID in their certificates. The package does not interpret what services send.
 //
-//	            ┌──────────── Network (one UDP socket, one identity) ────────────┐
+//	            ┌──────────── Network (one UDP port, one identity) ──────────────┐
 //	Dial ──────▶│ quic.Transport ── Listener ─┬─ meridian-media/1  ─▶ h(*Conn)   │
 //	            │                             ├─ meridian-gossip/1 ─▶ h(*Conn)   │
 //	            │                             ├─ meridian-raft/1   ─▶ h(*Conn)   │
@@ -47,7 +47,10 @@
 //   - one per dial of the pool: ends within Config.HandshakeTimeout.
 //   - flushPauses, one per direct session: sends what Send left in the batch, and probes the packet size. Ends with the session.
 //
-// QUIC's reading goroutine decrypts direct packets and calls their handlers.
+// On Linux the port has a reader and a socket for writing for each processor. The system distributes the peers over the readers by
+// their addresses, so a peer's packets stay in order. A reader decrypts direct packets, calls their handlers, and queues the other
+// packets for QUIC. Readers start with QUIC's first read and end with the socket. With other packet connections, QUIC's reading
+// goroutine does their work.
 //
 // # Units and limits
 //
@@ -57,7 +60,7 @@
 //   - Datagrams: [Conn.MaxDatagramBytes].
 //   - A direct session: 64 packets wait for a flush, 1024 for Receive. Packets may be late by 8128 numbers. A key encrypts 2^24
 //     packets, a session 2^48. A peer's new address must return a token before it is used, and is asked at most 20 times a second.
-//   - The batch buffers of a UDP socket take 1 MiB.
+//   - A reader's buffers take up to 1 MiB. 256 packets wait for QUIC; beyond that the readers wait.
 //   - Trust: TLS 1.3 only. The mesh CA is the only root. Certificates serve both directions. Names other than the node ID are
 //     ignored.
 //

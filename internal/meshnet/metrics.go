@@ -88,7 +88,7 @@ func newMetrics(reg prometheus.Registerer, alpns []ALPN, bytes prometheus.Collec
 	m.unsent.WithLabelValues(reasonOther)
 	m.directRead = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Namespace: "meridian", Subsystem: "meshnet", Name: "direct_read_seconds",
-		Help:    "Time that the goroutine reading the mesh port spent on the direct media of one read. All other packets on the port wait meanwhile.",
+		Help:    "Time that a goroutine reading the mesh port spent on the direct media of one read. Packets of the nodes that share this goroutine wait meanwhile.",
 		Buckets: []float64{.00001, .00003, .0001, .0003, .001, .003, .01, .03},
 	})
 	direct := counter("direct_refused_packets_total", "Direct media packets that were dropped.", "reason")

@@ -14,9 +14,6 @@ type sessions struct {
 	metrics *metrics
 	live    atomic.Pointer[map[uint64]*Direct] // replaced, never modified
 	mu      sync.Mutex                         // serializes changes
-
-	at   time.Time // when the packets being handled were read; owned by the reading goroutine, as is busy
-	busy []*Direct // sessions whose handlers received datagrams of the current read
 }
 
 func newSessions(m *metrics) *sessions {
@@ -47,9 +44,15 @@ func (s *sessions) remove(d *Direct) {
 	s.live.Store(&live)
 }
 
-// take passes a packet to its session. Packets that are not authentic are never answered. Only the reading goroutine calls take and
-// done.
-func (s *sessions) take(b []byte, from netip.AddrPort) {
+// dispatcher passes the direct packets that one goroutine reads to their sessions. It is owned by that goroutine.
+type dispatcher struct {
+	*sessions
+	at   time.Time // when the packets being handled were read
+	busy []*Direct // sessions whose handlers received datagrams of the current read
+}
+
+// take passes a packet to its session. Packets that are not authentic are never answered.
+func (s *dispatcher) take(b []byte, from netip.AddrPort) {
 	p, ok := parseDirect(b)
 	if !ok {
 		s.metrics.refusedDirect[refusedMalformed].Inc()
@@ -69,7 +72,7 @@ func (s *sessions) take(b []byte, from netip.AddrPort) {
 }
 
 // done is called after the last packet of a read.
-func (s *sessions) done() {
+func (s *dispatcher) done() {
 	if s.at.IsZero() {
 		return
 	}

@@ -11,27 +11,33 @@ import (
 // errSocketFull: the socket's send buffer is full.
 var errSocketFull = udpbatch.ErrFull
 
-// directSocket is the node's packet connection as QUIC sees it. Direct media is filtered out on the reading goroutine.
+// directSocket is the node's packet connection as QUIC sees it. Direct media is filtered out where it is read.
 type directSocket interface {
 	net.PacketConn
+	// writerFor returns the writer of a session. A session always gets the same one, so that its packets leave in order.
+	writerFor(session uint64) runWriter
+}
+
+// runWriter sends batches. It is safe for concurrent use.
+type runWriter interface {
 	// writeRuns sends the packets of runs without blocking and returns how many the socket accepted. The error is errSocketFull or
 	// a system error, for the first packet that was lost. An invalid from lets the system select the source address.
 	writeRuns(to netip.AddrPort, from netip.Addr, buf []byte, runs []run) (int, error)
 }
 
-// newSocket wraps pc. It uses batched system calls and segmentation offload if pc is a UDP socket and the system supports them,
-// else it handles packets one by one. Direct media goes to ss, on the reading goroutine.
+// newSocket wraps pc. It uses all processors, batched system calls and segmentation offload if pc is a UDP socket and the system
+// supports them, else it handles packets one by one. Direct media goes to ss, on the goroutine that reads it.
 func newSocket(pc net.PacketConn, ss *sessions) directSocket {
 	if s := newBatchSocket(pc, ss); s != nil {
 		return s
 	}
-	return &plainSocket{PacketConn: pc, sessions: ss}
+	return &plainSocket{PacketConn: pc, in: dispatcher{sessions: ss}}
 }
 
 // plainSocket works with any packet connection. If its WriteTo blocks, writeRuns blocks too.
 type plainSocket struct {
 	net.PacketConn
-	sessions *sessions
+	in dispatcher // owned by the goroutine that calls ReadFrom
 }
 
 // ReadFrom implements net.PacketConn. It returns only packets that are not direct media.
@@ -41,8 +47,8 @@ func (s *plainSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 		if err != nil || !isDirect(b[:n]) {
 			return n, addr, err
 		}
-		s.sessions.take(b[:n], addrPort(addr))
-		s.sessions.done()
+		s.in.take(b[:n], addrPort(addr))
+		s.in.done()
 	}
 }
 
@@ -63,6 +69,8 @@ func (s *plainSocket) SetWriteBuffer(bytes int) error {
 	}
 	return errNoBuffer
 }
+
+func (s *plainSocket) writerFor(uint64) runWriter { return s }
 
 func (s *plainSocket) writeRuns(to netip.AddrPort, _ netip.Addr, buf []byte, runs []run) (int, error) {
 	var sent int

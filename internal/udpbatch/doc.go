@@ -14,6 +14,7 @@
 //   - [NewPlainWriter] and [NewPlainReader] do the same packet by packet, on any packet connection.
 //   - [NewPause] for the time in which packets accumulate.
 //   - [Listen] opens sockets that share an address. [NewQuiet] opens sockets that are read and written instead of those.
+//   - [Spread] adds sockets for reading and writing to one that is open already.
 //
 // # Goroutines
 //

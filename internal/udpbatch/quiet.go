@@ -9,9 +9,9 @@ import (
 
 // Quiet holds sockets that cause no wake-ups, for use instead of a group opened by Listen. Go's poller watches all regular sockets,
 // so the process is woken for each received packet, even if no goroutine waits for it, and for each message that has been sent.
-// Readers of quiet sockets can sleep while packets accumulate.
+// Readers of quiet sockets can sleep while packets accumulate. Of the sockets that Spread returns, only the Writers are quiet.
 type Quiet struct {
-	Readers []*Reader // one per socket of the group; for Await and Take
+	Readers []*Reader // one per socket of the group; those of NewQuiet are for Await and Take
 	Writers []*Writer // one per socket of the group
 
 	files  []io.Closer

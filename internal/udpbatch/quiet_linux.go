@@ -22,7 +22,7 @@ func NewQuiet(group []*net.UDPConn, buffer int) (*Quiet, error) {
 	q := &Quiet{}
 	err := q.open(local, len(group), buffer)
 	if err == nil {
-		err = steer(group[0], toLast(len(q.Readers), len(group)+len(q.Writers)))
+		err = steer(group[0], bySender(len(group)+len(q.Writers), len(q.Readers)))
 	}
 	if err != nil {
 		_ = q.Close()
@@ -35,16 +35,9 @@ func NewQuiet(group []*net.UDPConn, buffer int) (*Quiet, error) {
 // checks for waiters on the socket, and a socket for reading has one.
 func (q *Quiet) open(at *net.UDPAddr, n, buffer int) error {
 	for range n {
-		f, err := q.listen(at, buffer)
-		if err != nil {
+		if err := q.addWriter(at, buffer, func(int) {}); err != nil {
 			return err
 		}
-		w, err := newWriter(f)
-		if err != nil {
-			return err
-		}
-		w.quiet = q
-		q.Writers = append(q.Writers, w)
 	}
 	for range n {
 		f, err := q.listen(at, buffer)
@@ -65,14 +58,38 @@ func (q *Quiet) open(at *net.UDPAddr, n, buffer int) error {
 	return nil
 }
 
-// listen opens a socket that shares an address and is not watched by Go's poller.
+// addWriter opens a socket for writing. It has UDP_GRO although it receives nothing, because the system decides whether to combine
+// packets by any socket of the group, before it runs the program of steer (udp4_gro_lookup_skb in net/ipv4/udp_offload.c).
+func (q *Quiet) addWriter(at *net.UDPAddr, buffer int, prepare func(fd int)) error {
+	f, err := q.listen(at, buffer)
+	if err != nil {
+		return err
+	}
+	if err := control(f, func(fd int) {
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_GRO, 1) // without it, packets are read one by one
+		prepare(fd)
+	}); err != nil {
+		return err
+	}
+	w, err := newWriter(f)
+	if err != nil {
+		return err
+	}
+	w.quiet = q
+	q.Writers = append(q.Writers, w)
+	return nil
+}
+
+// listen opens a socket that shares an address and is not watched by Go's poller. With a buffer of 0 it has the system's default.
 func (q *Quiet) listen(at *net.UDPAddr, buffer int) (*os.File, error) {
 	c, err := listenShared(at.AddrPort())
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = c.Close() }()                         // file is a duplicate
-	_, _ = c.SetReadBuffer(buffer), c.SetWriteBuffer(buffer) // the system may limit the size
+	defer func() { _ = c.Close() }() // file is a duplicate
+	if buffer > 0 {
+		_, _ = c.SetReadBuffer(buffer), c.SetWriteBuffer(buffer) // the system may limit the size
+	}
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return nil, err
@@ -111,9 +128,9 @@ func steer(c *net.UDPConn, program []unix.SockFilter) error {
 // networkHeader is the offset for loads relative to the IP header (SKF_NET_OFF).
 const networkHeader = 0xfff00000
 
-// toLast returns the program (classic BPF) that selects one of the last n sockets sharing an address, after the others, by the
-// sender's address and port. If the packet has IP options, it uses other bytes instead of the port, which works as well.
-func toLast(n, others int) []unix.SockFilter {
+// bySender returns the program (classic BPF) that selects one of n sockets sharing an address, from the one with index first on, by
+// the sender's address and port. If the packet has IP options, it uses other bytes instead of the port, which works as well.
+func bySender(first, n int) []unix.SockFilter {
 	return []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: networkHeader},
 		{Code: unix.BPF_ALU | unix.BPF_RSH | unix.BPF_K, K: 4},
@@ -132,7 +149,7 @@ func toLast(n, others int) []unix.SockFilter {
 		{Code: unix.BPF_ALU | unix.BPF_MUL | unix.BPF_K, K: 0x9e3779b1}, // Knuth, The Art of Computer Programming 3, §6.4
 		{Code: unix.BPF_ALU | unix.BPF_RSH | unix.BPF_K, K: 16},
 		{Code: unix.BPF_ALU | unix.BPF_MOD | unix.BPF_K, K: uint32(n)},
-		{Code: unix.BPF_ALU | unix.BPF_ADD | unix.BPF_K, K: uint32(others)},
+		{Code: unix.BPF_ALU | unix.BPF_ADD | unix.BPF_K, K: uint32(first)},
 		{Code: unix.BPF_RET | unix.BPF_A},
 	}
 }
