@@ -12,8 +12,8 @@
 //	   └────────────────── demand and keyframe requests, on the control stream ◀─────────────────┘
 //
 // A direct lane (meshnet.Direct) needs no goroutines of its own. Packets are sent by the goroutine that writes them,
-// and delivered by the goroutine that reads the socket. A lane with QUIC datagrams has a queue and a send loop on one
-// side, a receive loop and a queue on the other.
+// and delivered by the goroutine that reads the peer's packets, or on a busy link by one writer for each processor. A
+// lane with QUIC datagrams has a queue and a send loop on one side, a receive loop and a queue on the other.
 //
 // RTP packets arrive unchanged. On the way they have a link header (internal/wire), and their RTP header may be
 // compressed (wire.Context). Losses on a link are repaired on that link. A packet that has overtaken others of its
@@ -41,7 +41,7 @@
 //   - For the cascade: watch.Links.Run and sender.Flusher.Run.
 //   - For each node that is kept or pulled from: peer.run, which opens the link and drives the incoming flows.
 //   - For each link: run, readControl, writeControl, tick (probes, NACKs, liveness, sender reports) and Receiver.Run
-//     (packets that were queued or held).
+//     (packets that were queued or held); while it is busy, the writers of its Receiver.
 //   - For each lane: dialLane on the node with the lower ID. With QUIC datagrams a send loop, the only caller of
 //     SendDatagram, and a receive loop. A direct lane has one that waits for its end.
 //
@@ -51,7 +51,8 @@
 // remote.writeMu are held while sinks are called, which never block. Receiver.mu is taken inside deliverMu. Sinks take
 // their own locks, among them flowReplay.mu and, inside it, Sender.mu. Sender.mu is held around the locks of streams
 // and their caches, and remote.limitMu around Cascade.mu. No other lock is taken inside another. In particular,
-// servedFlows.flowMu, laneSet.laneMu, Sender.mu and Receiver.mu are never held together.
+// servedFlows.flowMu, laneSet.laneMu, Sender.mu and Receiver.mu are never held together. A packet takes locks of
+// its link, its source and its subscribers, and none of the whole node (BenchmarkLocks in cascade/test).
 //
 // # Liveness
 //

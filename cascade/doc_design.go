@@ -6,9 +6,14 @@
 // the same handshake. QUIC stays as the anchor of identity and keys. Direct media has no congestion window, so each
 // link has a rate controller.
 //
-// The writer's call numbers, protects and seals a packet, and the goroutine that reads the socket writes to the sinks.
-// All links of a node therefore wait for the slowest sink, so sinks only queue. A read is at most 16 runs of 64 KB,
-// about a millisecond (meridian_meshnet_direct_read_seconds).
+// The writer's call numbers, protects and seals a packet, and the goroutine that reads it writes to the sinks. A node has
+// one such reader for each processor, and each peer has one of them. All links of a reader wait for the slowest sink, so
+// sinks only queue. A read is at most 16 runs of 64 KB, about a millisecond (meridian_meshnet_direct_read_seconds).
+//
+// More lanes would not spread the traffic of two nodes: a link has one sequence of numbers for losses, parity and rate,
+// and readers that overtake each other would look like a path that loses packets. So one goroutine decrypts a link's
+// packets and puts them in order, which costs the same for each packet. What grows with the audience is the way to the
+// sinks, with the sealing for further nodes. A busy link spreads that over all processors, flow by flow.
 //
 // A batch leaves with the last packet of a frame or with a packet of audio. The rest, and everything on a link with
 // more than 1750 frames and audio packets a second, leaves up to a millisecond later. System calls are raw and never
@@ -140,6 +145,7 @@
 //     A delay of others' that stays flat to 3 ms for half a second is taken for a longer path.
 //   - A second path for audio that is just within its 80 ms, or has become longer since, leaves gaps of a little more than 60 ms.
 //   - A fifth of what is missing is so in the first second, before a path's loss is known.
+//   - One processor at a time decrypts the packets of a link, and one at a time seals them.
 //   - FuzzReceive lets no time pass between packets.
 //   - A paced packet costs many times one that follows another, by waking up and cold caches. Fewer datagrams, of equal sizes,
 //     would help; so would sockets that Go's poller does not know (udpbatch.NewQuiet), and packet numbers of 16 bits.

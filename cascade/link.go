@@ -103,6 +103,7 @@ func newLink(p *peer, control net.Conn, session uint64, opener bool) *link {
 		pulled:      flowid.Pool{Limit: c.cfg.MaxFlows},
 	}
 	l.tx.Flusher = c.flusher
+	l.rx.AfterWrites = func() { c.flusher.Relay(c.now()) }
 	if known := p.path.Load(); known != nil {
 		l.tx.ExpectLoss(*known)
 	}

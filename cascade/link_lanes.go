@@ -114,10 +114,13 @@ func (l *link) serveLoops(ln *sender.Lane) {
 func (l *link) serveDirect(ln *sender.Lane) {
 	before := ln.Direct.Handle(meshnet.Handler{
 		Each: func(b []byte, at time.Time) { l.receiveDatagram(ln, b, l.c.at(at)) },
-		End:  func() { l.c.flusher.Relay(l.c.now()) },
+		End:  func() { l.rx.EndOfRead(time.Duration(ln.Heard.Load()), l.c.now()) },
 	})
 	for _, b := range before {
 		l.receiveDatagram(ln, b, l.c.now())
+	}
+	if len(before) > 0 {
+		l.rx.EndOfRead(l.c.now(), l.c.now())
 	}
 	for !ln.Broken.Load() {
 		select {

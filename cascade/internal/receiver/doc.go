@@ -10,8 +10,9 @@
 //
 // # Goroutines
 //
-// The package starts none. A link calls Receiver.Run, which delivers the packets of lanes with QUIC datagrams and those
-// that were held. Packets of direct lanes are delivered on the goroutine that reads them.
+// A link calls Receiver.Run, which delivers the packets of lanes with QUIC datagrams and those that were held. Packets
+// of direct lanes are delivered on the goroutine that reads them. While that takes much of a processor, one writer for
+// each processor writes them to their flows (writers.go). Writers end when the load falls, or with Receiver.Close.
 //
 // # Units and limits
 //

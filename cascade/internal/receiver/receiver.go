@@ -37,12 +37,17 @@ type Receiver struct {
 	refusedFrames atomic.Int64  // frames refused because of their cost, since the ticker read it
 	holdChanged   chan struct{} // capacity 1: wakes the receive loop because a held packet is due earlier
 
+	// AfterWrites, if not nil, is called after each batch of packets from direct lanes was written to its streams, by the
+	// goroutine that wrote it. It is set before the first packet.
+	AfterWrites func()
+
 	// deliverMu is held while packets are handled and written to sinks, so that each stream has one writer. mu is taken
 	// inside it. Only goroutines that bring packets wait for it, and sinks never block.
 	deliverMu   sync.Mutex
 	reorder     reorder       // guarded by deliverMu
 	orders      []flowOrder   // by flow ID; guarded by deliverMu
 	nextRelease time.Duration // guarded by deliverMu; when the receive loop releases held packets, or never
+	writers     writers       // guarded by deliverMu
 	closed      bool          // guarded by deliverMu
 
 	mu       sync.Mutex
@@ -72,6 +77,19 @@ func (r *Receiver) LockDelivery() { r.deliverMu.Lock() }
 
 // UnlockDelivery undoes LockDelivery.
 func (r *Receiver) UnlockDelivery() { r.deliverMu.Unlock() }
+
+// EndOfRead is called after the last datagram of a read from a direct lane. began is when the read returned.
+func (r *Receiver) EndOfRead(began, now time.Duration) {
+	r.deliverMu.Lock()
+	r.writers.wake()
+	if !r.closed {
+		r.writers.follow(now-began, now, r.AfterWrites)
+	}
+	r.deliverMu.Unlock()
+	if r.AfterWrites != nil {
+		r.AfterWrites()
+	}
+}
 
 // Take parses a media, fragment or parity frame. It delivers the frame, or queues it if the lane is not direct. For a
 // direct lane the caller has called LockDelivery. Several lanes may call it at once.
@@ -145,6 +163,7 @@ func (r *Receiver) DeliverQueued() {
 	for in, ok := r.next(); ok; in, ok = r.next() {
 		r.deliverMu.Lock()
 		r.deliver(&in)
+		r.writers.wake()
 		r.deliverMu.Unlock()
 	}
 }
@@ -157,6 +176,7 @@ func (r *Receiver) ReleaseDue(clock func() time.Duration) time.Duration {
 	if len(r.reorder.held) == 0 {
 		return never
 	}
+	defer r.writers.wake()
 	now := clock()
 	if r.nextRelease = r.release(now); r.nextRelease == never {
 		return never
@@ -336,10 +356,10 @@ func (r *Receiver) release(now time.Duration) (due time.Duration) {
 
 // writeToStream writes a whole packet to its stream and releases it.
 func (r *Receiver) writeToStream(p *heldPacket) {
-	defer p.Packet.Release()
 	stream := p.flow.Stream(p.Header.Encoding)
 	if r.Flow(p.Header.Flow) != p.flow || stream == nil { // the flow ended while the packet was held
 		r.stats.Drop(stats.DropUnknownFlow)
+		p.Packet.Release()
 		return
 	}
 	order := r.order(p)
@@ -352,7 +372,7 @@ func (r *Receiver) writeToStream(p *heldPacket) {
 	pkt.Spatial, pkt.Temporal, pkt.AudioLevel = p.Header.Spatial, p.Header.Temporal, p.Header.AudioLevel
 	pkt.Withheld, pkt.Quiet, pkt.Past = p.Header.Withheld, p.Header.Quiet, p.Header.Past
 	r.stats.In.Count(p.flow.IsAudio(), len(pkt.Raw()))
-	p.flow.Write(stream, pkt, lossy, time.Duration(r.repairTime.Load()))
+	r.writers.write(p.Header.Flow, write{p.flow, stream, pkt, lossy, time.Duration(r.repairTime.Load())})
 }
 
 // lossy reports whether the link lost a packet between two others. If not, a gap between them existed before this link.
@@ -462,6 +482,7 @@ func (r *Receiver) Close() {
 	r.deliverMu.Lock()
 	r.closed = true
 	r.reorder.clear()
+	r.writers.stop()
 	r.deliverMu.Unlock()
 	for {
 		in, ok := r.queue.Pop()

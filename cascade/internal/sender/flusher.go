@@ -2,7 +2,6 @@ package sender
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -11,19 +10,17 @@ const never = time.Duration(1<<63 - 1)
 
 // Flusher flushes the packets that all links of a node have gathered on direct lanes. Usually a goroutine that writes
 // or reads packets anyway does this for all links: waking another goroutine costs as much processor time as ten
-// packets. The flusher's own timer is for the last packets before a pause. It is put off while packets follow.
+// packets. The flusher's own timer is for the last packets before a pause. It is put off while packets follow. The flusher has
+// no lock, because the packets of all links pass it.
 //
 //	packets      p  p p   p  p   p p    p            p
 //	             └──GatherTime──▶│└─────────────▶
 //	flushed by                   p      …        timer (MaxGatherTime)
 type Flusher struct {
-	dueAt   atomic.Int64 // a time.Duration: when the next round is due, or never
-	relayed atomic.Bool  // some packets came from another node, which has gathered them already
-	timer   *time.Timer  // run waits for it
-
-	mu      sync.Mutex
-	waiting []*Sender // guarded by mu; senders with gathered packets
-	free    []*Sender // guarded by mu; the previous waiting, to be used again
+	dueAt   atomic.Int64           // a time.Duration: when the next round is due, or never
+	relayed atomic.Bool            // some packets came from another node, which has gathered them already
+	timer   *time.Timer            // run waits for it
+	waiting atomic.Pointer[Sender] // senders with gathered packets, linked by Sender.nextWaiting, the latest first
 }
 
 // NewFlusher returns the flusher of a node.
@@ -36,9 +33,12 @@ func NewFlusher() *Flusher {
 
 // add adds s to the next round. Each sender calls it once per round.
 func (f *Flusher) add(s *Sender, now time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.waiting = append(f.waiting, s); len(f.waiting) == 1 {
+	var before *Sender
+	for added := false; !added; added = f.waiting.CompareAndSwap(before, s) {
+		before = f.waiting.Load()
+		s.nextWaiting = before
+	}
+	if before == nil {
 		f.dueAt.Store(int64(now + GatherTime))
 		f.timer.Reset(MaxGatherTime)
 	}
@@ -49,22 +49,14 @@ func (f *Flusher) due(now time.Duration) bool { return int64(now) >= f.dueAt.Loa
 
 // round flushes all waiting senders. Any goroutine may call it at any time.
 func (f *Flusher) round() {
-	f.mu.Lock()
-	now := f.waiting
-	f.waiting, f.free = f.free[:0], nil
-	f.dueAt.Store(int64(never))
+	f.dueAt.Store(int64(never)) // before the list is taken: a sender that is added afterwards sets the time again
 	f.relayed.Store(false)
-	f.mu.Unlock()
-	if len(now) == 0 {
-		return
+	for s := f.waiting.Swap(nil); s != nil; {
+		next := s.nextWaiting
+		s.nextWaiting = nil
+		s.Flush() // from here on s may be added again
+		s = next
 	}
-	for i, s := range now {
-		s.Flush()
-		now[i] = nil
-	}
-	f.mu.Lock()
-	f.free = now
-	f.mu.Unlock()
 }
 
 // Relay runs after a batch of datagrams was read. Packets that go on to other nodes have been gathered once and need

@@ -36,6 +36,7 @@ type Sender struct {
 	queueDelay             prometheus.Observer
 	Kick                   chan struct{} // capacity 1: wakes the ticker because something is due earlier
 	Flusher                *Flusher      // nil in tests that flush themselves
+	nextWaiting            *Sender       // owned by the Flusher while gathering.awaited is set
 
 	mu    sync.Mutex
 	sched scheduler
@@ -97,7 +98,7 @@ func (s *Sender) Write(f *Flow, p *rtpstream.Packet, now time.Duration) {
 		return
 	}
 	s.wakeIfDue(now)
-	if f.Relayed.Load() && s.Flusher != nil {
+	if f.Relayed.Load() && s.Flusher != nil && !s.Flusher.relayed.Load() {
 		s.Flusher.relayed.Store(true)
 	}
 	s.unlockAndSend(now, f.Audio || p.Marker)
