@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/node/media/loss"
@@ -40,6 +41,8 @@ type worker struct {
 	flushNow     chan struct{} // capacity 1: stop collecting packets and send
 	memberAdded  chan struct{} // capacity 1: a member or uplink was added
 	audioMissing chan struct{} // capacity 1: urgent is not empty
+
+	anyReady atomic.Bool // ready is not empty; changed under mu, and read without it by every reader
 
 	mu      sync.Mutex
 	ready   []*Downlink // guarded by mu; must be served
@@ -150,6 +153,9 @@ func (w *worker) schedule(g *Downlink) {
 	w.mu.Lock()
 	first := len(w.ready) == 0
 	w.ready = append(w.ready, g)
+	if first {
+		w.anyReady.Store(true)
+	}
 	w.mu.Unlock()
 	if first {
 		signal(w.wakeUp)
@@ -167,11 +173,7 @@ func (w *worker) flushIfReady() {
 }
 
 // hasReady reports whether clients must be served.
-func (w *worker) hasReady() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.ready) > 0
-}
+func (w *worker) hasReady() bool { return w.anyReady.Load() }
 
 // signal sends to a channel of capacity 1 without blocking.
 func signal(c chan<- struct{}) {
@@ -294,6 +296,7 @@ func (w *worker) round(now time.Duration, list []*Downlink, buf *scratch) []*Dow
 	w.noteRunning(now)
 	w.mu.Lock()
 	list, w.ready = w.ready, list[:0]
+	w.anyReady.Store(false)
 	w.mu.Unlock()
 	for i := -roundAhead; i < 0; i++ {
 		prefetchRound(list, i)

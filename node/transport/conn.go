@@ -86,11 +86,12 @@ func (c *Conn) ReleasePaths() {
 	c.keptPaths = nil
 	c.mu.Unlock()
 	for _, p := range kept {
-		p.socket.routes.Lock()
-		if p.socket.byClient[p.addressPair] == (route{to: c}) {
-			delete(p.socket.byClient, p.addressPair)
-		}
-		p.socket.routes.Unlock()
+		p.socket.byClient.update(p.addressPair, func(r route) route {
+			if r == (route{to: c}) {
+				return route{}
+			}
+			return r
+		})
 	}
 }
 

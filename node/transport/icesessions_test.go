@@ -62,6 +62,6 @@ func TestOfferedAddressesHavePathsOfTheirOwn(t *testing.T) {
 		require.NoError(t, c.Close())
 	}
 	to.ReleasePaths()
-	require.Empty(t, socket.byClient)
+	require.Zero(t, socket.byClient.len())
 	require.Empty(t, x.byName)
 }

@@ -22,12 +22,10 @@ func workingSetKey(packet []byte) uint32 {
 // waits for memory a few times, not each run.
 func (s *Socket) workingSets(runs []udpbatch.Run) (sets [udpbatch.ReadRuns]prefetch.List) {
 	var conns [udpbatch.ReadRuns]*Conn
-	s.routes.RLock()
 	for i := range runs {
-		conns[i] = s.byClient[addressPair{runs[i].At, runs[i].From}].to
+		conns[i] = s.byClient.get(addressPair{runs[i].At, runs[i].From}).to
 		prefetch.Of(conns[i]).Fetch()
 	}
-	s.routes.RUnlock()
 	for _, c := range conns[:len(runs)] {
 		if c != nil {
 			c.WorkingSets.Fetch()

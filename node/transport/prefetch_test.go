@@ -13,7 +13,7 @@ import (
 func TestWorkingSetsOfABatch(t *testing.T) {
 	s, c := newTestSocket(t), NewConn(noMedia{}, nil)
 	client, stranger := netip.MustParseAddrPort("127.0.0.1:9"), netip.MustParseAddrPort("127.0.0.1:10")
-	s.byClient[addressPair{client: client}] = route{to: c}
+	s.byClient.set(addressPair{client: client}, route{to: c})
 	media, reports := prefetch.List{prefetch.Of(s)}, prefetch.List{prefetch.Of(c)}
 	c.WorkingSets.Set(5, media)
 	c.WorkingSets.Set(ReportsKey, reports)

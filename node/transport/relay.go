@@ -45,15 +45,22 @@ type relay struct {
 	sockets *Sockets
 	socket  *Socket
 
-	mu     sync.RWMutex
-	byPort map[uint16]*RelayedConn // guarded by mu
-	next   uint16                  // guarded by mu; where to look for a free port
+	byPort table[relayPort, *RelayedConn] // changed under mu
+
+	mu    sync.Mutex
+	count int    // guarded by mu; connections in byPort
+	next  uint16 // guarded by mu; where to look for a free port
 }
 
+// relayPort is the port that stands for a relayed client.
+type relayPort uint16
+
+func (p relayPort) hash() uint16 { return uint16(p) }
+
 func newRelay(s *Sockets) *relay {
-	r := &relay{sockets: s, byPort: map[uint16]*RelayedConn{}}
+	r := &relay{sockets: s}
 	r.socket = &Socket{
-		relay: r, sessions: s.sessions, held: map[addressPair]heldPath{}, byClient: map[addressPair]route{}, noSegmentation: func() {},
+		relay: r, sessions: s.sessions, held: map[addressPair]heldPath{}, noSegmentation: func() {},
 	}
 	return r
 }
@@ -64,9 +71,7 @@ func isRelayed(a netip.Addr) bool { return a == relayed4 || a == relayed6 }
 // write passes messages to the relayed clients. It never blocks.
 func (r *relay) write(ms []udpbatch.Message) (sent int) {
 	for _, m := range ms {
-		r.mu.RLock()
-		c := r.byPort[m.To.Port()]
-		r.mu.RUnlock()
+		c := r.byPort.get(relayPort(m.To.Port()))
 		run := udpbatch.Run{Data: m.Data, Segment: m.Segment}
 		if m.Segment == 0 {
 			run.Segment = len(m.Data)
@@ -104,10 +109,10 @@ func (s *Sockets) Relay(ipv6 bool) (*RelayedConn, error) {
 	r := s.relay
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.byPort) >= maxRelayed {
+	if r.count >= maxRelayed {
 		return nil, ErrTooManyRelayed
 	}
-	for r.next++; r.next == 0 || r.byPort[r.next] != nil; r.next++ {
+	for r.next++; r.next == 0 || r.byPort.get(relayPort(r.next)) != nil; r.next++ {
 	}
 	c := &RelayedConn{
 		relay: r, addr: netip.AddrPortFrom(relayed4, r.next), queue: rtpstream.NewQueue[relayedPacket](relayedPackets), done: make(chan struct{}),
@@ -115,7 +120,8 @@ func (s *Sockets) Relay(ipv6 bool) (*RelayedConn, error) {
 	if ipv6 {
 		c.addr = netip.AddrPortFrom(relayed6, r.next)
 	}
-	r.byPort[r.next] = c
+	r.byPort.set(relayPort(r.next), c)
+	r.count++
 	return c, nil
 }
 
@@ -181,7 +187,8 @@ func (c *RelayedConn) LocalAddr() net.Addr { return net.UDPAddrFromAddrPort(c.ad
 func (c *RelayedConn) Close() error {
 	c.once.Do(func() {
 		c.relay.mu.Lock()
-		delete(c.relay.byPort, c.addr.Port())
+		c.relay.byPort.set(relayPort(c.addr.Port()), nil)
+		c.relay.count--
 		c.relay.mu.Unlock()
 		c.queue.Close()
 		close(c.done)

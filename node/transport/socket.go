@@ -43,8 +43,7 @@ type Socket struct {
 	awaits         func(transaction [12]byte) bool // see Config.Awaits; may be nil
 	noSegmentation func()                          // called after a write through a socket without UDP GSO
 
-	routes   sync.RWMutex
-	byClient map[addressPair]route // guarded by routes
+	byClient table[addressPair, route]
 
 	mu   sync.Mutex
 	held map[addressPair]heldPath // guarded by mu
@@ -55,6 +54,8 @@ type addressPair struct {
 	local  netip.Addr // zero if the socket is bound to one address
 	client netip.AddrPort
 }
+
+func (p addressPair) hash() uint16 { return p.client.Port() + uint16(p.client.Addr().As16()[15]) }
 
 // Path is a UDP path to a client.
 type Path struct {
@@ -96,7 +97,7 @@ func newPlainSocket(c net.PacketConn) *Socket {
 }
 
 func newSocket() *Socket {
-	return &Socket{held: map[addressPair]heldPath{}, byClient: map[addressPair]route{}, noSegmentation: func() {}}
+	return &Socket{held: map[addressPair]heldPath{}, noSegmentation: func() {}}
 }
 
 func boundAddress(c net.PacketConn) netip.AddrPort {
@@ -130,9 +131,7 @@ func (s *Socket) Write(i int, ms []udpbatch.Message) (sent int, err error) {
 // receive dispatches packets of one client.
 func (s *Socket) receive(run udpbatch.Run, now time.Duration) {
 	between := addressPair{run.At, run.From}
-	s.routes.RLock()
-	r := s.byClient[between]
-	s.routes.RUnlock()
+	r := s.byClient.get(between)
 	if r.to != nil && now > 0 {
 		r.to.LastUDPAt.Store(int64(now))
 	}

@@ -45,6 +45,6 @@ func FuzzStranger(f *testing.F) {
 		require.NoError(t, username.GetFrom(&m))
 		require.Equal(t, name, strings.Split(string(username), ":")[0])
 		require.Equal(t, from, l.by.client)
-		require.NotContains(t, s.byClient, addressPair{client: from}, "only who is answered becomes known")
+		require.Zero(t, s.byClient.get(addressPair{client: from}), "only who is answered becomes known")
 	})
 }

@@ -235,28 +235,26 @@ func (c *muxConn) add(p Path) {
 		c.paths = slices.Delete(c.paths, 0, 1)
 	}
 	c.paths = append(c.paths, p)
-	s := p.socket
-	s.routes.Lock()
-	defer s.routes.Unlock()
-	// Two offered addresses may lead to the same local one, whose packets remain with the session's first connection.
-	if had := s.byClient[p.addressPair].conn; had == nil || had.name != c.name {
-		s.byClient[p.addressPair] = route{c, c.to}
-	}
+	p.socket.byClient.update(p.addressPair, func(had route) route {
+		// Two offered addresses may lead to the same local one, whose packets remain with the session's first connection.
+		if had.conn != nil && had.conn.name == c.name {
+			return had
+		}
+		return route{c, c.to}
+	})
 }
 
 // drop removes a path. With keep, media from there is still received. The caller holds mu.
 func (c *muxConn) drop(p Path, keep bool) {
-	s := p.socket
-	s.routes.Lock()
-	defer s.routes.Unlock()
-	if s.byClient[p.addressPair].conn != c {
-		return
-	}
-	if keep && c.to.keepPath(p) {
-		s.byClient[p.addressPair] = route{to: c.to}
-	} else {
-		delete(s.byClient, p.addressPair)
-	}
+	p.socket.byClient.update(p.addressPair, func(had route) route {
+		switch {
+		case had.conn != c:
+			return had
+		case keep && c.to.keepPath(p):
+			return route{to: c.to}
+		}
+		return route{}
+	})
 }
 
 // Close implements net.PacketConn. Media is still received on the connection's paths until the Conn closes, as ICE
