@@ -50,7 +50,8 @@
 //   - Simulcast without announced sizes waits until each encoding has had a keyframe, so that they can be ranked (ranking.go): half a
 //     second if some do not begin, and at most three seconds or 2048 packets.
 //   - A client that sends no feedback for three seconds is assumed to never send any.
-//   - Packets are collected before they are read and written, for one to two milliseconds each (package transport, worker.go).
+//   - Packets of clients gather before they are read, and those of other nodes before they are written: for up to 2 ms on an idle
+//     node, and up to 5 ms on a busy one (package gather).
 //
 // # References
 //

@@ -2,9 +2,11 @@
 //
 // # Packets gather
 //
-// Waking up costs more than forwarding. Readers let packets gather for 1.5 to 2 ms, workers begin rounds 1.5 ms apart; that
-// is most of the median delay. Five milliseconds would save a fifth of the processor time in small rooms and with microphones,
-// none with one camera, and add 1.3 ms to the median, which misses the 2.5 ms a busy node keeps. All runs of packets are read
+// Waking up costs more than forwarding. On an idle node, readers let packets gather for 1.5 to 2 ms and workers begin rounds
+// 1.5 ms apart; that is most of the median delay. A busy node adds up to 3 ms to both (package gather). That saves a fifth of the
+// processor time in small rooms and with microphones, little with one camera, and adds 1.3 ms to the median. Packets of other nodes
+// are read at once and gather at the workers, because a link takes a packet that waits for a sign of a queue on its path.
+// All runs of packets are read
 // before a reader rests, else packets are lost. Clients' packets come to sockets that Go's poller does not know, because the
 // poller wakes a thread for each packet.
 //

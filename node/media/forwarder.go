@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/meridian-sfu/meridian/internal/gather"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
@@ -37,7 +39,10 @@ func NewForwarder(cfg Config, reg prometheus.Registerer) *Forwarder {
 	for i := range runtime.GOMAXPROCS(0) {
 		f.workers = append(f.workers, newWorker(f, i))
 	}
-	f.flusher = transport.Flusher{Now: f.Now, HasReady: f.hasReady, Flush: f.flushWorkers}
+	f.flusher = transport.Flusher{Now: f.Now, HasReady: f.hasReady, Flush: f.flushWorkers, Window: gather.NewWindow(len(f.workers))}
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "meridian_sfm_gather_window_seconds", Help: "Longest time for which packets gather before they are forwarded: 2 ms on an idle node, up to 5 ms on a busy one.",
+	}, func() float64 { return (gather.Shortest + f.flusher.Window.Extra(f.Now())).Seconds() })
 	return f
 }
 

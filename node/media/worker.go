@@ -14,7 +14,8 @@ import (
 // How long a worker collects packets from other nodes before it sends them. Those from clients were collected before
 // they were read (package transport). The packets of a video frame arrive in a burst and go to many clients, so one batch
 // saves system calls. After an idle period the wait is short. It is longer while packets keep arriving, and none if the
-// previous round took that long already (doc_design.go, "Packets gather").
+// previous round took that long already (doc_design.go, "Packets gather"). These are the times of an idle node. A busy
+// one adds the same to each of them (package gather).
 const (
 	gatherIdle  = 500 * time.Microsecond
 	gatherBusy  = time.Millisecond
@@ -234,18 +235,26 @@ func (w *worker) run(ctx context.Context) {
 		}
 		if wait := w.gatherTime(began, ended); wait > 0 {
 			gather.Reset(wait)
-			select {
-			case <-ctx.Done():
-				return
-			case <-gather.C:
-			case <-w.flushNow:
+			for waiting := true; waiting; {
+				select {
+				case <-ctx.Done():
+					return
+				case <-w.audioMissing: // a request for lost audio has no time to wait for the window
+					uplinks, _ = w.sendFeedback(uplinks, true, buf)
+				case <-gather.C:
+					waiting = false
+				case <-w.flushNow:
+					waiting = false
+				}
 			}
 		}
 		began = w.forwarder.Now()
 		list = w.round(began, list, buf)
 		ended = w.forwarder.Now()
-		if ended-lookedAt >= controlInterval-checkEarly {
-			check(controlInterval + checkLate)
+		window := w.forwarder.flusher.Window
+		window.Worked(began, ended)
+		if extra := window.Extra(ended); ended-lookedAt >= controlInterval-checkEarly-extra/2 {
+			check(controlInterval + checkLate + extra)
 		}
 	}
 }
@@ -258,10 +267,12 @@ func (w *worker) gatherTime(began, ended time.Duration) time.Duration {
 		return 0
 	default:
 	}
+	now := w.forwarder.Now()
+	extra := w.forwarder.flusher.Window.Extra(now)
 	if w.forwarder.flusher.Gathering.Load() > 0 { // the reader will call flush
-		return transport.MaxGather
+		return transport.MaxGather + extra
 	}
-	return gatherFor(w.forwarder.Now(), began, ended)
+	return gatherFor(now, began, ended) + extra
 }
 
 // gatherFor returns how long to collect packets after the first one, given the start and end of the previous round.

@@ -5,10 +5,13 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/gather"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/media/layers"
@@ -186,4 +189,38 @@ func TestClientsLeaveWhileWorkersServe(t *testing.T) {
 	}
 	require.Zero(t, valueOf(t, s.metrics.drops[dropRepeated]))
 	require.NotZero(t, valueOf(t, s.metrics.nacksAnswered))
+}
+
+// Packets of other nodes wait for the same window as those of clients, which follows the load and is a metric.
+func TestWorkerGathersLongerUnderLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reg := prometheus.NewRegistry()
+		f := NewForwarder(Config{}, reg)
+		window := func() time.Duration {
+			families, err := reg.Gather()
+			require.NoError(t, err)
+			for _, m := range families {
+				if m.GetName() == "meridian_sfm_gather_window_seconds" {
+					return time.Duration(m.GetMetric()[0].GetGauge().GetValue() * float64(time.Second)).Round(time.Microsecond)
+				}
+			}
+			return 0
+		}
+		wait := func() time.Duration { return f.workers[0].gatherTime(0, 0) }
+		time.Sleep(time.Second)
+		require.Equal(t, gather.Shortest, window())
+		require.Equal(t, gatherIdle, wait())
+		for range 500 {
+			began := f.Now()
+			time.Sleep(10 * time.Millisecond)
+			for range f.workers {
+				f.Flusher().Window.Worked(began, f.Now())
+			}
+		}
+		require.Equal(t, gather.Longest, window())
+		require.Equal(t, gatherIdle+gather.Longest-gather.Shortest, wait())
+		time.Sleep(2 * time.Second)
+		require.Equal(t, gather.Shortest, window())
+		require.Equal(t, gatherIdle, wait())
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/gather"
 	"github.com/meridian-sfu/meridian/internal/udpbatch"
 )
 
@@ -13,11 +14,12 @@ import (
 const readRetryDelay = 10 * time.Millisecond
 
 // Packets collect in a socket for a while and are then read in one batch. Reading each packet as it arrives would keep
-// a processor busy with wake-ups (doc_design.go, "Packets gather").
+// a processor busy with wake-ups (node/media/doc_design.go, "Packets gather"). These are the times of an idle node. A
+// busy one adds the same to each of them (Flusher.Window).
 const (
 	minGather       = time.Millisecond        // while the processors are busy
 	pollGather      = 1500 * time.Microsecond // while the socket is polled
-	MaxGather       = 2 * time.Millisecond
+	MaxGather       = gather.Shortest
 	minSecondGather = 300 * time.Microsecond // a shorter second pause is skipped
 )
 
@@ -25,10 +27,14 @@ const (
 // it, as that is cheaper at high rates.
 const manyRuns = 4
 
+// roomyPackets is the number of packets that may gather in a socket because of a longer window. They take about half of the
+// buffer that Linux grants with the traditional net.core.rmem_max of 208 KiB.
+const roomyPackets = 96
+
 // reader is a goroutine that reads a share of the packets of a Socket.
 //
 // Often the packet that wakes it is a report, or audio that is not forwarded. Once a batch has packets for clients,
-// reader collects more until the first of them has waited for MaxGather, and then has the workers send them all.
+// reader collects more until the first of them has waited for the window, and then has the workers send them all.
 type reader struct {
 	packetReader
 	socket   *Socket
@@ -36,6 +42,8 @@ type reader struct {
 	pause    *udpbatch.Pause
 	stamped  bool                            // the system provides arrival times
 	lookedAt time.Duration                   // when the socket was last read
+	packets  int                             // read since the latest pause began
+	extra    time.Duration                   // what the window adds to the pauses of this round
 	runs     [udpbatch.ReadRuns]udpbatch.Run // of the latest read
 }
 
@@ -53,6 +61,7 @@ type Flusher struct {
 	Now       func() time.Duration // the clock of Packet.Arrival
 	HasReady  func() bool          // a worker has packets to send
 	Flush     func()               // makes the workers send now
+	Window    *gather.Window       // says how long packets gather, and is told how long they take to read; may be nil
 	Gathering atomic.Int32         // readers that are collecting packets after they have forwarded some; each calls flush
 }
 
@@ -64,6 +73,7 @@ func (r *reader) run() {
 	}
 	defer r.pause.Close()
 	many, late := false, false
+	var before time.Duration // when the latest pause began
 	for {
 		var err error
 		if !many {
@@ -77,6 +87,8 @@ func (r *reader) run() {
 			case many:
 				rest = pollGather
 			}
+			r.extra = extraFor(r.flusher.Window.Extra(began), rest, r.packets, began-before)
+			rest, before, r.packets = rest+r.extra, began, 0
 			r.pause.Sleep(rest)
 			late = r.flusher.Now()-began > rest+minGather/2
 			many, err = r.gather(!late)
@@ -91,6 +103,15 @@ func (r *reader) run() {
 	}
 }
 
+// extraFor returns how much of the window's extra time a pause may take, after so many packets have arrived within a time. Where
+// packets are dense, a short pause gives large batches already, and a long one would overflow the socket.
+func extraFor(extra, pause time.Duration, packets int, within time.Duration) time.Duration {
+	if packets == 0 {
+		return extra
+	}
+	return max(0, min(extra, within*roomyPackets/time.Duration(packets)-pause))
+}
+
 // gather reads all packets and has them sent. If patient, it first collects more while the first packet for a client
 // may wait. It reports whether there were many runs.
 func (r *reader) gather(patient bool) (many bool, err error) {
@@ -101,7 +122,7 @@ func (r *reader) gather(patient bool) (many bool, err error) {
 	}
 	runs, first, err := r.takeAll()
 	if patient && r.stamped && err == nil && runs < manyRuns && first > 0 {
-		if left := first + MaxGather - r.flusher.Now(); left >= minSecondGather {
+		if left := first + MaxGather + r.extra - r.flusher.Now(); left >= minSecondGather {
 			r.pause.Sleep(left)
 			var more int
 			more, _, err = r.takeAll()
@@ -114,6 +135,10 @@ func (r *reader) gather(patient bool) (many bool, err error) {
 // takeAll reads until the socket is empty, so that it does not overflow during the next pause. It returns the number of
 // runs, and the arrival time of the first one after which a worker had packets to send; 0 if none had.
 func (r *reader) takeAll() (runs int, first time.Duration, err error) {
+	if r.socket.plain == nil { // on an emulated network, Take waits for a packet
+		began := r.flusher.Now()
+		defer func() { r.flusher.Window.Worked(began, r.flusher.Now()) }()
+	}
 	for {
 		n, err := r.Take()
 		if err != nil {
@@ -137,6 +162,7 @@ func (r *reader) takeAll() (runs int, first time.Duration, err error) {
 			if !run.Came.IsZero() { // the wall clock may have been set
 				came -= min(max(wall.Sub(run.Came), 0), now-r.lookedAt)
 			}
+			r.packets += (len(run.Data) + run.Segment - 1) / run.Segment
 			r.socket.receive(run, came)
 			if first == 0 && r.flusher.HasReady() {
 				first = came

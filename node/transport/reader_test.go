@@ -119,3 +119,13 @@ func TestMediaReaderReportsArrivalTimes(t *testing.T) {
 	}
 	t.Fatal("no packet had the time of its arrival")
 }
+
+// A longer window never lets more packets gather than a small socket holds.
+func TestDensePacketsKeepPausesShort(t *testing.T) {
+	const ms = time.Millisecond
+	require.Equal(t, 3*ms, extraFor(3*ms, MaxGather, 0, 0))
+	require.Equal(t, 3*ms, extraFor(3*ms, MaxGather, 50, 5*ms))
+	require.Equal(t, 2*ms, extraFor(3*ms, MaxGather, 120, 5*ms), "96 packets in 4 ms")
+	require.Zero(t, extraFor(3*ms, MaxGather, 500, 5*ms))
+	require.Zero(t, extraFor(0, MaxGather, 1, time.Hour), "an idle node")
+}
