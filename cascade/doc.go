@@ -70,7 +70,7 @@
 // caches of their streams (internal/sender). All repair shares one budget (fec.Budget): 27 bytes for each 100 bytes
 // of media, or 1 Mbit/s if that is more and the path has room. What a second earns can be saved up, 16 to 160 kB.
 //
-// A link has Config.MaxLanes lanes, 128 at most, and Config.MaxFlows flows in each direction. A source crosses three
+// A link has Config.MaxLanes lanes, 128 at most, and Config.MaxFlows flows in each direction. A source crosses eight
 // links at most. 64 halves of oversized packets wait for the other half. An encoding of a flow has four header contexts
 // and gets at most one more per second. A flow starts with up to 128 kB of the packets since the latest keyframe. At
 // most 250 packets of a stream are withheld in a row.

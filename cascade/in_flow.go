@@ -20,7 +20,7 @@ const (
 	keyframeTries  = 5
 	retryMin       = 100 * time.Millisecond
 	retryMax       = 2 * time.Second
-	maxHops        = 3                      // maximum number of links that a source crosses
+	maxHops        = 8                      // links that a source may cross: five by package route, and more while routes change
 	switchOverlap  = 500 * time.Millisecond // how long both flows run during a switch: longer than their delays differ
 	switchPatience = 5 * time.Second        // the same while the new flow is open but silent: perhaps the source is silent
 	never          = time.Duration(1<<63 - 1)

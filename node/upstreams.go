@@ -16,7 +16,7 @@ func (n *Node) upstreamDeps() upstream.Deps {
 			members := n.gossip.Members()
 			outlier := health.Outliers(members)
 			for _, m := range members {
-				nodes = append(nodes, route.Node{ID: m.ID, Region: m.Region, Draining: m.Draining || outlier(m)})
+				nodes = append(nodes, route.Node{ID: m.ID, Region: m.Region, Draining: m.Draining || outlier(m), Flat: m.Incarnation == 0})
 			}
 			return nodes
 		},

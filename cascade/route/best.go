@@ -14,7 +14,7 @@ type Role uint8
 // Roles of a node for a source.
 const (
 	Watcher Role = iota // only for its own participants
-	Serving             // also for other nodes of its region: the node is their gateway
+	Serving             // also for other nodes of its region: the node is their gateway or parent
 	Detour              // also for nodes of other regions: the node is their detour
 )
 
@@ -25,6 +25,7 @@ type Query struct {
 	Source mesh.SourceID
 	Role   Role
 	Avoid  []mesh.NodeID // nodes that recently refused to relay the source
+	Room   []mesh.NodeID // nodes with participants in the source's room, each once; Self may be missing
 }
 
 // Kind is the kind of a next hop.
@@ -33,7 +34,7 @@ type Kind uint8
 // Kinds of next hops.
 const (
 	Direct     Kind = iota // the origin
-	ViaGateway             // the gateway of the region
+	ViaGateway             // the gateway of the region, or the node's parent in the region's tree
 	ViaDetour              // a gateway of a third region
 )
 
@@ -77,19 +78,22 @@ func (s *Snapshot) direct(q Query) NextHop {
 	return NextHop{From: q.Origin, Kind: Direct, Cost: s.cost(q.Origin, q.Self)}
 }
 
-// viaGateway returns the gateway of the node's region, if the node should pull from one.
+// viaGateway returns the node's parent or the gateway of its region, if the node should pull from one.
 func (s *Snapshot) viaGateway(q Query) (NextHop, bool) {
+	usable := func(id mesh.NodeID) bool { return !slices.Contains(q.Avoid, id) && !s.down(id, q.Self) }
+	t := s.tree(q)
+	if id, ok := t.parent(q.Self, usable); ok {
+		return NextHop{From: id, Kind: ViaGateway, Cost: s.cost(id, q.Self)}, true
+	}
 	self, here := s.byID[q.Self]
-	if !here || q.Role != Watcher || s.byID[q.Origin].Region == self.Region {
+	if !here || q.Role != Watcher && !t.mayBranch() || s.byID[q.Origin].Region == self.Region {
 		return NextHop{}, false
 	}
 	for _, r := range s.regions {
 		if r.name != self.Region {
 			continue
 		}
-		id, ok := gateway(q.Source, r.nodes, func(id mesh.NodeID) bool {
-			return !slices.Contains(q.Avoid, id) && !s.down(id, q.Self)
-		})
+		id, ok := gateway(q.Source, r.nodes, usable)
 		if ok && id != q.Self {
 			return NextHop{From: id, Kind: ViaGateway, Cost: s.cost(id, q.Self)}, true
 		}

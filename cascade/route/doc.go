@@ -11,9 +11,15 @@
 // region once, and the other nodes of its region pull it from the gateway. Detours lead over the gateways of other regions. If the source
 // has subscribers in those regions, their gateways pull it already, so a detour adds few copies.
 //
-// A path has at most one detour, and three links: origin, detour, gateway, watcher. A node that is used as a detour pulls the source
-// directly from the origin. A node that is used as a gateway never pulls it from another gateway. So if nodes disagree on the members of
-// the mesh, an additional copy is sent, but there is no loop.
+// Where a room has more than eight further nodes in a region, they form a tree below the gateway, or below the origin in its own region
+// (tree.go). Only nodes of the room are in it, so a small room in a large region has no further hop. At most eight nodes of its region pull
+// a source from one node, up to 440 nodes of a room in a region; beyond that the nodes of the second level have more children. The children
+// of a node that fails go to the others of its level until it has left the room.
+//
+// A path has at most one detour, and five links: origin, detour, gateway, two parents, watcher. A node that is used as a detour pulls the
+// source directly from the origin. A node that is used as a gateway or parent pulls it from another region, or from a node with a higher
+// weight. So if nodes disagree on the members of the mesh, an additional copy may be sent, but there is no loop. A mesh with a node that
+// knows no trees (Node.Flat) has none, and its paths have three links at most.
 //
 // # Entry points
 //
@@ -34,7 +40,8 @@
 // is no worse. HoldDown doubles with each path that recently failed while in use, up to MaxHoldDown. A path that is down is replaced at
 // once, and so is a gateway when nodes join or leave. A measurement older than MaxAge counts as unknown.
 //
-// A decision takes one hash for each node of the own region; for a gateway, one for each node of the mesh.
+// A decision takes one hash for each node of the own region; for a gateway, one for each node of the mesh. In a tree it sorts the room's
+// nodes of the region, and takes up to eight hashes for each of them, or 48 on the third level.
 //
 // TestSimulation compares the chosen paths with the best possible ones, for 30 regions of 100 nodes with links that fail
 // (go test -run TestSimulation -v ./cascade/route).

@@ -12,7 +12,8 @@ import (
 type Node struct {
 	ID       mesh.NodeID
 	Region   mesh.Region
-	Draining bool // cannot be a gateway or a detour
+	Draining bool // cannot be a gateway, a parent or a detour
+	Flat     bool // its release knows no trees, so there are none in the mesh
 }
 
 // Link describes the path from one node to another. The round trip covers both directions. Loss and jitter are for the direction from the
@@ -32,6 +33,7 @@ const MaxAge = 10 * time.Second
 type Snapshot struct {
 	byID    map[mesh.NodeID]Node
 	regions []region
+	flat    bool // a node is Flat
 	link    func(from, to mesh.NodeID) (Link, bool)
 }
 
@@ -55,7 +57,7 @@ func NewSnapshot(nodes []Node, link func(from, to mesh.NodeID) (Link, bool)) *Sn
 		if _, twice := s.byID[n.ID]; twice {
 			continue
 		}
-		s.byID[n.ID] = n
+		s.byID[n.ID], s.flat = n, s.flat || n.Flat
 		i, ok := index[n.Region]
 		if !ok {
 			i = len(s.regions)

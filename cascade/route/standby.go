@@ -22,13 +22,13 @@ func (s *Snapshot) Spare(q Query, first, current NextHop) (NextHop, bool) {
 	return s.Standby(q, first, current)
 }
 
-// Standby returns the standby for the next hop first: another gateway, the origin, or a detour over a third region. Between the origin and
-// this node, the two paths have no node and no region in common. It returns false if there is none. current is the standby in use, which is
-// kept unless another one is clearly better.
+// Standby returns the standby for the next hop first: another parent or gateway, the origin, or a detour over a third region. The standby of
+// a parent covers the failure of that node alone. Other standbys have no node and no region in common with the first path between the origin
+// and this node. It returns false if there is none. current is the standby in use, which is kept unless another one is clearly better.
 func (s *Snapshot) Standby(q Query, first, current NextHop) (NextHop, bool) {
 	self, here := s.byID[q.Self]
 	origin, there := s.byID[q.Origin]
-	if !here || !there || q.Role == Detour || self.Region == origin.Region {
+	if !here || !there || q.Role == Detour || self.Region == origin.Region && first.Kind != ViaGateway {
 		return NextHop{}, false
 	}
 	q.Avoid = append(slices.Clone(q.Avoid), first.From)

@@ -8,6 +8,7 @@
 // # Entry points
 //
 //   - Router.Watch, Unwatch: pull a source for the participants on this node.
+//   - Router.SetRoom: the nodes of a room, which form the trees of its sources.
 //   - Router.Relay: the function for cascade.Deps.Relay.
 //   - Router.Run: adapts the routes to links, members and refusals.
 //
@@ -17,7 +18,7 @@
 //
 // # Units and limits
 //
-// At most 16384 sources are pulled. A source from another region has a standby flow (cascade.RemoteSource.Standby); all of these together
+// At most 16384 sources are pulled. A source from another region or from a parent has a standby flow; all of these together
 // come from at most 16 nodes. After a node has refused a source, it gets no further request for it for 10 s. A link that is not up after 2
 // s counts as down.
 //

@@ -38,7 +38,7 @@ type Deps struct {
 	Subscribe func(f func()) (cancel func())
 }
 
-// Router pulls sources of other nodes to this one: for its own participants, and for nodes whose gateway or detour this node is. Each
+// Router pulls sources of other nodes to this one: for its own participants, and for nodes whose gateway, parent or detour this node is. Each
 // source is pulled once. After Use, its methods may be called by any goroutine.
 type Router struct {
 	deps    Deps
@@ -49,9 +49,10 @@ type Router struct {
 	wake    chan struct{}
 
 	mu        sync.Mutex
-	upstreams map[Key]*upstream   // guarded by mu
-	snapshot  *route.Snapshot     // guarded by mu; nil before the first snapshot
-	standbys  map[mesh.NodeID]int // guarded by mu; nodes with standby flows to this one, and for how many sources
+	upstreams map[Key]*upstream               // guarded by mu
+	snapshot  *route.Snapshot                 // guarded by mu; nil before the first snapshot
+	rooms     map[mesh.RoomName][]mesh.NodeID // guarded by mu; see SetRoom
+	standbys  map[mesh.NodeID]int             // guarded by mu; nodes with standby flows to this one, and for how many sources
 }
 
 // Key identifies a source of another node.
@@ -69,6 +70,7 @@ type upstream struct {
 	users     int                       // rooms on this node that need it
 	requests  map[mesh.NodeID]request   // recent requests of other nodes to pull it from this one
 	avoid     map[mesh.NodeID]time.Time // nodes from which it must not be pulled, each with the end of that time
+	room      []mesh.NodeID             // the latest nodes of its room, which are kept for the children that remain when the room closes here
 	route     route.Route
 	standby   route.NextHop // From is "" if there is none
 	duplicate bool          // the standby flow always runs
@@ -88,6 +90,7 @@ func New(deps Deps, log *slog.Logger) (*Router, error) {
 	}
 	r := &Router{
 		deps: deps, log: log, started: time.Now(), wake: make(chan struct{}, 1), upstreams: map[Key]*upstream{}, standbys: map[mesh.NodeID]int{},
+		rooms: map[mesh.RoomName][]mesh.NodeID{},
 	}
 	r.links = newLinkState(r)
 	return r, nil
@@ -95,6 +98,18 @@ func New(deps Deps, log *slog.Logger) (*Router, error) {
 
 // Use sets the cascade that carries the sources.
 func (r *Router) Use(c *cascade.Cascade) { r.cascade = c }
+
+// SetRoom says which nodes have participants in a room that is open on this node. Many of them in a region pass its sources on as a tree. The
+// router keeps nodes, and forgets the room if there are none.
+func (r *Router) SetRoom(room mesh.RoomName, nodes []mesh.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(nodes) == 0 {
+		delete(r.rooms, room)
+		return
+	}
+	r.rooms[room] = nodes
+}
 
 // Watch pulls a source for the participants of a room. Each call needs an Unwatch.
 func (r *Router) Watch(room mesh.RoomName, source mesh.Source, origin mesh.NodeID) *rtpstream.Source {
@@ -220,7 +235,10 @@ func (r *Router) updateRoute(up *upstream, now time.Time) {
 	if status.StandbyRefusals > 0 && status.Standby != up.key.Origin {
 		up.avoid[status.Standby] = now.Add(avoidTime)
 	}
-	q := route.Query{Self: r.deps.Self, Origin: up.key.Origin, Source: up.key.Source}
+	if nodes, open := r.rooms[up.key.Room]; open {
+		up.room = nodes
+	}
+	q := route.Query{Self: r.deps.Self, Origin: up.key.Origin, Source: up.key.Source, Room: up.room}
 	for id, until := range up.avoid {
 		if now.After(until) {
 			delete(up.avoid, id)

@@ -25,6 +25,8 @@ const (
 	room mesh.RoomName = "room"
 )
 
+var microphone = mesh.Source{ID: "TR_1", Kind: mesh.Audio, MIMEType: "audio/opus", ClockRate: 48000, Encodings: make([]mesh.Encoding, 1)}
+
 // testMesh is a mesh in memory without gossip. The name of a node is its region and a digit: "eu1".
 type testMesh struct {
 	net   *testnet.Switch
@@ -132,8 +134,7 @@ func (c *counter) WritePacket(*rtpstream.Packet) { c.Add(1) }
 // watch makes a node watch the source, and returns its counter.
 func (m *testMesh) watch(id mesh.NodeID) *counter {
 	c := new(counter)
-	m.nodes[id].Watch(room, mesh.Source{ID: "TR_1", Kind: mesh.Audio, MIMEType: "audio/opus", ClockRate: 48000, Encodings: make([]mesh.Encoding, 1)}, "us1").
-		Subscribe(c).SetDemand(rtpstream.Everything(1))
+	m.nodes[id].Watch(room, microphone, "us1").Subscribe(c).SetDemand(rtpstream.Everything(1))
 	return c
 }
 

@@ -152,7 +152,9 @@ func (r *Room) updateRemote(changed []mesh.Participant) {
 // peer before gossip does.
 func (r *Room) keepLinks() {
 	want := map[mesh.NodeID]bool{}
-	for _, id := range r.state.RemoteNodes() {
+	nodes := r.state.RemoteNodes()
+	r.rooms.deps.Upstreams.SetRoom(r.name, nodes)
+	for _, id := range nodes {
 		want[id] = true
 	}
 	if owner := r.state.Meta().Owner; owner != "" && owner != r.rooms.cfg.Node {
@@ -272,6 +274,7 @@ func (r *Room) endForAll(reason int32) {
 
 // shutdown releases the room's links and media, and closes its queue. It runs in the room's goroutine after the last session ended.
 func (r *Room) shutdown() {
+	r.rooms.deps.Upstreams.SetRoom(r.name, nil)
 	for id, release := range r.links {
 		release()
 		delete(r.links, id)
