@@ -3,6 +3,7 @@ package gossip
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -146,6 +147,9 @@ func (g *Gossip) admit(info mesh.NodeInfo, t EventType) {
 	g.mu.Lock()
 	old, known := g.members[info.ID]
 	g.members[info.ID] = info
+	if at, listed := slices.BinarySearch(g.order, info.ID); !listed {
+		g.order = slices.Insert(g.order, at, info.ID)
+	}
 	delete(g.lost, info.ID)
 	delete(g.leaving, info.ID)
 	g.noteMemberLocked(info, !known)
@@ -167,6 +171,9 @@ func (g *Gossip) remove(id mesh.NodeID) {
 	said, left := g.leaving[id]
 	left = left && now.Sub(said) < noticeValid
 	delete(g.members, id)
+	if at, _ := slices.BinarySearch(g.order, id); known {
+		g.order = slices.Delete(g.order, at, at+1)
+	}
 	delete(g.leaving, id)
 	if known && !left {
 		if len(g.lost) >= maxLost {

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -45,6 +44,7 @@ type Gossip struct {
 
 	mu           sync.RWMutex
 	members      map[mesh.NodeID]mesh.NodeInfo // guarded by mu; live members except this node
+	order        []mesh.NodeID                 // guarded by mu; the IDs of members and of this node, sorted
 	lost         map[mesh.NodeID]lostMember    // guarded by mu; failed members, which may be behind a partition
 	leaving      map[mesh.NodeID]time.Time     // guarded by mu; members that announced their departure
 	peers        map[mesh.NodeID]Peer          // guarded by mu; recent members, live or not
@@ -95,6 +95,7 @@ func New(cfg Config, net *meshnet.Network, self mesh.NodeInfo, log *slog.Logger,
 		dirty: make(chan struct{}, 1), idConflicts: make(chan netip.AddrPort, 1),
 		unknownCallers: make(chan caller, 16), peersChanged: make(chan struct{}, 1),
 		members: make(map[mesh.NodeID]mesh.NodeInfo),
+		order:   []mesh.NodeID{self.ID},
 		lost:    make(map[mesh.NodeID]lostMember),
 		leaving: make(map[mesh.NodeID]time.Time),
 		peers:   make(map[mesh.NodeID]Peer), seenMembers: make(map[mesh.NodeID]bool), expectsSeed: len(cfg.Seeds) > 0,
@@ -122,14 +123,17 @@ func New(cfg Config, net *meshnet.Network, self mesh.NodeInfo, log *slog.Logger,
 
 // Members returns all live members, including this node, sorted by ID. The caller owns the slice.
 func (g *Gossip) Members() []mesh.NodeInfo {
+	self := g.self.Load()
 	g.mu.RLock()
-	all := make([]mesh.NodeInfo, 0, len(g.members)+1)
-	for _, n := range g.members {
-		all = append(all, g.claims.corrected(n))
+	defer g.mu.RUnlock()
+	all := make([]mesh.NodeInfo, len(g.order))
+	for i, id := range g.order {
+		if id == self.ID {
+			all[i] = *self
+		} else {
+			all[i] = g.claims.corrected(g.members[id])
+		}
 	}
-	g.mu.RUnlock()
-	all = append(all, *g.self.Load())
-	slices.SortFunc(all, func(a, b mesh.NodeInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
@@ -193,8 +197,7 @@ func (g *Gossip) RTT(node mesh.NodeID) (time.Duration, bool) { return g.coords.r
 // from network coordinates. It returns false if unknown.
 func (g *Gossip) Distance(a, b mesh.NodeID) (time.Duration, bool) { return g.coords.distance(a, b) }
 
-// Clocks returns by how much the clocks of live members are ahead of this node's, as far as pings can determine. Members of earlier
-// releases are missing.
+// Clocks returns by how much the clocks of live members are ahead of this node's, as far as pings can determine.
 func (g *Gossip) Clocks() map[mesh.NodeID]time.Duration { return g.coords.clocks() }
 
 // Status returns the state of gossip.

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"time"
 
@@ -26,11 +25,6 @@ func (c *Config) Admission() admission.Config {
 
 // spendToken counts one use of a join token in the ownership group, so that all nodes share the count.
 func (n *Node) spendToken(ctx context.Context, use admission.Use) error {
-	for _, voter := range n.ownership.Status().Voters {
-		if info, ok := n.gossip.Lookup(voter); ok && !info.CountsTokens {
-			return fmt.Errorf("node %s runs a release that does not support join tokens: update it first", voter)
-		}
-	}
 	err := n.ownership.Spend(ctx, ownership.TokenUse{
 		Token: use.Token.ID, Uses: use.Token.Uses, Expires: use.Token.Expires, Spender: use.Spender, Now: time.Now().Unix(),
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
@@ -27,6 +28,9 @@ func (n *Node) findWarnings(now time.Time) (list []warnings.Warning) {
 	}
 	if text := n.health.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Health, Text: "the node serves clients badly: " + text, Urgent: true})
+	}
+	if text := previous.TooOld(n.gossip.Members()); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Release, Text: text, Urgent: true})
 	}
 	if text := n.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})

@@ -80,8 +80,7 @@ func (o *Ownership) Reassign(ctx context.Context, room mesh.RoomName, epoch uint
 }
 
 // Spend records one use of a join token for the whole mesh. It returns ErrTokenSpent if the token has no uses left, ErrTableFull if
-// too many uses are recorded, otherwise errors like Claim. The caller must make sure that every voter's release supports tokens
-// (mesh.NodeInfo.CountsTokens).
+// too many uses are recorded, otherwise errors like Claim.
 func (o *Ownership) Spend(ctx context.Context, use TokenUse) error {
 	_, err := o.call(ctx, command{kind: opSpend, use: use})
 	return err

@@ -216,11 +216,5 @@ func (w *waits) note(what string, now time.Time) (log bool) {
 
 // others returns the live members except this node.
 func (o *Ownership) others() []mesh.NodeInfo {
-	var out []mesh.NodeInfo
-	for _, m := range o.deps.Members() {
-		if m.ID != o.self {
-			out = append(out, m)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(o.deps.Members()), func(m mesh.NodeInfo) bool { return m.ID == o.self })
 }

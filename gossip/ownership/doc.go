@@ -60,8 +60,8 @@
 //   - 20,000 uses of join tokens, forgotten a day after the token expired.
 //   - Requests and frames are little larger than the settings of one room. A watcher that is 1024 changes behind receives the whole
 //     table again.
-//   - A lost leader is replaced after Config.SuccessionAfter and one and a half to two round trips (succession.go). If a voter of an
-//     earlier release takes part, or a second voter has just failed, Raft's own election takes one to three seconds.
+//   - A lost leader is replaced after Config.SuccessionAfter and one and a half to two round trips (succession.go). If a second voter
+//     has just failed, Raft's own election takes one to three seconds.
 //
 // A command of a version unknown to this release changes nothing; it is counted and logged. A release that adds commands must not
 // send them before every voter supports them.

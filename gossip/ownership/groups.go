@@ -54,9 +54,7 @@ func (s standing) beats(t standing, now time.Time) bool {
 	return s.id < t.id
 }
 
-// A group's ID contains the time of its founding. IDs of earlier releases have no time, and those releases choose the smaller ID
-// between groups of equal size. Therefore the IDs of new groups sort after theirs, and the IDs of groups that replace a lost one
-// sort before them.
+// A group's ID contains the time of its founding. The stored ID of a group that an early release founded has none.
 const (
 	foundedPrefix   = "RC_zz"
 	refoundedPrefix = "RC_11"

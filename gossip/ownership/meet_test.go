@@ -340,7 +340,6 @@ func TestStandings(t *testing.T) {
 	}
 }
 
-// Earlier releases choose the smaller of two IDs if the groups have the same size.
 func TestClusterIDs(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	first, later := newClusterID(foundedPrefix, now), newClusterID(foundedPrefix, now.Add(time.Second))

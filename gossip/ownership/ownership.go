@@ -42,7 +42,6 @@ type Ownership struct {
 	news      chan struct{} // signalled when followers have not been informed of the latest commit
 	slots     chan struct{} // one per open service stream
 	begun     chan struct{} // closed when Raft runs
-	began     time.Time     // when New was called
 	beginOnce sync.Once
 
 	mu       sync.Mutex
@@ -93,7 +92,6 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*O
 		news:      make(chan struct{}, 1),
 		slots:     make(chan struct{}, maxServiceStreams),
 		begun:     make(chan struct{}),
-		began:     time.Now(),
 	}
 	if err := o.load(); err != nil {
 		return nil, err

@@ -59,8 +59,8 @@ func (o *Ownership) serve(peer mesh.NodeID, s net.Conn) {
 		return
 	}
 	o.heard(peer, req.GetClusterId())
-	if watch := req.GetWatch(); watch != nil {
-		err = o.serveWatch(ctx, r, req.GetClusterId(), watch.GetSettings(), s)
+	if req.GetWatch() != nil {
+		err = o.serveWatch(ctx, r, req.GetClusterId(), s)
 	} else {
 		err = o.writeFrame(s, o.respond(ctx, r, peer, req))
 	}
@@ -116,7 +116,7 @@ func (o *Ownership) foreign(id string) bool {
 
 // serveWatch sends the table, then its changes, and a heartbeat every StatusInterval, as long as this node's table is kept up to
 // date by Raft.
-func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string, settings bool, s net.Conn) error {
+func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string, s net.Conn) error {
 	refuse := func(code ownershippb.Code) error {
 		return o.writeFrame(s, &ownershippb.WatchFrame{
 			Version: wireVersion,
@@ -135,7 +135,7 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 	defer tick.Stop()
 	for {
 		for b, ok := sub.take(); ok; b, ok = sub.take() {
-			if err := o.sendBatch(s, b, settings); err != nil {
+			if err := o.sendBatch(s, b); err != nil {
 				return err
 			}
 		}
@@ -155,21 +155,14 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 	}
 }
 
-// sendBatch sends b; a whole table takes several frames. Watchers of older releases get no settings, because they could not read
-// such frames.
-func (o *Ownership) sendBatch(s net.Conn, b batch, settings bool) error {
-	shown := func(e Entry) *ownershippb.Entry {
-		if !settings {
-			e.Settings = ""
-		}
-		return entryToProto(e)
-	}
+// sendBatch sends b; a whole table takes several frames.
+func (o *Ownership) sendBatch(s net.Conn, b batch) error {
 	for _, c := range b.changes {
 		f := &ownershippb.WatchFrame{Version: wireVersion, Index: c.index}
 		if c.removed {
 			f.Removed = []string{string(c.room)}
 		} else {
-			f.Set = []*ownershippb.Entry{shown(c.entry)}
+			f.Set = []*ownershippb.Entry{entryToProto(c.entry)}
 		}
 		if err := o.writeFrame(s, f); err != nil {
 			return err
@@ -183,7 +176,7 @@ func (o *Ownership) sendBatch(s net.Conn, b batch, settings bool) error {
 		}
 		f := &ownershippb.WatchFrame{Version: wireVersion, Reset_: true, Index: b.index, More: n < len(rest)}
 		for _, e := range rest[:n] {
-			f.Set = append(f.Set, shown(e))
+			f.Set = append(f.Set, entryToProto(e))
 		}
 		if err := o.writeFrame(s, f); err != nil {
 			return err

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
@@ -19,53 +17,26 @@ const MaxSettingsBytes = 516 << 10
 
 const (
 	maxAllSettings = 256 << 20 // bytes of all rooms' settings; beyond that, rooms are opened without
-	// Older releases read claims of at most 8 KiB, and snapshot entries of at most 4 KiB.
-	shortSettings = 2 << 10
-
-	gossipSettles = 10 * time.Second // maximum time gossip needs after a start to report all nodes
+	shortSettings  = 2 << 10   // A snapshot stores longer settings outside of its entries.
 )
 
-// ErrNotKept is returned by Describe while a voter's release does not support settings.
+// ErrNotKept is never returned.
+//
+// Deprecated: All releases that work in one mesh with this one keep settings.
 var ErrNotKept = errors.New("ownership: a voter's release does not support settings")
 
 // ClaimFor is like Claim, with all fields of a new entry. e.Owner is the candidate; e.Epoch is ignored.
 func (o *Ownership) ClaimFor(ctx context.Context, e Entry) (Entry, bool, error) {
-	if len(e.Settings) > shortSettings && !o.votersKeepSettings() {
-		e.Settings = "" // a leader of an older release would reject the claim
-	}
 	return o.claim(ctx, command{
 		kind: opClaim, room: e.Room, id: e.ID, node: e.Owner, created: e.Created, digest: e.ConfigDigest, settings: e.Settings,
 	})
 }
 
 // Describe replaces the settings of the room with the given epoch. It returns a *StaleEpochError (ErrStaleEpoch) if the room has
-// another epoch or is not open, ErrNotKept, otherwise errors like Claim.
+// another epoch or is not open, otherwise errors like Claim.
 func (o *Ownership) Describe(ctx context.Context, room mesh.RoomName, epoch uint64, settings string) error {
-	if !o.votersKeepSettings() {
-		return ErrNotKept
-	}
 	_, err := o.call(ctx, command{kind: opDescribe, room: room, epoch: epoch, settings: settings})
 	return err
-}
-
-// votersKeepSettings reports whether all voters support settings. Missing voters are ignored, but only once this node has had time
-// to see all live nodes.
-func (o *Ownership) votersKeepSettings() bool {
-	r, _, err := o.running()
-	if err != nil {
-		return false
-	}
-	members := o.deps.Members()
-	return !slices.ContainsFunc(o.group(r).voters, func(id mesh.NodeID) bool {
-		if id == o.self {
-			return false
-		}
-		i := slices.IndexFunc(members, func(m mesh.NodeInfo) bool { return m.ID == id })
-		if i < 0 {
-			return time.Since(o.began) < gossipSettles
-		}
-		return !members[i].KeepsSettings
-	})
 }
 
 // describe changes the settings of an open room.

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
@@ -14,12 +13,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
-
-func announceSettingsSupport(m *memMesh, ids ...mesh.NodeID) {
-	for _, id := range ids {
-		m.update(id, func(i *mesh.NodeInfo) { i.KeepsSettings = true })
-	}
-}
 
 // Every node, including watchers, knows the settings of a room, and they survive a restart of all nodes.
 func TestSettingsOutliveTheirOwner(t *testing.T) {
@@ -31,7 +24,6 @@ func TestSettingsOutliveTheirOwner(t *testing.T) {
 		for _, id := range []mesh.NodeID{"b", "c", "d", "e", "f"} {
 			nodes = append(nodes, start(t, m, id, mesh.Region(id), dir, snapshots))
 		}
-		announceSettingsSupport(m, "a", "b", "c", "d", "e", "f")
 		eventually(t, "five voters", func() bool { return len(nodes[5].Status().Voters) == 5 && nodes[5].Status().Ready })
 		for i, n := range nodes {
 			room := mesh.RoomName("room-" + n.id)
@@ -81,29 +73,7 @@ func TestSettingsOutliveTheirOwner(t *testing.T) {
 	})
 }
 
-// While a voter runs an older release, the log gets no entries that it could not read, and it gets no requests that it would
-// reject.
-func TestSettingsWithVotersOfAnOlderRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newMemMesh()
-		nodes := startThree(t, m, t.TempDir())
-		announceSettingsSupport(m, "a", "b")
-		leader, rest := leaderOf(t, nodes)
-		e, _, err := leader.ClaimFor(ctx10(t), Entry{Room: "short", Owner: "a", Settings: "three people"})
-		require.NoError(t, err)
-		require.Equal(t, "three people", e.Settings, "older releases skip the unknown field")
-		e, _, err = rest[0].ClaimFor(ctx10(t), Entry{Room: "long", Owner: "a", Settings: strings.Repeat("m", 9<<10)})
-		require.NoError(t, err)
-		require.Empty(t, e.Settings)
-		if leader.id != "c" {
-			require.ErrorIs(t, leader.Describe(ctx10(t), "short", 1, "other"), ErrNotKept)
-		}
-		time.Sleep(time.Second)
-	})
-}
-
-// An older release can read a snapshot with short settings: it skips unknown fields, and the number and size of messages are as
-// before.
+// The entries of a snapshot stay within the size that the stored format allows.
 func TestSnapshotWithShortSettingsIsCompatible(t *testing.T) {
 	tb := newTable()
 	name := mesh.RoomName(strings.Repeat("r", mesh.MaxNameLength))

@@ -16,8 +16,8 @@ import (
 // This file replaces a lost leader sooner than Raft's own election, which takes a random timeout and two round trips, and more if
 // candidates split the votes. A voter that has not heard its leader for Config.SuccessionAfter tells the other voters. When all live
 // ones have done so, each finds the same successor, and that one asks for votes at once, as after a transfer of leadership. The
-// reports take the place of the pre-vote: a leader that one voter still hears keeps its role. If a report is missing, as from a node of
-// an earlier release, Raft's own election follows. Raft alone decides who may lead.
+// reports take the place of the pre-vote: a leader that one voter still hears keeps its role. If a report is missing, Raft's own
+// election follows. Raft alone decides who may lead.
 
 const (
 	successionPoll = 20 * time.Millisecond  // while the leader is silent

@@ -24,12 +24,12 @@ type NodeInfo struct {
 
 	RaftCluster string // ID of the Raft group this node knows of; empty until it knows one
 
-	CountsTokens bool // supports counting uses of join tokens as a voter; earlier releases do not
-	Issuer       bool // signs certificates of other nodes
+	Issuer bool // signs certificates of other nodes
 
-	KeepsSettings bool // supports storing the settings of rooms as a voter; earlier releases do not
-
-	MovesParticipants bool // lets participants move to another node with their record; earlier releases do not
+	// Release d655461 uses these features only if all nodes announce them, so a node sets all three. A node without them is too old.
+	CountsTokens      bool
+	KeepsSettings     bool
+	MovesParticipants bool
 
 	Incarnation uint64 // identifies the node's process; 0 for release d655461
 }

@@ -15,8 +15,7 @@ import (
 //
 // A node keeps one record of a participant. The one with the higher version replaces that of another node, and nobody learns of a departure.
 // MoveVersions lie between two nodes' versions, so whatever A still reports is older, and refused. If A is alive, it learns of the move like
-// every other node, and ends its session (Moved). Nodes of earlier releases would show a departure: callers first check
-// mesh.NodeInfo.MovesParticipants of all nodes.
+// every other node, and ends its session (Moved).
 
 // MoveVersions is what a node adds to the version of a record that it takes over: more changes than the previous node can have made that
 // are not known yet.

@@ -19,9 +19,10 @@ const (
 	Proxy             = "proxy"
 	CallsDatabase     = "calls_database"
 	Health            = "health"
+	Release           = "release"
 )
 
-var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health}
+var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release}
 
 const (
 	interval  = 20 * time.Second
