@@ -1,6 +1,7 @@
 package meridian
 
 import (
+	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -36,19 +37,19 @@ var allowed = map[string][]string{
 	"node":                 {"node/*", "internal/participant", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "internal/cluster", "internal/previous", "internal/meshnet", "internal/testnet", "web"},
 	"node/signal":          {},
 	"node/api":             {"geo", "recording", "recording/compose", "recording/storage", "recording/timeline"},
-	"node/certificate":     {"internal/meshnet", "internal/meshpb/challengepb"},
-	"node/localroom":       {"internal/participant", "node/signal", "node/room", "node/directory", "node/sfm", "node/sfm/handover", "cascade/upstream"},
+	"node/certificate":     {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
+	"node/localroom":       {"internal/cluster", "internal/participant", "node/signal", "node/room", "node/directory", "node/sfm", "node/sfm/handover", "cascade/upstream"},
 	"node/room":            {},
 	"node/directory":       {"node/directory/*", "internal/meshnet", "internal/meshpb/directorypb"},
-	"node/reachability":    {"internal/meshnet", "internal/meshpb/knockpb"},
+	"node/reachability":    {"internal/cluster", "internal/meshnet", "internal/meshpb/knockpb"},
 	"node/knock":           {"node/reachability"},
 	"node/warnings":        {"node/api"},
-	"node/revocation":      {"internal/meshnet", "internal/meshpb/revocationpb"},
+	"node/revocation":      {"internal/cluster", "internal/meshnet", "internal/meshpb/revocationpb"},
 	"node/health":          {},
 	"node/whip":            {},
-	"node/survey":          {"internal/meshnet", "internal/meshpb/surveypb"},
+	"node/survey":          {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
 	"node/webhook":         {"internal/meshnet", "internal/meshpb/webhookpb"},
-	"node/agents":          {"internal/meshnet", "internal/meshpb/agentspb"},
+	"node/agents":          {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb"},
 	"node/sfm":             {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
 	"node/media":           {"node/media/*", "node/sfm/bwe", "node/transport"},
 	"node/media/layers":    {"node/sfm/bwe"},
@@ -62,7 +63,7 @@ var allowed = map[string][]string{
 	"cascade/upstream":     {"cascade", "cascade/route"},
 	"gossip":               {"internal/meshnet", "internal/meshpb/gossippb"},
 	"gossip/ownership":     {"internal/meshnet", "internal/meshpb/ownershippb"},
-	"admission":            {"internal/meshnet", "internal/meshpb/admissionpb"},
+	"admission":            {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
 	"geo":                  {},
 	"geo/mkdb":             {"geo"},
 	"geo/nameserver":       {"geo"},
@@ -387,6 +388,41 @@ func TestArchitectureDocument(t *testing.T) {
 	for pkg := range allowed {
 		if pkg != "" && !strings.HasPrefix(pkg, "internal/meshpb/") && !strings.Contains(string(text), "`"+pkg+"`") {
 			t.Errorf("ARCHITECTURE.md does not name package `%s`", pkg)
+		}
+	}
+}
+
+// streamUsers may open and accept streams of the mesh. Every other package reaches a node through package cluster.
+var streamUsers = []string{
+	"internal/meshnet", "internal/cluster", "internal/cluster/clustertest", "internal/previous",
+	"cascade", "gossip", "gossip/ownership", // Media, membership and Raft are below the cluster.
+
+	// These have yet to move onto the cluster.
+	"node/directory", "node/directory/peerstream", "node/webhook",
+}
+
+// Apart from streamUsers, only deprecated fronts use streams: a package that is deprecated as a whole, or a file whose name begins with "deprecated".
+func TestFeaturesReachNodesThroughTheCluster(t *testing.T) {
+	uses, deprecated := map[string][]string{}, map[string]bool{}
+	for _, f := range goFiles(t) {
+		if f.test || slices.Contains(streamUsers, f.pkg) || strings.HasPrefix(filepath.Base(f.path), "deprecated") {
+			continue
+		}
+		parsed, err := parser.ParseFile(token.NewFileSet(), f.path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		deprecated[f.pkg] = deprecated[f.pkg] || strings.Contains(parsed.Doc.Text(), "\nDeprecated: ")
+		ast.Inspect(parsed, func(n ast.Node) bool {
+			if s, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"OpenService", "HandleService", "OpenStream", "AcceptStream"}, s.Sel.Name) {
+				uses[f.pkg] = append(uses[f.pkg], f.path+" uses "+s.Sel.Name)
+			}
+			return true
+		})
+	}
+	for pkg, list := range uses {
+		if !deprecated[pkg] {
+			t.Errorf("%s: give the feature a cluster.Service instead", strings.Join(list, ", "))
 		}
 	}
 }

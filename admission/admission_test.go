@@ -19,9 +19,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
+	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
@@ -29,6 +31,9 @@ const patience = 20 * time.Second // of virtual time
 
 // testMesh is the state shared by the members of a mesh, which real nodes keep in gossip and Raft.
 type testMesh struct {
+	private  bool // The keepers get no cluster.
+	previous bool // The members take each other for nodes of the previous release.
+
 	t   testing.TB
 	ca  *meshnet.CA
 	dir string
@@ -137,7 +142,13 @@ func (m *testMesh) keeper(t testing.TB, cfg Config) *Keeper {
 		}
 		return netip.AddrPort{}, false
 	})
-	k, err := New(cfg, Deps{Net: net, Members: m.list, Spend: m.spend}, log, prometheus.NewRegistry())
+	var nodes *cluster.Cluster
+	if !m.private {
+		services := meshnet.Services{Network: net}
+		lookup := func(id mesh.NodeID) (mesh.NodeInfo, bool) { return mesh.NodeInfo{ID: id}, m.previous }
+		nodes = cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list, Previous: previous.NewBridge(services, lookup)}, log)
+	}
+	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend}, log, prometheus.NewRegistry())
 	require.NoError(t, err)
 	return k
 }
@@ -154,6 +165,9 @@ func (m *testMesh) start(cfg Config) *member {
 	n := &member{Keeper: k, net: net, err: make(chan error, 1)}
 	var running sync.WaitGroup
 	running.Go(func() { _ = net.Run(ctx) })
+	if !m.private {
+		running.Go(func() { _ = k.deps.Cluster.Run(ctx) })
+	}
 	running.Go(func() { n.err <- k.Run(ctx) })
 	m.t.Cleanup(func() { cancel(); running.Wait() })
 	return n
@@ -329,6 +343,33 @@ func TestRenewalAndRotation(t *testing.T) {
 		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
 		require.NoError(t, m.join(cfg))
 	})
+}
+
+// The next certificate has the region of the one with which the member asks.
+func TestRenewalBetweenMembers(t *testing.T) {
+	for _, way := range []string{"cluster", "private", "previous"} {
+		testbubble.Run(t, func(t *testing.T) {
+			m := newTestMesh(t)
+			m.private, m.previous = way == "private", way == "previous"
+			_, b := m.startTwo()
+			files := b.currentFiles()
+			csr, err := meshnet.NewRequest([]byte(files.key))
+			require.NoError(t, err)
+			chain, err := b.nextCertificate(t.Context(), csr)
+			require.NoError(t, err, way)
+			id, err := meshnet.NewIdentity([]byte(files.ca), chain, []byte(files.key))
+			require.NoError(t, err)
+			require.EqualValues(t, "eu-west", id.Region(), way)
+			if m.previous {
+				s, err := b.net.OpenService(t.Context(), "a", "admission")
+				require.NoError(t, err)
+				require.NoError(t, meshnet.WriteMessage(s, b.listRequest()))
+				var answer admissionpb.Answer
+				require.NoError(t, meshnet.ReadMessage(s, maxAnswerBytes, &answer))
+				require.Equal(t, admissionpb.Code_CODE_OK, answer.GetCode())
+			}
+		})
+	}
 }
 
 func TestRevocation(t *testing.T) {

@@ -11,18 +11,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
 )
 
-// serviceName is the control service between members: one Request, one Answer.
+// serviceName is the service of the cluster between members: one Request, one Answer.
 const serviceName = "admission"
 
 const (
-	memberTimeout = 15 * time.Second // less than exchangeTimeout, so that the requesting machine still gets an error
-	spendTimeout  = 8 * time.Second
-	maxNameShown  = 64 // bytes of an unauthenticated node's name that are logged
+	memberTimeout     = 15 * time.Second // less than exchangeTimeout, so that the requesting machine still gets an error
+	maxMemberRequests = 64               // of one member at a time, which may pass on the joins of many machines
+	spendTimeout      = 8 * time.Second
+	maxNameShown      = 64 // bytes of an unauthenticated node's name that are logged
 )
 
 // requester identifies the requester: a member by its certificate, or another machine by its address.
@@ -38,21 +40,37 @@ func (k *Keeper) answerJoining(ctx context.Context, from netip.AddrPort, s net.C
 }
 
 // answerMember serves a member.
-func (k *Keeper) answerMember(peer mesh.NodeID, s *meshnet.Stream) {
-	defer func() { _ = s.Close() }()
-	ctx, cancel := context.WithTimeout(context.Background(), memberTimeout) // the stream ends with the network
-	defer cancel()
-	_ = s.SetDeadline(time.Now().Add(memberTimeout))
-	k.answer(ctx, requester{member: peer, region: s.PeerRegion()}, s)
+func (k *Keeper) answerMember(ctx context.Context, peer mesh.NodeID, req *admissionpb.Request) (*admissionpb.Answer, error) {
+	w := requester{member: peer, region: cluster.PeerRegion(ctx)}
+	if k.malformed(w, req, nil) {
+		return nil, cluster.ErrInvalid
+	}
+	return k.decide(ctx, w, req), nil
 }
 
+// answer serves the one request on a stream.
 func (k *Keeper) answer(ctx context.Context, w requester, s io.ReadWriter) {
 	req := &admissionpb.Request{}
-	if err := meshnet.ReadMessage(s, maxRequestBytes, req); err != nil || req.GetVersion() == 0 {
-		k.metrics.count(kindOther, admissionpb.Code_CODE_INVALID)
-		k.log.Debug("malformed admission request", "node", w.member, "addr", w.from, "err", err)
+	if k.malformed(w, req, meshnet.ReadMessage(s, maxRequestBytes, req)) {
 		return
 	}
+	if err := meshnet.WriteMessage(s, k.decide(ctx, w, req)); err != nil {
+		k.log.Debug("admission answer not sent", "addr", w.from, "err", err)
+	}
+}
+
+// malformed reports and counts a request that could not be read, or has no version.
+func (k *Keeper) malformed(w requester, req *admissionpb.Request, err error) bool {
+	if err == nil && req.GetVersion() != 0 {
+		return false
+	}
+	k.metrics.count(kindOther, admissionpb.Code_CODE_INVALID)
+	k.log.Debug("malformed admission request", "node", w.member, "addr", w.from, "err", err)
+	return true
+}
+
+// decide returns the answer to a request, and records it.
+func (k *Keeper) decide(ctx context.Context, w requester, req *admissionpb.Request) *admissionpb.Answer {
 	kind, a := k.respond(ctx, w, req)
 	a.Version, a.NowUnix = wireVersion, time.Now().Unix()
 	k.metrics.count(kind, a.GetCode())
@@ -65,9 +83,7 @@ func (k *Keeper) answer(ctx context.Context, w requester, s io.ReadWriter) {
 		k.log.Info("certificate requested", "kind", kind, "node", about[:min(len(about), maxNameShown)], "via", w.member, "addr", w.from,
 			"result", result(a.GetCode()), "detail", a.GetDetail())
 	}
-	if err := meshnet.WriteMessage(s, a); err != nil {
-		k.log.Debug("admission answer not sent", "node", w.member, "addr", w.from, "err", err)
-	}
+	return a
 }
 
 func (k *Keeper) respond(ctx context.Context, w requester, req *admissionpb.Request) (kind string, a *admissionpb.Answer) {
@@ -213,21 +229,6 @@ func (k *Keeper) askIssuer(ctx context.Context, req *admissionpb.Request) (*admi
 
 // ask sends one request to a member.
 func (k *Keeper) ask(ctx context.Context, peer mesh.NodeID, req *admissionpb.Request) (*admissionpb.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-	defer cancel()
-	s, err := k.deps.Net.OpenService(ctx, peer, serviceName)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = s.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	req.Version = wireVersion
-	if err := meshnet.WriteMessage(s, req); err != nil {
-		return nil, fmt.Errorf("ask %s: %w", peer, err)
-	}
-	a := &admissionpb.Answer{}
-	if err := meshnet.ReadMessage(s, maxAnswerBytes, a); err != nil {
-		return nil, fmt.Errorf("answer of %s: %w", peer, err)
-	}
-	return a, nil
+	return k.member.Call(ctx, peer, req)
 }

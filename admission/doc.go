@@ -2,7 +2,7 @@
 // keeps its certificate valid, and how it is removed.
 //
 //	new node ──── token, key ────▶ any member ──▶ a member with an issuer ──▶ uses counted by Raft ──▶ certificate
-//	           meridian-join/1                "admission"
+//	           meridian-join/1                the cluster
 //	expiring certificate ── new request ─────▶ a member with an issuer ──▶ certificate; no restart
 //	'meridian ca revoke' ──▶ one node ──▶ all nodes: connections of revoked nodes end
 //
@@ -27,8 +27,8 @@
 //
 // # Goroutines
 //
-// Run uses one goroutine (files, renewal, new revocations; every Config.Interval), and one for each member the list is sent to, at
-// most 16 at once. All end with Run's context. Requests are answered in goroutines of the network.
+// Run uses one goroutine (files, renewal, new revocations; every Config.Interval), and one that sends a new list to the members.
+// All end with Run's context. Requests are answered in goroutines of the cluster, and those without a certificate in the network's.
 //
 // # Units and limits
 //

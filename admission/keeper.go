@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
@@ -33,6 +35,8 @@ type Use struct {
 type Deps struct {
 	// Net is the node's network, which does not run yet when New is called.
 	Net *meshnet.Network
+	// Cluster carries the requests between members. If it is nil, the keeper runs one of its own on Net.
+	Cluster *cluster.Cluster
 	// Members returns the live members of the mesh, including this node. It must not block.
 	Members func() []mesh.NodeInfo
 	// Spend records a use of a token for the whole mesh. It returns ErrSpent, or the reason why the use cannot be recorded now.
@@ -42,9 +46,8 @@ type Deps struct {
 }
 
 const (
-	newsEvery  = 3  // rounds of Run between requests for new revocations
-	renewEvery = 6  // rounds between attempts to renew
-	maxTelling = 16 // members informed at the same time
+	newsEvery  = 3 // rounds of Run between requests for new revocations
+	renewEvery = 6 // rounds between attempts to renew
 )
 
 // Keeper keeps a node's identity valid while the node runs, and answers nodes that request a certificate.
@@ -53,6 +56,9 @@ type Keeper struct {
 	deps    Deps
 	log     *slog.Logger
 	metrics *metrics
+
+	member     *cluster.Method[admissionpb.Request, admissionpb.Answer]
+	runCluster func(context.Context)
 
 	mu      sync.Mutex
 	using   identityFiles   // guarded by mu
@@ -92,13 +98,19 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*K
 	}
 	m.show(id)
 	deps.Net.HandleJoin(k.answerJoining)
-	deps.Net.HandleService(serviceName, k.answerMember)
+	k.deps.Cluster, k.runCluster = deps.cluster(log)
+	limits := cluster.Limits{RequestBytes: maxRequestBytes, AnswerBytes: maxAnswerBytes, Parallel: maxMemberRequests}
+	k.member = cluster.NewMethod(k.deps.Cluster.Service(serviceName, limits), "ask", memberTimeout, k.answerMember)
 	return k, nil
 }
 
 // Run keeps the identity valid until ctx ends. It returns meshnet.ErrRevoked, wrapped, if this node was removed from the mesh.
 func (k *Keeper) Run(ctx context.Context) error {
-	var telling sync.WaitGroup
+	var private, telling sync.WaitGroup
+	running, stop := context.WithCancel(ctx)
+	private.Go(func() { k.runCluster(running) })
+	defer private.Wait()
+	defer stop()
 	defer telling.Wait()
 	tick := time.NewTicker(k.cfg.Interval)
 	defer tick.Stop()
@@ -225,35 +237,38 @@ func (k *Keeper) applyRevocations(from requester, r revoked) error {
 
 // tellAll sends the list of revocations to every member.
 func (k *Keeper) tellAll(ctx context.Context) {
-	slots := make(chan struct{}, maxTelling)
-	var wg sync.WaitGroup
-	for _, m := range k.deps.Members() {
-		if m.ID == k.cfg.Node {
-			continue
+	for _, r := range k.member.CallAll(ctx, slices.Collect(maps.Keys(k.others())), k.listRequest()) {
+		if r.Err == nil {
+			r.Err = k.take(requester{member: r.Node}, r.Answer)
 		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if err := k.compare(ctx, m.ID); err != nil { // that member will ask by itself
-				k.log.Debug("could not send the list of revocations", "node", m.ID, "err", err)
-			}
-		})
+		if r.Err != nil { // That member will ask by itself.
+			k.log.Debug("could not send the list of revocations", "node", r.Node, "err", r.Err)
+		}
 	}
-	wg.Wait()
 }
 
-// askForNews compares lists with one random member. If no member lists this node any more, it asks the last one it knew, without a
+// others returns the addresses of the other members.
+func (k *Keeper) others() map[mesh.NodeID]netip.AddrPort {
+	others := map[mesh.NodeID]netip.AddrPort{}
+	for _, m := range k.deps.Members() {
+		others[m.ID] = m.MeshAddr
+	}
+	delete(others, k.cfg.Node)
+	return others
+}
+
+// askForNews compares lists with one of this node's cluster.Partners. If no member lists this node any more, it asks the last one it knew, without a
 // certificate. This is how a node learns that it was removed from the mesh.
 func (k *Keeper) askForNews(ctx context.Context) {
-	others := slices.DeleteFunc(k.deps.Members(), func(m mesh.NodeInfo) bool { return m.ID == k.cfg.Node })
-	if len(others) > 0 {
-		m := others[rand.IntN(len(others))]
-		k.lastMember = m.MeshAddr
-		err := k.compare(ctx, m.ID)
+	others := k.others()
+	if partners := cluster.Partners(slices.Sorted(maps.Keys(others)), k.cfg.Node); len(partners) > 0 {
+		id := partners[rand.IntN(len(partners))]
+		k.lastMember = others[id]
+		err := k.compare(ctx, id)
 		if err == nil {
 			return
 		}
-		k.log.Debug("could not ask for new revocations", "node", m.ID, "err", err)
+		k.log.Debug("could not ask for new revocations", "node", id, "err", err)
 	}
 	if !k.lastMember.IsValid() {
 		return
@@ -268,7 +283,7 @@ func (k *Keeper) askForNews(ctx context.Context) {
 }
 
 func (k *Keeper) listRequest() *admissionpb.Request {
-	return &admissionpb.Request{Body: &admissionpb.Request_Revocations{
+	return &admissionpb.Request{Version: wireVersion, Body: &admissionpb.Request_Revocations{
 		Revocations: &admissionpb.Revocations{Statement: k.list().text},
 	}}
 }

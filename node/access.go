@@ -28,7 +28,7 @@ func (n *Node) buildRevocation() (err error) {
 	rc := revocation.DefaultConfig()
 	rc.File = filepath.Join(n.cfg.DataDir, "revocations")
 	n.revocations, err = revocation.New(rc, revocation.Deps{
-		Net: revocation.OverMeshnet(n.mesh), Members: n.memberIDs,
+		Cluster: n.cluster,
 		Changed: func() { n.rooms.RemoveRevoked(n.tokenRevoked) }, // this node may have been away when the participant was removed
 	}, n.log)
 	return err

@@ -17,7 +17,7 @@ import (
 
 func (n *Node) buildAgents(reg prometheus.Registerer) {
 	n.agents = agents.New(agents.Deps{
-		Net: agents.OverMeshnet(n.mesh), Rooms: agentRooms{n}, Members: n.memberIDs, Alive: n.alive, Keys: n.apiKeys, Revoked: n.tokenRevoked, ClientAddr: n.clientAddr,
+		Cluster: n.cluster, Rooms: agentRooms{n}, Keys: n.apiKeys, Revoked: n.tokenRevoked, ClientAddr: n.clientAddr,
 		Accepts:  func() bool { return !n.drain.active.Load() },
 		RoomInfo: api.DescribeRoom, ParticipantInfo: api.DescribeParticipant, Server: n.signal.Info(),
 	}, n.log, reg)

@@ -22,7 +22,7 @@ func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
 		return err
 	}
 	if n.drain.active.Load() && !req.Reconnect {
-		return n.redirect(ctx, req, handoffService)
+		return n.redirect(ctx, req)
 	}
 	if err := n.passOnIfFull(ctx, req); err != nil && !req.Reconnect {
 		return err
@@ -47,7 +47,7 @@ func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session
 		}
 	}
 	if n.drain.active.Load() { // a resume too: the session may be on the node this client was forwarded to
-		return nil, n.redirect(ctx, req, handoffService)
+		return nil, n.redirect(ctx, req)
 	}
 	if err := n.passOnIfFull(ctx, req); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (n *Node) passOnIfFull(ctx context.Context, req signal.JoinRequest) error {
 		}
 	}
 	if id, ok := limits.Spread(others, rand.Float64()); ok && ctx.Value(forwardedKey{}) == nil { // #nosec G404 -- spreads load
-		return &signal.HandoffError{Handler: n.handoff.proxyTo(id, handoffService)}
+		return &signal.HandoffError{Handler: n.handoff.proxyTo(id)}
 	}
 	return n.refuseIfFull(req)
 }

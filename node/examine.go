@@ -104,6 +104,7 @@ func Examine(ctx context.Context, cfg Config) []api.Finding {
 	running, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = n.mesh.Run(running) })
+	wg.Go(func() { _ = n.cluster.Run(running) })
 	n.servers.http.Handler = n.checker // answers reachability checks only, no clients
 	wg.Go(func() { _ = n.servers.run(running) })
 	if pc, err := new(net.ListenConfig).ListenPacket(ctx, "udp", listen.String()); err == nil {

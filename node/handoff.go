@@ -14,18 +14,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// handoffService is the mesh service over which nodes forward the signalling of clients, as HTTP/1.1. The number is its version.
-const handoffService = "client-signal/1"
-
-// whipService is the same for WHIP and WHEP, which nodes of earlier releases do not have.
-const whipService = "client-whip/1"
+// handoffLimits are those of the streams on which nodes forward signalling, WHIP and WHEP as HTTP/1.1, one for each request.
+var handoffLimits = cluster.Limits{RequestBytes: cluster.ChunkBytes, AnswerBytes: cluster.ChunkBytes, Parallel: 1024, WindowBytes: 256 << 10}
 
 // clientAddrHeader is the header with the client's address.
 const clientAddrHeader = "Meridian-Client"
@@ -41,6 +38,7 @@ type handoff struct {
 	ctx    context.Context // ends when run returns
 	cancel context.CancelFunc
 
+	conns    *cluster.ConnMethod
 	incoming chan net.Conn // requests forwarded by other nodes
 	server   *http.Server
 
@@ -60,15 +58,13 @@ func newHandoff(n *Node) *handoff {
 		MaxHeaderBytes:    64 << 10,
 		ErrorLog:          slog.NewLogLogger(n.log.Handler(), slog.LevelDebug),
 	}
-	for _, service := range []string{handoffService, whipService} {
-		n.mesh.HandleService(service, func(_ mesh.NodeID, s *meshnet.Stream) {
-			select {
-			case h.incoming <- s:
-			case <-h.ctx.Done():
-				_ = s.Close()
-			}
-		})
-	}
+	h.conns = cluster.NewConnMethod(n.cluster.Service("handoff", handoffLimits), "http", func(_ mesh.NodeID, c net.Conn) {
+		select {
+		case h.incoming <- c:
+		case <-h.ctx.Done():
+			_ = c.Close()
+		}
+	})
 	return h
 }
 
@@ -114,9 +110,9 @@ func (h *handoff) serve(w http.ResponseWriter, r *http.Request) {
 	h.node.serveSignal(w, r, h.node.trace.Continue(r.Header.Get(traceHeader), "join"))
 }
 
-// redirect returns the error by which a client of this draining node is forwarded to a service of the best other node. A client that was
+// redirect returns the error by which a client of this draining node is forwarded to the best other node. A client that was
 // forwarded already is refused.
-func (n *Node) redirect(ctx context.Context, req signal.JoinRequest, service string) error {
+func (n *Node) redirect(ctx context.Context, req signal.JoinRequest) error {
 	if ctx.Value(forwardedKey{}) != nil {
 		return signal.ErrDraining
 	}
@@ -124,7 +120,7 @@ func (n *Node) redirect(ctx context.Context, req signal.JoinRequest, service str
 	if len(to) == 0 {
 		return signal.ErrDraining
 	}
-	return &signal.HandoffError{Handler: n.handoff.proxyTo(to[0].Node, service)}
+	return &signal.HandoffError{Handler: n.handoff.proxyTo(to[0].Node)}
 }
 
 // drainTargets returns the nodes that can take over a client of this one, best first.
@@ -138,8 +134,8 @@ func (n *Node) drainTargets(client netip.Addr, room mesh.RoomName) []api.RankedE
 	return out
 }
 
-// proxyTo returns a handler that forwards requests to a service of a node.
-func (h *handoff) proxyTo(id mesh.NodeID, service string) http.Handler {
+// proxyTo returns a handler that forwards requests to a node.
+func (h *handoff) proxyTo(id mesh.NodeID) http.Handler {
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", string(id)
@@ -153,7 +149,7 @@ func (h *handoff) proxyTo(id mesh.NodeID, service string) http.Handler {
 		Transport: &http.Transport{
 			DisableKeepAlives: true,
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				return h.node.mesh.OpenService(ctx, id, service)
+				return h.conns.Dial(ctx, id)
 			},
 		},
 		ModifyResponse: func(res *http.Response) error {

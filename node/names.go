@@ -20,7 +20,7 @@ import (
 // buildNames loads the certificate, and binds the ports for DNS and for plain HTTP if they are configured.
 func (n *Node) buildNames(reg prometheus.Registerer) (err error) {
 	// Every node answers the ACME challenges of the others, whether or not it uses ACME itself.
-	n.servers.challenges = certificate.NewChallenges(n.mesh, n.others, n.log)
+	n.servers.challenges = certificate.SharedChallenges(n.cluster, n.log)
 	t := &n.cfg.HTTP.TLS
 	if t.On() {
 		cc := certificate.Config{Read: t.Read}

@@ -37,7 +37,6 @@ import (
 	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/node/revocation"
 	"github.com/meridian-sfu/meridian/node/sfm"
-	"github.com/meridian-sfu/meridian/node/sfm/handover"
 	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/survey"
 	"github.com/meridian-sfu/meridian/node/turn"
@@ -219,7 +218,7 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
-		Net: n.mesh, Members: n.gossip.Members, Spend: n.spendToken, Audit: n.audit.Add,
+		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Spend: n.spendToken, Audit: n.audit.Add,
 	}, n.log, reg)
 	if err != nil {
 		return err
@@ -256,7 +255,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.buildSurvey()
-	n.checker = reachability.New(n.mesh, n.log)
+	n.checker = reachability.NewChecker(n.cluster, n.log)
 	n.checker.Dial = n.cfg.dialer()
 	sc := n.cfg.sfm()
 	sc.Awaits = n.checker.Awaits
@@ -270,12 +269,10 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.buildHealth()
-	services := meshnet.Services{Network: n.mesh}
 	n.rooms.Use(localroom.Deps{
 		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.apiKeys, ICEServers: n.iceServers, Left: n.turn.Revoke,
-		Expels: n.expels, Measured: n.rateCall, Outcome: n.health.Outcome, OpenService: services.OpenService, Steady: n.cascade.Steady,
+		Expels: n.expels, Measured: n.rateCall, Outcome: n.health.Outcome, Cluster: n.cluster, Steady: n.cascade.Steady,
 	})
-	services.HandleService(handover.Service, n.rooms.ServeHandover)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -26,8 +27,7 @@ const (
 
 func (n *Node) buildSurvey() {
 	n.survey = survey.New(survey.DefaultConfig(), survey.Deps{
-		Net:     survey.OverMeshnet(n.mesh),
-		Members: n.memberIDs,
+		Cluster: n.cluster,
 		View: func(room mesh.RoomName) []byte {
 			b, err := json.Marshal(n.view(room))
 			if err != nil { // for example NaN
@@ -53,9 +53,9 @@ func (n *Node) meshView(ctx context.Context, room mesh.RoomName) (api.Mesh, erro
 		}
 		switch {
 		case a.Err == nil:
-		case errors.Is(a.Err, meshnet.ErrUnknownService):
+		case errors.Is(a.Err, cluster.ErrUnknown):
 			out.Problem = "not supported by its release"
-		case errors.Is(a.Err, meshnet.ErrTimeout), errors.Is(a.Err, context.DeadlineExceeded):
+		case errors.Is(a.Err, meshnet.ErrTimeout), errors.Is(a.Err, cluster.ErrDown):
 			out.Problem = "no answer in time"
 		default:
 			out.Problem = a.Err.Error()

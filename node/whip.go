@@ -99,7 +99,7 @@ func (g whipGuest) Elsewhere(ctx context.Context) http.Handler {
 		return nil
 	}
 	var other *signal.HandoffError
-	if !errors.As(g.node.redirect(ctx, g.req, whipService), &other) {
+	if !errors.As(g.node.redirect(ctx, g.req), &other) {
 		return nil // no other node is left: this one serves them until it stops
 	}
 	return other.Handler
@@ -143,5 +143,5 @@ func (n *Node) forwardWHIP(ctx context.Context, id mesh.NodeID) http.Handler {
 	if _, known := n.gossip.Lookup(id); !known || id == n.cfg.ID || ctx.Value(forwardedKey{}) != nil {
 		return nil
 	}
-	return n.handoff.proxyTo(id, whipService)
+	return n.handoff.proxyTo(id)
 }

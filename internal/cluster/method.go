@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,7 +28,7 @@ type Method[Q, A any] struct {
 // The same process never gets a request twice. A node that has just restarted may get one that its former process got, too.
 func NewMethod[Q, A any](s *Service, name string, timeout time.Duration, answer func(ctx context.Context, peer mesh.NodeID, q *Q) (*A, error)) *Method[Q, A] {
 	m := &Method[Q, A]{service: s, timeout: timeout, answer: answer}
-	m.route = s.handle(name, timeout, m.serve)
+	m.route = s.handle(name, true, timeout, m.serve)
 	return m
 }
 
@@ -117,4 +118,14 @@ func (m *Method[Q, A]) answerOrEmpty(ctx context.Context, peer mesh.NodeID, q *Q
 		a = new(A)
 	}
 	return a, err
+}
+
+// MemberIDs returns the nodes that gossip lists, sorted, with this one. A request to all of them also names those that are silent.
+func (c *Cluster) MemberIDs() []mesh.NodeID {
+	ids := []mesh.NodeID{c.self}
+	for _, m := range c.Members() {
+		ids = append(ids, m.ID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }

@@ -72,7 +72,7 @@ type Route struct {
 	Service, Method string
 	Limits          Limits
 	Unary           bool          // The handler receives one message, and sends one.
-	Timeout         time.Duration // It limits a unary request from its first byte to its answer.
+	Timeout         time.Duration // It limits a request from its first byte to the end of its answer. A stream may have none.
 }
 
 // Bridge carries methods to and from the nodes of a release that has other protocols for them.
@@ -103,9 +103,8 @@ func (c *Cluster) Service(name string, limits Limits) *Service {
 // Cluster returns the cluster of the service.
 func (s *Service) Cluster() *Cluster { return s.cluster }
 
-// handle adds a method. It is unary if it has a timeout.
-func (s *Service) handle(method string, timeout time.Duration, h Handler) Route {
-	route := Route{Service: s.name, Method: method, Limits: s.limits, Unary: timeout > 0, Timeout: timeout}
+func (s *Service) handle(method string, unary bool, timeout time.Duration, h Handler) Route {
+	route := Route{Service: s.name, Method: method, Limits: s.limits, Unary: unary, Timeout: timeout}
 	guarded := func(ctx context.Context, peer mesh.NodeID, p Pipe) (err error) {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -227,7 +226,7 @@ func (s *Service) begin(ctx context.Context, info *tap.Info) (context.Context, e
 		s.in.count(ErrUnknown)
 		return ctx, toStatus(fmt.Errorf("%w: %.80q", ErrUnknown, info.FullMethodName))
 	}
-	if r.route.Unary {
+	if r.route.Timeout > 0 {
 		ctx, r.cancel = context.WithTimeout(ctx, r.route.Timeout)
 	}
 	return context.WithValue(ctx, requestKey{}, r), nil

@@ -275,6 +275,37 @@ func TestConnHasDeadlinesAndBackPressure(t *testing.T) {
 	}
 }
 
+// A handover depends on this, and the nodes may never have used its service.
+func TestFirstConnTakesOneRoundTrip(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := clustertest.New(t)
+		m.Delay(oneWay)
+		var conns *cluster.ConnMethod
+		a, b := m.Add("a"), m.Add("b")
+		for _, n := range []*clustertest.Node{b, a} {
+			s := n.Service("test", cluster.Limits{RequestBytes: cluster.ChunkBytes, AnswerBytes: cluster.ChunkBytes, Parallel: 1})
+			conns = cluster.NewConnMethod(s, "bytes", func(_ mesh.NodeID, c net.Conn) {
+				_, _ = io.CopyN(c, c, 100)
+				_ = c.Close()
+			})
+			n.Start()
+		}
+		_, err := a.Net.OpenService(t.Context(), "b", "other") // The nodes have a QUIC connection.
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+
+		began := time.Now()
+		c, err := conns.Dial(t.Context(), "b")
+		require.NoError(t, err)
+		defer c.Close()
+		_, err = c.Write(make([]byte, 100))
+		require.NoError(t, err)
+		_, err = io.ReadFull(c, make([]byte, 100))
+		require.NoError(t, err)
+		require.InDelta(t, 2*oneWay, time.Since(began), float64(oneWay/4))
+	})
+}
+
 func TestConnFailsWithItsNode(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		here, _, b := connected(t)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -15,7 +16,12 @@ type StreamMethod[Q, A any] struct {
 
 // NewStreamMethod adds a method for streams to a service. A stream ends when serve returns, and the caller receives its error, or io.EOF.
 func NewStreamMethod[Q, A any](s *Service, name string, serve func(ctx context.Context, peer mesh.NodeID, s *Stream[A, Q]) error) *StreamMethod[Q, A] {
-	route := s.handle(name, 0, func(ctx context.Context, peer mesh.NodeID, p Pipe) error {
+	return NewTimedStreamMethod(s, name, 0, serve)
+}
+
+// NewTimedStreamMethod is NewStreamMethod for streams that the serving node ends after timeout, such as a request with an answer in many parts.
+func NewTimedStreamMethod[Q, A any](s *Service, name string, timeout time.Duration, serve func(ctx context.Context, peer mesh.NodeID, s *Stream[A, Q]) error) *StreamMethod[Q, A] {
+	route := s.handle(name, false, timeout, func(ctx context.Context, peer mesh.NodeID, p Pipe) error {
 		return serve(ctx, peer, &Stream[A, Q]{p})
 	})
 	return &StreamMethod[Q, A]{s, route}

@@ -18,6 +18,7 @@ const requestTimeout = 10 * time.Second
 // protocol is how the previous release carries one method.
 type protocol struct {
 	stream string // It is the name of the stream on the network.
+	alias  string // It is a second name under which the method is served, or empty.
 	// outgoing means that another method serves the stream.
 	outgoing bool
 
@@ -96,7 +97,7 @@ func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler)
 	if !known || p.outgoing {
 		return
 	}
-	b.net.HandleService(p.stream, func(peer mesh.NodeID, s io.ReadWriteCloser) {
+	serve := func(peer mesh.NodeID, s io.ReadWriteCloser) {
 		ctx, cancel := context.WithCancel(cluster.WithStream(ctx, s))
 		defer cancel()
 		context.AfterFunc(ctx, func() { _ = s.Close() })
@@ -105,6 +106,9 @@ func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler)
 			pipe = p.server(ctx, s, r)
 		}
 		if !r.Unary {
+			if r.Timeout > 0 {
+				defer time.AfterFunc(r.Timeout, cancel).Stop()
+			}
 			_ = h(ctx, peer, pipe) // The protocol has no errors but the end of the stream.
 			return
 		}
@@ -122,7 +126,11 @@ func (b *Bridge) Handle(ctx context.Context, r cluster.Route, h cluster.Handler)
 				return
 			}
 		}
-	})
+	}
+	b.net.HandleService(p.stream, serve)
+	if p.alias != "" {
+		b.net.HandleService(p.alias, serve)
+	}
 }
 
 // received is a pipe whose request has been read.

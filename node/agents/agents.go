@@ -3,7 +3,6 @@ package agents
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -13,8 +12,9 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
+	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -24,13 +24,6 @@ var (
 	ErrNotFound    = errors.New("agents: no such dispatch")
 	ErrUnavailable = errors.New("agents: the room's owner does not answer")
 )
-
-// Network opens streams to the services of other nodes. [OverMeshnet] returns the implementation for production.
-type Network interface {
-	NodeID() mesh.NodeID
-	OpenService(ctx context.Context, peer mesh.NodeID, name string) (io.ReadWriteCloser, error)
-	HandleService(name string, h func(peer mesh.NodeID, s io.ReadWriteCloser))
-}
 
 // Rooms is the directory of rooms.
 type Rooms interface {
@@ -46,12 +39,10 @@ type Rooms interface {
 	Remove(ctx context.Context, room mesh.RoomName, who mesh.Identity)
 }
 
-// Deps holds what the package needs of the node. All fields are required, and called concurrently.
+// Deps holds what the package needs of the node. All fields but the deprecated ones are required, and called concurrently.
 type Deps struct {
-	Net        Network
+	Cluster    *cluster.Cluster
 	Rooms      Rooms
-	Members    func() []mesh.NodeID     // nodes of the mesh, with or without this one
-	Alive      func(mesh.NodeID) bool   // whether a node can be reached
 	Keys       func() token.Keys        // the API keys
 	Revoked    func(*token.Claims) bool // may be nil
 	ClientAddr func(*http.Request) netip.Addr
@@ -60,6 +51,19 @@ type Deps struct {
 	RoomInfo        func(mesh.Room) *livekit.Room
 	ParticipantInfo func(*mesh.Participant) *livekit.ParticipantInfo
 	Server          *livekit.ServerInfo // sent to workers
+
+	// Net is used if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Net Network
+	// Members returns the nodes of the mesh if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Members func() []mesh.NodeID
+	// Alive reports whether a node can be reached if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Alive func(mesh.NodeID) bool
 }
 
 // Agents gives rooms their agents. It is safe for concurrent use.
@@ -68,6 +72,11 @@ type Agents struct {
 	log  *slog.Logger
 	m    *metrics
 	self mesh.NodeID
+
+	cluster    *cluster.Cluster
+	runCluster func(context.Context)
+	method     *cluster.Method[pb.Call, pb.Outcome]
+	supplies   *cluster.Feed[pb.Supply]
 
 	wg    sync.WaitGroup // Add only under mu and while ctx is set
 	calls chan struct{}  // holds an entry for each call in progress
@@ -82,7 +91,7 @@ type Agents struct {
 	plans    map[mesh.RoomName]*plan     // guarded by mu
 	due      map[mesh.RoomName]time.Time // guarded by mu; when to step the plans
 	announce bool                        // guarded by mu; the workers of this node changed
-	quiet    bool                        // guarded by mu; the other nodes know that this one has no workers
+	told     map[group]float32           // guarded by mu; what the other nodes know of the workers here; nil if there never were any
 }
 
 const (
@@ -96,14 +105,16 @@ const (
 // New returns the agents of a node. It answers other nodes as soon as the network runs.
 func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 	a := &Agents{
-		deps: deps, log: log, self: deps.Net.NodeID(), calls: make(chan struct{}, maxCalls), wake: make(chan struct{}, 1),
-		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{}, quiet: true,
+		deps: deps, log: log, calls: make(chan struct{}, maxCalls), wake: make(chan struct{}, 1),
+		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{},
 		arrivals: ratelimit.NewKeyed[netip.Addr](ratelimit.Rate{PerSecond: arrivalRate, Burst: arrivalBurst}, maxAddresses),
 		warnings: ratelimit.NewKeyed[netip.Addr](ratelimit.Per(1, scanEvery), maxAddresses),
 	}
-	a.supply = supply{self: a.self, alive: deps.Alive, nodes: map[mesh.NodeID]*stock{}}
+	a.cluster, a.runCluster = deps.cluster(log)
+	a.self = a.cluster.Self()
+	a.supply = supply{self: a.self, alive: deps.alive(a.cluster), nodes: map[mesh.NodeID]map[group]float32{}}
 	a.m = newMetrics(reg, a.count)
-	deps.Net.HandleService(service, a.answer)
+	a.register()
 	return a
 }
 
@@ -113,6 +124,7 @@ func (a *Agents) Run(ctx context.Context) error {
 	defer cancel()
 	a.mu.Lock()
 	a.ctx = ctx
+	a.wg.Go(func() { a.runCluster(ctx) })
 	a.mu.Unlock()
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
@@ -178,6 +190,3 @@ func (a *Agents) count() float64 {
 	defer a.mu.Unlock()
 	return float64(len(a.workers))
 }
-
-// OverMeshnet returns a Network that uses the streams of a mesh network.
-func OverMeshnet(n *meshnet.Network) Network { return meshnet.Services{Network: n} }

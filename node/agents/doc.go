@@ -1,7 +1,7 @@
 // Package agents gives rooms their agents: programs of the application that join calls, for example to talk with people. They are written with
 // LiveKit's Agents framework. Their workers connect to any node by WebSocket, and the owner of a room decides which agents it gets.
 //
-//	worker ──/agent──▶ node B ── Supply: what workers it has ──▶ every node
+//	worker ──/agent──▶ node B ── Supply: its workers, when they change ──▶ every node
 //	                     ▲ │
 //	               Offer │ │ News: the worker is gone
 //	                     │ ▼

@@ -1,9 +1,10 @@
 package agents
 
 import (
-	"bytes"
+	"context"
 	"io"
 	"log/slog"
+	"net"
 	"testing"
 	"time"
 
@@ -13,17 +14,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 )
 
-type memStream struct {
-	io.Reader
-	out bytes.Buffer
-}
+// noNetwork is the network of a node that reaches no other.
+type noNetwork struct{}
 
-func (s *memStream) Write(b []byte) (int, error) { return s.out.Write(b) }
-func (*memStream) Close() error                  { return nil }
+func (noNetwork) NodeID() mesh.NodeID { return "a" }
+
+func (noNetwork) HandleService(string, func(mesh.NodeID, io.ReadWriteCloser)) {}
+
+func (noNetwork) OpenService(context.Context, mesh.NodeID, string) (io.ReadWriteCloser, error) {
+	return nil, net.ErrClosed
+}
 
 // FuzzCall answers arbitrary calls of other nodes: none may crash the owner of a room.
 func FuzzCall(f *testing.F) {
@@ -38,18 +41,20 @@ func FuzzCall(f *testing.F) {
 		{Body: &pb.Call_Change{Change: &pb.Change{Room: "r", Remove: "AD_1"}}},
 		{},
 	} {
-		var b bytes.Buffer
-		require.NoError(f, meshnet.WriteMessage(&b, c))
-		f.Add(b.Bytes())
+		b, err := proto.Marshal(c)
+		require.NoError(f, err)
+		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := &fakeMesh{room: mesh.Room{Name: "r", ID: "RM_1", Owner: "a", Epoch: 1, CreatedAt: time.Now()}}
 		n := &fakeNode{mesh: m, id: "a"}
 		n.Agents = New(Deps{
-			Net: n, Rooms: n, Alive: func(mesh.NodeID) bool { return true },
+			Net: noNetwork{}, Rooms: n, Alive: func(mesh.NodeID) bool { return true },
 			RoomInfo: func(mesh.Room) *livekit.Room { return &livekit.Room{} }, ParticipantInfo: func(*mesh.Participant) *livekit.ParticipantInfo { return nil },
 		}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-		n.answer("b", &memStream{Reader: bytes.NewReader(b)})
+		if c := new(pb.Call); proto.Unmarshal(b, c) == nil {
+			n.execute(t.Context(), "b", c)
+		}
 		n.step("r")
 	})
 }

@@ -3,15 +3,12 @@ package agents
 import (
 	"bufio"
 	"context"
-	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -32,6 +31,7 @@ var testKeys = token.Keys{"key": "secret-secret-secret-secret-secret"}
 // fakeMesh is a mesh in memory with one room, which its nodes share.
 type fakeMesh struct {
 	t     *testing.T
+	net   *clustertest.Mesh
 	nodes map[mesh.NodeID]*fakeNode
 
 	mu      sync.Mutex
@@ -42,18 +42,17 @@ type fakeMesh struct {
 
 type fakeNode struct {
 	*Agents
-	mesh   *fakeMesh
-	id     mesh.NodeID
-	handle func(mesh.NodeID, io.ReadWriteCloser)
-	stop   func()
-	dead   atomic.Bool
-	conns  *pipeListener
+	mesh    *fakeMesh
+	id      mesh.NodeID
+	process *clustertest.Node
+	stop    func()
+	conns   *pipeListener
 }
 
 // inMesh runs f in a bubble with a mesh. The first node owns the room.
 func inMesh(t *testing.T, names []mesh.NodeID, f func(*testing.T, *fakeMesh)) {
-	synctest.Test(t, func(t *testing.T) {
-		m := &fakeMesh{t: t, nodes: map[mesh.NodeID]*fakeNode{}}
+	testbubble.Run(t, func(t *testing.T) {
+		m := &fakeMesh{t: t, net: clustertest.New(t), nodes: map[mesh.NodeID]*fakeNode{}}
 		m.room = mesh.Room{Name: "r", ID: "RM_1", Owner: names[0], Epoch: 1, CreatedAt: time.Now()}
 		for _, id := range names {
 			m.start(id)
@@ -68,17 +67,10 @@ func inMesh(t *testing.T, names []mesh.NodeID, f func(*testing.T, *fakeMesh)) {
 }
 
 func (m *fakeMesh) start(id mesh.NodeID) {
-	n := &fakeNode{mesh: m, id: id, conns: &pipeListener{conns: make(chan net.Conn), done: make(chan struct{})}}
+	n := &fakeNode{mesh: m, id: id, process: m.net.Add(id), conns: &pipeListener{conns: make(chan net.Conn), done: make(chan struct{})}}
 	m.nodes[id] = n
 	n.Agents = New(Deps{
-		Net: n, Rooms: n, Keys: func() token.Keys { return testKeys }, Accepts: func() bool { return true },
-		Members: func() (ids []mesh.NodeID) {
-			for id := range m.nodes {
-				ids = append(ids, id)
-			}
-			return ids
-		},
-		Alive:      func(id mesh.NodeID) bool { return m.nodes[id] != nil && !m.nodes[id].dead.Load() },
+		Cluster: n.process.Cluster, Rooms: n, Keys: func() token.Keys { return testKeys }, Accepts: func() bool { return true },
 		ClientAddr: func(*http.Request) netip.Addr { return netip.MustParseAddr("192.0.2.1") },
 		RoomInfo:   func(r mesh.Room) *livekit.Room { return &livekit.Room{Name: string(r.Name)} },
 		ParticipantInfo: func(p *mesh.Participant) *livekit.ParticipantInfo {
@@ -86,32 +78,19 @@ func (m *fakeMesh) start(id mesh.NodeID) {
 		},
 		Server: &livekit.ServerInfo{AgentProtocol: 1},
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	n.process.Start()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = n.Run(ctx) }()
 	srv := &http.Server{Handler: n.Agents}
 	go func() { _ = srv.Serve(n.conns) }()
 	n.stop = sync.OnceFunc(func() {
-		n.dead.Store(true)
+		n.process.Kill()
 		cancel()
 		<-ended
 		_ = srv.Close()
 	})
 	synctest.Wait()
-}
-
-func (n *fakeNode) NodeID() mesh.NodeID { return n.id }
-
-func (n *fakeNode) HandleService(_ string, h func(mesh.NodeID, io.ReadWriteCloser)) { n.handle = h }
-
-func (n *fakeNode) OpenService(_ context.Context, peer mesh.NodeID, _ string) (io.ReadWriteCloser, error) {
-	to := n.mesh.nodes[peer]
-	if to == nil || to.dead.Load() {
-		return nil, errors.New("node unreachable")
-	}
-	here, there := net.Pipe()
-	go to.handle(n.id, there)
-	return here, nil
 }
 
 func (n *fakeNode) Owner(mesh.RoomName) (mesh.NodeID, bool) {

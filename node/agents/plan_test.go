@@ -278,10 +278,9 @@ func TestDeletedDispatch(t *testing.T) {
 }
 
 func TestSupply(t *testing.T) {
-	now := time.Unix(1_800_000_000, 0)
 	dead := map[mesh.NodeID]bool{}
-	s := supply{self: "b", alive: func(id mesh.NodeID) bool { return !dead[id] }, nodes: map[mesh.NodeID]*stock{}}
-	set := func(id mesh.NodeID, free float32) []group { return s.update(now, id, map[group]float32{unnamed: free}) }
+	s := supply{self: "b", alive: func(id mesh.NodeID) bool { return !dead[id] }, nodes: map[mesh.NodeID]map[group]float32{}}
+	set := func(id mesh.NodeID, free float32) []group { return s.update(id, map[group]float32{unnamed: free}) }
 	require.Len(t, set("a", 0), 1)
 	require.True(t, s.exists(unnamed))
 	require.False(t, s.free(unnamed))
@@ -293,11 +292,12 @@ func TestSupply(t *testing.T) {
 	set("b", 0.2)
 	require.Equal(t, []mesh.NodeID{"c", "a", "b"}, s.choose(unnamed), "unless its workers are busy")
 	dead["c"] = true
-	require.True(t, s.expire(now))
+	require.Equal(t, []mesh.NodeID{"a", "b"}, s.choose(unnamed))
 	require.True(t, s.lost("c"))
-	require.True(t, s.expire(now.Add(announcedFor+1)))
+	s.update("a", nil)
+	s.update("c", nil)
 	require.Equal(t, []mesh.NodeID{"b"}, s.choose(unnamed))
-	s.update(now, "b", nil)
+	s.update("b", nil)
 	require.False(t, s.exists(unnamed))
 }
 

@@ -10,8 +10,11 @@ import (
 
 // This file keeps the list of dispatches in the room's record up to date.
 
-// add sends for further agents.
+// add sends for further agents. A dispatch that comes again, because the answer to it was lost, counts once.
 func (p *plan) add(d dispatch.Dispatch) error {
+	if slices.ContainsFunc(p.list.Dispatches, func(o dispatch.Dispatch) bool { return o.ID == d.ID }) {
+		return nil
+	}
 	next := p.list
 	next.Dispatches = append(slices.Clip(next.Dispatches), d)
 	if _, err := next.Text(); err != nil {

@@ -42,14 +42,9 @@ func (a *Agents) Left(room mesh.RoomName, who mesh.Identity, reason int32) {
 	a.Changed(room)
 }
 
-// scan finds rooms that this node has taken over, and nodes that are gone.
+// scan finds rooms that this node has taken over.
 func (a *Agents) scan(now time.Time) {
 	a.mu.Lock()
-	if a.supply.expire(now) {
-		for room := range a.plans {
-			a.due[room] = now
-		}
-	}
 	a.arrivals.Sweep(now)
 	idle := len(a.supply.nodes) == 0 && len(a.plans) == 0
 	a.mu.Unlock()
@@ -110,7 +105,7 @@ func (a *Agents) step(room mesh.RoomName) {
 	a.doLocked(orders, v)
 	for _, job := range p.arrived {
 		a.spawnLocked(func(ctx context.Context) {
-			_, _ = a.call(ctx, job.Node, &pb.Call{Body: &pb.Call_Joined{Joined: &pb.Joined{Worker: job.Worker}}}) // earlier releases do not know it
+			_, _ = a.call(ctx, job.Node, &pb.Call{Body: &pb.Call_Joined{Joined: &pb.Joined{Worker: job.Worker}}}) // The previous release refuses it.
 		})
 	}
 	if len(p.tasks) == 0 && len(p.list.Dispatches) == 0 && !p.list.Closed && !p.changed {

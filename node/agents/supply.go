@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	announceEvery = 5 * time.Second
-	announcedFor  = 4 * announceEvery // without a repetition; after that, the node's workers count as gone
-	busyFrom      = 0.3               // below this free capacity, workers of other nodes are preferred; LiveKit's target load is 0.7
+	announceEvery = 5 * time.Second // between two looks at the load of the workers
+	loadStep      = 0.1             // Other nodes do not hear of a smaller change of the free capacity.
+	busyFrom      = 0.3             // below this free capacity, workers of other nodes are preferred; LiveKit's target load is 0.7
 )
 
 // supply holds the workers of all nodes, as they announce them. It is pure. The capacity of a group is that of its worker with the lowest
@@ -19,20 +19,15 @@ const (
 type supply struct {
 	self  mesh.NodeID
 	alive func(mesh.NodeID) bool
-	nodes map[mesh.NodeID]*stock
+	nodes map[mesh.NodeID]map[group]float32
 }
 
-type stock struct {
-	groups  map[group]float32
-	expires time.Time
-}
+// alike reports whether other nodes need not hear that a capacity has changed.
+func alike(a, b float32) bool { return (a == 0) == (b == 0) && max(a-b, b-a) < loadStep }
 
 // update replaces what a node has. It returns the groups that are new, or that had no capacity and have some again.
-func (s *supply) update(now time.Time, node mesh.NodeID, groups map[group]float32) (better []group) {
-	var before map[group]float32
-	if old := s.nodes[node]; old != nil {
-		before = old.groups
-	}
+func (s *supply) update(node mesh.NodeID, groups map[group]float32) (better []group) {
+	before := s.nodes[node]
 	for g, free := range groups {
 		if was, known := before[g]; !known || (was == 0 && free > 0) {
 			better = append(better, g)
@@ -42,24 +37,13 @@ func (s *supply) update(now time.Time, node mesh.NodeID, groups map[group]float3
 		delete(s.nodes, node)
 		return nil
 	}
-	s.nodes[node] = &stock{groups: groups, expires: now.Add(announcedFor)}
+	s.nodes[node] = groups
 	return better
 }
 
-// expire forgets nodes that are gone. It reports whether there were any.
-func (s *supply) expire(now time.Time) (gone bool) {
-	for id, n := range s.nodes {
-		if id != s.self && (now.After(n.expires) || !s.alive(id)) {
-			delete(s.nodes, id)
-			gone = true
-		}
-	}
-	return gone
-}
-
 func (s *supply) exists(g group) bool {
-	for _, n := range s.nodes {
-		if _, ok := n.groups[g]; ok {
+	for _, groups := range s.nodes {
+		if _, ok := groups[g]; ok {
 			return true
 		}
 	}
@@ -67,8 +51,8 @@ func (s *supply) exists(g group) bool {
 }
 
 func (s *supply) free(g group) bool {
-	for _, n := range s.nodes {
-		if n.groups[g] > 0 {
+	for id, groups := range s.nodes {
+		if groups[g] > 0 && !s.lost(id) {
 			return true
 		}
 	}
@@ -84,8 +68,8 @@ func (s *supply) choose(g group) []mesh.NodeID {
 		free float32
 	}
 	var all []candidate
-	for id, n := range s.nodes {
-		if free := n.groups[g]; free > 0 {
+	for id, groups := range s.nodes {
+		if free := groups[g]; free > 0 && !s.lost(id) {
 			if id == s.self && free >= busyFrom {
 				free = 2
 			}

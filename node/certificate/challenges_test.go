@@ -22,7 +22,7 @@ func message(domain, token string) *challengepb.Challenge {
 
 func TestChallengesOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := NewChallenges(nil, nil, testLog(t))
+		c := SharedChallenges(nil, testLog(t))
 		require.NoError(t, c.accept(message("call.example.org", "a")))
 		require.NoError(t, c.accept(message("call.example.org", "b")))
 		require.Len(t, c.TXT("call.example.org"), 2, "two nodes have challenges for the same name")
@@ -45,7 +45,7 @@ func TestChallengesOfOthers(t *testing.T) {
 }
 
 func TestInvalidChallenges(t *testing.T) {
-	c := NewChallenges(nil, nil, testLog(t))
+	c := SharedChallenges(nil, testLog(t))
 	for _, m := range []*challengepb.Challenge{
 		{},
 		message("", "a"),
@@ -70,7 +70,7 @@ func FuzzChallenge(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var m challengepb.Challenge
-		c := NewChallenges(nil, nil, testLog(t))
+		c := SharedChallenges(nil, testLog(t))
 		if proto.Unmarshal(b, &m) != nil || c.accept(&m) != nil {
 			return
 		}
@@ -82,7 +82,7 @@ func FuzzChallenge(f *testing.F) {
 }
 
 func TestRedirect(t *testing.T) {
-	c := NewChallenges(nil, nil, testLog(t))
+	c := SharedChallenges(nil, testLog(t))
 	require.NoError(t, c.accept(message("call.example.org", "a")))
 	for _, tc := range []struct {
 		method, target, port string

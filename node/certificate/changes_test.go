@@ -88,7 +88,7 @@ func TestRetryAfterOfTheAuthority(t *testing.T) {
 	d := &testServer{acme: ACME{
 		Domains: []string{"a.example.org"}, Directory: authority.URL, Dir: t.TempDir(), Roots: authority.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs,
 	}}
-	d.newKeeper(t, NewChallenges(nil, nil, testLog(t)))
+	d.newKeeper(t, SharedChallenges(nil, testLog(t)))
 	o := newOrders(d.Keeper)
 	defer o.client.HTTPClient.CloseIdleConnections()
 	require.Error(t, o.order(t.Context()))

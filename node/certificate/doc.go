@@ -15,7 +15,7 @@
 //
 // # Entry points
 //
-// [NewChallenges] answers the challenges of authorities, for this node and for others; every node needs it. [New] creates a [Keeper]:
+// [SharedChallenges] answers the challenges of authorities, for this node and for others; every node needs it. [New] creates a [Keeper]:
 // [Keeper.Run] renews the certificate, [Keeper.TLSConfig] serves it, [Keeper.Problem] returns the reason if there is none. [Redirect] is
 // the handler for port 80.
 //

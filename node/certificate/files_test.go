@@ -48,7 +48,7 @@ func TestFilesAreReloaded(t *testing.T) {
 		k, err := New(Config{Read: func() ([]byte, []byte, error) {
 			p := files.Load()
 			return p.cert, p.key, p.err
-		}}, NewChallenges(nil, nil, testLog(t)), testLog(t), reg)
+		}}, SharedChallenges(nil, testLog(t)), testLog(t), reg)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { _ = k.Run(ctx) }()
@@ -99,7 +99,7 @@ func TestFilesAreReloaded(t *testing.T) {
 }
 
 func TestNewRefuses(t *testing.T) {
-	c := NewChallenges(nil, nil, testLog(t))
+	c := SharedChallenges(nil, testLog(t))
 	for text, cfg := range map[string]Config{
 		"either files or ACME":  {},
 		"do not match":          {Read: func() ([]byte, []byte, error) { return nil, nil, nil }},

@@ -62,7 +62,7 @@ type testServer struct {
 
 func newTestServer(t *testing.T, challenge string) *testServer {
 	t.Helper()
-	c := NewChallenges(nil, nil, testLog(t))
+	c := SharedChallenges(nil, testLog(t))
 	port80 := httptest.NewServer(Redirect(c, "443"))
 	t.Cleanup(port80.Close)
 	d := &testServer{https: httptest.NewUnstartedServer(http.NotFoundHandler())}
@@ -156,7 +156,7 @@ func TestRenewalBeforeExpiry(t *testing.T) {
 func TestFailedChallenge(t *testing.T) {
 	t.Parallel()
 	d := newTestServer(t, DNS01)
-	d.challenges = NewChallenges(nil, nil, testLog(t)) // the resolver does not know these
+	d.challenges = SharedChallenges(nil, testLog(t)) // the resolver does not know these
 	defer d.run(t)()
 	require.Eventually(t, func() bool { return strings.Contains(d.Problem(), "TXT") }, patience, 20*time.Millisecond, "%s", d.Problem())
 	require.Contains(t, d.Problem(), "example.org")

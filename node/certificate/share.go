@@ -9,8 +9,8 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/challengepb"
 )
 
@@ -18,19 +18,14 @@ const (
 	shareService    = "challenge"
 	shareVersion    = 1
 	maxMessageBytes = 1024
+	maxShared       = 64 // challenges of one node at a time
 	shareTimeout    = 5 * time.Second
 )
-
-// Network is the part of meshnet.Network that Challenges uses.
-type Network interface {
-	HandleService(name string, h func(peer mesh.NodeID, s *meshnet.Stream))
-	OpenService(ctx context.Context, peer mesh.NodeID, name string) (*meshnet.Stream, error)
-}
 
 // Challenges answers the challenges of certificate authorities: those for this node and those for other nodes.
 type Challenges struct {
 	log    *slog.Logger
-	net    Network
+	share  *cluster.Method[challengepb.Challenge, challengepb.Receipt] // nil for a node without others
 	others func() []mesh.NodeID
 	table  challengeTable
 
@@ -38,33 +33,24 @@ type Challenges struct {
 	distributing map[string]*sync.WaitGroup // guarded by mu; by token
 }
 
-// NewChallenges returns an empty Challenges, and registers the service by which nodes share their challenges. It must be called before net
-// runs. others returns the other live nodes. net is nil for a node without others.
-func NewChallenges(net Network, others func() []mesh.NodeID, log *slog.Logger) *Challenges {
-	c := &Challenges{log: log, net: net, others: others, distributing: map[string]*sync.WaitGroup{}}
-	if net != nil {
-		net.HandleService(shareService, c.receive)
+// SharedChallenges returns an empty Challenges that the nodes of a cluster share. Call it before the network runs. nodes is nil for a node without
+// others.
+func SharedChallenges(nodes *cluster.Cluster, log *slog.Logger) *Challenges {
+	c := &Challenges{log: log, distributing: map[string]*sync.WaitGroup{}}
+	if nodes != nil {
+		limits := cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: maxShared}
+		c.share, c.others = cluster.NewMethod(nodes.Service(shareService, limits), "share", shareTimeout, c.receive), nodes.Others
 	}
 	return c
 }
 
-// receive accepts a challenge of another node, and sends a receipt.
-func (c *Challenges) receive(peer mesh.NodeID, s *meshnet.Stream) {
-	defer func() { _ = s.Close() }()
-	_ = s.SetDeadline(time.Now().Add(shareTimeout))
-	var m challengepb.Challenge
-	err := meshnet.ReadMessage(s, maxMessageBytes, &m)
-	if err == nil {
-		err = c.accept(&m)
-	}
-	if err != nil {
+// receive accepts a challenge of another node.
+func (c *Challenges) receive(_ context.Context, peer mesh.NodeID, m *challengepb.Challenge) (*challengepb.Receipt, error) {
+	if err := c.accept(m); err != nil {
 		c.log.Debug("challenge refused", "node", peer, "err", err)
-		s.Reset(meshnet.CodeBadHeader)
-		return
+		return nil, fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
 	}
-	if err := meshnet.WriteMessage(s, &challengepb.Receipt{Version: shareVersion}); err != nil {
-		c.log.Debug("receipt for a challenge not sent", "node", peer, "err", err)
-	}
+	return &challengepb.Receipt{Version: shareVersion}, nil
 }
 
 // accept validates a challenge of another node and stores it.
@@ -118,32 +104,16 @@ func (c *Challenges) CleanUp(_ context.Context, ac acme.Challenge) error {
 // distribute sends a challenge to every other node. The returned group is done when each has sent a receipt or the time is over.
 func (c *Challenges) distribute(ctx context.Context, ch challenge) *sync.WaitGroup {
 	wg := new(sync.WaitGroup)
-	if c.net == nil {
+	if c.share == nil {
 		return wg
 	}
 	m := &challengepb.Challenge{Version: shareVersion, Domain: ch.domain, Token: ch.token, KeyAuthorization: ch.keyAuth}
-	for _, peer := range c.others() {
-		wg.Go(func() {
-			if err := c.send(ctx, peer, m); err != nil {
-				c.log.Warn("challenge not sent to node, which may fail the certificate authority's check", "node", peer, "err", err)
+	wg.Go(func() {
+		for _, r := range c.share.CallAll(ctx, c.others(), m) {
+			if r.Err != nil {
+				c.log.Warn("challenge not sent to node, which may fail the certificate authority's check", "node", r.Node, "err", r.Err)
 			}
-		})
-	}
+		}
+	})
 	return wg
-}
-
-func (c *Challenges) send(ctx context.Context, peer mesh.NodeID, m *challengepb.Challenge) error {
-	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
-	defer cancel()
-	s, err := c.net.OpenService(ctx, peer, shareService)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = s.Close() }()
-	deadline, _ := ctx.Deadline()
-	_ = s.SetDeadline(deadline)
-	if err := meshnet.WriteMessage(s, m); err != nil {
-		return err
-	}
-	return meshnet.ReadMessage(s, maxMessageBytes, &challengepb.Receipt{})
 }

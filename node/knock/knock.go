@@ -28,13 +28,13 @@ type (
 	// Findings is reachability.Findings.
 	Findings = reachability.Findings
 	// Network is reachability.Network.
-	Network = reachability.Network
+	Network = reachability.Network //nolint:staticcheck // This package is deprecated, too.
 	// Knocker is reachability.Checker.
 	Knocker = reachability.Checker
 )
 
 // New is reachability.New.
-func New(n Network, log *slog.Logger) *Knocker { return reachability.New(n, log) }
+func New(n Network, log *slog.Logger) *Knocker { return reachability.New(n, log) } //nolint:staticcheck // This package is deprecated, too.
 
 // Answer is reachability.Answer.
 func Answer(pc net.PacketConn, awaits func(Token) bool) { reachability.Answer(pc, awaits) }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/netip"
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/sfm"
@@ -65,6 +67,16 @@ const (
 	askPoll    = 10 * time.Millisecond // for noticing that its node has failed
 )
 
+// handoverLimits allow a drain to move many clients at once. A window holds the packets of one client for a round trip.
+var handoverLimits = cluster.Limits{RequestBytes: cluster.ChunkBytes, AnswerBytes: cluster.ChunkBytes, Parallel: 1024, WindowBytes: 256 << 10}
+
+// serveHandovers lets other nodes ask for connections.
+func (g *Registry) serveHandovers() {
+	if c := g.deps.Cluster; c != nil {
+		g.handovers = cluster.NewConnMethod(c.Service(handover.Service, handoverLimits), "move", func(peer mesh.NodeID, c net.Conn) { g.ServeHandover(peer, c) })
+	}
+}
+
 // ServeHandover answers a node that asks for the connection of a participant. It closes the stream.
 func (g *Registry) ServeHandover(peer mesh.NodeID, stream io.ReadWriteCloser) {
 	defer func() { _ = stream.Close() }()
@@ -105,7 +117,7 @@ func (s *Session) askHandover(from mesh.NodeID, fingerprint string) *handover.Ar
 		cancel()
 	}()
 	var arrival *handover.Arrival
-	stream, err := deps.OpenService(ctx, from, handover.Service)
+	stream, err := s.room.rooms.dialHandover(ctx, from)
 	if err == nil {
 		arrival, err = handover.Ask(ctx, stream, s.room.name, s.req.ParticipantID)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/cascade/upstream"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/directory"
@@ -39,14 +40,14 @@ type Config struct {
 
 // Deps contains the other parts of the node. All but Expels, Measured and Outcome are required.
 type Deps struct {
+	Cluster   *cluster.Cluster
 	Directory *directory.Directory
 	Upstreams *upstream.Router
 	Media     *sfm.SFM
 	KeepLink  func(mesh.NodeID) (release func()) // keeps a link to another node open until release
 	Keys      func() token.Keys                  // the API keys in force
 
-	OpenService func(ctx context.Context, node mesh.NodeID, service string) (io.ReadWriteCloser, error) // opens a stream to another node
-	Steady      func(mesh.NodeID) bool                                                                  // a link to the node is up, and nothing is overdue on it
+	Steady func(mesh.NodeID) bool // a link to the node is up, and nothing is overdue on it
 
 	ICEServers func(p mesh.ParticipantID, apiKey string) []signal.ICEServer // TURN servers for a participant who enters or resumes
 	Left       func(mesh.ParticipantID)                                     // ends the participant's access to them
@@ -57,15 +58,21 @@ type Deps struct {
 	Measured func(room mesh.RoomName, p *mesh.Participant, m Measurement)
 	// Outcome is called at the same times, and for each client that leaves after trying to connect in vain. It must not block. It may be nil.
 	Outcome func(client netip.Addr, good bool)
+
+	// OpenService opens a stream to another node if Cluster is nil. That node has to pass it to Registry.ServeHandover.
+	//
+	// Deprecated: set Cluster.
+	OpenService func(ctx context.Context, node mesh.NodeID, service string) (io.ReadWriteCloser, error)
 }
 
 // Registry contains the rooms with participants on this node. It is safe for concurrent use.
 type Registry struct {
-	cfg     Config
-	deps    Deps
-	log     *slog.Logger
-	metrics *metrics
-	media   publishedMedia
+	cfg       Config
+	deps      Deps
+	handovers *cluster.ConnMethod // It is nil without Deps.Cluster.
+	log       *slog.Logger
+	metrics   *metrics
+	media     publishedMedia
 
 	protocols requestedProtocols
 
@@ -83,7 +90,10 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) *Registry {
 
 // Use sets the other parts of the node, some of which need the registry for their creation. It is called once, before Run and the first
 // Join.
-func (g *Registry) Use(deps Deps) { g.deps = deps }
+func (g *Registry) Use(deps Deps) {
+	g.deps = deps
+	g.serveHandovers()
+}
 
 // acquire returns the room of a join, and opens it on this node if necessary. The join's settings apply only if the room is new in the whole
 // mesh. Each call is paired with a release. ctx carries the trace of the join.

@@ -14,17 +14,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/knockpb"
 )
 
 const (
-	service         = "knock"
+	service         = "reachability"
 	maxMessageBytes = 4 << 10
 	maxURLBytes     = 512
 	maxAddresses    = 8 // of each kind
-	maxProbes       = 4 // requests handled at a time
+	maxProbes       = 8 // requests of one node that are handled at a time
 	probeTimeout    = 3 * time.Second
 	requestTimeout  = probeTimeout + 2*time.Second // plus two round trips across an ocean
 )
@@ -53,29 +53,23 @@ type Findings struct {
 	UDP, TCP []Finding
 }
 
-// Network is the part of meshnet.Network that a Checker uses.
-type Network interface {
-	HandleService(name string, h func(peer mesh.NodeID, s *meshnet.Stream))
-	OpenService(ctx context.Context, peer mesh.NodeID, name string) (*meshnet.Stream, error)
-}
-
 // Checker tests the addresses of other nodes, and requests tests of its own. It is safe for concurrent use.
 type Checker struct {
 	// Dial connects to the addresses under test. Set it before the network runs. Nil: a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-	net        Network
-	log        *slog.Logger
-	probeSlots chan struct{}
+	test *cluster.Method[knockpb.Request, knockpb.Response]
+	log  *slog.Logger
 
 	mu     sync.Mutex
 	active map[Token]struct{} // guarded by mu; tokens of the tests in progress
 }
 
-// New returns a Checker. It tests for other nodes as soon as the network runs.
-func New(net Network, log *slog.Logger) *Checker {
-	c := &Checker{net: net, log: log, probeSlots: make(chan struct{}, maxProbes), active: map[Token]struct{}{}}
-	net.HandleService(service, c.serve)
+// NewChecker returns a Checker. It tests for other nodes as soon as the network runs.
+func NewChecker(nodes *cluster.Cluster, log *slog.Logger) *Checker {
+	c := &Checker{log: log, active: map[Token]struct{}{}}
+	limits := cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: maxProbes}
+	c.test = cluster.NewMethod(nodes.Service(service, limits), "test", requestTimeout, c.serve)
 	return c
 }
 
@@ -97,8 +91,7 @@ func (c *Checker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "no test with this token is in progress", http.StatusMisdirectedRequest)
 }
 
-// Ask requests peer to test the addresses, at most the first eight of each kind. Errors come from the network; one of them is
-// meshnet.ErrUnknownService, if the peer's release does not have this service.
+// Ask requests peer to test the addresses, at most the first eight of each kind. Errors are those of package cluster.
 func (c *Checker) Ask(ctx context.Context, peer mesh.NodeID, d Addresses) (Findings, error) {
 	var t Token
 	_, _ = rand.Read(t[:]) // never fails
@@ -110,22 +103,10 @@ func (c *Checker) Ask(ctx context.Context, peer mesh.NodeID, d Addresses) (Findi
 		delete(c.active, t)
 		c.mu.Unlock()
 	}()
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	s, err := c.net.OpenService(ctx, peer, service)
-	if err != nil {
-		return Findings{}, err
-	}
-	defer func() { _ = s.Close() }()
-	stop := context.AfterFunc(ctx, func() { s.Reset(meshnet.CodeBadHeader) })
-	defer stop()
 	req := &knockpb.Request{Token: t[:], Url: d.URL, Udp: addressStrings(d.UDP), Tcp: addressStrings(d.TCP)}
-	var res knockpb.Response
-	if err = meshnet.WriteMessage(s, req); err == nil {
-		err = meshnet.ReadMessage(s, maxMessageBytes, &res)
-	}
+	res, err := c.test.Call(ctx, peer, req)
 	if err != nil {
-		return Findings{}, fmt.Errorf("reachability: ask %s: %w", peer, err)
+		return Findings{}, fmt.Errorf("reachability: %w", err)
 	}
 	if len(res.GetUdp()) != len(req.GetUdp()) || len(res.GetTcp()) != len(req.GetTcp()) {
 		return Findings{}, fmt.Errorf("reachability: %s sent findings for other addresses", peer)
@@ -156,33 +137,16 @@ func findings(list []*knockpb.Finding) (out []Finding) {
 }
 
 // serve handles the request of another node to test its addresses.
-func (c *Checker) serve(peer mesh.NodeID, s *meshnet.Stream) {
-	defer func() { _ = s.Close() }()
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { s.Reset(meshnet.CodeBadHeader) })
-	defer stop()
-	var req knockpb.Request
-	err := meshnet.ReadMessage(s, maxMessageBytes, &req)
-	var v probe
-	if err == nil {
-		v, err = parse(&req)
-	}
+func (c *Checker) serve(ctx context.Context, peer mesh.NodeID, req *knockpb.Request) (*knockpb.Response, error) {
+	v, err := parse(req)
 	if err != nil {
 		c.log.Debug("invalid request to test a node's addresses", "node", peer, "err", err)
-		s.Reset(meshnet.CodeBadHeader)
-		return
+		return nil, fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
 	}
-	select {
-	case c.probeSlots <- struct{}{}:
-		defer func() { <-c.probeSlots }()
-	case <-ctx.Done():
-		return
-	}
-	tries, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	v.dialer = c.Dial
-	_ = meshnet.WriteMessage(s, v.run(tries)) // an error means that the peer no longer waits
+	return v.run(ctx), nil
 }
 
 // parse validates a request.

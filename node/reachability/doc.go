@@ -7,18 +7,18 @@
 //
 // # Entry points
 //
-// [New] creates a [Checker], which tests the addresses of other nodes at their request. [Checker.Ask] requests such a test from another node, and
+// [NewChecker] creates a [Checker], which tests the addresses of other nodes at their request. [Checker.Ask] requests such a test from another node, and
 // [Judge] explains the findings to an operator. [Checker.Awaits] and [Checker.ServeHTTP] recognise the requests of such a test. [Monitor.Run] tests
 // regularly.
 //
 // # Goroutines
 //
-// Addresses of other nodes are tested in the network's goroutines, and in one for each address, for three seconds at most.
+// Addresses of other nodes are tested in the cluster's goroutines, and in one for each address, for three seconds at most.
 //
 // # Units and limits
 //
-// For each request a node tests up to 8 media addresses of each kind; it handles requests of 4 nodes at a time. A finding has one of five states and
-// no content, so it reveals little about third parties whose addresses a node might send. A media port responds to a token only while its node waits
+// For each request a node tests up to 8 media addresses of each kind; it handles 8 requests of each node at a time. A finding has one of five states
+// and no content, so it reveals little about third parties whose addresses a node might send. A media port responds to a token only while its node waits
 // for it, so it cannot be made to send packets to a forged address.
 //
 // # References

@@ -1,10 +1,10 @@
 // Package revocation remembers which access tokens were revoked, on every node of the mesh.
 //
 //	server API ── Revoke ──▶ Store ─┬─▶ file of this node
-//	                                ├─ stream "revocation" ──▶ node B: its file, then the confirmation
-//	                                └─ stream "revocation" ──▶ node C
+//	                                ├─ cluster ──▶ node B: its file, then the confirmation
+//	                                └─ cluster ──▶ node C
 //
-//	every 10 s, and when a node appears ── digests ──▶ any node: the revocations that this one lacks
+//	every 10 s, and when a partner appears ── digests ──▶ one of a few partners: the revocations that this one lacks
 //
 // A revocation consists of a room, an identity and a time: tokens of that participant whose validity began earlier are refused. Of two
 // revocations for the same participant the later one holds, so that nodes can exchange their lists in any order and end with the same one. No
@@ -16,8 +16,7 @@
 //
 // # Goroutines
 //
-// Run: one, which fetches what this node has missed. Revoke: one for each other node, at most 32 at a time. Requests of other nodes are answered
-// in the network's goroutines.
+// Run: one, which fetches what this node has missed.
 //
 // # Units and limits
 //

@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	pb "github.com/meridian-sfu/meridian/internal/meshpb/revocationpb"
 )
 
 // Limits of the list.
@@ -40,9 +39,17 @@ func DefaultConfig() Config { return Config{Interval: 10 * time.Second, Timeout:
 
 // Deps holds the functions of the node that a Store uses. They are called concurrently.
 type Deps struct {
-	Net     Network
-	Members func() []mesh.NodeID // the live nodes; may include this one
-	Changed func()               // called after revocations were added: participants who have joined with such a token have to leave
+	Cluster *cluster.Cluster
+	Changed func() // called after revocations were added: participants who have joined with such a token have to leave
+
+	// Net is used if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Net Network
+	// Members returns the nodes of the mesh if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Members func() []mesh.NodeID
 }
 
 // UnconfirmedError names the nodes that have not confirmed a revocation in time. They get it when they can be reached again.
@@ -63,6 +70,11 @@ type Store struct {
 	deps Deps
 	log  *slog.Logger
 
+	cluster    *cluster.Cluster
+	runCluster func(context.Context)
+	store      *cluster.Method[pb.Question, pb.Answer]
+	exchange   *cluster.StreamMethod[pb.Question, pb.Answer]
+
 	mu      sync.RWMutex
 	before  map[key]int64  // guarded by mu
 	digests [groups]uint64 // guarded by mu
@@ -80,7 +92,8 @@ func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("revocation: %w", err)
 	}
 	_, _ = s.take(list) // the file has at most Max
-	deps.Net.HandleService(service, s.serve)
+	s.cluster, s.runCluster = deps.cluster(log)
+	s.register()
 	return s, nil
 }
 
@@ -96,8 +109,8 @@ func (s *Store) Revoked(room mesh.RoomName, who mesh.Identity, notBefore time.Ti
 	return ok && (notBefore.IsZero() || notBefore.Unix() < before)
 }
 
-// Revoke revokes the tokens of a participant whose validity began before the given time. It returns nil when all live nodes have stored that, and an
-// *UnconfirmedError if some did not do so within Config.Timeout. Other errors: ErrFull.
+// Revoke revokes the tokens of a participant whose validity began before the given time. It returns nil when all members have stored that, and an
+// *UnconfirmedError if some are silent or did not do so within Config.Timeout. Other errors: ErrFull.
 func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identity, before time.Time) error {
 	news := []record{{keyOf(room, who), before.Unix()}}
 	var missing []mesh.NodeID
@@ -105,36 +118,21 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 		return err
 	} else if err != nil {
 		s.log.Error("revocation not saved", "err", err)
-		missing = append(missing, s.deps.Net.NodeID())
+		missing = append(missing, s.cluster.Self())
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	var g errgroup.Group
-	g.SetLimit(maxParallel)
-	others := s.others()
-	failed := make([]error, len(others))
-	for i, id := range others {
-		g.Go(func() error {
-			failed[i] = s.tell(ctx, id, news)
-			return nil
-		})
-	}
-	_ = g.Wait() // errors are in failed
-	for i, id := range others {
-		if failed[i] != nil {
-			s.log.Warn("revocation not confirmed", "node", string(id), "err", failed[i])
-			missing = append(missing, id)
+	others := slices.DeleteFunc(s.cluster.MemberIDs(), func(id mesh.NodeID) bool { return id == s.cluster.Self() })
+	for _, r := range s.store.CallAll(ctx, others, &pb.Question{Records: appendRecords(nil, news)}) {
+		if r.Err != nil {
+			s.log.Warn("revocation not confirmed", "node", string(r.Node), "err", r.Err)
+			missing = append(missing, r.Node)
 		}
 	}
 	if len(missing) > 0 {
 		return &UnconfirmedError{missing}
 	}
 	return nil
-}
-
-func (s *Store) others() []mesh.NodeID {
-	self := s.deps.Net.NodeID()
-	return slices.DeleteFunc(slices.Clone(s.deps.Members()), func(id mesh.NodeID) bool { return id == self })
 }
 
 // add adds revocations, and returns when they are in the file.
@@ -216,15 +214,19 @@ func (s *Store) expire(now time.Time) {
 	}
 }
 
-// Run fetches the revocations that this node has missed, until ctx ends: from each node that appears, and from any one every Config.Interval.
+// Run fetches the revocations that this node has missed, until ctx ends: from each node that becomes one of its cluster.Partners, and
+// from one of them in turn every Config.Interval.
 func (s *Store) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { s.runCluster(ctx) })
 	const look = time.Second // between two looks at the list of members
 	tick := time.NewTicker(look)
 	defer tick.Stop()
-	met := map[mesh.NodeID]bool{}
+	met, turn := map[mesh.NodeID]bool{}, 0
 	askAt, expireAt := time.Now().Add(s.cfg.Interval), time.Now()
 	for {
-		now, others := time.Now(), s.others()
+		now, others := time.Now(), cluster.Partners(s.cluster.Live(), s.cluster.Self())
 		for id := range met {
 			if !slices.Contains(others, id) {
 				delete(met, id) // it may miss something, or know something, when it returns
@@ -236,7 +238,8 @@ func (s *Store) Run(ctx context.Context) error {
 			}
 		}
 		if now.After(askAt) && len(others) > 0 {
-			s.fetch(ctx, others[rand.IntN(len(others))])
+			turn++
+			s.fetch(ctx, others[turn%len(others)])
 		}
 		if now.After(askAt) {
 			_ = s.add(nil) // writes what the disk has refused; logged when it happened

@@ -4,108 +4,71 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/revocationpb"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
-// cluster connects stores in memory.
-type cluster struct {
-	t     *testing.T
-	dir   string
-	mu    sync.Mutex
-	nodes map[mesh.NodeID]*node
+// stores are the nodes of a test.
+type stores struct {
+	*clustertest.Mesh
+	t   *testing.T
+	dir string
 }
 
 type node struct {
 	*Store
-	c       *cluster
-	id      mesh.NodeID
-	serve   func(mesh.NodeID, io.ReadWriteCloser)
-	away    bool // guarded by c.mu: other nodes cannot reach it, and still count it as a member
+	process *clustertest.Node
 	changes atomic.Int32
 	stop    func()
 }
 
-func (c *cluster) start(id mesh.NodeID) *node {
-	n := &node{c: c, id: id}
+func (c *stores) start(id mesh.NodeID) *node {
+	p := c.Add(id)
+	return c.run(id, p, Deps{Cluster: p.Cluster})
+}
+
+func (c *stores) run(id mesh.NodeID, p *clustertest.Node, deps Deps) *node {
+	n := &node{process: p}
 	cfg := DefaultConfig()
 	cfg.File = filepath.Join(c.dir, string(id), "revocations")
+	deps.Changed = func() { n.changes.Add(1) }
 	var err error
-	n.Store, err = New(cfg, Deps{Net: n, Members: c.members, Changed: func() { n.changes.Add(1) }}, slog.New(slog.DiscardHandler))
+	n.Store, err = New(cfg, deps, slog.New(slog.DiscardHandler))
 	require.NoError(c.t, err)
-	c.mu.Lock()
-	c.nodes[id] = n
-	c.mu.Unlock()
+	p.Start()
 	ctx, cancel := context.WithCancel(c.t.Context())
-	done := make(chan struct{})
-	go func() { defer close(done); _ = n.Run(ctx) }()
-	n.stop = func() {
+	var running sync.WaitGroup
+	running.Go(func() { _ = n.Run(ctx) })
+	n.stop = sync.OnceFunc(func() {
 		cancel()
-		<-done
-		c.mu.Lock()
-		delete(c.nodes, id)
-		c.mu.Unlock()
-	}
+		running.Wait()
+		p.Stop()
+	})
+	c.t.Cleanup(n.stop)
 	return n
 }
 
-func (c *cluster) members() (ids []mesh.NodeID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id := range c.nodes {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-func (n *node) NodeID() mesh.NodeID { return n.id }
-
-func (n *node) HandleService(_ string, h func(mesh.NodeID, io.ReadWriteCloser)) { n.serve = h }
-
-func (n *node) OpenService(ctx context.Context, peer mesh.NodeID, _ string) (io.ReadWriteCloser, error) {
-	n.c.mu.Lock()
-	to := n.c.nodes[peer]
-	cut := to == nil || to.away || n.away
-	n.c.mu.Unlock()
-	if cut {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	a, b := net.Pipe()
-	go to.serve(n.id, b)
-	return a, nil
-}
-
-func withCluster(t *testing.T, f func(*cluster)) {
+func withCluster(t *testing.T, f func(*stores)) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, dir: dir, nodes: map[mesh.NodeID]*node{}}
-		f(c)
-		for _, id := range c.members() {
-			c.nodes[id].stop()
-		}
-	})
+	testbubble.Run(t, func(t *testing.T) { f(&stores{clustertest.New(t), t, dir}) })
 }
 
 // When Revoke returns, every node refuses the token. A node that was away is named, and learns it when it returns, like one that starts later.
 func TestRevocationsReachEveryNode(t *testing.T) {
-	withCluster(t, func(c *cluster) {
+	withCluster(t, func(c *stores) {
 		a, b, away := c.start("a"), c.start("b"), c.start("away")
 		time.Sleep(2 * time.Second)
 		issued := time.Now()
@@ -118,33 +81,32 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 			require.EqualValues(t, 1, n.changes.Load())
 		}
 
-		c.mu.Lock()
-		away.away = true
-		c.mu.Unlock()
+		away.process.Cut(a.process, b.process)
 		began := time.Now()
 		err := b.Revoke(c.t.Context(), "r", "bob", issued.Add(time.Second))
 		var missing *UnconfirmedError
 		require.ErrorAs(t, err, &missing)
 		require.Equal(t, []mesh.NodeID{"away"}, missing.Nodes)
-		require.Equal(t, 3*time.Second, time.Since(began))
+		require.Less(t, time.Since(began), 3*time.Second)
+		began = time.Now()
+		require.ErrorAs(t, b.Revoke(c.t.Context(), "r", "bob", issued.Add(time.Second)), &missing)
+		require.Less(t, time.Since(began), 100*time.Millisecond, "a node that is gone is named, but not waited for")
 		require.True(t, a.Revoked("r", "bob", issued))
 		require.False(t, away.Revoked("r", "bob", issued))
-		c.mu.Lock()
-		away.away = false
-		c.mu.Unlock()
+		c.Switch.Heal()
 		time.Sleep(15 * time.Second)
 		require.True(t, away.Revoked("r", "bob", issued))
 		require.EqualValues(t, 2, away.changes.Load())
 
 		late := c.start("late")
-		time.Sleep(time.Second)
+		time.Sleep(2 * time.Second)
 		require.True(t, late.Revoked("r", "alice", issued) && late.Revoked("r", "bob", issued))
 	})
 }
 
 // Revocations survive a restart of all nodes, and are forgotten after a year.
 func TestRevocationsAreKept(t *testing.T) {
-	withCluster(t, func(c *cluster) {
+	withCluster(t, func(c *stores) {
 		issued := time.Now()
 		a := c.start("a")
 		for i := range 150 { // the same participant: the file has to be rewritten
@@ -176,7 +138,7 @@ func TestRevocationsAreKept(t *testing.T) {
 
 // A disk that refuses writes does not prevent a revocation. The file gets it later.
 func TestFullDisk(t *testing.T) {
-	withCluster(t, func(c *cluster) {
+	withCluster(t, func(c *stores) {
 		a := c.start("a")
 		good := a.file.name
 		setFile := func(name string) {
@@ -206,7 +168,7 @@ func TestForeignFile(t *testing.T) {
 
 // Two nodes with many revocations exchange only the groups that differ, in several messages.
 func TestLongLists(t *testing.T) {
-	withCluster(t, func(c *cluster) {
+	withCluster(t, func(c *stores) {
 		a, b := c.start("a"), c.start("b")
 		var list []record
 		for i := range batchRecords + 5 {
@@ -222,13 +184,70 @@ func TestLongLists(t *testing.T) {
 	})
 }
 
+// A revocation that only one node has reaches all, although each asks only a few.
+func TestRevocationSpreadsAmongPartners(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		var nodes []*node
+		for i := range 12 {
+			nodes = append(nodes, c.start(mesh.NodeID(fmt.Sprint("n", i))))
+		}
+		time.Sleep(5 * time.Second)
+		issued := time.Now()
+		require.NoError(t, nodes[5].add([]record{{keyOf("r", "alice"), issued.Unix() + 1}}))
+		time.Sleep(2 * time.Minute)
+		for _, n := range nodes {
+			require.True(t, n.Revoked("r", "alice", issued))
+		}
+	})
+}
+
+func TestNodeOfThePreviousRelease(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		issued := time.Now()
+		of := func(who mesh.Identity) []byte { return appendRecord(nil, record{keyOf("r", who), issued.Unix() + 1}) }
+		old, told := c.AddPrevious("old"), make(chan []byte, 1)
+		clustertest.AnswerAsPrevious(old, "revocation", func(q *pb.Question) []proto.Message {
+			if len(q.GetRecords()) > 0 {
+				told <- q.GetRecords()
+				return []proto.Message{&pb.Answer{}}
+			}
+			return []proto.Message{&pb.Answer{Records: of("first"), More: true}, &pb.Answer{Records: of("second")}}
+		})
+		old.Start()
+		a := c.start("a")
+		time.Sleep(2 * time.Second)
+		require.True(t, a.Revoked("r", "first", issued) && a.Revoked("r", "second", issued))
+		require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)))
+		require.Equal(t, of("alice"), <-told)
+
+		var answer pb.Answer
+		require.NoError(t, old.AskAsPrevious("a", "revocation", &pb.Question{Records: of("bob")}, &answer))
+		require.True(t, a.Revoked("r", "bob", issued))
+		require.NoError(t, old.AskAsPrevious("a", "revocation", &pb.Question{Digests: make([]uint64, groups)}, &answer))
+		require.Len(t, answer.GetRecords(), 4*recordBytes)
+	})
+}
+
+func TestStoreWithoutACluster(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		start := func(id mesh.NodeID) *node {
+			p := c.AddPrevious(id)
+			return c.run(id, p, Deps{Net: OverMeshnet(p.Net.Network), Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b"} }})
+		}
+		a, b := start("a"), start("b")
+		time.Sleep(2 * time.Second)
+		require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", time.Now().Add(time.Second)))
+		require.True(t, b.Revoked("r", "alice", time.Now()))
+	})
+}
+
 func FuzzQuestion(f *testing.F) {
 	f.Add(appendRecords(nil, []record{{keyOf("r", "alice"), 1 << 40}}), uint64(3))
 	f.Add([]byte("short"), uint64(0))
 	f.Fuzz(func(t *testing.T, records []byte, digest uint64) {
 		s := &Store{before: map[key]int64{}, file: file{name: filepath.Join(t.TempDir(), "r")}}
 		q := &pb.Question{Records: records, Digests: []uint64{digest}}
-		err := s.answer(q, func(proto.Message) error { return nil })
+		err := s.answer(q, func(*pb.Answer) error { return nil })
 		require.Equal(t, len(records)%recordBytes != 0, err != nil)
 		require.LessOrEqual(t, len(s.before), len(records)/recordBytes)
 	})

@@ -2,8 +2,8 @@
 // connected to one node shows all of them.
 //
 //	console ── Ask ──▶ Survey ─┬─ own View
-//	                           ├─ control stream "survey" ──▶ node B: View
-//	                           └─ control stream "survey" ──▶ node C: View
+//	                           ├─ cluster ──▶ node B: View
+//	                           └─ cluster ──▶ node C: View
 //
 // A view is opaque to this package.
 //
@@ -13,7 +13,7 @@
 //
 // # Goroutines
 //
-// During Ask, one for each other node, at most 32 at a time. Requests of other nodes are answered in the network's goroutines.
+// None but those of the cluster.
 //
 // # Units and limits
 //

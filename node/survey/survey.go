@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
@@ -22,7 +19,7 @@ const (
 	maxQuestionBytes = 1 << 10
 	maxAnswerBytes   = 1 << 20
 	questionTimeout  = 5 * time.Second // for receiving a question and sending its answer
-	maxParallel      = 32              // nodes queried at a time
+	maxParallel      = 64              // questions of one node at a time
 )
 
 // Config configures a Survey.
@@ -36,19 +33,20 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{Timeout: 2 * time.Second, Keep: time.Second} }
 
-// Network opens streams to the services of other nodes. [OverMeshnet] returns the implementation for production.
-type Network interface {
-	NodeID() mesh.NodeID
-	OpenService(ctx context.Context, peer mesh.NodeID, name string) (io.ReadWriteCloser, error)
-	HandleService(name string, h func(peer mesh.NodeID, s io.ReadWriteCloser))
-}
-
 // Deps holds the functions of the node that a Survey uses. They are called concurrently.
 type Deps struct {
-	Net     Network
-	Members func() []mesh.NodeID // the live nodes; may include this one
+	Cluster *cluster.Cluster
 	// View returns this node's view of itself and, unless room is empty, of that room. At most 1 MiB.
 	View func(room mesh.RoomName) []byte
+
+	// Net is used if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Net Network
+	// Members returns the nodes of the mesh if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Members func() []mesh.NodeID
 }
 
 // Answer contains the view of one node, or the error if there is none.
@@ -63,6 +61,7 @@ type Survey struct {
 	cfg  Config
 	deps Deps
 	log  *slog.Logger
+	view *cluster.Method[pb.Question, pb.Answer]
 
 	mu      sync.Mutex
 	queries map[mesh.RoomName]*query // guarded by mu; by the requested room
@@ -78,7 +77,9 @@ type query struct {
 // New returns a Survey. It answers other nodes as soon as the network runs.
 func New(cfg Config, deps Deps, log *slog.Logger) *Survey {
 	s := &Survey{cfg: cfg, deps: deps, log: log, queries: map[mesh.RoomName]*query{}}
-	deps.Net.HandleService(service, s.serve)
+	s.deps.Cluster = deps.cluster(log)
+	limits := cluster.Limits{RequestBytes: maxQuestionBytes, AnswerBytes: maxAnswerBytes, Parallel: maxParallel}
+	s.view = cluster.NewMethod(s.deps.Cluster.Service(service, limits), "view", max(questionTimeout, cfg.Timeout), s.answer)
 	return s
 }
 
@@ -123,80 +124,32 @@ func (s *Survey) findOrStart(room mesh.RoomName, now time.Time) (q *query, start
 	return q, true
 }
 
-func (s *Survey) queryAll(ctx context.Context, room mesh.RoomName) []Answer {
-	self := s.deps.Net.NodeID()
-	nodes := append(s.deps.Members(), self)
-	slices.Sort(nodes)
-	nodes = slices.Compact(nodes)
-	answers := make([]Answer, len(nodes))
-	var g errgroup.Group
-	g.SetLimit(maxParallel)
-	for i, id := range nodes {
-		answers[i].Node = id
-		if id == self {
-			answers[i].View = s.deps.View(room)
-			continue
+func (s *Survey) queryAll(ctx context.Context, room mesh.RoomName) (answers []Answer) {
+	for _, r := range s.view.CallAll(ctx, s.deps.Cluster.MemberIDs(), &pb.Question{Room: string(room)}) {
+		if errors.Is(r.Err, context.DeadlineExceeded) {
+			r.Err = fmt.Errorf("survey: ask %s: %w", r.Node, meshnet.ErrTimeout)
 		}
-		g.Go(func() error {
-			answers[i].View, answers[i].Err = s.queryPeer(ctx, id, room)
-			return nil
-		})
+		answers = append(answers, Answer{r.Node, r.Answer.GetView(), r.Err})
 	}
-	_ = g.Wait() // errors are in the answers
 	return answers
 }
 
-func (s *Survey) queryPeer(ctx context.Context, peer mesh.NodeID, room mesh.RoomName) ([]byte, error) {
-	stream, err := s.deps.Net.OpenService(ctx, peer, service)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = stream.Close() }()
-	stop := context.AfterFunc(ctx, func() { _ = stream.Close() })
-	defer stop()
-	var a pb.Answer
-	if err = meshnet.WriteMessage(stream, &pb.Question{Room: string(room)}); err == nil {
-		err = meshnet.ReadMessage(stream, maxAnswerBytes, &a)
-	}
-	switch {
-	case err == nil:
-		return a.GetView(), nil
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("survey: ask %s: %w", peer, meshnet.ErrTimeout)
-	}
-	return nil, fmt.Errorf("survey: ask %s: %w", peer, err)
-}
-
-// serve answers the query of another node. It runs in a goroutine of the network.
-func (s *Survey) serve(peer mesh.NodeID, stream io.ReadWriteCloser) {
-	defer func() { _ = stream.Close() }()
-	timer := time.AfterFunc(questionTimeout, func() { _ = stream.Close() })
-	defer timer.Stop()
-	var q pb.Question
-	err := meshnet.ReadMessage(stream, maxQuestionBytes, &q)
-	if err == nil {
-		err = s.respond(stream, q.GetRoom())
-	}
-	// Other errors mean that the connection to the peer ended.
-	if errors.Is(err, meshnet.ErrMessageTooLarge) || errors.Is(err, mesh.ErrInvalidName) {
-		s.log.Warn("query of another node not answered", "node", string(peer), "err", err)
-	}
-}
-
-func (s *Survey) respond(w io.Writer, name string) error {
+// answer returns the view that a node asks for.
+func (s *Survey) answer(_ context.Context, peer mesh.NodeID, q *pb.Question) (_ *pb.Answer, err error) {
+	defer func() {
+		if err != nil {
+			s.log.Warn("query of another node not answered", "node", string(peer), "err", err)
+		}
+	}()
 	var room mesh.RoomName
-	if name != "" {
-		var err error
-		if room, err = mesh.ParseRoomName(name); err != nil {
-			return err
+	if q.GetRoom() != "" {
+		if room, err = mesh.ParseRoomName(q.GetRoom()); err != nil {
+			return nil, err
 		}
 	}
 	view := s.deps.View(room)
-	if len(view) > maxAnswerBytes-16 { // leaves room for the encoding
-		return fmt.Errorf("survey: the view has %d bytes: %w", len(view), meshnet.ErrMessageTooLarge)
+	if len(view) > maxAnswerBytes-16 { // This leaves room for the encoding.
+		return nil, fmt.Errorf("survey: the view has %d bytes: %w", len(view), cluster.ErrLimit)
 	}
-	return meshnet.WriteMessage(w, &pb.Answer{View: view})
+	return &pb.Answer{View: view}, nil
 }
-
-// OverMeshnet returns a Network that uses the streams of a mesh network.
-func OverMeshnet(n *meshnet.Network) Network { return meshnet.Services{Network: n} }

@@ -3,10 +3,8 @@ package survey
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"log/slog"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,53 +12,44 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
-// handlers connects surveys in memory: it holds the service handler of each node.
-type handlers map[mesh.NodeID]func(mesh.NodeID, io.ReadWriteCloser)
-
-type memNetwork struct {
-	id mesh.NodeID
-	handlers
-}
-
-func (p memNetwork) NodeID() mesh.NodeID { return p.id }
-
-func (p memNetwork) HandleService(_ string, h func(mesh.NodeID, io.ReadWriteCloser)) {
-	p.handlers[p.id] = h
-}
-
-func (p memNetwork) OpenService(_ context.Context, peer mesh.NodeID, _ string) (io.ReadWriteCloser, error) {
-	h := p.handlers[peer]
-	if h == nil {
-		return nil, errors.New("node unreachable")
-	}
-	here, there := net.Pipe()
-	go h(p.id, there)
-	return here, nil
-}
+var discard = slog.New(slog.DiscardHandler)
 
 func TestAsk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		all := handlers{"deaf": func(_ mesh.NodeID, s io.ReadWriteCloser) { _, _ = io.Copy(io.Discard, s) }}
+	testbubble.Run(t, func(t *testing.T) {
+		m := clustertest.New(t)
 		var views atomic.Int32
 		var log bytes.Buffer
 		start := func(id mesh.NodeID, size int) *Survey {
-			return New(DefaultConfig(), Deps{
-				Net: memNetwork{id, all}, Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b", "gone", "deaf", "loud"} },
-				View: func(room mesh.RoomName) []byte {
-					views.Add(1)
-					return []byte(string(id) + " in " + string(room) + strings.Repeat("!", size))
-				},
-			}, slog.New(slog.NewTextHandler(&log, nil)))
+			n := m.Add(id)
+			defer n.Start()
+			return New(DefaultConfig(), Deps{Cluster: n.Cluster, View: func(room mesh.RoomName) []byte {
+				if id == "deaf" {
+					time.Sleep(questionTimeout)
+					return nil
+				}
+				views.Add(1)
+				return []byte(string(id) + " in " + string(room) + strings.Repeat("!", size))
+			}}, slog.New(slog.NewTextHandler(&log, nil)))
 		}
 		a := start("a", 0)
 		start("b", 0)
+		start("deaf", 0)
 		start("loud", maxAnswerBytes)
+		gone := m.Add("gone")
+		gone.Start()
+		gone.Kill()
+		defer a.deps.Cluster.Watch("gone")()
+		time.Sleep(3 * time.Second)
 
 		began := time.Now()
 		results := make(chan []Answer, 3)
@@ -80,8 +69,8 @@ func TestAsk(t *testing.T) {
 			require.Equal(t, Answer{Node: "b", View: []byte("b in r")}, got[1])
 			require.EqualValues(t, "deaf", got[2].Node)
 			require.ErrorIs(t, got[2].Err, meshnet.ErrTimeout)
-			require.ErrorContains(t, got[3].Err, "node unreachable")
-			require.Error(t, got[4].Err)
+			require.ErrorIs(t, got[3].Err, cluster.ErrDown)
+			require.ErrorIs(t, got[4].Err, cluster.ErrLimit)
 		}
 		require.Equal(t, DefaultConfig().Timeout, time.Since(began))
 		require.EqualValues(t, 3, views.Load())
@@ -107,42 +96,55 @@ func TestAsk(t *testing.T) {
 	})
 }
 
-// A missing question occupies a stream for at most five seconds, and an invalid one is refused.
-func TestQuestionsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		all := handlers{}
-		s := New(DefaultConfig(), Deps{Net: memNetwork{"a", all}, View: func(mesh.RoomName) []byte { t.Error("asked"); return nil }}, slog.New(slog.DiscardHandler))
-		here, there := net.Pipe()
+func viewOf(id mesh.NodeID) func(mesh.RoomName) []byte {
+	return func(room mesh.RoomName) []byte { return []byte(string(id) + " in " + string(room)) }
+}
+
+func TestNodeOfThePreviousRelease(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := clustertest.New(t)
+		a, old := m.Add("a"), m.AddPrevious("old")
+		s := New(DefaultConfig(), Deps{Cluster: a.Cluster, View: viewOf("a")}, discard)
+		clustertest.AnswerAsPrevious(old, "survey", func(q *pb.Question) []proto.Message {
+			return []proto.Message{&pb.Answer{View: viewOf("old")(mesh.RoomName(q.GetRoom()))}}
+		})
+		a.Start()
+		old.Start()
+		got, err := s.Ask(t.Context(), "r")
+		require.NoError(t, err)
+		require.Equal(t, []Answer{{Node: "a", View: []byte("a in r")}, {Node: "old", View: []byte("old in r")}}, got)
+		var answer pb.Answer
+		require.NoError(t, old.AskAsPrevious("a", "survey", &pb.Question{Room: "r"}, &answer))
+		require.EqualValues(t, "a in r", answer.GetView())
+		require.ErrorIs(t, old.AskAsPrevious("a", "survey", &pb.Question{Room: strings.Repeat("x", 300)}, &answer), io.EOF)
+
+		stream, err := old.Net.OpenService(t.Context(), "a", "survey")
+		require.NoError(t, err)
 		began := time.Now()
-		s.serve("b", there)
-		require.Equal(t, questionTimeout, time.Since(began))
-		_ = here.Close()
-		require.ErrorIs(t, s.respond(io.Discard, strings.Repeat("x", 300)), mesh.ErrInvalidName)
+		_, err = stream.Read(make([]byte, 1))
+		require.ErrorIs(t, err, io.EOF)
+		require.InDelta(t, questionTimeout.Seconds(), time.Since(began).Seconds(), 0.1, "a question that never comes")
 	})
 }
 
 // FuzzQuestion answers arbitrary questions: View gets only valid room names.
 func FuzzQuestion(f *testing.F) {
 	for _, room := range []string{"", "standup", strings.Repeat("x", 300), "\x00"} {
-		var b bytes.Buffer
-		require.NoError(f, meshnet.WriteMessage(&b, &pb.Question{Room: room}))
-		f.Add(b.Bytes())
+		b, err := proto.Marshal(&pb.Question{Room: room})
+		require.NoError(f, err)
+		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s := New(DefaultConfig(), Deps{Net: memNetwork{"a", handlers{}}, View: func(room mesh.RoomName) []byte {
+		s := &Survey{log: discard, deps: Deps{View: func(room mesh.RoomName) []byte {
 			if _, err := mesh.ParseRoomName(string(room)); room != "" && err != nil {
 				t.Fatal(err)
 			}
 			return []byte("{}")
-		}}, slog.New(slog.DiscardHandler))
-		s.serve("b", &memStream{Reader: bytes.NewReader(b)})
+		}}}
+		if q := new(pb.Question); proto.Unmarshal(b, q) == nil {
+			if _, err := s.answer(t.Context(), "b", q); err != nil {
+				require.ErrorIs(t, err, mesh.ErrInvalidName)
+			}
+		}
 	})
 }
-
-type memStream struct {
-	io.Reader
-	bytes.Buffer
-}
-
-func (c *memStream) Read(b []byte) (int, error) { return c.Reader.Read(b) }
-func (*memStream) Close() error                 { return nil }

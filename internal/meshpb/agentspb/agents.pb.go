@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: meridian/agents/v1/agents.proto
 
-// Jobs for agents, between the owner of a room and the nodes that workers are connected to. Each Call has a stream of its own on the control
-// service "agents", and is answered by an Outcome.
+// Jobs for agents, between the owner of a room and the nodes that workers are connected to. Each Call to the cluster's
+// service "agents" is answered by an Outcome.
 
 package agentspb
 
@@ -263,7 +263,7 @@ func (x *Outcome) GetPassedOver() bool {
 	return false
 }
 
-// Supply tells every other node which workers the sender has. It is repeated every few seconds while there are any.
+// Supply tells every other node which workers the sender has. It is sent on a feed when they change.
 type Supply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Groups        []*Group               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Challenge is sent to every other node by the node that orders a certificate, on a separate stream. The answer is a Receipt.
+// Challenge is sent to every other node by the node that orders a certificate. The answer is a Receipt.
 type Challenge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Version of this message, 1 today. 0 is invalid.

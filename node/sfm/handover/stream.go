@@ -14,7 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/media"
 )
 
-// Service is the name of the mesh service.
+// Service is the name of the service of the cluster.
 const Service = "handover"
 
 const (

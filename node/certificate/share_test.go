@@ -1,0 +1,47 @@
+package certificate
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshpb/challengepb"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+)
+
+func TestChallengesReachEveryNode(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := clustertest.New(t)
+		start := func(id mesh.NodeID) (*Challenges, *clustertest.Node) {
+			n := m.Add(id)
+			defer n.Start()
+			return SharedChallenges(n.Cluster, testLog(t)), n
+		}
+		a, _ := start("a")
+		b, _ := start("b")
+		_, dead := start("dead")
+		old, atOld := m.AddPrevious("old"), make(chan *challengepb.Challenge, 1)
+		clustertest.AnswerAsPrevious(old, "challenge", func(c *challengepb.Challenge) []proto.Message {
+			atOld <- c
+			return []proto.Message{&challengepb.Receipt{Version: 1}}
+		})
+		old.Start()
+		time.Sleep(time.Second)
+		dead.Kill()
+
+		c, began := challenge{domain: "call.example.org", token: "a", keyAuth: "a.thumb"}.acme(), time.Now()
+		require.NoError(t, a.Present(t.Context(), c))
+		require.NoError(t, a.Wait(t.Context(), c))
+		require.Less(t, time.Since(began), shareTimeout, "a silent node is not waited for")
+		require.Len(t, b.TXT("call.example.org"), 1)
+		require.True(t, proto.Equal(message("call.example.org", "a"), <-atOld))
+
+		require.NoError(t, old.AskAsPrevious("b", "challenge", message("call.example.org", "b"), &challengepb.Receipt{}))
+		require.Error(t, old.AskAsPrevious("b", "challenge", message("call", "c"), &challengepb.Receipt{}))
+		require.Len(t, b.TXT("call.example.org"), 2)
+	})
+}
