@@ -40,8 +40,8 @@ var allowed = map[string][]string{
 	"node/certificate":     {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
 	"node/localroom":       {"internal/cluster", "internal/participant", "node/signal", "node/room", "node/directory", "node/sfm", "node/sfm/handover", "cascade/upstream"},
 	"node/room":            {},
-	"node/directory":       {"node/directory/*", "internal/meshnet", "internal/meshpb/directorypb"},
 	"node/reachability":    {"internal/cluster", "internal/meshnet", "internal/meshpb/knockpb"},
+	"node/directory":       {"node/directory/*", "internal/cluster", "internal/meshnet", "internal/meshpb/directorypb"},
 	"node/knock":           {"node/reachability"},
 	"node/warnings":        {"node/api"},
 	"node/revocation":      {"internal/cluster", "internal/meshnet", "internal/meshpb/revocationpb"},
@@ -171,7 +171,7 @@ var allowed = map[string][]string{
 
 	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
 	"node/directory/roster":     {},
-	"node/directory/peerstream": {"node/directory/wire", "internal/meshnet"},
+	"node/directory/peerstream": {"node/directory/wire", "internal/cluster", "internal/previous", "internal/meshnet"},
 
 	"node/sfm/handover":            {"node/media", "internal/meshnet", "internal/meshpb/handoverpb"},
 	"node/sfm/description":         {"node/media", "node/media/layers"},

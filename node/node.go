@@ -248,8 +248,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = n.cfg.Rooms.EmptyTimeout, n.cfg.Rooms.DepartureTimeout, n.cfg.Rooms.MaxParticipants
 	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = n.cfg.Rooms.MinPlayoutDelay, n.cfg.Rooms.MaxPlayoutDelay, n.cfg.Rooms.SyncStreams
 	n.directory, err = directory.New(dc, directory.Deps{
-		Net: directory.OverMeshnet(n.mesh), Owners: owners{n.ownership, n.cfg.ID}, Members: n.memberIDs, Alive: n.alive, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace,
-		Observe: n.observers.Observe, Quorum: func() bool { return n.ownership.Status().Ready },
+		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace, Observe: n.observers.Observe,
 	}, n.log, reg)
 	if err != nil {
 		return err

@@ -164,6 +164,7 @@ func TestLossyFeedDropsWhatIsLate(t *testing.T) {
 		require.Equal(t, 1001, len(got)+a.drops()[cluster.DropFull])
 
 		a.Cut(b.Node)
+		a.say("lost with the connection")
 		time.Sleep(20 * time.Second)
 		a.say("late")
 		time.Sleep(20 * time.Second)

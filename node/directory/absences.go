@@ -47,7 +47,7 @@ func (a *announcer) doubts(p mesh.Participant) bool {
 	if p.State != mesh.StateDisconnected || p.DisconnectReason != ReasonConnectionTimeout || a.known[p.ID] == nil {
 		return false
 	}
-	if !a.absences.hasJustWoken(time.Now()) && (p.Node == a.room.d.self || a.room.d.hasQuorum()) {
+	if !a.absences.hasJustWoken(time.Now()) && (p.Node == a.room.d.self || a.room.d.cluster.Quorum()) {
 		return false
 	}
 	if a.absences.cutOffAt = time.Now(); a.absences.doubtedAt.IsZero() {
@@ -63,12 +63,10 @@ func (a *announcer) tick(now time.Time) {
 	if x.tickAt = now; x.doubtedAt.IsZero() {
 		return
 	}
-	if !a.room.d.hasQuorum() {
+	if !a.room.d.cluster.Quorum() {
 		x.cutOffAt = now
 	}
 	if now.Sub(x.cutOffAt) >= confirmTime || now.Sub(x.doubtedAt) >= maxDoubt {
 		a.announceDepartures()
 	}
 }
-
-func (d *Directory) hasQuorum() bool { return d.deps.Quorum == nil || d.deps.Quorum() }

@@ -9,14 +9,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-func (n *node) hasQuorum() bool {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
-	return n.quorum
-}
-
 func TestReturnAfterAPartitionIsANewEvent(t *testing.T) {
-	withCall(t, func(c *cluster, _ *node, _ func(uint64)) {
+	withCall(t, func(c *testMesh, _ *node, _ func(uint64)) {
 		a := c.nodes["a"]
 		a.announced()
 		for absences := range uint32(2) {
@@ -35,7 +29,7 @@ func TestReturnAfterAPartitionIsANewEvent(t *testing.T) {
 
 // The others have a new owner, who would never announce their return.
 func TestOwnerThatIsCutOffAnnouncesNoDepartures(t *testing.T) {
-	withCall(t, func(c *cluster, _ *node, _ func(uint64)) {
+	withCall(t, func(c *testMesh, _ *node, _ func(uint64)) {
 		a := c.nodes["a"]
 		a.announced()
 		c.partition([]mesh.NodeID{"a"}, []mesh.NodeID{"b", "c"})
@@ -50,7 +44,7 @@ func TestOwnerThatIsCutOffAnnouncesNoDepartures(t *testing.T) {
 
 func TestOwnerWithoutAQuorumAnnouncesDeparturesLater(t *testing.T) {
 	for returns, after := range map[bool]time.Duration{true: confirmTime, false: maxDoubt} {
-		withCall(t, func(c *cluster, _ *node, _ func(uint64)) {
+		withCall(t, func(c *testMesh, _ *node, _ func(uint64)) {
 			a := c.nodes["a"]
 			a.announced()
 			c.quorum(false, abc...)
@@ -66,7 +60,7 @@ func TestOwnerWithoutAQuorumAnnouncesDeparturesLater(t *testing.T) {
 
 // A node that has missed the end of a room opens a new one. Of the others it knows, it announces only who is still there.
 func TestNewRoomAnnouncesNoGhosts(t *testing.T) {
-	withCall(t, func(c *cluster, b *node, _ func(uint64)) {
+	withCall(t, func(c *testMesh, b *node, _ func(uint64)) {
 		entry, _ := b.Lookup(call)
 		c.allSeemAlive.Store(true)
 		c.kill("a")
@@ -84,7 +78,7 @@ func TestNewRoomAnnouncesNoGhosts(t *testing.T) {
 // Its client has resumed elsewhere meanwhile, and another node owns the room.
 func TestOwnerThatStoodStillAnnouncesNoTimeouts(t *testing.T) {
 	for _, replaced := range []bool{true, false} {
-		withCall(t, func(c *cluster, b *node, _ func(uint64)) {
+		withCall(t, func(c *testMesh, b *node, _ func(uint64)) {
 			a := c.nodes["a"]
 			amy := a.join("amy")
 			c.pass(time.Second)

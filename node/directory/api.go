@@ -39,7 +39,7 @@ func (d *Directory) SendData(ctx context.Context, room mesh.RoomName, m mesh.Dat
 func (d *Directory) UpdateRoom(ctx context.Context, room mesh.RoomName, metadata string) (mesh.Room, error) {
 	a, err := d.call(ctx, room, &pb.Request{Ask: &pb.Request_SetMetadata{SetMetadata: &pb.SetMetadata{Metadata: metadata}}})
 	if err == nil {
-		d.spread(ctx, a.room)
+		d.awaitSaved(ctx, a.room)
 	}
 	return a.room, err
 }
@@ -109,11 +109,7 @@ func (r *room) status() RoomStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := RoomStatus{Room: r.meta, Role: r.role, Local: len(r.roster.Records[r.d.self]), Nodes: r.roster.RemoteNodes()}
-	var local RoomFigures
-	for _, p := range r.roster.Records[r.d.self] {
-		local.add(&p)
-	}
-	s.Helpers = s.Local - int(local.Participants)
+	s.Helpers = s.Local - r.roster.Count(r.d.self).Visible
 	for _, n := range s.Nodes {
 		s.Remote += len(r.roster.Records[n])
 	}

@@ -24,7 +24,7 @@ func (h *Handle) DataBehind(node mesh.NodeID) int {
 	r.mu.Lock()
 	there := r.messages.backlogs[node]
 	r.mu.Unlock()
-	waiting := r.d.stream(node, Service).Waiting(r.name)
+	waiting := r.d.frames.Waiting(node, string(r.name))
 	if time.Now().Before(there.until) {
 		waiting += there.bytes
 	}

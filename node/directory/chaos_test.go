@@ -17,7 +17,7 @@ import (
 func TestChaos(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			withCluster(t, []mesh.NodeID{"a", "b", "c", "d"}, func(c *cluster) { chaos(t, c, rand.New(rand.NewPCG(seed, 7))) })
+			withCluster(t, []mesh.NodeID{"a", "b", "c", "d"}, func(c *testMesh) { chaos(t, c, rand.New(rand.NewPCG(seed, 7))) })
 		})
 	}
 }
@@ -27,7 +27,7 @@ type site struct {
 	people map[mesh.ParticipantID]uint32 // version
 }
 
-func chaos(t *testing.T, c *cluster, rng *rand.Rand) {
+func chaos(t *testing.T, c *testMesh, rng *rand.Rand) {
 	ids := []mesh.NodeID{"a", "b", "c", "d"}
 	sites := map[mesh.NodeID]*site{}
 	open := func(n *node) *site {

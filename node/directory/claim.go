@@ -94,7 +94,7 @@ func (r *room) follow(o Ownership) {
 		(o.Epoch == r.claim.released.Epoch && o.ID == r.claim.released.ID) {
 		return
 	}
-	was, meta := r.currentRole(), r.mergeEntry(r.d.withLatest(r.name, o))
+	was, meta := r.currentRole(), r.mergeEntry(o)
 	r.claim.owner, r.claim.known, r.claim.missing = o, true, false
 	r.claim.failures, r.claim.nextCallAt = 0, time.Time{}
 	r.search = search{}
@@ -197,12 +197,3 @@ func (r *room) wantsOwner() bool {
 
 // jitter returns a random duration from 50 to 100 % of d.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
-
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-}

@@ -26,7 +26,7 @@ type Config struct {
 	Linger time.Duration
 	// AttachTimeout is how long a node waits for the owner's snapshot before it reports again. Default 1s.
 	AttachTimeout time.Duration
-	// Retry is the longest pause between attempts to claim a room, to reassign it or to connect. Pauses are randomised. Default 1s.
+	// Retry is the longest pause between attempts to claim a room or to reassign it. Pauses are randomised. Default 1s.
 	Retry time.Duration
 	// CallTimeout limits a call to the ownership table. Default 5s.
 	CallTimeout time.Duration
@@ -34,11 +34,11 @@ type Config struct {
 	Tick time.Duration
 	// MaxRooms limits the rooms this node takes part in. For rooms that participants join, the limit is twice as high. Default 20000.
 	MaxRooms int
-	// MaxParticipants limits the participants that one node may report for a room. Default 10000.
+	// MaxParticipants limits the participants that one node may report for a room. Default 100000.
 	MaxParticipants int
-	// QueueFrames limits the frames waiting in one stream to a peer. Default 8192.
+	// QueueFrames limits the frames that wait for a peer, or for its acknowledgement. Default 32768.
 	QueueFrames int
-	// QueueBytes limits the bytes waiting in one stream to a peer. Default 32 MiB.
+	// QueueBytes limits the bytes of those frames, and of an answer to a request. Default 32 MiB.
 	QueueBytes int
 }
 
@@ -54,8 +54,8 @@ func DefaultConfig() Config {
 		CallTimeout:      5 * time.Second,
 		Tick:             250 * time.Millisecond,
 		MaxRooms:         20000,
-		MaxParticipants:  10000,
-		QueueFrames:      8192,
+		MaxParticipants:  100000,
+		QueueFrames:      32768,
 		QueueBytes:       32 << 20,
 	}
 }

@@ -17,7 +17,7 @@ import (
 func (d *Directory) Create(ctx context.Context, meta mesh.Room) (mesh.Room, error) {
 	m, err := d.create(ctx, meta)
 	if err == nil && meta.Metadata != "" {
-		d.spread(ctx, m)
+		d.awaitSaved(ctx, m)
 	}
 	return m, err
 }
@@ -62,9 +62,6 @@ func (d *Directory) create(ctx context.Context, meta mesh.Room) (mesh.Room, erro
 // createAt sends the request to the room's owner on another node.
 func (d *Directory) createAt(ctx context.Context, meta mesh.Room) (mesh.Room, error) {
 	a, err := d.call(ctx, meta.Name, &pb.Request{Ask: &pb.Request_Create{Create: wire.EncodeRoom(meta)}})
-	if errors.Is(err, ErrInvalid) { // the owner runs an earlier release: return the room unchanged
-		a, err = d.call(ctx, meta.Name, &pb.Request{Ask: &pb.Request_List{List: &pb.List{}}})
-	}
 	return a.room, err
 }
 

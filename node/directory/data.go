@@ -31,7 +31,7 @@ type awaiting struct {
 // messages exchanges a room's data messages with other nodes.
 type messages struct {
 	room     *room
-	mu       sync.Mutex // held while a message is numbered and queued, so that the numbers grow in every stream
+	mu       sync.Mutex // held while a message is numbered and queued, so that the numbers grow in every feed
 	number   uint64     // guarded by mu; number of the latest reliable message
 	awaiting []awaiting // guarded by mu; messages to participants whose records are not known yet
 	recent   recent     // guarded by mu; messages to everybody
@@ -116,23 +116,19 @@ func (m *messages) sendTo(nodes []mesh.NodeID, d mesh.DataMessage) {
 	epoch := m.room.meta.Epoch
 	m.room.mu.Unlock()
 	w := wire.EncodeData(d)
-	service, room := LossyService, mesh.RoomName("")
+	feed, share := m.room.d.lossy, ""
 	if d.Reliable {
-		service, room = Service, m.room.name
+		feed, share = m.room.d.frames, string(m.room.name)
 		m.number++
 		w.Number = m.number
 	}
-	err := wire.CheckData(w)
-	var b []byte
-	if err == nil {
-		b, err = wire.Encode(&pb.Frame{Room: string(m.room.name), Epoch: epoch, Body: &pb.Frame_Data{Data: w}})
-	}
-	if err != nil {
+	if wire.CheckData(w) != nil {
 		m.room.d.metrics.dropped.WithLabelValues(dropInvalid).Inc()
 		return
 	}
+	encoded := encode(&pb.Frame{Room: string(m.room.name), Epoch: epoch, Body: &pb.Frame_Data{Data: w}})
 	for _, node := range nodes {
-		if m.room.d.stream(node, service).Send(b, room) {
+		if feed.SendKept(node, encoded, share) {
 			m.room.d.metrics.data.WithLabelValues("out").Inc()
 		}
 	}
@@ -149,7 +145,7 @@ func (m *messages) receive(peer mesh.NodeID, w *pb.Data) {
 	}
 	if n := w.GetNumber(); n != 0 {
 		if n <= m.received[peer] {
-			return // repeated after a stream broke
+			return // A feed repeats kept messages after it has dropped others.
 		}
 		m.received[peer] = n
 	}

@@ -13,8 +13,8 @@ import (
 // The first message of a new participant arrives directly from its node, and may precede the record, which the owner forwards. A reply sent before
 // the record arrives is delivered.
 func TestReplyBeforeRecordArrives(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
-		c.ocean = 100 * time.Millisecond
+	withCluster(t, abc, func(c *testMesh) {
+		c.Delay(100 * time.Millisecond)
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		cc.join("carol")
 		c.pass(time.Second)
@@ -52,8 +52,8 @@ func TestReplyBeforeRecordArrives(t *testing.T) {
 
 // A message to everybody that is sent before this node knows the others reaches them, once. One sent later is not repeated.
 func TestFirstMessageReachesEverybody(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
-		c.ocean = 100 * time.Millisecond
+	withCluster(t, abc, func(c *testMesh) {
+		c.Delay(100 * time.Millisecond)
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -72,8 +72,8 @@ func TestFirstMessageReachesEverybody(t *testing.T) {
 
 // A message to everybody also reaches a participant who joined at another node a moment before, whether this node is the owner or not.
 func TestMessageReachesWhoHasJustJoined(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
-		c.ocean = 100 * time.Millisecond
+	withCluster(t, abc, func(c *testMesh) {
+		c.Delay(100 * time.Millisecond)
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		ha, hb := a.join("alice"), b.join("bob")
 		c.pass(time.Second)

@@ -2,30 +2,25 @@ package directory
 
 import (
 	"context"
-	"io"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/trace"
-	"github.com/meridian-sfu/meridian/node/directory/peerstream"
 )
 
-// Service is the name of the directory's mesh service. LossyService is the name of its service for data that may be lost.
+// Service is the name of the directory's service of the cluster. LossyService is the name of its service for data that may be lost.
 const (
 	Service      = "directory"
 	LossyService = "directory-lossy"
 )
 
-// Deps contains the dependencies of a Directory. All fields but RTT, Quorum, Trace and Observe are required.
+// Deps contains the dependencies of a Directory. Cluster, Owners and Handler are required.
 type Deps struct {
-	Net     Network
+	Cluster *cluster.Cluster
 	Owners  Owners
-	Members func() []mesh.NodeID   // nodes of the mesh, with or without this one; must not block
-	Alive   func(mesh.NodeID) bool // whether gossip or a link considers the node alive; must not block
 	Handler Handler
 	RTT     func(mesh.NodeID) (time.Duration, bool) // to a node, if known; must not block. May be nil
-	Quorum  func() bool                             // whether this node knows a leader of the ownership table; must not block. May be nil
 	Trace   *trace.Tracer                           // traces joins across nodes; may be nil
 
 	// Observe gets the events of the rooms that this node owns, in the order in which it decided them. Each room calls it from its own goroutine, without
@@ -36,17 +31,16 @@ type Deps struct {
 	// another node with participants in the room lives. A room that was on a single node starts again without its participants after a crash: their
 	// departure is not announced, the end of the room is.
 	Observe func(Event)
-}
 
-// Network opens ordered byte streams to authenticated peers. [OverMeshnet] implements it.
-type Network interface {
-	NodeID() mesh.NodeID
-	OpenService(ctx context.Context, peer mesh.NodeID, name string) (io.ReadWriteCloser, error)
-	HandleService(name string, h func(peer mesh.NodeID, s io.ReadWriteCloser))
+	// Deprecated: set Cluster. Without it the directory runs a cluster of its own on Net, which does not reach nodes of release d655461.
+	Net Network
+	// Deprecated: set Cluster. Members returns the nodes of the mesh for Net.
+	Members func() []mesh.NodeID
+	// Deprecated: set Cluster. Alive is required with Net.
+	Alive func(mesh.NodeID) bool
+	// Deprecated: set Cluster. Quorum reports for Net whether this node knows a leader of the ownership table.
+	Quorum func() bool
 }
-
-// OverMeshnet returns a Network that uses the streams of a mesh network.
-func OverMeshnet(n *meshnet.Network) Network { return peerstream.OverMeshnet(n) }
 
 // Ownership is an entry of the ownership table: the node that owns a room. Epoch is the fencing token.
 type Ownership struct {
@@ -82,7 +76,7 @@ type Keeper interface {
 }
 
 // Handler receives the changes that other nodes make to rooms. It is called from one goroutine per room, in order, without a lock. It may use
-// the Handle, and must not block: meanwhile the room and the streams with its frames wait.
+// the Handle, and must not block: meanwhile the room and the feeds with its frames wait.
 type Handler interface {
 	// RoomChanged: the record of the room changed (owner, ID, metadata, settings).
 	RoomChanged(r mesh.Room)

@@ -3,20 +3,17 @@ package directory
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/internal/trace"
-	"github.com/meridian-sfu/meridian/node/directory/peerstream"
-	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
 // Errors of the server API.
@@ -29,64 +26,51 @@ var (
 
 // Directory keeps the rooms of this node consistent with the other nodes.
 type Directory struct {
-	cfg         Config
-	deps        Deps
-	keeper      Keeper
-	log         *slog.Logger
-	metrics     *metrics
-	self        mesh.NodeID
-	incarnation uint64
-	began       time.Time
-	problems    logonce.Problems
+	cfg      Config
+	deps     Deps
+	cluster  *cluster.Cluster
+	alive    func(mesh.NodeID) bool
+	keeper   Keeper
+	log      *slog.Logger
+	metrics  *metrics
+	self     mesh.NodeID
+	began    time.Time
+	started  chan struct{} // It is closed when Run begins.
+	problems logonce.Problems
 
-	streamConfig peerstream.Config
-	streamDeps   peerstream.Deps
+	frames    *cluster.Feed[pb.Frame]
+	lossy     *cluster.Feed[pb.Frame]
+	requests  *cluster.OrderedMethod[pb.Request, pb.Response]
+	ownerless *cluster.Index // It has the rooms for which a node lacks an owner; see search.go.
 
-	mu       sync.Mutex
-	ctx      context.Context // guarded by mu; nil unless Run is running
-	wg       sync.WaitGroup  // Add only under mu and while ctx is set
-	rooms    map[mesh.RoomName]*room
-	streams  map[streamKey]*peerstream.Stream
-	incoming map[streamKey]*incoming
-	peers    map[mesh.NodeID]uint64 // latest known incarnation
-	waiters  map[uint64]*waiter
-	nextID   uint64
-	entries  entries       // guarded by mu
-	latest   latestRecords // guarded by mu
+	mu      sync.Mutex
+	ctx     context.Context // guarded by mu; nil unless Run is running
+	wg      sync.WaitGroup  // Add only under mu and while ctx is set
+	rooms   map[mesh.RoomName]*room
+	entries entries // guarded by mu
 }
 
-// New checks the configuration and registers the directory's services with the network. Rooms may be opened before Run is called, but other
+// New checks the configuration and registers the directory's services with the cluster. Rooms may be opened before Run is called, but other
 // nodes are contacted only by Run.
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Directory, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if deps.Net == nil || deps.Owners == nil || deps.Alive == nil || deps.Handler == nil {
-		return nil, fmt.Errorf("directory: all of Deps are required")
+	if deps.Cluster == nil && (deps.Net == nil || deps.Alive == nil) || deps.Owners == nil || deps.Handler == nil {
+		return nil, errors.New("directory: Deps needs Cluster, Owners and Handler")
 	}
 	d := &Directory{
-		cfg: cfg, deps: deps, log: log, metrics: newMetrics(reg), self: deps.Net.NodeID(),
-		incarnation: uint64(time.Now().UnixNano()),
-		began:       time.Now(),
-		rooms:       make(map[mesh.RoomName]*room),
-		streams:     make(map[streamKey]*peerstream.Stream),
-		incoming:    make(map[streamKey]*incoming),
-		peers:       make(map[mesh.NodeID]uint64),
-		waiters:     make(map[uint64]*waiter),
-		entries:     newEntries(),
+		cfg: cfg, deps: deps, log: log, metrics: newMetrics(reg), began: time.Now(), started: make(chan struct{}),
+		rooms: make(map[mesh.RoomName]*room), entries: newEntries(),
 	}
+	d.cluster, d.alive = clusterOf(deps, log)
+	d.self = d.cluster.Self()
 	if keeper, ok := deps.Owners.(Keeper); ok {
 		d.keeper = keeper
 	} else {
 		d.keeper = ownersWithoutSettings{deps.Owners}
 	}
-	d.streamConfig = peerstream.Config{QueueFrames: cfg.QueueFrames, QueueBytes: cfg.QueueBytes, Retry: cfg.Retry, Timeout: cfg.CallTimeout}
-	d.streamDeps = peerstream.Deps{
-		Net: deps.Net, Incarnation: d.incarnation, Greeted: d.updateIncarnation, Reconnected: d.reconnected, Spawn: d.spawn, Dropped: d.metrics.dropped,
-	}
-	for _, service := range []string{Service, LossyService} {
-		deps.Net.HandleService(service, func(peer mesh.NodeID, s io.ReadWriteCloser) { d.serve(peer, service, s) })
-	}
+	d.register()
 	return d, nil
 }
 
@@ -100,7 +84,11 @@ func (d *Directory) Run(ctx context.Context) error {
 		d.wg.Go(func() { r.run(ctx) })
 	}
 	d.wg.Go(func() { d.adoptOrphans(ctx) })
+	if d.deps.Cluster == nil {
+		d.wg.Go(func() { _ = d.cluster.Run(ctx) }) // It never fails.
+	}
 	d.mu.Unlock()
+	close(d.started)
 	unwatch := d.deps.Owners.Watch(d.ownerChanged)
 	<-ctx.Done()
 	unwatch()
@@ -147,7 +135,6 @@ func (d *Directory) enterRoom(name mesh.RoomName) (*room, mesh.Room) {
 // enterRoomFor is enterRoom with the trace of a join, settings, and the purpose, which determines how long the room stays open.
 func (d *Directory) enterRoomFor(join *trace.Span, name mesh.RoomName, meta mesh.Room, why purpose) (*room, mesh.Room) {
 	known, ok := d.deps.Owners.Lookup(name)
-	known = d.withLatest(name, known)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.rooms[name]
@@ -169,9 +156,8 @@ func (d *Directory) enterRoomFor(join *trace.Span, name mesh.RoomName, meta mesh
 		r.usage.unconfirmed = why == toJoinExisting
 		r.traceOpening(join)
 		d.rooms[name] = r
-		if d.ctx != nil {
-			ctx := d.ctx
-			d.wg.Go(func() { r.run(ctx) })
+		if ctx := d.ctx; ctx != nil {
+			defer d.wg.Go(func() { r.run(ctx) }) // It is deferred, because the room's first tick has to know the purpose.
 		}
 	}
 	return r, r.enter(why)
@@ -211,26 +197,15 @@ func (d *Directory) ownerChanged(name mesh.RoomName, o Ownership, ok bool) {
 	}
 }
 
-// updateIncarnation is called for each new stream. An incarnation is one run of a node's process. If it is new, the peer has restarted, and the
-// participants that it had reported are gone.
-func (d *Directory) updateIncarnation(peer mesh.NodeID, incarnation uint64) {
-	d.mu.Lock()
-	before, known := d.peers[peer]
-	if incarnation <= before {
-		d.mu.Unlock()
-		return
-	}
-	d.peers[peer] = incarnation
-	d.mu.Unlock()
-	if known {
-		d.log.Info("node restarted", "node", string(peer))
-		d.inAllRooms(func(r *room) { r.restarted(peer) })
-	}
+// restarted is called before the frames of a peer's new process. The participants that the former one had reported are gone.
+func (d *Directory) restarted(peer mesh.NodeID) {
+	d.log.Info("node restarted", "node", string(peer))
+	d.inAllRooms(func(r *room) { r.restarted(peer) })
 }
 
-// reconnected is called when a stream that lost frames is connected again.
+// reconnected is called when a peer may lack frames.
 func (d *Directory) reconnected(peer mesh.NodeID) {
-	d.inAllRooms(func(r *room) { r.reconnected(peer) })
+	d.spawn(func(context.Context) { d.inAllRooms(func(r *room) { r.reconnected(peer) }) })
 }
 
 func (d *Directory) inAllRooms(f func(*room)) {
@@ -259,38 +234,4 @@ func (d *Directory) spawn(f func(context.Context)) bool {
 	ctx := d.ctx
 	d.wg.Go(func() { f(ctx) })
 	return true
-}
-
-// enter makes Run wait for a goroutine that the directory did not start, until leave is called.
-func (d *Directory) enter() (ctx context.Context, leave func(), ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ctx == nil {
-		return nil, nil, false
-	}
-	d.wg.Add(1)
-	return d.ctx, d.wg.Done, true
-}
-
-func (d *Directory) stream(peer mesh.NodeID, service string) *peerstream.Stream {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	key := streamKey{peer, service}
-	p := d.streams[key]
-	if p == nil {
-		p = peerstream.New(d.streamConfig, d.streamDeps, peer, service, service == LossyService)
-		d.streams[key] = p
-	}
-	return p
-}
-
-// send queues a frame for a peer.
-func (d *Directory) send(peer mesh.NodeID, f *pb.Frame) {
-	b, err := wire.Encode(f)
-	if err != nil {
-		d.metrics.dropped.WithLabelValues(dropInvalid).Inc()
-		d.log.Warn("frame not encoded", "node", string(peer), "err", err)
-		return
-	}
-	d.stream(peer, Service).Send(b, "")
 }

@@ -21,7 +21,7 @@ import (
 var abc = []mesh.NodeID{"a", "b", "c"}
 
 func TestJoinOnTwoNodes(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		h, meta := a.Open(context.Background(), call, mesh.Room{Metadata: "hello"})
 		require.Zero(t, meta.Epoch, "the join does not wait for the ownership table")
@@ -62,7 +62,7 @@ func TestJoinOnTwoNodes(t *testing.T) {
 }
 
 func TestProvisionalRoomsMerge(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		c.partition([]mesh.NodeID{"a"}, []mesh.NodeID{"b"})
 		c.quorum(false, "a", "b")
@@ -83,7 +83,7 @@ func TestProvisionalRoomsMerge(t *testing.T) {
 
 // The last join of an identity stays, as with LiveKit.
 func TestDuplicateIdentityEvictsTheEarlierJoin(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -108,7 +108,7 @@ func TestDuplicateIdentityEvictsTheEarlierJoin(t *testing.T) {
 }
 
 func TestRoomEndsAfterDeparture(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		ha := a.join("alice")
 		c.pass(time.Second)
@@ -139,7 +139,7 @@ func TestRoomEndsAfterDeparture(t *testing.T) {
 }
 
 func TestRoomDoesNotEndWithoutConfirmation(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		ha := a.join("alice")
 		c.pass(time.Second)
@@ -156,7 +156,7 @@ func TestRoomDoesNotEndWithoutConfirmation(t *testing.T) {
 
 // A created room stays open although it has no participants when its goroutine starts.
 func TestCreateMany(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a"}, func(c *testMesh) {
 		for i := range 500 {
 			_, err := c.nodes["a"].Create(context.Background(), mesh.Room{Name: mesh.RoomName(fmt.Sprint("call ", i))})
 			require.NoError(t, err)
@@ -165,7 +165,7 @@ func TestCreateMany(t *testing.T) {
 }
 
 func TestCreatedRoomEndsAfterEmptyTimeout(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		m, err := a.Create(context.Background(), mesh.Room{Name: call, Metadata: "m", EmptyTimeout: 30 * time.Second})
 		require.NoError(t, err)
@@ -189,7 +189,7 @@ func TestCreatedRoomEndsAfterEmptyTimeout(t *testing.T) {
 
 func TestModeration(t *testing.T) {
 	ctx := context.Background()
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		require.ErrorIs(t, cc.Moderate(ctx, call, "bob", Evict{}), ErrNoRoom)
 		a.join("alice")
@@ -239,7 +239,7 @@ func TestModeration(t *testing.T) {
 }
 
 func TestDataReachesItsDestinationsInOrder(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -250,7 +250,7 @@ func TestDataReachesItsDestinationsInOrder(t *testing.T) {
 			hb.Data(mesh.DataMessage{Sender: "bob", Reliable: true, Payload: fmt.Append(nil, i)})
 		}
 		hb.Data(mesh.DataMessage{Sender: "bob", Destinations: []mesh.Identity{"carol"}, Payload: []byte("lossy")})
-		synctest.Wait()
+		c.pass(time.Second)
 		for _, n := range []*node{a, cc} {
 			next, lossy := 0, 0
 			for _, m := range n.data {
@@ -270,7 +270,7 @@ func TestDataReachesItsDestinationsInOrder(t *testing.T) {
 
 // Lossy data goes directly to the nodes that need it.
 func TestVoicesAndDataTracks(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -287,7 +287,7 @@ func TestVoicesAndDataTracks(t *testing.T) {
 }
 
 func TestQuickRejoinIsCheap(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -313,7 +313,7 @@ func TestQuickRejoinIsCheap(t *testing.T) {
 
 // A snapshot larger than a frame arrives in parts. Participants that it does not contain are removed only after the last part.
 func TestLargeSnapshotIsSplit(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		ha, _ := a.Open(context.Background(), call, mesh.Room{})
 		var ids []mesh.ParticipantID
@@ -327,14 +327,9 @@ func TestLargeSnapshotIsSplit(t *testing.T) {
 		b.join("bob")
 		c.pass(time.Second)
 		b.sees(ids...)
-		c.mu.Lock()
-		c.cut[pair("a", "b")] = true
-		c.mu.Unlock()
-		c.sever()
+		c.sever("a", "b")
 		ha.Remove(ids[7], 1)
-		c.mu.Lock()
-		clear(c.cut)
-		c.mu.Unlock()
+		c.heal()
 		c.pass(2 * time.Second)
 		b.sees(slices.Delete(slices.Clone(ids), 7, 8)...)
 		require.Equal(t, 1, b.gone)
@@ -344,24 +339,20 @@ func TestLargeSnapshotIsSplit(t *testing.T) {
 
 // The queue to a peer that does not read is limited. When the peer reads again, it gets the current state.
 func TestQueueToSlowPeerIsBounded(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
+		c.Delay(fastPath)
 		a, b := c.nodes["a"], c.nodes["b"]
 		ha := a.join("alice")
 		c.pass(time.Second)
 		b.join("bob")
 		c.pass(time.Second)
-		c.mu.Lock()
-		c.cut[pair("a", "b")] = true
-		c.mu.Unlock()
-		c.sever()
+		c.sever("a", "b")
 		for range 100 {
 			ha.Data(mesh.DataMessage{Sender: "alice", Reliable: true, Payload: make([]byte, 1<<20)})
 		}
 		require.LessOrEqual(t, ha.DataBehind("b"), DefaultConfig().QueueBytes)
 		ha.Put(a.participant("ann", 1))
-		c.mu.Lock()
-		clear(c.cut)
-		c.mu.Unlock()
+		c.heal()
 		c.pass(5 * time.Second)
 		b.sees("alice", "ann")
 		require.Zero(t, b.gone)

@@ -7,10 +7,12 @@
 //	                                        └───────┘
 //	edge A ── Data, TrackData, Voices ────────────────────────────────────────────────────▶ edge B
 //
+// Frames travel on two feeds of the cluster, of which one is lossy. Requests to an owner keep their order with the frames (serve.go).
+//
 // A node has one of three roles in a room:
 //
 //   - Provisional: no owner is known. The room works for the participants on this node, which claims it in the ownership table. If that
-//     takes longer than a second, the node also requests the room's participants from all nodes of the mesh (search.go).
+//     takes longer than a second, the node also seeks the room's other nodes through its homes, and reports to them (search.go).
 //   - Edge: sends the owner a snapshot of its participants and then the changes, and receives the others in the same way. After a gap in the numbers
 //     of the updates it requests a new snapshot.
 //   - Owner: decides on duplicate identities (the last join stays), on the seats of a room with a limit (seats.go), on the room's record, and
@@ -20,7 +22,7 @@
 //
 //	owner changes │ every edge reports to the new owner, which also asks the edges it knows; records that no edge confirms are dropped
 //	              │ after Config.EdgeGrace
-//	owner fails   │ edges report to each other, search all nodes for further participants, and try to become the new owner
+//	owner fails   │ edges report to each other, seek further nodes of the room, and try to become the new owner
 //	edge fails    │ the owner drops its participants after Config.EdgeGrace, or at once if the node has restarted
 //	client moves  │ its new node takes the record over, under a higher version; later reports of the former node are refused (move.go)
 //	old epoch     │ frames are refused and counted, except data, which does not change the room's state
@@ -36,19 +38,18 @@
 // # Goroutines
 //
 //   - room.run, one per room: owns the room's state, except for the fields that callers share under its mutex. Ends with the room.
-//   - those of package peerstream, for each peer in use.
 //   - adoptOrphans, one: takes over empty rooms whose owner has failed.
-//   - one per call to the ownership table.
+//   - one per call to the ownership table, and per search.
 //
-// Frames of peers are read in goroutines of the network. Directory.Run waits for all of these.
+// Directory.Run waits for all of these. Frames and requests of peers are read in goroutines of the cluster.
 //
 // # Units and limits
 //
 // A frame has at most 4 MiB, a batch of records about 256 KiB, a data message 1 MiB; names, metadata and sources have the limits of package mesh. A
 // room remembers the profiles of 256 participants who left, at most 1 MiB, for six hours. Config limits rooms, participants and the frames waiting
 // for a peer. If a peer reads too slowly, its queue is dropped and replaced by snapshots. When a queue is full, it drops the oldest lossy data; a
-// room that exceeds its share loses its newest reliable data. Reliable messages of the last 15 seconds, at most 8 MiB, are repeated when a stream
-// breaks; the peer recognises repetitions by their numbers.
+// room that exceeds its share loses its newest reliable data. Frames wait up to 30 seconds for a peer that is gone. A join, a change and a
+// departure cost the same in a room of any size (BenchmarkAudience).
 //
 // # References
 //

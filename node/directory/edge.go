@@ -14,7 +14,7 @@ type attachment struct {
 	room        *room
 	synced      bool      // the owner's snapshot was received, and no update was missed since
 	partial     bool      // a snapshot has arrived in part
-	announces   bool      // the owner calls Deps.Observe; earlier releases do not
+	announces   bool      // the owner calls Deps.Observe
 	sequence    uint64    // of the latest update
 	reportAt    time.Time // when to report again if the owner has not answered
 	deadSince   time.Time // since when the owner has not been alive; zero while it is
@@ -33,7 +33,7 @@ func (v revision) after(o revision) bool {
 	return v.epoch > o.epoch || (v.epoch == o.epoch && v.version > o.version)
 }
 
-// ownerDeadAfter is how long gossip must consider the owner dead until the edge replaces it although the stream to it is still up.
+// ownerDeadAfter is how long the owner must not be alive until the edge replaces it although the feed to it is still up.
 const ownerDeadAfter = time.Second
 
 // heartbeatInterval is how often an edge reports without a change. An owner that has dropped the edge by mistake then asks for a snapshot.
@@ -216,14 +216,13 @@ func (r *room) receiveEndProposal(peer mesh.NodeID, epoch uint64) {
 }
 
 func (a *attachment) tick(now time.Time) {
-	owner := a.room.d.stream(a.room.claim.owner.Node, Service)
-	owner.Touch()
+	up := a.room.d.frames.Up(a.room.claim.owner.Node)
 	if !a.room.wantsOwner() {
-		a.tickLeave(now, owner.Up())
+		a.tickLeave(now, up)
 		return
 	}
 	a.leaveBy = time.Time{}
-	switch alive := a.room.d.deps.Alive(a.room.claim.owner.Node); {
+	switch alive := a.room.d.alive(a.room.claim.owner.Node); {
 	case alive:
 		a.deadSince = time.Time{}
 		if a.direct {
@@ -234,7 +233,10 @@ func (a *attachment) tick(now time.Time) {
 	case a.deadSince.IsZero():
 		a.deadSince = now
 	}
-	if !a.deadSince.IsZero() && (!owner.Up() || now.Sub(a.deadSince) >= ownerDeadAfter) {
+	if !a.deadSince.IsZero() {
+		a.room.advertise(now)
+	}
+	if !a.deadSince.IsZero() && (!up || now.Sub(a.deadSince) >= ownerDeadAfter) {
 		a.goDirect(now)
 	}
 	if !a.resyncAt.IsZero() && !a.direct && now.After(a.resyncAt) {
@@ -247,7 +249,7 @@ func (a *attachment) tick(now time.Time) {
 		}
 		a.heartbeatAt = now.Add(heartbeatInterval)
 	}
-	if !a.synced && !a.direct && owner.Up() && now.After(a.reportAt) {
+	if !a.synced && !a.direct && up && now.After(a.reportAt) {
 		a.attach(now)
 	}
 }
@@ -271,9 +273,6 @@ func (a *attachment) goDirect(now time.Time) {
 			}
 		}
 		a.room.d.log.Info("owner of the room failed", "room", string(a.room.name), "node", string(a.room.claim.owner.Node))
-	}
-	for _, node := range a.room.roster.RemoteNodes() {
-		a.room.d.stream(node, Service).Touch()
 	}
 	a.room.searchNodes(now)
 	d, name, epoch := a.room.d, a.room.name, a.room.claim.owner.Epoch

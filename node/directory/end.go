@@ -6,6 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file ends rooms. The owner asks every edge whether it still has people in the room. If there are none, the owner deletes the entry in the
@@ -114,7 +115,7 @@ func (s *sequencer) release(done func()) {
 			if err == nil || ctx.Err() != nil {
 				break
 			}
-			wait(ctx, jitter(min(r.d.cfg.Retry, 100*time.Millisecond<<try)))
+			wait.For(ctx, jitter(min(r.d.cfg.Retry, 100*time.Millisecond<<try)))
 		}
 		r.post(ctx, func() {
 			s.releasing = false

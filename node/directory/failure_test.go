@@ -17,7 +17,7 @@ import (
 
 // After the loss of the owner there is a new one within 3 s, which knows all remaining participants and no others.
 func TestOwnerKilled(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -52,7 +52,7 @@ func TestOwnerKilled(t *testing.T) {
 
 // Edges that know each other continue without an owner and without the ownership table.
 func TestOwnerKilledWithoutQuorum(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -78,7 +78,7 @@ func TestOwnerKilledWithoutQuorum(t *testing.T) {
 
 // People who open a room while the ownership table does not answer find each other.
 func TestNewRoomWithoutQuorum(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		c.quorum(false, "a", "b", "c")
 		ha := a.join("alice")
@@ -117,7 +117,7 @@ func TestNewRoomWithoutQuorum(t *testing.T) {
 
 // People who join after the owner has failed find the others while the ownership table does not answer.
 func TestNewcomerWithoutOwnerAndQuorum(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -139,7 +139,7 @@ func TestNewcomerWithoutOwnerAndQuorum(t *testing.T) {
 }
 
 func TestEdgeDeathDropsAfterGrace(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -156,7 +156,7 @@ func TestEdgeDeathDropsAfterGrace(t *testing.T) {
 }
 
 func TestEdgeRestartRemovesItsParticipants(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a := c.nodes["a"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -174,7 +174,7 @@ func TestEdgeRestartRemovesItsParticipants(t *testing.T) {
 }
 
 func TestRestartedOwnerRecoversFromReports(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		h, _ := c.nodes["a"].Open(context.Background(), call, mesh.Room{Metadata: "kept", DepartureTimeout: time.Minute})
 		h.Put(c.nodes["a"].participant("alice", 1))
 		c.pass(time.Second)
@@ -198,7 +198,7 @@ func TestReturnWhileTheOwnerDropsTheEdge(t *testing.T) {
 	for _, away := range []mesh.NodeID{"a", "b"} { // the owner, an edge
 		for absence := 2 * time.Second; absence < 5*time.Second; absence += 100 * time.Millisecond {
 			t.Run(fmt.Sprint(away, "/", absence), func(t *testing.T) {
-				withCluster(t, abc, func(c *cluster) {
+				withCluster(t, abc, func(c *testMesh) {
 					c.nodes["a"].join("alice")
 					c.pass(time.Second)
 					c.nodes["b"].join("bob")
@@ -225,7 +225,7 @@ func TestReturnWhileTheOwnerDropsTheEdge(t *testing.T) {
 
 // Both sides of a partition continue. Afterwards there is one room with one owner, and no duplicate participants.
 func TestPartitionAndHeal(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b", "c", "d"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b", "c", "d"}, func(c *testMesh) {
 		a, b, cc, d := c.nodes["a"], c.nodes["b"], c.nodes["c"], c.nodes["d"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -263,7 +263,7 @@ func TestPartitionAndHeal(t *testing.T) {
 }
 
 func TestStaleEpochIsRefused(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -289,7 +289,7 @@ func TestStaleEpochIsRefused(t *testing.T) {
 }
 
 func TestGapLeadsToResync(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		ha := a.join("alice")
 		c.pass(time.Second)
@@ -306,7 +306,7 @@ func TestGapLeadsToResync(t *testing.T) {
 }
 
 func TestReportOfForeignRecordsIsRefused(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -322,22 +322,17 @@ func TestReportOfForeignRecordsIsRefused(t *testing.T) {
 }
 
 func TestStreamLossIsRepaired(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		ha := a.join("alice")
 		c.pass(time.Second)
 		hb := b.join("bob")
 		c.pass(time.Second)
 		for i := range 20 {
-			c.mu.Lock()
-			c.cut[pair("a", "b")] = true
-			c.mu.Unlock()
-			c.sever()
+			c.sever("a", "b")
 			ha.Put(a.participant(fmt.Sprintf("alice%d", i), 1))
 			hb.Put(b.participant("bob", uint32(i+2)))
-			c.mu.Lock()
-			clear(c.cut)
-			c.mu.Unlock()
+			c.heal()
 			c.pass(300 * time.Millisecond)
 		}
 		c.pass(5 * time.Second)
@@ -349,7 +344,7 @@ func TestStreamLossIsRepaired(t *testing.T) {
 
 // Edges keep each other's participants while they wait for an owner that only seems to be back.
 func TestDeadOwnerThatSeemsAlive(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)

@@ -34,7 +34,7 @@ func isDecision(f *pb.Frame) bool {
 // fence reports whether a frame may take effect now. Otherwise it is refused, or waits.
 func (c *claim) fence(peer mesh.NodeID, f *pb.Frame) bool {
 	switch epoch := f.GetEpoch(); {
-	case !c.known || f.GetRequest() != nil:
+	case !c.known:
 		return true
 	case epoch < c.owner.Epoch:
 		c.refuseStale(peer, epoch)

@@ -11,9 +11,9 @@ import (
 )
 
 // withCall has alice on the owner a, bob on b, and carol on c. evict sends b an eviction of bob from c, so many epochs ahead.
-func withCall(t *testing.T, f func(c *cluster, b *node, evict func(ahead uint64))) {
+func withCall(t *testing.T, f func(c *testMesh, b *node, evict func(ahead uint64))) {
 	t.Helper()
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		c.nodes["a"].join("alice")
 		c.pass(time.Second)
 		b := c.nodes["b"]
@@ -31,7 +31,7 @@ func withCall(t *testing.T, f func(c *cluster, b *node, evict func(ahead uint64)
 func TestForgedEpochIsRefused(t *testing.T) {
 	for name, ahead := range map[string]uint64{"the owner's": 0, "the next": 1, "a far one": 1 << 62} {
 		t.Run(name, func(t *testing.T) {
-			withCall(t, func(c *cluster, b *node, evict func(uint64)) {
+			withCall(t, func(c *testMesh, b *node, evict func(uint64)) {
 				for range 3 {
 					evict(ahead)
 				}
@@ -49,7 +49,7 @@ func TestForgedEpochIsRefused(t *testing.T) {
 
 func TestEarlyDecisionWaitsForTheTable(t *testing.T) {
 	for owner, commands := range map[mesh.NodeID]int{"c": 1, "a": 0} {
-		withCall(t, func(c *cluster, b *node, evict func(uint64)) {
+		withCall(t, func(c *testMesh, b *node, evict func(uint64)) {
 			evict(1)
 			c.pass(time.Second)
 			require.Empty(t, b.commands)
@@ -64,7 +64,7 @@ func TestEarlyDecisionWaitsForTheTable(t *testing.T) {
 }
 
 func TestEarlyDecisionsAreBounded(t *testing.T) {
-	withCall(t, func(c *cluster, b *node, evict func(uint64)) {
+	withCall(t, func(c *testMesh, b *node, evict func(uint64)) {
 		for range 10 * maxEarly {
 			evict(1)
 		}
@@ -74,7 +74,7 @@ func TestEarlyDecisionsAreBounded(t *testing.T) {
 }
 
 func TestCensus(t *testing.T) {
-	withCall(t, func(c *cluster, b *node, _ func(uint64)) {
+	withCall(t, func(c *testMesh, b *node, _ func(uint64)) {
 		c.nodes["a"].join("amy")
 		c.pass(time.Second)
 		require.Equal(t, map[mesh.NodeID]int{"a": 2, "b": 1, "c": 1}, b.Census())

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
@@ -19,9 +17,7 @@ type RoomFigures struct {
 	Publishers   uint32
 }
 
-const maxLegacyRequests = 32 // concurrent requests to an owner of an earlier release, which answers for a single room only
-
-const maxUnknown = 16 // rooms of one call for which all nodes are asked, see callOpener
+const maxUnknown = 16 // So many rooms of one call are sought on other nodes; see callOpener.
 
 // Figures returns the open rooms among the named ones, in the order of names, with the figures of their owners. Each owner gets one
 // request. If it does not answer, the figures are those known to this node. A room that its owner has ended is not open any more, although the
@@ -45,7 +41,7 @@ func (d *Directory) Figures(ctx context.Context, names []mesh.RoomName) []RoomFi
 		case owned && r == nil:
 			f.Room = withEntry(mesh.Room{Name: name}, o)
 		}
-		if owned && !sure && o.Node != d.self && d.deps.Alive(o.Node) {
+		if owned && !sure && o.Node != d.self && d.alive(o.Node) {
 			ask[o.Node] = append(ask[o.Node], name)
 		}
 		index[name] = len(out)
@@ -79,7 +75,7 @@ func (d *Directory) Figures(ctx context.Context, names []mesh.RoomName) []RoomFi
 	}
 	for _, name := range unknown[:min(len(unknown), maxUnknown)] {
 		wg.Go(func() {
-			if a, err := d.callOpener(ctx, name, &pb.Request{Ask: &pb.Request_List{List: &pb.List{}}}); err == nil && a.status == pb.Status_STATUS_OK {
+			if a, err := d.call(ctx, name, &pb.Request{Ask: &pb.Request_List{List: &pb.List{}}}); err == nil {
 				f := RoomFigures{Room: a.room}
 				f.count(a.participants)
 				take(nil, []RoomFigures{f}, false)
@@ -93,59 +89,24 @@ func (d *Directory) Figures(ctx context.Context, names []mesh.RoomName) []RoomFi
 // figuresFrom requests the figures of rooms from their owner. complete is true if the rooms without figures are not open.
 func (d *Directory) figuresFrom(ctx context.Context, owner mesh.NodeID, rooms []mesh.RoomName) (out []RoomFigures, complete bool) {
 	req := &pb.Request{Ask: &pb.Request_Rooms{Rooms: &pb.Rooms{Names: wire.Convert[string](rooms)}}}
-	a, err := d.callPeer(ctx, Ownership{Node: owner}, rooms[0], req, d.cfg.CallTimeout)
-	if err != nil || a.status != pb.Status_STATUS_INVALID {
-		return a.rooms, a.status == pb.Status_STATUS_OK
-	}
-	var (
-		wg    sync.WaitGroup
-		mu    sync.Mutex
-		slots = make(chan struct{}, maxLegacyRequests)
-	)
-	for _, name := range rooms {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			a, err := d.callPeer(ctx, Ownership{Node: owner}, name, &pb.Request{Ask: &pb.Request_List{List: &pb.List{}}}, answerTimeout)
-			if err != nil || a.status != pb.Status_STATUS_OK {
-				return
-			}
-			f := RoomFigures{Room: a.room}
-			f.count(a.participants)
-			mu.Lock()
-			defer mu.Unlock()
-			out = append(out, f)
-		})
-	}
-	wg.Wait()
-	return out, false
+	a, err := d.callPeer(ctx, owner, rooms[0], req, d.cfg.CallTimeout)
+	return a.rooms, err == nil && a.status == pb.Status_STATUS_OK
 }
 
-// answerRooms sends a peer the figures of rooms that this node owns, without those that have ended.
-func (d *Directory) answerRooms(peer mesh.NodeID, id uint64, names []string) {
-	var batch []*pb.RoomFigures
-	size := 0
-	send := func(more bool) {
-		d.send(peer, &pb.Frame{Body: &pb.Frame_Response{Response: &pb.Response{Id: id, Status: pb.Status_STATUS_OK, Rooms: batch, More: more}}})
-		batch, size = nil, 0
-	}
-	for _, name := range names {
-		r := d.find(mesh.RoomName(name))
+// answerRooms returns the figures of rooms that this node owns, without those that have ended.
+func (d *Directory) answerRooms(names []string) answer {
+	a := answer{status: pb.Status_STATUS_OK}
+	for _, name := range wire.Convert[mesh.RoomName](names) {
+		r := d.find(name)
 		f, _ := r.figures()
-		if o, owned := d.deps.Owners.Lookup(mesh.RoomName(name)); r == nil && owned && o.Node == d.self { // not opened since this node's restart
-			f.Room = withEntry(mesh.Room{Name: mesh.RoomName(name)}, o)
+		if o, owned := d.deps.Owners.Lookup(name); r == nil && owned && o.Node == d.self { // not opened since this node's restart
+			f.Room = withEntry(mesh.Room{Name: name}, o)
 		} else if r == nil || r.over() {
 			continue
 		}
-		w := &pb.RoomFigures{Room: wire.EncodeRoom(f.Room), Participants: f.Participants, Publishers: f.Publishers}
-		n := proto.Size(w)
-		if len(batch) > 0 && (size+n > batchBytes || len(batch) == wire.MaxBatch) {
-			send(true)
-		}
-		batch = append(batch, w)
-		size += n
+		a.rooms = append(a.rooms, f)
 	}
-	send(false)
+	return a
 }
 
 // figures returns the figures known to this node. sure is true if the owner would return the same. r may be nil.
@@ -156,8 +117,9 @@ func (r *room) figures() (f RoomFigures, sure bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f.Room = r.meta
-	for p := range r.roster.All() {
-		f.add(&p)
+	for node := range r.roster.Records {
+		n := r.roster.Count(node)
+		f.Participants, f.Publishers = f.Participants+uint32(n.Visible), f.Publishers+uint32(n.Publishers) // #nosec G115 -- counts
 	}
 	return f, !r.ended && (r.role == RoleOwner || (r.complete && r.usage.handles > 0))
 }

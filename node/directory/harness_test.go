@@ -2,9 +2,7 @@ package directory
 
 import (
 	"context"
-	"errors"
-	"io"
-	"net"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,36 +13,41 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testlog"
 )
 
 const call mesh.RoomName = "call"
 
-// cluster is a mesh in memory: nodes that can be cut off from each other, and one ownership table.
-type cluster struct {
-	ocean time.Duration // delay of written data, which is lost if the stream breaks
-	t     *testing.T
+// fastPath is a delay for tests that send megabytes. On a path without any, QUIC measures no round trip, and paces as if it took 100 ms.
+const fastPath = time.Millisecond
+
+// testMesh has nodes that can be cut off from each other, and one ownership table. Their media links notice a failure at once.
+type testMesh struct {
+	*clustertest.Mesh
+	t     testing.TB
 	mu    sync.Mutex
 	nodes map[mesh.NodeID]*node
 	cut   map[[2]mesh.NodeID]bool
-	pipes map[[2]mesh.NodeID][]net.Conn
 	table map[mesh.RoomName]Ownership
 	epoch uint64
+	delay atomic.Int64 // of all paths, one way
 
 	allSeemAlive atomic.Bool // as to gossip, which takes long to notice a failure
 	seemsDead    sync.Map    // nodes that seem dead to the others and vice versa, as when their links open later than their streams
 }
 
-// node is a directory with a recording handler. It also implements the directory's Network and Owners.
+// node is a directory with a recording handler. It also implements the directory's Owners.
 type node struct {
 	*Directory
-	c        *cluster
+	process  *clustertest.Node
+	c        *testMesh
 	id       mesh.NodeID
 	stop     func()
 	dead     bool
 	quorum   bool
-	services map[string]func(mesh.NodeID, io.ReadWriteCloser)
 	registry *prometheus.Registry
 	logged   testlog.Log
 	watchers []func(mesh.RoomName, Ownership, bool)
@@ -60,94 +63,108 @@ type node struct {
 	events   []Event
 }
 
-func withCluster(t *testing.T, ids []mesh.NodeID, f func(*cluster)) {
+func withCluster(t *testing.T, ids []mesh.NodeID, f func(*testMesh)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{
-			t: t, nodes: map[mesh.NodeID]*node{}, cut: map[[2]mesh.NodeID]bool{}, pipes: map[[2]mesh.NodeID][]net.Conn{},
-			table: map[mesh.RoomName]Ownership{},
-		}
+	testbubble.Run(t, func(t *testing.T) {
+		c := newTestMesh(t)
+		c.Mesh = clustertest.New(t)
+		c.Link = func(from, to mesh.NodeID) (up, known bool) { return c.seemsAlive(from, to), true }
 		for _, id := range ids {
 			c.start(id)
 		}
 		f(c)
-		for _, n := range c.nodes {
-			n.stop()
-		}
 	})
 }
 
-func (c *cluster) start(id mesh.NodeID) *node {
-	n := &node{
-		c: c, id: id, quorum: true, services: map[string]func(mesh.NodeID, io.ReadWriteCloser){},
-		registry: prometheus.NewRegistry(),
-		view:     map[mesh.RoomName]Ownership{}, roster: map[mesh.ParticipantID]mesh.Participant{},
-	}
-	var err error
-	n.Directory, err = New(DefaultConfig(), Deps{Net: n, Owners: n, Members: c.members, Alive: n.seesAlive, Handler: n, Observe: n.observe, Quorum: n.hasQuorum},
-		n.logged.Logger(), n.registry)
-	require.NoError(c.t, err)
+func newTestMesh(t testing.TB) *testMesh {
+	return &testMesh{t: t, nodes: map[mesh.NodeID]*node{}, cut: map[[2]mesh.NodeID]bool{}, table: map[mesh.RoomName]Ownership{}}
+}
+
+// add returns a node that has no directory yet.
+func (c *testMesh) add(id mesh.NodeID) *node {
 	c.mu.Lock()
-	for name, o := range c.table {
-		n.view[name] = o
+	defer c.mu.Unlock()
+	c.nodes[id] = &node{
+		c: c, id: id, quorum: true, registry: prometheus.NewRegistry(), view: maps.Clone(c.table), roster: map[mesh.ParticipantID]mesh.Participant{},
 	}
-	c.nodes[id] = n
-	c.mu.Unlock()
-	ctx, cancel := context.WithCancel(c.t.Context())
+	return c.nodes[id]
+}
+
+// run gives the node a directory, and runs that until stop or the end of the test.
+func (n *node) run(deps Deps) {
+	var err error
+	deps.Owners, deps.Handler, deps.Observe = n, n, n.observe
+	deps.RTT = func(mesh.NodeID) (time.Duration, bool) { return 2 * time.Duration(n.c.delay.Load()), true }
+	n.Directory, err = New(DefaultConfig(), deps, n.logged.Logger(), n.registry)
+	require.NoError(n.c.t, err)
+	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = n.Run(ctx) })
 	n.stop = func() { cancel(); wg.Wait() }
+	n.c.t.Cleanup(n.stop)
+}
+
+func (c *testMesh) start(id mesh.NodeID) *node {
+	n := c.add(id)
+	n.process = c.Add(id)
+	n.run(Deps{Cluster: n.process.Cluster})
+	n.process.Start()
 	synctest.Wait()
 	return n
 }
 
-func (n *node) seesAlive(other mesh.NodeID) bool {
-	_, here := n.c.seemsDead.Load(n.id)
-	_, there := n.c.seemsDead.Load(other)
-	return !here && !there && n.c.reaches(n.id, other) || n.c.allSeemAlive.Load()
+func (c *testMesh) Delay(d time.Duration) {
+	c.delay.Store(int64(d))
+	c.Mesh.Delay(d)
 }
 
-func (c *cluster) members() (ids []mesh.NodeID) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for id, n := range c.nodes {
-		if !n.dead {
-			ids = append(ids, id)
-		}
-	}
-	return ids
+func (c *testMesh) seemsAlive(from, to mesh.NodeID) bool {
+	_, here := c.seemsDead.Load(from)
+	_, there := c.seemsDead.Load(to)
+	return !here && !there && c.reaches(from, to) || c.allSeemAlive.Load()
 }
 
-// kill stops a node without detaching it.
-func (c *cluster) kill(id mesh.NodeID) {
+// kill stops a node without a word to the others.
+func (c *testMesh) kill(id mesh.NodeID) {
 	c.mu.Lock()
 	n := c.nodes[id]
 	n.dead = true
 	c.mu.Unlock()
-	c.sever()
+	n.process.Kill()
 	n.stop()
 }
 
-// partition separates the nodes in a from those in b.
-func (c *cluster) partition(a, b []mesh.NodeID) {
-	c.mu.Lock()
+// partition separates the nodes in a, which lose their quorum, from those in b.
+func (c *testMesh) partition(a, b []mesh.NodeID) {
+	c.quorum(false, a...)
 	for _, x := range a {
 		for _, y := range b {
-			c.cut[pair(x, y)] = true
+			c.block(x, y)
 		}
-		c.nodes[x].quorum = false
 	}
-	c.mu.Unlock()
-	c.sever()
 }
 
-func (c *cluster) heal() {
+func (c *testMesh) block(a, b mesh.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cut[pair(a, b)] = true
+	c.nodes[a].process.Cut(c.nodes[b].process)
+}
+
+// sever separates two nodes, and breaks their streams.
+func (c *testMesh) sever(a, b mesh.NodeID) {
+	c.block(a, b)
+	c.nodes[a].process.Sever(c.nodes[b].process)
+	synctest.Wait()
+}
+
+func (c *testMesh) heal() {
 	c.mu.Lock()
 	clear(c.cut)
-	for _, n := range c.nodes {
-		n.quorum = true
-	}
+	ids := slices.Collect(maps.Keys(c.nodes))
 	c.mu.Unlock()
+	c.Switch.Heal()
+	c.quorum(true, ids...)
 	c.publish()
 }
 
@@ -158,53 +175,11 @@ func pair(a, b mesh.NodeID) [2]mesh.NodeID {
 	return [2]mesh.NodeID{a, b}
 }
 
-func (c *cluster) reachesLocked(a, b mesh.NodeID) bool {
-	x, y := c.nodes[a], c.nodes[b]
-	return x != nil && y != nil && !x.dead && !y.dead && !c.cut[pair(a, b)]
-}
-
-func (c *cluster) reaches(a, b mesh.NodeID) bool {
+func (c *testMesh) reaches(a, b mesh.NodeID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.reachesLocked(a, b)
-}
-
-// sever closes the streams between nodes that cannot reach each other any more.
-func (c *cluster) sever() {
-	c.mu.Lock()
-	var conns []net.Conn
-	for k, list := range c.pipes {
-		if !c.reachesLocked(k[0], k[1]) {
-			conns = append(conns, list...)
-			delete(c.pipes, k)
-		}
-	}
-	c.mu.Unlock()
-	for _, p := range conns {
-		_ = p.Close()
-	}
-}
-
-func (n *node) NodeID() mesh.NodeID { return n.id }
-
-func (n *node) HandleService(name string, h func(mesh.NodeID, io.ReadWriteCloser)) {
-	n.services[name] = h
-}
-
-func (n *node) OpenService(_ context.Context, peer mesh.NodeID, name string) (io.ReadWriteCloser, error) {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
-	if !n.c.reachesLocked(n.id, peer) {
-		return nil, errors.New("unreachable")
-	}
-	here, there := net.Pipe()
-	k := pair(n.id, peer)
-	n.c.pipes[k] = append(n.c.pipes[k], here, there)
-	go n.c.nodes[peer].services[name](n.id, there)
-	if n.c.ocean > 0 {
-		return newOcean(here, n.c.ocean), nil
-	}
-	return here, nil
+	x, y := c.nodes[a], c.nodes[b]
+	return x != nil && y != nil && !x.dead && !y.dead && !c.cut[pair(a, b)]
 }
 
 // join opens the room and puts a participant. Its identity is its ID up to the first dot.
@@ -226,7 +201,7 @@ func (n *node) participant(id string, version uint32) mesh.Participant {
 }
 
 // owners returns the nodes that consider themselves the room's owner.
-func (c *cluster) owners() (ids []mesh.NodeID) {
+func (c *testMesh) owners() (ids []mesh.NodeID) {
 	synctest.Wait()
 	for id, n := range c.nodes {
 		for _, s := range n.Rooms() {
@@ -239,16 +214,17 @@ func (c *cluster) owners() (ids []mesh.NodeID) {
 	return ids
 }
 
-func (c *cluster) quorum(has bool, ids ...mesh.NodeID) {
+func (c *testMesh) quorum(has bool, ids ...mesh.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range ids {
 		c.nodes[id].quorum = has
+		c.nodes[id].process.NoQuorum.Store(!has)
 	}
 }
 
 // pass advances the time, and waits for everything that is due.
-func (c *cluster) pass(d time.Duration) {
+func (c *testMesh) pass(d time.Duration) {
 	c.mu.Lock()   // orders the test's earlier accesses before those of the nodes
 	c.mu.Unlock() //nolint:staticcheck // an empty critical section is the point
 	time.Sleep(d)

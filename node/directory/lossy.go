@@ -3,10 +3,9 @@ package directory
 import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
-	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
-// This file sends data that is useless if it arrives late. It goes directly to the nodes that need it, over lossy streams, which do not repeat
+// This file sends data that is useless if it arrives late. It goes directly to the nodes that need it, on a lossy feed, which does not repeat
 // lost frames.
 
 // Voices sends the loudness of this node's microphones to all other nodes of the room.
@@ -39,13 +38,9 @@ func (r *room) sendLossy(f *pb.Frame, to func(mesh.NodeID) bool) (sent int) {
 	if len(nodes) == 0 {
 		return 0
 	}
-	b, err := wire.Encode(f)
-	if err != nil {
-		r.d.metrics.dropped.WithLabelValues(dropInvalid).Inc()
-		return 0
-	}
+	encoded := encode(f)
 	for _, node := range nodes {
-		if r.d.stream(node, LossyService).Send(b, "") {
+		if r.d.lossy.SendEncoded(node, encoded) {
 			sent++
 		}
 	}

@@ -3,17 +3,22 @@ package directory
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/node/directory/peerstream"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 )
 
-// The reasons for dropping or refusing frames, as label values, in addition to those of package peerstream.
+// The reasons for dropping or refusing frames, as label values.
 const (
-	dropUnknown = "unknown_destination" // reliable data for an identity that did not appear in time
-	dropNoRoom  = "no_room"
-	dropForeign = "foreign_sender"
-	dropInvalid = "invalid"
-	dropEarly   = "unknown_epoch" // too many wait for the ownership table
+	dropQueueFull = "queue_full"
+	dropRoomFull  = "room_queue_full" // the room has used up its share of the queue for reliable data
+	dropLinkDown  = "link_down"
+	dropUnknown   = "unknown_destination" // reliable data for an identity that did not appear in time
+	dropNoRoom    = "no_room"
+	dropForeign   = "foreign_sender"
+	dropInvalid   = "invalid"
+	dropEarly     = "unknown_epoch" // too many wait for the ownership table
 )
+
+var feedDrops = [...]string{cluster.DropFull: dropQueueFull, cluster.DropShare: dropRoomFull, cluster.DropDown: dropLinkDown, cluster.DropInvalid: dropInvalid}
 
 type metrics struct {
 	rooms     *prometheus.GaugeVec
@@ -50,7 +55,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		moves:     prometheus.NewCounter(opts("participants_moved_total", "Participants that moved to this node with their record.")),
 		late:      prometheus.NewCounter(opts("reports_of_moved_refused_total", "Reports about a participant that were refused because it has moved to another node.")),
 		resyncs:   prometheus.NewCounter(opts("resyncs_total", "Snapshots requested because an update was missed.")),
-		refused:   prometheus.NewCounter(opts("streams_refused_total", "Streams closed because of a malformed frame.")),
+		refused:   prometheus.NewCounter(opts("streams_refused_total", "Malformed frames of other nodes that were refused.")),
 		evictions: prometheus.NewCounter(opts("duplicate_identities_total", "Participants evicted because their identity joined again.")),
 		tooMany:   prometheus.NewCounter(opts("participants_too_many_total", "Participants removed because a room exceeded its limit, after nodes had admitted them without reaching its owner.")),
 		expired:   prometheus.NewCounter(opts("participants_expired_total", "Participants removed because their node stopped responding.")),
@@ -64,9 +69,14 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		m.updates.WithLabelValues(dir)
 		m.data.WithLabelValues(dir)
 	}
-	for _, r := range []string{peerstream.DropQueueFull, peerstream.DropRoomFull, peerstream.DropLinkDown, dropUnknown, dropNoRoom, dropForeign, dropInvalid, dropEarly} {
+	for _, r := range []string{dropQueueFull, dropRoomFull, dropLinkDown, dropUnknown, dropNoRoom, dropForeign, dropInvalid, dropEarly} {
 		m.dropped.WithLabelValues(r)
 	}
 	reg.MustRegister(m.rooms, m.reports, m.updates, m.data, m.dropped, m.stale, m.forged, m.moves, m.late, m.resyncs, m.refused, m.evictions, m.tooMany, m.expired, m.takeovers)
 	return m
+}
+
+// drop counts the frames that a feed has dropped.
+func (m *metrics) drop(why cluster.Drop, frames int) {
+	m.dropped.WithLabelValues(feedDrops[why]).Add(float64(frames))
 }

@@ -12,10 +12,13 @@ import (
 // owner are often lost together. The client then resumes at a node that has never had the room. Edges report only their own participants, also
 // to a new owner, but each has a mirror of all records:
 //
-//	new node ── List (mirror) ──▶ every other node
+//	new node ── List (mirror) ──▶ the nearest nodes, and those that have lost the owner, too (search.go)
 //	new node ◀─ records ──────── those that have the room
 //
 // The copies stay for Config.EdgeGrace unless their node or an owner confirms them.
+
+// maxNearMirrors limits the nodes that are asked without a sign that they have the room.
+const maxNearMirrors = 16
 
 // minOwnerPatience is the time in which an owner nearby sends its snapshot.
 const minOwnerPatience = 100 * time.Millisecond
@@ -29,19 +32,29 @@ func (r *room) ownerPatience() time.Duration {
 	return minOwnerPatience + min(2*rtt, 500*time.Millisecond)
 }
 
-// copyMirrors requests the records of all other nodes in the background, at most once in Config.EdgeGrace.
+// copyMirrors requests the records of other nodes in the background. It asks each node at most once in Config.EdgeGrace. The nearest nodes are asked
+// at once, and the index is consulted again and again, because the edges may not have noticed the owner's failure yet.
 func (r *room) copyMirrors() {
-	if time.Since(r.search.mirroredAt) < r.d.cfg.EdgeGrace {
-		return
+	s, now := &r.search, time.Now()
+	if now.Sub(s.mirroredAt) >= r.d.cfg.EdgeGrace {
+		s.mirroredAt, s.mirrors = now, map[mesh.NodeID]bool{}
+		r.askMirrors(r.d.nearest(maxNearMirrors))
 	}
-	r.search.mirroredAt = time.Now()
+	if len(r.d.cluster.Live())-1 > maxNearMirrors && now.Sub(s.soughtAt) >= r.d.cfg.Tick {
+		s.soughtAt = now
+		r.seek(r.askMirrors)
+	}
+}
+
+func (r *room) askMirrors(nodes []mesh.NodeID) {
 	req := &pb.Request{Ask: &pb.Request_List{List: &pb.List{Mirror: true}}}
-	for _, node := range r.d.deps.Members() {
-		if node == r.d.self {
+	for _, node := range nodes {
+		if r.search.mirrors == nil || r.search.mirrors[node] { // Without the map the room has an owner again.
 			continue
 		}
+		r.search.mirrors[node] = true
 		r.d.spawn(func(ctx context.Context) {
-			if a, err := r.d.callPeer(ctx, Ownership{Node: node}, r.name, req, answerTimeout); err == nil && len(a.participants) > 0 {
+			if a, err := r.d.callPeer(ctx, node, r.name, req, answerTimeout); err == nil && len(a.participants) > 0 {
 				r.post(ctx, func() { r.adoptMirror(a.participants) })
 			}
 		})

@@ -26,7 +26,7 @@ func (n *node) takeOver(id string) *Handle {
 // A participant moves away from a node that lives on: nobody sees it leave, and what its former node still reports is refused.
 func TestParticipantMoves(t *testing.T) {
 	for _, to := range []mesh.NodeID{"b", "c"} { // c has no part in the room before
-		withCluster(t, abc, func(c *cluster) {
+		withCluster(t, abc, func(c *testMesh) {
 			a, b := c.nodes["a"], c.nodes["b"]
 			old := a.join("alice")
 			b.join("bob")
@@ -58,7 +58,7 @@ func TestParticipantMoves(t *testing.T) {
 // The node of a participant dies, with or without being the room's owner. Who resumes elsewhere within the grace time never left.
 func TestParticipantMovesAfterFailure(t *testing.T) {
 	for _, first := range []mesh.NodeID{"a", "b"} {
-		withCluster(t, abc, func(c *cluster) {
+		withCluster(t, abc, func(c *testMesh) {
 			a, b := c.nodes["a"], c.nodes["b"]
 			c.nodes[first].join("first") // its node owns the room
 			c.pass(time.Second)
@@ -88,7 +88,7 @@ func (n *node) goneOnly(first bool) {
 // The owner dies with its participant, who resumes at a node that has never had the room. That needs no new owner, whichever node becomes it.
 func TestParticipantMovesFromDeadOwner(t *testing.T) {
 	for _, heir := range []mesh.NodeID{"b", "c"} {
-		withCluster(t, abc, func(c *cluster) {
+		withCluster(t, abc, func(c *testMesh) {
 			b, next := c.nodes["b"], c.nodes["c"]
 			c.nodes["a"].join("alice")
 			c.pass(time.Second)

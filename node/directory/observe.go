@@ -61,6 +61,7 @@ type announcer struct {
 
 	reports     uint64                                   // number of the latest report to an owner
 	unconfirmed map[mesh.ParticipantID]unconfirmedReport // the latest report of each participant that the owner may not have announced
+	reportOrder []reportedID                             // It has the entries of unconfirmed, and outdated ones, by their numbers.
 	closed      map[mesh.ParticipantID]bool              // who has left since this node became the owner; nil after settlingTime
 	since       time.Time                                // when this node became the owner
 
@@ -80,6 +81,11 @@ type announced struct {
 type unconfirmedReport struct {
 	number uint64
 	record mesh.Participant
+}
+
+type reportedID struct {
+	number uint64
+	id     mesh.ParticipantID
 }
 
 func newAnnouncer(r *room) announcer {
@@ -141,16 +147,20 @@ func (a *announcer) reported(records []mesh.Participant) uint64 {
 	a.reports++
 	for _, p := range records {
 		a.unconfirmed[p.ID] = unconfirmedReport{a.reports, p}
+		a.reportOrder = append(a.reportOrder, reportedID{a.reports, p.ID})
+	}
+	if len(a.reportOrder) > 2*len(a.unconfirmed) {
+		a.reportOrder = slices.DeleteFunc(a.reportOrder, func(x reportedID) bool { return a.unconfirmed[x.id].number != x.number })
 	}
 	return a.reports
 }
 
 // confirmed notes that the owner has announced the changes up to a report.
 func (a *announcer) confirmed(number uint64) {
-	for id, u := range a.unconfirmed {
-		if u.number <= number {
-			a.learn(u.record)
-			delete(a.unconfirmed, id)
+	for ; len(a.reportOrder) > 0 && a.reportOrder[0].number <= number; a.reportOrder = a.reportOrder[1:] {
+		if x := a.reportOrder[0]; a.unconfirmed[x.id].number == x.number {
+			a.learn(a.unconfirmed[x.id].record)
+			delete(a.unconfirmed, x.id)
 		}
 	}
 }

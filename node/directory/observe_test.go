@@ -38,7 +38,7 @@ func (n *node) announced() (out []string) {
 
 // The owner alone announces what happens on all nodes, in order.
 func TestOwnerAnnouncesEvents(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		alice := a.join("alice")
 		c.pass(time.Second)
@@ -76,7 +76,7 @@ func TestOwnerAnnouncesEvents(t *testing.T) {
 
 // Ending a room through the server API announces that everybody left, and then the end. The next room of the name starts anew.
 func TestDeletedRoomAnnouncesDepartures(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -95,7 +95,7 @@ func TestDeletedRoomAnnouncesDepartures(t *testing.T) {
 
 // When the owner fails, a new one announces what happened since, and who was lost with the node.
 func TestNewOwnerContinuesEvents(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b", "c"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b", "c"}, func(c *testMesh) {
 		c.nodes["a"].join("alice")
 		c.pass(time.Second)
 		bob := c.nodes["b"].join("bob")
@@ -123,7 +123,7 @@ func TestNewOwnerContinuesEvents(t *testing.T) {
 
 // An owner that restarts before another node takes over learns from the edges what it had announced, and who has left since.
 func TestRestartedOwnerContinuesEvents(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
 		c.nodes["a"].join("alice")
 		c.pass(time.Second)
 		bob := c.nodes["b"].join("bob")
@@ -144,7 +144,7 @@ func TestRestartedOwnerContinuesEvents(t *testing.T) {
 
 // The owner's participant resumes elsewhere, and the report of that waits until the owner has restarted.
 func TestRestartedOwnerDoesNotTakeAMoveForAJoin(t *testing.T) {
-	withCall(t, func(c *cluster, b *node, _ func(uint64)) {
+	withCall(t, func(c *testMesh, b *node, _ func(uint64)) {
 		c.quorum(false, "b", "c")
 		c.kill("a")
 		b.takeOver("alice")

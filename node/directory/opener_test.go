@@ -12,8 +12,8 @@ import (
 
 // The server API works at any node as soon as a participant has joined at another, before the room has an owner.
 func TestCallBeforeRoomHasOwner(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
-		c.ocean = 100 * time.Millisecond
+	withCluster(t, abc, func(c *testMesh) {
+		c.Delay(100 * time.Millisecond)
 		a, b := c.nodes["a"], c.nodes["b"]
 		_, err := b.Directory.Participants(context.Background(), call)
 		require.ErrorIs(t, err, ErrNoRoom)
@@ -31,7 +31,7 @@ func TestCallBeforeRoomHasOwner(t *testing.T) {
 
 // A room that is deleted while its node is still claiming it does not come back with the entry.
 func TestRoomDeletedBeforeItHasAnOwner(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a := c.nodes["a"]
 		h := a.join("alice")
 		c.pass(5 * time.Millisecond)
@@ -48,8 +48,8 @@ func TestRoomDeletedBeforeItHasAnOwner(t *testing.T) {
 
 // A node that the ownership table has not reached yet finds a new room also across an ocean.
 func TestRoomDeletedRightAfterItsCreation(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
-		c.ocean = 300 * time.Millisecond
+	withCluster(t, abc, func(c *testMesh) {
+		c.Delay(300 * time.Millisecond)
 		c.quorum(false, "b")
 		_, err := c.nodes["a"].Create(context.Background(), mesh.Room{Name: call})
 		require.NoError(t, err)

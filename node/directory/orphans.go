@@ -2,16 +2,16 @@ package directory
 
 import (
 	"context"
-	"hash/fnv"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file handles empty rooms whose owner has failed. They have no edge that would replace the owner and end them. So after orphanTimeout each
-// remaining node takes over a share of them. A request for such a room takes it over immediately; see callOnce.
+// This file handles empty rooms whose owner has failed. They have no edge that would replace the owner and end them. So after orphanTimeout the
+// home of each takes it over. A request for such a room takes it over immediately; see callOnce.
 
 const (
 	orphanCheckInterval    = 10 * time.Second
@@ -74,29 +74,23 @@ func (d *Directory) adoptOrphans(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			d.mu.Lock()
-			rooms := d.entries.orphans(now, func(id mesh.NodeID) bool { return id == d.self || d.deps.Alive(id) })
+			rooms := d.entries.orphans(now, func(id mesh.NodeID) bool { return id == d.self || d.alive(id) })
 			d.mu.Unlock()
 			d.adoptAll(ctx, rooms)
 		}
 	}
 }
 
-// adoptAll takes over this node's share of the rooms.
+// adoptAll takes over the rooms whose home this node is.
 func (d *Directory) adoptAll(ctx context.Context, rooms []mesh.RoomName) {
 	if len(rooms) == 0 {
 		return
 	}
-	nodes := slices.DeleteFunc(d.deps.Members(), func(id mesh.NodeID) bool { return id != d.self && !d.deps.Alive(id) })
-	if !slices.Contains(nodes, d.self) {
-		nodes = append(nodes, d.self)
-	}
-	slices.Sort(nodes)
+	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && (!d.alive(id) || d.cluster.IsPrevious(id)) })
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentAdoptions)
 	for _, name := range rooms {
-		h := fnv.New32a()
-		_, _ = h.Write([]byte(name)) // never fails
-		if nodes[int(h.Sum32())%len(nodes)] != d.self {
+		if cluster.HomesAmong(nodes, string(name), 1)[0] != d.self {
 			continue
 		}
 		slots <- struct{}{}
@@ -112,7 +106,7 @@ func (d *Directory) adoptAll(ctx context.Context, rooms []mesh.RoomName) {
 
 // takeOver makes this node the owner of a room if its owner has failed. It returns the resulting entry.
 func (d *Directory) takeOver(ctx context.Context, name mesh.RoomName, o Ownership) Ownership {
-	if o.Node == d.self || d.deps.Alive(o.Node) || ctx.Err() != nil {
+	if o.Node == d.self || d.alive(o.Node) || ctx.Err() != nil {
 		return o
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.CallTimeout)

@@ -21,6 +21,7 @@ type sequencer struct {
 	holders    map[mesh.Identity]holder       // the participant in the room for each identity
 	evicted    map[mesh.ParticipantID]evicted // evicted participants; their records are ignored until their edge confirms the eviction
 	seats      map[mesh.Identity]time.Time    // reserved seats of joining participants, and when the reservations end
+	sweptAt    time.Time                      // of seats
 	restored   revision                       // revision of the record that the current one is based on
 	since      time.Time                      // when this node became the owner
 	occupiedAt time.Time                      // when people were last in the room; zero if never
@@ -157,12 +158,12 @@ func (r *room) receiveReport(peer mesh.NodeID, epoch uint64, rep *pb.Report) {
 	}
 	if r.currentRole() != RoleOwner || epoch != r.claim.owner.Epoch {
 		if stranger && len(r.roster.Records[peer]) > 0 {
-			r.answerSearch(peer)
+			r.introduce(peer)
 		}
 		r.attachment.scheduleResync(peer)
 		return
 	}
-	r.sequencer.proposal, e.deadSince = nil, time.Time{} // its stream may work before its link does
+	r.sequencer.proposal, e.deadSince = nil, time.Time{} // its feed may work before its link does
 	if n := rep.GetNumber(); n > 0 && !r.announcer.off() {
 		e.heard = n
 	}
@@ -264,9 +265,8 @@ func (s *sequencer) tick(now time.Time) {
 		if e.attached && e.told != e.heard {
 			s.update(node, e, nil, false, false)
 		}
-		s.room.d.stream(node, Service).Touch()
 		switch {
-		case s.room.d.deps.Alive(node):
+		case s.room.d.alive(node):
 			e.deadSince = time.Time{}
 			if ask && !e.reported {
 				s.solicit(node)

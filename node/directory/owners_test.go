@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // publish updates every node with quorum from the table.
-func (c *cluster) publish() {
+func (c *testMesh) publish() {
 	type change struct {
 		n    *node
 		name mesh.RoomName
@@ -51,7 +52,7 @@ var errQuorum = errors.New("no quorum")
 
 // table runs f on the table like Raft: only with quorum, one call at a time, after 20 ms.
 func (n *node) commit(ctx context.Context, name mesh.RoomName, f func(Ownership, bool) (Ownership, bool)) (Ownership, error) {
-	wait(ctx, 20*time.Millisecond)
+	wait.For(ctx, 20*time.Millisecond)
 	n.c.mu.Lock()
 	if !n.quorum || n.dead {
 		n.c.mu.Unlock()

@@ -82,12 +82,10 @@ func (d *Directory) performAt(ctx context.Context, room mesh.RoomName, p *mesh.P
 		return Outcome{}, ErrNoParticipant
 	}
 	req := &pb.Request{Ask: &pb.Request_Perform{Perform: taskToWire(p.ID, t)}}
-	if err := wire.Check(&pb.Frame{Version: wire.Version, Room: string(room), Body: &pb.Frame_Request{Request: req}}, d.self); err != nil {
+	if err := wire.Check(frameOf(room, req), d.self); err != nil {
 		return Outcome{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	sent := time.Now()
-	timeout := timeoutOf(t) + taskMargin
-	a, err := d.callPeer(ctx, Ownership{Node: p.Node}, room, req, timeout)
+	a, err := d.callPeer(ctx, p.Node, room, req, timeoutOf(t)+taskMargin)
 	switch {
 	case err != nil:
 		return Outcome{}, err
@@ -95,7 +93,7 @@ func (d *Directory) performAt(ctx context.Context, room mesh.RoomName, p *mesh.P
 		return a.outcome, nil
 	case a.status == pb.Status_STATUS_NO_PARTICIPANT:
 		return Outcome{}, ErrNoParticipant
-	case ctx.Err() != nil || time.Since(sent) >= timeout:
+	case a.status == pb.Status_STATUS_NOT_OWNER:
 		return Outcome{}, fmt.Errorf("%w: node %s", ErrUnavailable, p.Node)
 	}
 	return Outcome{}, ErrUnsupported
@@ -115,22 +113,18 @@ func (d *Directory) perform(ctx context.Context, room mesh.RoomName, id mesh.Par
 	return Outcome{}, false
 }
 
-// answerPerform executes a task for another node, in the background.
-func (d *Directory) answerPerform(peer mesh.NodeID, room mesh.RoomName, id uint64, w *pb.Perform) {
+// answerPerform executes a task for another node.
+func (d *Directory) answerPerform(ctx context.Context, room mesh.RoomName, w *pb.Perform) answer {
 	t := taskFromWire(w)
 	if t == nil {
-		d.respond(peer, id, answer{status: pb.Status_STATUS_INVALID})
-		return
+		return answer{status: pb.Status_STATUS_INVALID}
 	}
-	d.spawn(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, timeoutOf(t)+taskMargin)
-		defer cancel()
-		a := answer{status: pb.Status_STATUS_NO_PARTICIPANT}
-		if out, here := d.perform(ctx, room, mesh.ParticipantID(w.GetParticipant()), t); here {
-			a = answer{status: pb.Status_STATUS_OK, outcome: out}
-		}
-		d.respond(peer, id, a)
-	})
+	ctx, cancel := context.WithTimeout(ctx, timeoutOf(t)+taskMargin)
+	defer cancel()
+	if out, here := d.perform(ctx, room, mesh.ParticipantID(w.GetParticipant()), t); here {
+		return answer{status: pb.Status_STATUS_OK, outcome: out}
+	}
+	return answer{status: pb.Status_STATUS_NO_PARTICIPANT}
 }
 
 func taskToWire(id mesh.ParticipantID, t Task) *pb.Perform {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/directory/roster"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
@@ -80,14 +81,14 @@ func (h *Handle) Recall(ctx context.Context, who mesh.Identity, profile uint64) 
 			return p, false
 		}
 		if owned {
-			if a, err := d.callPeer(ctx, o, name, req, answerTimeout); err == nil && a.status == pb.Status_STATUS_OK {
+			if a, err := d.callPeer(ctx, o.Node, name, req, answerTimeout); err == nil && a.status == pb.Status_STATUS_OK {
 				if len(a.participants) == 0 {
 					return p, false
 				}
 				return a.participants[0], true
 			}
 		}
-		wait(ctx, retryInterval)
+		wait.For(ctx, retryInterval)
 	}
 	return p, false
 }

@@ -19,7 +19,7 @@ func (n *node) called(id, name string) mesh.Participant {
 	return p
 }
 
-func (c *cluster) recalls(at mesh.NodeID, who mesh.Identity, profile uint64) string {
+func (c *testMesh) recalls(at mesh.NodeID, who mesh.Identity, profile uint64) string {
 	c.t.Helper()
 	h, _ := c.nodes[at].Open(c.t.Context(), call, mesh.Room{})
 	defer h.Close()
@@ -36,7 +36,7 @@ func (c *cluster) recalls(at mesh.NodeID, who mesh.Identity, profile uint64) str
 
 // A participant who reconnects keeps the latest name, on any node.
 func TestProfileIsRemembered(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("zoe")
 		c.pass(time.Second)
@@ -69,7 +69,7 @@ func TestProfileIsRemembered(t *testing.T) {
 
 // A new owner that joined after a participant left learns the profile from the edges.
 func TestProfileOutlivesOwner(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b", "c", "d"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b", "c", "d"}, func(c *testMesh) {
 		a := c.nodes["a"]
 		h := a.join("zoe")
 		c.pass(time.Second)
@@ -94,7 +94,7 @@ func TestProfileOutlivesOwner(t *testing.T) {
 
 // The number of kept profiles is limited.
 func TestProfilesAreBounded(t *testing.T) {
-	withCluster(t, abc[:1], func(c *cluster) {
+	withCluster(t, abc[:1], func(c *testMesh) {
 		a := c.nodes["a"]
 		h := a.join("zoe")
 		for i := range 1000 {

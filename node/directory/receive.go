@@ -81,7 +81,5 @@ func (r *room) receive(peer mesh.NodeID, f *pb.Frame) {
 		if r.claim.known && !r.rejoined(b.Ended.GetReason()) {
 			r.end(b.Ended.GetReason())
 		}
-	case *pb.Frame_Request:
-		r.receiveRequest(peer, b.Request)
 	}
 }

@@ -2,17 +2,18 @@ package directory
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
-	"github.com/meridian-sfu/meridian/node/directory/roster"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
 const (
-	maxWaiters    = 4096
 	answerTimeout = time.Second            // until a request without an answer is repeated
 	retryInterval = 100 * time.Millisecond // until a request is repeated that did not reach the owner
 )
@@ -26,19 +27,15 @@ type answer struct {
 	outcome      Outcome
 }
 
-// waiter is a request waiting for its response.
-type waiter struct {
-	peer mesh.NodeID // the receiver of the request; responses of other nodes are ignored
-	got  answer
-	done chan answer
-}
+// notOwner is the answer after which a request is repeated.
+var notOwner = answer{status: pb.Status_STATUS_NOT_OWNER}
 
 // call sends a request to the room's owner, wherever it is, and repeats it until there is an answer or ctx ends.
 func (d *Directory) call(ctx context.Context, name mesh.RoomName, req *pb.Request) (answer, error) {
 	if _, err := mesh.ParseRoomName(string(name)); err != nil {
 		return answer{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := wire.Check(&pb.Frame{Version: wire.Version, Room: string(name), Body: &pb.Frame_Request{Request: req}}, d.self); err != nil {
+	if err := wire.Check(frameOf(name, req), d.self); err != nil {
 		return answer{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.CallTimeout)
@@ -55,7 +52,7 @@ func (d *Directory) call(ctx context.Context, name mesh.RoomName, req *pb.Reques
 		case a.status == pb.Status_STATUS_INVALID:
 			return answer{}, ErrInvalid
 		}
-		if wait(ctx, retryInterval); ctx.Err() != nil {
+		if wait.For(ctx, retryInterval); ctx.Err() != nil {
 			return answer{}, fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(ctx))
 		}
 	}
@@ -63,7 +60,6 @@ func (d *Directory) call(ctx context.Context, name mesh.RoomName, req *pb.Reques
 
 // callOnce sends a request to the owner once. STATUS_NOT_OWNER means that it should be repeated.
 func (d *Directory) callOnce(ctx context.Context, name mesh.RoomName, req *pb.Request) (answer, error) {
-	again := answer{status: pb.Status_STATUS_NOT_OWNER}
 	o, ok := d.deps.Owners.Lookup(name)
 	r := d.find(name)
 	if !ok && r == nil {
@@ -73,87 +69,113 @@ func (d *Directory) callOnce(ctx context.Context, name mesh.RoomName, req *pb.Re
 		o = d.takeOver(ctx, name, o)
 	}
 	if ok && o.Node != d.self {
-		return d.callPeer(ctx, o, name, req, answerTimeout)
+		return d.callPeer(ctx, o.Node, name, req, d.timeoutFor(req))
 	}
 	if r == nil {
 		r, _ = d.enterRoom(name)
 	}
+	return r.request(ctx, req), nil
+}
+
+// timeoutFor returns the time after which a request to an owner is repeated. The list of a large room takes a while.
+func (d *Directory) timeoutFor(req *pb.Request) time.Duration {
+	if req.GetList() != nil {
+		return d.cfg.CallTimeout
+	}
+	return answerTimeout
+}
+
+// callPeer sends a request to a node once. It returns STATUS_NOT_OWNER also if no valid answer arrives within timeout.
+func (d *Directory) callPeer(ctx context.Context, node mesh.NodeID, name mesh.RoomName, req *pb.Request, timeout time.Duration) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	w, err := d.requests.Call(ctx, node, &pb.Request{Room: string(name), Ask: req.GetAsk()})
+	switch {
+	case errors.Is(err, cluster.ErrLimit):
+		return answer{}, fmt.Errorf("%w: %w", ErrUnavailable, err)
+	case errors.Is(err, cluster.ErrInvalid):
+		return answer{status: pb.Status_STATUS_INVALID}, nil
+	case err == nil && d.accepts(node, &pb.Frame{Version: wire.Version, Body: &pb.Frame_Response{Response: w}}):
+		return answerFromWire(w), nil
+	}
+	return notOwner, nil
+}
+
+// serveRequest answers the request of a peer.
+func (d *Directory) serveRequest(ctx context.Context, peer mesh.NodeID, req *pb.Request) (*pb.Response, error) {
+	name := mesh.RoomName(req.GetRoom())
+	var a answer
+	switch {
+	case !d.accepts(peer, frameOf(name, req)):
+		a.status = pb.Status_STATUS_INVALID
+	case req.GetRooms() != nil:
+		a = d.answerRooms(req.GetRooms().GetNames())
+	case req.GetPerform() != nil:
+		a = d.answerPerform(ctx, name, req.GetPerform())
+	default:
+		r := d.find(name)
+		if r == nil {
+			r = d.adopt(name)
+		}
+		a = r.request(ctx, req)
+	}
+	return a.toWire(), nil
+}
+
+// frameOf returns a request in the form in which package wire checks it.
+func frameOf(name mesh.RoomName, req *pb.Request) *pb.Frame {
+	return &pb.Frame{Version: wire.Version, Room: string(name), Body: &pb.Frame_Request{Request: req}}
+}
+
+func (a *answer) toWire() *pb.Response {
+	w := &pb.Response{
+		Status: a.status, Room: wire.EncodeRoom(a.room), Outcome: &pb.Outcome{Problem: a.outcome.Problem, Text: a.outcome.Text, Payload: a.outcome.Payload},
+	}
+	for _, p := range a.participants {
+		w.Participants = append(w.Participants, wire.EncodeParticipant(p))
+	}
+	for _, f := range a.rooms {
+		w.Rooms = append(w.Rooms, &pb.RoomFigures{Room: wire.EncodeRoom(f.Room), Participants: f.Participants, Publishers: f.Publishers})
+	}
+	return w
+}
+
+func answerFromWire(w *pb.Response) answer {
+	a := answer{
+		status: w.GetStatus(), room: wire.DecodeRoom(w.GetRoom()),
+		outcome: Outcome{w.GetOutcome().GetProblem(), w.GetOutcome().GetText(), w.GetOutcome().GetPayload()},
+	}
+	for _, p := range w.GetParticipants() {
+		a.participants = append(a.participants, wire.DecodeParticipant(p))
+	}
+	for _, f := range w.GetRooms() {
+		a.rooms = append(a.rooms, RoomFigures{Room: wire.DecodeRoom(f.GetRoom()), Participants: f.GetParticipants(), Publishers: f.GetPublishers()})
+	}
+	return a
+}
+
+// request executes a request in the room's goroutine. Its changes are sent before it returns. r may be nil.
+func (r *room) request(ctx context.Context, req *pb.Request) answer {
 	got := make(chan answer, 1)
-	if r == nil || !r.post(ctx, func() { got <- r.perform(req) }) {
-		return again, nil
+	if r == nil || !r.post(ctx, func() {
+		a := r.perform(req)
+		r.flush()
+		got <- a
+	}) {
+		return notOwner
 	}
 	select {
 	case a := <-got:
-		return a, nil
+		return a
 	case <-r.done:
 	case <-ctx.Done():
 	}
-	return again, nil
-}
-
-// callPeer sends a request to a node once. It returns STATUS_NOT_OWNER also if no answer arrives within timeout.
-func (d *Directory) callPeer(ctx context.Context, o Ownership, name mesh.RoomName, req *pb.Request, timeout time.Duration) (answer, error) {
-	w := &waiter{peer: o.Node, done: make(chan answer, 1)}
-	d.mu.Lock()
-	if len(d.waiters) >= maxWaiters {
-		d.mu.Unlock()
-		return answer{}, fmt.Errorf("%w: too many requests", ErrUnavailable)
-	}
-	d.nextID++
-	id := d.nextID
-	d.waiters[id] = w
-	d.mu.Unlock()
-	defer func() {
-		d.mu.Lock()
-		delete(d.waiters, id)
-		d.mu.Unlock()
-	}()
-	d.send(o.Node, &pb.Frame{Room: string(name), Epoch: o.Epoch, Body: &pb.Frame_Request{Request: &pb.Request{Id: id, Ask: req.GetAsk()}}})
-	t := time.NewTimer(timeout)
-	defer t.Stop()
 	select {
-	case a := <-w.done:
-		return a, nil
-	case <-t.C:
-	case <-ctx.Done():
+	case a := <-got: // The request itself may have ended the room.
+		return a
+	default:
+		return notOwner
 	}
-	return answer{status: pb.Status_STATUS_NOT_OWNER}, nil
-}
-
-// answered handles a response from a peer.
-func (d *Directory) answered(peer mesh.NodeID, w *pb.Response) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	q := d.waiters[w.GetId()]
-	if q == nil || q.peer != peer || len(q.got.participants) > d.cfg.MaxParticipants*wire.MaxNodes {
-		return
-	}
-	for _, p := range w.GetParticipants() {
-		q.got.participants = append(q.got.participants, wire.DecodeParticipant(p))
-	}
-	for _, f := range w.GetRooms() {
-		q.got.rooms = append(q.got.rooms, RoomFigures{Room: wire.DecodeRoom(f.GetRoom()), Participants: f.GetParticipants(), Publishers: f.GetPublishers()})
-	}
-	if w.GetMore() {
-		return
-	}
-	q.got.status, q.got.room = w.GetStatus(), wire.DecodeRoom(w.GetRoom())
-	q.got.outcome = Outcome{w.GetOutcome().GetProblem(), w.GetOutcome().GetText(), w.GetOutcome().GetPayload()}
-	delete(d.waiters, w.GetId())
-	q.done <- q.got
-}
-
-func (d *Directory) respond(peer mesh.NodeID, id uint64, a answer) {
-	batches(a.participants, func(batch []*pb.Participant, _, more bool) {
-		d.send(peer, &pb.Frame{Body: &pb.Frame_Response{Response: &pb.Response{
-			Id: id, Status: a.status, Room: wire.EncodeRoom(a.room), Participants: batch, More: more,
-			Outcome: &pb.Outcome{Problem: a.outcome.Problem, Text: a.outcome.Text, Payload: a.outcome.Payload},
-		}}})
-	})
-}
-
-func (r *room) receiveRequest(peer mesh.NodeID, req *pb.Request) {
-	r.d.respond(peer, req.GetId(), r.perform(req))
 }
 
 // perform executes a request. Only the owner may do so, or the node with a provisional room; any node lists its mirror.
@@ -162,7 +184,7 @@ func (r *room) perform(req *pb.Request) answer {
 		return answer{status: pb.Status_STATUS_OK, room: r.meta, participants: r.roster.Except("")}
 	}
 	if r.currentRole() == RoleEdge || r.sequencer.releasing || r.over() {
-		return answer{status: pb.Status_STATUS_NOT_OWNER}
+		return notOwner
 	}
 	a := answer{status: pb.Status_STATUS_OK}
 	switch ask := req.GetAsk().(type) {
@@ -192,7 +214,7 @@ func (r *room) perform(req *pb.Request) answer {
 	case *pb.Request_Send:
 		m := wire.DecodeData(ask.Send)
 		r.messages.send(m)
-		if roster.Addressed(r.roster.Records[r.d.self], m.Destinations) {
+		if r.roster.AddressedAt(r.d.self, m.Destinations) {
 			r.d.deps.Handler.Data(r.name, m)
 		}
 	default:
@@ -206,11 +228,10 @@ func (r *room) moderate(who mesh.Identity, c Command) pb.Status {
 	if c == nil {
 		return pb.Status_STATUS_INVALID
 	}
-	for _, p := range r.roster.Except("") {
-		if p.Identity == who {
-			r.command(p.Node, p.ID, c)
-			return pb.Status_STATUS_OK
-		}
+	p, ok := r.roster.First(who)
+	if !ok {
+		return pb.Status_STATUS_NO_PARTICIPANT
 	}
-	return pb.Status_STATUS_NO_PARTICIPANT
+	r.command(p.Node, p.ID, c)
+	return pb.Status_STATUS_OK
 }

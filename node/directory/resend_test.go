@@ -2,9 +2,6 @@ package directory
 
 import (
 	"fmt"
-	"io"
-	"net"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,63 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/directory/peerstream"
 )
-
-// ocean is a stream with a delay. Data that is on its way when the stream breaks is lost.
-type ocean struct {
-	net.Conn
-	delay time.Duration
-	way   chan wave
-	gone  chan struct{}
-	once  sync.Once
-}
-
-type wave struct {
-	b  []byte
-	at time.Time
-}
-
-func newOcean(c net.Conn, delay time.Duration) io.ReadWriteCloser {
-	o := &ocean{Conn: c, delay: delay, way: make(chan wave, 1<<16), gone: make(chan struct{})}
-	go func() {
-		for {
-			select {
-			case <-o.gone:
-				return
-			case w := <-o.way:
-				select {
-				case <-o.gone:
-					return
-				case <-time.After(time.Until(w.at)):
-				}
-				if _, err := o.Conn.Write(w.b); err != nil {
-					return
-				}
-			}
-		}
-	}()
-	return o
-}
-
-func (o *ocean) Write(b []byte) (int, error) {
-	select {
-	case <-o.gone:
-		return 0, io.ErrClosedPipe
-	case o.way <- wave{append([]byte(nil), b...), time.Now().Add(o.delay)}:
-		return len(b), nil
-	}
-}
-
-func (o *ocean) Close() error {
-	o.once.Do(func() { close(o.gone) })
-	return o.Conn.Close()
-}
 
 // Reliable messages that were on their way when a stream broke are delivered once and in order.
 func TestReliableDataSurvivesBrokenStreams(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
-		c.ocean = 100 * time.Millisecond
+	withCluster(t, abc, func(c *testMesh) {
+		c.Delay(100 * time.Millisecond)
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -82,10 +28,7 @@ func TestReliableDataSurvivesBrokenStreams(t *testing.T) {
 			time.Sleep(5 * time.Millisecond)
 			switch i % 200 {
 			case 100:
-				c.mu.Lock()
-				c.cut[pair("b", "c")] = true
-				c.mu.Unlock()
-				c.sever()
+				c.sever("b", "c")
 			case 130:
 				c.heal()
 			}
@@ -107,7 +50,8 @@ func TestReliableDataSurvivesBrokenStreams(t *testing.T) {
 
 // While a peer is unreachable, a room that sends too much loses some of its messages, which are counted. Other rooms lose nothing.
 func TestRoomsDoNotCrowdOutEachOther(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
+		c.Delay(fastPath)
 		a, b := c.nodes["a"], c.nodes["b"]
 		in := func(n *node, room mesh.RoomName, id string) *Handle {
 			h, _ := n.Open(t.Context(), room, mesh.Room{})
@@ -119,10 +63,7 @@ func TestRoomsDoNotCrowdOutEachOther(t *testing.T) {
 		in(b, "files", "bob")
 		in(b, "chat", "ben")
 		c.pass(time.Second)
-		c.mu.Lock()
-		c.cut[pair("a", "b")] = true
-		c.mu.Unlock()
-		c.sever()
+		c.sever("a", "b")
 		const messages = 50
 		oneMessage := 0 // bytes in the queue
 		for i := range messages {
@@ -147,6 +88,6 @@ func TestRoomsDoNotCrowdOutEachOther(t *testing.T) {
 		}
 		require.Equal(t, all, got["ann"])
 		require.Equal(t, all[:len(got["alice"])], got["alice"])
-		require.EqualValues(t, messages-len(got["alice"]), testutil.ToFloat64(a.metrics.dropped.WithLabelValues(peerstream.DropRoomFull)))
+		require.EqualValues(t, messages-len(got["alice"]), testutil.ToFloat64(a.metrics.dropped.WithLabelValues(dropRoomFull)))
 	})
 }

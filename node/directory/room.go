@@ -57,6 +57,7 @@ type room struct {
 	openTrace  openTrace
 	claim      claim
 	search     search
+	listing    listing
 	saved      savedSettings
 	sequencer  sequencer  // used if this node is the owner
 	attachment attachment // used if this node is an edge
@@ -91,6 +92,7 @@ type usage struct {
 	// unconfirmed: only joins that may not create the room have entered it, by an entry of the ownership table that may be outdated.
 	unconfirmed bool
 	joining     map[mesh.Identity]time.Time // people who are joining, and until when they are expected
+	sweptAt     time.Time                   // of joining
 }
 
 type ownerEvent struct {
@@ -140,6 +142,7 @@ func withOwnership(m mesh.Room, o Ownership) mesh.Room {
 // run is the room's goroutine.
 func (r *room) run(ctx context.Context) {
 	defer close(r.done)
+	defer r.unlist()
 	gauge := r.d.metrics.rooms
 	role := RoleProvisional
 	gauge.WithLabelValues(string(role)).Inc()
@@ -282,6 +285,9 @@ func (r *room) tick(now time.Time) {
 		r.claim.checkAt = now.Add(recheckInterval)
 	}
 	r.expire(now)
+	if now.After(r.listing.until) {
+		r.unlist()
+	}
 	r.messages.sendAwaiting()
 	if r.openTrace.span != nil && now.Sub(r.openTrace.since) > openTraceLimit {
 		r.endOpenTrace(errStillProvisional)

@@ -71,8 +71,8 @@ func (d *Directory) seat(ctx context.Context, r *room, name mesh.RoomName, who N
 	if who.Helper || !limited(r, o) || r.hasPerson(who.Identity) {
 		return nil
 	}
-	if owned && o.Node != d.self && d.deps.Alive(o.Node) {
-		a, err := d.callPeer(ctx, o, name, &pb.Request{Ask: &pb.Request_Seat{Seat: &pb.Seat{Identity: string(who.Identity), Take: take}}}, d.seatTimeoutFor(o.Node))
+	if owned && o.Node != d.self && d.alive(o.Node) {
+		a, err := d.callPeer(ctx, o.Node, name, &pb.Request{Ask: &pb.Request_Seat{Seat: &pb.Seat{Identity: string(who.Identity), Take: take}}}, d.seatTimeoutFor(o.Node))
 		switch {
 		case err != nil:
 		case a.status == pb.Status_STATUS_OK:
@@ -122,12 +122,8 @@ func (r *room) hasPerson(identity mesh.Identity) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for p := range r.roster.All() {
-		if p.Identity == identity {
-			return true
-		}
-	}
-	return false
+	_, ok := r.roster.First(identity)
+	return ok
 }
 
 // limited reports whether the room has a limit, according to the record on this node. r may be nil.
@@ -144,21 +140,17 @@ func limited(r *room, o Ownership) bool {
 // hasSeat reports whether there is a seat for identity, and reserves it if take is set. Participants and reserved seats count.
 func (s *sequencer) hasSeat(identity mesh.Identity, take bool) bool {
 	now := time.Now()
-	taken := make(map[mesh.Identity]bool)
-	for held, until := range s.seats {
-		if now.After(until) {
-			delete(s.seats, held)
-		} else {
-			taken[held] = true
+	sweep(s.seats, &s.sweptAt, now)
+	people, limit := &s.room.roster, int(s.room.meta.MaxParticipants)
+	if taken := people.People(); limit > 0 && taken+len(s.seats) >= limit && !people.IsPerson(identity) {
+		for held, until := range s.seats {
+			if !now.After(until) && !people.IsPerson(held) {
+				taken++
+			}
 		}
-	}
-	for p := range s.room.roster.All() {
-		if !p.Helper() {
-			taken[p.Identity] = true
+		if until, reserved := s.seats[identity]; taken >= limit && (!reserved || now.After(until)) {
+			return false
 		}
-	}
-	if limit := int(s.room.meta.MaxParticipants); limit > 0 && !taken[identity] && len(taken) >= limit {
-		return false
 	}
 	if take {
 		if s.seats == nil {
@@ -173,7 +165,7 @@ func (s *sequencer) hasSeat(identity mesh.Identity, take bool) bool {
 // the participant who joined last is evicted.
 func (s *sequencer) fits(node mesh.NodeID, p mesh.Participant) bool {
 	limit := int(s.room.meta.MaxParticipants)
-	if limit == 0 || len(s.holders) <= limit || p.Helper() {
+	if limit == 0 || len(s.holders) <= limit || s.room.roster.People() < limit || p.Helper() {
 		return true
 	}
 	people, last, at := 1, p, node
@@ -202,8 +194,16 @@ func (u *usage) expectJoin(identity mesh.Identity) {
 	if u.joining == nil {
 		u.joining = make(map[mesh.Identity]time.Time)
 	}
-	maps.DeleteFunc(u.joining, func(_ mesh.Identity, until time.Time) bool { return now.After(until) })
+	sweep(u.joining, &u.sweptAt, now)
 	u.joining[identity] = now.Add(2 * seatReservation)
+}
+
+// sweep drops the entries that have expired, at most once a second.
+func sweep(entries map[mesh.Identity]time.Time, sweptAt *time.Time, now time.Time) {
+	if now.Sub(*sweptAt) >= time.Second {
+		*sweptAt = now
+		maps.DeleteFunc(entries, func(_ mesh.Identity, until time.Time) bool { return now.After(until) })
+	}
 }
 
 // peopleLocked reports whether people are in the room or joining it; helpers do not count. The caller holds mu.
@@ -218,16 +218,13 @@ func (r *room) peopleHereLocked(now time.Time) bool {
 		return false
 	case r.usage.handles == 0:
 		return false
+	case r.roster.PeopleHere() || len(r.roster.Own) == 0: // a handle without participants belongs to a join in progress
+		return true
 	}
 	for _, until := range r.usage.joining {
 		if now.Before(until) {
 			return true
 		}
 	}
-	for _, p := range r.roster.Own {
-		if !p.Helper() {
-			return true
-		}
-	}
-	return len(r.roster.Own) == 0 // a handle without participants belongs to a join in progress
+	return false
 }

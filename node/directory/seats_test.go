@@ -32,7 +32,7 @@ func (n *node) recorder(id string) mesh.Participant {
 }
 
 func TestOwnerAssignsSeats(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		_, err := a.Create(context.Background(), mesh.Room{Name: call, MaxParticipants: 2})
 		require.NoError(t, err)
@@ -77,7 +77,7 @@ func TestOwnerAssignsSeats(t *testing.T) {
 // Nodes that do not reach the owner admit people by the participants they know. If the room then exceeds its limit, the participant who joined last
 // is evicted.
 func TestLastJoinBeyondLimitIsEvicted(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b, cc := c.nodes["a"], c.nodes["b"], c.nodes["c"]
 		_, err := a.Create(context.Background(), mesh.Room{Name: call, MaxParticipants: 2})
 		require.NoError(t, err)
@@ -111,7 +111,7 @@ func TestLastJoinBeyondLimitIsEvicted(t *testing.T) {
 
 // Participants stay when the limit is lowered, also under a new owner.
 func TestLowerLimitEvictsNobody(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		a.join("alice")
 		c.pass(time.Second)
@@ -134,7 +134,7 @@ func TestLowerLimitEvictsNobody(t *testing.T) {
 // As with LiveKit, recorders and agents count neither for the limit nor for whether the room is empty.
 func TestHelpersTakeNoSeatAndKeepNoRoomOpen(t *testing.T) {
 	for _, at := range []mesh.NodeID{"a", "b"} {
-		withCluster(t, abc, func(c *cluster) {
+		withCluster(t, abc, func(c *testMesh) {
 			a, b := c.nodes["a"], c.nodes["b"]
 			_, err := a.Create(context.Background(), mesh.Room{Name: call, MaxParticipants: 1, DepartureTimeout: 10 * time.Second})
 			require.NoError(t, err)
@@ -167,7 +167,7 @@ func TestHelpersTakeNoSeatAndKeepNoRoomOpen(t *testing.T) {
 
 // Two people open a room for one at the same time, on two nodes without a known owner. The first one stays.
 func TestRoomWithOneSeatOpenedTwice(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		ctx := context.Background()
 		for i, id := range []mesh.NodeID{"b", "c"} {
 			n := c.nodes[id]
@@ -186,7 +186,7 @@ func TestRoomWithOneSeatOpenedTwice(t *testing.T) {
 
 // After even a short visit the room ends by its departure timeout, not by the timeout for rooms that nobody joined.
 func TestAShortVisitCounts(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		_, err := c.nodes["a"].Create(context.Background(), mesh.Room{Name: call, DepartureTimeout: 5 * time.Second})
 		require.NoError(t, err)
 		c.pass(time.Second)

@@ -2,117 +2,75 @@ package directory
 
 import (
 	"context"
-	"errors"
-	"io"
-	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
-const helloTimeout = 5 * time.Second
+const (
+	maxRequests = 4096 // So many requests of one peer are served at once.
+	lossyFrames = 256  // So many frames that may be lost wait for one peer.
+)
 
-// incoming is a stream opened by a peer. A later stream for the same service replaces it.
-type incoming struct {
-	stream io.Closer
-	done   chan struct{}
+// register adds the directory's feeds and its method to the cluster.
+func (d *Directory) register() {
+	limits := cluster.Limits{RequestBytes: wire.MaxFrameBytes, AnswerBytes: d.cfg.QueueBytes, Parallel: maxRequests}
+	service := d.cluster.Service(Service, limits)
+	d.frames = cluster.NewFeed(service, "frames", cluster.FeedConfig[pb.Frame]{
+		Messages: d.cfg.QueueFrames, Bytes: d.cfg.QueueBytes, Patient: true,
+		Receive: d.serve, Resync: d.reconnected, Restarted: d.restarted, Dropped: d.metrics.drop,
+	})
+	d.requests = cluster.NewOrderedMethod(d.frames, "request", maxTaskTime+taskMargin, d.serveRequest)
+	d.ownerless = cluster.NewIndex(service, "ownerless", 2*d.cfg.MaxRooms)
+
+	limits.AnswerBytes, limits.Parallel = 1<<10, 8
+	d.lossy = cluster.NewFeed(d.cluster.Service(LossyService, limits), "frames", cluster.FeedConfig[pb.Frame]{
+		Messages: lossyFrames, Bytes: d.cfg.QueueBytes, Lossy: true, Receive: d.serve, Dropped: d.metrics.drop,
+	})
 }
 
-type streamKey struct {
-	peer    mesh.NodeID
-	service string
+// encode encodes a frame for one or more peers.
+func encode(f *pb.Frame) cluster.Encoded[pb.Frame] {
+	f.Version = wire.Version
+	return cluster.Encode(f)
 }
 
-// serve handles the frames on a peer's stream until it ends. It runs in a goroutine of the network; Run waits for it.
-func (d *Directory) serve(peer mesh.NodeID, service string, s io.ReadWriteCloser) {
-	defer func() { _ = s.Close() }()
-	ctx, leave, ok := d.enter()
-	if !ok {
-		return
+// send queues a frame for a peer.
+func (d *Directory) send(peer mesh.NodeID, f *pb.Frame) { d.frames.SendEncoded(peer, encode(f)) }
+
+// accepts checks a frame of a peer, and counts it if it is malformed.
+func (d *Directory) accepts(peer mesh.NodeID, f *pb.Frame) bool {
+	err := wire.Check(f, peer)
+	if err != nil {
+		if d.metrics.refused.Inc(); d.problems.IsNew("malformed", string(peer)) {
+			d.log.Warn("malformed frame refused", "node", string(peer), "err", err)
+		}
 	}
-	defer leave()
-	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
-	defer stop()
-	timer := time.AfterFunc(helloTimeout, func() { _ = s.Close() })
-	incarnation, err := wire.HearHello(s)
-	if err == nil {
-		err = wire.SayHello(s, d.incarnation)
+	return err == nil
+}
+
+// serve handles a frame of a peer. The cluster can run a moment before the directory, and the frame then waits.
+func (d *Directory) serve(ctx context.Context, peer mesh.NodeID, f *pb.Frame) {
+	select {
+	case <-d.started:
+	case <-ctx.Done():
 	}
-	if !timer.Stop() || err != nil {
-		return
-	}
-	self := &incoming{stream: s, done: make(chan struct{})}
-	defer close(self.done)
-	key := streamKey{peer, service}
 	d.mu.Lock()
-	before := d.incoming[key]
-	d.incoming[key] = self
+	running := d.ctx // The feed counts the frame as handled, so the end of its stream must not interrupt it.
 	d.mu.Unlock()
-	defer func() {
-		d.mu.Lock()
-		if d.incoming[key] == self {
-			delete(d.incoming, key)
-		}
-		d.mu.Unlock()
-	}()
-	if before != nil { // finish the old stream first: its frames are older than the new one's snapshots
-		_ = before.stream.Close()
-		select {
-		case <-before.done:
-		case <-ctx.Done():
-			return
-		}
-	}
-	d.updateIncarnation(peer, incarnation)
-	for {
-		f := new(pb.Frame)
-		err := meshnet.ReadMessage(s, wire.MaxFrameBytes, f)
-		if err == nil {
-			err = wire.Check(f, peer)
-		}
-		switch {
-		case err == nil:
-			d.dispatch(ctx, peer, f)
-		case errors.Is(err, wire.ErrFrame) || errors.Is(err, meshnet.ErrMessageTooLarge):
-			d.metrics.refused.Inc()
-			d.log.Warn("malformed frame, closing the stream", "node", string(peer), "err", err)
-			return
-		default:
-			return
-		}
+	if running != nil && f.GetBody() != nil && d.accepts(peer, f) {
+		d.dispatch(running, peer, f)
 	}
 }
 
 // dispatch forwards a frame to its room, or answers for a room that is not open on this node.
 func (d *Directory) dispatch(ctx context.Context, peer mesh.NodeID, f *pb.Frame) {
-	switch b := f.GetBody().(type) {
-	case nil, *pb.Frame_Hello:
-		return
-	case *pb.Frame_Response:
-		d.answered(peer, b.Response)
-		return
-	case *pb.Frame_Request:
-		if ask := b.Request.GetRooms(); ask != nil {
-			d.answerRooms(peer, b.Request.GetId(), ask.GetNames())
-			return
-		}
-		if ask := b.Request.GetLatest(); ask != nil {
-			m := wire.DecodeRoom(ask)
-			m.Name = mesh.RoomName(f.GetRoom())
-			d.respond(peer, b.Request.GetId(), answer{status: pb.Status_STATUS_OK, room: d.takeLatest(m)})
-			return
-		}
-		if ask := b.Request.GetPerform(); ask != nil {
-			d.answerPerform(peer, mesh.RoomName(f.GetRoom()), b.Request.GetId(), ask)
-			return
-		}
-	}
 	name := mesh.RoomName(f.GetRoom())
 	r := d.find(name)
-	if r == nil {
-		r = d.adopt(name, f)
+	if r == nil && f.GetReport() != nil {
+		r = d.adopt(name)
 	}
 	if r != nil && r.post(ctx, func() { r.receive(peer, f) }) {
 		return
@@ -122,27 +80,18 @@ func (d *Directory) dispatch(ctx context.Context, peer mesh.NodeID, f *pb.Frame)
 			late.post(ctx, func() { late.reconnected(peer) })
 		}
 	}()
-	switch b := f.GetBody().(type) {
+	switch f.GetBody().(type) {
 	case *pb.Frame_EndProposal: // the room has no participants on this node
 		d.send(peer, &pb.Frame{Room: f.GetRoom(), Epoch: f.GetEpoch(), Body: &pb.Frame_EndAnswer{EndAnswer: &pb.EndAnswer{Empty: true}}})
-	case *pb.Frame_Solicit:
+	case *pb.Frame_Solicit, *pb.Frame_Update: // the owner believes that this node is attached
 		d.send(peer, &pb.Frame{Room: f.GetRoom(), Epoch: f.GetEpoch(), Body: &pb.Frame_Detach{Detach: &pb.Detach{}}})
-	case *pb.Frame_Update: // the owner believes that this node is attached
-		d.send(peer, &pb.Frame{Room: f.GetRoom(), Epoch: f.GetEpoch(), Body: &pb.Frame_Detach{Detach: &pb.Detach{}}})
-	case *pb.Frame_Request:
-		d.respond(peer, b.Request.GetId(), answer{status: pb.Status_STATUS_NOT_OWNER})
 	default:
 		d.metrics.dropped.WithLabelValues(dropNoRoom).Inc()
 	}
 }
 
 // adopt opens a room that this node owns but has not opened, because the node has restarted or another node made it the owner.
-func (d *Directory) adopt(name mesh.RoomName, f *pb.Frame) *room {
-	switch f.GetBody().(type) {
-	case *pb.Frame_Report, *pb.Frame_Request:
-	default:
-		return nil
-	}
+func (d *Directory) adopt(name mesh.RoomName) *room {
 	if o, ok := d.deps.Owners.Lookup(name); !ok || o.Node != d.self {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
@@ -18,6 +19,7 @@ import (
 const (
 	saveInterval = time.Second      // minimum time between two changes of the table; the first change is immediate
 	saveRetry    = 30 * time.Second // after a failed change
+	saveTimeout  = 2 * time.Second  // A change of the metadata waits so long for the table.
 )
 
 // savedSettings contains the room's settings in the ownership table.
@@ -34,7 +36,7 @@ func withSettings(m, from mesh.Room) mesh.Room {
 	m.MaxParticipants, m.LimitedAt = from.MaxParticipants, from.LimitedAt
 	m.EmptyTimeout, m.DepartureTimeout = from.EmptyTimeout, from.DepartureTimeout
 	m.MinPlayoutDelay, m.MaxPlayoutDelay, m.SyncStreams = from.MinPlayoutDelay, from.MaxPlayoutDelay, from.SyncStreams
-	if from.Agents != "" { // a record from a node of an earlier release has none; a list is never replaced by none
+	if from.Agents != "" { // the ownership table may have had no space for them, so a list is never replaced by none
 		m.Agents = from.Agents
 	}
 	return m
@@ -74,8 +76,8 @@ func withEntry(m mesh.Room, o Ownership) mesh.Room {
 
 // saveSettings stores the settings in the ownership table if they have changed.
 func (r *room) saveSettings(now time.Time) {
-	// A new limit is urgent: nodes that do not take part in the room know from the table that they have to ask for a seat.
-	urgent := r.meta.MaxParticipants > 0 && r.saved.kept.MaxParticipants == 0
+	// Nodes that do not take part in the room learn from the table that they have to ask for a seat, and with which metadata a join begins.
+	urgent := r.meta.MaxParticipants > 0 && r.saved.kept.MaxParticipants == 0 || r.meta.Metadata != r.saved.kept.Metadata
 	if r.currentRole() != RoleOwner || r.sequencer.releasing || r.saved.saving || now.Before(r.saved.saveAt) && (!urgent || r.saved.failed) {
 		return
 	}
@@ -100,6 +102,29 @@ func (r *room) saveSettings(now time.Time) {
 			}
 		})
 	})
+}
+
+// awaitSaved returns when a join at any node would begin with the metadata of a record, or later metadata. A join does not wait for the room's owner,
+// and so has only the ownership table. No other node is asked: the change has to be in the table here, and to have had the time to cross the mesh.
+func (d *Directory) awaitSaved(ctx context.Context, m mesh.Room) {
+	if _, keeps := d.deps.Owners.(Keeper); !keeps || len(d.cluster.Live()) == 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
+	defer cancel()
+	for seen := ""; d.cluster.Quorum(); {
+		o, owned := d.deps.Owners.Lookup(m.Name)
+		if owned && o.Settings != seen && (o.ID == m.ID || m.ID == "") {
+			seen = o.Settings
+			if kept, _ := decodeSettings(seen); kept.Metadata == m.Metadata || m.ID != "" && (revision{kept.Epoch, kept.Version}).after(revision{m.Epoch, m.Version}) {
+				wait.For(ctx, d.farthest())
+				return
+			}
+		}
+		if !wait.For(ctx, findInterval/4) {
+			return
+		}
+	}
 }
 
 // configure applies a CreateRoom request to an open room. Only the settings in the request change. A repeated request changes nothing,

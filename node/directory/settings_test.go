@@ -31,7 +31,7 @@ func sameSettings(t *testing.T, want, got mesh.Room) {
 
 // The settings of an empty room, which only its owner knows, are saved for the next owner.
 func TestSettingsOutliveTheOwner(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		m, err := c.nodes["a"].Create(context.Background(), wanted)
 		require.NoError(t, err)
 		sameSettings(t, wanted, m)
@@ -67,7 +67,7 @@ func TestSettingsOutliveTheOwner(t *testing.T) {
 
 // The settings of the participant who opened the room apply on all nodes.
 func TestCreateForOpenRoom(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		a := c.nodes["a"]
 		a.join("alice") // provisional yet
 		m, err := c.nodes["b"].Create(context.Background(), wanted)
@@ -95,7 +95,7 @@ func TestCreateForOpenRoom(t *testing.T) {
 
 // A room that was deleted through any node is gone for all, even if the ownership table cannot forget it yet. A new limit holds everywhere at once.
 func TestOwnerDecidesForAllNodes(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		ctx := context.Background()
 		a, b := c.nodes["a"], c.nodes["b"]
 		_, err := a.Create(ctx, mesh.Room{Name: call})
@@ -121,7 +121,7 @@ func TestOwnerDecidesForAllNodes(t *testing.T) {
 
 // Every node returns the same figures for all rooms, in the requested order.
 func TestFiguresAreTheSameEverywhere(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		ctx := context.Background()
 		var names []mesh.RoomName
 		for i, id := range []mesh.NodeID{"a", "b", "c", "a"} {
@@ -157,7 +157,7 @@ func TestFiguresAreTheSameEverywhere(t *testing.T) {
 
 // An empty room does not use processor time for ticks until it may end.
 func TestAnEmptyRoomSleeps(t *testing.T) {
-	withCluster(t, []mesh.NodeID{"a"}, func(c *cluster) {
+	withCluster(t, []mesh.NodeID{"a"}, func(c *testMesh) {
 		a := c.nodes["a"]
 		_, err := a.Create(context.Background(), mesh.Room{Name: call, EmptyTimeout: time.Hour})
 		require.NoError(t, err)
@@ -182,7 +182,7 @@ func TestAnEmptyRoomSleeps(t *testing.T) {
 
 // An empty room survives the loss of its owner: requests reach it immediately, and it ends after its timeout.
 func TestEmptyRoomsOutliveTheirOwner(t *testing.T) {
-	withCluster(t, abc, func(c *cluster) {
+	withCluster(t, abc, func(c *testMesh) {
 		ctx, b := context.Background(), c.nodes["b"]
 		for i := range 50 {
 			m := wanted

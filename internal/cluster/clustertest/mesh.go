@@ -31,6 +31,8 @@ const (
 // Mesh is the nodes of one test.
 type Mesh struct {
 	Switch *testnet.Switch // It delays and cuts the paths between the addresses of the nodes.
+	// Link is the verdict of a node's media link to another. If it is nil, there are no links. Set it before Add.
+	Link func(from, to mesh.NodeID) (up, known bool)
 
 	// Neighbours makes the nodes that are added later watch their neighbours, as real ones do. They have no links, so they send probes.
 	Neighbours bool
@@ -56,6 +58,7 @@ type Node struct {
 	info    mesh.NodeInfo
 	socket  *testnet.Endpoint
 	reports *testnet.Endpoint // It is nil without Mesh.Neighbours.
+	streams streams
 	stop    func()
 }
 
@@ -108,8 +111,11 @@ func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
 	}
 	if incarnation != 0 {
 		deps := cluster.Deps{
-			Net: n.Net, Metrics: n.Metrics, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
+			Net: severable{n.Net, &n.streams}, Metrics: n.Metrics, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
 			Quorum: func() bool { return !n.NoQuorum.Load() }, Previous: previous.NewBridge(n.Net, m.Lookup),
+		}
+		if m.Link != nil {
+			m.addLinks(&deps, id)
 		}
 		if m.Neighbours {
 			n.reports, err = m.hosts[id].ListenUDP(port + 1)
@@ -132,6 +138,22 @@ func (m *Mesh) identityLocked(id mesh.NodeID) *meshnet.Identity {
 	identity, err := meshnet.NewIdentity(m.ca.CertPEM(), cert, key)
 	m.check(err)
 	return identity
+}
+
+// addLinks gives a node the links of Mesh.Link. One that is up has just been answered.
+func (m *Mesh) addLinks(deps *cluster.Deps, from mesh.NodeID) {
+	deps.Link = func(to mesh.NodeID) (up, known bool) { return m.Link(from, to) }
+	deps.Answers = func() map[mesh.NodeID]time.Time {
+		answers := map[mesh.NodeID]time.Time{}
+		for _, member := range m.Members() {
+			if up, known := m.Link(from, member.ID); up {
+				answers[member.ID] = time.Now()
+			} else if known {
+				answers[member.ID] = time.Time{}
+			}
+		}
+		return answers
+	}
 }
 
 // Start lists the node as a member, and runs it until Stop, Kill or the end of the test.

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: meridian/directory/v1/directory.proto
 
-// Messages between nodes about rooms. One stream per pair of nodes and direction carries frames of all rooms.
+// Messages between nodes about rooms. One feed per pair of nodes and direction carries the frames of all rooms, and requests keep their order with it.
 // A room's frames have the epoch that the sender knows. The receiver rejects an older one than its own.
 
 package directorypb
@@ -82,7 +82,7 @@ func (Status) EnumDescriptor() ([]byte, []int) {
 	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{0}
 }
 
-// Frame is the only message type of a stream.
+// Frame is the message of a feed. Only release d655461 sends a hello, a request or a response in one.
 type Frame struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Version     uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // of this protocol, 1
@@ -405,12 +405,13 @@ func (*Frame_TrackData) isFrame_Body() {}
 
 func (*Frame_Behind) isFrame_Body() {}
 
-// Hello is the first frame in each direction of a stream.
+// Hello is the first frame in each direction of a stream of release d655461.
 type Hello struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Incarnation   uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of the sending process; a new one has no state
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation        uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                                          // of the sending process; a new one has a higher number, and no state
+	ClusterIncarnation uint64                 `protobuf:"fixed64,2,opt,name=cluster_incarnation,json=clusterIncarnation,proto3" json:"cluster_incarnation,omitempty"` // the same as in the sender's gossip, if it is of a later release
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -446,6 +447,13 @@ func (*Hello) Descriptor() ([]byte, []int) {
 func (x *Hello) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *Hello) GetClusterIncarnation() uint64 {
+	if x != nil {
+		return x.ClusterIncarnation
 	}
 	return 0
 }
@@ -1508,7 +1516,8 @@ func (x *Ended) GetReason() int32 {
 // Request is sent to the owner by any node, on behalf of the server API.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // only with release d655461
+	Room  string                 `protobuf:"bytes,13,opt,name=room,proto3" json:"room,omitempty"`
 	// Types that are valid to be assigned to Ask:
 	//
 	//	*Request_Moderate
@@ -1521,7 +1530,6 @@ type Request struct {
 	//	*Request_Rooms
 	//	*Request_Recall
 	//	*Request_Perform
-	//	*Request_Latest
 	Ask           isRequest_Ask `protobuf_oneof:"ask"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1562,6 +1570,13 @@ func (x *Request) GetId() uint64 {
 		return x.Id
 	}
 	return 0
+}
+
+func (x *Request) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
 }
 
 func (x *Request) GetAsk() isRequest_Ask {
@@ -1661,15 +1676,6 @@ func (x *Request) GetPerform() *Perform {
 	return nil
 }
 
-func (x *Request) GetLatest() *Room {
-	if x != nil {
-		if x, ok := x.Ask.(*Request_Latest); ok {
-			return x.Latest
-		}
-	}
-	return nil
-}
-
 type isRequest_Ask interface {
 	isRequest_Ask()
 }
@@ -1703,7 +1709,7 @@ type Request_Create struct {
 }
 
 type Request_Rooms struct {
-	Rooms *Rooms `protobuf:"bytes,9,opt,name=rooms,proto3,oneof"` // returns these rooms; the frame's room does not matter
+	Rooms *Rooms `protobuf:"bytes,9,opt,name=rooms,proto3,oneof"` // returns these rooms; the request's room does not matter
 }
 
 type Request_Recall struct {
@@ -1712,10 +1718,6 @@ type Request_Recall struct {
 
 type Request_Perform struct {
 	Perform *Perform `protobuf:"bytes,11,opt,name=perform,proto3,oneof"` // sent to the participant's node instead of the owner; returns an outcome
-}
-
-type Request_Latest struct {
-	Latest *Room `protobuf:"bytes,12,opt,name=latest,proto3,oneof"` // sent to every node after the metadata has changed; returns the ID and version with which a join there would begin
 }
 
 func (*Request_Moderate) isRequest_Ask() {}
@@ -1737,8 +1739,6 @@ func (*Request_Rooms) isRequest_Ask() {}
 func (*Request_Recall) isRequest_Ask() {}
 
 func (*Request_Perform) isRequest_Ask() {}
-
-func (*Request_Latest) isRequest_Ask() {}
 
 type Moderate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2387,11 +2387,11 @@ func (x *Rooms) GetNames() []string {
 
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // only with release d655461
 	Status        Status                 `protobuf:"varint,2,opt,name=status,proto3,enum=meridian.directory.v1.Status" json:"status,omitempty"`
 	Room          *Room                  `protobuf:"bytes,3,opt,name=room,proto3" json:"room,omitempty"`
 	Participants  []*Participant         `protobuf:"bytes,4,rep,name=participants,proto3" json:"participants,omitempty"`
-	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"` // only with release d655461: the response continues in the next frame
 	Rooms         []*RoomFigures         `protobuf:"bytes,6,rep,name=rooms,proto3" json:"rooms,omitempty"`
 	Outcome       *Outcome               `protobuf:"bytes,7,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3693,9 +3693,10 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
 	"track_data\x18\x17 \x01(\v2 .meridian.directory.v1.TrackDataH\x00R\ttrackData\x127\n" +
 	"\x06behind\x18\x18 \x01(\v2\x1d.meridian.directory.v1.BehindH\x00R\x06behindB\x06\n" +
-	"\x04body\")\n" +
+	"\x04body\"Z\n" +
 	"\x05Hello\x12 \n" +
-	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\"\xed\x02\n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12/\n" +
+	"\x13cluster_incarnation\x18\x02 \x01(\x06R\x12clusterIncarnation\"\xed\x02\n" +
 	"\x06Report\x12\x1a\n" +
 	"\bsnapshot\x18\x01 \x01(\bR\bsnapshot\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12F\n" +
@@ -3769,9 +3770,10 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\tEndAnswer\x12\x14\n" +
 	"\x05empty\x18\x01 \x01(\bR\x05empty\"\x1f\n" +
 	"\x05Ended\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\x05R\x06reason\"\x97\x05\n" +
+	"\x06reason\x18\x01 \x01(\x05R\x06reason\"\xfa\x04\n" +
 	"\aRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04room\x18\r \x01(\tR\x04room\x12=\n" +
 	"\bmoderate\x18\x02 \x01(\v2\x1f.meridian.directory.v1.ModerateH\x00R\bmoderate\x12G\n" +
 	"\fset_metadata\x18\x03 \x01(\v2\".meridian.directory.v1.SetMetadataH\x00R\vsetMetadata\x12;\n" +
 	"\bend_room\x18\x04 \x01(\v2\x1e.meridian.directory.v1.EndRoomH\x00R\aendRoom\x121\n" +
@@ -3782,9 +3784,8 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\x05rooms\x18\t \x01(\v2\x1c.meridian.directory.v1.RoomsH\x00R\x05rooms\x127\n" +
 	"\x06recall\x18\n" +
 	" \x01(\v2\x1d.meridian.directory.v1.RecallH\x00R\x06recall\x12:\n" +
-	"\aperform\x18\v \x01(\v2\x1e.meridian.directory.v1.PerformH\x00R\aperform\x125\n" +
-	"\x06latest\x18\f \x01(\v2\x1b.meridian.directory.v1.RoomH\x00R\x06latestB\x05\n" +
-	"\x03ask\"Z\n" +
+	"\aperform\x18\v \x01(\v2\x1e.meridian.directory.v1.PerformH\x00R\aperformB\x05\n" +
+	"\x03askJ\x04\b\f\x10\r\"Z\n" +
 	"\bModerate\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x122\n" +
 	"\x05order\x18\x02 \x01(\v2\x1c.meridian.directory.v1.OrderR\x05order\")\n" +
@@ -4082,35 +4083,34 @@ var file_meridian_directory_v1_directory_proto_depIdxs = []int32{
 	33, // 36: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
 	27, // 37: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
 	28, // 38: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
-	36, // 39: meridian.directory.v1.Request.latest:type_name -> meridian.directory.v1.Room
-	8,  // 40: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
-	31, // 41: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
-	29, // 42: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
-	30, // 43: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
-	36, // 44: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
-	0,  // 45: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
-	36, // 46: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
-	37, // 47: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
-	35, // 48: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
-	32, // 49: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
-	36, // 50: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
-	48, // 51: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
-	41, // 52: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
-	44, // 53: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
-	42, // 54: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
-	40, // 55: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
-	39, // 56: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
-	38, // 57: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
-	44, // 58: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
-	49, // 59: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
-	45, // 60: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
-	46, // 61: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
-	43, // 62: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	8,  // 39: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
+	31, // 40: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
+	29, // 41: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
+	30, // 42: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
+	36, // 43: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
+	0,  // 44: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
+	36, // 45: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
+	37, // 46: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
+	35, // 47: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
+	32, // 48: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
+	36, // 49: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
+	48, // 50: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
+	41, // 51: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
+	44, // 52: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
+	42, // 53: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
+	40, // 54: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
+	39, // 55: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
+	38, // 56: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
+	44, // 57: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
+	49, // 58: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
+	45, // 59: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
+	46, // 60: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
+	43, // 61: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_meridian_directory_v1_directory_proto_init() }
@@ -4153,7 +4153,6 @@ func file_meridian_directory_v1_directory_proto_init() {
 		(*Request_Rooms)(nil),
 		(*Request_Recall)(nil),
 		(*Request_Perform)(nil),
-		(*Request_Latest)(nil),
 	}
 	file_meridian_directory_v1_directory_proto_msgTypes[27].OneofWrappers = []any{
 		(*Perform_Call)(nil),

@@ -1,18 +1,4 @@
-// Package peerstream sends frames of the directory to other nodes, over streams that connect automatically, also after a failure.
+// Package peerstream has the streams on which directories of release d655461 exchange their frames.
 //
-// When a stream breaks, reliable data that was lost is sent again, and snapshots replace the other lost frames. Each room has a share of the
-// queue, so that a room that sends files leaves space for the messages of the others.
-//
-// # Entry points
-//
-// [New], [Stream.Send].
-//
-// # Goroutines
-//
-// Stream.run, one per peer and service in use, started by Deps.Spawn: writes queued frames and reconnects, with a second goroutine that detects
-// the end of the stream. Ends after a minute without use.
-//
-// # Units and limits
-//
-// Config limits the frames and bytes that wait. Reliable messages of the last 15 seconds, at most 8 MiB, are kept to be sent again.
+// Deprecated: the directory uses the feeds of the cluster. This package is deleted together with the support for that release.
 package peerstream

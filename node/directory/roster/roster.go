@@ -10,7 +10,8 @@ import (
 )
 
 // Roster contains the records of a room's participants. For participants on this node it has two records, which differ until the room's goroutine
-// has handled a change: the one set by the session (Own), and the one sent to the other nodes (Records).
+// has handled a change: the one set by the session (Own), and the one sent to the other nodes (Records). Only methods may change them. Those that
+// concern one participant or identity take the same time in a room of any size.
 type Roster struct {
 	self    mesh.NodeID
 	Records map[mesh.NodeID]map[mesh.ParticipantID]mesh.Participant // as known to the mesh, by node
@@ -18,6 +19,13 @@ type Roster struct {
 	Own     map[mesh.ParticipantID]mesh.Participant // on this node, as last set
 	left    map[mesh.ParticipantID]mesh.Participant // removed on this node since the last call of TakeChanged
 	changed []mesh.ParticipantID                    // keys of Own or left, each once, in the order of the changes
+	pending map[mesh.ParticipantID]struct{}         // the elements of changed
+
+	recorded  byIdentity            // of Records
+	local     byIdentity            // of Own and left
+	counts    map[mesh.NodeID]Count // of Records
+	people    int                   // It counts the identities in Records that are not only helpers.
+	ownPeople int                   // It counts those in Own that are not helpers.
 }
 
 // New returns an empty roster for a node.
@@ -25,6 +33,7 @@ func New(self mesh.NodeID) Roster {
 	return Roster{
 		self: self, Records: make(map[mesh.NodeID]map[mesh.ParticipantID]mesh.Participant),
 		Own: make(map[mesh.ParticipantID]mesh.Participant), left: make(map[mesh.ParticipantID]mesh.Participant),
+		recorded: byIdentity{}, local: byIdentity{}, counts: map[mesh.NodeID]Count{},
 	}
 }
 
@@ -32,8 +41,9 @@ func New(self mesh.NodeID) Roster {
 
 // Put sets the record of a participant on this node.
 func (r *Roster) Put(p mesh.Participant) {
-	r.Own[p.ID] = p
-	delete(r.left, p.ID)
+	r.Forget(p.ID)
+	r.Own[p.ID], r.ownPeople = p, r.ownPeople+one(!p.Helper())
+	r.local.add(p.Identity, place{r.self, p.ID})
 	r.mark(p.ID)
 }
 
@@ -44,14 +54,18 @@ func (r *Roster) Remove(id mesh.ParticipantID, reason int32) {
 		return
 	}
 	delete(r.Own, id)
+	r.ownPeople -= one(!p.Helper())
 	p.State, p.DisconnectReason, p.Sources = mesh.StateDisconnected, reason, nil
 	r.left[id] = p
 	r.mark(id)
 }
 
 func (r *Roster) mark(id mesh.ParticipantID) {
-	if !slices.Contains(r.changed, id) {
-		r.changed = append(r.changed, id)
+	if r.pending == nil {
+		r.pending = map[mesh.ParticipantID]struct{}{}
+	}
+	if _, marked := r.pending[id]; !marked {
+		r.changed, r.pending[id] = append(r.changed, id), struct{}{}
 	}
 }
 
@@ -65,10 +79,11 @@ func (r *Roster) TakeChanged() (changed []mesh.Participant) {
 			changed = append(changed, p)
 		} else if p, ok := r.left[id]; ok {
 			changed = append(changed, p)
+			r.Forget(id)
 		}
+		delete(r.pending, id)
 	}
 	r.changed = nil
-	clear(r.left)
 	return changed
 }
 
@@ -76,17 +91,24 @@ func (r *Roster) TakeChanged() (changed []mesh.Participant) {
 
 // Set sets the record of a participant as known to the mesh.
 func (r *Roster) Set(node mesh.NodeID, p mesh.Participant) {
-	if r.Records[node] == nil {
+	if before, ok := r.Records[node][p.ID]; ok {
+		r.unindex(node, &before)
+	} else if r.Records[node] == nil {
 		r.Records[node] = make(map[mesh.ParticipantID]mesh.Participant)
 	}
 	r.Records[node][p.ID] = p
+	r.index(node, &p)
 }
 
 // Delete removes the record of a participant.
 func (r *Roster) Delete(node mesh.NodeID, id mesh.ParticipantID) {
+	if p, ok := r.Records[node][id]; ok {
+		r.unindex(node, &p)
+	}
 	delete(r.Records[node], id)
 	if len(r.Records[node]) == 0 {
 		delete(r.Records, node)
+		delete(r.counts, node)
 	}
 }
 
@@ -102,6 +124,13 @@ func (r *Roster) Elsewhere(id mesh.ParticipantID, but mesh.NodeID) (mesh.NodeID,
 
 // Forget removes a participant of this node that is now on another one. TakeChanged does not return it.
 func (r *Roster) Forget(id mesh.ParticipantID) {
+	p, ok := r.Own[id]
+	if ok {
+		r.ownPeople -= one(!p.Helper())
+	} else if p, ok = r.left[id]; !ok {
+		return
+	}
+	r.local.remove(p.Identity, place{r.self, id})
 	delete(r.Own, id)
 	delete(r.left, id)
 }
@@ -150,14 +179,9 @@ func (r *Roster) RemoteNodes() []mesh.NodeID {
 
 // PeopleElsewhere reports whether people are attached to other nodes; helpers do not count.
 func (r *Roster) PeopleElsewhere() bool {
-	for node, records := range r.Records {
-		if node == r.self {
-			continue // Own is more recent
-		}
-		for _, p := range records {
-			if !p.Helper() {
-				return true
-			}
+	for node, n := range r.counts {
+		if node != r.self && n.People > 0 {
+			return true
 		}
 	}
 	return false
@@ -175,14 +199,10 @@ func (r *Roster) Reach(destinations []mesh.Identity) (nodes []mesh.NodeID, unkno
 		return nodes, nil
 	}
 	for _, identity := range destinations {
-		known := Addressed(r.Own, []mesh.Identity{identity})
-		for node, records := range r.Records {
-			if node == r.self || !Addressed(records, []mesh.Identity{identity}) {
-				continue
-			}
-			known = true
-			if !slices.Contains(nodes, node) {
-				nodes = append(nodes, node)
+		known := slices.ContainsFunc(r.local[identity], func(at place) bool { _, here := r.Own[at.id]; return here })
+		for _, at := range r.recorded[identity] {
+			if known = known || at.node != r.self; at.node != r.self && !slices.Contains(nodes, at.node) {
+				nodes = append(nodes, at.node)
 			}
 		}
 		if !known {
@@ -193,6 +213,8 @@ func (r *Roster) Reach(destinations []mesh.Identity) (nodes []mesh.NodeID, unkno
 }
 
 // Addressed reports whether a message with these destinations is for one of the participants. Without destinations, it is for all of them.
+//
+// Deprecated: use Roster.AddressedAt, which does not look at every record.
 func Addressed(records map[mesh.ParticipantID]mesh.Participant, destinations []mesh.Identity) bool {
 	if len(destinations) == 0 {
 		return len(records) > 0
@@ -212,14 +234,12 @@ func (r *Roster) Latest(who mesh.Identity, profile uint64) (latest mesh.Particip
 			latest, ok = p, true
 		}
 	}
-	for p := range r.All() {
-		take(p)
+	for _, at := range r.recorded[who] {
+		take(r.Records[at.node][at.id])
 	}
-	for _, p := range r.Own {
-		take(p)
-	}
-	for _, p := range r.left {
-		take(p)
+	for _, at := range r.local[who] {
+		take(r.Own[at.id])
+		take(r.left[at.id])
 	}
 	return latest, ok
 }

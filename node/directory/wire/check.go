@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,7 +12,7 @@ import (
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 )
 
-// Limits for the contents of a frame, in addition to those of package mesh. A frame that exceeds them closes its stream.
+// Limits for the contents of a frame, in addition to those of package mesh. A frame that exceeds them is refused.
 const (
 	Version         = 1
 	MaxFrameBytes   = 4 << 20
@@ -76,13 +77,14 @@ func Check(f *pb.Frame, from mesh.NodeID) error {
 			return errors.Join(short("participant", ask.Perform.GetParticipant()), checkTask(ask.Perform))
 		case *pb.Request_Create:
 			return CheckRoom(ask.Create)
-		case *pb.Request_Latest:
-			return CheckRoom(ask.Latest)
 		case *pb.Request_Rooms:
 			return errors.Join(atMost("rooms", len(ask.Rooms.GetNames()), MaxBatch), shorts("room", ask.Rooms.GetNames()))
 		}
 	case *pb.Frame_Response:
-		errs := []error{checkBatch(b.Response.GetParticipants(), ""), CheckRoom(b.Response.GetRoom()), atMost("rooms", len(b.Response.GetRooms()), MaxBatch)}
+		errs := []error{CheckRoom(b.Response.GetRoom()), atMost("rooms", len(b.Response.GetRooms()), MaxBatch)}
+		for batch := range slices.Chunk(b.Response.GetParticipants(), MaxBatch) {
+			errs = append(errs, checkBatch(batch, ""))
+		}
 		for _, f := range b.Response.GetRooms() {
 			errs = append(errs, CheckRoom(f.GetRoom()))
 		}
@@ -222,7 +224,7 @@ func checkAttributes(a map[string]string) error {
 	return atMost("attributes", n, mesh.MaxAttributesBytes)
 }
 
-// CheckOwn checks a record of this node as the other nodes will, because an invalid one would make them close the stream.
+// CheckOwn checks a record of this node as the other nodes will, because an invalid one would make them refuse its frame.
 func CheckOwn(p mesh.Participant, self mesh.NodeID) error {
 	w := EncodeParticipant(p)
 	if err := checkBatch([]*pb.Participant{w}, self); err != nil {

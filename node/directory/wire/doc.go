@@ -3,8 +3,7 @@
 //
 // # Entry points
 //
-//   - [Encode], [Check]: a frame to send, and one that was received.
-//   - [Greet], [SayHello], [HearHello]: the first frame of each stream.
+//   - [Check]: a frame that was received, or a request or a response in one.
 //   - EncodeX and DecodeX for participants, rooms, permissions and data messages.
 //
 // # References

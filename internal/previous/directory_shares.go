@@ -1,4 +1,4 @@
-package peerstream
+package previous
 
 import "github.com/meridian-sfu/meridian/internal/mesh"
 

@@ -16,7 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
-// TestOverMeshnet runs two directories over QUIC on the loopback interface.
+// TestOverMeshnet runs two directories that have a network and no cluster.
 func TestOverMeshnet(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		ca, err := meshnet.NewCA("test", time.Hour)
@@ -24,7 +24,7 @@ func TestOverMeshnet(t *testing.T) {
 		ids := []mesh.NodeID{"a", "b"}
 		var mu sync.Mutex
 		addrs := map[mesh.NodeID]netip.AddrPort{}
-		c := &cluster{t: t, nodes: map[mesh.NodeID]*node{}, cut: map[[2]mesh.NodeID]bool{}, table: map[mesh.RoomName]Ownership{}}
+		c := newTestMesh(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -48,16 +48,8 @@ func TestOverMeshnet(t *testing.T) {
 			mu.Lock()
 			addrs[id] = net.LocalAddr()
 			mu.Unlock()
-			n := &node{c: c, id: id, quorum: true, view: map[mesh.RoomName]Ownership{}, roster: map[mesh.ParticipantID]mesh.Participant{}}
-			c.mu.Lock()
-			c.nodes[id] = n
-			c.mu.Unlock()
-			n.Directory, err = New(DefaultConfig(), Deps{
-				Net: OverMeshnet(net), Owners: n, Members: c.members, Alive: func(mesh.NodeID) bool { return true }, Handler: n,
-			}, log, prometheus.NewRegistry())
-			require.NoError(t, err)
+			c.add(id).run(Deps{Net: OverMeshnet(net), Members: func() []mesh.NodeID { return ids }, Alive: func(mesh.NodeID) bool { return true }})
 			wg.Go(func() { _ = net.Run(ctx) })
-			wg.Go(func() { _ = n.Run(ctx) })
 		}
 		knows := func(n *node, id mesh.ParticipantID) func() bool {
 			return func() bool {
