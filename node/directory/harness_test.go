@@ -35,6 +35,7 @@ type testMesh struct {
 	epoch uint64
 	delay atomic.Int64 // of all paths, one way
 
+	slowTable    atomic.Bool // A change of the table takes two seconds.
 	allSeemAlive atomic.Bool // as to gossip, which takes long to notice a failure
 	seemsDead    sync.Map    // nodes that seem dead to the others and vice versa, as when their links open later than their streams
 }

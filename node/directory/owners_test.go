@@ -52,7 +52,9 @@ var errQuorum = errors.New("no quorum")
 
 // table runs f on the table like Raft: only with quorum, one call at a time, after 20 ms.
 func (n *node) commit(ctx context.Context, name mesh.RoomName, f func(Ownership, bool) (Ownership, bool)) (Ownership, error) {
-	wait.For(ctx, 20*time.Millisecond)
+	if wait.For(ctx, 20*time.Millisecond); n.c.slowTable.Load() {
+		wait.For(ctx, 2*time.Second)
+	}
 	n.c.mu.Lock()
 	if !n.quorum || n.dead {
 		n.c.mu.Unlock()

@@ -137,7 +137,7 @@ func (d *Directory) nearest(n int) []mesh.NodeID {
 	for _, node := range nodes {
 		distances[node] = d.distance(node)
 	}
-	slices.SortFunc(nodes, func(a, b mesh.NodeID) int { return cmp.Compare(distances[a], distances[b]) })
+	slices.SortStableFunc(nodes, func(a, b mesh.NodeID) int { return cmp.Compare(distances[a], distances[b]) })
 	return nodes[:min(n, len(nodes))]
 }
 
