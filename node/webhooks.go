@@ -40,8 +40,7 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 	wc.Receivers, wc.Dir = n.cfg.Webhooks, filepath.Join(n.cfg.DataDir, "webhooks")
 	wc.Networks = n.cfg.Media.Recording.WebhookNetworks
 	n.webhooks, err = webhook.New(wc, webhook.Deps{
-		Net: webhook.OverMeshnet(n.mesh), Members: n.memberIDs, Alive: n.alive,
-		Joined: func() bool { return n.ownership.Status().Ready },
+		Cluster: n.cluster, Joined: n.cluster.Quorum,
 		Signer: func(key string) (string, string) {
 			keys := n.apiKeys()
 			if _, known := keys[key]; key != "" && !known { // removed since the start

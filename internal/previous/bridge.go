@@ -27,7 +27,10 @@ type protocol struct {
 }
 
 // protocols are by service and method. The previous release has no counterpart of the other methods.
-var protocols = map[string]protocol{}
+var protocols = map[string]protocol{
+	"webhook/exchange": webhookExchanges,
+	"webhook/copies":   webhookCopies,
+}
 
 // Bridge implements cluster.Bridge.
 type Bridge struct {

@@ -37,7 +37,7 @@ type Config struct {
 	Parallel int
 	// CopyAfter is the age at which an event is copied to a second node. Default 100ms.
 	CopyAfter time.Duration
-	// AdoptAfter is how long a node must be dead until another delivers its events. Default 15s, which leaves a new owner of the room time to take them.
+	// AdoptAfter is how long a node must be gone until another delivers its events. Default 15s, which leaves a new owner of the room time to take them.
 	AdoptAfter time.Duration
 }
 

@@ -9,242 +9,270 @@ import (
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
 )
 
-// This file keeps a copy of each waiting event on a second node, which delivers it if the first one fails and no new owner of the room takes it.
+// This file keeps a copy of each waiting event at a home of its room, which delivers it if its node fails and no new owner of the room takes it.
 
 const (
-	deafPause     = time.Minute // until a node that did not accept copies is tried again
 	adoptInterval = time.Second
 	askInterval   = time.Minute // between two questions about copies whose removal may have been missed
 	maxAsked      = 10_000      // keys in one request
-	batchBytes    = 1 << 20     // bodies in one request; a single event may be larger
+	batchBytes    = 1 << 20     // bodies in one message; a single event may be larger
 )
 
-// copying is the state of the copies. Guarded by Webhooks.mu.
+// copying is the state of the copies. It is guarded by Webhooks.mu.
 type copying struct {
-	partner    mesh.NodeID // has the copies of this node's events
-	uncopied   []*event
-	delivered  map[mesh.NodeID][]string  // keys of copies that a node can delete
-	deaf       map[mesh.NodeID]time.Time // nodes that did not accept copies, and until when they are not tried
-	dead       map[mesh.NodeID]time.Time // nodes with events here that are not alive, and since when
-	asked      time.Time
-	wakeCopies chan struct{}
+	uncopied []*event
+	again    bool                     // The homes have changed, so all events are looked at.
+	outbox   map[mesh.NodeID][]*event // It has an entry while copyTo runs for a node.
+	senders  map[mesh.NodeID]*sender
+	wake     chan struct{}
 }
 
-func (c *copying) copy(e *event) {
-	c.uncopied = append(c.uncopied, e)
-	wakeUp(c.wakeCopies)
+// sender is a node of whose events this one has copies. The cluster watches it meanwhile.
+type sender struct {
+	unwatch func()
+	adoptAt time.Time // It is put off for as long as the node is not gone.
 }
 
-// remove tells the nodes with copies that they are not needed any more.
-func (c *copying) remove(e *event) {
-	for _, node := range e.copies {
-		c.delivered[node] = append(c.delivered[node], e.key)
-		wakeUp(c.wakeCopies)
+// copy has an event copied if it still waits after Config.CopyAfter. The caller holds mu.
+func (w *Webhooks) copy(e *event) {
+	w.copies.uncopied = append(w.copies.uncopied, e)
+	wakeUp(w.copies.wake)
+}
+
+// copyAgain is called when a node has come or gone, or may lack copies that were sent to it.
+func (w *Webhooks) copyAgain(node mesh.NodeID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range w.events {
+		if e.keeper == node {
+			e.keeper = ""
+		}
 	}
+	w.copies.again, w.claims.changedAt = true, time.Now()
+	wakeUp(w.copies.wake)
 }
 
 // keepCopying keeps the copies up to date until ctx ends.
 func (w *Webhooks) keepCopying(ctx context.Context) {
-	tick := time.NewTicker(adoptInterval)
-	defer tick.Stop()
+	adopting, asking := time.NewTicker(adoptInterval), time.NewTicker(askInterval)
+	defer adopting.Stop()
+	defer asking.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.peers.wakeCopies:
-			wait(ctx, w.cfg.CopyAfter) // most events are delivered by then
-		case now := <-tick.C:
-			w.adopt(now)
+		case <-w.copies.wake:
+			wait(ctx, w.cfg.CopyAfter) // Most events are delivered by then.
+			w.distribute()
+		case now := <-adopting.C:
+			w.adoptFromFailed(now)
+		case now := <-asking.C:
 			w.askAboutCopies(ctx, now)
 		}
-		for w.copyEvents(ctx) {
-		}
-		w.reportDelivered(ctx)
 	}
 }
 
-// choosePartner selects the node for the copies: the next one that is alive, in the order of their names. The caller holds mu.
-func (w *Webhooks) choosePartner(now time.Time) {
-	c := &w.peers.copying
-	nodes := slices.DeleteFunc(w.others(), func(id mesh.NodeID) bool { return now.Before(c.deaf[id]) })
-	if slices.Contains(nodes, c.partner) {
+// distribute passes the events that lack their copy to the homes of their rooms.
+func (w *Webhooks) distribute() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	events := w.copies.uncopied
+	if w.copies.again {
+		events = nil
+		for _, r := range w.receivers {
+			events = append(events, r.oldest...)
+		}
+	}
+	w.copies.uncopied, w.copies.again = nil, false
+	for _, e := range events {
+		w.post(e, "")
+	}
+}
+
+// post queues the copy of an event for the first home of its room, or for the second if that one has just failed to take it. The caller holds mu.
+func (w *Webhooks) post(e *event, failed mesh.NodeID) {
+	if e.removed || e.home != w.self || w.ctx == nil || w.ctx.Err() != nil {
 		return
 	}
-	before := c.partner
-	c.partner = ""
-	if len(nodes) > 0 {
-		i, _ := slices.BinarySearch(nodes, w.self)
-		c.partner = nodes[i%len(nodes)]
+	if _, claimed := w.claims.done[e.room.name]; e.loaded && !claimed { // Another node may have taken it over, and would give it back.
+		return
 	}
-	if c.partner != before {
-		c.uncopied = nil
-		for _, e := range w.events {
-			if e.home == w.self {
-				c.uncopied = append(c.uncopied, e)
-			}
-		}
-	}
-}
-
-// copyEvents sends a batch of events to the second node. It reports whether there are more.
-func (w *Webhooks) copyEvents(ctx context.Context) (more bool) {
-	w.mu.Lock()
-	w.choosePartner(time.Now())
-	c := &w.peers.copying
-	partner := c.partner
-	var batch []*event
-	size, taken := 0, 0
-	for _, e := range c.uncopied {
-		if size >= batchBytes || partner == "" {
-			break
-		}
-		taken++
-		if !e.removed && e.home == w.self && !slices.Contains(e.copies, partner) {
-			batch = append(batch, e)
-			size += e.size
-		}
-	}
-	c.uncopied = c.uncopied[taken:]
-	if partner == "" || len(c.uncopied) == 0 {
-		c.uncopied = nil
-	}
-	more = len(c.uncopied) > 0
-	w.mu.Unlock()
-	if len(batch) == 0 {
-		return more
-	}
-	messages := make([]*pb.Event, 0, len(batch))
-	for _, e := range batch {
-		if body, err := w.body(e); err == nil { // otherwise it was delivered meanwhile
-			messages = append(messages, e.message(body))
-		}
-	}
-	_, err := w.exchange(ctx, partner, &pb.Exchange{Keep: messages})
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err != nil {
-		if ctx.Err() == nil {
-			w.log.Debug("webhook events not copied", "node", string(partner), "err", err)
-			c.deaf[partner] = time.Now().Add(deafPause)
-		}
-		return ctx.Err() == nil // with another partner, if there is one
-	}
-	for _, e := range batch {
-		e.copies = append(e.copies, partner)
-		if e.removed {
-			c.remove(e)
-		}
-	}
-	return more
-}
-
-// reportDelivered tells other nodes which copies they can delete. What is lost here is asked for later.
-func (w *Webhooks) reportDelivered(ctx context.Context) {
-	w.mu.Lock()
-	all := w.peers.delivered
-	w.peers.delivered = map[mesh.NodeID][]string{}
-	w.mu.Unlock()
-	for node, keys := range all {
-		if w.deps.Alive(node) {
-			_, _ = w.exchange(ctx, node, &pb.Exchange{Delivered: keys})
-		}
-	}
-}
-
-// adopt makes this node deliver the events of nodes that have been dead for Config.AdoptAfter.
-func (w *Webhooks) adopt(now time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	dead := w.peers.dead
-	homes := map[mesh.NodeID]bool{}
-	for _, e := range w.events {
-		if e.home != w.self {
-			homes[e.home] = true
-		}
-	}
-	for home := range homes {
-		since, known := dead[home]
-		switch {
-		case w.deps.Alive(home):
-			delete(dead, home)
-			delete(homes, home)
-		case !known:
-			dead[home] = now
-			delete(homes, home)
-		case now.Sub(since) < w.cfg.AdoptAfter:
-			delete(homes, home)
-		}
+	homes := w.homes(e.room.name)
+	if len(homes) > 1 && homes[0] == failed {
+		homes = homes[1:]
 	}
 	if len(homes) == 0 {
 		return
 	}
-	adopted := 0
-	for _, e := range w.events {
-		if homes[e.home] {
-			w.adoptEvent(e)
-			adopted++
-		}
-	}
-	w.log.Info("delivering the webhook events of a failed node", "events", adopted)
-}
-
-// adoptEvent makes this node deliver an event of another. The caller holds mu.
-func (w *Webhooks) adoptEvent(e *event) {
-	w.setHome(e, w.self)
-	if len(w.peers.past) > maxKnown {
-		clear(w.peers.past) // the failed nodes may then repeat some events
-	}
-	if name := e.room.name; e.at.compare(w.peers.past[name]) > 0 {
-		w.peers.past[name] = e.at
-	}
-	w.claimFor(e.room, e.at.epoch)
-	w.peers.copy(e)
-	w.schedule(e.room)
-}
-
-// askAboutCopies finds copies whose events were delivered although this node was not told.
-func (w *Webhooks) askAboutCopies(ctx context.Context, now time.Time) {
-	if now.Sub(w.peers.asked) < askInterval { // only this goroutine uses asked
+	node, ctx := homes[0], w.ctx
+	if e.keeper == node {
+		w.release(e, node)
 		return
 	}
-	w.peers.asked = now
-	keys := map[mesh.NodeID][]string{}
-	w.mu.Lock()
-	for _, e := range w.events {
-		if e.home != w.self && now.Sub(e.created) > askInterval && len(keys[e.home]) < maxAsked {
-			keys[e.home] = append(keys[e.home], e.key)
-		}
+	if _, running := w.copies.outbox[node]; !running {
+		w.wg.Go(func() { w.copyTo(ctx, node) })
 	}
-	w.mu.Unlock()
-	for home, list := range keys {
-		if !w.deps.Alive(home) {
-			continue
-		}
-		a, err := w.exchange(ctx, home, &pb.Exchange{Ask: list})
-		if err != nil {
-			continue
-		}
+	w.copies.outbox[node] = append(w.copies.outbox[node], e)
+}
+
+// copyTo sends a node its copies. It waits for each batch, so that the bodies of the others stay on disk.
+func (w *Webhooks) copyTo(ctx context.Context, node mesh.NodeID) {
+	for batch := w.nextBatch(node); batch != nil; batch = w.nextBatch(node) {
+		kept := w.sendCopies(ctx, node, batch)
 		w.mu.Lock()
-		for _, key := range a.GetGone() {
-			if e := w.events[key]; e != nil && e.home == home {
-				w.remove(e)
-			}
+		if !kept {
+			batch, w.copies.outbox[node] = append(batch, w.copies.outbox[node]...), nil
 		}
-		for _, key := range a.GetUnknown() {
-			if e := w.events[key]; e != nil && e.home == home {
-				w.adoptEvent(e)
+		for _, e := range batch {
+			if !kept {
+				w.post(e, node)
+			} else if !e.removed && e.home == w.self {
+				e.keeper = node
+				w.release(e, node)
 			}
 		}
 		w.mu.Unlock()
+		if !kept {
+			wait(ctx, adoptInterval)
+		}
 	}
 }
 
-// exchange sends a single request to a node.
-func (w *Webhooks) exchange(ctx context.Context, peer mesh.NodeID, x *pb.Exchange) (*pb.Answer, error) {
-	c, err := w.connect(ctx, peer)
-	if err != nil {
-		return nil, err
+// nextBatch takes events out of a node's outbox. If there are none, it closes the outbox.
+func (w *Webhooks) nextBatch(node mesh.NodeID) (batch []*event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	rest := w.copies.outbox[node]
+	for size := 0; len(rest) > 0 && size < batchBytes; rest = rest[1:] {
+		if e := rest[0]; !e.removed && e.home == w.self && e.keeper != node {
+			batch, size = append(batch, e), size+e.size+len(e.room.receiver.URL)+len(e.to.URL)
+		}
 	}
-	defer c.close()
-	return c.ask(x)
+	if w.copies.outbox[node] = rest; batch == nil {
+		delete(w.copies.outbox, node)
+	}
+	return batch
+}
+
+// sendCopies reports whether a node has got the copies of some events.
+func (w *Webhooks) sendCopies(ctx context.Context, node mesh.NodeID, batch []*event) bool {
+	bodies := make([][]byte, len(batch))
+	for i, e := range batch {
+		bodies[i], _ = w.body(e) // It fails for an event that was delivered meanwhile.
+	}
+	x := new(pb.Exchange)
+	w.mu.Lock()
+	for i, e := range batch {
+		if bodies[i] != nil && !e.removed && e.home == w.self {
+			if x.Keep = append(x.Keep, e.message(bodies[i])); !slices.Contains(e.copies, node) {
+				e.copies = append(e.copies, node)
+			}
+		}
+	}
+	w.feed.Send(node, x) // Under the lock, it comes before the news that an event is delivered.
+	w.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	defer cancel()
+	return w.feed.Sync(ctx, []mesh.NodeID{node}, 1) == 1
+}
+
+// release takes back the copies of an event from all nodes but one, so that only that one would adopt it. The caller holds mu.
+func (w *Webhooks) release(e *event, except mesh.NodeID) {
+	for _, node := range e.copies {
+		if node != except && !w.cluster.Gone(node) {
+			w.feed.Send(node, &pb.Exchange{Released: []string{e.key}})
+		}
+	}
+}
+
+// adoptFromFailed makes this node deliver the events of nodes that have been gone for Config.AdoptAfter.
+func (w *Webhooks) adoptFromFailed(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	copies := w.copiesBySender()
+	for node, s := range w.copies.senders {
+		if copies[node] == nil {
+			s.unwatch()
+			delete(w.copies.senders, node)
+		}
+	}
+	var adopted []*event
+	for node, events := range copies {
+		switch s := w.copies.senders[node]; {
+		case s == nil:
+			w.copies.senders[node] = &sender{w.cluster.Watch(node), now.Add(w.cfg.AdoptAfter)}
+		case !w.cluster.Gone(node):
+			s.adoptAt = now.Add(w.cfg.AdoptAfter)
+		case !now.Before(s.adoptAt):
+			adopted = append(adopted, events...)
+			w.log.Info("delivering the webhook events of a failed node", "node", string(node), "events", len(events))
+		}
+	}
+	w.adoptAndClaim(adopted)
+}
+
+// copiesBySender returns the events that other nodes deliver. The caller holds mu.
+func (w *Webhooks) copiesBySender() map[mesh.NodeID][]*event {
+	copies := map[mesh.NodeID][]*event{}
+	for _, e := range w.events {
+		if e.home != w.self {
+			copies[e.home] = append(copies[e.home], e)
+		}
+	}
+	return copies
+}
+
+// adopt makes this node deliver an event of another. The caller holds mu.
+func (w *Webhooks) adopt(e *event) {
+	w.setHome(e, w.self)
+	w.notePast(e)
+	w.copy(e)
+}
+
+// adoptAndClaim adopts events, and then lets their rooms send. The caller holds mu.
+func (w *Webhooks) adoptAndClaim(events []*event) {
+	for _, e := range events {
+		w.adopt(e)
+		w.claimFor(e.room, e.at.epoch)
+	}
+	for _, e := range events {
+		w.schedule(e.room)
+	}
+}
+
+// askAboutCopies finds copies whose events were delivered although this node was not told, as after a restart of either node.
+func (w *Webhooks) askAboutCopies(ctx context.Context, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for node, events := range w.copiesBySender() {
+		x := new(pb.Exchange)
+		for _, e := range events {
+			if now.Sub(e.created) > askInterval && len(x.Ask) < maxAsked {
+				x.Ask = append(x.Ask, e.key)
+			}
+		}
+		if len(x.Ask) > 0 && w.ctx != nil && w.cluster.Alive(node) {
+			w.wg.Go(func() { w.ask(ctx, node, x) })
+		}
+	}
+}
+
+func (w *Webhooks) ask(ctx context.Context, node mesh.NodeID, x *pb.Exchange) {
+	a, _ := w.exchange.Call(ctx, node, x) // Without an answer the question is repeated after askInterval.
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range w.copiesOf(node, a.GetGone()) {
+		w.remove(e)
+	}
+	w.adoptAndClaim(w.copiesOf(node, a.GetUnknown()))
+}
+
+// copiesOf returns those events with some keys that a node delivers. The caller holds mu.
+func (w *Webhooks) copiesOf(node mesh.NodeID, keys []string) (events []*event) {
+	for _, key := range keys {
+		if e := w.events[key]; e != nil && e.home == node {
+			events = append(events, e)
+		}
+	}
+	return events
 }

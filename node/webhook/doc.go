@@ -4,14 +4,14 @@
 //	owner of the room ── Add ──▶ queue per receiver and room ── POST, signed ──▶ application
 //	                               │              │
 //	                               ▼              ▼ after Config.CopyAfter
-//	                            journal     copy on a second node
+//	                            journal     copy at a home of the room
 //
 // A room's next event is sent after the receiver has taken the one before (2xx), or has rejected it: a rejected event is set aside,
 // and repeated seldom (rejected.go). Rooms do not wait for each other, nor for the disk or the receivers.
 //
 // What happens to waiting events when nodes fail:
 //
-//	the room gets a new owner   │ it claims the room: all nodes hand over earlier events, before it sends its own
+//	the room gets a new owner   │ it claims the room: the homes and former owners hand over earlier events, before it sends its own
 //	nobody owns the room        │ the node with the copies delivers them after Config.AdoptAfter
 //	the node restarts           │ it continues with its journal, except for events that another node has taken over
 //	node and copy are both lost │ their events are lost, and so are those of the last moment (Config.CopyAfter) of a node that never returns
@@ -27,10 +27,10 @@
 //
 //   - Run: writes the journal.
 //   - keepClaiming, one: claims rooms. It starts one per node that it asks, at most 32 at a time.
-//   - keepCopying, one: copies events to the second node, and adopts those of failed nodes.
+//   - keepCopying, one: finds the events to copy, and adopts those of failed nodes. It starts one per node that copies wait for.
 //   - deliver, at most Config.Parallel per receiver: one request each.
 //
-// Requests of other nodes are answered in goroutines of the network. Run waits for all others.
+// Requests of other nodes are answered in goroutines of the cluster. Run waits for all others.
 //
 // # Units and limits
 //

@@ -16,7 +16,7 @@ import (
 // because their receivers rely on them. Copies of other nodes' events are counted there.
 func (w *Webhooks) Erase(ctx context.Context, user string) (waiting int, err error) {
 	w.mu.Lock()
-	events := slices.DeleteFunc(slices.Collect(maps.Values(w.events)), func(e *event) bool { return e.home != w.self && w.deps.Alive(e.home) })
+	events := slices.DeleteFunc(slices.Collect(maps.Values(w.events)), func(e *event) bool { return e.home != w.self && w.cluster.Alive(e.home) })
 	onDisk := w.ctx != nil && w.journal != nil
 	w.mu.Unlock()
 	for _, e := range events {

@@ -3,6 +3,7 @@ package webhook
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -28,14 +29,22 @@ type event struct {
 	body    []byte      // nil once it is in the journal
 	place   place       // in the journal
 	home    mesh.NodeID // the node that delivers it
-	copies  []mesh.NodeID
-	rehomed bool // home has changed since it was written to the journal
-	loaded  bool // waited before this node started, so another one may have delivered it since
+	rehomed bool        // home has changed since it was written to the journal
+	loaded  bool        // waited before this node started, so another one may have delivered it since
 	removed bool
+
+	copies    []mesh.NodeID // They may have a copy, and learn of the delivery.
+	keeper    mesh.NodeID   // It has confirmed its copy. It is empty if none has.
+	takenFrom []mesh.NodeID // They have handed the event over to this node.
 
 	rejected   string // the problem of the last attempt, once later events may pass this one
 	inRound    bool   // it is rejected, and due for another attempt
 	singledOut int    // how often it was refused while the receiver took other events
+}
+
+// origin returns the node that announced the event.
+func (e *event) origin() mesh.NodeID {
+	return mesh.NodeID(e.key[:max(strings.LastIndexByte(e.key, '-'), 0)])
 }
 
 // room is the queue of a room for one receiver.

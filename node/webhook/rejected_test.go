@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // answers makes the receiver answer the events of the room "red" with these numbers with a status.
@@ -23,7 +24,7 @@ func (a *app) answers(status int, numbers ...int) {
 func TestRejectedEventLetsLaterOnesPass(t *testing.T) {
 	for _, status := range []int{http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity} {
 		dir := t.TempDir()
-		synctest.Test(t, func(t *testing.T) {
+		testbubble.Run(t, func(t *testing.T) {
 			h := newHooks(t)
 			h.app.answers(status, numbers(1, 20)...)
 			n := h.start("a", dir)
@@ -54,7 +55,7 @@ func TestRejectedEventLetsLaterOnesPass(t *testing.T) {
 func TestEventThatOnlyFailsByItselfLetsLaterOnesPass(t *testing.T) {
 	for status, want := range map[int][]int{http.StatusInternalServerError: {2}, http.StatusNotFound: {2}, http.StatusServiceUnavailable: nil, http.StatusTooManyRequests: nil} {
 		dir := t.TempDir()
-		synctest.Test(t, func(t *testing.T) {
+		testbubble.Run(t, func(t *testing.T) {
 			h := newHooks(t)
 			h.app.answers(status, 1)
 			n := h.start("a", dir)
@@ -74,7 +75,7 @@ func TestEventThatOnlyFailsByItselfLetsLaterOnesPass(t *testing.T) {
 func TestReceiverThatFailsForAllEventsGetsThemInOrder(t *testing.T) {
 	for _, status := range []int{http.StatusUnauthorized, http.StatusNotFound, http.StatusInternalServerError} {
 		dir := t.TempDir()
-		synctest.Test(t, func(t *testing.T) {
+		testbubble.Run(t, func(t *testing.T) {
 			h := newHooks(t)
 			h.app.answers(status, numbers(1, 9)...)
 			n := h.start("a", dir)

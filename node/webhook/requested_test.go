@@ -11,11 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
@@ -23,7 +23,7 @@ import (
 func TestRequestedReceiverGetsItsEvent(t *testing.T) {
 	for _, then := range []string{"restart", "loss"} {
 		t.Run(then, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
 				h := newHooks(t)
 				a := h.start("a", t.TempDir())
 				if then == "loss" {
@@ -94,7 +94,7 @@ func TestRequestedReceiverIsReachedOnlyInAllowedNetworks(t *testing.T) {
 }
 
 func TestEraseCountsWaitingEventsAndRemovesDeliveredOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
 		h := newHooks(t)
 		a := h.start("a", t.TempDir())
 		defer a.stop()

@@ -11,7 +11,7 @@ func (w *Webhooks) Safe(room mesh.RoomName, id string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range w.receivers {
-		if q := r.rooms[room]; q != nil && slices.ContainsFunc(q.events, func(e *event) bool { return e.id == id && e.home == w.self && len(e.copies) == 0 }) {
+		if q := r.rooms[room]; q != nil && slices.ContainsFunc(q.events, func(e *event) bool { return e.id == id && e.home == w.self && e.keeper == "" }) {
 			return false
 		}
 	}

@@ -1,38 +1,44 @@
 package webhook
 
 import (
+	"context"
 	"encoding/json"
-	"io"
+	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
+	"github.com/meridian-sfu/meridian/internal/previous"
 )
 
-// This file answers other nodes. It runs in goroutines of the network.
+// This file answers other nodes. It runs in goroutines of the cluster.
 
 const (
-	service         = "webhook"
 	maxMessageBytes = 8 << 20
-	exchangeTimeout = 20 * time.Second // for a whole conversation; longer than a request to a receiver
+	exchangeTimeout = 5 * time.Second
+	holdTime        = 20 * time.Second // A node has this long to take over the events that it has claimed.
 )
 
-func (w *Webhooks) serve(peer mesh.NodeID, s io.ReadWriteCloser) {
-	defer func() { _ = s.Close() }()
-	timer := time.AfterFunc(exchangeTimeout, func() { _ = s.Close() })
-	defer timer.Stop()
-	for {
-		x := new(pb.Exchange)
-		if meshnet.ReadMessage(s, maxMessageBytes, x) != nil {
-			return // the peer has finished, or sends nonsense
+// join adds the service of webhooks to the cluster.
+func (w *Webhooks) join() {
+	w.previous = previous.Track(w.cluster)
+	s := w.cluster.Service("webhook", cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: 2 * maxExchanges})
+	w.exchange = cluster.NewMethod(s, "exchange", exchangeTimeout, func(_ context.Context, peer mesh.NodeID, x *pb.Exchange) (*pb.Answer, error) {
+		return w.answer(peer, x), nil
+	})
+	w.feed = cluster.NewFeed(s, "copies", cluster.FeedConfig[pb.Exchange]{
+		Messages: 200_000, Bytes: 4 * maxMessageBytes, Gather: 20 * time.Millisecond,
+		Receive: func(_ context.Context, peer mesh.NodeID, x *pb.Exchange) { w.answer(peer, x) }, Resync: w.copyAgain,
+	})
+	w.cluster.Subscribe(func(c cluster.Change) {
+		if !c.Live {
+			w.copyAgain(c.Node)
 		}
-		if meshnet.WriteMessage(s, w.answer(peer, x)) != nil {
-			return
-		}
-	}
+	})
 }
 
 func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
@@ -43,11 +49,14 @@ func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range x.GetKeep() {
-		if e := w.events[m.GetKey()]; e != nil {
-			w.setHome(e, peer)
-		} else {
+		if e := w.events[m.GetKey()]; e == nil {
 			w.keep(peer, m)
+		} else if !slices.Contains(e.takenFrom, peer) { // Otherwise the claim has overtaken the copy.
+			w.yield(e, peer)
 		}
+	}
+	for _, e := range w.copiesOf(peer, x.GetReleased()) {
+		w.remove(e)
 	}
 	for _, key := range x.GetDelivered() {
 		if e := w.events[key]; e != nil {
@@ -56,12 +65,10 @@ func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
 	}
 	for _, key := range x.GetTook() {
 		if e := w.events[key]; e != nil {
-			w.setHome(e, peer)
+			w.release(e, peer)
+			w.yield(e, peer)
 			e.room.heldTill = time.Time{}
-			delete(w.peers.claims, e.room.name)
-			if e.at.compare(w.peers.past[e.room.name]) <= 0 { // of those that this node took over, it only delivered the events before
-				w.peers.past[e.room.name] = position{e.at.epoch, e.at.number - 1}
-			}
+			delete(w.claims.done, e.room.name)
 		}
 	}
 	for _, key := range x.GetAsk() {
@@ -73,6 +80,14 @@ func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
 		}
 	}
 	return a
+}
+
+// yield leaves the delivery of an event to another node. The caller holds mu.
+func (w *Webhooks) yield(e *event, to mesh.NodeID) {
+	if name := e.room.name; e.home == w.self && e.at.compare(w.claims.past[name]) <= 0 { // Of those that it took over, this node has sent only earlier ones.
+		w.claims.past[name] = position{e.at.epoch, e.at.number - 1}
+	}
+	w.setHome(e, to)
 }
 
 // had reports whether an event that is not here any more was in the journal. The caller holds mu.
@@ -107,12 +122,18 @@ func (e *event) message(body []byte) *pb.Event {
 	}
 }
 
-// handOver adds the undelivered events of the claimed rooms to the answer. Until the peer confirms that it has them, or for exchangeTimeout, this node
+// handOver adds the undelivered events of the claimed rooms to the answer. Until the peer confirms that it has them, or for holdTime, this node
 // does not send them.
 func (w *Webhooks) handOver(peer mesh.NodeID, claims []*pb.Room, a *pb.Answer) {
 	size := 0
 	for _, claim := range claims {
 		name := mesh.RoomName(claim.GetName())
+		if _, err := mesh.ParseRoomName(string(name)); err != nil {
+			continue
+		}
+		for _, node := range w.noteClaim(name, claimant{peer, claim.GetEpoch()}) {
+			a.Sources = append(a.Sources, &pb.Source{Room: string(name), Node: string(node)})
+		}
 		events, past, busy := w.hold(peer, name, claim.GetEpoch())
 		if busy {
 			a.Busy = append(a.Busy, string(name))
@@ -134,31 +155,58 @@ func (w *Webhooks) handOver(peer mesh.NodeID, claims []*pb.Room, a *pb.Answer) {
 	}
 }
 
+// noteClaim remembers that a node has claimed a room, and returns the other nodes from which it has to claim it.
+func (w *Webhooks) noteClaim(name mesh.RoomName, c claimant) []mesh.NodeID {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer w.claims.claimants.add(name, c)
+	return slices.DeleteFunc(w.sourcesOf(name), func(id mesh.NodeID) bool { return id == c.node })
+}
+
+// sourcesOf returns the other nodes that have claimed a room here, or of whose events in it this node has copies. The caller holds mu.
+func (w *Webhooks) sourcesOf(name mesh.RoomName) (nodes []mesh.NodeID) {
+	for _, c := range w.claims.claimants.of(name) {
+		nodes = append(nodes, c.node)
+	}
+	for q := range w.queuesOf(name) {
+		for _, e := range q.events {
+			if e.home != w.self && !slices.Contains(nodes, e.home) {
+				nodes = append(nodes, e.home)
+			}
+		}
+	}
+	return nodes
+}
+
+// queuesOf returns the queues of a room. The caller holds mu.
+func (w *Webhooks) queuesOf(name mesh.RoomName) iter.Seq[*room] {
+	return func(yield func(*room) bool) {
+		for _, r := range w.receivers {
+			if q := r.rooms[name]; q != nil && !yield(q) {
+				return
+			}
+		}
+	}
+}
+
 // hold stops sending the events of a room, and returns them. busy means that one is still being sent. A node with a later claim keeps its events.
 func (w *Webhooks) hold(peer mesh.NodeID, name mesh.RoomName, epoch uint64) (events []*event, past position, busy bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	past = w.peers.past[name]
-	claiming := w.peers.claiming[name]
-	newest := max(w.peers.claims[name], claiming)
-	for _, r := range w.receivers {
-		if q := r.rooms[name]; q != nil {
-			newest = max(newest, q.epoch)
-		}
+	past = w.claims.past[name]
+	claiming := w.claims.running[name]
+	newest := max(w.claims.done[name].epoch, claiming)
+	for q := range w.queuesOf(name) {
+		newest = max(newest, q.epoch)
 	}
 	if newest > epoch || claiming == epoch && epoch > 0 && w.self < peer { // if both claim the same, the first by name goes on
 		return nil, past, false
 	}
-	for _, r := range w.receivers {
-		q := r.rooms[name]
-		if q == nil {
-			continue
-		}
-		q.heldTill = time.Now().Add(exchangeTimeout)
+	for q := range w.queuesOf(name) {
 		busy = busy || q.busy
 		for _, e := range q.events {
-			if e.home != peer && e.at.epoch <= epoch {
-				events = append(events, e)
+			if e.home != peer && e.at.epoch <= epoch && !w.claims.claimants.outranks(name, e.home, epoch) {
+				events, q.heldTill = append(events, e), time.Now().Add(holdTime)
 			}
 		}
 	}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,7 +20,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -110,6 +110,7 @@ func (a *app) set(f func()) {
 type hooks struct {
 	t     *testing.T
 	app   *app
+	net   *clustertest.Mesh
 	mu    sync.Mutex
 	nodes map[mesh.NodeID]*hookNode
 }
@@ -121,32 +122,35 @@ type hookNode struct {
 	dir      string
 	dead     bool
 	cutOff   bool // requests to the receiver fail
-	handler  func(mesh.NodeID, io.ReadWriteCloser)
+	peer     *clustertest.Node
 	registry *prometheus.Registry
 	stop     func()
 }
 
 func newHooks(t *testing.T) *hooks {
-	return &hooks{t: t, app: &app{t: t, took: map[string][]int{}, latency: 10 * time.Millisecond}, nodes: map[mesh.NodeID]*hookNode{}}
+	return &hooks{t: t, net: clustertest.New(t), app: &app{t: t, took: map[string][]int{}, latency: 10 * time.Millisecond}, nodes: map[mesh.NodeID]*hookNode{}}
 }
 
 func (h *hooks) start(id mesh.NodeID, dir string) *hookNode {
-	n := &hookNode{h: h, id: id, dir: dir, registry: prometheus.NewRegistry()}
+	n := &hookNode{h: h, peer: h.net.Add(id), id: id, dir: dir, registry: prometheus.NewRegistry()}
 	cfg := DefaultConfig()
 	cfg.Dir, cfg.Receivers = dir, []Receiver{{hookURL, "app"}}
 	var err error
 	n.Webhooks, err = New(cfg, Deps{
-		Net: n, Members: h.members, Alive: h.alive, Joined: func() bool { return true },
+		Cluster: n.peer.Cluster, Joined: func() bool { return true },
 		Signer: func(key string) (string, string) { return key, map[string]string{"app": secret}[key] }, Transport: n,
 	}, slog.New(slog.DiscardHandler), n.registry)
 	require.NoError(h.t, err)
 	h.mu.Lock()
 	h.nodes[id] = n
 	h.mu.Unlock()
+	n.peer.Start()
+	synctest.Wait()
 	ctx, cancel := context.WithCancel(h.t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = n.Run(ctx) })
 	n.stop = func() { cancel(); wg.Wait() }
+	h.t.Cleanup(n.stop)
 	synctest.Wait()
 	return n
 }
@@ -156,22 +160,48 @@ func (n *hookNode) kill() (dir string) {
 	n.h.mu.Lock()
 	n.dead, n.cutOff = true, true
 	n.h.mu.Unlock()
+	n.peer.Kill()
 	dir = n.h.t.TempDir()
 	require.NoError(n.h.t, os.CopyFS(dir, os.DirFS(n.dir)))
 	n.stop()
 	return dir
 }
 
-func (h *hooks) members() []mesh.NodeID {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.Collect(maps.Keys(h.nodes))
+// startAll starts a node for each letter.
+func (h *hooks) startAll(letters string) {
+	for _, letter := range letters {
+		h.start(mesh.NodeID(letter), h.t.TempDir())
+	}
+	time.Sleep(time.Second)
 }
 
-func (h *hooks) alive(id mesh.NodeID) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.nodes[id] != nil && !h.nodes[id].dead
+// requireDelivered lets the receiver take events, and checks that it gets those of the room "red" once and in order, and that nothing is left.
+func (h *hooks) requireDelivered(last int) {
+	h.t.Helper()
+	h.app.set(func() { h.app.down = false })
+	left := func() (events int) {
+		for _, n := range h.nodes {
+			if s := n.Status()[0]; !n.dead {
+				events += s.Waiting + s.Copies
+			}
+		}
+		return events
+	}
+	for i := 0; i < 180 && left() > 0; i++ {
+		time.Sleep(time.Second)
+	}
+	require.Equal(h.t, numbers(1, last), h.app.all("red"))
+	require.Zero(h.t, left())
+}
+
+// keepers returns the nodes that have copies.
+func (h *hooks) keepers() (ids []mesh.NodeID) {
+	for _, n := range h.nodes {
+		if !n.dead && n.Status()[0].Copies > 0 {
+			ids = append(ids, n.id)
+		}
+	}
+	return ids
 }
 
 func (n *hookNode) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -182,22 +212,6 @@ func (n *hookNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("network is down")
 	}
 	return n.h.app.RoundTrip(r)
-}
-
-func (n *hookNode) NodeID() mesh.NodeID { return n.id }
-
-func (n *hookNode) HandleService(_ string, f func(mesh.NodeID, io.ReadWriteCloser)) { n.handler = f }
-
-func (n *hookNode) OpenService(_ context.Context, peer mesh.NodeID, _ string) (io.ReadWriteCloser, error) {
-	if !n.h.alive(peer) || !n.h.alive(n.id) {
-		return nil, errors.New("unreachable")
-	}
-	n.h.mu.Lock()
-	handler := n.h.nodes[peer].handler
-	n.h.mu.Unlock()
-	here, there := net.Pipe()
-	go handler(n.id, there)
-	return here, nil
 }
 
 func (n *hookNode) add(room string, epoch uint64, number int) {
@@ -217,7 +231,7 @@ func numbers(from, to int) (all []int) {
 // A receiver that is down for a minute and refuses every third request gets every event in order, although the node is killed meanwhile.
 func TestEveryEventArrivesInOrder(t *testing.T) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
 		h := newHooks(t)
 		h.app.refuse, h.app.down = 3, true
 		n := h.start("a", dir)
@@ -253,48 +267,48 @@ func TestEveryEventArrivesInOrder(t *testing.T) {
 	})
 }
 
-// When the owner of a room fails, the new owner sends what the old one could not, and then its own events.
+// When the owner of a room fails, the new owner sends what the old one could not, and then its own events. It may be a home of the room, or not.
 func TestNewOwnerTakesOver(t *testing.T) {
-	for name, since := range map[string]time.Duration{"failed": 5 * time.Second, "failed long ago": time.Minute, "alive": 0} {
-		t.Run(name, func(t *testing.T) {
-			dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-			synctest.Test(t, func(t *testing.T) {
-				h := newHooks(t)
-				h.app.down = true
-				a, b, c := h.start("a", dirs[0]), h.start("b", dirs[1]), h.start("c", dirs[2])
-				for i := range 10 {
-					a.add("red", 1, i+1)
-				}
-				time.Sleep(time.Second)
-				require.Equal(t, 10, b.Status()[0].Copies, "the second node")
-				if since > 0 {
-					a.kill()
-					time.Sleep(since)
-				}
-				c.add("red", 2, 11)
-				c.add("red", 2, 12)
-				time.Sleep(5 * time.Second)
-				c.add("red", 3, 13) // it lost the room, and got it back
-				time.Sleep(5 * time.Second)
-				require.Equal(t, 13, c.Status()[0].Waiting)
-				h.app.set(func() { h.app.down = false })
-				time.Sleep(2 * time.Minute)
-				require.Equal(t, numbers(1, 13), h.app.all("red"), "each once")
-				for _, n := range h.nodes {
-					if s := n.Status()[0]; !n.dead {
-						require.Zero(t, s.Waiting+s.Copies, n.id)
+	for name, since := range map[string]time.Duration{"just failed": time.Millisecond, "failed": 5 * time.Second, "failed long ago": time.Minute, "alive": 0} {
+		for rank := range 4 {
+			t.Run(fmt.Sprint(name, "/", rank), func(t *testing.T) {
+				testbubble.Run(t, func(t *testing.T) {
+					h := newHooks(t)
+					h.app.down = true
+					h.startAll("abcdefgh")
+					a := h.nodes["a"]
+					for i := range 10 {
+						a.add("red", 1, i+1)
 					}
-					n.stop()
-				}
+					require.False(t, a.Safe("red", "EV_red_1"))
+					time.Sleep(time.Second)
+					require.True(t, a.Safe("red", "EV_red_1"))
+					homes := slices.DeleteFunc(a.cluster.Homes("red", 8), func(id mesh.NodeID) bool { return id == "a" })
+					require.Equal(t, homes[:1], h.keepers())
+					require.Equal(t, 10, h.nodes[homes[0]].Status()[0].Copies)
+					if since > 0 {
+						a.kill()
+						time.Sleep(since)
+					}
+					c := h.nodes[homes[rank]]
+					c.add("red", 2, 11)
+					c.add("red", 2, 12)
+					time.Sleep(5 * time.Second)
+					c.add("red", 3, 13) // it lost the room, and got it back
+					time.Sleep(5 * time.Second)
+					require.Equal(t, 13, c.Status()[0].Waiting)
+					require.Len(t, h.keepers(), 1)
+					h.requireDelivered(13)
+				})
 			})
-		})
+		}
 	}
 }
 
 // If nobody owns the room any more, the node with the copies delivers them. The failed node does not repeat them when it returns.
 func TestCopiesAreDelivered(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
-	synctest.Test(t, func(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
 		h := newHooks(t)
 		h.app.down = true
 		a, b := h.start("a", dirs[0]), h.start("b", dirs[1])
@@ -318,7 +332,7 @@ func TestCopiesAreDelivered(t *testing.T) {
 // A slow room, or a receiver that always refuses one event, does not hold up other rooms. The oldest events are dropped when there are too many.
 func TestQueueIsLimited(t *testing.T) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
 		h := newHooks(t)
 		h.app.down = true
 		n := h.start("a", dir)

@@ -15,7 +15,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
+	"github.com/meridian-sfu/meridian/internal/previous"
 )
 
 // Event is an event of a room.
@@ -29,9 +32,20 @@ type Event struct {
 
 // Deps contains what Webhooks needs of the node. No function may block.
 type Deps struct {
-	Net     Network
-	Members func() []mesh.NodeID // with or without this node
-	Alive   func(mesh.NodeID) bool
+	Cluster *cluster.Cluster
+	// Net reaches the other nodes if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Net Network
+	// Members returns the nodes of the mesh, with or without this one, if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Members func() []mesh.NodeID
+	// Alive reports whether a member can be reached, if Cluster is nil.
+	//
+	// Deprecated: set Cluster.
+	Alive func(mesh.NodeID) bool
+
 	// Joined reports whether the node knows the mesh, so that it can find out what became of events from before its start.
 	Joined func() bool
 	// Signer returns the API key for the one in a Receiver, and its secret, which is empty if the key does not exist.
@@ -51,7 +65,11 @@ type Webhooks struct {
 	self    mesh.NodeID
 	client  *http.Client
 	guarded *http.Client // for receivers that requests name
-	peers   peers
+
+	cluster  *cluster.Cluster
+	exchange *cluster.Method[pb.Exchange, pb.Answer]
+	feed     *cluster.Feed[pb.Exchange] // It carries copies, and the news that they are not needed any more.
+	previous *previous.Tracker
 
 	mu        sync.Mutex
 	wg        sync.WaitGroup  // Add only under mu and while ctx is set
@@ -61,6 +79,8 @@ type Webhooks struct {
 	events    map[string]*event
 	known     map[string]bool // receiver and ID of each event, to recognise those that are announced again
 	number    uint64          // of the latest event
+	claims    claiming
+	copies    copying
 
 	journal  *journal
 	changes  changes          // guarded by mu
@@ -78,7 +98,9 @@ type changes struct {
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Webhooks, error) {
 	var errs []error
 	w := &Webhooks{
-		cfg: cfg, deps: deps, log: log, self: deps.Net.NodeID(),
+		cfg: cfg, deps: deps, log: log,
+		claims: claiming{done: map[mesh.RoomName]claim{}, past: map[mesh.RoomName]position{}, wake: make(chan struct{}, 1)},
+		copies: copying{outbox: map[mesh.NodeID][]*event{}, senders: map[mesh.NodeID]*sender{}, wake: make(chan struct{}, 1)},
 		events: map[string]*event{}, known: map[string]bool{}, changes: changes{wake: make(chan struct{}, 1)}, rewrites: make(chan chan<- bool),
 	}
 	for i, r := range cfg.Receivers {
@@ -96,9 +118,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 	w.requested = &receiver{Receiver: Receiver{URL: requestedURL}, host: requestedHost, rooms: map[mesh.RoomName]*room{}}
 	w.receivers = append(w.receivers, w.requested)
 	w.client, w.guarded = w.newClient(false), w.newClient(true)
-	w.metrics = newMetrics(reg, w)
-	w.peers = newPeers()
-	deps.Net.HandleService(service, w.serve)
+	w.cluster = clusterOf(deps, log)
+	w.self, w.metrics = w.cluster.Self(), newMetrics(reg, w)
+	w.join()
 	return w, nil
 }
 
@@ -109,6 +131,9 @@ func (w *Webhooks) Run(ctx context.Context) error {
 	defer cancel()
 	w.mu.Lock()
 	w.ctx = ctx
+	if w.deps.Cluster == nil {
+		w.wg.Go(func() { _ = w.cluster.Run(ctx) }) // It has no errors.
+	}
 	w.wg.Go(func() { w.keepClaiming(ctx) })
 	w.wg.Go(func() { w.keepCopying(ctx) })
 	w.mu.Unlock()
@@ -161,7 +186,7 @@ func (w *Webhooks) insert(e *event) {
 	if e.home == w.self {
 		r.count++
 		w.claimFor(q, e.at.epoch)
-		w.peers.copy(e)
+		w.copy(e)
 	} else {
 		r.copied++
 	}
@@ -185,7 +210,9 @@ func (w *Webhooks) remove(e *event) {
 	delete(w.known, q.receiver.URL+" "+e.id)
 	if e.home == w.self {
 		q.receiver.count--
-		w.peers.remove(e)
+		for _, node := range e.copies {
+			w.feed.Send(node, &pb.Exchange{Delivered: []string{e.key}})
+		}
 	} else {
 		q.receiver.copied--
 	}
@@ -220,7 +247,8 @@ func (w *Webhooks) setHome(e *event, home mesh.NodeID) {
 	case e.home == w.self:
 		r.count, r.copied = r.count-1, r.copied+1
 	}
-	e.home, e.copies, e.rehomed = home, nil, true
+	e.home, e.rehomed = home, true
+	e.copies, e.keeper, e.takenFrom = nil, "", nil
 	if e.place.size > 0 {
 		w.changes.add(record{Home: &rehoming{home, []string{e.key}}})
 	}
