@@ -65,8 +65,8 @@ func TestUpgradeUnderRunningCalls(t *testing.T) {
 	}
 
 	t.Logf("the longest pause of anybody's sound: %s", meeting.longestPause())
-	meeting.finishRecording(t, recording)
 	phones.finish(t, hooks)
+	meeting.finishRecording(t, recording)
 	meeting.finish(t)
 	hooks.awaitOrder(t, recording, "egress_started", "egress_ended")
 }
@@ -190,7 +190,7 @@ func (m *meeting) awaitRecording(t *testing.T, status livekit.EgressStatus) {
 			require.Len(c, list.Items, 1)
 			require.Equal(c, status.String(), list.Items[0].Status.String(), list.Items[0].Error)
 		}
-	}, patience(t), 200*time.Millisecond)
+	}, 3*patience(t), time.Second) // the composer gets only the processor time that nothing else wants
 }
 
 // finishRecording stops the recording. It has passed from node to node without a gap, and has everybody's sound.
