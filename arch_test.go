@@ -131,7 +131,7 @@ var allowed = map[string][]string{
 	"internal/testbubble":         {"internal/testnet"},
 	"internal/testbubble/pionnet": {"internal/testnet"},
 
-	"calls":             {"calls/call", "calls/peers", "calls/push", "calls/store", "calls/user"},
+	"calls":             {"calls/call", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster", "internal/previous"},
 	"calls/api":         {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
 	"calls/auth":        {"calls/user"},
 	"calls/call":        {},

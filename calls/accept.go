@@ -14,19 +14,22 @@ func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Re
 	if c.Verb != Accept {
 		return s.decide(ctx, c)
 	}
-	if s.ringIsBlocked(c.Call, c.User) {
+	own := s.lookUpOne(ctx, c.User, query{Live: true, urgent: true})
+	if s.ringIsBlocked(c.Call, own) {
 		return nil, refusalOf(call.ErrNotRinging)
 	}
-	before, others := s.callsWith(c.User, c.Call)
+	before, others := callsWith(own, c.Call)
 	record, err := s.decide(ctx, c)
 	if err != nil || keep || !others {
 		return record, err
 	}
-	// Of two calls that a user accepts at the same moment, at two nodes, at least one request then knows both. The later call stays.
-	s.awaitCopies(ctx, allNodes)
-	in, _ := s.callsWith(c.User, c.Call)
-	has := func(list []*call.Record, id string) bool {
-		return slices.ContainsFunc(list, func(r *call.Record) bool { return r.ID == id })
+	// Of two calls that a user accepts at the same moment, at two nodes, the user's home tells at least one request of both. The later call stays.
+	s.mu.Lock()
+	accepted := s.records.Get(c.Call)
+	s.mu.Unlock()
+	in, _ := callsWith(s.lookUpOne(ctx, c.User, query{Live: true, After: accepted, fresh: true}), c.Call)
+	has := func(list []*version, id string) bool {
+		return slices.ContainsFunc(list, func(v *version) bool { return v.ID == id })
 	}
 	repeated := has(before, c.Call)
 	for _, other := range in {
@@ -34,6 +37,7 @@ func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Re
 		switch {
 		case other.ID == c.Call:
 		case order < 0 || !repeated && has(before, other.ID): // the clocks of two nodes may differ
+			s.follow(c.User, other)
 			_, err = s.decide(ctx, command{Call: other.ID, Verb: Leave, User: c.User})
 		case !repeated:
 			return s.decide(ctx, command{Call: c.Call, Verb: Leave, User: c.User})
@@ -45,23 +49,36 @@ func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Re
 	return record, nil
 }
 
-func (s *Service) ringIsBlocked(id, user string) bool {
+// follow keeps calls that the home of a user has named.
+func (s *Service) follow(user string, calls ...*version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range calls {
+		s.takeLocked(s.home(user), v)
+	}
+}
+
+// ringIsBlocked reports whether a call rings for a user although a block has come between. The call's node refuses that too, unless it is of the
+// previous release.
+func (s *Service) ringIsBlocked(id string, own *standing) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.calls[id]
-	return e != nil && s.blockedLocked(e.record.Of(user))
+	if e == nil {
+		return false
+	}
+	i := e.record.Of(own.ID)
+	return s.blockedLocked(e, i) || i != nil && i.State == call.Ringing && own.User != nil && own.User.Blocks(i.By)
 }
 
 // callsWith returns the calls that a user is in. others is true if the user is in a call besides the given one, or is rung by one.
-func (s *Service) callsWith(user, besides string) (in []*call.Record, others bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for e := range s.liveOf[user] {
-		i := e.record.Of(user)
+func callsWith(st *standing, besides string) (in []*version, others bool) {
+	for _, v := range st.Calls {
+		i := v.Of(st.ID)
 		if i.In() {
-			in = append(in, e.record)
+			in = append(in, v)
 		}
-		others = others || e.record.ID != besides && (i.In() || i.State == call.Ringing)
+		others = others || v.ID != besides && (i.In() || i.State == call.Ringing)
 	}
 	return in, others
 }

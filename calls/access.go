@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -14,13 +14,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// This file applies call.Call.Allows to the tokens for the room of a call. It reads only memory, because every node knows every call that has not ended.
-// A token can be faster than the record that it follows from, so a node catches up with the others before it refuses one.
-
-const (
-	catchUpTimeout = 3 * time.Second // longer than it takes to notice that a node is gone
-	catchUpPoll    = 10 * time.Millisecond
-)
+// This file applies call.Call.Allows to the tokens for the room of a call. The first token makes this node follow the call, so later ones read only
+// memory. A token can be faster than the version that it follows from, so a node catches up with the call's node before it refuses one.
 
 // ErrUnknown is returned for a call that this node does not know, while it cannot rule out that other nodes do.
 var ErrUnknown = errors.New("this node has not heard of the call: try again, or at another node")
@@ -63,15 +58,20 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 	if !ok {
 		return nil
 	}
+	b := bearerOf(c, identity)
+	// A guest's token may be for a room of the application. A token that is not a ring's proves that its user took part.
+	needsCall := b.User != "" && (b.Waiting || use != token.Review && use != token.Discard)
 	var err error
-	sure := s.catchUp(ctx, func() bool {
-		err = s.judge(id, bearerOf(c, identity), use)
+	sure := s.catchUp(ctx, id, needsCall, func() bool {
+		err = s.judge(id, b, use)
 		return err == nil || errors.Is(err, call.ErrEnded)
 	})
 	switch {
 	case !errors.Is(err, errForgotten):
 		return err
-	case sure && s.deps.Quorum():
+	case !needsCall:
+		return nil
+	case sure && s.cluster.Quorum():
 		return call.ErrEnded
 	}
 	return ErrUnknown
@@ -85,6 +85,15 @@ func (s *Service) Expels(c *token.Claims, identity mesh.Identity) (out, ended bo
 		return false, false
 	}
 	err := s.judge(id, bearerOf(c, identity), token.Join)
+	if errors.Is(err, errForgotten) { // This node had the call as a home that it no longer is, or was cut off.
+		s.mu.Lock()
+		s.checkLocked(id, func(ctx context.Context) {
+			if s.find(ctx, id, false); !s.knows(id) {
+				wait.For(ctx, lookInterval) // The room may be one of the application.
+			}
+		})
+		s.mu.Unlock()
+	}
 	return err != nil && !errors.Is(err, call.ErrUnanswered) && !errors.Is(err, errForgotten), errors.Is(err, call.ErrEnded)
 }
 
@@ -94,58 +103,22 @@ func (s *Service) judge(id string, b call.Bearer, use token.Use) error {
 	defer s.mu.Unlock()
 	e := s.calls[id]
 	if e == nil {
-		// A guest's token may be for a room of the application. A token that is not a ring's proves that its user took part.
-		if b.User == "" || !b.Waiting && (use == token.Review || use == token.Discard) {
-			return nil
-		}
 		return errForgotten
 	}
 	err := e.record.Allows(b, use)
-	if err == nil && s.blockedLocked(e.record.Of(b.User)) {
+	if err == nil && s.blockedLocked(e, e.record.Of(b.User)) {
 		return errBlocked
 	}
 	return err
 }
 
 // blockedLocked reports whether an invitation rings although one of its two users has blocked the other since. i may be nil.
-func (s *Service) blockedLocked(i *call.Invitation) bool {
+func (s *Service) blockedLocked(e *entry, i *call.Invitation) bool {
 	blocks := func(who, whom string) bool {
 		p := s.people[who]
-		return p != nil && p.user != nil && p.user.Blocks(whom)
+		return p != nil && p.needed() && p.user != nil && p.user.Blocks(whom)
 	}
-	return i != nil && i.State == call.Ringing && (blocks(i.User, i.By) || blocks(i.By, i.User))
-}
-
-// catchUp waits until done returns true, or until this node has handled what the others had sent when it was called. It calls done once more at
-// the end. It reports false if the time ran out before either.
-func (s *Service) catchUp(ctx context.Context, done func() bool) bool {
-	if done() {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
-	defer cancel()
-	synced := make(chan bool, 1)
-	go func() {
-		for !s.deps.Joined() || !s.peers.Settled() {
-			if !wait.For(ctx, decideRetry) {
-				break
-			}
-		}
-		s.peers.Sync(ctx, allNodes)
-		synced <- ctx.Err() == nil
-	}()
-	poll := time.NewTicker(catchUpPoll)
-	defer poll.Stop()
-	for {
-		select {
-		case inTime := <-synced:
-			return done() || inTime
-		case <-poll.C:
-			if done() {
-				return true
-			}
-		}
-	}
+	return i != nil && i.State == call.Ringing && (slices.Contains(e.version.Blocked, i.User) || blocks(i.User, i.By) || blocks(i.By, i.User))
 }
 
 // Remove takes the user to whom an identity belongs out of the call in a room, until somebody invites the user again. It returns the user's
@@ -156,7 +129,7 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 		return nil, nil
 	}
 	var i *call.Invitation
-	s.catchUp(ctx, func() bool {
+	s.catchUp(ctx, id, false, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if e := s.calls[id]; e != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -20,7 +21,7 @@ type board struct {
 	calls    map[string]*entry
 	live     map[string]*entry // not ended
 	unstored map[string]*entry // ended, and not known to be in the database
-	unsure   map[string]*entry // may have milestones whose events are not safe
+	unsure   map[string]*entry // decided here, and may have milestones whose events are not safe
 	stored   []*entry          // ended and in the database, in that order
 	liveOf   index[*entry]     // by user
 	endedOf  index[*entry]     // by user
@@ -28,29 +29,47 @@ type board struct {
 
 // entry is a call and what this node knows besides its record.
 type entry struct {
-	record   *call.Record // replaced, never changed
+	version  *version
+	record   *call.Record // It is the call in version, and is not replaced when only the notes change. It is never changed.
 	receipts []receipt
-	storedAt time.Time // zero while it is not in board.stored
+	storedAt time.Time // It is zero while the call is not in board.stored.
 
-	safe   []string // milestones whose events would outlive the call's node
-	queued []string // milestones whose events this node has queued
+	safe   []string // The events of these milestones would outlive the call's node. It is replaced, never changed.
+	queued []string // This node has queued the events of these milestones.
 
-	room     *roomWatch          // on the call's node; nil before the first look
-	pushes   map[string]*pushJob // on the call's node: the latest of each user
-	measured map[string]*meter   // users whose participant is on this node
-	reported []string            // users whose device has reported its quality here
+	known    map[string]invitee  // It is kept on the call's node, by user.
+	room     *roomWatch          // It is kept on the call's node, and is nil before the first look.
+	pushes   map[string]*pushJob // It is kept on the call's node, and has the latest of each user.
+	measured map[string]*meter   // It has the users whose participant is on this node.
+	reported []string            // The devices of these users have reported their quality here.
 }
 
-// receipt says that a device has acknowledged an event, or that its push service has taken it.
-type receipt struct {
-	Event  string `json:"event"`
-	User   string `json:"user"`
-	Device string `json:"device"`
-	Pushed bool   `json:"pushed,omitempty"`
+// invitee is what the node of a call knows of one of its users. The user's home reports changes.
+type invitee struct {
+	user     *user.User // It may be nil.
+	sessions []session
 }
 
-// maxReceipts bounds the receipts of a call. Without its receipt, an event may be repeated.
-const maxReceipts = 4096
+func (i invitee) blocks(other string) bool { return i.user != nil && i.user.Blocks(other) }
+
+func (i invitee) connected(device string) bool {
+	return slices.ContainsFunc(i.sessions, func(x session) bool { return slices.Contains(x.Devices, device) })
+}
+
+func (e *entry) learn(st *standing) {
+	if e.known == nil {
+		e.known = map[string]invitee{}
+	}
+	i := e.known[st.ID]
+	if i.sessions = st.Sessions; st.User != nil && (i.user == nil || st.User.Version >= i.user.Version) {
+		i.user = st.User
+	}
+	e.known[st.ID] = i
+}
+
+func (e *entry) learnSettings(u *user.User) {
+	e.learn(&standing{ID: u.ID, User: u, Sessions: e.known[u.ID].sessions})
+}
 
 // index has a set for each user.
 type index[T comparable] map[string]map[T]struct{}
@@ -77,24 +96,17 @@ func newBoard() board {
 
 func (e *entry) node() mesh.NodeID { return mesh.NodeID(e.record.Node) }
 
-func (e *entry) has(r receipt) bool { return slices.Contains(e.receipts, r) }
-
-// note adds a receipt, and reports whether it is new.
-func (e *entry) note(r receipt) bool {
-	if len(e.receipts) >= maxReceipts || e.has(r) {
-		return false
+// entry returns the entry of a call, which it adds if necessary. The caller then puts a record into it.
+func (b *board) entry(id string) *entry {
+	if b.calls[id] == nil {
+		b.calls[id] = new(entry)
 	}
-	e.receipts = append(e.receipts, r)
-	return true
+	return b.calls[id]
 }
 
 // put makes r the record of its call, and returns the former one, or nil.
-func (b *board) put(r *call.Record) (e *entry, old *call.Record) {
-	if e = b.calls[r.ID]; e == nil {
-		e = new(entry)
-		b.calls[r.ID] = e
-	} else {
-		old = e.record
+func (b *board) put(e *entry, r *call.Record) (old *call.Record) {
+	if old = e.record; old != nil {
 		b.unlist(e)
 	}
 	e.record, e.storedAt = r, time.Time{}
@@ -108,7 +120,7 @@ func (b *board) put(r *call.Record) (e *entry, old *call.Record) {
 			of.add(i.User, e)
 		}
 	}
-	return e, old
+	return old
 }
 
 func (b *board) remove(e *entry) {
@@ -129,33 +141,11 @@ func (b *board) unlist(e *entry) {
 	}
 }
 
-// markStored notes that an ended call is in the database, or need not be.
-func (b *board) markStored(id string, now time.Time) {
-	if e := b.unstored[id]; e != nil {
-		delete(b.unstored, id)
-		e.storedAt = now
-		b.stored = append(b.stored, e)
-	}
-}
-
-// inCall reports whether a user has started or accepted a call and not left it.
-func (b *board) inCall(user string) bool {
-	for e := range b.liveOf[user] {
-		if e.record.Of(user).In() {
-			return true
-		}
-	}
-	return false
-}
-
-// ringing returns the number of calls that ring for a user.
-func (b *board) ringing(user string) (n int) {
-	for e := range b.liveOf[user] {
-		if e.record.Of(user).State == call.Ringing {
-			n++
-		}
-	}
-	return n
+// markStored moves an ended call from the unstored ones to the stored.
+func (b *board) markStored(e *entry, now time.Time) {
+	delete(b.unstored, e.record.ID)
+	e.storedAt = now
+	b.stored = append(b.stored, e)
 }
 
 // ringFrom returns the call between two users that rings for to, or nil.
@@ -170,6 +160,9 @@ func (b *board) ringFrom(from, to string) *entry {
 
 // newest returns up to n of the calls whose ID is less than before, newest first. An empty before is after all.
 func newest(calls map[*entry]struct{}, before string, n int) (list []*entry) {
+	if n == 0 {
+		return nil
+	}
 	for e := range calls {
 		if before == "" || e.record.ID < before {
 			list = append(list, e)
@@ -177,6 +170,13 @@ func newest(calls map[*entry]struct{}, before string, n int) (list []*entry) {
 	}
 	slices.SortFunc(list, func(a, b *entry) int { return strings.Compare(b.record.ID, a.record.ID) })
 	return list[:min(n, len(list))]
+}
+
+func versions(entries []*entry) (list []*version) {
+	for _, e := range entries {
+		list = append(list, e.version)
+	}
+	return list
 }
 
 // forgetCallsLocked drops ended calls that are stored. If too many wait for the database, some are lost for history, so that new calls can ring.
@@ -187,23 +187,37 @@ func (s *Service) forgetCallsLocked(now time.Time) {
 			if len(s.stored) <= maxEndedStored && now.Sub(e.storedAt) < keepEnded {
 				break
 			}
-			s.remove(e)
+			s.dropLocked(e)
 		}
 		s.stored[0], s.stored = nil, s.stored[1:]
 	}
-	for id, e := range s.unstored {
+	for _, e := range s.unstored {
 		if len(s.unstored) <= maxCalls/2 {
 			break
 		}
-		s.remove(e)
-		delete(s.journal.calls, id)
+		s.dropLocked(e)
 		s.metrics.historyLost.Inc()
 	}
 }
 
-// applyLocked takes a record that is newer than the known one, and does all that follows from it on this node.
-func (s *Service) applyLocked(r *call.Record, now time.Time) {
-	e, old := s.put(r)
+// dropLocked removes a call from this node.
+func (s *Service) dropLocked(e *entry) {
+	s.remove(e)
+	s.records.Forget(e.record.ID)
+	delete(s.journal.calls, e.record.ID)
+	if e.record.State == call.Ended {
+		return
+	}
+	for n := range e.record.Invitations {
+		if p := s.people[e.record.Invitations[n].User]; p != nil {
+			s.showPresenceLocked(p)
+		}
+	}
+}
+
+// applyLocked makes r the record of its call, and tells the devices on this node.
+func (s *Service) applyLocked(e *entry, r *call.Record, now time.Time) {
+	old := s.put(e, r)
 	for n := range r.Invitations {
 		i := &r.Invitations[n]
 		var was *call.Invitation
@@ -211,26 +225,19 @@ func (s *Service) applyLocked(r *call.Record, now time.Time) {
 			was = old.Of(i.User)
 		}
 		if i.User != "" && i.By != "" && (was == nil || was.Round != i.Round) && now.Sub(i.RangAt) < time.Minute {
-			s.rings.spend(i.By, now)
+			s.rings.Take(i.By, 1, time.Now())
 		}
 		if p := s.people[i.User]; p != nil {
-			s.deliverLocked(p, r, old)
-			if i.In() != (was != nil && was.In()) {
-				s.showPresenceLocked(p, p.user)
-			}
+			s.deliverLocked(p, e, old)
 		}
 	}
 	if r.State == call.Ended {
 		s.finishMetersLocked(e)
 	}
-	if r.Outcome == call.Merged {
-		s.markStored(r.ID, now)
-		delete(s.journal.calls, r.ID)
-	} else if e.node() == s.self {
-		s.journal.add(r.ID)
-	}
-	if s.deps.Webhooks != nil {
-		s.unsure[r.ID] = e
+	if e.node() == s.self {
+		if s.journal.add(r.ID); s.deps.Webhooks != nil {
+			s.unsure[r.ID] = e
+		}
 	}
 	s.pushLocked(e)
 }

@@ -2,9 +2,12 @@ package calls
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // Calls keep the time of the mesh, not that of the machine. The end of a ring goes to phones and push services, and what a device has read is compared
@@ -31,15 +34,24 @@ func (s *Service) correctClock() {
 	}
 }
 
+// maxDraws limits the IDs that are drawn for one call.
+const maxDraws = 32
+
 // newIDLocked returns the ID of a call that starts now: a UUID of version 7, by whose time history is sorted. The 12 bits after the version count
 // the calls of one millisecond (RFC 9562 §5.7, §6.2).
-func (s *Service) newIDLocked() (uuid.UUID, error) {
+//
+// The home of the ID keeps a copy. It prefers an ID whose home is among some nodes that get the call anyway, which saves one recipient.
+func (s *Service) newIDLocked(readers []mesh.NodeID) (string, error) {
 	stamp := uint64(s.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
 	if stamp>>12 == s.lastStamp>>12 {
 		stamp = s.lastStamp + 1
 	}
 	s.lastStamp = stamp
-	id, err := uuid.NewRandom()
-	binary.BigEndian.PutUint64(id[:], stamp>>12<<16|7<<12|stamp&0xfff)
-	return id, err
+	for draws := 1; ; draws++ {
+		id, err := uuid.NewRandom()
+		binary.BigEndian.PutUint64(id[:], stamp>>12<<16|7<<12|stamp&0xfff)
+		if text := id.String(); err != nil || draws == maxDraws || slices.Contains(readers, s.records.Homes(text, 1)[0]) {
+			return text, err
+		}
+	}
 }

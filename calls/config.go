@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/peers"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -73,9 +74,7 @@ func (c *Config) Validate() error {
 
 // Deps contains what the service needs of its node. No function may block, except those with a context.
 type Deps struct {
-	Net     peers.Network
-	Members func() []mesh.NodeID
-	Quorum  func() bool // the node knows a leader of the ownership group
+	Cluster *cluster.Cluster
 	Joined  func() bool // the node has been part of its mesh since it started
 	Rooms   Rooms
 	Push    push.Deps
@@ -96,6 +95,13 @@ type Deps struct {
 	EraseRecordings func(ctx context.Context, user string) ([]string, error)
 	// EraseWebhooks removes delivered events from this node's disk, and returns the number of waiting ones that name a user. Nil: there are none.
 	EraseWebhooks func(ctx context.Context, user string) (int, error)
+
+	// Deprecated: set Cluster. Without one, the service runs a cluster of its own on this network.
+	Net peers.Network
+	// Deprecated: set Cluster.
+	Members func() []mesh.NodeID
+	// Deprecated: set Cluster.
+	Quorum func() bool
 }
 
 // Rooms are the rooms of the mesh. For a room that is not open, its methods do nothing.

@@ -30,6 +30,7 @@ type database struct {
 
 	mu      sync.Mutex
 	keeper  *keeper       // guarded by mu; nil while none is known
+	toldTo  mesh.NodeID   // guarded by mu; the home with which this node has last compared what it knows
 	store   *store.Store  // guarded by mu; nil until it is open
 	opening chan struct{} // guarded by mu; closed when the attempt in progress has ended
 	openErr error         // guarded by mu
@@ -143,20 +144,27 @@ func (d *database) route(ctx context.Context, r *store.Request) (*store.Response
 		}
 	}
 	if node == d.s.self {
-		return d.serve(ctx, r)
+		out, err := d.serve(ctx, r)
+		if k := d.knownKeeper(); err != nil && d.s.cfg.Database == "" && k != nil && k.Node != node { // This node was only the candidate.
+			return d.route(ctx, r)
+		}
+		return out, err
 	}
 	asked := request{Database: r}
 	if deadline, ok := ctx.Deadline(); ok {
 		asked.WaitMs = max(1, time.Until(deadline).Milliseconds())
 	}
-	var a answer
-	switch err := d.s.peers.Ask(ctx, node, asked, &a); {
-	case err != nil:
+	a, err := d.s.ask(ctx, node, &asked)
+	if err != nil {
 		return nil, fmt.Errorf("the node that keeps it: %w", err)
-	case a.Database == nil:
-		return nil, fmt.Errorf("on node %s: %s", node, a.Problem)
 	}
-	return a.Database, nil
+	if d.learn(a.Keeper); a.Database != nil {
+		return a.Database, nil
+	}
+	if k := d.knownKeeper(); k != nil && k.Node != node { // Each such turn leads to an earlier keeper.
+		return d.route(ctx, r)
+	}
+	return nil, fmt.Errorf("on node %s: %s", node, a.Problem)
 }
 
 // serve executes a request on this node.

@@ -2,8 +2,7 @@ package calls
 
 import (
 	"context"
-	"hash/fnv"
-	"math"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -15,9 +14,6 @@ const (
 	decideTimeout = 6 * time.Second // enough to notice that a node is gone, and to ask its successor
 	decideRetry   = 50 * time.Millisecond
 	copyTimeout   = time.Second // for another node to confirm a record
-	allNodes      = math.MaxInt // as a number of copies
-
-	maxHoldBack = 15 * time.Second // longer than package peers waits between two attempts to open a stream
 )
 
 // Verb is what a user does to a call.
@@ -43,6 +39,7 @@ type command struct {
 	Device   string         `json:"device,omitempty"`
 	Prepared bool           `json:"prepared,omitempty"`
 	To       []call.Invitee `json:"to,omitempty"`
+	Sessions []session      `json:"sessions,omitempty"` // They are those of the users in To.
 
 	Request    call.RequestID `json:"request,omitempty"`
 	Metadata   string         `json:"metadata,omitempty"` // for a call that has none
@@ -51,58 +48,11 @@ type command struct {
 
 // decision is the answer to a command. Without a record, the node that was asked does not decide the call.
 type decision struct {
-	Record  *call.Record `json:"record,omitempty"`
-	Refusal *Refusal     `json:"refusal,omitempty"`
+	Record  *version `json:"record,omitempty"`
+	Refusal *Refusal `json:"refusal,omitempty"`
 }
 
-// nodeView answers for many calls who decides them, and asks about each node once.
-type nodeView struct {
-	s    *Service
-	gone map[mesh.NodeID]bool
-	up   []mesh.NodeID // with this node; nil until needed
-}
-
-func (s *Service) viewOfNodes() *nodeView { return &nodeView{s: s, gone: map[mesh.NodeID]bool{}} }
-
-// decider returns the node of a call, or its successor if it is gone: the node that is up and has the greatest hash with the call's ID.
-func (v *nodeView) decider(r *call.Record) mesh.NodeID {
-	node := mesh.NodeID(r.Node)
-	gone, known := v.gone[node]
-	if !known {
-		gone = node != v.s.self && v.s.peers.Gone(node) && v.s.peers.Settled()
-		v.gone[node] = gone
-	}
-	if !gone {
-		return node
-	}
-	if v.up == nil {
-		v.up = append(v.s.peers.Up(), v.s.self)
-	}
-	var greatest uint64
-	for _, candidate := range v.up {
-		h := fnv.New64a()
-		_, _ = h.Write([]byte(string(candidate) + r.ID)) // a hash does not fail
-		if sum := h.Sum64(); sum >= greatest {
-			node, greatest = candidate, sum
-		}
-	}
-	return node
-}
-
-// mayTakeOverLocked reports whether this node takes over the calls of nodes that are gone without a user's request. Each tick calls it once.
-//
-// After a split, the quorum can return before the streams to the other nodes do, whose retries have become ever rarer. These nodes still look gone,
-// and this node's old records would undo what they have decided. So it waits for as long as it had no quorum.
-func (s *Service) mayTakeOverLocked() bool {
-	if !s.deps.Quorum() {
-		s.holdBack = min(s.holdBack+tickInterval, maxHoldBack)
-		return false
-	}
-	s.holdBack = max(s.holdBack-tickInterval, 0)
-	return s.holdBack == 0
-}
-
-// decide has a command executed by the node of its call, and returns the call afterwards.
+// decide has a command executed by the node of a call that this node knows, and returns the call afterwards.
 func (s *Service) decide(ctx context.Context, c command) (*call.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
@@ -110,30 +60,24 @@ func (s *Service) decide(ctx context.Context, c command) (*call.Record, error) {
 		d, node := s.execute(c)
 		switch {
 		case d.Record == nil && d.Refusal == nil:
-			var a answer
-			if s.peers.Ask(ctx, node, request{Command: &c}, &a) == nil && a.Decision.Record != nil {
-				s.takeRecord(a.Decision.Record)
+			if a, err := s.ask(ctx, node, &request{Command: &c}); err == nil && a.Decision.Record.valid() && a.Decision.Record.ID == c.Call {
+				s.mu.Lock()
+				s.takeLocked(node, a.Decision.Record)
+				s.mu.Unlock()
 				d = a.Decision
 			}
 		case d.Refusal == nil && c.Verb != read:
-			s.awaitCopies(ctx, 1)
+			s.awaitCopy(ctx, c.Call)
 		}
 		switch {
 		case d.Refusal != nil:
 			return nil, d.Refusal
 		case d.Record != nil:
-			return d.Record, nil
+			return &d.Record.Record, nil
 		case !wait.For(ctx, decideRetry):
 			return nil, errUndecided
 		}
 	}
-}
-
-// awaitCopies waits until n other nodes, or all, have what this node has decided.
-func (s *Service) awaitCopies(ctx context.Context, n int) {
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
-	defer cancel()
-	s.peers.Sync(ctx, n)
 }
 
 // execute executes a command if this node decides its call. Otherwise it returns the node to ask. Any node answers for a call that has ended.
@@ -144,21 +88,28 @@ func (s *Service) execute(c command) (d decision, node mesh.NodeID) {
 	if e == nil {
 		return decision{Refusal: errNoCall}, ""
 	}
-	if node = s.viewOfNodes().decider(e.record); node != s.self && e.record.State != call.Ended {
+	if node = s.records.Decider(e.version); node != s.self && e.record.State != call.Ended {
 		return decision{}, node
 	}
 	if c.Verb == read {
-		return decision{Record: e.record}, node
+		return decision{Record: e.version}, node
 	}
 	if s.ctx.Err() != nil { // neither another node nor the next process would learn of the change
 		return decision{Refusal: errUndecided}, node
 	}
+	if c.Verb == Accept && slices.Contains(e.version.Blocked, c.User) {
+		return decision{Record: e.version, Refusal: refusalOf(call.ErrNotRinging)}, node
+	}
 	s.changeLocked(e, func(next *changing) {
 		if err := c.applyOnce(&next.Call, e.guests(), s.cfg.RingFor, s.Now()); err != nil {
 			d.Refusal, next.refused = refusalOf(err), true
+			return
+		}
+		for _, to := range c.To {
+			e.learn(&standing{ID: to.User, Sessions: slices.DeleteFunc(slices.Clone(c.Sessions), func(x session) bool { return x.User != to.User })})
 		}
 	})
-	d.Record = e.record
+	d.Record = e.version
 	return d, node
 }
 
@@ -199,32 +150,5 @@ func (s *Service) changeLocked(e *entry, change func(*changing)) {
 		r.Epoch++
 		s.metrics.takeovers.Inc()
 	}
-	s.publishLocked(r, old)
-}
-
-// publishLocked announces a record that this node has decided. old is nil for a new call.
-func (s *Service) publishLocked(r, old *call.Record) {
-	s.peers.Broadcast(callNotice{r})
-	s.applyLocked(r, s.Now())
-	s.metrics.count(r, old)
-	s.queueMilestonesLocked(s.calls[r.ID], r.Epoch)
-	if old != nil {
-		s.arrangeRoomLocked(s.calls[r.ID], old)
-	}
-}
-
-// takeRecord takes a record of another node, unless it is outdated.
-func (s *Service) takeRecord(r *call.Record) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.takeRecordLocked(r)
-}
-
-func (s *Service) takeRecordLocked(r *call.Record) {
-	if r == nil || r.ID == "" || len(r.Invitations) < 2 {
-		return
-	}
-	if e := s.calls[r.ID]; e == nil || r.Replaces(e.record) {
-		s.applyLocked(r, s.Now())
-	}
+	s.publishLocked(e, r)
 }

@@ -1,27 +1,30 @@
 // Package calls rings users on all their devices, wherever these are connected, and keeps the history of their calls.
 //
-//	Start, Act ─▶ the call's node decides ─▶ record ═▶ every node: board ─▶ events ─▶ Inbox of each device connected there
-//	                                           ├─▶ push to the devices that do not acknowledge
-//	                                           ├─▶ milestones ─▶ webhooks
-//	                                           └─▶ journal ─▶ database, whenever it answers
+//	Start ─▶ the homes of the users say where their devices are
+//	  │
+//	  └─▶ the call's node decides ─▶ version ═▶ the nodes of the devices: events ─▶ Inbox
+//	           ▲                        ├═▶ the homes of the users (busy, presence, history) and of the call's ID (the copy)
+//	Act ───────┘                        ├─▶ push to the devices that do not acknowledge
+//	                                    ├─▶ milestones ─▶ webhooks
+//	                                    └─▶ journal ─▶ database, whenever it answers
 //
-// # Who decides
+// # Who knows what
 //
-// The node where a call was started decides its changes, one at a time, and sends every new record to all other nodes. So a ring needs neither Raft nor
-// the database, and a room is opened only when somebody joins it. When that node has been silent for two seconds, a successor that all nodes compute alike
-// takes the call over under a higher epoch. A request is answered after another node has the record.
+// A call is one of the cluster's records (records.go). The node where it was started decides its changes, one at a time. So a ring needs neither Raft
+// nor the database, and a room is opened only when somebody joins it. When that node is gone, the home of the call's ID takes it over under a higher
+// epoch. A request is answered after another node has its result. Any other node finds a call by its ID, and then follows it (find.go).
 //
-// milestones.go says how the backend's events survive a takeover, and repeat.go how a repeated request is recognised. restart.go
-// carries the calls of a mesh of one node over a restart.
+// A user has two homes (homes.go). A node with a device of the user, or of somebody who has the user as a contact, follows the user there (interest.go),
+// and rings such a user without asking. For any other user it asks the first home once (lookup.go). If a device has connected meanwhile, or a home was
+// too new to know of it, the home tells the call's node, and the device rings a moment later.
 //
-// Times are those of the mesh, as clock.go explains.
+// So a node's work grows with its own users and its share of the homes. Only erasure and the choice of the database's node ask all nodes.
 //
-// Two parts of a partitioned mesh can each accept the same ring. After the heal one record wins, and the other device is removed from the room. A part
-// without Raft's quorum takes calls over only for a user's request, and ends no call because of who is missing in its room. When the quorum returns, its
-// nodes first wait for the records of the others.
+// crossing.go joins two calls in opposite directions, repeat.go recognises a repeated request, and milestones.go carries the backend's events over a
+// takeover. restart.go keeps the calls of a mesh of one node over a restart. Times are those of the mesh (clock.go).
 //
-// Every node knows all calls that have not ended, those that ended within two minutes, and all connected users with their settings. Its work grows with
-// the calls and devices of the whole mesh.
+// Two parts of a partitioned mesh can each accept the same ring. After the heal one version wins, and the other device is removed from the room. A part
+// without Raft's quorum takes calls over only for a user's request, and ends no call because of who is missing in its room.
 //
 // # Entry points
 //
@@ -30,15 +33,16 @@
 //
 // # Goroutines
 //
-//   - Run: time-outs, takeovers, and what is forgotten.
+//   - Run: time-outs, new homes, gathered notices, and what is forgotten.
 //   - writeJournal, expire, keepWebPushKey: one each.
-//   - one for each push, for each look into a room, for each token that is about to be refused, for each caller who is being written to the database,
-//     for each notice with calls that may have been forgotten, and for each inbox that waits for the database.
-//   - those of package calls/peers.
+//   - one for each push, for each look into a room, for each home that a request asks, for each caller who is being written to the database,
+//     for each call that is searched for or compared with the database, and for each inbox that waits for the database.
+//   - those of the streams to nodes of the previous release (previous.go).
 //
 // One mutex guards calls, people and inboxes. Nothing blocks while it is held.
 //
 // # Units and limits
 //
-// 200,000 calls in memory, of which 50,000 may have ended and be stored. While the database is away, ended calls wait there. An inbox holds 2048 messages.
+// A node decides 200,000 calls, and takes as many calls and a million users from each other node. It keeps 50,000 calls that are stored, and 100,000 that
+// wait for the database. An inbox holds 2048 messages.
 package calls

@@ -20,6 +20,7 @@ func (s *Service) Get(ctx context.Context, user, id string) (*call.Call, []call.
 	if err != nil {
 		return nil, nil, err
 	}
+	sure := s.find(ctx, id, true)
 	record, err := s.decide(ctx, command{Call: id, Verb: read})
 	if err != nil && !errors.Is(err, errNoCall) {
 		return nil, nil, err
@@ -32,6 +33,9 @@ func (s *Service) Get(ctx context.Context, user, id string) (*call.Call, []call.
 		found, err := s.db.do(ctx, query)
 		if err != nil {
 			return nil, nil, errNoDatabase
+		}
+		if !sure && (len(found.Calls) == 0 || found.Calls[0].State != call.Ended) {
+			return nil, nil, errUndecided
 		}
 		if len(found.Calls) > 0 {
 			c, qualities = ended(&found.Calls[0]), found.Qualities
@@ -56,41 +60,75 @@ func (s *Service) History(ctx context.Context, user, before string, limit int) (
 	return list, err
 }
 
-// page merges the calls in the database with those in memory, which are newer.
+// page merges the calls in the database with those at the user's home, which may be newer.
 func (s *Service) page(ctx context.Context, q store.Query) ([]*call.Call, []call.Quality, error) {
-	found, err := s.db.do(ctx, &store.Request{Calls: &q})
+	var found *store.Response
+	var err error
+	var own *standing
+	together(func() { found, err = s.db.do(ctx, &store.Request{Calls: &q}) }, func() {
+		own = s.lookUpOne(ctx, q.User, query{Live: true, Ended: 2 * q.Limit, Before: q.Before})
+	})
 	if err != nil {
 		return nil, nil, errNoDatabase
 	}
-	list := []*call.Call{}
-	s.mu.Lock()
-	for _, e := range append(newest(s.liveOf[q.User], q.Before, q.Limit), newest(s.endedOf[q.User], q.Before, 2*q.Limit)...) {
-		if e.record.Outcome != call.Merged {
-			list = append(list, &e.record.Call)
-		}
+	records := map[string]*call.Record{}
+	for _, v := range own.Calls {
+		records[v.ID] = &v.Record
 	}
+	var searches []func()
 	for i := range found.Calls {
-		if s.calls[found.Calls[i].ID] == nil {
-			list = append(list, ended(&found.Calls[i]))
+		stored := &found.Calls[i]
+		if r := records[stored.ID]; r == nil || stored.Replaces(r) {
+			if records[stored.ID] = stored; stored.State != call.Ended {
+				searches = append(searches, func() {
+					if r, err := s.latestOf(ctx, stored); err == nil {
+						*stored = *r
+					}
+				})
+			}
 		}
 	}
-	s.mu.Unlock()
+	together(searches...)
+	list := []*call.Call{}
+	for _, r := range records {
+		if r.Outcome != call.Merged {
+			list = append(list, &r.Call)
+		}
+	}
 	slices.SortFunc(list, func(a, b *call.Call) int { return strings.Compare(b.ID, a.ID) })
 	return list[:min(len(list), q.Limit)], found.Qualities, nil
 }
 
-// Live returns the calls of a user that have not ended, newest first. It needs no database.
-func (s *Service) Live(user string) []*call.Call {
+// latestOf returns a call from the database as it is now. It fails if the call had not ended there, and its nodes cannot be asked.
+func (s *Service) latestOf(ctx context.Context, stored *call.Record) (*call.Record, error) {
+	if stored.State == call.Ended {
+		return stored, nil
+	}
+	sure := s.find(ctx, stored.ID, true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := []*call.Call{}
-	for _, e := range newest(s.liveOf[user], "", MaxPage) {
-		list = append(list, &e.record.Call)
+	if e := s.calls[stored.ID]; e != nil {
+		return e.record, nil
+	} else if !sure {
+		return nil, errUndecided
 	}
-	return list
+	ended(stored)
+	return stored, nil
 }
 
-// ended returns a call from the database that is not in memory. If it has not ended there, all nodes that knew it have stopped.
+// Live returns the calls of a user that have not ended, newest first. It needs no database, but may ask the user's home.
+func (s *Service) Live(user string) []*call.Call {
+	list := []*call.Call{}
+	for _, v := range s.lookUpOne(s.ctx, user, query{Live: true}).Calls {
+		if v.State != call.Ended {
+			list = append(list, &v.Call)
+		}
+	}
+	slices.SortFunc(list, func(a, b *call.Call) int { return strings.Compare(b.ID, a.ID) })
+	return list[:min(len(list), MaxPage)]
+}
+
+// ended returns a call from the database that no node has in memory. If it has not ended there, all nodes that knew it have stopped.
 func ended(r *call.Record) *call.Call {
 	r.End(call.Failed, call.NodesLost, r.ChangedAt)
 	return &r.Call

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -66,16 +65,27 @@ func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, 
 	up := who.visit()
 	up.Device = device
 	catchUp := &store.Request{Update: up, Calls: &store.Query{User: who.User, UnreadBy: device, Limit: maxReplayed}}
-	found, err := s.db.try(ctx, catchUp)
+	var found *store.Response
+	var err error
+	var own *standing
+	together(func() { found, err = s.db.try(ctx, catchUp) }, func() {
+		own = s.lookUpOne(ctx, who.User, query{Live: true, Ended: maxReplayed, Device: device, urgent: true, fresh: true})
+	})
 	if err != nil {
-		s.load(ctx, []string{who.User}, map[string]*user.User{}) // for the user's blocks, if the database only refuses to write
+		s.load(ctx, own) // for the user's blocks, if the database only refuses to write
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := s.personLocked(who.User)
-	if err == nil && len(found.Users) > 0 {
-		s.takeUserLocked(&found.Users[0])
+	p := s.admitLocked(s.self, who.User)
+	if s.takeUserLocked(s.self, own.User); err == nil && len(found.Users) > 0 {
+		s.takeUserLocked(s.self, &found.Users[0])
+	}
+	for _, v := range own.Calls {
+		s.takeLocked(s.home(p.id), v)
+	}
+	for _, r := range own.Receipts {
+		s.takeReceiptLocked(r)
 	}
 	switch {
 	case p.keepsOut(who, device):
@@ -104,7 +114,7 @@ func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, 
 // catchUpLocked queues the unread events of calls that only the database has, and returns the time up to which the device has read.
 func (in *Inbox) catchUpLocked(found *store.Response) (readUntil time.Time) {
 	for i := range found.Users {
-		in.s.takeUserLocked(&found.Users[i])
+		in.s.takeUserLocked(in.s.self, &found.Users[i])
 		if d := found.Users[i].Device(in.device); d != nil {
 			readUntil = d.ReadUntil
 		}
@@ -138,7 +148,7 @@ func (in *Inbox) awaitDatabase(catchUp *store.Request) {
 
 func (in *Inbox) replayLocked(c *call.Call, e *entry, readUntil time.Time) {
 	for _, event := range in.person.events(c) {
-		if (event.Type == call.Ring || event.At.After(readUntil)) && !e.has(receipt{Event: event.ID, User: in.person.id, Device: in.device}) {
+		if (event.Type == call.Ring || event.At.After(readUntil)) && !in.person.acknowledged(e, event.ID, in.device) {
 			in.addLocked(Message{Event: event, Call: c})
 		}
 	}
@@ -154,30 +164,42 @@ func (p *person) events(c *call.Call) []call.Event {
 	return events
 }
 
-// deliverLocked gives the inboxes of a user the events that r has and old, which may be nil, has not.
-func (s *Service) deliverLocked(p *person, r, old *call.Record) {
-	if len(p.inboxes) == 0 || old == nil && r.State == call.Ended && s.Now().Sub(r.EndedAt) > keepEnded {
+// deliverLocked gives the inboxes of a user the events that a call has and its old record, which may be nil, has not.
+func (s *Service) deliverLocked(p *person, e *entry, old *call.Record) {
+	r := e.record
+	if len(p.inboxes) == 0 {
 		return
 	}
 	var before []call.Event
 	if old != nil {
 		before = old.Events(p.id)
 	}
+	stale := old == nil && s.Now().Sub(r.ChangedAt) > keepEnded // It may come from a node that was cut off.
 	for _, event := range p.events(&r.Call) {
-		if !slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
-			p.tell(Message{Event: event, Call: &r.Call})
+		if stale && (event.Type != call.Ring || r.Due(s.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
+			continue
+		}
+		for _, in := range p.inboxes {
+			if old != nil || !p.acknowledged(e, event.ID, in.device) {
+				in.tell(Message{Event: event, Call: &r.Call})
+			}
 		}
 	}
 }
 
-// tell queues a message in all inboxes of a user on this node. One that is full gets no more; its reader closes it.
+// tell queues a message in all inboxes of a user on this node.
 func (p *person) tell(m Message) {
 	for _, in := range p.inboxes {
-		if len(in.queue) >= maxMessages && in.err == nil {
-			in.err = ErrBehind
-		}
-		in.addLocked(m)
+		in.tell(m)
 	}
+}
+
+// tell queues a message. An inbox that is full gets no more, and its reader closes it.
+func (in *Inbox) tell(m Message) {
+	if len(in.queue) >= maxMessages && in.err == nil {
+		in.err = ErrBehind
+	}
+	in.addLocked(m)
 }
 
 func (in *Inbox) addLocked(m Message) {
@@ -259,18 +281,6 @@ func (in *Inbox) Acknowledge(id string) bool {
 	return true
 }
 
-func (s *Service) shareReceiptLocked(r receipt) {
-	if s.takeReceiptLocked(r) {
-		s.peers.Broadcast(notice{Receipts: []receipt{r}})
-	}
-}
-
-func (s *Service) takeReceiptLocked(r receipt) bool {
-	id, _, _ := strings.Cut(r.Event, ":")
-	e := s.calls[id]
-	return e != nil && e.record.Of(r.User) != nil && e.note(r)
-}
-
 // SetAway says whether the device's user has turned away from it.
 func (in *Inbox) SetAway(away bool) {
 	in.s.mu.Lock()
@@ -339,17 +349,10 @@ func (in *Inbox) visitLocked() {
 	in.s.journal.visit(v)
 }
 
-// announceSessionLocked tells all nodes which devices of a user are connected here; withUser also what the user has chosen.
-func (s *Service) announceSessionLocked(p *person, withUser bool) {
-	x := session{node: s.self, User: p.id}
-	for _, in := range p.inboxes {
-		x.Devices, x.Attentive = append(x.Devices, in.device), x.Attentive || !in.away
-	}
-	n := notice{Sessions: []session{x}}
-	if withUser && p.user != nil {
-		n.Users = []*user.User{p.user}
-	}
-	s.peers.Broadcast(n)
+// announceSessionLocked tells the homes of a user which devices are connected here, and with withSettings what the user has chosen.
+func (s *Service) announceSessionLocked(p *person, withSettings bool) {
+	s.previous.tellSession(p, withSettings)
+	s.setSessionLocked(p, p.ownSession(s.self))
 	s.watchContactsLocked(p)
-	s.setSessionLocked(x)
+	s.declareLocked(p, withSettings)
 }

@@ -19,6 +19,9 @@ const (
 	// liveAfter is the age at which a call that has not ended is written, so that history has it even if all nodes stop.
 	liveAfter = 2 * time.Second
 
+	// adoptAfter is when a node writes an ended call of another that has not said that it is stored. Writing a call twice changes nothing.
+	adoptAfter = 10 * time.Second
+
 	expireInterval = time.Hour
 )
 
@@ -106,7 +109,8 @@ func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 		if e := s.calls[r.ID]; e != nil && e.record == r {
 			delete(s.journal.calls, r.ID)
 			if r.State == call.Ended {
-				s.markStored(r.ID, s.Now())
+				s.noteStoredLocked(r.ID)
+				s.gatherLocked(s.records.Holders(r.ID), func(n *notice) { n.Stored = append(n.Stored, r.ID) })
 				n.Stored = append(n.Stored, r.ID)
 			}
 		}
@@ -118,7 +122,7 @@ func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 		deleteIfEqual(s.journal.visits, [2]string{v.User, v.Device}, v)
 	}
 	if len(n.Stored) > 0 {
-		s.peers.Broadcast(n)
+		s.previous.tell(&n)
 	}
 	return more
 }
@@ -160,11 +164,10 @@ func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
 	return batch, rows >= rowsPerFlush || len(batch.Qualities) < len(s.journal.qualities) || len(batch.Visits) < len(s.journal.visits)
 }
 
-// adoptUnstoredLocked makes this node write the ended calls of nodes that are gone, if it is their successor.
-func (s *Service) adoptUnstoredLocked() {
-	view := s.viewOfNodes()
+// adoptUnstoredLocked makes this node write the ended calls of nodes that are gone or late.
+func (s *Service) adoptUnstoredLocked(now time.Time) {
 	for id, e := range s.unstored {
-		if e.node() != s.self && view.decider(e.record) == s.self {
+		if _, waits := s.journal.calls[id]; !waits && (now.Sub(e.record.EndedAt) > adoptAfter || s.cluster.Gone(e.node())) {
 			s.journal.add(id)
 		}
 	}
@@ -173,7 +176,7 @@ func (s *Service) adoptUnstoredLocked() {
 // expire deletes what is older than the configuration allows: on the node with the SQLite file, or on the first node by name.
 func (s *Service) expire() {
 	for pause := time.Minute; wait.For(s.ctx, pause); pause = expireInterval {
-		if s.Database().Node != s.self && (s.cfg.Database == "" || slices.Min(append(s.peers.Up(), s.self)) != s.self) {
+		if s.Database().Node != s.self && (s.cfg.Database == "" || s.firstMember() != s.self) {
 			continue
 		}
 		var r store.Retention

@@ -10,13 +10,12 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file chooses the node that keeps the SQLite file. Every node remembers it on disk, so that no other node begins an empty database while it is away.
+// Each node compares what it knows with one home, which tells all nodes if it learns something. That happens once or twice in the life of a database.
 
 const keeperFile = "keeper.json"
 
@@ -75,19 +74,71 @@ func (d *database) learn(k *keeper) {
 	}
 }
 
+func (d *database) describe() *notice {
+	return &notice{Keeper: d.knownKeeper(), HadDatabase: d.had.Load()}
+}
+
+func (d *database) home() mesh.NodeID { return d.s.records.Homes("database", 1)[0] }
+
+// compare tells the home what this node knows of the database, if the home is a new one or again is set. The home answers in kind.
+func (d *database) compare(again bool) {
+	home, n := d.home(), d.describe()
+	d.mu.Lock()
+	n.Compare, d.toldTo = again || home != d.toldTo, home
+	d.mu.Unlock()
+	if n.Compare {
+		d.tell(n, home)
+	}
+}
+
+func (d *database) takeNotice(peer mesh.NodeID, n *notice) {
+	if n.Keeper == nil && !n.HadDatabase && !n.Compare {
+		return
+	}
+	before := d.describe()
+	d.learn(n.Keeper)
+	d.learnHad(n.HadDatabase)
+	switch now := d.describe(); {
+	case !n.Compare:
+	case now.Keeper != before.Keeper || now.HadDatabase != before.HadDatabase:
+		d.tellAll()
+	default:
+		d.tell(now, peer)
+	}
+}
+
+func (d *database) tellAll() { d.tell(d.describe(), d.s.cluster.Others()...) }
+
+func (d *database) tell(n *notice, nodes ...mesh.NodeID) {
+	d.s.mu.Lock()
+	defer d.s.mu.Unlock()
+	for _, node := range nodes {
+		d.s.sendLocked(node, n)
+	}
+}
+
 // keeperOrCandidate returns the keeper, or the node that is to become it: the first by name.
 func (d *database) keeperOrCandidate(ctx context.Context) (mesh.NodeID, error) {
 	for {
 		if k := d.knownKeeper(); k != nil {
 			return k.Node, nil
 		}
-		if d.s.deps.Joined() && d.s.peers.Settled() {
-			return slices.Min(append(d.s.peers.Up(), d.s.self)), nil
+		if d.s.deps.Joined() {
+			return d.s.firstMember(), nil
 		}
 		if !wait.For(ctx, decideRetry) {
 			return "", errors.New("this node has not heard from the other nodes yet")
 		}
 	}
+}
+
+// firstMember returns the first member by name that is not known to be silent.
+func (s *Service) firstMember() mesh.NodeID {
+	members := s.members()
+	return members[slices.IndexFunc(members, func(node mesh.NodeID) bool {
+		defer s.cluster.Watch(node)() // A member that gossip has only just listed then does not count as gone.
+		return !s.cluster.Gone(node)
+	})]
 }
 
 // claim makes this node the keeper if no node knows one. It fails if another node is the keeper.
@@ -96,22 +147,13 @@ func (d *database) claim(ctx context.Context) error {
 		return err
 	}
 	if d.knownKeeper() == nil {
-		var asking errgroup.Group
-		for _, node := range d.s.peers.Up() {
-			asking.Go(func() error {
-				var a answer
-				err := d.s.peers.Ask(ctx, node, request{}, &a)
-				d.learn(a.Keeper)
-				return err
-			})
-		}
-		if err := asking.Wait(); err != nil {
+		if err := d.s.askAll(ctx, new(request), func(a *answer) { d.learn(a.Keeper) }); err != nil {
 			return err
 		}
 		if d.knownKeeper() == nil {
 			d.claimed.CompareAndSwap(0, d.s.Now().UnixMilli()) // requests that get here at once make the same claim
 			d.learn(&keeper{Node: d.s.self, Since: time.UnixMilli(d.claimed.Load()).UTC()})
-			d.s.peers.Broadcast(notice{Keeper: d.knownKeeper()})
+			d.tellAll()
 		}
 	}
 	if k := d.knownKeeper(); k.Node != d.s.self {

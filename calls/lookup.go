@@ -3,32 +3,243 @@ package calls
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// lookUpForRing is lookUp with at most one round trip to the database. complete is false if the database was needed and did not answer
-// at once. It only reads. That the caller exists, and has the name in the token, is
-// written in the background.
-func (s *Service) lookUpForRing(ctx context.Context, who Who, ids []string) (known map[string]*user.User, complete bool) {
-	known, missing := s.inMemory(append([]string{who.User}, ids...))
-	if self := known[who.User]; self == nil || who.Name != "" && self.Name != who.Name {
-		s.mu.Lock()
-		s.spawnLocked(func() {
-			if found, err := s.db.try(s.ctx, &store.Request{Update: who.visit()}); err == nil {
-				s.announce(found.Users, who.User)
+// This file finds out about users: from this node if it is their home or follows them, else from their homes, and last from the database.
+
+const (
+	usersAtOnce = 50 // Users with the longest lists still fit into a message.
+	// urgentTimeout is how long a ring or a device waits for one home. It allows for a new connection to another continent.
+	urgentTimeout = 750 * time.Millisecond
+)
+
+// query asks a home for the standings of users.
+type query struct {
+	Users  []string `json:"users"`
+	Live   bool     `json:"live,omitempty"`   // It asks for the calls that have not ended.
+	Ended  int      `json:"ended,omitempty"`  // It asks for so many of the latest calls that have.
+	Before string   `json:"before,omitempty"` // Only calls with a lesser ID count.
+	Device string   `json:"device,omitempty"` // It asks for the receipts of this device.
+	Caller string   `json:"caller,omitempty"` // It asks whether this user may ring as many as Rings.
+	Rings  int      `json:"rings,omitempty"`
+	After  *version `json:"after,omitempty"` // The home takes this version first.
+
+	urgent bool // A home that is slow is passed over.
+	fresh  bool // Only a home may answer.
+}
+
+// canAnswerLocked reports whether this node knows enough about a user to answer a query without the user's home.
+func (s *Service) canAnswerLocked(q *query, id string) bool {
+	p := s.people[id]
+	switch {
+	case p == nil || p.told == nil || q.fresh:
+		return false
+	case len(p.inboxes) > 0 || !q.Live:
+		return true
+	}
+	// A ring needs the calls of its invitee only to be sure that the invitee is busy.
+	return q.Caller != "" && id != q.Caller && !p.told.Busy
+}
+
+// lookUp returns the standing of each user of a query. It asks each home once, all at the same time, and the second where the first does not answer.
+func (s *Service) lookUp(ctx context.Context, q query) map[string]*standing {
+	answers := make(map[string]*standing, len(q.Users))
+	homes := map[string][]mesh.NodeID{}
+	s.mu.Lock()
+	for _, id := range q.Users {
+		if s.canAnswerLocked(&q, id) {
+			answers[id] = s.queryLocked(&q, id)
+		} else if homes[id] = s.homes(id); homes[id][0] == s.self {
+			answers[id] = s.queryLocked(&q, id)
+			delete(homes, id)
+		}
+	}
+	s.mu.Unlock()
+	for rank := 0; rank < userHomes && len(homes) > 0; rank++ {
+		byHome := map[mesh.NodeID][]string{}
+		for id, nodes := range homes {
+			if rank < len(nodes) {
+				byHome[nodes[rank]] = append(byHome[nodes[rank]], id)
+			}
+		}
+		var asking []func()
+		for node, ids := range byHome {
+			for some := range slices.Chunk(ids, usersAtOnce) {
+				asking = append(asking, func() {
+					list := s.askHome(ctx, node, q, some)
+					s.mu.Lock()
+					defer s.mu.Unlock()
+					for _, st := range list {
+						if st != nil && slices.Contains(some, st.ID) && (st.User == nil || st.User.ID == st.ID) {
+							answers[st.ID] = s.completeLocked(&q, st)
+							delete(homes, st.ID)
+						}
+					}
+				})
+			}
+		}
+		together(asking...)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id := range homes {
+		answers[id] = s.queryLocked(&q, id)
+		answers[id].guessed = true
+	}
+	return answers
+}
+
+// together runs functions at the same time, and returns after the last.
+func together(fs ...func()) {
+	var wg sync.WaitGroup
+	for n, f := range fs {
+		if n < len(fs)-1 {
+			wg.Go(f)
+		} else {
+			f()
+		}
+	}
+	wg.Wait()
+}
+
+// askHome returns nothing if the home does not answer.
+func (s *Service) askHome(ctx context.Context, node mesh.NodeID, q query, ids []string) []*standing {
+	timeout := findTimeout
+	if q.Users = ids; q.urgent {
+		timeout = urgentTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	a, err := s.ask(ctx, node, &request{Query: &q})
+	if err != nil {
+		return nil
+	}
+	return a.Standings
+}
+
+// completeLocked adds to the answer of a home what this node knows, and the home may not have heard yet.
+func (s *Service) completeLocked(q *query, st *standing) *standing {
+	own := s.queryLocked(q, st.ID)
+	st.Calls = slices.DeleteFunc(st.Calls, func(v *version) bool { return !v.valid() || v.Of(st.ID) == nil })
+	for n, v := range st.Calls {
+		if e := s.calls[v.ID]; e != nil && e.version.replaces(v) {
+			st.Calls[n] = e.version
+		}
+	}
+	for _, v := range own.Calls {
+		if !slices.ContainsFunc(st.Calls, func(o *version) bool { return o.ID == v.ID }) {
+			st.Calls = append(st.Calls, v)
+		}
+	}
+	if st.Calls = slices.DeleteFunc(st.Calls, func(v *version) bool { return v.Of(st.ID) == nil }); q.Live {
+		st.activity = activityIn(st.Calls, st.ID)
+	}
+	if p := s.people[st.ID]; p != nil && len(p.homes) > 0 {
+		if st.Sessions = p.withOwn(s.self, st.Sessions); p.user != nil && (st.User == nil || p.user.Version > st.User.Version) {
+			st.User = p.user
+		}
+	}
+	st.Limited = st.Limited || own.Limited
+	return st
+}
+
+// lookUpOne is lookUp for one user.
+func (s *Service) lookUpOne(ctx context.Context, id string, q query) *standing {
+	q.Users = []string{id}
+	return s.lookUp(ctx, q)[id]
+}
+
+// load reads the users that their homes lack from the database, and gives them to the homes. It reports whether the database answered at once.
+func (s *Service) load(ctx context.Context, standings ...*standing) (complete bool) {
+	standings = slices.DeleteFunc(slices.Clone(standings), func(st *standing) bool { return st.User != nil })
+	complete = true
+	var reading []func()
+	for some := range slices.Chunk(standings, usersAtOnce) {
+		reading = append(reading, func() {
+			r := new(store.Request)
+			for _, st := range some {
+				r.Users = append(r.Users, st.ID)
+			}
+			found, err := s.db.try(ctx, r)
+			if err != nil {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				complete = false
+				return
+			}
+			s.announce(found.Users, "")
+			for _, st := range some {
+				if n := slices.IndexFunc(found.Users, func(u user.User) bool { return u.ID == st.ID }); n >= 0 {
+					st.User = &found.Users[n]
+				}
 			}
 		})
+	}
+	together(reading...)
+	return complete
+}
+
+func listOf(known map[string]*standing, except string) (list []*standing) {
+	for id, st := range known {
+		if id != except {
+			list = append(list, st)
+		}
+	}
+	return list
+}
+
+// isNew reports whether the database may lack the user who asks, or the name in the user's token.
+func (who Who) isNew(self *user.User) bool {
+	return self == nil || who.Name != "" && self.Name != who.Name
+}
+
+// record writes to the database that a user exists, and has the name in the token. It returns nil if the database does not answer at once.
+func (s *Service) record(ctx context.Context, who Who) *user.User {
+	found, err := s.db.try(ctx, &store.Request{Update: who.visit()})
+	if err != nil {
+		return nil
+	}
+	return s.announce(found.Users, who.User)
+}
+
+// meet returns the standings of the user who asks and of others. It lacks the settings for which the database did not answer at once.
+func (s *Service) meet(ctx context.Context, who Who, ids []string) map[string]*standing {
+	known := s.lookUp(ctx, query{Users: append([]string{who.User}, ids...)})
+	self := known[who.User]
+	together(func() { s.load(ctx, listOf(known, who.User)...) }, func() { // They are separate, because a database that is full or locked still reads.
+		if who.isNew(self.User) {
+			self.User = cmp.Or(s.record(ctx, who), self.User)
+		}
+	})
+	return known
+}
+
+// lookUpForRing is meet with at most one round trip to the database. complete is false if the database was needed and did not answer at once. It only
+// reads. That the caller exists, and has the name in the token, is written in the background.
+func (s *Service) lookUpForRing(ctx context.Context, who Who, ids []string) (known map[string]*standing, complete bool) {
+	known = s.lookUp(ctx, query{Users: append([]string{who.User}, ids...), Live: true, Caller: who.User, Rings: len(ids), urgent: true})
+	self := known[who.User]
+	if self.Limited {
+		return known, false
+	}
+	if who.isNew(self.User) {
+		s.mu.Lock()
+		s.spawnLocked(func() { s.record(s.ctx, who) })
 		s.mu.Unlock()
 	}
-	complete = s.load(ctx, missing, known)
-	if stored := known[who.User]; stored != nil {
-		self := *stored
-		self.Name = cmp.Or(who.Name, self.Name)
-		known[who.User] = &self
+	if complete = s.load(ctx, listOf(known, "")...); self.User != nil {
+		named := *self.User
+		named.Name = cmp.Or(who.Name, named.Name)
+		self.User = &named
 	} else if complete {
-		known[who.User] = new(user.New(who.User, who.Name))
+		self.User = new(user.New(who.User, who.Name))
 	}
 	return known, complete
 }

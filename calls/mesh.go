@@ -3,50 +3,53 @@ package calls
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
-	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/calls/peers"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// This file has the messages between nodes. They are JSON: fields may be added, but not changed.
+// This file has the messages between nodes, besides the records of calls. They are JSON: fields may be added, but not changed.
 
-// notice tells a node what has changed. Its fields are applied in their order.
+const (
+	gatherFor   = time.Second // Receipts and the IDs of stored calls wait this long for company.
+	maxGathered = 1000
+)
+
+var limits = cluster.Limits{RequestBytes: 32 << 20, AnswerBytes: 32 << 20, Parallel: 4096}
+
+// notice tells a node what has changed.
 type notice struct {
-	Keeper   *keeper          `json:"keeper,omitempty"`
-	Sessions []session        `json:"sessions,omitempty"` // on the sender
-	Users    []*user.User     `json:"users,omitempty"`
-	Calls    []*call.Record   `json:"calls,omitempty"`
-	Receipts []receipt        `json:"receipts,omitempty"`
-	Stored   []string         `json:"stored,omitempty"` // IDs of ended calls
-	Safe     []safeMilestones `json:"safe,omitempty"`
-	Room     *roomNews        `json:"room,omitempty"`
+	Keeper      *keeper `json:"keeper,omitempty"`
+	HadDatabase bool    `json:"had_database,omitempty"`
+	Compare     bool    `json:"compare,omitempty"` // The sender wants to know what the receiver knows of the database.
 
-	HadDatabase bool `json:"had_database,omitempty"`
-}
-
-// callNotice is a notice with one call.
-type callNotice struct{ record *call.Record }
-
-// Encode implements peers.Encoder.
-func (n callNotice) Encode() []byte {
-	const usualBytes = 768
-	return append(n.record.AppendRecord(append(make([]byte, 0, usualBytes), `{"calls":[`...)), "]}"...)
+	Users    []*user.User `json:"users,omitempty"`
+	Receipts []receipt    `json:"receipts,omitempty"`
+	Stored   []string     `json:"stored,omitempty"` // These calls have ended, and are in the database.
+	Interest *interest    `json:"interest,omitempty"`
+	Standing *standing    `json:"standing,omitempty"`
+	Room     *roomNews    `json:"room,omitempty"`
 }
 
 // request asks a node for one thing.
 type request struct {
 	Command  *command       `json:"command,omitempty"`
 	Database *store.Request `json:"database,omitempty"`
-	WaitMs   int64          `json:"wait_ms,omitempty"` // how long the asker waits for the database; 0 if it does not say
-	Erase    string         `json:"erase,omitempty"`   // a user
-	Reserve  string         `json:"reserve,omitempty"` // the key of a call.RequestID
+	WaitMs   int64          `json:"wait_ms,omitempty"` // It is how long the asker waits for the database, or 0 if it does not say.
+	Erase    string         `json:"erase,omitempty"`   // It is a user.
+
+	// The others are for the home of a user.
+	Query    *query     `json:"query,omitempty"`
+	Changed  *user.User `json:"changed,omitempty"` // It is answered when all nodes that need the user have this version.
+	Repeat   *repeat    `json:"repeat,omitempty"`
+	Crossing *crossing  `json:"crossing,omitempty"`
 }
 
 // answer answers a request. An empty request gets the keeper of the database.
@@ -55,128 +58,168 @@ type answer struct {
 	Database   *store.Response `json:"database,omitempty"`
 	AuditLines int             `json:"audit_lines,omitempty"`
 	Recordings []string        `json:"recordings,omitempty"`
-	Webhooks   int             `json:"webhooks,omitempty"` // waiting events that name an erased user
-	Keeper     *keeper         `json:"keeper,omitempty"`
-	Taken      bool            `json:"taken,omitempty"` // another node has reserved the key
+	Webhooks   int             `json:"webhooks,omitempty"` // It counts the waiting events that name an erased user.
+	Standings  []*standing     `json:"standings,omitempty"`
+	Taken      bool            `json:"taken,omitempty"`   // Another node has reserved the key.
+	Crossed    string          `json:"crossed,omitempty"` // It is the ID of the call in the other direction.
 	Problem    string          `json:"problem,omitempty"`
 
-	HadDatabase bool `json:"had_database,omitempty"`
+	Keeper      *keeper `json:"keeper,omitempty"`
+	HadDatabase bool    `json:"had_database,omitempty"`
 }
 
-// perNotice is the number of calls or users in one notice of a greeting.
-const perNotice = 50
-
-// peerHandler receives the messages of other nodes.
-type peerHandler Service
-
-var _ peers.Handler = (*peerHandler)(nil)
-
-// Greet implements peers.Handler. It sends all calls, because the peer may have lost its memory, and the users whom this node serves or has loaded.
-func (h *peerHandler) Greet(peer mesh.NodeID) {
-	s := (*Service)(h)
-	n := notice{Keeper: s.db.knownKeeper(), HadDatabase: s.db.had.Load()}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	send := func(atLeast int) {
-		if len(n.Sessions)+len(n.Users)+len(n.Calls) >= atLeast {
-			s.peers.Send(peer, n)
-			n = notice{}
-		}
-	}
-	for _, p := range s.people {
-		if i := slices.IndexFunc(p.sessions, func(x session) bool { return x.node == s.self }); i >= 0 {
-			n.Sessions = append(n.Sessions, p.sessions[i])
-		}
-		if p.user != nil && (len(p.inboxes) > 0 || len(p.sessions) == 0) {
-			n.Users = append(n.Users, p.user)
-		}
-		send(perNotice)
-	}
-	for id, e := range s.calls {
-		n.Calls, n.Receipts = append(n.Calls, e.record), append(n.Receipts, e.receipts...)
-		if len(e.safe) > 0 {
-			n.Safe = append(n.Safe, safeMilestones{id, e.safe})
-		}
-		if !e.storedAt.IsZero() {
-			n.Stored = append(n.Stored, id)
-		}
-		send(perNotice)
-	}
-	send(0)
+// join adds the services of calls to the cluster. The database has one of its own, so that a long answer delays no ring.
+func (s *Service) join() {
+	service := s.cluster.Service("calls", limits)
+	s.previous = newPreviousRelease(s)
+	s.records = cluster.NewRecords(service, "calls", s.recordsConfig())
+	s.notices = cluster.NewFeed(service, "notices", cluster.FeedConfig[notice]{
+		Messages: maxPeoplePerNode, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Resync: s.resync, Lost: s.lost,
+		Receive: func(_ context.Context, peer mesh.NodeID, n *notice) { s.takeNotice(peer, n) },
+	})
+	s.asking = cluster.NewMethod(service, "ask", 2*openTimeout, s.answer)
+	s.askingDatabase = cluster.NewMethod(s.cluster.Service("calls.database", limits), "ask", 2*openTimeout, s.answer)
+	s.cluster.Subscribe(s.noteChange)
 }
 
-// Notice implements peers.Handler.
-func (h *peerHandler) Notice(peer mesh.NodeID, body []byte) {
-	s := (*Service)(h)
-	var n notice
-	if err := json.Unmarshal(body, &n); err != nil {
-		s.log.Warn("message about calls not understood", "node", string(peer), "err", err)
+// sendLocked sends a notice to another node, after those that were gathered for it.
+func (s *Service) sendLocked(node mesh.NodeID, n *notice) {
+	if node == s.self || s.previous.send(node, n) {
 		return
 	}
-	s.db.learn(n.Keeper)
-	s.db.learnHad(n.HadDatabase)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, x := range n.Sessions {
-		x.node = peer
-		s.setSessionLocked(x)
+	if gathered := s.gathered[node]; gathered != nil {
+		delete(s.gathered, node)
+		s.notices.Send(node, gathered)
 	}
-	for _, u := range n.Users {
-		if u != nil {
-			s.takeUserLocked(u)
+	if s.contacted[node] = struct{}{}; n != nil {
+		s.notices.Send(node, n)
+	}
+}
+
+// gatherLocked adds to what some nodes are told within gatherFor.
+func (s *Service) gatherLocked(nodes []mesh.NodeID, add func(*notice)) {
+	for _, node := range nodes {
+		if node == s.self {
+			continue
+		}
+		if s.gathered[node] == nil {
+			s.gathered[node] = new(notice)
+		}
+		n := s.gathered[node]
+		if add(n); len(n.Receipts)+len(n.Stored) >= maxGathered {
+			s.sendLocked(node, nil)
 		}
 	}
-	s.takeRecordsLocked(peer, n.Calls)
+}
+
+func (s *Service) sendGathered() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node := range s.gathered {
+		s.sendLocked(node, nil)
+	}
+}
+
+func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
+	s.db.takeNotice(peer, n)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, r := range n.Receipts {
 		s.takeReceiptLocked(r)
 	}
 	for _, id := range n.Stored {
-		s.markStored(id, s.Now())
+		s.noteStoredLocked(id)
 	}
-	for _, news := range n.Safe {
-		s.takeSafeLocked(news)
+	if n.Interest != nil {
+		s.takeInterestLocked(peer, n.Interest)
+	}
+	for _, u := range n.Users {
+		s.takeUserLocked(peer, u)
+	}
+	if n.Standing != nil {
+		s.takeStandingLocked(peer, n.Standing)
 	}
 	if n.Room != nil {
-		s.takeRoomNewsLocked(n.Room)
+		s.passRoomNewsLocked(n.Room)
 	}
 }
 
-// Lost implements peers.Handler: the devices on that node count as disconnected.
-func (h *peerHandler) Lost(peer mesh.NodeID) {
-	s := (*Service)(h)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for id, p := range s.people {
-		if slices.ContainsFunc(p.sessions, func(x session) bool { return x.node == peer }) {
-			s.setSessionLocked(session{node: peer, User: id})
-		}
-	}
-}
-
-// Answer implements peers.Handler.
-func (h *peerHandler) Answer(ctx context.Context, peer mesh.NodeID, body []byte) any {
-	s := (*Service)(h)
-	var r request
-	var a answer
-	err := json.Unmarshal(body, &r)
+// ask sends a request to a node, which may be this one.
+func (s *Service) ask(ctx context.Context, node mesh.NodeID, r *request) (*answer, error) {
 	switch {
-	case err != nil:
+	case s.previous.has(node):
+		return s.previous.ask(ctx, node, r)
+	case r.Database != nil:
+		return s.askingDatabase.Call(ctx, node, r)
+	}
+	return s.asking.Call(ctx, node, r)
+}
+
+// askAll sends a request to every other member, and calls f with each answer. It fails if a node that is not gone has not answered. It is for what
+// happens once in the life of a database.
+func (s *Service) askAll(ctx context.Context, r *request, f func(*answer)) error {
+	members := s.members()
+	errs := make([]error, len(members))
+	var wg sync.WaitGroup
+	for i, node := range members {
+		wg.Go(func() {
+			defer s.cluster.Watch(node)()
+			for node != s.self && !s.cluster.Gone(node) {
+				a, err := s.ask(ctx, node, r)
+				if err == nil {
+					f(a)
+					return
+				}
+				if !wait.For(ctx, decideRetry) {
+					errs[i] = err
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// members returns the nodes of the mesh, sorted, with this one and those that do not answer.
+func (s *Service) members() []mesh.NodeID {
+	nodes := []mesh.NodeID{s.self}
+	for _, m := range s.cluster.Members() {
+		nodes = append(nodes, m.ID)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*answer, error) {
+	a := new(answer)
+	var err error
+	switch {
 	case r.Command != nil:
-		a.Decision, _ = s.execute(*r.Command)
+		if a.Decision, _ = s.execute(*r.Command); r.Command.Verb == erase && a.Decision.Record != nil {
+			s.awaitHolders(ctx, r.Command.Call)
+		}
 	case r.Database != nil:
 		// Requests that nobody waits for any more would pile up before a locked file, and keep the others out.
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(r.WaitMs)*time.Millisecond, openTimeout))
 		defer cancel()
 		a.Database, err = s.db.serve(ctx, r.Database)
+		a.Keeper = s.db.knownKeeper()
 	case r.Erase != "":
-		a, err = s.forget(ctx, r.Erase)
-	case r.Reserve != "":
-		a.Taken = !s.grant(r.Reserve, peer)
+		*a, err = s.forget(ctx, r.Erase)
+	case r.Query != nil:
+		a.Standings = s.answerQuery(peer, r.Query)
+	case r.Changed != nil:
+		s.passChange(ctx, peer, r.Changed)
+	case r.Repeat != nil:
+		a.Decision, a.Taken = s.answerRepeat(peer, r.Repeat)
+	case r.Crossing != nil:
+		a.Crossed = s.answerCrossing(r.Crossing)
 	default:
 		a.Keeper, a.HadDatabase = s.db.knownKeeper(), s.db.had.Load()
 	}
 	if err != nil {
 		a.Problem = err.Error()
 	}
-	return a
+	return a, nil
 }

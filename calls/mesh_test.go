@@ -27,6 +27,10 @@ func FuzzMessages(f *testing.F) {
 	f.Add(ring, `{"command":{"call":"1","verb":"invite","user":"alice","to":[{"user":""},{"user":""}]}}`)
 	f.Add(`{"calls":[null,{"id":"1","state":"ended","invitations":[{},{}]}],"users":[null,{}],"sessions":[{}],"stored":["1"]}`, `{"erase":"bob"}`)
 	f.Add(ring, `{"receipts":[{"event":"1:ring","user":"bob"}],"room":{"call":"1"}}`)
+	f.Add(`{"interest":{"user":"bob","devices":["1"],"first":true,"watches":true,"settings":{"id":"bob"}},"standing":{"id":"bob","erased":true}}`, ring)
+	f.Add(ring, `{"query":{"users":["bob",""],"live":true,"ended":-1,"caller":"bob","rings":-1,"after":{}}}`)
+	f.Add(`{"repeat":{"user":"bob","request":".","reserve":true}}`, `{"crossing":{}}`)
+	f.Add(ring, `{"changed":{"id":"bob","blocked":[""]},"users":[{"id":"bob","blocked":[""]}],"standing":{"id":"bob","sessions":[{}]}}`)
 	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, first, second string) {
 		no := func() bool { return false }
@@ -36,8 +40,9 @@ func FuzzMessages(f *testing.F) {
 		require.NoError(t, err)
 		s.stop() // nothing runs in the background
 		for _, body := range []string{first, second} {
-			(*peerHandler)(s).Notice("b", []byte(body))
-			(*peerHandler)(s).Answer(s.ctx, "b", []byte(body))
+			s.previous.Notice("b", []byte(body)) // It has the fields of both releases.
+			s.previous.Answer(s.ctx, "b", []byte(body))
+			s.move()
 			s.tick(s.Now())
 			s.sweep(s.Now())
 		}

@@ -48,16 +48,32 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 		mos: f.NewHistogramVec(histogram("mos", "Mean opinion score of a participant in a call, by kind of network, and whether its node or its device measured.",
 			2.5, 3, 3.5, 4, 4.3), []string{"network", "measured_by"}),
 	}
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), func() float64 {
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls that ring or are active, and that this node decides.")), func() float64 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return float64(len(s.live))
+		own := 0
+		for _, e := range s.live {
+			if e.node() == s.self {
+				own++
+			}
+		}
+		return float64(own)
 	})
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), func() float64 {
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls on this node that wait for the database. Each is on a few nodes.")), func() float64 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return float64(len(s.unstored))
 	})
+	kept := func(what string, count func() int) {
+		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those whose home it is.")
+		f.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return float64(count())
+		})
+	}
+	kept("calls", func() int { return len(s.calls) })
+	kept("users", func() int { return len(s.people) })
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "How far this node's clock is behind that of the other nodes; negative if it is ahead. Calls correct their times by it.")),
 		func() float64 { return s.behind().Seconds() })
 	for _, o := range call.Outcomes {
@@ -86,7 +102,7 @@ func (m *metrics) count(r, old *call.Record) {
 		m.answered.Inc()
 		m.ringTime.Observe(r.AnsweredAt.Sub(r.StartedAt).Seconds())
 	}
-	if r.State != call.Ended || r.Outcome == call.Merged {
+	if r.State != call.Ended || r.Outcome == call.Merged || old != nil && old.State == call.Ended {
 		return
 	}
 	m.ended.WithLabelValues(string(r.Outcome)).Inc()

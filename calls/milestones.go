@@ -6,8 +6,8 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 )
 
-// This file tells the backend how calls go on. The node of a call queues each milestone, and tells the other nodes when the event would outlive it. Its
-// successor queues the milestones of which it was not told that.
+// This file tells the backend how calls go on. The node of a call queues each milestone, and notes in the call when the event would outlive it. Its
+// successor queues the milestones that lack this note.
 
 // Webhooks takes the milestones of calls for the application. Its methods must neither block nor use the service.
 type Webhooks interface {
@@ -17,65 +17,51 @@ type Webhooks interface {
 	Safe(callID string, m call.Milestone) bool
 }
 
-// safeMilestones names the milestones of a call whose events are safe.
-type safeMilestones struct {
-	Call  string   `json:"call"`
-	Names []string `json:"names"`
+func allSafe(c *call.Call, safe []string) bool {
+	return len(knownMilestones(c, safe)) == len(c.Milestones())
+}
+
+// knownMilestones returns those of some names that are milestones of a call.
+func knownMilestones(c *call.Call, names []string) (known []string) {
+	if len(names) == 0 {
+		return nil
+	}
+	for _, m := range c.Milestones() {
+		if slices.Contains(names, m.Name) {
+			known = append(known, m.Name)
+		}
+	}
+	return known
 }
 
 // queueMilestonesLocked queues the events of a call that are neither safe nor queued here.
-func (s *Service) queueMilestonesLocked(e *entry, epoch uint32) {
+func (s *Service) queueMilestonesLocked(e *entry) {
 	if s.deps.Webhooks == nil {
 		return
 	}
 	for _, m := range e.record.Milestones() {
 		if !slices.Contains(e.safe, m.Name) && !slices.Contains(e.queued, m.Name) {
 			e.queued = append(e.queued, m.Name)
-			s.deps.Webhooks.Add(e.record.ForBackend(), m, epoch)
+			s.deps.Webhooks.Add(e.record.ForBackend(), m, e.record.Epoch)
 		}
 	}
 }
 
-// secureMilestonesLocked queues what a node that is gone has left, and reports the events that have become safe.
-func (s *Service) secureMilestonesLocked(view *nodeView, takesOver bool) {
-	var n notice
+// secureMilestonesLocked notes in the calls of this node which events have become safe.
+func (s *Service) secureMilestonesLocked() {
 	for id, e := range s.unsure {
-		switch r := e.record; {
-		case e.node() == s.self: // also after a restart
-			s.queueMilestonesLocked(e, r.Epoch)
-		case r.State == call.Ended && takesOver && view.decider(r) == s.self: // tick takes over those that have not ended
-			s.queueMilestonesLocked(e, r.Epoch+1)
+		if e.node() != s.self {
+			delete(s.unsure, id)
+			continue
 		}
-		before, all := len(e.safe), true
+		s.queueMilestonesLocked(e) // They may be from before a restart.
 		for _, m := range e.record.Milestones() {
-			switch {
-			case slices.Contains(e.safe, m.Name):
-			case slices.Contains(e.queued, m.Name) && s.deps.Webhooks.Safe(id, m):
-				e.safe = append(e.safe, m.Name)
-			default:
-				all = false
+			if !slices.Contains(e.safe, m.Name) && s.deps.Webhooks.Safe(id, m) {
+				e.safe = withAll(e.safe, []string{m.Name})
 			}
 		}
-		if len(e.safe) > before {
-			n.Safe = append(n.Safe, safeMilestones{id, e.safe})
-		}
-		if all {
+		if s.reviseLocked(e); allSafe(&e.record.Call, e.safe) {
 			delete(s.unsure, id)
-		}
-	}
-	if len(n.Safe) > 0 {
-		s.peers.Broadcast(n)
-	}
-}
-
-func (s *Service) takeSafeLocked(news safeMilestones) {
-	e := s.calls[news.Call]
-	if e == nil {
-		return
-	}
-	for _, m := range e.record.Milestones() {
-		if slices.Contains(news.Names, m.Name) && !slices.Contains(e.safe, m.Name) {
-			e.safe = append(e.safe, m.Name)
 		}
 	}
 }

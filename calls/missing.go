@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -61,31 +59,28 @@ func (d *database) openOrBegin(ctx context.Context) (*store.Store, error) {
 		}
 		return nil, fmt.Errorf("%w: this mesh has had one, but %s. Restore the backup, or begin an empty one with 'meridian new-database' on node %s",
 			store.ErrMissing, lack, d.s.self)
-	case err == nil:
+	case err == nil && !d.had.Load():
 		d.learnHad(true)
-		d.s.peers.Broadcast(notice{HadDatabase: true})
+		if cfg.Create {
+			d.tellAll()
+		} else {
+			d.compare(true)
+		}
 	}
 	return st, err
 }
 
 // askWhetherHad learns from the other nodes whether the mesh has had a database.
 func (d *database) askWhetherHad(ctx context.Context) error {
-	for !d.s.deps.Joined() || !d.s.peers.Settled() {
+	for !d.s.deps.Joined() {
 		if !wait.For(ctx, decideRetry) {
 			return errors.New("this node has not heard from the other nodes yet")
 		}
 	}
-	var asking errgroup.Group
-	for _, node := range d.s.peers.Up() {
-		asking.Go(func() error {
-			var a answer
-			err := d.s.peers.Ask(ctx, node, request{}, &a)
-			// Nodes of earlier releases know only the keeper. Unless this process has just become that, the keeper has made a database.
-			d.learnHad(a.HadDatabase || a.Keeper != nil && !a.Keeper.Since.IsZero() && a.Keeper.Since.UnixMilli() != d.claimed.Load())
-			return err
-		})
-	}
-	return asking.Wait()
+	return d.s.askAll(ctx, new(request), func(a *answer) {
+		// The previous release knows only the keeper. Unless this process has just become that, the keeper has made a database.
+		d.learnHad(a.HadDatabase || a.Keeper != nil && !a.Keeper.Since.IsZero() && a.Keeper.Since.UnixMilli() != d.claimed.Load())
+	})
 }
 
 func storeConfig(c *Config, dir string) store.Config {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/store"
@@ -12,88 +11,143 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// keepPerson is how long a user without connected devices stays in memory.
-const keepPerson = 2 * time.Minute
+const (
+	keepPerson       = 2 * time.Minute // A user without connected devices stays at the homes for this long.
+	keepReceipts     = 5 * time.Minute // No call rings longer.
+	maxUserReceipts  = 512
+	maxPeoplePerNode = 1 << 20 // It limits the users that this node keeps because of any one other node.
+)
 
-// person is a user who is connected to some node, or was needed lately.
+// person is a user whose home this node is, or whom it follows.
 type person struct {
 	id       string
-	user     *user.User // nil until the database has answered; replaced, never changed
-	sessions []session
-	lastSeen time.Time // when the last device disconnected
-	forgetAt time.Time // unless there are sessions
+	from     mesh.NodeID // This node has first named the user.
+	user     *user.User  // It is nil until the database has answered. It is replaced, never changed.
+	sessions []session   // They are this node's own, and those that it was told as a home. The list is replaced, never changed.
+	lastSeen time.Time   // It is when the last device disconnected.
+	forgetAt time.Time   // The user is kept beyond it while there are sessions or followers.
 
-	inboxes  []*Inbox      // on this node
-	watching []string      // the contacts under which it is in Service.watchers
-	shown    user.Presence // as last sent to watchers
+	receipts   []receipt // They are the latest acknowledgements of the user's devices.
+	receiptsAt time.Time
+
+	followers map[mesh.NodeID]following // They follow the user at this home.
+	reported  activity                  // The followers that watch have it.
+
+	homes []mesh.NodeID // They know that this node follows the user. It is nil if it does not.
+	told  *standing     // It is the latest report of the first home, or nil.
+
+	inboxes  []*Inbox
+	watching []string // The user is in Service.watchers under these contacts.
+	shown    *shown   // It is nil until this node has watchers of the user, and knows the user's standing.
 }
 
 // session says which devices of a user are connected to a node.
 type session struct {
-	node      mesh.NodeID
-	User      string   `json:"user"`
-	Devices   []string `json:"devices,omitempty"` // none: the session has ended
-	Attentive bool     `json:"attentive,omitempty"`
+	Node      mesh.NodeID `json:"node,omitempty"`
+	User      string      `json:"user"`
+	Devices   []string    `json:"devices,omitempty"` // Without any, the session has ended.
+	Attentive bool        `json:"attentive,omitempty"`
 }
 
-func (s *Service) personLocked(id string) *person {
+// admitLocked returns a person, whom it adds if necessary. It returns nil if another node has named too many.
+func (s *Service) admitLocked(from mesh.NodeID, id string) *person {
 	p := s.people[id]
-	if p == nil {
-		p = &person{id: id, forgetAt: s.Now().Add(keepPerson)}
+	if p == nil && (from == s.self || s.named[from] < maxPeoplePerNode) {
+		p = &person{id: id, from: from, forgetAt: s.Now().Add(keepPerson)}
 		s.people[id] = p
+		s.named[from]++
 	}
 	return p
 }
 
-func (p *person) connected(device string) bool {
-	return slices.ContainsFunc(p.sessions, func(x session) bool { return slices.Contains(x.Devices, device) })
+func (s *Service) forgetPersonLocked(p *person) {
+	delete(s.people, p.id)
+	delete(s.settling, p)
+	if s.named[p.from]--; s.named[p.from] == 0 {
+		delete(s.named, p.from)
+	}
 }
 
-// connected reports whether a user has a device on any node. Such a user exists, although a database that refuses to write may not have the user yet.
-func (s *Service) connected(id string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.people[id] != nil && len(s.people[id].sessions) > 0
+func (p *person) needed() bool { return len(p.sessions)+len(p.followers)+len(p.homes) > 0 }
+
+func (s *Service) forgetPeopleLocked(now time.Time) {
+	for _, p := range s.people {
+		if !p.needed() && now.After(p.forgetAt) {
+			s.forgetPersonLocked(p)
+		} else if p.receipts != nil && now.Sub(p.receiptsAt) > keepReceipts {
+			p.receipts = nil
+		}
+	}
+}
+
+func (p *person) ownSession(self mesh.NodeID) session {
+	x := session{Node: self, User: p.id}
+	for _, in := range p.inboxes {
+		x.Devices, x.Attentive = append(x.Devices, in.device), x.Attentive || !in.away
+	}
+	return x
+}
+
+// withOwn returns sessions that a home has reported, with this node's own as it is now.
+func (p *person) withOwn(self mesh.NodeID, sessions []session) []session {
+	return replaceSession(sessions, p.ownSession(self))
+}
+
+func replaceSession(sessions []session, x session) []session {
+	sessions = slices.DeleteFunc(slices.Clone(sessions), func(o session) bool { return o.Node == x.Node })
+	if len(x.Devices) > 0 {
+		sessions = append(sessions, x)
+	}
+	return sessions
 }
 
 // setSessionLocked replaces what is known of a user's devices on one node.
-func (s *Service) setSessionLocked(x session) {
-	if s.people[x.User] == nil && len(x.Devices) == 0 {
+func (s *Service) setSessionLocked(p *person, x session) {
+	var was session
+	if n := slices.IndexFunc(p.sessions, func(o session) bool { return o.Node == x.Node }); n >= 0 {
+		was = p.sessions[n]
+	}
+	if p.forgetAt = s.Now().Add(keepPerson); slices.Equal(x.Devices, was.Devices) && x.Attentive == was.Attentive || len(x.Devices) > maxInboxes {
 		return
 	}
-	p := s.personLocked(x.User)
-	p.sessions = slices.DeleteFunc(p.sessions, func(o session) bool { return o.node == x.node })
-	if len(x.Devices) > 0 {
-		p.sessions = append(p.sessions, x)
-	}
-	p.lastSeen, p.forgetAt = s.Now(), s.Now().Add(keepPerson)
-	s.showPresenceLocked(p, p.user)
+	p.sessions, p.lastSeen = replaceSession(p.sessions, x), s.Now()
+	s.showPresenceLocked(p)
+	s.reportLocked(p)
 }
 
-// takeUserLocked keeps a user, unless a later version is known.
-func (s *Service) takeUserLocked(u *user.User) *person {
-	p := s.personLocked(u.ID)
-	if old := p.user; old == nil || u.Version >= old.Version {
-		p.user = u
-		p.closeLostLocked()
-		s.watchContactsLocked(p)
-		s.showPresenceLocked(p, old)
-		if old != nil && old.Status != u.Status {
-			p.tell(Message{Presence: new(s.presenceLocked(u))})
+// takeUserLocked keeps a user's settings if this node needs them, unless a later version is known. u may be nil.
+func (s *Service) takeUserLocked(from mesh.NodeID, u *user.User) {
+	if u == nil {
+		return
+	}
+	for e := range s.liveOf[u.ID] {
+		if e.node() == s.self {
+			e.learnSettings(u)
+			s.reviseLocked(e)
 		}
 	}
-	return p
-}
-
-func (s *Service) forgetPeopleLocked(now time.Time) {
-	for id, p := range s.people {
-		if len(p.sessions) == 0 && now.After(p.forgetAt) {
-			delete(s.people, id)
-		}
+	p := s.people[u.ID]
+	if p == nil && slices.Contains(s.homes(u.ID), s.self) {
+		p = s.admitLocked(from, u.ID)
+	}
+	if p == nil || p.user != nil && u.Version < p.user.Version {
+		return
+	}
+	old := p.user
+	p.user = u
+	p.closeLostLocked()
+	s.watchContactsLocked(p)
+	s.showPresenceLocked(p)
+	if old != nil && old.Status != u.Status && len(p.inboxes) > 0 {
+		p.tell(Message{Presence: new(s.standingLocked(p.id).presence())})
+	}
+	if old == nil || u.Version > old.Version {
+		p.forgetAt = s.Now().Add(keepPerson)
+		s.reportLocked(p)
 	}
 }
 
-// Update changes a user in the database, and tells all nodes. It returns nil for a user who does not exist.
+// Update changes a user in the database, and tells the nodes that decide by the user's settings. It returns nil for a user who does not exist.
 func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, error) {
 	if err := up.Change.Check(); err != nil {
 		return nil, Invalid(err)
@@ -111,22 +165,37 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 	if u != nil && up.Push != nil && up.Seen && u.KeepsOut(up.Device, up.Issued) {
 		return nil, errSignedOut
 	}
-	s.awaitCopies(ctx, allNodes) // so that a block holds on every node when it is confirmed
+	s.awaitChanges(ctx, found.Users)
 	return u, nil
 }
 
-// announce gives users from the database to all nodes, and returns one of them.
+// awaitChanges waits until the homes of users have passed their settings on, so that a block holds when it is confirmed.
+func (s *Service) awaitChanges(ctx context.Context, users []user.User) {
+	ctx, cancel := context.WithTimeout(ctx, 2*copyTimeout)
+	defer cancel()
+	waiting := []func(){func() { s.previous.sync(ctx, allNodes) }}
+	for n := range users {
+		for _, node := range s.homes(users[n].ID) {
+			waiting = append(waiting, func() { _, _ = s.ask(ctx, node, &request{Changed: &users[n]}) }) // A home that has failed is replaced.
+		}
+	}
+	together(waiting...)
+}
+
+// announce gives users from the database to their homes, and returns one of them.
 func (s *Service) announce(users []user.User, wanted string) (u *user.User) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var n notice
 	for i := range users {
-		n.Users = append(n.Users, &users[i])
-		if s.takeUserLocked(&users[i]); users[i].ID == wanted {
+		n := &notice{Users: []*user.User{&users[i]}}
+		for _, node := range s.homes(users[i].ID) {
+			s.sendLocked(node, n)
+		}
+		s.previous.tell(n)
+		if s.takeUserLocked(s.self, &users[i]); users[i].ID == wanted {
 			u = &users[i]
 		}
 	}
-	s.peers.Broadcast(n)
 	return u
 }
 
@@ -139,79 +208,21 @@ func (who Who) visit() *store.Update {
 	return up
 }
 
-// lookUp returns who asks and other users, from memory or else from the database. It lacks those for whom the database did not answer at once.
-func (s *Service) lookUp(ctx context.Context, who Who, ids []string) map[string]*user.User {
-	known, missing := s.inMemory(append([]string{who.User}, ids...))
-	var wg sync.WaitGroup
-	self := known[who.User]
-	if self == nil || who.Name != "" && self.Name != who.Name {
-		missing = slices.DeleteFunc(missing, func(id string) bool { return id == who.User })
-		wg.Go(func() { // separately: a database that is full or locked still reads
-			if found, err := s.db.try(ctx, &store.Request{Update: who.visit()}); err == nil {
-				self = s.announce(found.Users, who.User)
-			}
-		})
-	}
-	s.load(ctx, missing, known)
-	wg.Wait()
-	if self != nil {
-		known[who.User] = self
-	}
-	return known
-}
-
-func (s *Service) inMemory(ids []string) (known map[string]*user.User, missing []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	known = make(map[string]*user.User, len(ids))
-	for _, id := range ids {
-		if p := s.people[id]; p != nil && p.user != nil {
-			known[id] = p.user
-		} else {
-			missing = append(missing, id)
-		}
-	}
-	return known, missing
-}
-
-// load adds the users that exist to known, and reports whether the database answered.
-func (s *Service) load(ctx context.Context, ids []string, known map[string]*user.User) bool {
-	const atOnce = 50 // users with the longest lists still fit into a frame
-	answered := true
-	var wg sync.WaitGroup
-	for some := range slices.Chunk(ids, atOnce) {
-		wg.Go(func() {
-			found, err := s.db.try(ctx, &store.Request{Users: some})
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if err != nil {
-				answered = false
-				return
-			}
-			for i := range found.Users {
-				known[found.Users[i].ID] = s.takeUserLocked(&found.Users[i]).user
-			}
-		})
-	}
-	wg.Wait()
-	return answered
-}
-
 // Meet makes sure that who asks exists, if the database answers at once.
-func (s *Service) Meet(ctx context.Context, who Who) { s.lookUp(ctx, who, nil) }
+func (s *Service) Meet(ctx context.Context, who Who) { s.meet(ctx, who, nil) }
 
 // User returns a user's name, settings and devices.
 func (s *Service) User(ctx context.Context, id string) (*user.User, error) {
-	known, missing := s.inMemory([]string{id})
-	switch {
-	case !s.load(ctx, missing, known):
+	switch st := s.lookUpOne(ctx, id, query{}); {
+	case !s.load(ctx, st):
 		return nil, errNoDatabase
-	case known[id] == nil:
+	case st.User == nil:
 		r := errNoUser(id)
 		r.Text = fmt.Sprintf("user %q is not known", id)
 		return nil, r
+	default:
+		return st.User, nil
 	}
-	return known[id], nil
 }
 
 // WebPushKey returns the key with which browsers subscribe.

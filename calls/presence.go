@@ -7,57 +7,59 @@ import (
 	"github.com/meridian-sfu/meridian/calls/user"
 )
 
+// shown is what the watchers of a user on this node were last told.
+type shown struct {
+	user     *user.User // It decides who of them may see the presence. It may be nil.
+	presence user.Presence
+}
+
 // Presence returns the presence of who asks, and that of other users as far as they show it. Without ids they are the contacts of who asks.
 func (s *Service) Presence(ctx context.Context, who Who, ids []string) (own user.Presence, others []user.Presence, err error) {
 	if err := user.CheckList("users", ids, user.MaxList); err != nil {
 		return own, nil, Invalid(err)
 	}
-	known := s.lookUp(ctx, who, ids)
+	known := s.meet(ctx, who, ids)
 	self := known[who.User]
-	if self == nil {
+	if self.User == nil {
 		return own, nil, errNoDatabase
 	}
 	if ids == nil {
-		ids = self.Contacts
-		known = s.lookUp(ctx, who, ids)
+		ids = self.User.Contacts
+		known = s.lookUp(ctx, query{Users: ids})
+		s.load(ctx, listOf(known, "")...)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	others = make([]user.Presence, len(ids))
 	for i, id := range ids {
 		others[i] = user.Presence{User: id, Status: user.Unknown}
-		if u := known[id]; u != nil && u.ShowsTo(who.User) {
-			others[i] = s.presenceLocked(u)
+		if st := known[id]; st.User != nil && st.User.ShowsTo(who.User) {
+			others[i] = st.presence()
 		}
 	}
-	return s.presenceLocked(self), others, nil
+	return self.presence(), others, nil
 }
 
-func (s *Service) presenceLocked(u *user.User) user.Presence {
-	a := user.Activity{InCall: s.inCall(u.ID)}
-	if p := s.people[u.ID]; p != nil {
-		a.Connected, a.LastSeen = len(p.sessions) > 0, p.lastSeen
-		a.Attentive = slices.ContainsFunc(p.sessions, func(x session) bool { return x.Attentive })
-	}
-	return u.Presence(a)
-}
-
-// showPresenceLocked tells the users on this node who have p as a contact what has changed for them. before is p's user before the change, or nil.
-func (s *Service) showPresenceLocked(p *person, before *user.User) {
-	if p.user == nil || len(s.watchers[p.id]) == 0 {
-		p.shown = user.Presence{}
+// showPresenceLocked tells the users on this node who have p as a contact what has changed for them. It waits while p moves to another home, which
+// would otherwise show p as offline for a moment.
+func (s *Service) showPresenceLocked(p *person) {
+	if len(s.watchers[p.id]) == 0 {
+		p.shown = nil
 		return
 	}
-	presence := s.presenceLocked(p.user)
-	changed := presence != p.shown
-	if p.shown = presence; !changed && before == p.user {
+	if _, settles := s.settling[p]; settles || len(p.homes) == 0 || p.told == nil && p.homes[0] != s.self {
+		return
+	}
+	before, now := p.shown, &shown{user: p.user}
+	if p.shown = now; p.user != nil {
+		now.presence = s.standingLocked(p.id).presence()
+	}
+	if before == nil || *before == *now {
 		return
 	}
 	for w := range s.watchers[p.id] {
-		sees, saw := p.user.ShowsTo(w.id), before != nil && before.ShowsTo(w.id)
+		sees, saw := now.user != nil && now.user.ShowsTo(w.id), before.user != nil && before.user.ShowsTo(w.id)
 		switch {
-		case sees && (changed || !saw):
-			w.tell(Message{Presence: &presence})
+		case sees && (now.presence != before.presence || !saw):
+			w.tell(Message{Presence: &now.presence})
 		case saw && !sees:
 			w.tell(Message{Presence: &user.Presence{User: p.id, Status: user.Unknown}})
 		}
@@ -73,11 +75,25 @@ func (s *Service) watchContactsLocked(p *person) {
 	if slices.Equal(contacts, p.watching) {
 		return
 	}
-	for _, id := range p.watching {
-		s.watchers.remove(id, p)
-	}
-	for _, id := range contacts {
-		s.watchers.add(id, p)
-	}
+	before := p.watching
 	p.watching = contacts
+	for _, id := range contacts {
+		watched := len(s.watchers[id]) > 0
+		if s.watchers.add(id, p); !watched {
+			s.declareWatchLocked(id)
+		}
+	}
+	for _, id := range before {
+		if _, stays := slices.BinarySearch(contacts, id); !stays {
+			if s.watchers.remove(id, p); len(s.watchers[id]) == 0 {
+				s.declareWatchLocked(id)
+			}
+		}
+	}
+}
+
+func (s *Service) declareWatchLocked(id string) {
+	p := s.admitLocked(s.self, id)
+	s.declareLocked(p, false)
+	s.showPresenceLocked(p)
 }

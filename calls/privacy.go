@@ -70,9 +70,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	receipt := &Erasure{ID: mesh.NewID("ER_"), User: id, Recordings: []string{}, Nodes: []mesh.NodeID{}, Unreached: []mesh.NodeID{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	nodes := append(s.deps.Members(), s.self)
-	slices.Sort(nodes)
-	for _, node := range slices.Compact(nodes) {
+	for _, node := range s.members() {
 		wg.Go(func() {
 			a, err := s.forgetOn(ctx, node, id)
 			mu.Lock()
@@ -100,18 +98,20 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 // eraseFromLiveCalls declines the rings of a user, and has the nodes of the calls that go on erase the user from them.
 func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 	var commands []command
-	s.mu.Lock()
-	in := s.inCall(id)
-	for e := range s.liveOf[id] {
-		if e.record.Of(id).State == call.Ringing {
-			commands = append(commands, command{Call: e.record.ID, Verb: Decline, User: id})
-		}
-		commands = append(commands, command{Call: e.record.ID, Verb: erase, User: id})
-	}
-	s.mu.Unlock()
-	if in {
+	own := s.lookUpOne(ctx, id, query{Live: true, fresh: true})
+	switch {
+	case own.guessed:
+		return errUndecided
+	case own.InCall:
 		return errInCall
 	}
+	for _, v := range own.Calls {
+		if v.Of(id).State == call.Ringing {
+			commands = append(commands, command{Call: v.ID, Verb: Decline, User: id})
+		}
+		commands = append(commands, command{Call: v.ID, Verb: erase, User: id})
+	}
+	s.follow(id, own.Calls...)
 	for _, c := range commands {
 		_, err := s.decide(ctx, c)
 		if errors.Is(err, errUndecided) {
@@ -119,9 +119,7 @@ func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 		} else if err != nil && c.Verb == erase { // the user has accepted meanwhile, or the call's node is of an earlier release
 			return errInCall
 		}
-	}
-	if len(commands) > 0 {
-		s.awaitCopies(ctx, allNodes)
+		s.awaitHolders(ctx, c.Call)
 	}
 	return nil
 }
@@ -139,13 +137,23 @@ func eraseFromLive(c *call.Call, user string) error {
 }
 
 func (s *Service) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a answer, err error) {
-	if node == s.self {
-		return s.forget(ctx, id)
+	got, err := s.ask(ctx, node, &request{Erase: id})
+	switch {
+	case err != nil:
+		return a, err
+	case got.Problem != "":
+		return *got, errors.New(got.Problem)
 	}
-	if err = s.peers.Ask(ctx, node, request{Erase: id}, &a); err == nil && a.Problem != "" {
-		err = errors.New(a.Problem)
+	return *got, nil
+}
+
+// eraseSettingsLocked drops what this node has of a user besides the ID, which others may still have as a contact.
+func (s *Service) eraseSettingsLocked(p *person) {
+	p.user, p.receipts, p.lastSeen = nil, nil, time.Time{}
+	if p.told != nil {
+		p.told = &standing{ID: p.id}
 	}
-	return a, err
+	s.showPresenceLocked(p)
 }
 
 // forget removes a user from this node. Afterwards the node writes nothing about the user that it knew before.
@@ -154,21 +162,24 @@ func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
 	s.mu.Lock()
 	if p := s.people[id]; p != nil {
 		s.closeInboxesLocked(p, ErrErased)
-		if before := p.user; before != nil {
-			p.user = &user.User{ID: id}
-			s.showPresenceLocked(p, before)
+		s.eraseSettingsLocked(p)
+		// A report that this node has sent as a home may reach a follower after its own erasure.
+		s.tellStandingLocked(&standing{ID: id, Erased: true}, slices.Collect(maps.Keys(p.followers))...)
+		if !p.needed() {
+			s.forgetPersonLocked(p)
 		}
-		delete(s.people, id)
 	}
 	for e := range s.endedOf[id] {
 		r := &call.Record{Call: e.record.Clone(), Node: e.record.Node, Epoch: e.record.Epoch}
 		r.Erase(id)
 		e.record = r
+		s.amendLocked(e, func(v *version) { v.Record = *r })
 	}
 	for _, e := range s.calls { // also those whose node has erased the user from their record
 		e.receipts = slices.DeleteFunc(e.receipts, func(x receipt) bool { return x.User == id })
 		e.reported = slices.DeleteFunc(e.reported, func(user string) bool { return user == id })
 		delete(e.measured, id)
+		delete(e.known, id)
 		if job := e.pushes[id]; job != nil {
 			job.cancel()
 			delete(e.pushes, id)

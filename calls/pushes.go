@@ -34,7 +34,7 @@ func (s *Service) pushLocked(e *entry) {
 	for n := range e.record.Invitations {
 		i := &e.record.Invitations[n]
 		former := e.pushes[i.User]
-		if p := s.people[i.User]; former == nil && p != nil && p.user != nil && !hasAddress(p.user) {
+		if u := e.known[i.User].user; former == nil && (e.node() != s.self || u != nil && !hasAddress(u)) {
 			continue
 		}
 		event, ok := e.record.Latest(i.User)
@@ -95,7 +95,7 @@ func (s *Service) startPushLocked(e *entry, i *call.Invitation, job, former *pus
 			<-former.done // a ring must not overtake its end
 		}
 		var wg sync.WaitGroup
-		if u := s.awaitUser(ctx, i.User); u != nil && (m.Type != call.Ring || !u.Blocks(i.By)) {
+		if u := s.awaitUser(ctx, e, i.User); u != nil && (m.Type != call.Ring || !u.Blocks(i.By)) {
 			if m.Type == call.Miss && u.Blocks(i.By) { // it may have rung before the block
 				m.Type = call.Over
 			}
@@ -112,14 +112,21 @@ func (s *Service) startPushLocked(e *entry, i *call.Invitation, job, former *pus
 	})
 }
 
-// awaitUser returns a user as soon as the database answers; nil if there is none.
-func (s *Service) awaitUser(ctx context.Context, id string) *user.User {
-	for {
-		known, missing := s.inMemory([]string{id})
-		if s.load(ctx, missing, known) || !wait.For(ctx, tickInterval) {
-			return known[id]
+// awaitUser returns a user of a call as soon as the user's home or the database answers, or nil if there is none.
+func (s *Service) awaitUser(ctx context.Context, e *entry, id string) *user.User {
+	s.mu.Lock()
+	u := e.known[id].user
+	s.mu.Unlock()
+	for again := u == nil; again; {
+		st := s.lookUpOne(ctx, id, query{urgent: true})
+		again = !s.load(ctx, st) && wait.For(ctx, tickInterval)
+		s.mu.Lock()
+		if u = st.User; e.record.Of(id) != nil {
+			e.learn(st)
 		}
+		s.mu.Unlock()
 	}
+	return u
 }
 
 // pushTo pushes a message to a device that needs it. The end of a ring goes only to devices that were pushed the ring.
@@ -130,8 +137,7 @@ func (s *Service) pushTo(ctx context.Context, e *entry, job *pushJob, d user.Dev
 		defer s.mu.Unlock()
 		_, rung := job.rung.Load(d.ID)
 		rung = rung || e.has(receipt{Event: ringID, User: m.User, Device: d.ID, Pushed: true})
-		p := s.people[m.User]
-		return !e.has(acked) && !e.has(pushed) && (rung || m.Type == call.Ring || m.Type == call.Miss), p != nil && p.connected(d.ID)
+		return !e.has(acked) && !e.has(pushed) && (rung || m.Type == call.Ring || m.Type == call.Miss), e.known[m.User].connected(d.ID)
 	}
 	needed, connected := state()
 	if needed && connected && wait.For(ctx, ackWait) {

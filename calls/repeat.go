@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -14,8 +13,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// This file makes requests with an idempotency key safe to repeat. A call remembers the requests that changed it, so every node finds them: in memory,
-// or later in the database. Two nodes that get the same start at once ask a third, which all compute alike, for the right to create the call.
+// This file makes requests with an idempotency key safe to repeat. A call remembers the requests that changed it, so the user's home finds them, and
+// later the database. Of two nodes that get the same start at once, the home gives one the right to create the call.
 
 const (
 	keepKeys     = day
@@ -26,10 +25,17 @@ const (
 
 var errInProgress = &Refusal{http.StatusConflict, "in_progress", "another node is executing a request with this Idempotency-Key", "send the request again"}
 
-// reservation is the right of one node to start the call of a key.
+// reservation is the right of one node to start the call of a key, or that of one call to stay when another crosses it.
 type reservation struct {
-	node  mesh.NodeID
-	until time.Time
+	holder string
+	until  time.Time
+}
+
+// repeat asks the home of a user for the call that a request has changed.
+type repeat struct {
+	User    string         `json:"user"`
+	Request call.RequestID `json:"request"`
+	Reserve bool           `json:"reserve,omitempty"` // If there is none, the sender wants to start it.
 }
 
 // id returns the ID of a request. what tells it from other requests with the same body.
@@ -75,74 +81,86 @@ func (s *Service) executedLocked(user string, id call.RequestID) (*call.Record, 
 	return nil, nil
 }
 
-func (s *Service) executed(user string, id call.RequestID) (*call.Record, error) {
+// executed returns the call in the memory of the mesh that a request has changed. If there is none, taken says whether another node has reserved the
+// request. A home that does not answer stops nothing.
+func (s *Service) executed(ctx context.Context, q repeat) (r *call.Record, taken bool, err error) {
+	s.mu.Lock()
+	r, err = s.executedLocked(q.User, q.Request)
+	s.mu.Unlock()
+	if q.Request == "" || r != nil || err != nil {
+		return r, false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	switch a, lost := s.ask(ctx, s.home(q.User), &request{Repeat: &q}); {
+	case lost != nil:
+		return nil, false, nil
+	case a.Decision.Refusal != nil:
+		return nil, false, a.Decision.Refusal
+	case a.Decision.Record.valid():
+		return &a.Decision.Record.Record, false, nil
+	default:
+		return nil, a.Taken, nil
+	}
+}
+
+func (s *Service) answerRepeat(peer mesh.NodeID, q *repeat) (d decision, taken bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.executedLocked(user, id)
+	key := q.Request.Key()
+	switch r, err := s.executedLocked(q.User, q.Request); {
+	case err != nil:
+		d.Refusal = refusalOf(err)
+	case r != nil:
+		d.Record = &version{Record: *r}
+	case s.reserved[key].holder != string(peer) && time.Now().Before(s.reserved[key].until):
+		taken = true
+	case q.Reserve:
+		s.reserveLocked(key, string(peer))
+	}
+	return d, taken
+}
+
+func (s *Service) reserveLocked(key, holder string) {
+	if len(s.reserved) < maxCalls {
+		s.reserved[key] = reservation{holder, time.Now().Add(reserveFor)}
+	}
 }
 
 // startedBefore returns the call that a request has started already. If there is none, this node may start it.
 func (s *Service) startedBefore(ctx context.Context, user string, id call.RequestID) (*call.Record, error) {
-	if r, err := s.executed(user, id); id == "" || r != nil || err != nil {
+	s.mu.Lock()
+	r, err := s.executedLocked(user, id)
+	s.mu.Unlock()
+	if r != nil || err != nil {
 		return r, err
 	}
-	var wg sync.WaitGroup
 	var stored []call.Record
-	wg.Go(func() { // while the database is away, calls ring all the same
+	var taken bool
+	ask := func() { r, taken, err = s.executed(ctx, repeat{user, id, true}) }
+	together(ask, func() { // While the database is away, calls ring all the same.
 		q := store.Query{User: user, Key: id.Key(), Limit: keyedCalls, Since: s.Now().Add(-keepKeys)}
 		if found, err := s.db.try(ctx, &store.Request{Calls: &q}); err == nil {
 			stored = found.Calls
 		}
 	})
-	reserved := s.reserve(ctx, id.Key())
-	wg.Wait()
-	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
-	defer cancel()
-	for {
-		if r, err := s.executed(user, id); r != nil || err != nil {
-			return r, err
-		}
+	for until := time.Now().Add(decideTimeout); r == nil && err == nil; ask() {
 		for i := range stored {
 			if done, err := stored[i].Executed(id); s.Now().Sub(stored[i].StartedAt) < keepKeys && (done || err != nil) {
-				if ended(&stored[i]); err != nil {
+				if err != nil {
 					return nil, refusalOf(err)
 				}
-				return &stored[i], nil
+				return s.latestOf(ctx, &stored[i])
 			}
 		}
 		switch {
-		case reserved:
+		case !taken:
 			return nil, nil
-		case !wait.For(ctx, decideRetry):
+		case !wait.For(ctx, decideRetry) || time.Now().After(until):
 			return nil, errInProgress
 		}
-		reserved = s.reserve(ctx, id.Key()) && ctx.Err() == nil
 	}
-}
-
-// reserve reports whether this node may start the call of a key. It may if the node that decides this does not answer, or is of an earlier release.
-func (s *Service) reserve(ctx context.Context, key string) bool {
-	arbiter := s.viewOfNodes().decider(&call.Record{Call: call.Call{ID: key}}) // a record without a node has a successor
-	if arbiter == s.self {
-		return s.grant(key, s.self)
-	}
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
-	defer cancel()
-	var a answer
-	return s.peers.Ask(ctx, arbiter, request{Reserve: key}, &a) != nil || !a.Taken
-}
-
-// grant reserves a key for a node, unless another node has it.
-func (s *Service) grant(key string, to mesh.NodeID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r, ok := s.reserved[key]; ok && r.node != to && time.Now().Before(r.until) {
-		return false
-	}
-	if len(s.reserved) < maxCalls {
-		s.reserved[key] = reservation{to, time.Now().Add(reserveFor)}
-	}
-	return true
+	return r, err
 }
 
 func (s *Service) forgetReservationsLocked() {

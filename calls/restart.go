@@ -11,7 +11,6 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // This file carries the calls of a mesh of one node over a restart. In a larger mesh the other nodes do that.
@@ -41,7 +40,7 @@ func (s *Service) restartPath() string { return filepath.Join(s.deps.Dir, restar
 // keepForRestart writes the calls that have not ended, if this node is the whole mesh. It is called after the service has stopped. A node without
 // a quorum may only be cut off from the others.
 func (s *Service) keepForRestart() {
-	if !s.deps.Quorum() || slices.ContainsFunc(s.deps.Members(), func(id mesh.NodeID) bool { return id != s.self }) {
+	if !s.cluster.Quorum() || len(s.members()) > 1 {
 		return
 	}
 	kept := keptCalls{Stopped: time.Now()}
@@ -82,11 +81,9 @@ func (s *Service) takeKeptCalls() {
 	defer s.mu.Unlock()
 	for i := range kept.Calls {
 		c := &kept.Calls[i]
-		e, _ := s.put(&c.Record)
-		e.receipts, e.safe = c.Receipts, c.Safe
-		s.journal.add(c.Record.ID)
-		if s.deps.Webhooks != nil {
-			s.unsure[c.Record.ID] = e
+		if v := (&version{c.Record, notes{Safe: c.Safe}}); v.valid() {
+			s.entry(v.ID).receipts = c.Receipts
+			s.records.Put(v)
 		}
 	}
 }

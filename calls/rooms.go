@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -40,6 +41,7 @@ type roomNews struct {
 	Identity string `json:"identity"`
 	Came     bool   `json:"came,omitempty"`
 	HungUp   bool   `json:"hung_up,omitempty"`
+	Hops     int    `json:"hops,omitempty"`
 }
 
 func (e *entry) watch() *roomWatch {
@@ -58,30 +60,31 @@ func (e *entry) guests() int {
 
 // RoomChanged takes the news that a participant's media is up, or that it left; hungUp if by its own will. It does not block.
 func (s *Service) RoomChanged(room, identity string, came, hungUp bool) {
-	id, ok := call.OfRoom(room)
-	if !ok {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	news := &roomNews{Call: id, Identity: identity, Came: came, HungUp: hungUp}
-	switch e := s.calls[id]; {
-	case e == nil: // a room of the application with a similar name
-	case e.node() == s.self || e.record.State == call.Ended:
-		s.takeRoomNewsLocked(news)
-	default:
-		s.peers.Send(e.node(), notice{Room: news})
+	if id, ok := callOf(room); ok {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.passRoomNewsLocked(&roomNews{Call: id, Identity: identity, Came: came, HungUp: hungUp})
 	}
 }
 
-func (s *Service) takeRoomNewsLocked(n *roomNews) {
+// passRoomNewsLocked takes news of a room, or passes it towards the node of its call. The owner of a room may not know the call, but its home does.
+func (s *Service) passRoomNewsLocked(n *roomNews) {
+	pass := func(to mesh.NodeID) {
+		if next := *n; n.Hops < 2 {
+			next.Hops++
+			s.sendLocked(to, &notice{Room: &next})
+		}
+	}
 	switch e := s.calls[n.Call]; {
 	case e == nil:
+		pass(s.records.Homes(n.Call, 1)[0])
 	case e.record.State == call.Ended:
 		if room := e.record.Room; n.Came {
 			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.End(ctx, room) })
 		}
-	case e.node() == s.self:
+	case e.node() != s.self:
+		pass(e.node())
+	default:
 		w := e.watch()
 		if a := w.users[n.Identity]; len(w.users) < 4*call.MaxUsers {
 			a.came, a.hungUp = a.came || n.Came, n.HungUp
@@ -176,7 +179,7 @@ func (s *Service) noteMissingLocked(e *entry, present []Participant) {
 			continue
 		case there[i.Identity]:
 			a = attendance{came: true}
-		case a.missingSince.IsZero() || !s.deps.Quorum():
+		case a.missingSince.IsZero() || !s.cluster.Quorum():
 			a.missingSince = now
 		}
 		if w.users[i.Identity] = a; a.missingSince.IsZero() {

@@ -9,9 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls/peers"
 	"github.com/meridian-sfu/meridian/calls/push"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
@@ -24,13 +25,22 @@ type Service struct {
 	cfg     Config
 	deps    Deps
 	self    mesh.NodeID
-	began   time.Time // this process has forgotten no call from before
 	log     *slog.Logger
 	metrics *metrics
-	peers   *peers.Peers
 	pusher  *push.Pusher
 	db      *database
 	journal journal
+
+	cluster        *cluster.Cluster
+	runCluster     func(context.Context)
+	records        *cluster.Records[version] // guarded by mu
+	notices        *cluster.Feed[notice]
+	asking         *cluster.Method[request, answer]
+	askingDatabase *cluster.Method[request, answer]
+	previous       *previousRelease
+	moved          chan struct{} // It has an element after nodes have come or gone.
+
+	rings, requests *ratelimit.Keyed[string] // by user
 
 	correction atomic.Int64 // of this machine's clock, as a time.Duration
 
@@ -42,15 +52,19 @@ type Service struct {
 	board                         // guarded by mu
 	people   map[string]*person   // guarded by mu
 	watchers index[*person]       // guarded by mu; users with an inbox here, by their contacts
-	rings    allowance            // guarded by mu
-	requests allowance            // guarded by mu
 	pushes   int                  // guarded by mu; in progress
 	looks    int                  // guarded by mu; into rooms, in progress
 	warned   map[string]time.Time // guarded by mu; when a failure of a push service was last logged
 
-	holdBack  time.Duration          // guarded by mu; for how long this node still takes over no calls
 	lastStamp uint64                 // guarded by mu; of the latest ID of a call
-	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID
+	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID, or by a caller and a callee
+	checks    map[string]struct{}    // guarded by mu; the calls of checkLocked
+
+	named     map[mesh.NodeID]int       // guarded by mu; the number of people by person.from
+	gathered  map[mesh.NodeID]*notice   // guarded by mu; not sent yet
+	contacted map[mesh.NodeID]struct{}  // guarded by mu; they were sent a notice
+	changed   map[mesh.NodeID]time.Time // guarded by mu; they have come or gone within settleAfter
+	settling  map[*person]time.Time     // guarded by mu; until when the presence of a user with a new home is held back
 }
 
 // Who is the user that a request is made by or for.
@@ -68,18 +82,23 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		return nil, err
 	}
 	s := &Service{
-		cfg: cfg, deps: deps, self: deps.Net.NodeID(), began: time.Now(), log: log, board: newBoard(), people: map[string]*person{}, watchers: index[*person]{},
-		rings: newAllowance(cfg.RingsPerMinute, time.Minute), requests: newAllowance(requestBurst, requestPeriod),
-		warned: map[string]time.Time{}, journal: newJournal(), reserved: map[string]reservation{},
+		cfg: cfg, deps: deps, log: log, board: newBoard(), journal: newJournal(), moved: make(chan struct{}, 1),
+		rings:    ratelimit.NewKeyed[string](ratelimit.Per(cfg.RingsPerMinute, time.Minute), maxPeoplePerNode),
+		requests: ratelimit.NewKeyed[string](ratelimit.Per(requestBurst, requestPeriod), maxPeoplePerNode),
+		people:   map[string]*person{}, watchers: index[*person]{}, warned: map[string]time.Time{}, reserved: map[string]reservation{},
+		checks: map[string]struct{}{}, named: map[mesh.NodeID]int{}, gathered: map[mesh.NodeID]*notice{}, contacted: map[mesh.NodeID]struct{}{},
+		changed: map[mesh.NodeID]time.Time{}, settling: map[*person]time.Time{},
 	}
 	var err error
 	if s.pusher, err = push.New(cfg.Push, deps.Push); err != nil {
 		return nil, err
 	}
+	s.cluster, s.runCluster = clusterOf(&deps, log)
+	s.self = s.cluster.Self()
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.metrics = newMetrics(reg, s)
-	s.peers = peers.New(deps.Net, deps.Members, (*peerHandler)(s), log)
 	s.db = newDatabase(s)
+	s.join()
 	s.takeKeptCalls()
 	return s, nil
 }
@@ -88,17 +107,23 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func (s *Service) Run(ctx context.Context) error {
 	s.removeKeptCalls()
 	s.correctClock()
-	s.wg.Go(func() { s.peers.Run(s.ctx) })
+	s.wg.Go(func() { s.runCluster(s.ctx) })
+	s.wg.Go(func() { s.previous.run(s.ctx) })
 	s.wg.Go(s.writeJournal)
 	s.wg.Go(s.expire)
 	s.wg.Go(s.keepWebPushKey)
-	tick, sweep := time.NewTicker(tickInterval), time.NewTicker(sweepInterval)
+	tick, gather, sweep := time.NewTicker(tickInterval), time.NewTicker(gatherFor), time.NewTicker(sweepInterval)
+	defer gather.Stop()
 	defer tick.Stop()
 	defer sweep.Stop()
 	for {
 		select {
 		case <-tick.C:
 			s.tick(s.Now())
+		case <-gather.C:
+			s.sendGathered()
+		case <-s.moved:
+			s.move()
 		case <-sweep.C:
 			s.correctClock()
 			s.sweep(s.Now())
@@ -119,6 +144,8 @@ func (s *Service) shutDown(ctx context.Context) {
 	defer cancel()
 	for s.flush(ctx, true) {
 	}
+	s.sendGathered()
+	s.takeLeave(ctx)
 	s.mu.Lock()
 	s.stop()
 	s.mu.Unlock()
@@ -128,6 +155,15 @@ func (s *Service) shutDown(ctx context.Context) {
 	s.pusher.Close()
 }
 
+// takeLeave waits a moment for the nodes that have yet to get what this one has sent.
+func (s *Service) takeLeave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	others := s.cluster.Others()
+	s.notices.Sync(ctx, others, len(others))
+	s.records.Await(ctx, others)
+}
+
 // spawnLocked runs f in the background, unless the service has stopped.
 func (s *Service) spawnLocked(f func()) {
 	if s.ctx.Err() == nil {
@@ -135,21 +171,17 @@ func (s *Service) spawnLocked(f func()) {
 	}
 }
 
-// tick ends rings, takes over the calls and milestones of nodes that are gone, and looks into rooms.
+// tick ends the rings of the calls that this node decides, and looks into their rooms.
 func (s *Service) tick(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.live)+len(s.unsure) == 0 {
-		s.holdBack = 0 // there are no old records
-		return
-	}
-	view, takesOver := s.viewOfNodes(), s.mayTakeOverLocked()
-	s.secureMilestonesLocked(view, takesOver)
+	s.settleLocked(time.Now())
+	s.secureMilestonesLocked()
 	for _, e := range s.live {
-		if e.node() != s.self && (!takesOver || view.decider(e.record) != s.self) {
+		if e.node() != s.self {
 			continue
 		}
-		if e.node() != s.self || e.record.Due(now) {
+		if e.record.Due(now) {
 			s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), now) })
 		}
 		if s.live[e.record.ID] != nil {
@@ -165,7 +197,7 @@ func (s *Service) sweep(now time.Time) {
 	s.forgetCallsLocked(now)
 	s.forgetPeopleLocked(now)
 	s.forgetReservationsLocked()
-	s.rings.sweep(now)
-	s.requests.sweep(now)
-	s.adoptUnstoredLocked()
+	s.rings.Sweep(time.Now())
+	s.requests.Sweep(time.Now())
+	s.adoptUnstoredLocked(now)
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -56,9 +57,7 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 		return nil, err
 	}
 	if record.From == who.User {
-		// Afterwards the call outlives this node, and a call that the callee started at the same moment is known here.
-		s.awaitCopies(ctx, allNodes)
-		if record = s.yield(record); record.From == who.User {
+		if record = s.confirmStart(ctx, record); record.From == who.User {
 			return &record.Call, nil
 		}
 	}
@@ -98,13 +97,19 @@ func (r *Request) device() string {
 }
 
 // create returns a new call, the one that the request has just started, or the one with which the only callee is ringing the caller.
-func (s *Service) create(who Who, r Request, request call.RequestID, known map[string]*user.User) (*call.Record, error) {
+func (s *Service) create(who Who, r Request, request call.RequestID, known map[string]*standing) (*call.Record, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if before, err := s.executedLocked(who.User, request); before != nil || err != nil {
 		return before, err
 	}
+	self := known[who.User]
 	if len(r.To) == 1 {
+		for _, v := range slices.Concat(self.Calls, known[r.To[0]].Calls) {
+			if callee, ok := v.Callee(); ok && callee == who.User && v.From == r.To[0] {
+				s.takeLocked(s.home(who.User), v)
+			}
+		}
 		if e := s.ringFrom(r.To[0], who.User); e != nil {
 			return e.record, nil
 		}
@@ -113,45 +118,32 @@ func (s *Service) create(who Who, r Request, request call.RequestID, known map[s
 	if err != nil {
 		return nil, err
 	}
-	id, err := s.newIDLocked()
-	if err != nil || len(s.calls) >= maxCalls {
+	id, err := s.newIDLocked([]mesh.NodeID{s.home(who.User), s.home(r.To[0])})
+	if err != nil || s.records.Own() >= maxCalls {
 		return nil, errOverloaded
 	}
 	caller := call.Invitee{User: who.User, Name: who.Name}
-	if u := known[who.User]; u != nil {
+	if u := self.User; u != nil {
 		caller.Name, caller.Direct = u.Name, u.Direct && s.cfg.Direct
 	}
-	c, err := call.Start(call.Terms{ID: id.String(), Region: string(s.deps.Region), Caller: caller, Device: r.Device, To: to, Video: r.Video, RingFor: s.cfg.RingFor}, s.Now())
+	c, err := call.Start(call.Terms{ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, To: to, Video: r.Video, RingFor: s.cfg.RingFor}, s.Now())
 	if err != nil {
 		return nil, refusalOf(err)
 	}
 	c.Metadata, c.MetadataBy = r.Metadata, r.metadataBy(who)
-	c.RegionShown = known[who.User] != nil && !slices.ContainsFunc(r.To, func(id string) bool { return !known[who.User].ShowsTo(id) })
+	c.RegionShown = self.User != nil && !slices.ContainsFunc(r.To, func(id string) bool { return !self.User.ShowsTo(id) })
 	c.Remember(request)
 	record := &call.Record{Call: c, Node: string(s.self)}
-	s.publishLocked(record, nil)
+	e := s.entry(id)
+	for _, st := range known {
+		e.learn(st)
+	}
+	s.publishLocked(e, record)
 	return record, nil
 }
 
-// yield returns the call that stays of two that two users started to each other at once: the one with the lesser ID. It ends its own if that is the other.
-func (s *Service) yield(own *call.Record) *call.Record {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.calls[own.ID]
-	if e == nil {
-		return own
-	}
-	if callee, ok := e.record.Callee(); ok && e.node() == s.self {
-		if other := s.ringFrom(callee, own.From); other != nil && other.record.ID < own.ID {
-			s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.Now()) })
-			return other.record
-		}
-	}
-	return own
-}
-
 // lookUpInvitees checks and sorts r.To, and returns the caller and the invitees. While the database is away, those who are not connected are missing.
-func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[string]*user.User, error) {
+func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[string]*standing, error) {
 	if err := user.CheckList("to", r.To, call.MaxUsers-1); err != nil {
 		return nil, Invalid(err)
 	}
@@ -161,53 +153,44 @@ func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[
 	case slices.Contains(r.To, who.User):
 		return nil, Invalid(errors.New("users cannot call themselves"))
 	}
-	if err := s.checkRings(who.User, len(r.To)); err != nil {
+	if err := s.checkRings(&standing{ID: who.User}, len(r.To)); err != nil { // A flood then reaches no other node.
 		return nil, err
 	}
 	known, complete := s.lookUpForRing(ctx, who, r.To)
+	if err := s.checkRings(known[who.User], len(r.To)); err != nil {
+		return nil, err
+	}
 	for _, id := range r.To {
-		if caller := known[who.User]; caller != nil && caller.Blocks(id) {
+		if caller := known[who.User].User; caller != nil && caller.Blocks(id) {
 			return nil, &Refusal{http.StatusForbidden, "blocked", fmt.Sprintf("the caller has blocked %q", id), "take that user out of blocked with PUT /v1/users/me"}
 		}
-		if u := known[id]; u == nil && complete && !s.connected(id) || u != nil && u.Blocks(who.User) {
-			s.mu.Lock()
-			s.rings.spend(who.User, s.Now()) // so that nobody searches for users this way
-			s.mu.Unlock()
+		// A user who is connected exists, although a database that refuses to write may not have the user yet.
+		if u := known[id].User; u == nil && complete && len(known[id].Sessions) == 0 || u != nil && u.Blocks(who.User) {
+			s.rings.Take(who.User, 1, time.Now()) // so that nobody searches for users this way
 			return nil, errNoUser(id)
 		}
 	}
 	return known, nil
 }
 
-func (s *Service) checkRings(by string, n int) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.checkRingsLocked(by, n)
-}
-
-func (s *Service) checkRingsLocked(by string, n int) error {
-	if s.rings.allows(by, n, s.Now()) {
-		return nil
-	}
-	return &Refusal{
-		http.StatusTooManyRequests, "too_many", fmt.Sprintf("a user may ring %d users in a minute", s.cfg.RingsPerMinute),
-		"wait a minute; the operator sets calls.rings_per_minute",
-	}
-}
-
 // inviteesLocked says of each user whether a ring would disturb.
-func (s *Service) inviteesLocked(who Who, ids []string, known map[string]*user.User) ([]call.Invitee, error) {
-	if err := s.checkRingsLocked(who.User, len(ids)); err != nil {
+func (s *Service) inviteesLocked(who Who, ids []string, known map[string]*standing) ([]call.Invitee, error) {
+	if err := s.checkRings(known[who.User], len(ids)); err != nil {
 		return nil, err
 	}
 	to := make([]call.Invitee, len(ids))
 	for n, id := range ids {
-		to[n] = call.Invitee{User: id, Busy: s.inCall(id) || s.ringing(id) >= maxRinging}
-		if u := known[id]; u != nil {
+		to[n] = call.Invitee{User: id, Busy: s.busyLocked(known[id])}
+		if u := known[id].User; u != nil {
 			to[n].Name, to[n].Direct, to[n].Busy = u.Name, u.Direct, to[n].Busy || u.Status == user.DoNotDisturb
 		}
 	}
 	return to, nil
+}
+
+// busyLocked reports whether a user is busy. It counts the calls that this node has got or started since the user's home has answered.
+func (s *Service) busyLocked(st *standing) bool {
+	return s.completeLocked(&query{Live: true}, &standing{ID: st.ID, Calls: slices.Clone(st.Calls)}).Busy
 }
 
 // Act changes a call, and returns it.
@@ -217,10 +200,10 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 		return nil, err
 	}
 	c := command{Call: id, Verb: verb, User: who.User, Device: r.device(), Prepared: r.Prepared && r.Device != "", Request: r.id(who, string(verb)+id)}
-	if !s.awaitInvitation(ctx, id, who.User) {
-		return s.actOnStored(ctx, c)
+	if invited, sure := s.awaitInvitation(ctx, id, who.User); !invited {
+		return s.actOnStored(ctx, c, sure)
 	}
-	if before, err := s.executed(who.User, c.Request); err != nil {
+	if before, _, err := s.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
 		return nil, err
 	} else if before != nil {
 		return &before.Call, nil
@@ -235,6 +218,9 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 		s.mu.Unlock()
 		if err != nil {
 			return nil, err
+		}
+		for _, to := range r.To {
+			c.Sessions = append(c.Sessions, known[to].Sessions...)
 		}
 	}
 	record, err := s.decideFor(ctx, c, r.KeepOtherCalls)
@@ -253,27 +239,25 @@ func parseID(text string) (string, error) {
 	return id.String(), nil
 }
 
-// awaitInvitation reports whether a call is in memory and has a user. If not, it first waits for what other nodes have sent: a push may be faster.
-func (s *Service) awaitInvitation(ctx context.Context, id, user string) bool {
-	invited := func() bool {
+// awaitInvitation reports whether a call is in the memory of the mesh and has a user. sure is false if other nodes may know better.
+func (s *Service) awaitInvitation(ctx context.Context, id, user string) (invited, sure bool) {
+	sure = s.catchUp(ctx, id, true, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.calls[id] != nil && s.calls[id].record.Of(user) != nil
-	}
-	if invited() {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
-	defer cancel()
-	s.peers.Sync(ctx, allNodes)
-	return invited()
+		invited = s.calls[id] != nil && s.calls[id].record.Of(user) != nil
+		return invited
+	})
+	return invited, sure
 }
 
-// actOnStored answers a command for a call that has ended some time ago, or that the user has no part in.
-func (s *Service) actOnStored(ctx context.Context, c command) (*call.Call, error) {
+// actOnStored answers a command for a call that has ended some time ago, or that the user has no part in. sure is false if it may go on at other nodes.
+func (s *Service) actOnStored(ctx context.Context, c command, sure bool) (*call.Call, error) {
 	found, err := s.db.do(ctx, &store.Request{Calls: &store.Query{ID: c.Call}})
 	if err != nil {
 		return nil, errNoDatabase
+	}
+	if !sure && (len(found.Calls) == 0 || found.Calls[0].State != call.Ended) {
+		return nil, errUndecided
 	}
 	if len(found.Calls) == 0 {
 		return nil, errNoCall

@@ -17,7 +17,6 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/node/localroom"
@@ -39,8 +38,7 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 
 func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 	n.calls, err = calls.New(n.cfg.Calls, calls.Deps{
-		Net: meshnet.Services{Network: n.mesh}, Members: n.memberIDs, Rooms: callRooms{n.directory}, Region: n.cfg.Region, Dir: n.cfg.callsDir(),
-		Quorum: func() bool { return n.ownership.Status().Ready },
+		Cluster: n.cluster, Rooms: callRooms{n.directory}, Region: n.cfg.Region, Dir: n.cfg.callsDir(),
 		Joined: func() bool { return n.ready.Load() || n.ownership.Status().Ready },
 		Push: push.Deps{URL: n.cfg.HTTP.clientURL(), Secret: func() string {
 			_, secret := n.apiKeys().Signer("")

@@ -13,7 +13,7 @@ import (
 // MaxUsers is the number of users that a call can have, the caller included.
 const MaxUsers = 100
 
-// MaxMetadata is the size of a call's metadata in bytes. Every node has it in memory.
+// MaxMetadata is the size of a call's metadata in bytes. It is in every version that nodes exchange.
 const MaxMetadata = 2048
 
 // State is the state of a call or of an invitation.

@@ -11,7 +11,6 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -23,14 +22,14 @@ func (n *node) allows(raw string) error {
 }
 
 func TestNodeCatchesUpBeforeItRefuses(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		bob := m.b.as("bob")
 		phone := bob.connect("phone")
 		var started sync.WaitGroup
 		started.Go(func() { m.b.as("alice").call("bob") })
 		ring := phone.next("ring")
-		require.Empty(t, m.c.Live("bob"), "the ring is faster than the record")
+		require.Zero(t, m.c.kept("calls"), "the ring is faster than the record")
 		require.NoError(t, m.c.allows(ring.Prepare.ParticipantToken))
 		started.Wait()
 
@@ -42,13 +41,13 @@ func TestNodeCatchesUpBeforeItRefuses(t *testing.T) {
 }
 
 func TestNodeThatIsCutOffDoesNotEndACall(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.b.as("bob").connect("phone")
-		m.c.cut.Store(true)
+		heal := m.c.cutOff()
 		c := m.a.as("alice").call("bob")
 		require.ErrorIs(t, m.c.allows(c.ParticipantToken), calls.ErrUnknown)
-		m.c.cut.Store(false)
+		heal()
 		eventually(t, "the node lets the caller in", func() bool { return m.c.allows(c.ParticipantToken) == nil })
 	})
 }
@@ -65,7 +64,7 @@ func (n *node) in(user string) (ids []string) {
 }
 
 func TestAcceptingLeavesTheOtherCall(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		twoRings := func(user string) (first, second string) {
 			m.b.as(user).connect("phone")
@@ -96,7 +95,7 @@ func TestAcceptingLeavesTheOtherCall(t *testing.T) {
 }
 
 func TestRoomOfAnApplicationIsNoCall(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		for _, room := range []string{"call-9b2f6c1e-53d4-4a7b-8c21-0e5f7a9d3b64", "call-0198C0DE-0000-7000-8000-000000000000", "call-0198c0de000070008000000000000000"} {
 			// Somebody who was moved there from a call still has the attribute.
@@ -111,7 +110,7 @@ func TestRoomOfAnApplicationIsNoCall(t *testing.T) {
 }
 
 func TestGuestIsNoUserByAnAttribute(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		started := m.a.as("alice").call("first") // Alice is not in the room yet
 		guest := &token.Claims{Identity: "alice", Guest: "GU_1", Attributes: map[string]string{mesh.UserAttribute: "alice"}, Grant: token.Grant{RoomJoin: true, Room: started.Room}}

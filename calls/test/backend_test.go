@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // receiver collects the milestones that nodes deliver.
@@ -51,7 +50,7 @@ func (r *receiver) of(id string) []string {
 }
 
 func TestMilestonesAreSentOnce(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t, ringFor(5))
 		m.c.as("bob").ok("PUT", "/v1/users/me", "")
 		missed := m.b.as("alice").call("bob")
@@ -78,7 +77,7 @@ func TestMilestonesAreSentOnce(t *testing.T) {
 }
 
 func TestMetadataGoesWithTheCall(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		backend, bob := m.b.as(""), m.c.as("bob")
 		phone := bob.connect("phone")
@@ -97,7 +96,7 @@ func TestMetadataGoesWithTheCall(t *testing.T) {
 }
 
 func TestRepeatedStartRingsOnce(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		phone := m.c.as("bob").connect("phone")
 		const body = `{"to":["bob"]}`
@@ -132,7 +131,7 @@ func TestRepeatedStartRingsOnce(t *testing.T) {
 }
 
 func TestRepeatedChangesChangeNothing(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.c.as("bob").ok("PUT", "/v1/users/me", "")
 		m.c.as("carol").ok("PUT", "/v1/users/me", "")
@@ -160,7 +159,7 @@ func TestRepeatedChangesChangeNothing(t *testing.T) {
 }
 
 func TestUnknownNames(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice := m.a.as("alice")
 		for _, r := range [][4]string{
@@ -182,7 +181,7 @@ func TestUnknownNames(t *testing.T) {
 }
 
 func TestIDInUpperCase(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, first := m.a.as("alice"), m.b.as("first")
 		c := alice.call("first")

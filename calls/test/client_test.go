@@ -112,7 +112,7 @@ type device struct {
 	silent   bool // acknowledges nothing
 }
 
-// connect opens an inbox, and returns when all nodes know of it.
+// connect opens an inbox, and returns when the user's homes know of it.
 func (c client) connect(name string) *device {
 	c.t.Helper()
 	conn, _, err := websocket.Dial(c.t.Context(), c.node.server.URL+"/v1/inbox?device="+name+"&access_token="+c.token, &websocket.DialOptions{HTTPClient: testbubble.Client(c.t)})
@@ -132,7 +132,7 @@ func (c client) connect(name string) *device {
 		}
 	}()
 	if c.node.Database().Problem == "" {
-		c.do("PUT", "/v1/users/me", "") // waits for all nodes
+		c.do("PUT", "/v1/users/me", "") // It waits for the homes.
 	}
 	return d
 }

@@ -6,15 +6,13 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
-
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // A bubble has one clock, so it stands for the wrong one, and the nodes learn that the true time differs.
 func TestCallsKeepTheTimeOfTheMesh(t *testing.T) {
 	for _, behind := range []time.Duration{time.Minute, -time.Minute} {
 		t.Run(behind.String(), func(t *testing.T) {
-			testbubble.Run(t, func(t *testing.T) {
+			inBothMeshes(t, func(t *testing.T) {
 				m := newCluster(t, ringFor(10))
 				m.behind.Store(int64(behind))
 				time.Sleep(5 * time.Second)

@@ -61,7 +61,7 @@ func TestDatabaseOnAnotherContinent(t *testing.T) {
 		require.Len(t, history, 2)
 		require.Equal(t, []call.Outcome{"declined", "missed"}, []call.Outcome{history[0].Outcome, history[1].Outcome})
 		m.b.as("").ok("GET", "/v1/users/alice", "")
-		for _, n := range []*node{m.a, m.b, m.c} {
+		for _, n := range m.all() {
 			require.Equal(t, calls.DatabaseStatus{Engine: "postgres"}, n.Database())
 		}
 	})
@@ -104,12 +104,12 @@ func TestFirstStartMissesNoDatabase(t *testing.T) {
 		}, func(c *calls.Config) { c.Database = database })
 		for range 100 {
 			time.Sleep(50 * time.Millisecond)
-			for _, n := range []*node{m.a, m.b, m.c} {
+			for _, n := range m.all() {
 				require.NotContains(t, n.Database().Problem, "missing")
 			}
 		}
 		require.Negative(t, left.Load())
-		for _, n := range []*node{m.a, m.b, m.c} {
+		for _, n := range m.all() {
 			n.as("").ok("PUT", "/v1/users/first", "")
 		}
 	})
@@ -121,13 +121,14 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 		"configured":         func(c *calls.Config) { c.DatabaseNode = "a" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			testbubble.Run(t, func(t *testing.T) {
+			inBothMeshes(t, func(t *testing.T) {
 				m := newCluster(t, configure)
 				require.ErrorContains(t, calls.NewDatabase(t.Context(), m.cfg, "a", m.a.dir), "not missing")
-				for _, n := range []*node{m.a, m.b, m.c} {
+				for _, n := range m.all() {
 					n.kill()
 				}
-				m.a, m.b, m.c = m.start("a", t.TempDir()), m.start("b", m.b.dir), m.start("c", m.c.dir)
+				m.a.dir = t.TempDir()
+				m.restartAll()
 				eventually(t, "the node says it before any request", func() bool { return m.a.Database().Problem != "" })
 				require.Contains(t, m.a.Database().Problem, "the calls database is missing")
 
@@ -169,11 +170,11 @@ func TestOtherWaysToLoseTheDatabase(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
 				m := newCluster(t, func(cfg *calls.Config) { cfg.Database = c.before })
-				for _, n := range []*node{m.a, m.b, m.c} {
+				for _, n := range m.all() {
 					n.kill()
 				}
 				c.lose(m)
-				m.a, m.b, m.c = m.start("a", m.a.dir), m.start("b", m.b.dir), m.start("c", m.c.dir)
+				m.restartAll()
 				time.Sleep(5 * time.Second)
 				m.c.as("bob").refused(503, "database_away", "PUT", "/v1/users/me", "")
 				require.Contains(t, m.c.Database().Problem, "the calls database is missing")

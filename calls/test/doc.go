@@ -1,2 +1,3 @@
-// Package test tests calls on several nodes through their API. The nodes are connected in memory and run in virtual time, and their rooms are lists.
+// Package test tests calls on meshes in memory, in virtual time, through their API. Most scenarios run with three nodes and with nine. No node tells
+// the others of a failure here, so they learn of it by their own requests, or five seconds later as from gossip.
 package test

@@ -10,14 +10,13 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // The database is on a, the caller on b, the callee on c.
 func TestAnyNodeIsKilledWhileItRings(t *testing.T) {
 	for _, victim := range []mesh.NodeID{"a", "b", "c"} {
 		t.Run(string(victim), func(t *testing.T) {
-			testbubble.Run(t, func(t *testing.T) {
+			inBothMeshes(t, func(t *testing.T) {
 				m := newCluster(t)
 				m.c.as("bob").subscribe("tablet")
 				phone := m.c.as("bob").connect("phone")
@@ -25,9 +24,7 @@ func TestAnyNodeIsKilledWhileItRings(t *testing.T) {
 				phone.next("ring")
 				phone.quiet()
 				require.Equal(t, "tablet ring", m.nextPush())
-				for _, n := range []*node{m.b, m.c} {
-					n.as("bob").ok("PUT", "/v1/users/me", "") // afterwards all nodes have its receipts
-				}
+				time.Sleep(time.Second + 4*oneWay) // Receipts are gathered for a second.
 
 				dead, at := m.nodes[victim], m.c
 				dead.kill()
@@ -52,7 +49,7 @@ func TestAnyNodeIsKilledWhileItRings(t *testing.T) {
 }
 
 func TestRingOfADeadNodeEnds(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t, ringFor(3))
 		phone := m.c.as("bob").connect("phone")
 		m.b.as("alice").call("bob")
@@ -64,16 +61,16 @@ func TestRingOfADeadNodeEnds(t *testing.T) {
 }
 
 func TestNodeThatIsCutOffEndsNoCalls(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t, ringFor(3))
 		phone, other := m.b.as("bob").connect("phone"), m.c.as("bob").connect("other")
 		c := m.a.as("alice").call("bob")
 		phone.next("ring")
 		other.next("ring")
-		m.c.cut.Store(true)
+		heal := m.c.cutOff()
 		m.b.as("bob").act(c.ID, "accept")
 		eventually(t, "c notices", func() bool { return m.c.as("bob").do("GET", "/v1/calls", "").Code == "database_away" })
-		m.c.cut.Store(false)
+		heal()
 		require.True(t, other.next("answered").Elsewhere)
 		require.Equal(t, call.Active, m.c.as("bob").ok("GET", "/v1/calls/"+c.ID, "").State)
 	})
@@ -81,17 +78,17 @@ func TestNodeThatIsCutOffEndsNoCalls(t *testing.T) {
 
 // After a long split, Raft's quorum can return seconds before the streams of calls do.
 func TestNodeThatReturnsTakesOverNoCalls(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.b.as("bob").ok("PUT", "/v1/users/me", "")
 		answered, cancelled := m.a.as("alice").call("bob"), m.b.as("carol").call("first")
-		m.c.cut.Store(true)
+		heal := m.c.cutOff()
 		m.b.as("bob").act(answered.ID, "accept")
 		m.b.as("carol").act(cancelled.ID, "cancel")
 		time.Sleep(30 * time.Second)
-		m.c.cut.Store(false)
+		heal()
 		time.Sleep(patience)
-		for _, n := range []*node{m.a, m.b, m.c} {
+		for _, n := range m.all() {
 			require.Equal(t, call.Active, n.as("bob").ok("GET", "/v1/calls/"+answered.ID, "").State)
 		}
 		require.Equal(t, []string{"call_ringing", "call_answered"}, m.hooks.of(answered.ID))
@@ -100,30 +97,30 @@ func TestNodeThatReturnsTakesOverNoCalls(t *testing.T) {
 }
 
 func TestForgottenCallDoesNotComeBack(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		phone := m.b.as("bob").connect("phone")
 		c := m.a.as("alice").call("bob")
 		phone.next("ring")
 		time.Sleep(time.Second)
-		m.c.cut.Store(true)
+		heal := m.c.cutOff()
 		m.b.as("bob").act(c.ID, "accept")
 		m.b.as("bob").act(c.ID, "leave")
 		phone.next("answered")
 		phone.next("ended")
 		time.Sleep(5 * time.Minute) // only the database knows of the end now
-		m.c.cut.Store(false)
+		heal()
 		time.Sleep(2 * patience)
 		phone.quiet()
 		require.Equal(t, []string{"call_ringing", "call_answered", "call_ended completed"}, m.hooks.of(c.ID))
-		for _, n := range []*node{m.a, m.b, m.c} {
+		for _, n := range m.all() {
 			require.Equal(t, call.Outcome("completed"), n.as("bob").ok("GET", "/v1/calls/"+c.ID, "").Outcome)
 		}
 	})
 }
 
 func TestDatabaseAway(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.c.as("bob").ok("PUT", "/v1/users/me", `{"blocked":["eve"]}`)
 		phone := m.c.as("bob").connect("phone")
@@ -155,7 +152,7 @@ func TestDatabaseAway(t *testing.T) {
 }
 
 func TestDatabaseLocked(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.c.as("bob").subscribe("tablet")
 		db, err := sql.Open("sqlite", filepath.Join(m.a.dir, "calls.db")+"?_txlock=immediate&_pragma=busy_timeout(10000)")
@@ -178,7 +175,7 @@ func TestDatabaseLocked(t *testing.T) {
 }
 
 func TestInboxResumes(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice := m.a.as("alice")
 		phone := m.b.as("bob").connect("phone")
@@ -205,7 +202,7 @@ func TestInboxResumes(t *testing.T) {
 		tablet.close()
 
 		alice.act(c.ID, "cancel")
-		for _, n := range []*node{m.c, m.b, m.a} {
+		for _, n := range m.all() {
 			n.stop()
 		}
 		tablet = m.start("a", m.a.dir).as("bob").connect("tablet")
@@ -216,10 +213,10 @@ func TestInboxResumes(t *testing.T) {
 }
 
 func TestCallOfAMeshThatStopped(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.a.as("alice").call("first")
-		for _, n := range []*node{m.c, m.b, m.a} {
+		for _, n := range m.all() {
 			n.stop()
 		}
 		c := m.start("a", m.a.dir).as("alice").history()[0]
@@ -228,7 +225,7 @@ func TestCallOfAMeshThatStopped(t *testing.T) {
 }
 
 func TestConnectedUserIsRungBeforeTheDatabaseHasIt(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		db, err := sql.Open("sqlite", filepath.Join(m.a.dir, "calls.db")+"?_txlock=immediate&_pragma=busy_timeout(10000)")
 		require.NoError(t, err)

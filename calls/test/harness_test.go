@@ -3,9 +3,8 @@ package test
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -24,20 +23,31 @@ import (
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/testpush"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 const (
-	patience = 20 * time.Second // of virtual time
-	secret   = "0123456789abcdef0123456789abcdef"
+	patience    = 20 * time.Second     // of virtual time
+	oneWay      = 5 * time.Millisecond // between two nodes
+	gossipTakes = 5 * time.Second      // to notice a failure
+	secret      = "0123456789abcdef0123456789abcdef"
 )
 
 func keys() token.Keys { return token.Keys{"app": secret} }
 
-// cluster is a mesh of the nodes a, b and c. Node a keeps the SQLite file.
+// inBothMeshes runs a scenario with three nodes, and with nine, of which most know nothing of a call.
+func inBothMeshes(t *testing.T, scenario func(t *testing.T)) {
+	for _, size := range []string{"3 nodes", "9 nodes"} {
+		t.Run(size, func(t *testing.T) { testbubble.Run(t, scenario) })
+	}
+}
+
+// cluster is a mesh of the nodes a, b and c, and perhaps more. Node a keeps the SQLite file.
 type cluster struct {
 	t       *testing.T
 	cfg     calls.Config
@@ -50,7 +60,8 @@ type cluster struct {
 	behind  atomic.Int64 // of the nodes' clock, as a time.Duration
 	rotated atomic.Bool  // Web Push sees another secret of the API key
 	hooks   receiver
-	alone   atomic.Bool // node a is the only member
+	mesh    *clustertest.Mesh
+	delay   func(a, b mesh.NodeID) testnet.Link // If it is nil, all paths take oneWay.
 
 	mu    sync.Mutex
 	nodes map[mesh.NodeID]*node
@@ -63,8 +74,7 @@ type node struct {
 	dir     string
 	server  *httptest.Server
 	metrics *prometheus.Registry // of the API
-	handle  func(mesh.NodeID, io.ReadWriteCloser)
-	cut     atomic.Bool // nothing passes between it and other nodes
+	process *clustertest.Node
 	stop    func()
 }
 
@@ -76,7 +86,7 @@ func newCluster(t *testing.T, change ...func(*calls.Config)) *cluster {
 
 func newClusterDialling(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
 	m := startCluster(t, dial, change...)
-	for _, n := range []*node{m.c, m.b, m.a} {
+	for _, n := range m.all() {
 		eventually(t, "the database answers", func() bool {
 			return n.as("").do("PUT", "/v1/users/first", "").status == http.StatusOK && n.Database().Problem == ""
 		})
@@ -86,7 +96,19 @@ func newClusterDialling(t *testing.T, dial dialer, change ...func(*calls.Config)
 
 // startCluster starts the nodes at once, and does not wait for them.
 func startCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
-	m := &cluster{t: t, dial: dial, cfg: calls.DefaultConfig(), nodes: map[mesh.NodeID]*node{}, pushed: make(chan testpush.Delivery, 100)}
+	m, ids := emptyCluster(t, dial, change...), "abc"
+	if strings.HasSuffix(t.Name(), "9_nodes") {
+		ids = "abcdefghi"
+	}
+	for _, id := range ids {
+		m.start(mesh.NodeID(id), t.TempDir())
+	}
+	m.a, m.b, m.c = m.nodes["a"], m.nodes["b"], m.nodes["c"]
+	return m
+}
+
+func emptyCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
+	m := &cluster{t: t, mesh: clustertest.New(t), dial: dial, cfg: calls.DefaultConfig(), nodes: map[mesh.NodeID]*node{}, pushed: make(chan testpush.Delivery, 100)}
 	service := testbubble.Serve(t, &m.push)
 	m.push.Origin, m.push.Deliver = service.URL, func(d testpush.Delivery) { m.pushed <- d }
 	m.push.Refuse = func(_ string, w http.ResponseWriter) bool {
@@ -100,21 +122,32 @@ func startCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *clu
 	for _, f := range change {
 		f(&m.cfg)
 	}
-	m.a, m.b, m.c = m.start("a", t.TempDir()), m.start("b", t.TempDir()), m.start("c", t.TempDir())
 	return m
 }
 
+// add delays the paths between a new process and the other nodes. Those to clients take no time.
+func (m *cluster) add(id mesh.NodeID, process *clustertest.Node) *clustertest.Node {
+	for _, o := range m.mesh.Members() {
+		link := testnet.Link{Delay: oneWay}
+		if m.delay != nil {
+			link = m.delay(id, o.ID)
+		}
+		require.NoError(m.t, m.mesh.Switch.SetPair(process.Addr, o.MeshAddr.Addr(), link))
+	}
+	return process
+}
+
 func (m *cluster) start(id mesh.NodeID, dir string) *node {
-	n := &node{cluster: m, id: id, dir: dir, metrics: prometheus.NewRegistry()}
+	n := &node{cluster: m, id: id, dir: dir, metrics: prometheus.NewRegistry(), process: m.add(id, m.mesh.Add(id))}
 	var err error
 	n.Service, err = calls.New(m.cfg, calls.Deps{
-		Net: n, Members: m.members, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
+		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
 		Webhooks:    hooksOf{n},
 		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load()) },
 		RoomKnown:   func(room string) bool { return len(m.rooms.in(room)) > 0 },
-		Quorum:      func() bool { return !n.cut.Load() }, Joined: func() bool { return true },
-		Push: push.Deps{Secret: m.pushSecret, URL: "wss://example.org", Dial: testbubble.NewHost(m.t).DialContext},
-	}, slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id), prometheus.NewRegistry())
+		Joined:      func() bool { return true },
+		Push:        push.Deps{Secret: m.pushSecret, URL: "wss://example.org", Dial: testbubble.NewHost(m.t).DialContext},
+	}, slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id), n.process.Metrics)
 	require.NoError(m.t, err)
 	n.server = testbubble.Serve(m.t, api.New(auth.Config{}, api.Deps{
 		Calls: n.Service, Keys: keys, Metrics: n.metrics, Operator: func(*http.Request) bool { return false }, Audit: func(audit.Entry) {},
@@ -125,6 +158,7 @@ func (m *cluster) start(id mesh.NodeID, dir string) *node {
 	m.mu.Lock()
 	m.nodes[id] = n
 	m.mu.Unlock()
+	n.process.Start()
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = n.Run(ctx) })
@@ -132,63 +166,75 @@ func (m *cluster) start(id mesh.NodeID, dir string) *node {
 		cancel()
 		wg.Wait()
 		n.server.Close()
+		n.process.Kill()
+		time.AfterFunc(gossipTakes, func() {
+			if slices.Contains(m.all(), n) {
+				m.mesh.Unlist(id)
+			}
+		})
 	})
 	m.t.Cleanup(n.stop)
 	return n
 }
 
-func (m *cluster) members() []mesh.NodeID {
-	if m.alone.Load() {
-		return []mesh.NodeID{"a"}
+// all returns the latest process of each node, a last.
+func (m *cluster) all() (nodes []*node) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(m.nodes))) {
+		nodes = append(nodes, m.nodes[id])
 	}
-	return []mesh.NodeID{"a", "b", "c"}
+	return nodes
+}
+
+// restartAll starts a new process for each node, in its folder.
+func (m *cluster) restartAll() {
+	for _, n := range m.all() {
+		m.start(n.id, n.dir)
+	}
+	m.a, m.b, m.c = m.nodes["a"], m.nodes["b"], m.nodes["c"]
 }
 
 // kill stops a node without a word to the others.
 func (n *node) kill() {
-	n.cut.Store(true)
+	n.process.NoQuorum.Store(true)
+	n.process.Kill()
 	n.stop()
 }
 
-func (n *node) NodeID() mesh.NodeID { return n.id }
-
-func (n *node) HandleService(_ string, h func(mesh.NodeID, io.ReadWriteCloser)) { n.handle = h }
-
-func (n *node) OpenService(_ context.Context, id mesh.NodeID, _ string) (io.ReadWriteCloser, error) {
-	n.cluster.mu.Lock()
-	peer := n.cluster.nodes[id]
-	n.cluster.mu.Unlock()
-	if peer == nil || peer.cut.Load() || n.cut.Load() {
-		return nil, errors.New("unreachable")
+// cutOff lets nothing pass between a node and the others, until heal. As gossip would, all of them notice that after some seconds.
+func (n *node) cutOff() (heal func()) {
+	others := slices.DeleteFunc(n.cluster.all(), func(o *node) bool { return o == n })
+	n.process.NoQuorum.Store(true)
+	for _, o := range others {
+		n.process.Cut(o.process)
 	}
-	near, in := net.Pipe()
-	out, far := net.Pipe()
-	go carry(in, out, func() bool { return n.cut.Load() || peer.cut.Load() })
-	go peer.handle(n.id, far)
-	return near, nil
+	notice := time.AfterFunc(gossipTakes-2*time.Second, func() {
+		for _, o := range others {
+			time.AfterFunc(3*time.Second, o.process.Watch(n.id))
+			time.AfterFunc(3*time.Second, n.process.Watch(o.id))
+		}
+	})
+	return func() {
+		notice.Stop()
+		n.cluster.mesh.Switch.Heal()
+		n.process.NoQuorum.Store(false)
+	}
 }
 
-// carry passes on what is written after 5 ms. Once the way was cut, nothing arrives any more, not even the end of the stream.
-func carry(in, out net.Conn, cut func() bool) {
-	go func() {
-		if _, _ = out.Read(make([]byte, 1)); !cut() {
-			_ = in.Close()
-		}
-	}()
-	broken := false
-	for b := make([]byte, 64<<10); ; {
-		n, err := in.Read(b)
-		time.Sleep(5 * time.Millisecond)
-		if broken = broken || cut(); !broken {
-			_, _ = out.Write(b[:n])
-		}
-		if err != nil {
-			if !broken {
-				_ = out.Close()
+// kept returns the number of "calls" or "users" in a node's memory.
+func (n *node) kept(what string) int {
+	families, err := n.process.Metrics.Gather()
+	require.NoError(n.cluster.t, err)
+	for _, f := range families {
+		for _, sample := range f.GetMetric() {
+			if f.GetName() == "meridian_calls_kept_"+what {
+				return int(sample.GetGauge().GetValue())
 			}
-			return
 		}
 	}
+	n.cluster.t.Fatal("no such metric")
+	return 0
 }
 
 // rooms has the participants that a test puts into rooms.

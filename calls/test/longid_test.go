@@ -8,12 +8,11 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // The two who are called differ only in the last byte of their IDs, and their devices have the same name.
 func TestUsersWithTheLongestIDs(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		id := func(last string) string { return strings.Repeat("é", user.MaxIDBytes/2) + last }
 		alice, bob, chandra := m.c.as(id("a")), m.b.as(id("b")), m.a.as(id("c"))

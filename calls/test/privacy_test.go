@@ -9,11 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestErasureFromACallThatGoesOn(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		for _, name := range []string{"bob", "carol", "dora"} {
 			m.c.as(name).ok("PUT", "/v1/users/me", "")
@@ -40,7 +39,7 @@ func TestErasureFromACallThatGoesOn(t *testing.T) {
 }
 
 func TestWhereUsersAreStaysHidden(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, bob, carol := m.a.as("alice"), m.b.as("bob"), m.c.as("carol")
 		phone, tablet := bob.connect("phone"), carol.connect("tablet")
@@ -73,7 +72,7 @@ func TestWhereUsersAreStaysHidden(t *testing.T) {
 }
 
 func TestLostDeviceStaysOut(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		const signedOut = websocket.StatusCode(4403)
 		m := newCluster(t)
 		bob, stolen := m.b.as("bob"), m.c.as("bob")
@@ -101,7 +100,7 @@ func TestLostDeviceStaysOut(t *testing.T) {
 
 // Tokens of LiveKit's server SDK for Node had an nbf of 0 until the end of 2025, and last six hours by default.
 func TestLostDeviceReturnsWithAnUndatedToken(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		for device, claims := range map[string]jwt.MapClaims{"zero": {"nbf": 0}, "absent": {}} {
 			signIn := func() client {
@@ -121,7 +120,7 @@ func TestLostDeviceReturnsWithAnUndatedToken(t *testing.T) {
 }
 
 func TestRingOfABlockedCallerEndsOnAllDevices(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		bob := m.b.as("bob")
 		bob.subscribe("tablet")

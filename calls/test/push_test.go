@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestPushRingsAndWithdraws(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, bob := m.c.as("alice"), m.b.as("bob")
 		bob.subscribe("phone")
@@ -42,7 +40,7 @@ func TestPushRingsAndWithdraws(t *testing.T) {
 }
 
 func TestPushIsRepeatedOnlyWhileItRings(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, bob := m.c.as("alice"), m.b.as("bob")
 		bob.subscribe("phone")

@@ -8,16 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestOnlyNodeRestarts(t *testing.T) {
 	// talking returns a mesh of node a, and the answers that Alice and Bob got for their call.
 	talking := func(t *testing.T) (m *cluster, alice, bob response) {
 		m = newCluster(t)
-		m.b.stop()
-		m.c.stop()
-		m.alone.Store(true)
+		for _, n := range m.all() {
+			if n != m.a {
+				n.stop()
+			}
+		}
+		time.Sleep(2 * gossipTakes)
 		m.a.as("bob").ok("PUT", "/v1/users/me", "")
 		alice = m.a.as("alice").call("bob")
 		bob = m.a.as("bob").act(alice.ID, "accept")
@@ -26,7 +28,7 @@ func TestOnlyNodeRestarts(t *testing.T) {
 	}
 
 	t.Run("the call goes on", func(t *testing.T) {
-		testbubble.Run(t, func(t *testing.T) {
+		inBothMeshes(t, func(t *testing.T) {
 			m, alice, bob := talking(t)
 			over := m.a.as("carol").call("first")
 			m.a.as("carol").act(over.ID, "cancel")
@@ -50,7 +52,7 @@ func TestOnlyNodeRestarts(t *testing.T) {
 		"without a quorum": (*node).kill,
 	} {
 		t.Run(name, func(t *testing.T) {
-			testbubble.Run(t, func(t *testing.T) {
+			inBothMeshes(t, func(t *testing.T) {
 				m, alice, _ := talking(t)
 				stop(m.a)
 				a := m.start("a", m.a.dir)

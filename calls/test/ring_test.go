@@ -22,7 +22,7 @@ import (
 )
 
 func TestCallWithSQLite(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		testCall(t, newCluster(t))
 	})
 }
@@ -82,7 +82,7 @@ func testCall(t *testing.T, m *cluster) {
 }
 
 func TestExactlyOneDeviceAnswers(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.b.as("bob").ok("PUT", "/v1/users/me", "")
 		for range 10 {
@@ -102,7 +102,7 @@ func TestExactlyOneDeviceAnswers(t *testing.T) {
 }
 
 func TestTwoWhoCallEachOtherAreInOneCall(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		for round := range 12 {
 			a, b := fmt.Sprint("a", round), fmt.Sprint("b", round)
@@ -124,7 +124,7 @@ func TestTwoWhoCallEachOtherAreInOneCall(t *testing.T) {
 }
 
 func TestRingsThatAreNotAnswered(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t, ringFor(2))
 		alice, bob := m.a.as("alice"), m.b.as("bob")
 		phone := bob.connect("phone")
@@ -176,7 +176,7 @@ func TestRingsThatAreNotAnswered(t *testing.T) {
 }
 
 func TestUserWhoHangsUpInTheSDKLeaves(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		phone := m.b.as("bob").connect("phone")
 		c := m.a.as("alice").call("bob")
@@ -191,7 +191,7 @@ func TestUserWhoHangsUpInTheSDKLeaves(t *testing.T) {
 }
 
 func TestBadRequests(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t, func(c *calls.Config) { c.RingsPerMinute = 5 })
 		alice, bob, backend := m.a.as("alice"), m.b.as("bob"), m.c.as("")
 		phone := bob.connect("phone")
@@ -242,7 +242,7 @@ func TestBadRequests(t *testing.T) {
 }
 
 func TestInboxEndsWithItsToken(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		raw, err := token.Mint("app", secret, token.Claims{Identity: "bob"}, 4*time.Second, time.Now().Add(-token.Leeway))
 		require.NoError(t, err)

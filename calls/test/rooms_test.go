@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 // To end a room that was never opened, a node would have to ask all others.
 func TestOnlyARoomThatIsKnownIsEnded(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.c.as("bob").connect("phone")
 		alice := m.c.as("alice")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -21,7 +20,7 @@ func (m *cluster) pushSecret() string {
 }
 
 func TestWebPushOutlastsAChangeOfTheAPIKey(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		key := m.b.WebPushKey()
 		m.b.as("bob").subscribe("phone")
@@ -46,7 +45,7 @@ func TestWebPushOutlastsAChangeOfTheAPIKey(t *testing.T) {
 }
 
 func TestMetricsTellWhichKeysAreStillShown(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		send := func(key, secret string, issued time.Time, status int) {
 			raw, err := token.Mint(key, secret, token.Claims{Identity: "alice"}, time.Hour, issued)

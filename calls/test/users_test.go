@@ -10,11 +10,10 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
 func TestPresence(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, bob, eve := m.a.as("alice"), m.b.as("bob"), m.c.as("eve")
 		bob.ok("PUT", "/v1/users/me", `{"contacts":["alice"]}`)
@@ -53,7 +52,7 @@ func TestPresence(t *testing.T) {
 }
 
 func TestDirectNeedsBothAndTheMesh(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		m.b.as("bob").ok("PUT", "/v1/users/me", `{"direct":false}`)
 		require.False(t, m.a.as("alice").call("bob").Direct)
@@ -68,7 +67,7 @@ func TestDirectNeedsBothAndTheMesh(t *testing.T) {
 }
 
 func TestExportAndErase(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, bob := m.a.as("alice"), m.b.as("bob")
 		bob.subscribe("phone")
@@ -91,10 +90,10 @@ func TestExportAndErase(t *testing.T) {
 		require.Len(t, export.Calls[0].Invitations, 2)
 
 		receipt := decode[calls.Erasure](t, m.b.as("").ok("DELETE", "/v1/users/bob", "").text)
-		require.Equal(t, []any{1, 2, []mesh.NodeID{"a", "b", "c"}}, []any{receipt.Erased.Users, receipt.Erased.Devices, receipt.Nodes})
+		require.Equal(t, []any{1, 2, []mesh.NodeID{"a", "b", "c"}, len(m.all())}, []any{receipt.Erased.Users, receipt.Erased.Devices, receipt.Nodes[:3], len(receipt.Nodes)})
 		require.Equal(t, websocket.StatusCode(4410), websocket.CloseStatus(<-phone.closed))
 		alice.refused(404, "no_user", "POST", "/v1/calls", `{"to":["bob"]}`)
-		for _, n := range []*node{m.c, m.b, m.a} {
+		for _, n := range m.all() {
 			require.NotContains(t, n.as("alice").ok("GET", "/v1/calls", "").text, "bob")
 			n.stop()
 		}

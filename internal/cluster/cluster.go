@@ -62,6 +62,7 @@ type Cluster struct {
 
 	witness  *Method[sighting, sighting]
 	requests requestMetric
+	messages messageMetric
 
 	ctx  context.Context //nolint:containedctx // It ends the background work, and ends with Run.
 	stop func()
@@ -97,7 +98,7 @@ func NewPrivate(feature string, net Network, members func() []mesh.NodeID, quoru
 
 func newCluster(name string, deps Deps, listEvery time.Duration, log *slog.Logger) *Cluster {
 	c := &Cluster{deps: deps, self: deps.Net.NodeID(), log: log, wake: make(chan struct{}, 1), peers: map[mesh.NodeID]*peer{}}
-	c.requests = newRequestMetric(deps.Metrics)
+	c.requests, c.messages = newRequestMetric(deps.Metrics), newMessageMetric(deps.Metrics)
 	c.listEvery, c.kept, c.watched, c.ring = listEvery, map[mesh.NodeID]func(){}, map[*peer]bool{}, newRing()
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.view.Store(newView([]mesh.NodeID{c.self}))

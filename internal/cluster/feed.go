@@ -124,6 +124,7 @@ func (f *Feed[M]) SendKept(peer mesh.NodeID, m Encoded[M], share string) bool {
 	case f.carried(peer):
 		return f.carrier.Send(peer, m.bytes, share)
 	}
+	f.service.sent.add(len(m.bytes))
 	return f.outFor(peer).add(queued{m.bytes, share})
 }
 

@@ -38,6 +38,7 @@ type Service struct {
 	name    string
 	limits  Limits
 	in, out counters
+	sent    messageCounters
 
 	mu       sync.Mutex
 	methods  map[string]*endpoint        // guarded by mu; by path
@@ -89,7 +90,7 @@ type Bridge interface {
 func (c *Cluster) Service(name string, limits Limits) *Service {
 	s := &Service{
 		cluster: c, name: name, limits: limits, methods: map[string]*endpoint{}, accepted: make(chan net.Conn),
-		in: c.requests.of(name, "in"), out: c.requests.of(name, "out"),
+		sent: c.messages.of(name), in: c.requests.of(name, "in"), out: c.requests.of(name, "out"),
 		incoming: map[mesh.NodeID][]*peerConn{}, serving: map[mesh.NodeID]int{}, clients: map[mesh.NodeID]*client{}, retired: map[*client]struct{}{},
 	}
 	c.deps.Net.HandleService(streamPrefix+name, s.accept)

@@ -1,0 +1,68 @@
+package calls
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
+)
+
+// This file finds a call that this node does not have, by its ID.
+
+const (
+	findTimeout = 3 * time.Second // It is longer than it takes to notice that a node is gone.
+	findRetry   = 100 * time.Millisecond
+)
+
+// find makes this node follow a call, if it exists. It reports false if it has found none and cannot rule out that there is one.
+//
+// The home of the ID may lack a call that has just started, or while calls move to their new homes. It is then asked again if patient is set.
+func (s *Service) find(ctx context.Context, id string, patient bool) (sure bool) {
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	for !s.knows(id) {
+		found, err := s.records.Find(ctx, id)
+		s.mu.Lock()
+		for _, v := range found {
+			s.takeLocked(s.records.Homes(id, 1)[0], v)
+		}
+		settled := !s.movesLocked(id) && !s.isYoung(id)
+		s.mu.Unlock()
+		if len(found) > 0 || err == nil && (!patient || settled && s.deps.Joined()) {
+			break
+		}
+		if !wait.For(ctx, findRetry) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *Service) knows(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.calls[id] != nil
+}
+
+// isYoung reports whether an ID was made so recently that the first version of its call may still be on its way.
+func (s *Service) isYoung(id string) bool {
+	parsed, err := uuid.Parse(id)
+	return err == nil && s.Now().Sub(time.Unix(parsed.Time().UnixTime())).Abs() < settleAfter
+}
+
+// catchUp makes sure that this node has the latest version of a call, unless done returns true for an earlier one. A token or a push can be faster
+// than the version that it follows from. It calls done last with what this node knows in the end, and reports false if that may be outdated.
+func (s *Service) catchUp(ctx context.Context, id string, patient bool, done func() bool) (sure bool) {
+	if done() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	if sure = s.find(ctx, id, patient); done() || !s.knows(id) {
+		return sure
+	}
+	_, err := s.decide(ctx, command{Call: id, Verb: read})
+	return done() || err == nil
+}
