@@ -62,6 +62,10 @@ func TestUpgradeUnderRunningCalls(t *testing.T) {
 		meeting.add(t, i)
 		stage("is upgraded")
 		held.finish(t)
+		if next > i { // the next node still has the release
+			meeting.sideRoom(t, i, next)
+			meeting.sideRoom(t, next, i)
+		}
 	}
 
 	t.Logf("the longest pause of anybody's sound: %s", meeting.longestPause())
@@ -160,6 +164,27 @@ func (m *meeting) visit(t *testing.T, node int) {
 	visitor.Disconnect()
 	await(false)
 	m.visits = append(m.visits, "participant_joined "+name, "participant_left "+name)
+}
+
+// sideRoom opens a further room at one node. A guest at another node exchanges media and data with the host, and is removed.
+func (m *meeting) sideRoom(t *testing.T, owner, edge int) {
+	t.Helper()
+	room := fmt.Sprintf("side-%d-%d", owner, edge)
+	_, err := m.rooms(owner).CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: room, MaxParticipants: 2})
+	require.NoError(t, err)
+	host, guest := join(t, m.mesh.name(t, owner), room, "host", personOptions{}), join(t, m.mesh.name(t, edge), room, "guest", personOptions{})
+	requireMedia(t, host, guest)
+	for _, p := range []*person{host, guest} {
+		require.NoError(t, p.LocalParticipant.PublishDataPacket(lksdk.UserData([]byte("hello")), lksdk.WithDataPublishReliable(true)))
+	}
+	require.Eventually(t, func() bool { return len(host.messages()) == 1 && len(guest.messages()) == 1 }, patience(t), 10*time.Millisecond, "data in %s", room)
+	_, err = m.rooms(edge).RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: room, Identity: "guest"})
+	require.NoError(t, err)
+	m.hooks.awaitOrder(t, room, "participant_left guest")
+	_, err = m.rooms(edge).DeleteRoom(t.Context(), &livekit.DeleteRoomRequest{Room: room})
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { return len(host.left) == 1 && len(guest.left) == 1 }, patience(t), 10*time.Millisecond, "the end of %s", room)
+	m.hooks.awaitOrder(t, room, "room_started", "participant_joined guest", "participant_left guest", "participant_left host", "room_finished")
 }
 
 func (m *meeting) rooms(node int) *lksdk.RoomServiceClient {
