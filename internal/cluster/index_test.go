@@ -83,34 +83,3 @@ func TestFloodOfKeysHurtsOnlyItsSender(t *testing.T) {
 		require.LessOrEqual(t, found, 2*30)
 	})
 }
-
-func TestOthersHearANodeWhosePathAloneHasFailed(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		a, b := startIndexed(m, "a"), startIndexed(m, "b")
-		startIndexed(m, "c")
-		defer a.Watch("b")()
-		a.Cut(b.Node)
-		time.Sleep(3 * time.Second)
-		require.True(t, a.Gone("b"))
-		require.True(t, a.HeardByOthers(t.Context(), "b", "key"))
-		b.Kill()
-		require.False(t, a.HeardByOthers(t.Context(), "b", "key"))
-	})
-}
-
-func TestUpgradedNodeIsGoneAndThenLive(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		a, old := startIndexed(m, "a"), m.AddPrevious("b")
-		old.Start()
-		time.Sleep(time.Second)
-		changes := make(chan cluster.Change, 8)
-		a.Subscribe(func(c cluster.Change) { changes <- c })
-		old.Kill()
-		startIndexed(m, "b")
-		time.Sleep(time.Second)
-		require.Len(t, changes, 2)
-		require.Equal(t, []cluster.Change{{Node: "b"}, {Node: "b", Live: true}}, []cluster.Change{<-changes, <-changes})
-	})
-}

@@ -120,7 +120,7 @@ func (c *Cluster) review(now time.Time, stood time.Duration, relist bool) {
 		neighbours, reports = c.watchNeighboursLocked(now)
 	}
 	for p := range c.watched {
-		if p.watchers == 0 && !p.owes {
+		if p.watchers == 0 && !p.owes && !p.silent {
 			delete(c.watched, p)
 		} else if c.reviewSilenceLocked(p, now) {
 			o.stale = append(o.stale, p.id)
