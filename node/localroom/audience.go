@@ -14,6 +14,7 @@ import (
 
 const (
 	largeAbove      = 100              // participants in the whole room
+	patientAbove    = 1000             // participants in the whole room; see patient
 	gatherPerClient = time.Millisecond // of gatherInterval
 	maxGather       = 3 * time.Second  // as long as LiveKit's server gathers listeners in every room
 )
@@ -61,6 +62,12 @@ func (r *Room) listOthers(join *signal.JoinResponse) {
 		a.roster, a.revision = signal.NewRoster(r.state.Visible(own.ID)), revision
 	}
 	join.Roster = a.roster
+}
+
+// patient reports whether a joining client may take longer to notice a dead connection. The pongs that let it notice early are most of
+// what a listener costs while nothing happens, and when a busy node answers late, thousands of listeners must not resume at once.
+func (r *Room) patient(p *mesh.Participant) bool {
+	return !p.Permission.CanPublish && room.Listens(p) && r.state.Len() > patientAbove
 }
 
 // onlyListeners reports whether there are records, and all are those of listeners.

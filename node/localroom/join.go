@@ -189,6 +189,7 @@ func (s *Session) welcome(record mesh.Participant) {
 		Counts:            r.counts(),
 		Participant:       own,
 		SubscriberPrimary: !s.req.SinglePC && record.Permission.CanSubscribe,
+		Patient:           r.patient(&record),
 		FastPublish:       record.Permission.CanPublish,
 		SIFTrailer:        r.sifTrailer,
 		ICEServers:        servers,

@@ -46,6 +46,9 @@ type Config struct {
 	// count from our latest message (JavaScript, Rust), others from their next ping (Swift, Android). Default 1 s and 2 s.
 	ClientPingInterval time.Duration
 	ClientPingTimeout  time.Duration
+	// PatientPingTimeout replaces ClientPingTimeout for a client whose JoinResponse says Patient, if it is longer. Such a client gets an unsolicited
+	// pong only when its ping is QuietInterval overdue, or after each QuietInterval on a lossy link. Default 6 s.
+	PatientPingTimeout time.Duration
 	// RarePingInterval replaces ClientPingInterval for the JavaScript SDK, which is content with unsolicited pongs, and for the Go SDK, which has no
 	// timeout. Each ping wakes the node, whereas such pongs leave in batches. Default 3 s: a client keeps the interval when it resumes, and nodes of
 	// earlier releases send no pongs after 2 s without a message. 0: no difference between SDKs.
@@ -75,6 +78,7 @@ func DefaultConfig() Config {
 		ShutdownTimeout:    8 * time.Second,
 		ClientPingInterval: time.Second,
 		ClientPingTimeout:  2 * time.Second,
+		PatientPingTimeout: 6 * time.Second,
 		RarePingInterval:   3 * time.Second,
 		QuietInterval:      1200 * time.Millisecond,
 		LossyInterval:      100 * time.Millisecond,

@@ -46,6 +46,7 @@ type Conn struct {
 	raw *socket // under ws; closing it is the only way to interrupt a close handshake
 
 	pingInterval time.Duration // of the client
+	patient      atomic.Bool   // the client was given Config.PatientPingTimeout
 	text         atomic.Bool   // the client's last frame was text, so it is answered in JSON
 	lastReceived atomic.Int64  // when the last frame came from the client, in Unix nanoseconds
 	loss         lossDetector  // owned by the reader
@@ -204,7 +205,7 @@ func (c *Conn) writeLoop() {
 		select {
 		case <-c.wake:
 		case <-idle.C:
-			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.pingInterval+c.cfg.ClientPingTimeout-c.cfg.ClientPingInterval {
+			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.pingInterval+c.pingTimeout()-c.cfg.ClientPingInterval {
 				if err := c.writeMessage(outgoing{msg: &livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}}}, false); err != nil {
 					c.writeFailed(err)
 					return

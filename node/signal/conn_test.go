@@ -465,3 +465,28 @@ func TestJoinerWithoutSession(t *testing.T) {
 		require.Equal(t, http.StatusInternalServerError, resp.StatusCode)
 	})
 }
+
+// A patient client gets answers to its pings and nothing else, and more pongs only if its pings are late.
+func TestPatientClientNeedsFewPongs(t *testing.T) {
+	pongs := func(patient bool, pingEvery time.Duration) (n float64) {
+		testbubble.Run(t, func(t *testing.T) {
+			d := DefaultConfig()
+			f := newFixture(t, func(c *Config) { c.QuietInterval, c.LossyInterval = d.QuietInterval, d.LossyInterval })
+			c := f.dial(t, "/rtc", queryV0(t, "sdk", "js"))
+			conn := f.session(t).conn(t)
+			c.recv()
+			conn.SendJoin(JoinResponse{Patient: patient})
+			require.Equal(t, map[bool]int32{false: 2, true: 6}[patient], c.recv().GetJoin().GetPingTimeout())
+			for range 10 {
+				c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: 1}})
+				time.Sleep(pingEvery)
+			}
+			n = f.metric(t, "messages_total", "out", "pong")
+		})
+		return n
+	}
+	require.EqualValues(t, 30, pongs(false, 3*time.Second))
+	require.EqualValues(t, 10, pongs(true, 3*time.Second))
+	require.Greater(t, pongs(false, 3500*time.Millisecond), 300.0)
+	require.InDelta(t, 30, pongs(true, 3500*time.Millisecond), 10)
+}

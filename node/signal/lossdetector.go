@@ -56,14 +56,25 @@ func (c *Conn) observePing(req *livekit.SignalRequest) {
 // media has to wait for them.
 const pongSteps = 8
 
+// pingTimeout returns the time without an answer after which the client resumes.
+func (c *Conn) pingTimeout() time.Duration {
+	if c.patient.Load() {
+		return max(c.cfg.PatientPingTimeout, c.cfg.ClientPingTimeout)
+	}
+	return c.cfg.ClientPingTimeout
+}
+
 // untilPong returns the time without a message to the client after which it gets an unsolicited pong.
 //
 // A client resumes if an answer to its ping is missing for too long. TCP retransmits a lost packet only after a timeout, which doubles each
 // time, unless later packets arrive and reveal the loss at once. So a client on a lossy link gets pongs more often.
 func (c *Conn) untilPong() time.Duration {
-	now, interval := time.Now().UnixNano(), c.cfg.QuietInterval
+	now, interval, lossy := time.Now().UnixNano(), c.cfg.QuietInterval, c.cfg.LossyInterval
+	if c.patient.Load() {
+		interval, lossy = c.pingInterval+interval, interval
+	}
 	if now < c.lossyUntil.Load() {
-		interval = c.cfg.LossyInterval
+		interval = lossy
 	}
 	return interval - time.Duration(now)%max(interval/pongSteps, 1)
 }

@@ -64,6 +64,7 @@ type JoinResponse struct {
 	Others            []mesh.Participant // the visible participants except this one
 	Roster            *Roster            // takes the place of Others, unless it is nil
 	SubscriberPrimary bool               // the client connects its subscriber's peer connection first; needs two peer connections and CanSubscribe
+	Patient           bool               // the client waits Config.PatientPingTimeout for answers to its pings, and so needs fewer pongs
 	FastPublish       bool               // the client may negotiate before it publishes its first source
 	ICEServers        []ICEServer
 	ForceRelay        bool

@@ -17,6 +17,7 @@ const maxUpdateBytes = 128 << 10
 func (c *Conn) SendJoin(r JoinResponse) {
 	info := c.cfg.serverInfo()
 	c.regions.pass([]mesh.Participant{r.Participant}) // notes whether it rings
+	c.patient.Store(r.Patient && c.cfg.PatientPingTimeout > c.pingInterval+c.cfg.QuietInterval)
 	var roster *sharedMessage
 	if r.Roster != nil {
 		if c.regions.active() {
@@ -34,7 +35,7 @@ func (c *Conn) SendJoin(r JoinResponse) {
 		SubscriberPrimary:    r.SubscriberPrimary,
 		ClientConfiguration:  clientConfiguration(r.ForceRelay),
 		ServerRegion:         info.Region,
-		PingTimeout:          int32(seconds(c.cfg.ClientPingTimeout)),
+		PingTimeout:          int32(seconds(c.pingTimeout())),
 		PingInterval:         int32(seconds(c.pingInterval)),
 		ServerInfo:           info,
 		SifTrailer:           r.SIFTrailer,
