@@ -9,6 +9,9 @@ import (
 
 const tickInterval = time.Second
 
+// endAgain is the time after which a node that stops ends its remaining rooms once more.
+const endAgain = 100 * time.Millisecond
+
 // sweepPause is the time between two steps of a sweep. A sweep visits a few rooms in each step, spread over half of its interval, because
 // work in all rooms at the same time would delay media.
 const sweepPause = 10 * time.Millisecond
@@ -68,11 +71,29 @@ func (g *Registry) Run(ctx context.Context) error {
 			rankings.begin(g.All(), speakerInterval)
 			step()
 		case <-ctx.Done():
-			for _, r := range g.All() {
-				r.post(func() { r.endForAll(int32(signal.LeaveServerShutdown)) })
-			}
-			g.wg.Wait()
+			g.endAll()
 			return nil
+		}
+	}
+}
+
+// endAll ends the rooms, and waits for their goroutines. It ends them repeatedly, because a busy room may still have joins in its queue.
+func (g *Registry) endAll() {
+	ended := make(chan struct{})
+	go func() {
+		g.wg.Wait()
+		close(ended)
+	}()
+	again := time.NewTicker(endAgain)
+	defer again.Stop()
+	for {
+		for _, r := range g.All() {
+			r.post(func() { r.endForAll(int32(signal.LeaveServerShutdown)) })
+		}
+		select {
+		case <-ended:
+			return
+		case <-again.C:
 		}
 	}
 }

@@ -1,10 +1,14 @@
 package localroom
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // Each sweep visits every room once, a few at a time, and takes at most half of its interval.
@@ -46,4 +50,24 @@ func TestSweepVisitsEveryRoom(t *testing.T) {
 	runPosted()
 	r.begin(rooms[:minSweepRooms], time.Second)
 	require.False(t, r.next(), "a few rooms share one step")
+}
+
+// A join that was waiting when the node began to stop enters its room after that was ended. The room has to be ended again.
+func TestStopEndsARoomUntilItHasClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Room{commandQueue: newCommandQueue()}
+		g := &Registry{rooms: map[mesh.RoomName]*Room{"busy": r}}
+		ends := 0
+		g.wg.Go(func() {
+			for ends < 3 {
+				<-r.wake
+				posted, _ := r.take()
+				ends += len(posted)
+			}
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.NoError(t, g.Run(ctx))
+		require.Equal(t, 3, ends)
+	})
 }
