@@ -126,7 +126,7 @@ func TestRecordingGoesToAnotherNodeIfItsOwnHasJustFailed(t *testing.T) {
 	})
 }
 
-// The recordings exist only as the lists of their nodes say, so no bucket is connected to.
+// Only the index knows the first recording, so no bucket is connected to.
 func TestFileInABucketThatAnotherRoomWritesIsTaken(t *testing.T) {
 	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		in := func(room mesh.RoomName, path string) *Recording {
@@ -162,7 +162,6 @@ func TestOtherNodesCannotChangeOrInventARecordingOfThisOne(t *testing.T) {
 	})
 }
 
-//nolint:staticcheck // It tests what is deprecated.
 func TestServiceWorksOnANetworkWithoutACluster(t *testing.T) {
 	inMeshOf(t, "", nil, func(t *testing.T, m *testMesh) {
 		var all []*Service

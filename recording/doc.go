@@ -16,6 +16,8 @@
 //
 // An output claims its path in the operator's storage before it is written (claim.go). Only the holder of the claim serves or deletes the files there.
 //
+// While a node of release d655461 is live, all nodes know all open recordings, and choose among each other as that release does (previous.go).
+//
 // # Entry points
 //
 // [New], [Service.Run]; [Service.Start], [Service.Stop], [Service.SetLayout], [Service.UpdateStreams], [Service.List], [Service.OpenFile],

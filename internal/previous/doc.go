@@ -5,5 +5,5 @@
 //
 // # Entry points
 //
-// [NewBridge], for cluster.Deps.Previous.
+// [NewBridge], for cluster.Deps.Previous. [Track], for a feature that has to ask all nodes while one is of that release. [NewRecordings].
 package previous

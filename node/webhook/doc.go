@@ -18,6 +18,8 @@
 //
 // An event can be repeated, also after later events of its room if two nodes could not reach each other. Its ID stays the same.
 //
+// While a node of release d655461 is live, which knows no homes, rooms are claimed from all nodes.
+//
 // # Entry points
 //
 // [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Safe], [Webhooks.Status]; [Webhooks.CheckRequested] and [Webhooks.AddFor] for receivers that
