@@ -382,13 +382,5 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// memberIDs returns all nodes known by gossip, including this one.
-func (n *Node) memberIDs() (ids []mesh.NodeID) {
-	for _, m := range n.gossip.Members() {
-		ids = append(ids, m.ID)
-	}
-	return ids
-}
-
 // alive is the cluster's answer, for the components that are built with a function.
 func (n *Node) alive(id mesh.NodeID) bool { return n.cluster.Alive(id) }
