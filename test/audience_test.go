@@ -3,6 +3,7 @@ package test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -61,6 +62,16 @@ func TestLargeRoomGathersItsListeners(t *testing.T) {
 		for _, c := range listeners {
 			c.note(func() { require.Equal(t, map[string]bool{c.people[c.name].GetSid(): true}, qualitiesOf(c)) })
 		}
+
+		for _, c := range listeners[:2] { // on each node
+			c.disconnectSignal()
+			c.note(func() {
+				maps.DeleteFunc(c.people, func(name string, _ *livekit.ParticipantInfo) bool { return name != c.name })
+			})
+			c.resume()
+			c.eventually("knows the listeners again", func() bool { return len(c.people) == len(listeners) })
+		}
+		time.Sleep(time.Second)
 
 		late, present, updates := listeners[0], 0, 0 // guarded by late.mu
 		joinToSignal(t, nodes[0], "late", func(m *livekit.SignalResponse) {

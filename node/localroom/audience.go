@@ -24,11 +24,18 @@ type audience struct {
 	flushedAt time.Time
 	flush     *time.Timer // nil unless gathered changes wait
 
-	roster   *signal.Roster // for clients that join at revision
-	revision uint64
+	list *visibleList // nil until a client has joined or resumed in a large room
 
 	ratedLarge   bool // the room was large when the qualities were last sent
 	recordersDue bool // a listener has changed since the recorders were last woken
+}
+
+// visibleList contains the visible participants of a large room, for all clients that join or resume between two announcements.
+type visibleList struct {
+	revision   uint64
+	roster     *signal.Roster
+	update     *signal.Broadcast
+	publishers []mesh.Participant // those that have ever published
 }
 
 func (r *Room) gatherInterval() time.Duration {
@@ -49,19 +56,46 @@ func (r *Room) scheduleFlush() {
 	})
 }
 
-// listOthers puts the participants that a joining client sees into its JoinResponse. In a large room all who join between two announcements
-// share one list.
-func (r *Room) listOthers(join *signal.JoinResponse) {
-	own, a := &join.Participant, &r.audience
-	revision, shared := r.state.Revision(own.Identity)
+// sharedList returns the list for a client that joins or resumes, or nil if the client needs one of its own.
+func (r *Room) sharedList(client mesh.Identity) *visibleList {
+	revision, shared := r.state.Revision(client)
 	if !shared || !r.state.Large() {
-		join.Others = r.state.Visible(own.ID)
+		return nil
+	}
+	if l := r.audience.list; l == nil || l.revision != revision {
+		visible := r.state.Visible("")
+		l = &visibleList{revision: revision, roster: signal.NewRoster(visible), update: signal.BroadcastUpdate(visible)}
+		for i := range visible {
+			if !room.Listens(&visible[i]) {
+				l.publishers = append(l.publishers, visible[i])
+			}
+		}
+		r.audience.list = l
+	}
+	return r.audience.list
+}
+
+// listOthers puts the participants that a joining client sees into its JoinResponse.
+func (r *Room) listOthers(join *signal.JoinResponse) {
+	own := &join.Participant
+	if list := r.sharedList(own.Identity); list != nil && !r.state.Announced(own.ID) {
+		join.Roster = list.roster
 		return
 	}
-	if a.roster == nil || a.revision != revision {
-		a.roster, a.revision = signal.NewRoster(r.state.Visible(own.ID)), revision
-	}
-	join.Roster = a.roster
+	join.Others = r.state.Visible(own.ID)
+}
+
+// refreshInAudience applies the record of a participant that arrives from another node, if the room is large and knows it already. The room
+// is then as current as its events make it, and the thousands of a failed node need not each compare all records. Any goroutine but the
+// room's may call it.
+func (r *Room) refreshInAudience(p mesh.Participant) (done bool) {
+	r.call(func() {
+		if _, known := r.state.Participant(p.ID); known && r.state.Large() {
+			r.updateRemote([]mesh.Participant{p})
+			done = true
+		}
+	})
+	return done
 }
 
 // patient reports whether a joining client may take longer to notice a dead connection. The pongs that let it notice early are most of

@@ -1,9 +1,11 @@
 package localroom
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/signal"
 )
 
 // departureMemory is longer than the time for which a client can be disconnected and still resume: the time until the node notices the lost
@@ -37,15 +39,28 @@ func (d *departures) expire(now time.Time) {
 
 // missed returns the records to send to a client that resumed. It omits participants who have returned, because clients know participants
 // by their identity.
-func (d departures) missed(here []mesh.Participant) (out []mesh.Participant) {
-	known := make(map[mesh.Identity]bool, len(here))
-	for i := range here {
-		known[here[i].Identity] = true
-	}
+func (d departures) missed(returned func(mesh.Identity) bool) (out []mesh.Participant) {
 	for _, x := range d {
-		if !known[x.record.Identity] {
+		if !returned(x.record.Identity) {
 			out = append(out, x.record)
 		}
 	}
 	return out
+}
+
+// resendParticipants sends a client that resumed those who left meanwhile, and all participants including itself. It returns those of them
+// that the client may still show as speaking.
+func (r *Room) resendParticipants(c *signal.Conn, own mesh.Participant) []mesh.Participant {
+	if gone := r.departures.missed(func(who mesh.Identity) bool { return who == own.Identity || r.state.Shown(who) }); len(gone) > 0 {
+		r.sendCurrentSpeakers(c, gone) // before the update that removes them: a client ignores speakers it does not know
+		c.SendUpdate(gone)
+	}
+	if list := r.sharedList(own.Identity); list != nil {
+		c.Send(list.update) // may have an earlier record of its own
+		c.SendUpdate([]mesh.Participant{own})
+		return append(slices.Clip(list.publishers), own)
+	}
+	present := append([]mesh.Participant{own}, r.state.Visible(own.ID)...)
+	c.SendUpdate(present)
+	return present
 }

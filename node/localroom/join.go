@@ -283,12 +283,7 @@ func (s *Session) sendResumed(c *signal.Conn) {
 	}
 	servers := s.iceServers()
 	c.SendReconnect(signal.ReconnectResponse{LastMessageSequence: last, ICEServers: servers, ForceRelay: s.forcesRelay(servers)})
-	present := append([]mesh.Participant{s.record.Clone()}, s.room.state.Visible(s.record.ID)...)
-	if gone := s.room.departures.missed(present); len(gone) > 0 {
-		s.room.sendCurrentSpeakers(c, gone) // before the update that removes them: a client ignores speakers it does not know
-		c.SendUpdate(gone)
-	}
-	c.SendUpdate(present)
+	mayHaveSpoken := s.room.resendParticipants(c, s.record.Clone())
 	c.SendRoomUpdate(s.room.state.Meta(), s.room.counts())
 	for i := range s.record.Sources {
 		s.sendSubscribedQualities(s.record.Sources[i].ID)
@@ -297,7 +292,7 @@ func (s *Session) sendResumed(c *signal.Conn) {
 		c.SendStreamState(slices.Collect(maps.Values(s.paused)))
 	}
 	s.room.unrated[s.record.ID] = true // the client may have missed some
-	s.room.sendCurrentSpeakers(c, present)
+	s.room.sendCurrentSpeakers(c, mayHaveSpoken)
 	if len(s.dataTracks.subscriptions) > 0 {
 		s.sendDataHandles()
 	}

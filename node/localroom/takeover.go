@@ -85,7 +85,7 @@ func (g *Registry) TakeOver(ctx context.Context, req signal.JoinRequest) (*Sessi
 		defer cancel()
 		record, ok = r.handle.FindVersion(ctx, id, req.Claims.Version)
 	}
-	if ok { // the client's first offer has an m-line for every source that it received, and the next offer comes only seconds later
+	if ok && !r.refreshInAudience(record) { // the client's first offer has an m-line for every source that it received, and the next offer comes only seconds later
 		_, others := r.handle.Snapshot()
 		r.call(func() { r.updateRemote(others) })
 	}

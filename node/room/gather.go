@@ -130,10 +130,21 @@ func (r *Room) flush(c *changes) {
 	c.announceAll(r.localIDs(), present)
 }
 
-// Revision returns a number that changes whenever participants are announced. A result of Visible may be given to another participant that
-// joins at the same revision, because all later changes are still to be announced. That does not hold if the result contains the identity
-// of that participant: then ok is false.
-func (r *Room) Revision(joiner mesh.Identity) (revision uint64, ok bool) {
-	m := r.byIdentity[joiner]
-	return r.revision, !r.gathered.leavers[joiner] && (m == nil || !m.announced)
+// Revision returns a number that changes whenever participants are announced. A result of Visible may be given to another client at the same
+// revision, because all later changes are still to be announced. That does not hold if the result may contain an earlier participant with
+// that client's identity: then ok is false.
+func (r *Room) Revision(client mesh.Identity) (revision uint64, ok bool) {
+	return r.revision, !r.gathered.leavers[client]
+}
+
+// Announced reports whether the others have been sent a participant's record, and not yet its departure.
+func (r *Room) Announced(id mesh.ParticipantID) bool {
+	m := r.byID[id]
+	return m != nil && m.announced
+}
+
+// Shown reports whether Visible contains an identity.
+func (r *Room) Shown(identity mesh.Identity) bool {
+	m := r.byIdentity[identity]
+	return m != nil && m.announced && !m.record.Permission.Hidden
 }
