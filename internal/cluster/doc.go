@@ -3,8 +3,8 @@
 //	Records    a writer, an epoch, a few copies, a successor          records.go
 //	Index      which nodes have something under a key                 index.go
 //	Homes      where a key lives: a hash over the live nodes          homes.go
-//	Feed       messages in order, from one node to another            feed.go
-//	           patient or lossy · OrderedMethod: behind its messages   feed_method.go
+//	Feed       messages in order to another node, reliable or lossy   feed.go
+//	           OrderedMethod: a request that does not overtake them   feed_method.go
 //	Method     a request and its answer · Stream: both ways at once   method.go, stream.go
 //	ConnMethod a stream of bytes, as a net.Conn                       conn.go
 //	Live       who is there                                           members.go

@@ -218,6 +218,32 @@ func TestOrderedMethodDoesNotOvertakeItsFeed(t *testing.T) {
 	})
 }
 
+func TestSlowFeedOnALongPathCausesNoProbes(t *testing.T) {
+	for _, lossy := range []bool{false, true} {
+		withLines(t, cluster.FeedConfig[line]{Lossy: lossy}, func(t *testing.T, m *clustertest.Mesh, a, b *lineNode) {
+			m.Delay(200 * time.Millisecond)
+			requests := func() float64 {
+				families, err := a.Metrics.Gather()
+				require.NoError(t, err)
+				sum := 0.0
+				for _, f := range families {
+					for _, metric := range f.GetMetric() {
+						sum += metric.GetCounter().GetValue()
+					}
+				}
+				return sum
+			}
+			before := requests()
+			for i := range 50 {
+				a.say("now and then")
+				time.Sleep(time.Second + time.Duration(i)*7*time.Millisecond)
+			}
+			require.Len(t, b.take(), 50)
+			require.Equal(t, before, requests())
+		})
+	}
+}
+
 func TestFeedDropsMessagesWithoutAnEncoding(t *testing.T) {
 	withLines(t, cluster.FeedConfig[line]{}, func(t *testing.T, _ *clustertest.Mesh, a, b *lineNode) {
 		a.say("\xff", string(make([]byte, 2000)), "fine")

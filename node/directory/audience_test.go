@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 func TestAudienceOfTenThousand(t *testing.T) {
@@ -79,6 +80,7 @@ func BenchmarkAudience(b *testing.B) {
 				return len(all) == audience && len(others) == audience
 			}, time.Minute, 10*time.Millisecond)
 
+			before := osprocess.CPUTime()
 			for i := 0; b.Loop(); i++ {
 				n, h := c.nodes[abc[i%3]], handles[i%3]
 				p := n.participant(fmt.Sprint("visitor", i), 1)
@@ -96,6 +98,7 @@ func BenchmarkAudience(b *testing.B) {
 				n.events, n.data = nil, nil
 				c.mu.Unlock()
 			}
+			b.ReportMetric(float64(osprocess.CPUTime()-before)/float64(b.N), "cpu-ns/op")
 		})
 	}
 }

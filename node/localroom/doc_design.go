@@ -5,8 +5,7 @@
 //   - The endpoint (certificate, sockets) is created after the JoinResponse was sent. Calls that need it wait in their order.
 //   - A room has one command loop, which never waits for other parts. Signalling, endpoints and the directory post to its queue. Only
 //     clients wait for a room; the directory and endpoints never do, so no two parts can wait for each other.
-//   - If a room has no owner, the node requests its participants from every node of the mesh, after 1, 2, 4 … 15 s. A thousand such
-//     rooms in a mesh of a hundred nodes cause about 7,000 small messages a second in total.
+//   - If a room has no owner, the node asks the room's homes for its other nodes after 1, 2, 4 … 15 s, and reports to those (package directory).
 //   - A session without signalling is kept for 15 s. Another node takes the participant over if its client resumes there (takeover.go).
 //
 // # Audiences
