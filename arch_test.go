@@ -396,9 +396,6 @@ func TestArchitectureDocument(t *testing.T) {
 var streamUsers = []string{
 	"internal/meshnet", "internal/cluster", "internal/cluster/clustertest", "internal/previous",
 	"cascade", "gossip", "gossip/ownership", // Media, membership and Raft are below the cluster.
-
-	// These have yet to move onto the cluster.
-	"node/directory", "node/directory/peerstream", "node/webhook",
 }
 
 // Apart from streamUsers, only deprecated fronts use streams: a package that is deprecated as a whole, or a file whose name begins with "deprecated".
