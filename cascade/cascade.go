@@ -16,6 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/cascade/internal/watch"
+	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
@@ -57,8 +58,9 @@ type Cascade struct {
 	watchers      *watch.Links
 	linkChanges   atomic.Uint64 // counts the changes of links between up and down
 	flusher       *sender.Flusher
-	features      uint32 // cascadepb.Feature bits that this node offers
-	noRateControl bool   // links have no rate control: for benchmarks, where a busy machine looks like a congested path
+	features      uint32       // cascadepb.Feature bits that new links use: all, unless a test has turned some off
+	warnedAt      atomic.Int64 // latest warning of an outdated node, a time.Duration
+	noRateControl bool         // links have no rate control: for benchmarks, where a busy machine looks like a congested path
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -92,7 +94,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*C
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cascade{
 		cfg: cfg, deps: deps, self: deps.Net.NodeID(), selfPath: []mesh.NodeID{deps.Net.NodeID()}, log: log,
-		start: time.Now(), instance: randomID(), features: features,
+		start: time.Now(), instance: randomID(), features: wire.Features,
 		ctx: ctx, cancel: cancel,
 		peers: make(map[mesh.NodeID]*peer), remotes: make(map[remoteKey]*remote),
 		byMedia: make(map[*rtpstream.Source]*remote), watchers: watch.NewLinks(),

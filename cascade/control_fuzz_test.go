@@ -63,7 +63,7 @@ func FuzzControl(f *testing.F) {
 		defer func() { _ = ours.Close() }()
 		l := newLink(newPeer(c, "peer"), theirs, 1, false)
 		defer l.abandon()
-		l.features.Store(features)
+		l.features.Store(wire.Features)
 		l.rx.SetFlow(1, remote.remote.primary)
 		for range 2 {
 			l.dispatch(&m)

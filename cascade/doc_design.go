@@ -42,8 +42,8 @@
 // # Repair
 //
 // A retransmission over an ocean is late, so links repair ahead of loss. Parity covers a window that slides, because
-// the last packets of a block have little parity behind them. Nodes without FEATURE_SLIDING get blocks. A window ends 6
-// ms before the 60 ms in which a packet is to be there, for machines that are a few milliseconds late, and earlier in
+// the last packets of a block have little parity behind them. A window ends
+// 6 ms before the 60 ms in which a packet is to be there, for machines that are a few milliseconds late, and earlier in
 // bursts, so that the rest can be asked for.
 //
 // The number of symbols follows from the losses on a Gilbert channel with the loss and burst length the peer reports.
@@ -98,10 +98,8 @@
 // as their keyframes fit. A quarter more than audio takes always leaves. Beyond about 100 ms of round trip the p99 of
 // ten seconds cannot be held to 100 ms.
 //
-// A peer without reports is asked for a round trip every 25 ms while there is media, and so is one whose reports stop.
-// Probes to it are filled with packets sent a moment ago, since it would count padding as garbage. Reports count no
-// more bytes or packets than left, a hundred times a second at most; a peer that hides a queue of its own path is not
-// found out.
+// A peer whose reports stop is asked for a round trip every 25 ms while there is media. Reports count no more bytes or
+// packets than left, a hundred times a second at most; a peer that hides a queue of its own path is not found out.
 //
 // # Dead links and standby flows
 //
@@ -125,6 +123,7 @@
 // # Old and new releases
 //
 // test/oldnode_test.go packs and parses the wire of the previous release anew and is as strict as that release was.
+// A node that lacks a feature of release d655461 gets no link.
 // With a release, bring it up to that release. scripts/promise records testdata/release/wire.txt anew (wire_test.go).
 //
 // # Known limits

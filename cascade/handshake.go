@@ -13,16 +13,12 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 )
 
-// features are the extensions of that version that this release understands.
-const features = uint32(cascadepb.Feature_FEATURE_FEC | cascadepb.Feature_FEATURE_RATE | cascadepb.Feature_FEATURE_WITHHELD |
-	cascadepb.Feature_FEATURE_COMPACT | cascadepb.Feature_FEATURE_LINK_STATE | cascadepb.Feature_FEATURE_SLIDING |
-	cascadepb.Feature_FEATURE_HEADER_CONTEXT | cascadepb.Feature_FEATURE_RED | cascadepb.Feature_FEATURE_RESUME)
-
 // maxControlBytes bounds one control message. The largest is a FlowOpen with a long path.
 const maxControlBytes = 32 << 10
 
 var (
 	errVersion   = errors.New("cascade: peer speaks no common version")
+	errOutdated  = errors.New("cascade: the node runs a release before d655461: upgrade it to d655461 first, then to this release")
 	errHandshake = errors.New("cascade: invalid answer to Hello")
 )
 
@@ -52,9 +48,12 @@ func (p *peer) handshake(ctx context.Context) (*link, error) {
 	welcome, err := exchange(s, &cascadepb.LinkMessage{Version: wire.Version, Body: &cascadepb.LinkMessage_Hello{
 		Hello: &cascadepb.Hello{
 			Version: wire.Version, MinVersion: wire.Version,
-			Session: l.session, Instance: c.instance, Lanes: uint32(c.cfg.MaxLanes), Features: c.features,
+			Session: l.session, Instance: c.instance, Lanes: uint32(c.cfg.MaxLanes), Features: wire.Features,
 		},
 	}})
+	if errors.Is(err, errOutdated) {
+		c.warnOutdated(p.id)
+	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
@@ -69,7 +68,7 @@ func (p *peer) handshake(ctx context.Context) (*link, error) {
 		l.abandon()
 		return nil, err
 	}
-	l.features.Store(welcome.GetFeatures() & c.features)
+	l.features.Store(c.features)
 	l.establishLocked(welcome.GetInstance(), min(int(welcome.GetLanes()), c.cfg.MaxLanes))
 	return l, nil
 }
@@ -93,7 +92,19 @@ func exchange(s net.Conn, hello *cascadepb.LinkMessage) (*cascadepb.Welcome, err
 	if w.GetVersion() != wire.Version {
 		return nil, errVersion
 	}
+	if w.GetFeatures()&wire.Features != wire.Features {
+		_ = meshnet.WriteMessage(s, wire.CloseMessage(cascadepb.CloseReason_CLOSE_REASON_VERSION)) // if this fails, the peer sees the end of the stream
+		return nil, errOutdated
+	}
 	return w, nil
+}
+
+// warnOutdated logs that a node gets no link because of its release. Such a node tries again and again, so it is logged once a
+// minute at most.
+func (c *Cascade) warnOutdated(node mesh.NodeID) {
+	if now, last := int64(c.now()), c.warnedAt.Load(); (last == 0 || now-last >= int64(time.Minute)) && c.warnedAt.CompareAndSwap(last, now) {
+		c.log.Warn("link refused", "node", node, "err", errOutdated)
+	}
 }
 
 // acceptControl serves a control stream that a peer opened, until its link ends.
@@ -119,7 +130,7 @@ func (c *Cascade) acceptControl(from mesh.NodeID, s net.Conn) {
 	}
 	err := meshnet.WriteMessage(s, &cascadepb.LinkMessage{Version: wire.Version, Body: &cascadepb.LinkMessage_Welcome{
 		Welcome: &cascadepb.Welcome{
-			Version: wire.Version, Instance: c.instance, Lanes: uint32(l.lanes), Features: c.features,
+			Version: wire.Version, Instance: c.instance, Lanes: uint32(l.lanes), Features: wire.Features,
 		},
 	}})
 	if err != nil {
@@ -136,6 +147,9 @@ func (c *Cascade) admit(from mesh.NodeID, s net.Conn, h *cascadepb.Hello) (*link
 	case h == nil || from == c.self || h.GetLanes() == 0:
 		return nil, cascadepb.CloseReason_CLOSE_REASON_PROTOCOL
 	case h.GetMinVersion() > wire.Version || h.GetVersion() < wire.Version:
+		return nil, cascadepb.CloseReason_CLOSE_REASON_VERSION
+	case h.GetFeatures()&wire.Features != wire.Features:
+		c.warnOutdated(from)
 		return nil, cascadepb.CloseReason_CLOSE_REASON_VERSION
 	}
 	c.mu.Lock()
@@ -161,7 +175,7 @@ func (c *Cascade) admit(from mesh.NodeID, s net.Conn, h *cascadepb.Hello) (*link
 	}
 	l := newLink(p, s, h.GetSession(), false)
 	l.peerWants.Store(true) // the peer has opened it because it needs it
-	l.features.Store(h.GetFeatures() & c.features)
+	l.features.Store(c.features)
 	l.establishLocked(h.GetInstance(), min(max(int(h.GetLanes()), 2), maxLanes, c.cfg.MaxLanes))
 	p.link = l
 	return l, 0

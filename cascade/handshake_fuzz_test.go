@@ -58,7 +58,7 @@ func fuzzCascade(f *testing.F, self mesh.NodeID) *Cascade {
 // refused with a reason, or there is exactly one link, with limits that both sides support.
 func FuzzHello(f *testing.F) {
 	all := &cascadepb.LinkMessage{Version: 1, Body: &cascadepb.LinkMessage_Hello{Hello: &cascadepb.Hello{
-		Version: 1, MinVersion: 1, Session: 7, Instance: 1, Lanes: 8, Features: features | 1<<20,
+		Version: 1, MinVersion: 1, Session: 7, Instance: 1, Lanes: 8, Features: wire.Features | 1<<20,
 	}}}
 	for how := range uint8(16) {
 		f.Add(how, stream(all, linktest.Hello(1, 1, 2, 1)))
@@ -94,7 +94,7 @@ func FuzzHello(f *testing.F) {
 			require.Same(t, l, p.link)
 			require.True(t, before == nil || before.ctx.Err() != nil, "two links")
 			require.True(t, l.lanes >= 2 && l.lanes <= min(maxLanes, c.cfg.MaxLanes))
-			require.Zero(t, l.features.Load()&^c.features)
+			require.Equal(t, wire.Features, m.GetHello().GetFeatures()&wire.Features)
 			require.Equal(t, m.GetHello().GetSession(), l.session)
 		}
 		if p.link != nil {
@@ -107,7 +107,7 @@ func FuzzHello(f *testing.F) {
 func FuzzWelcome(f *testing.F) {
 	welcome := func(version, lanes uint32) []byte {
 		return stream(&cascadepb.LinkMessage{Version: 1, Body: &cascadepb.LinkMessage_Welcome{
-			Welcome: &cascadepb.Welcome{Version: version, Instance: 5, Lanes: lanes, Features: features},
+			Welcome: &cascadepb.Welcome{Version: version, Instance: 5, Lanes: lanes, Features: wire.Features},
 		}})
 	}
 	f.Add(welcome(1, 2))

@@ -257,7 +257,7 @@ func (f *inFlow) open(now time.Duration, l *link, want rtpstream.Demand, s flowS
 // encodings for which that is not possible and a keyframe is needed.
 func (f *inFlow) resume(now time.Duration, want rtpstream.Demand, begin rtpstream.EncodingSet) (*cascadepb.Demand, rtpstream.EncodingSet) {
 	m := wire.DemandMessage(want, begin)
-	if begin == 0 || !f.link.supportsResume() {
+	if begin == 0 {
 		return m, begin
 	}
 	h := f.remote.resumePoints(now, begin)

@@ -28,14 +28,15 @@ func (i Inspection) Now() time.Duration { return i.c.now() }
 // Instance returns the ID that a Hello of the node has.
 func (i Inspection) Instance() uint64 { return i.c.instance }
 
-// Features returns the cascadepb.Feature bits that the node offers.
+// Features returns the cascadepb.Feature bits that new links of the node use.
 func (i Inspection) Features() uint32 {
 	i.c.mu.Lock()
 	defer i.c.mu.Unlock()
 	return i.c.features
 }
 
-// SetFeatures makes the node offer other features on later links, as another release does.
+// SetFeatures sets the features of later links. Without FEATURE_FEC the node sends no parity on them, and without
+// FEATURE_RATE no reports. The other bits have no effect.
 func (i Inspection) SetFeatures(bits uint32) {
 	i.c.mu.Lock()
 	defer i.c.mu.Unlock()
@@ -75,7 +76,7 @@ type LinkInspection struct {
 	l      *link
 }
 
-// SetFeatures makes the link use other features, as with a peer of another release.
+// SetFeatures is Inspection.SetFeatures for this link.
 func (i LinkInspection) SetFeatures(bits uint32) { i.l.features.Store(bits) }
 
 // LimitRate limits the rate of the link as if the congestion windows of its lanes allowed no more.

@@ -60,7 +60,7 @@ func (t *ticker) planLayers(now time.Duration) {
 	for _, f := range served {
 		wanted, encodings := f.availableDemand()
 		lf := layers.Flow{ID: f.ID, Audio: f.Audio, Wanted: wanted.Encodings, Layers: wanted.Layers, Encodings: encodings}
-		lf.Rates, lf.Uppers = y.meters.Rates(f.ID, !f.Sparse)
+		lf.Rates, lf.Uppers = y.meters.Rates(f.ID)
 		y.flows = append(y.flows, lf)
 	}
 	limits := y.planner.Step(y.flows, float64(state.Budget)/(1+y.repair), now)
@@ -84,7 +84,7 @@ func (t *ticker) planLayers(now time.Duration) {
 // sendLimit tells the peer which encodings of a flow are available, if that has changed.
 func (t *ticker) sendLimit(f *outFlow) {
 	can := f.available()
-	if can == f.sentLimit || !t.link.supportsRate() || t.link.controlCongested() {
+	if can == f.sentLimit || t.link.controlCongested() {
 		return
 	}
 	f.sentLimit = can

@@ -82,7 +82,7 @@ type link struct {
 	lossIn       atomic.Uint64 // This share of incoming packets is lost before repair, as the bits of a float64.
 	lossRepaired atomic.Uint64 // This share is still lost after repair, as the bits of a float64.
 
-	features  atomic.Uint32 // cascadepb.Feature bits that both sides support
+	features  atomic.Uint32 // cascadepb.Feature bits that this side uses: all, unless a test has turned some off
 	peerWants atomic.Bool   // the peer needs the link
 	invalid   atomic.Int64  // invalid frames and messages in this second
 	replan    atomic.Bool   // the layers have to be planned again
@@ -151,37 +151,6 @@ func (l *link) post(m *cascadepb.LinkMessage) {
 	if _, evicted := l.out.Push(m); evicted && !l.out.Closed() {
 		l.close(cascadepb.CloseReason_CLOSE_REASON_OVERFLOW)
 	}
-}
-
-// supportsFEC reports whether the peer understands parity frames.
-func (l *link) supportsFEC() bool {
-	return l.features.Load()&uint32(cascadepb.Feature_FEATURE_FEC) != 0
-}
-
-// supportsRate reports whether the peer understands rate reports, padding frames and FlowLimit messages.
-func (l *link) supportsRate() bool {
-	return l.features.Load()&uint32(cascadepb.Feature_FEATURE_RATE) != 0
-}
-
-// supportsContexts reports whether the peer understands HeaderContext messages and frames with a compressed RTP header.
-func (l *link) supportsContexts() bool {
-	return l.features.Load()&uint32(cascadepb.Feature_FEATURE_HEADER_CONTEXT) != 0
-}
-
-// supportsWithheld reports whether the peer understands the Withheld count in media frames.
-func (l *link) supportsWithheld() bool {
-	return l.features.Load()&uint32(cascadepb.Feature_FEATURE_WITHHELD) != 0
-}
-
-// supportsRED reports whether the peer understands redundant audio (RFC 2198).
-func (l *link) supportsRED() bool {
-	return l.features.Load()&uint32(cascadepb.Feature_FEATURE_RED) != 0
-}
-
-// supportsResume reports whether the peer understands reports of silence, and demands that say what has already
-// arrived.
-func (l *link) supportsResume() bool {
-	return l.features.Load()&uint32(cascadepb.Feature_FEATURE_RESUME) != 0
 }
 
 // controlCongested reports whether the control queue is half full. Messages that can wait should then wait.

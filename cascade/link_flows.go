@@ -147,10 +147,7 @@ func (l *link) openFlow(m *cascadepb.FlowOpen) bool {
 		l.refuse(id, reason)
 		return true
 	}
-	f.Audio, f.Sparse = src.Info.Audio, l.supportsWithheld()
-	if !l.supportsRED() {
-		f.Plain = src.Info.RED
-	}
+	f.Audio = src.Info.Audio
 	f.sub = src.Subscribe(f)
 	l.addFlow(f)
 	if l.ctx.Err() != nil { // endFlows may have run already

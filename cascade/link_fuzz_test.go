@@ -47,12 +47,12 @@ func FuzzLink(f *testing.F) {
 		FlowId: 3, Room: "r", Source: "s", Path: []string{"peer"}, Hops: 1, Demand: wire.DemandMessage(linktest.AllLayers(0), 0),
 	}}}
 	nack, _ := wire.AppendNack(nil, []uint64{1, 2, 3, 9})
-	parity := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 2, Parity: 1}, make([]byte, 80))
+	parity := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 2, Span: time.Millisecond}, make([]byte, 80))
 	f.Add([]byte(linkScript{}.say(open).then(scriptMedia, 1, 2, 3, 4).then(scriptTime, make([]byte, 30)...).
 		then(scriptDatagram, nack...).then(scriptTime, 1)))
 	f.Add([]byte(linkScript{}.then(scriptDatagram, linktest.MediaFrame(1, 1, rtp)...).then(scriptDatagram, linktest.MediaFrame(1, 3, rtp)...).
 		then(scriptTime, make([]byte, 20)...).then(scriptDatagram, wire.AppendShort(nil, &wire.Header{Flow: 1, LinkSeq: 2, Class: wire.ClassBase, AudioLevel: 255}, rtp, true)...)))
-	f.Add([]byte(linkScript{}.then(scriptDatagram, append(wire.AppendHead(nil, wire.TypeParity, len(parity), true), parity...)...).
+	f.Add([]byte(linkScript{}.then(scriptDatagram, append(wire.AppendHead(nil, wire.TypeSliding, len(parity), true), parity...)...).
 		then(scriptDatagram, linktest.MediaFrame(1, 1, rtp)...).then(scriptTime, make([]byte, 40)...)))
 	f.Add([]byte(linkScript{}.then(scriptDatagram, wire.AppendProbe(nil, wire.Probe{Sent: 1, Highest: 50, Loss: 9000, Burst: 40})...).
 		say(open).then(scriptMedia, make([]byte, 60)...).then(scriptTime, make([]byte, 40)...).
@@ -66,7 +66,7 @@ func FuzzLink(f *testing.F) {
 	f.Add([]byte(linkScript{}.then(scriptDatagram, linktest.MediaFrame(1, 1, plain)...).then(scriptTime, make([]byte, 30)...).
 		then(scriptDatagram, cut...).then(scriptTime, make([]byte, 20)...)))
 	sliding := func(h wire.ParityHeader, symbol []byte) []byte {
-		h.Sliding, h.Span = true, 52*ms
+		h.Span = 52 * ms
 		b := wire.AppendParity(nil, h, symbol)
 		return append(wire.AppendHead(nil, wire.TypeSliding, len(b), true), b...)
 	}
@@ -93,7 +93,7 @@ func FuzzLink(f *testing.F) {
 		defer func() { _ = ours.Close() }()
 		l := newLink(newPeer(c, "peer"), theirs, 1, false)
 		defer l.abandon()
-		l.features.Store(features)
+		l.features.Store(wire.Features)
 		l.rx.SetFlow(1, remote.remote.primary)
 		now := c.now()
 		ln := sender.NewLane(0, &linktest.Conn{Hub: h, From: "self", To: "peer", Ended: make(chan struct{})}, now)

@@ -211,9 +211,7 @@ func (l *link) frame(ln *sender.Lane, f wire.Frame, now time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if l.supportsRate() {
-			l.reported(r, now)
-		}
+		l.reported(r, now)
 	case wire.TypePadding: // its content is ignored
 	case wire.TypeAnswer:
 		sent, err := wire.ParseAnswer(f.Body)
@@ -236,10 +234,7 @@ func (l *link) frame(ln *sender.Lane, f wire.Frame, now time.Duration) error {
 // probe measures the round trip of a lane and whether it is alive.
 func (l *link) probe(ln *sender.Lane) {
 	now := l.c.now()
-	p := wire.Probe{Sent: now.Truncate(time.Microsecond), Highest: l.tx.Highest(), Loss: uint16(l.lossSeen.Load())}
-	if l.supportsFEC() {
-		p.Burst = uint8(l.burstSeen.Load())
-	}
+	p := wire.Probe{Sent: now.Truncate(time.Microsecond), Highest: l.tx.Highest(), Loss: uint16(l.lossSeen.Load()), Burst: uint8(l.burstSeen.Load())}
 	if ln.Probed.Load() <= ln.Heard.Load() {
 		ln.Probed.Store(int64(now))
 	}

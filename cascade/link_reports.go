@@ -7,6 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 )
 
 // silenceReported is how long the sending side is told that nothing arrives.
@@ -28,7 +29,7 @@ type reporter struct {
 // when to run again.
 func (r *reporter) sampleRoundTrips(l *link, lanes []*sender.Lane, now time.Duration) time.Duration {
 	highest := l.tx.Highest()
-	if l.supportsRate() && !l.tx.Unreported(l.roundTrip(), now) || highest == r.newest && now-r.sampledAt < 4*rate.ReportEvery {
+	if !l.tx.Unreported(l.roundTrip(), now) || highest == r.newest && now-r.sampledAt < 4*rate.ReportEvery {
 		return never // the next round looks again
 	}
 	if now < r.sampledAt+rate.ReportEvery {
@@ -48,14 +49,14 @@ func (r *reporter) sampleRoundTrips(l *link, lanes []*sender.Lane, now time.Dura
 // report tells the peer what has arrived since the last report, if anything has. It returns when the next report may be
 // due.
 func (r *reporter) report(l *link, now time.Duration) time.Duration {
-	if !l.supportsRate() {
+	if l.features.Load()&uint32(cascadepb.Feature_FEATURE_RATE) == 0 {
 		return never
 	}
 	if now < r.sentAt+rate.ReportEvery {
 		return r.sentAt + rate.ReportEvery
 	}
 	news, ok := l.rx.Report(l.bytesIn.Load(), now)
-	if !ok || news.Packets == r.packets && !r.reportsSilence(l, news, now) {
+	if !ok || news.Packets == r.packets && !r.reportsSilence(news, now) {
 		if now-r.sentAt < 4*rate.ReportEvery {
 			return now + rate.ReportEvery
 		}
@@ -70,10 +71,10 @@ func (r *reporter) report(l *link, now time.Duration) time.Duration {
 
 // reportsSilence reports whether to tell the peer that nothing arrives. If this node itself was stopped for a moment,
 // packets may still wait to be read.
-func (r *reporter) reportsSilence(l *link, news wire.Report, now time.Duration) bool {
+func (r *reporter) reportsSilence(news wire.Report, now time.Duration) bool {
 	looked, age := r.silentAt, time.Duration(news.Age)*time.Microsecond
 	r.silentAt = now
-	return l.supportsResume() && now-looked <= 2*rate.ReportEvery && age >= rate.ReportEvery && age < silenceReported
+	return now-looked <= 2*rate.ReportEvery && age >= rate.ReportEvery && age < silenceReported
 }
 
 // reported handles a rate report of the peer.

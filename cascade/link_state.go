@@ -122,7 +122,7 @@ type stateSender struct {
 
 // send tells the peer about the other links of this node, if they have changed or if the last message is old.
 func (s *stateSender) send(l *link, now time.Duration) {
-	if l.features.Load()&uint32(cascadepb.Feature_FEATURE_LINK_STATE) == 0 || now < s.next && l.c.linkChanges.Load() == s.linkChanges {
+	if now < s.next && l.c.linkChanges.Load() == s.linkChanges {
 		return
 	}
 	s.next, s.linkChanges = now+minStateInterval, l.c.linkChanges.Load()

@@ -117,7 +117,6 @@ func (t *ticker) round(now time.Duration) {
 // propose sends the peer header contexts, with which it can compress the RTP headers of its packets.
 func (t *ticker) propose(now time.Duration) {
 	l := t.link
-	l.rx.SetContexts(l.supportsContexts())
 	for _, c := range l.rx.ProposeContexts(now) {
 		l.post(&cascadepb.LinkMessage{Body: &cascadepb.LinkMessage_HeaderContext{HeaderContext: c}})
 	}
@@ -140,7 +139,7 @@ func (t *ticker) measure(now time.Duration) {
 	l.offered.Store(uint64(rates.Offered))
 	l.drained.Store(uint64(rates.Drained))
 	if !l.c.noRateControl {
-		l.tx.LimitRate(l.supportsRate(), now)
+		l.tx.LimitRate(true, now)
 	}
 	t.lanePlan.round(l, rtt, loss, now)
 	if l.tx.LimitByWindows(l.attachedLanes() < t.lanePlan.plan.Lanes, now) {

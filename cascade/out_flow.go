@@ -51,12 +51,6 @@ func (f *outFlow) WritePacket(p *rtpstream.Packet) {
 			return
 		}
 	}
-	if f.Plain != 0 && p.PayloadType == f.Plain {
-		if p = p.PlainAudio(); p == nil {
-			return
-		}
-		defer p.Release()
-	}
 	now := f.link.c.now()
 	if p.Keyframe {
 		f.Keyframes[p.Stream.Encoding%rtpstream.MaxEncodings].SentAt.Store(int64(now))

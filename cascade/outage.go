@@ -30,7 +30,7 @@ const (
 // pathReturned handles the first report after a silence. back is when the silence ended.
 func (l *link) pathReturned(r wire.Report, back, now time.Duration) {
 	rtt := l.roundTrip()
-	if time.Duration(r.Age)*time.Microsecond < outageReportMin || !l.supportsResume() || rtt == 0 {
+	if time.Duration(r.Age)*time.Microsecond < outageReportMin || rtt == 0 {
 		return
 	}
 	if last := l.resentAt.Load(); last != 0 && now-time.Duration(last) < outagePause {

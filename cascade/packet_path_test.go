@@ -123,7 +123,7 @@ func directPathAllocs(t *testing.T, contexts, parity bool) {
 	s := sender.New(DefaultConfig().sender(), new(stats.Counters), nil)
 	f, cam := &sender.Flow{ID: 1}, linktest.NewCamera("TR_1", false, 1)
 	if contexts {
-		know := features
+		know := wire.Features
 		if !parity {
 			know &^= uint32(cascadepb.Feature_FEATURE_FEC)
 		}
@@ -161,10 +161,12 @@ func directPathAllocs(t *testing.T, contexts, parity bool) {
 		s.Write(f, p, now)
 		p.Release()
 		for _, m := range l.rx.ProposeContexts(now) {
+			if !contexts {
+				break
+			}
 			f.Contexts[m.GetEncoding()].Store(&wire.Context{ID: uint8(m.GetContext()), Octets: uint16(m.GetOctets()), SSRC: m.GetSsrc(), Timestamp: m.GetTimestamp()})
 		}
 	}
-	l.rx.SetContexts(contexts)
 	for range 5000 { // fill the caches
 		run()
 	}

@@ -38,7 +38,7 @@ type bottleneck struct {
 	below meshnet.Config
 	cfg   cascade.Config
 
-	unreported bool // node b offers no reports, padding and flow limits
+	unreported bool // node b sends no reports
 	began      time.Time
 	finish     func() // stops the sources and waits until repair has ended
 }
@@ -67,7 +67,7 @@ func (n *bottleneck) network(id mesh.NodeID, at netip.AddrPort, setup func(*mesh
 // windowed makes lanes carry QUIC datagrams, each lane with a congestion window.
 func windowed(n *bottleneck) { n.below.Direct = false }
 
-// unreported makes node b offer the features of a release without reports, padding and flow limits.
+// unreported makes node b send no reports.
 func unreported(n *bottleneck) { n.unreported = true }
 
 // link returns the link from a to b.

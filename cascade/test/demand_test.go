@@ -11,7 +11,6 @@ import (
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/testneed"
 )
@@ -94,29 +93,6 @@ func TestTemporalLayersLeaveNoGap(t *testing.T) {
 		mbit := func(s cascade.LinkStatus) float64 { return float64(s.Out.VideoBytes) * 8 / 5 / 1e6 }
 		require.InDelta(t, 0.30, mbit(a.status(t, "b")), 0.06, "two layers of three: 60 %")
 		require.InDelta(t, 0.20, mbit(b.status(t, "c")), 0.06, "one layer: 40 %")
-	})
-}
-
-// A node of the previous release would take every gap for a loss, so it gets every packet.
-func TestPreviousReleaseGetsEveryPacket(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := linktest.NewHub(20 * time.Millisecond)
-		a, b := startTestNode(t, h, "a"), startTestNode(t, h, "b")
-		cam := linktest.NewCamera("TR_1", false, 1)
-		a.offer("TR_1", cam.Source)
-		defer b.Keep("a")()
-		time.Sleep(time.Second)
-		a.link(t, "b").SetFeatures(uint32(cascadepb.Feature_FEATURE_FEC))
-		r := b.Remote(linktest.Room, cam.MeshSource(), "a")
-		defer r.Close()
-		tv := new(linktest.Screen)
-		r.Media().Subscribe(tv).SetDemand(rtpstream.Demand{Encodings: 1})
-		time.Sleep(200 * time.Millisecond)
-		for i := range 20 {
-			cam.Write(0, func(p *rtpstream.Packet) { p.Temporal = uint8(i % 3) })
-		}
-		time.Sleep(200 * time.Millisecond)
-		require.Equal(t, 20, tv.Count())
 	})
 }
 

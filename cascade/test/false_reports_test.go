@@ -10,7 +10,6 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
@@ -65,7 +64,6 @@ func TestFalseReportsAreBounded(t *testing.T) {
 				s.pull(2, "TR_mic")
 				time.Sleep(time.Second)
 				l := s.a.link(t, "hostile")
-				l.SetFeatures(uint32(cascadepb.Feature_FEATURE_RATE))
 				offered, mics := int64(0), int64(0)
 				for i := range uint32(8_000) { // 8 s of 2 Mbit/s of video and 60 kbit/s of audio
 					if i%4 == 0 {

@@ -147,7 +147,7 @@ func (s *hostileTest) got(c *linktest.Conn, f wire.Frame) {
 		var entries [wire.MaxNackEntries]wire.NackEntry
 		n, _ := wire.ParseNack(f.Body, &entries)
 		s.nacked.Add(int64(n))
-	case wire.TypeParity, wire.TypeGraded, wire.TypeSliding:
+	case wire.TypeSliding:
 		s.parity.Add(1)
 	}
 }
@@ -289,35 +289,11 @@ func TestHostileLanesAreBounded(t *testing.T) {
 				_ = lane.SendDatagram(wire.AppendAnswer(nil, time.Duration(i)*time.Millisecond))
 			}
 		}, stats.DropGarbage, 0, !closed},
-		{"parity that contradicts", func(s *hostileTest, lane *linktest.Conn) {
-			s.push()
-			rnd := rand.New(rand.NewPCG(3, 4))
-			symbol := make([]byte, 600)
-			for i := range uint32(1_500) {
-				for c := range symbol {
-					symbol[c] = byte(rnd.Uint32())
-				}
-				h := wire.ParityHeader{Base: 1 + i/3*4, Packets: 3 + int(i%3), Index: int(i % 2), Parity: 2 + int(i%2)}
-				if i%3 == 0 { // two of three packets have arrived: the symbol yields a wrong third one
-					_ = lane.SendDatagram(linktest.MediaFrame(1, h.Base, linktest.RTP(uint16(i), 500)))
-					_ = lane.SendDatagram(linktest.MediaFrame(1, h.Base+1, linktest.RTP(uint16(i), 500)))
-				}
-				body := wire.AppendParity(nil, h, symbol)
-				_ = lane.SendDatagram(append(wire.AppendHead(nil, wire.TypeParity, len(body), true), body...))
-				if i%50 == 0 {
-					time.Sleep(time.Millisecond)
-				}
+		{"parity of an outdated release", func(s *hostileTest, lane *linktest.Conn) {
+			for _, kind := range []uint8{6, 9} {
+				_ = lane.SendDatagram(append(wire.AppendHead(nil, kind, 100, true), make([]byte, 100)...))
 			}
-		}, stats.DropGarbage, 3, !closed},
-		{"parity for everything at once", func(s *hostileTest, lane *linktest.Conn) {
-			for i := range uint32(2_000) {
-				body := wire.AppendParity(nil, wire.ParityHeader{Base: i * 1000, Packets: 128, Index: 39, Parity: 40}, make([]byte, 1000))
-				_ = lane.SendDatagram(append(wire.AppendHead(nil, wire.TypeParity, len(body), true), body...))
-				if i%50 == 0 {
-					time.Sleep(time.Millisecond)
-				}
-			}
-		}, stats.DropGarbage, 0, !closed},
+		}, stats.DropGarbage, 2, !closed},
 		{"sliding parity that contradicts", func(s *hostileTest, lane *linktest.Conn) {
 			s.push()
 			rnd := rand.New(rand.NewPCG(3, 4))
@@ -358,7 +334,7 @@ func TestHostileLanesAreBounded(t *testing.T) {
 			for i := 0; i < 200 && s.linked(); i++ {
 				var b []byte
 				for j := range 60 {
-					body := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 192, Index: (60*i + j) % 256, Sliding: true, Span: 255 * time.Millisecond}, []byte{byte(j)})
+					body := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 192, Index: (60*i + j) % 256, Span: 255 * time.Millisecond}, []byte{byte(j)})
 					b = append(wire.AppendHead(b, wire.TypeSliding, len(body), false), body...)
 				}
 				_ = lane.SendDatagram(b)
@@ -593,7 +569,7 @@ func TestFloodOfHellos(t *testing.T) {
 				}
 			}()
 			_ = meshnet.WriteMessage(conn, &cascadepb.LinkMessage{Version: 1, Body: &cascadepb.LinkMessage_Hello{Hello: &cascadepb.Hello{
-				Version: 1, MinVersion: 1, Session: i, Instance: i, Lanes: 2,
+				Version: 1, MinVersion: 1, Session: i, Instance: i, Lanes: 2, Features: wire.Features,
 			}}})
 			time.Sleep(10 * time.Millisecond)
 		}

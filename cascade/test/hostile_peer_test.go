@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
@@ -49,7 +50,7 @@ func newHostilePeer(t *testing.T, h *linktest.Hub, peer mesh.NodeID) *hostilePee
 	require.NoError(t, err)
 	l := &hostilePeer{control: s, answers: make(chan *cascadepb.LinkMessage, 100_000), net: n}
 	l.say(t, &cascadepb.LinkMessage{Body: &cascadepb.LinkMessage_Hello{Hello: &cascadepb.Hello{
-		Version: 1, MinVersion: 1, Session: 1, Lanes: 2,
+		Version: 1, MinVersion: 1, Session: 1, Lanes: 2, Features: wire.Features,
 	}}})
 	go func() {
 		defer close(l.answers)

@@ -18,14 +18,15 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// oldNode speaks the protocol of the previous release. It is written from the documentation and shares no code with
+// oldNode speaks the protocol of release d655461, but proposes no header contexts and sends no reports.
+// It is written from the documentation and shares no code with
 // this release: frames are packed and parsed by hand, control messages by field numbers. It is as strict as that
 // release, and records what that release could not accept in faults. It must not learn anything new, and is replaced
 // with each release.
 type oldNode struct {
 	id       mesh.NodeID
 	net      *linktest.Net
-	features uint64 // features that it offers: 1 is parity, 0 a release without features
+	features uint64 // features that it offers
 
 	mu      sync.Mutex
 	control net.Conn
@@ -63,7 +64,11 @@ const (
 	oldHello, oldWelcome, oldClose, oldUse, oldPing, oldPong            = 2, 3, 4, 5, 6, 7
 	oldOpen, oldAccept, oldRefuse, oldDemand, oldFlowClose              = 8, 9, 10, 11, 12
 	oldKeyframe, oldClock, oldEnded, oldLanes                           = 13, 14, 15, 30
-	oldMedia, oldFragment, oldNack, oldProbe, oldAnswer, oldParity byte = 1, 2, 3, 4, 5, 6
+	oldMedia, oldFragment, oldNack, oldProbe, oldAnswer, oldReport byte = 1, 2, 3, 4, 5, 7
+	oldPadding, oldVideo, oldAudio, oldParity                      byte = 8, 10, 11, 12
+	oldLimit, oldLinkState, oldContext                                  = 31, 40, 41
+
+	oldFeatures = 1 | 2 | 8 | 16 | 64 | 128 | 256 | 512 | 1024
 )
 
 func newOldNode(h *linktest.Hub, id mesh.NodeID, features uint64) *oldNode {
@@ -101,9 +106,7 @@ func (o *oldNode) greet(ctx context.Context, peer mesh.NodeID) error {
 	hello = protowire.AppendFixed64(protowire.AppendTag(hello, 3, protowire.Fixed64Type), 77)
 	hello = protowire.AppendFixed64(protowire.AppendTag(hello, 4, protowire.Fixed64Type), 1)
 	hello = pint(hello, 5, 2)
-	if o.features != 0 {
-		hello = pint(hello, 6, o.features)
-	}
+	hello = pint(hello, 6, o.features)
 	o.mu.Lock()
 	o.control = s
 	o.mu.Unlock()
@@ -176,7 +179,7 @@ func (o *oldNode) addLane(c cascade.MediaConn) {
 			body := binary.BigEndian.AppendUint64(nil, uint64(time.Since(start).Microseconds()))
 			body = binary.BigEndian.AppendUint32(body, top)
 			body = binary.BigEndian.AppendUint16(body, loss)
-			if o.features&1 != 0 && burst != 0 {
+			if burst != 0 {
 				body = append(body, burst)
 			}
 			if fc.SendDatagram(oldFrame(oldProbe, body, true)) != nil {
@@ -211,10 +214,11 @@ func oldFrame(kind byte, body []byte, last bool) []byte {
 func (o *oldNode) datagram(c *linktest.Conn, b []byte) error {
 	for len(b) > 0 {
 		head := b[0]
-		if head>>6 != 1 || head&1 != 0 {
+		kind, body := head>>2&15, b[1:]
+		short := kind == oldVideo || kind == oldAudio
+		if head>>6 != 1 || head&1 != 0 && !short {
 			return errors.New("version")
 		}
-		kind, body := head>>2&15, b[1:]
 		b = nil
 		if head&2 != 0 {
 			if len(body) < 2 {
@@ -226,11 +230,31 @@ func (o *oldNode) datagram(c *linktest.Conn, b []byte) error {
 			}
 			body, b = body[2:2+n], body[2+n:]
 		}
+		if short {
+			kind, body = oldMedia, longHeader(kind, head&1, body)
+		}
 		if err := o.frame(c, kind, body); err != nil {
 			return fmt.Errorf("frame %d: %w", kind, err)
 		}
 	}
 	return nil
+}
+
+// longHeader returns the body of the media frame that a frame with a short header stands for, or nothing if that is too short.
+func longHeader(kind, resent byte, body []byte) []byte {
+	_, n := protoVarint(body)
+	if len(body) < n+4 {
+		return nil
+	}
+	tail := body[n+3]
+	long := append(append(append([]byte(nil), body[:n]...), 0), body[n:n+3]...)
+	if kind == oldAudio {
+		long = append(long, resent<<5, tail>>7<<7, tail&0x7f)
+	} else {
+		class := 3 - tail>>5&1
+		long = append(long, tail&0xc0|resent<<5|class<<2|tail>>3&3, tail&7, 255)
+	}
+	return append(long, body[n+4:]...)
 }
 
 func (o *oldNode) frame(c *linktest.Conn, kind byte, body []byte) error {
@@ -251,7 +275,7 @@ func (o *oldNode) frame(c *linktest.Conn, kind byte, body []byte) error {
 			}
 		}
 	case oldProbe:
-		if len(body) != 14 && (len(body) != 15 || body[14] == 0 || o.features&1 == 0) {
+		if len(body) != 14 && (len(body) != 15 || body[14] == 0) {
 			return fmt.Errorf("probe of %d bytes", len(body))
 		}
 		o.look(func() { o.highest = max(o.highest, binary.BigEndian.Uint32(body[8:])) }) // the last packet may be lost
@@ -260,10 +284,12 @@ func (o *oldNode) frame(c *linktest.Conn, kind byte, body []byte) error {
 		if len(body) != 8 {
 			return errors.New("answer of a strange length")
 		}
-	case oldParity:
-		if o.features&1 == 0 {
-			return errors.New("parity for somebody who does not know it")
+	case oldReport:
+		if len(body) != 20 {
+			return errors.New("report of a strange length")
 		}
+	case oldPadding:
+	case oldParity:
 		return o.check(body)
 	default:
 		return errors.New("unknown")
@@ -323,14 +349,14 @@ func (o *oldNode) take(kind byte, body []byte) error {
 	return nil
 }
 
-// check computes a parity symbol if all packets of its block have arrived.
+// check computes a parity symbol if all packets of its window have arrived.
 func (o *oldNode) check(body []byte) error {
 	if len(body) <= 7 {
 		return io.ErrUnexpectedEOF
 	}
-	base, packets, index, parities := binary.BigEndian.Uint32(body), int(body[4])+1, int(body[5]), int(body[6])
-	if packets > 128 || parities > 40 || index >= parities {
-		return errors.New("block")
+	base, packets, index, span := binary.BigEndian.Uint32(body), int(body[4])+1, int(body[5]), int(body[6])
+	if packets > 192 || span == 0 {
+		return errors.New("window")
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -344,14 +370,14 @@ func (o *oldNode) check(body []byte) error {
 		if !ok {
 			return nil // it would have to solve for a missing packet; other symbols can be checked
 		}
-		k := gfInverse(byte(128+index) ^ byte(c))
+		k := gfInverse(byte(192+index%64) ^ byte((base+uint32(c))%192))
 		for i, v := range s {
 			sum[i] ^= gfMul(k, v)
 		}
 	}
 	for i, v := range body[7:] {
 		if sum[i] != v {
-			return fmt.Errorf("symbol %d of %d+%d is wrong at %d", index, packets, parities, i)
+			return fmt.Errorf("symbol %d over %d packets is wrong at %d", index, packets, i)
 		}
 	}
 	o.parity++
@@ -419,19 +445,19 @@ func (o *oldNode) send(flow uint32, rtp []byte, keyframe, lost bool) (seq uint32
 	return seq, symbol
 }
 
-// protect sends the only parity symbol of a block.
+// protect sends the only parity symbol of a window.
 func (o *oldNode) protect(base uint32, symbols [][]byte) {
 	sum := make([]byte, 0, 1600)
 	for c, s := range symbols {
 		for len(sum) < len(s) {
 			sum = append(sum, 0)
 		}
-		k := gfInverse(128 ^ byte(c))
+		k := gfInverse(192 ^ byte((base+uint32(c))%192))
 		for i, v := range s {
 			sum[i] ^= gfMul(k, v)
 		}
 	}
-	body := append(binary.BigEndian.AppendUint32(nil, base), byte(len(symbols)-1), 0, 1)
+	body := append(binary.BigEndian.AppendUint32(nil, base), byte(len(symbols)-1), 0, 54)
 	o.mu.Lock()
 	lane := o.lanes[0]
 	o.mu.Unlock()
@@ -505,16 +531,15 @@ func (o *oldNode) serveControl(s net.Conn, accept bool) {
 			welcome := pint(nil, 1, 1)
 			welcome = protowire.AppendFixed64(protowire.AppendTag(welcome, 2, protowire.Fixed64Type), 9)
 			welcome = pint(welcome, 3, 2)
-			if o.features != 0 {
-				welcome = pint(welcome, 4, o.features)
-			}
+			welcome = pint(welcome, 4, o.features)
 			o.say(oldWelcome, welcome)
-			o.say(oldUse, pint(nil, 1, 1))
+			go o.say(oldUse, pint(nil, 1, 1)) // the other side may be writing a refusal, and the stream has no buffer
 		case oldPing:
 			o.say(oldPong, pint(nil, 1, m.ints[1]))
 		case oldOpen:
 			o.say(oldAccept, pint(nil, 1, m.ints[2]))
 		case oldWelcome, oldClose, oldUse, oldPong, oldAccept, oldRefuse, oldDemand, oldFlowClose, oldKeyframe, oldClock, oldEnded, oldLanes:
+		case oldLimit, oldLinkState, oldContext:
 		default:
 			o.fault("control message %d is not known", m.body)
 		}

@@ -19,7 +19,7 @@ import (
 // askedAlone turns off parity and copies on nodes, so that only requests repair losses.
 func askedAlone(nodes ...*testNode) {
 	for _, s := range nodes {
-		s.Inspect().SetFeatures(s.Inspect().Features() &^ uint32(cascadepb.Feature_FEATURE_FEC|cascadepb.Feature_FEATURE_SLIDING))
+		s.Inspect().SetFeatures(s.Inspect().Features() &^ uint32(cascadepb.Feature_FEATURE_FEC))
 	}
 }
 

@@ -1,6 +1,10 @@
 package test
 
 import (
+	"bytes"
+	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,8 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
@@ -17,21 +23,19 @@ import (
 // media in both directions, repair, keyframes, demand, clocks and the end, whichever side opens the link and dials.
 func TestPreviousRelease(t *testing.T) {
 	for _, tc := range []struct {
-		name     string
-		id       mesh.NodeID // if below "new", it dials the lanes
-		opens    bool
-		features uint64
+		name  string
+		id    mesh.NodeID // if below "new", it dials the lanes
+		opens bool
 	}{
-		{"it opens and dials", "an-old", true, 1},
-		{"it is opened and dialled", "old", false, 1},
-		{"it opens and is dialled", "old", true, 1},
-		{"it knows no features", "old", false, 0},
+		{"it opens and dials", "an-old", true},
+		{"it is opened and dialled", "old", false},
+		{"it opens and is dialled", "old", true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := linktest.NewHub(70 * time.Millisecond)
 				s := startTestNode(t, h, "new")
-				o := newOldNode(h, tc.id, tc.features)
+				o := newOldNode(h, tc.id, oldFeatures)
 				if tc.opens {
 					require.NoError(t, o.greet(t.Context(), "new"))
 					o.say(oldUse, pint(nil, 1, 1))
@@ -59,6 +63,46 @@ func TestPreviousRelease(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node that lacks a feature of the previous release gets no link, whichever side opens it, and the log names the way out.
+func TestOutdatedReleaseIsRefused(t *testing.T) {
+	for _, opens := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			h := linktest.NewHub(ms)
+			var log bytes.Buffer
+			c, err := cascade.New(cascade.DefaultConfig(), cascade.Deps{
+				Net: joined(h, "new"), Resolve: linktest.ResolveAny,
+				Local: func(mesh.NodeID, mesh.RoomName, mesh.SourceID) (*rtpstream.Source, bool) { return nil, false },
+			}, slog.New(slog.NewTextHandler(&log, nil)), nil)
+			require.NoError(t, err)
+			ctx, cancel := context.WithCancel(t.Context())
+			ran := make(chan error)
+			go func() { ran <- c.Run(ctx) }()
+			synctest.Wait()
+			o := newOldNode(h, "old", oldFeatures&^128)
+			if opens {
+				require.NoError(t, o.greet(t.Context(), "new"))
+			} else {
+				defer c.Keep("old")()
+			}
+			time.Sleep(30 * time.Second)
+			_, known := c.Alive("old")
+			require.False(t, known)
+			cancel()
+			require.NoError(t, <-ran)
+			time.Sleep(time.Second)
+			require.EqualValues(t, cascadepb.CloseReason_CLOSE_REASON_VERSION, o.all(oldClose)[0].ints[1])
+			require.Equal(t, 1, strings.Count(log.String(), "upgrade it to d655461 first"), log.String())
+		})
+	}
+}
+
+// joined returns the network of a new node.
+func joined(h *linktest.Hub, id mesh.NodeID) *linktest.Net {
+	n := &linktest.Net{Hub: h, ID: id}
+	h.Join(n)
+	return n
 }
 
 // oldPulls: the old node pulls a camera with two encodings, loses datagrams and still gets every packet.
@@ -112,11 +156,7 @@ func oldPulls(t *testing.T, h *linktest.Hub, s *testNode, o *oldNode) {
 		}
 		require.NotZero(t, o.rtx, "its NACKs are answered")
 		require.Equal(t, 3, o.keys)
-		if o.features&1 != 0 {
-			require.Greater(t, o.parity, 20, "parity it can use")
-		} else {
-			require.Zero(t, o.parity)
-		}
+		require.Greater(t, o.parity, 20, "parity it can use")
 	})
 	clocks := o.all(oldClock)
 	require.Len(t, clocks, 1)
@@ -162,27 +202,26 @@ func oldServes(t *testing.T, s *testNode, o *oldNode) {
 	time.Sleep(time.Second)
 	require.Equal(t, packets, tv.Count(), "what was lost is asked for again")
 	require.Greater(t, o.asked, asked)
-	if o.features&1 != 0 { // one packet of each block is never sent again: its parity recovers it
-		restored := s.status(t, o.id).Restored
-		for b := range 10 {
-			var symbols [][]byte
-			var base uint32
-			for c := range 8 {
-				lost := b > 0 && c == b%8 // the first parity shows that there is any
-				seq, symbol := o.send(flow, linktest.RTP(uint16(packets+b*8+c), 100+13*c), false, lost)
-				o.look(func() { o.silent[seq] = true })
-				if symbols = append(symbols, symbol); c == 0 {
-					base = seq
-				}
-				time.Sleep(2 * time.Millisecond)
+	// One packet of each window is never sent again: its parity recovers it.
+	restored := s.status(t, o.id).Restored
+	for b := range 10 {
+		var symbols [][]byte
+		var base uint32
+		for c := range 8 {
+			lost := b > 0 && c == b%8 // the first parity shows that there is any
+			seq, symbol := o.send(flow, linktest.RTP(uint16(packets+b*8+c), 100+13*c), false, lost)
+			o.look(func() { o.silent[seq] = true })
+			if symbols = append(symbols, symbol); c == 0 {
+				base = seq
 			}
-			o.protect(base, symbols)
 			time.Sleep(2 * time.Millisecond)
 		}
-		time.Sleep(time.Second)
-		require.Equal(t, packets+80, tv.Count())
-		require.EqualValues(t, 9, s.status(t, o.id).Restored-restored)
+		o.protect(base, symbols)
+		time.Sleep(2 * time.Millisecond)
 	}
+	time.Sleep(time.Second)
+	require.Equal(t, packets+80, tv.Count())
+	require.EqualValues(t, 9, s.status(t, o.id).Restored-restored)
 
 	clock := pint(nil, 1, uint64(flow))
 	clock = pint(clock, 2, 1)

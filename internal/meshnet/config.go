@@ -29,8 +29,7 @@ type Config struct {
 	// Direct enables media packets outside of QUIC, see [Direct]. Peers without it get QUIC datagrams. Default true.
 	Direct bool
 
-	directBefore byte          // for tests: offer only versions of direct packets below this one, like an older release; 0 offers all
-	sizesAfter   time.Duration // for tests that count packets: postpones the first size probe
+	sizesAfter time.Duration // for tests that count packets: postpones the first size probe
 }
 
 // DefaultConfig returns the defaults documented at each field.

@@ -65,7 +65,7 @@ type directCounters struct {
 }
 
 // Direct returns the connection's direct session. It returns ErrNoDirect for any ALPN other than ALPNMedia, and if one side does
-// not offer direct media (Config.Direct, an older release).
+// not offer direct media (Config.Direct).
 func (c *Conn) Direct() (*Direct, error) {
 	if c.direct == nil {
 		return nil, fmt.Errorf("meshnet: %w (to %s for %s)", ErrNoDirect, c.peer, c.alpn)
@@ -73,7 +73,7 @@ func (c *Conn) Direct() (*Direct, error) {
 	return c.direct, nil
 }
 
-// MaxDatagramBytes returns the largest payload known to pass the path, at least 1170. It changes with the path, so callers should
+// MaxDatagramBytes returns the largest payload known to pass the path, at least 1180. It changes with the path, so callers should
 // refresh it from time to time.
 func (d *Direct) MaxDatagramBytes() int { return int(d.maxBytes.Load()) }
 
@@ -88,7 +88,7 @@ func (d *Direct) Stats() DirectStats {
 }
 
 // newDirect creates the session of a connection whose handshake is complete.
-func newDirect(c *Conn, n *Network, version byte) (*Direct, error) {
+func newDirect(c *Conn, n *Network) (*Direct, error) {
 	cs := c.qc.ConnectionState().TLS
 	k, err := exportKeys(&cs)
 	if err != nil {
@@ -102,8 +102,6 @@ func newDirect(c *Conn, n *Network, version byte) (*Direct, error) {
 		d.sendID, d.keys.secret = k.clientID, k.client
 		d.recvID, d.in.keys.secret = k.serverID, k.server
 	}
-	d.sendID, d.recvID = sessionOf(version, d.sendID), sessionOf(version, d.recvID)
-	d.keys.tag, d.in.keys.tag = tagOf(d.sendID), tagOf(d.recvID)
 	d.in.from, d.socket, d.written.L = d.to, n.direct.writerFor(d.sendID), &d.mu
 	if n.LocalAddr().Addr().IsUnspecified() { // reply from the address that the peer knows
 		if l := addrPort(c.qc.LocalAddr()).Addr(); l.IsValid() && !l.IsUnspecified() {

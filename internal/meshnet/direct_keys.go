@@ -25,7 +25,7 @@ const (
 // directKeys holds the secrets that both ends of a connection derive from its handshake, named after the sending side.
 type directKeys struct {
 	client, server     [secretBytes]byte
-	clientID, serverID uint64 // 56-bit session IDs in packets of the client and the server
+	clientID, serverID uint64 // 32-bit session IDs in packets of the client and the server
 }
 
 func exportKeys(cs *tls.ConnectionState) (directKeys, error) {
@@ -49,7 +49,7 @@ type epochCipher struct {
 	nonce [saltBytes]byte
 }
 
-func newEpochCipher(secret *[secretBytes]byte, epoch uint64, tag int) (*epochCipher, error) {
+func newEpochCipher(secret *[secretBytes]byte, epoch uint64) (*epochCipher, error) {
 	info := binary.BigEndian.AppendUint64([]byte("meridian media epoch"), epoch)
 	okm, err := hkdf.Expand(sha256.New, secret[:], string(info), 16+saltBytes)
 	if err != nil {
@@ -60,7 +60,7 @@ func newEpochCipher(secret *[secretBytes]byte, epoch uint64, tag int) (*epochCip
 		return nil, fmt.Errorf("meshnet: media key: %w", err)
 	}
 	c := new(epochCipher)
-	if c.aead, err = cipher.NewGCMWithTagSize(block, tag); err != nil {
+	if c.aead, err = cipher.NewGCMWithTagSize(block, directTag); err != nil {
 		return nil, fmt.Errorf("meshnet: media key: %w", err)
 	}
 	copy(c.salt[:], okm[16:])
@@ -86,14 +86,13 @@ func (c *epochCipher) seal(b []byte, p directPacket, payload []byte) []byte {
 
 // open decrypts packet b in place and returns the payload, which is a part of b.
 func (c *epochCipher) open(b []byte, p directPacket) ([]byte, error) {
-	n := p.header()
+	const n = directHeader
 	return c.aead.Open(b[n:n], c.nonceFor(p.number), b[n:], b[:n])
 }
 
 // epochCiphers holds the ciphers of the epochs around a packet number. It is not safe for concurrent use.
 type epochCiphers struct {
 	secret [secretBytes]byte
-	tag    int             // length of the authentication tag in octets
 	slots  [3]*epochCipher // the previous, current and next epoch, by epoch modulo 3
 	epochs [3]uint64
 }
@@ -107,7 +106,7 @@ func (c *epochCiphers) at(number, highest uint64) *epochCipher {
 	}
 	i := e % 3
 	if c.slots[i] == nil || c.epochs[i] != e {
-		ec, err := newEpochCipher(&c.secret, e, c.tag)
+		ec, err := newEpochCipher(&c.secret, e)
 		if err != nil {
 			return nil
 		}

@@ -96,7 +96,7 @@ func (d *Direct) flushPauses() {
 
 // sealLocked encrypts a packet into the batch.
 func (d *Direct) sealLocked(k kind, b []byte) error {
-	size := len(b) + overheadOf(d.sendID)
+	size := len(b) + directOverhead
 	if !d.batch.fits(size) {
 		_ = d.flushLocked() // losses are counted
 	}

@@ -9,8 +9,7 @@ import (
 // The maximum size of direct packets is determined by probing the path (RFC 8899): a challenge padded to the size in question is
 // answered without the padding. Probes continue, because the path MTU can shrink when a tunnel is opened or a route changes. QUIC's
 // own search (mtu_discoverer.go of quic-go) never reduces the size, and its streams would then stall for good. Therefore QUIC
-// packets keep initialPacketSize if the connection has direct media. So do direct packets to older releases, which do not answer
-// probes.
+// packets keep initialPacketSize if the connection has direct media.
 const (
 	sizeFirst  = 100 * time.Millisecond // after the handshake, which the peer completes later
 	sizePause  = time.Second            // between two searches
@@ -104,7 +103,7 @@ func (d *Direct) askSize(size int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.flushLocked() // losses are counted
-	question := make([]byte, size-overheadOf(d.sendID))
+	question := make([]byte, size-directOverhead)
 	putSizeToken(question, size)
 	if d.sealLocked(kindChallenge, question) == nil {
 		_, _ = d.socket.writeRuns(d.to, d.local, d.batch.buf, d.batch.runs)
@@ -120,7 +119,7 @@ func (d *Direct) sizeAnswered(size int) {
 }
 
 // limit sets the maximum packet size in bytes of UDP payload.
-func (d *Direct) limit(packet int) { d.maxBytes.Store(int64(packet - overheadOf(d.sendID))) }
+func (d *Direct) limit(packet int) { d.maxBytes.Store(int64(packet - directOverhead)) }
 
 // sizeMark distinguishes the token of a size probe from that of an address check, which is random.
 const sizeMark = 0x6d65_7269_6469_0000

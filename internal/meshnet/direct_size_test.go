@@ -80,7 +80,7 @@ func TestDirectFindsSize(t *testing.T) {
 	x, y := testPair(t)
 	dx, dy := directOf(t, x, y)
 	for _, d := range []*Direct{dx, dy} {
-		require.Eventually(t, func() bool { return d.MaxDatagramBytes() == maxDirect-directOverheadLight }, patience, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return d.MaxDatagramBytes() == maxDirect-directOverhead }, patience, 10*time.Millisecond)
 	}
 	reaches(t, dx, dy, string(make([]byte, dx.MaxDatagramBytes())))
 }

@@ -119,7 +119,7 @@ func TestDirectBothWays(t *testing.T) {
 	}
 }
 
-// Peers that do not offer direct media, like older releases, get datagrams.
+// Peers that do not offer direct media get datagrams.
 func TestDirectUnsupportedByOneSide(t *testing.T) {
 	without := testConfig()
 	without.Direct = false
@@ -351,37 +351,4 @@ func TestDirectRekey(t *testing.T) {
 	require.Len(t, *a.sessions.live.Load(), 2)
 	require.NoError(t, sessions[0].conn.Close(CodeOK, "replaced"))
 	require.Eventually(t, func() bool { return len(*a.sessions.live.Load()) == 1 && len(*b.sessions.live.Load()) == 1 }, patience, time.Millisecond)
-}
-
-// Releases that know only longer packets still get and send those.
-func TestDirectVersions(t *testing.T) {
-	for _, tc := range []struct {
-		dialer, listener byte // the node knows only the versions before this one; 0 for all
-		session          uint64
-		overhead         uint64
-	}{
-		{0, 0, lightSession, directOverheadLight},
-		{directVersionLight, 0, shortSession, directOverheadShort},
-		{0, directVersionLight, shortSession, directOverheadShort},
-		{directVersionShort, 0, 0, directOverhead},
-		{directVersionLight, directVersionShort, 0, directOverhead},
-	} {
-		cx, cy := testConfig(), testConfig()
-		cx.directBefore, cy.directBefore = tc.dialer, tc.listener
-		cx.sizesAfter, cy.sizesAfter = time.Hour, time.Hour
-		x, y := pairOf(t, cx, cy, nil, nil)
-		dx, dy := directOf(t, x, y)
-		require.Equal(t, ALPNMedia, x.ALPN())
-		for _, d := range []*Direct{dx, dy} {
-			require.Equal(t, tc.session, d.sendID&lightSession)
-		}
-		ctx := testCtx(t)
-		for _, way := range [][2]*Direct{{dx, dy}, {dy, dx}} {
-			require.NoError(t, way[0].SendBatch([][]byte{[]byte("any version")}))
-			b, err := way[1].Receive(ctx)
-			require.NoError(t, err)
-			require.Equal(t, "any version", string(b))
-		}
-		require.Equal(t, uint64(len("any version"))+tc.overhead, dx.Stats().BytesSent)
-	}
 }

@@ -78,14 +78,9 @@ func (e *sessionEnd) sendAll(t testing.TB, words ...string) [][]byte {
 }
 
 // largestPayload fits into a direct packet of initialPacketSize bytes.
-const largestPayload = initialPacketSize - directOverheadLight
+const largestPayload = initialPacketSize - directOverhead
 
 func sessionPair(t testing.TB) (x, y *sessionEnd) {
-	t.Helper()
-	return sessionPairOf(t, directVersionLight)
-}
-
-func sessionPairOf(t testing.TB, version byte) (x, y *sessionEnd) {
 	t.Helper()
 	var secrets [2][secretBytes]byte
 	for i := range secrets {
@@ -94,9 +89,6 @@ func sessionPairOf(t testing.TB, version byte) (x, y *sessionEnd) {
 		}
 	}
 	ids := [2]uint64{rand.Uint64() & sessionMask, rand.Uint64() & sessionMask}
-	for i := range ids {
-		ids[i] = sessionOf(version, ids[i])
-	}
 	ends := [2]*sessionEnd{}
 	for i := range ends {
 		m, err := newMetrics(nil, nil, nil)
@@ -108,7 +100,6 @@ func sessionPairOf(t testing.TB, version byte) (x, y *sessionEnd) {
 			pause: make(chan struct{}, 1),
 		}
 		e.keys.secret, e.in.keys.secret, e.in.from = secrets[i], secrets[1-i], addrA
-		e.keys.tag, e.in.keys.tag = tagOf(ids[i]), tagOf(ids[1-i])
 		e.written.L = &e.mu
 		e.maxBytes.Store(largestPayload)
 		e.Handle(Handler{Each: func(b []byte, _ time.Time) { e.got = append(e.got, string(b)) }})
@@ -121,25 +112,22 @@ func sessionPairOf(t testing.TB, version byte) (x, y *sessionEnd) {
 func TestDirectHeader(t *testing.T) {
 	for _, p := range []directPacket{
 		{},
-		{kind: kindResponse, session: sessionMask, number: maxPacketNumber},
-		{kind: kindChallenge, session: 0x0102_0304_0506_07, number: 0x0a0b_0c0d_0e0f},
-		{session: shortSession},
-		{kind: kindResponse, session: shortSession | shortSessionMask, number: shortNumbers - 1},
-		{kind: kindChallenge, session: shortSession | 0x0102_0304, number: 0x0a_0b0c},
-		{kind: kindChallenge, session: lightSession | 0x0102_0304, number: 0x0a_0b0c},
+		{kind: kindResponse, session: sessionMask, number: shortNumbers - 1},
+		{kind: kindChallenge, session: 0x0102_0304, number: 0x0a_0b0c},
 	} {
 		b := appendDirect(nil, p)
-		require.Len(t, b, p.header())
+		require.Len(t, b, directHeader)
 		require.True(t, isDirect(b))
 		require.True(t, b[0] >= 128 && b[0] < 192, "RFC 9443 §3: not QUIC's range")
 		_, ok := parseDirect(b)
 		require.False(t, ok, "too short for a tag")
-		got, ok := parseDirect(append(b, make([]byte, tagOf(p.session))...))
+		got, ok := parseDirect(append(b, make([]byte, directTag)...))
 		require.True(t, ok)
 		require.Equal(t, p, got)
 	}
+	require.Equal(t, []byte{0x99, 1, 2, 3, 4, 0xa, 0xb, 0xc}, appendDirect(nil, directPacket{kindChallenge, 0x0102_0304, 0xff0a_0b0c}), "as release d655461 writes it")
 	full := append(appendDirect(nil, directPacket{}), make([]byte, directTag)...)
-	for _, first := range []byte{0x80, 0x88 | 3, 0x90 | 3, 0x98 | 3, 0xa0, 0xbf, 0x40, 0x00, 0xff} {
+	for _, first := range []byte{0x80, 0x88, 0x90, 0x98 | 3, 0xa0, 0xbf, 0x40, 0x00, 0xff} {
 		full[0] = first
 		_, ok := parseDirect(full)
 		require.False(t, ok, "%#x belongs to another version or kind", first)
@@ -154,14 +142,11 @@ func TestShortPacketNumber(t *testing.T) {
 			if int64(number) < 0 {
 				continue
 			}
-			p := directPacket{session: shortSession, number: number % shortNumbers}
+			p := directPacket{number: number % shortNumbers}
 			p.complete(next)
 			require.Equal(t, number, p.number, "%d after %d", ahead, next)
 		}
 	}
-	p := directPacket{session: 5, number: 7}
-	p.complete(1 << 30)
-	require.EqualValues(t, 7, p.number, "a long number is whole")
 }
 
 // Short packet numbers stay correct after a million lost packets, and when the number or the key wraps.
@@ -180,14 +165,14 @@ func FuzzDirect(f *testing.F) {
 	_, y := sessionPair(f) // its peer sends nothing, and random input must not affect it
 	good := x.sendAll(f, "hello")[0]
 	f.Add(good)
-	f.Add(good[:directOverheadLight-1])
+	f.Add(good[:directOverhead-1])
 	f.Add(appendDirect(nil, directPacket{kind: 2, session: 7, number: maxPacketNumber}))
 	f.Add([]byte{0x88})
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, ok := parseDirect(b)
 		if ok {
-			require.Equal(t, b[:p.header()], appendDirect(nil, p))
+			require.Equal(t, b[:directHeader], appendDirect(nil, p))
 		}
 		y.feed(b, addrB)
 		if len(b) >= 8 { // the same for an existing session
@@ -235,17 +220,7 @@ func TestDirectRefuses(t *testing.T) {
 
 // Both sides replace the key of an epoch without a message, also when packets are reordered.
 func TestDirectEpochs(t *testing.T) {
-	testEpochs(t, directVersionLight)
-	testEpochs(t, directVersionShort)
-	x, y := testEpochs(t, directVersion)
-	x.next = 3 << epochBits // too far ahead for a short number
-	y.feed(x.sendAll(t, "far")[0], addrA)
-	require.Equal(t, 1, y.refused(refusedEpoch))
-	require.Len(t, y.got, 3)
-}
-
-func testEpochs(t *testing.T, version byte) (x, y *sessionEnd) {
-	x, y = sessionPairOf(t, version)
+	x, y := sessionPair(t)
 	y.feed(x.sendAll(t, "first")[0], addrA)
 	x.next = 1<<epochBits - 1
 	y.in.replay.mark(x.next - 1)
@@ -256,7 +231,7 @@ func testEpochs(t *testing.T, version byte) (x, y *sessionEnd) {
 	keys := x.keys
 	a, b := keys.slots[0], keys.slots[1]
 	require.NotEqual(t, a.salt, b.salt)
-	return x, y
+	require.Nil(t, keys.at(3<<epochBits, 1<<epochBits), "no key is derived for a distant epoch")
 }
 
 func TestDirectExhausted(t *testing.T) {
@@ -278,7 +253,7 @@ func TestDirectBounds(t *testing.T) {
 	require.NoError(t, x.Flush())
 	p := x.socket.taken()
 	require.Len(t, p, 3*maxBatch)
-	require.Len(t, p[0], largestPayload+directOverheadLight)
+	require.Len(t, p[0], largestPayload+directOverhead)
 	require.LessOrEqual(t, cap(x.batch.buf), batchCapacity)
 
 	y.handler.Store(nil)

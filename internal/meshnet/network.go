@@ -33,19 +33,7 @@ const (
 
 // alpnMediaDirect stands for ALPNMedia between two nodes that both support direct media. TLS negotiates it, so nobody on the path
 // can prevent it. Conn.ALPN returns ALPNMedia. The suffix is the version of the direct packets.
-const (
-	alpnMediaDirect      = "meridian-media/1+direct"
-	alpnMediaDirectShort = "meridian-media/1+direct2"
-	alpnMediaDirectLight = "meridian-media/1+direct3"
-)
-
-// directALPNs lists the names by version, the newest first.
-var directALPNs = []struct {
-	name    string
-	version byte
-}{
-	{alpnMediaDirectLight, directVersionLight}, {alpnMediaDirectShort, directVersionShort}, {alpnMediaDirect, directVersion},
-}
+const alpnMediaDirect = "meridian-media/1+direct3"
 
 // Network is a node's connection to the mesh: one UDP socket and one identity. Dial and OpenService work immediately; peers are
 // answered while Run runs. It is safe for concurrent use.
@@ -214,13 +202,10 @@ func (n *Network) Dial(ctx context.Context, addr netip.AddrPort, want mesh.NodeI
 
 // offer returns the protocol names for alpn in TLS, the preferred first.
 func (n *Network) offer(alpn ALPN) []string {
-	var out []string
-	for _, d := range directALPNs {
-		if alpn == ALPNMedia && n.cfg.Direct && (n.cfg.directBefore == 0 || d.version < n.cfg.directBefore) {
-			out = append(out, d.name)
-		}
+	if alpn == ALPNMedia && n.cfg.Direct {
+		return []string{alpnMediaDirect, string(alpn)}
 	}
-	return append(out, string(alpn))
+	return []string{string(alpn)}
 }
 
 // wrap creates the Conn of a verified connection and counts it.
@@ -232,16 +217,12 @@ func (n *Network) wrap(qc *quic.Conn, dir string) (*Conn, error) {
 		return nil, fmt.Errorf("meshnet: %w", err)
 	}
 	c := &Conn{qc: qc, peer: peer, alpn: ALPN(cs.NegotiatedProtocol), dir: dir, since: time.Now()}
-	for _, d := range directALPNs {
-		if c.alpn != ALPN(d.name) {
-			continue
-		}
+	if c.alpn == alpnMediaDirect {
 		c.alpn = ALPNMedia
-		if err := n.openDirect(c, d.version); err != nil {
+		if err := n.openDirect(c); err != nil {
 			_ = qc.CloseWithError(CodeBusy, "no direct session")
 			return nil, err
 		}
-		break
 	}
 	n.metrics.conns.WithLabelValues(string(c.alpn), dir).Inc()
 	n.metrics.open.WithLabelValues(string(c.alpn)).Inc()
@@ -257,8 +238,8 @@ func (n *Network) wrap(qc *quic.Conn, dir string) (*Conn, error) {
 }
 
 // openDirect creates c's direct session, which ends with the connection.
-func (n *Network) openDirect(c *Conn, version byte) error {
-	d, err := newDirect(c, n, version)
+func (n *Network) openDirect(c *Conn) error {
+	d, err := newDirect(c, n)
 	if err != nil {
 		return err
 	}

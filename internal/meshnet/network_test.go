@@ -208,7 +208,8 @@ func TestRestartedPeer(t *testing.T) {
 	b, err := New(testConfig(), idB, pc, log, nil)
 	require.NoError(t, err)
 	b.HandleService("echo", echo)
-	go func() { _ = b.Run(context.Background()) }()
+	ended := make(chan error)
+	go func() { ended <- b.Run(context.Background()) }()
 	addr := b.LocalAddr()
 	cfg := testConfig()
 	cfg.IdleTimeout, cfg.KeepAlive = 10*time.Minute, 50*time.Millisecond
@@ -218,6 +219,7 @@ func TestRestartedPeer(t *testing.T) {
 	require.NoError(t, ask(testCtx(t), a, "b", "echo"))
 	require.NoError(t, pc.Close()) // as with SIGKILL, the peer gets no close message
 	require.NoError(t, b.Close())
+	<-ended // the other sockets of the port are closed, too
 
 	cfg = testConfig()
 	cfg.Listen = addr

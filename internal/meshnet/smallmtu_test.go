@@ -37,41 +37,37 @@ func (c *smallMTU) WriteTo(b []byte, addr net.Addr) (int, error) {
 // Two nodes connect over such a path, and direct media passes both ways.
 func TestSmallMTU(t *testing.T) {
 	for _, silent := range []bool{false, true} {
-		for _, version := range []byte{0, directVersionLight, directVersionShort} { // of the dialling node: the current version, and those of two older releases
-			cfg := testConfig()
-			cfg.directBefore = version
-			ends := [2]*smallMTU{}
-			for i := range ends {
-				pc, err := net.ListenPacket("udp", "127.0.0.1:0")
-				require.NoError(t, err)
-				ends[i] = &smallMTU{PacketConn: pc, silent: silent}
-			}
-			x, y := pairOf(t, cfg, testConfig(), ends[0], ends[1])
-			dx, dy := directOf(t, x, y)
-			for _, way := range [][2]*Direct{{dx, dy}, {dy, dx}} {
-				largest := bytes.Repeat([]byte{'m'}, way[0].MaxDatagramBytes())
-				reaches(t, way[0], way[1], string(largest))
-			}
-
-			s, err := x.OpenStream(testCtx(t))
+		ends := [2]*smallMTU{}
+		for i := range ends {
+			pc, err := net.ListenPacket("udp", "127.0.0.1:0")
 			require.NoError(t, err)
-			sent := bytes.Repeat([]byte("raft"), 64<<10)
-			go func() {
-				_, _ = s.Write(sent)
-				_ = s.Close()
-			}()
-			in, err := y.AcceptStream(testCtx(t))
-			require.NoError(t, err)
-			got, err := io.ReadAll(in)
-			require.NoError(t, err)
-			require.True(t, bytes.Equal(sent, got))
-
-			datagram := make([]byte, x.MaxDatagramBytes())
-			require.NoError(t, x.SendDatagram(datagram))
-			b, err := y.ReceiveDatagram(testCtx(t))
-			require.NoError(t, err)
-			require.Len(t, b, len(datagram))
-			require.Equal(t, int64(minPathBytes), ends[0].largest.Load(), "the path's maximum size is used")
+			ends[i] = &smallMTU{PacketConn: pc, silent: silent}
 		}
+		x, y := pairOf(t, testConfig(), testConfig(), ends[0], ends[1])
+		dx, dy := directOf(t, x, y)
+		for _, way := range [][2]*Direct{{dx, dy}, {dy, dx}} {
+			largest := bytes.Repeat([]byte{'m'}, way[0].MaxDatagramBytes())
+			reaches(t, way[0], way[1], string(largest))
+		}
+
+		s, err := x.OpenStream(testCtx(t))
+		require.NoError(t, err)
+		sent := bytes.Repeat([]byte("raft"), 64<<10)
+		go func() {
+			_, _ = s.Write(sent)
+			_ = s.Close()
+		}()
+		in, err := y.AcceptStream(testCtx(t))
+		require.NoError(t, err)
+		got, err := io.ReadAll(in)
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(sent, got))
+
+		datagram := make([]byte, x.MaxDatagramBytes())
+		require.NoError(t, x.SendDatagram(datagram))
+		b, err := y.ReceiveDatagram(testCtx(t))
+		require.NoError(t, err)
+		require.Len(t, b, len(datagram))
+		require.Equal(t, int64(minPathBytes), ends[0].largest.Load(), "the path's maximum size is used")
 	}
 }

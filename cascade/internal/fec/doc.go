@@ -4,15 +4,13 @@
 //	PathLoss ─▶ Plan ─▶ Ladder ─┐
 //	                            ▼
 //	packets ───────────▶ SlidingEncoder ── symbols ──────▶ Decoder ─▶ lost packets
-//	                     (or BlockEncoder)                    └─────▶ packets that have to be requested
 //	Budget: bytes for symbols, copies and retransmissions
 //
 // # Entry points
 //
 //   - PathLoss: the loss to expect, by the reports of the peer. PlanFor and NewLadder: the parity that it calls for.
-//   - SlidingEncoder: symbols over a window that slides with the packets. BlockEncoder: symbols for peers without
-//     FEATURE_SLIDING.
-//   - Decoder: recovers lost packets from either, and tells a loss.Tracker what it cannot recover.
+//   - SlidingEncoder: symbols over a window that slides with the packets.
+//   - Decoder: recovers lost packets from them, and says how long a loss is left to parity.
 //   - Copier: how often a packet of audio is sent.
 //   - Budget: the bytes that all repair on a link may take, retransmissions included.
 //

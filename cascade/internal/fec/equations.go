@@ -146,7 +146,7 @@ func (d *Decoder) subtract(e *equation, seq uint64) {
 	slot := &d.packets[seq%maxKept]
 	d.symbol = wire.AppendSymbolUpTo(d.symbol[:0], &slot.h, slot.pkt.Buffer()[:slot.size], len(e.sum))
 	n := min(len(d.symbol), len(e.sum))
-	galois.GalMulSliceXor(slideCoefficient(e.index, uint32(seq)), d.symbol[:n], e.sum[:n])
+	galois.GalMulSliceXor(coefficient(e.index, uint32(seq)), d.symbol[:n], e.sum[:n])
 	d.Work.Spend(1)
 }
 
@@ -368,7 +368,7 @@ func (q *equations) determine(from, to int) (news bool) {
 				c++
 			}
 			if u := &q.cols[c]; u.length == 0 || u.length > from {
-				q.matrix[r][c] = slideCoefficient(e.index, uint32(seq))
+				q.matrix[r][c] = coefficient(e.index, uint32(seq))
 			}
 		}
 	}

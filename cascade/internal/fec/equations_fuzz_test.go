@@ -57,7 +57,7 @@ func FuzzEquations(f *testing.F) {
 			if s[0]&1 == 0 {
 				b := make([]byte, 6*int(s[4])+1)
 				copy(b, script)
-				body := wire.AppendParity(nil, wire.ParityHeader{Base: seq, Packets: int(s[2]) + 1, Index: int(s[3]), Sliding: true, Span: 52 * ms}, b)
+				body := wire.AppendParity(nil, wire.ParityHeader{Base: seq, Packets: int(s[2]) + 1, Index: int(s[3]), Span: 52 * ms}, b)
 				h, b, err := wire.ParseParity(wire.Frame{Type: wire.TypeSliding, Body: body})
 				if err != nil {
 					continue

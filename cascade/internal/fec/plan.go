@@ -5,17 +5,12 @@ import (
 	"time"
 )
 
-// Limits of parity. A block and its parity have been sent within 60 ms of its first packet.
+// Limits of parity.
 const (
 	minRTT      = 60 * time.Millisecond // on a shorter path, a NACK is early enough
 	MinLoss     = 0.0005
-	randomShare = 0.2   // maximum of parity bytes for each byte of media, if packets are lost one by one: small blocks need it
+	randomShare = 0.2   // maximum of parity bytes for each byte of media, if packets are lost one by one: small windows need it
 	burstShare  = 0.229 // … and if they are lost in bursts, where it never suffices
-
-	blockAge    = 50 * time.Millisecond
-	blockSpread = 3 * time.Millisecond
-	BurstAge    = 41 * time.Millisecond // shorter, so that packets that parity does not recover can be requested in time
-	BurstSpread = 8 * time.Millisecond  // longer than a burst
 )
 
 // Plan is the loss for which a link needs parity. The zero plan has none.
@@ -44,19 +39,9 @@ func (p Plan) share() float64 {
 	return randomShare + p.Bursty()*(burstShare-randomShare)
 }
 
-// age returns how long a block lasts.
-func (p Plan) age() time.Duration {
-	return blockAge - time.Duration(p.Bursty()*float64(blockAge-BurstAge))
-}
-
 // window returns the length of a sliding window on a large link.
 func (p Plan) window() time.Duration {
 	return slideAge - time.Duration(p.Bursty()*float64(slideAge-slideBurstAge))
-}
-
-// spread returns the time over which the parity of a block is sent.
-func (p Plan) spread() time.Duration {
-	return blockSpread + time.Duration(p.Bursty()*float64(BurstSpread-blockSpread))
 }
 
 // Until the loss of a path is known, for a second at most, it is assumed to be 1 %, or what it was on the last link.

@@ -10,6 +10,8 @@ import (
 
 // Limits of parity over a sliding window. A packet is covered by all symbols that are sent during one window after it.
 const (
+	shortSymbol      = 192 // bytes: symbols beyond those for whole packets protect no longer packets than these, which are audio
+	symbolCost       = 32  // bytes that a parity symbol takes on the wire in addition
 	slideSlots       = 256
 	slideGoal        = 7e-6 // residual loss by Ladder, which is made for blocks: a window reaches a third of it
 	slideGoalShort   = 2e-4
@@ -38,8 +40,8 @@ const (
 //	                 └───── window ────┘r
 //	                         └───── window ────┘r
 //
-// The symbols have the lengths of those in a graded block. Their order spreads each length evenly, even while the
-// number of symbols changes.
+// Symbols have different lengths: only few packets reach the full length, so fewer symbols protect the ends of long
+// packets than the first bytes of all. Their order spreads each length evenly, even while the number of symbols changes.
 type SlidingEncoder struct {
 	ladder *Ladder // parity that the path needs; nil for none
 
@@ -214,7 +216,7 @@ func (e *SlidingEncoder) Symbol(now time.Duration) (h wire.ParityHeader, symbol 
 	}
 	e.credit -= cost
 	h = wire.ParityHeader{
-		Base: uint32(e.first), Packets: e.size(), Index: int(e.index), Sliding: true, Span: e.window() + slideLate,
+		Base: uint32(e.first), Packets: e.size(), Index: int(e.index), Span: e.window() + slideLate,
 	}
 	e.index++
 	if e.sum == nil {
@@ -225,7 +227,7 @@ func (e *SlidingEncoder) Symbol(now time.Duration) (h wire.ParityHeader, symbol 
 	for seq := e.first; seq < e.next; seq++ {
 		s := e.slots[seq%slideSlots].symbol
 		n := min(len(s), size)
-		galois.GalMulSliceXor(slideCoefficient(h.Index, uint32(seq)), s[:n], e.sum[:n])
+		galois.GalMulSliceXor(coefficient(h.Index, uint32(seq)), s[:n], e.sum[:n])
 	}
 	return h, e.sum, true
 }
@@ -252,10 +254,4 @@ func (e *SlidingEncoder) Due() time.Duration {
 		return never
 	}
 	return e.symbolDue + min(e.symbolGap/2, slideSlack)
-}
-
-// slideCoefficient returns the factor of a packet in the symbol with an index. It is that of a graded block in which
-// the packet stands at the place seq modulo 192.
-func slideCoefficient(index int, seq uint32) byte {
-	return GradedCode.coefficient(index%MaxSymbols, int(seq%MaxPackets))
 }

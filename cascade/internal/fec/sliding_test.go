@@ -102,7 +102,7 @@ func (s *slidingTest) mend(t *testing.T, path *linktest.Gilbert, now time.Durati
 }
 
 // TestSlidingWindow runs the code on paths with losses. Recovered packets must equal those that were sent, and be in
-// time. The previous release gets blocks: TestResidualLossOfTheCode.
+// time.
 func TestSlidingWindow(t *testing.T) {
 	testneed.WithoutRace(t)
 	for name, x := range map[string]struct {
@@ -229,7 +229,7 @@ func TestInvalidSlidingSymbols(t *testing.T) {
 	}
 	for i := range 2000 {
 		base := s.track.Base + 1 + uint64(i/3)
-		h := wire.ParityHeader{Packets: 1 + rng.IntN(MaxPackets), Index: rng.IntN(256), Sliding: true, Span: 255 * ms}
+		h := wire.ParityHeader{Packets: 1 + rng.IntN(MaxPackets), Index: rng.IntN(256), Span: 255 * ms}
 		s.track.Announce(uint32(base-s.track.Base)+uint32(h.Packets)-1, ms)
 		for _, in := range s.dec.addSlidingSymbol(base, &h, symbol[:1+rng.IntN(maxSymbolBytes)], s.track, ms) {
 			in.Packet.Release()

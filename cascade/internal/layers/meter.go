@@ -47,11 +47,10 @@ func (m *Meters) End() {
 	}
 }
 
-// Rates returns the rates of a flow measured so far. If whole is set, the layers of an encoding count as one, for peers
-// that get all or none.
-func (m *Meters) Rates(flow uint32, whole bool) (rates Rates, uppers UpperRates) {
+// Rates returns the rates of a flow measured so far.
+func (m *Meters) Rates(flow uint32) (rates Rates, uppers UpperRates) {
 	if f := m.flows[flow]; f != nil {
-		return f.rates(whole)
+		return f.rates()
 	}
 	return rates, uppers
 }
@@ -129,19 +128,13 @@ func (r *layerMeter) round(sent bool, bytes uint64, past time.Duration) {
 }
 
 // rates returns the rates measured so far.
-func (m *flowMeter) rates(whole bool) (rates Rates, uppers UpperRates) {
+func (m *flowMeter) rates() (rates Rates, uppers UpperRates) {
 	for e := range rates {
-		sum := 0.0
 		for t := range rates[e] {
 			rates[e][t] = m.temporals[e][t].rate
-			sum += rates[e][t]
 		}
 		for i := range uppers[e] {
 			uppers[e][i] = m.uppers[e][i].rate
-			sum += uppers[e][i]
-		}
-		if whole {
-			rates[e], uppers[e] = [numTemporals]float64{sum}, [numUppers]float64{}
 		}
 	}
 	return rates, uppers

@@ -21,7 +21,7 @@ func MediaFrame(flow, linkSeq uint32, rtp []byte) []byte {
 
 // SlidingFrame returns the frame of a parity symbol over a sliding window.
 func SlidingFrame(base uint32, packets, index int, symbol []byte) []byte {
-	body := wire.AppendParity(nil, wire.ParityHeader{Base: base, Packets: packets, Index: index % 256, Sliding: true, Span: 255 * time.Millisecond}, symbol)
+	body := wire.AppendParity(nil, wire.ParityHeader{Base: base, Packets: packets, Index: index % 256, Span: 255 * time.Millisecond}, symbol)
 	return append(wire.AppendHead(nil, wire.TypeSliding, len(body), true), body...)
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
@@ -19,7 +20,7 @@ func Quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)
 // Hello returns the first message on a control stream.
 func Hello(version, minVersion, lanes uint32, instance uint64) *cascadepb.LinkMessage {
 	return &cascadepb.LinkMessage{Version: 1, Body: &cascadepb.LinkMessage_Hello{Hello: &cascadepb.Hello{
-		Version: version, MinVersion: minVersion, Session: 7, Instance: instance, Lanes: lanes,
+		Version: version, MinVersion: minVersion, Session: 7, Instance: instance, Lanes: lanes, Features: wire.Features,
 	}}}
 }
 

@@ -54,8 +54,6 @@ type packetState struct {
 	nacks       uint8
 	state       slotState
 	loss        bool // counted as lost before repair
-	requested   bool // parity cannot recover it: it is requested
-	deferred    bool // parity can recover it once others of its block have arrived
 	outage      bool // found after a silence of Outage: neither parity nor a copy will recover it
 }
 
@@ -289,28 +287,6 @@ func (t *Tracker) runs(seq uint64) uint64 {
 	}
 }
 
-// LeaveParity records that parity cannot recover a missing packet. If request is set, this packet is requested at once,
-// else others of its block are. It reports whether this is new.
-func (t *Tracker) LeaveParity(seq uint64, request bool) bool {
-	slot := t.slot(seq)
-	if slot.seq != seq || slot.state != slotMissing || (slot.nacks > 0 && !slot.deferred) || slot.requested {
-		return false
-	}
-	if request {
-		slot.nacks, slot.deferred = 0, false
-	} else {
-		slot.deferred = true
-	}
-	slot.requested = request
-	return true
-}
-
-// RequestsEarly reports whether a packet is requested because parity cannot recover it.
-func (t *Tracker) RequestsEarly(seq uint64) bool {
-	slot := t.slot(seq)
-	return slot.seq == seq && slot.requested
-}
-
 // Collect appends the packets to request now, in ascending order, and gives up those that are too old. parity is how
 // long a packet is left to parity, 0 if there is none.
 func (t *Tracker) Collect(now, rtt, parity time.Duration, out []uint64) []uint64 {
@@ -342,10 +318,7 @@ func (t *Tracker) Collect(now, rtt, parity time.Duration, out []uint64) []uint64
 			t.lost++
 			t.markLost(seq)
 			continue
-		case slot.nacks == 0 && slot.deferred: // others of its block are requested first
-			t.markLost(seq)
-			slot.nacks, slot.requestedAt = parityNacks, now
-		case slot.nacks == 0 && (slot.requested && now-slot.since >= t.lateness || now-slot.since >= patience):
+		case slot.nacks == 0 && now-slot.since >= patience:
 			t.markLost(seq)
 			fallthrough
 		case fec && slot.nacks > 0 && slot.nacks < parityNacks && now-slot.requestedAt >= parityNackGap:
@@ -356,10 +329,8 @@ func (t *Tracker) Collect(now, rtt, parity time.Duration, out []uint64) []uint64
 			out = append(out, seq)
 		}
 		switch {
-		case slot.nacks == 0 && !slot.requested:
-			t.Due = min(t.Due, slot.since+patience)
 		case slot.nacks == 0:
-			t.Due = min(t.Due, slot.since+t.lateness)
+			t.Due = min(t.Due, slot.since+patience)
 		case fec && slot.nacks < parityNacks:
 			t.Due = min(t.Due, slot.requestedAt+parityNackGap)
 		default:

@@ -40,7 +40,6 @@ type proposal struct {
 // covers these packets.
 type contextTable struct {
 	flows atomic.Pointer[[]*flowContexts] // replaced as a whole by the peer's goroutine
-	on    atomic.Bool                     // the peer supports contexts
 	due   []proposal                      // guarded by Receiver.deliverMu
 }
 
@@ -75,7 +74,7 @@ func (t *contextTable) find(h *wire.Header, cut wire.CompressedHeader) *wire.Con
 // note checks whether a packet of a flow calls for another context. deliverMu is held.
 func (t *contextTable) note(flow uint32, encoding uint8, rtp []byte, now time.Duration) {
 	f := t.flow(flow)
-	if f == nil || !t.on.Load() {
+	if f == nil {
 		return
 	}
 	s := &f.state[encoding%rtpstream.MaxEncodings]
@@ -91,9 +90,6 @@ func (t *contextTable) note(flow uint32, encoding uint8, rtp []byte, now time.Du
 	copy(s.header[:], rtp)
 	t.due = append(t.due, proposal{flow, encoding % rtpstream.MaxEncodings, f})
 }
-
-// SetContexts says whether the peer supports header contexts.
-func (r *Receiver) SetContexts(on bool) { r.contexts.on.Store(on) }
 
 // ProposeContexts makes the contexts that are due and returns them as messages to the peer.
 func (r *Receiver) ProposeContexts(now time.Duration) (out []*cascadepb.HeaderContext) {

@@ -28,7 +28,6 @@ func TestContextsLive(t *testing.T) {
 	var pool rtpstream.Pool
 	var counts stats.Counters
 	r := New(500*time.Millisecond, &pool, &counts)
-	r.SetContexts(true)
 	flow := &sourceFlow{linktest.NewCamera("TR_v", false, 1).Source}
 	r.SetFlow(1, flow)
 
@@ -83,7 +82,6 @@ func TestContextsLive(t *testing.T) {
 func TestProposalsAreBounded(t *testing.T) {
 	var pool rtpstream.Pool
 	r := New(500*time.Millisecond, &pool, &stats.Counters{})
-	r.SetContexts(true)
 	told := map[uint32]bool{}
 	for round := range 3 {
 		for flow := range uint32(100) {

@@ -21,14 +21,14 @@ func FuzzReceive(f *testing.F) {
 	f.Add(wire.AppendMedia(nil, &wire.Header{Flow: 1, LinkSeq: 3000000}, half, true))
 	symbol := wire.AppendSymbol(nil, &wire.Header{Flow: 1, LinkSeq: 1}, half)
 	var galois reedsolomon.LowLevel
-	galois.GalMulSlice(reedsolomon.Inv(wire.MaxBlock), bytes.Clone(symbol), symbol) // by the coefficient of the first packet in the first symbol
-	body := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 1, Parity: 1}, symbol)
-	f.Add(append(wire.AppendHead(nil, wire.TypeParity, len(body), true), body...))
-	invalid := wire.AppendParity(nil, wire.ParityHeader{Base: 1 << 31, Packets: 128, Index: 39, Parity: 40}, []byte{0xff, 0xff, 1})
-	f.Add(append(wire.AppendHead(nil, wire.TypeParity, len(invalid), true), invalid...))
-	invalid = wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 192, Index: 63, Parity: 64}, []byte{0x84, 0xff, 1})
-	f.Add(append(wire.AppendHead(nil, wire.TypeGraded, len(invalid), true), invalid...))
-	window := wire.ParityHeader{Base: 1, Packets: 2, Sliding: true, Span: 50 * ms}
+	galois.GalMulSlice(reedsolomon.Inv(wire.MaxWindow^1), bytes.Clone(symbol), symbol) // by the coefficient of packet 1 in the first symbol
+	body := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 1, Span: ms}, symbol)
+	f.Add(append(wire.AppendHead(nil, wire.TypeSliding, len(body), true), body...))
+	invalid := wire.AppendParity(nil, wire.ParityHeader{Base: 1 << 31, Packets: 128, Index: 39, Span: ms}, []byte{0xff, 0xff, 1})
+	f.Add(append(wire.AppendHead(nil, wire.TypeSliding, len(invalid), true), invalid...))
+	invalid = wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 192, Index: 63, Span: 255 * ms}, []byte{0x84, 0xff, 1})
+	f.Add(append(wire.AppendHead(nil, wire.TypeSliding, len(invalid), true), invalid...))
+	window := wire.ParityHeader{Base: 1, Packets: 2, Span: 50 * ms}
 	both := wire.AppendMedia(nil, &wire.Header{Flow: 1, LinkSeq: 1, Class: wire.ClassBase}, half, false)
 	for c := range symbol { // of packet 2, which is missing
 		symbol[c] = 0xa5

@@ -257,10 +257,9 @@ func (r *Receiver) restore(in *wire.Inbound) {
 	}
 	base := r.track.Extend(in.Parity.Base)
 	var restored []wire.Inbound
-	request := false
 	if base > r.track.Base {
 		r.track.Announce(in.Parity.Base+uint32(in.Parity.Packets)-1, in.At) // all packets that the symbol covers have been sent
-		restored, request = r.fec.AddSymbol(base, in, r.track)
+		restored = r.fec.AddSymbol(base, in, r.track)
 	}
 	pending := r.track.Pending()
 	r.mu.Unlock()
@@ -268,7 +267,7 @@ func (r *Receiver) restore(in *wire.Inbound) {
 	for i := range restored {
 		r.deliver(&restored[i])
 	}
-	if request || pending && len(restored) == 0 {
+	if pending && len(restored) == 0 {
 		r.wake()
 	}
 }
@@ -388,17 +387,13 @@ func (r *Receiver) ToRequest(now, rtt time.Duration, out []uint64) (ask []uint64
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	fec = r.fec.Active(now)
-	due = never
-	if fec {
-		due = r.fec.RequestOverdue(r.track, now)
-	}
 	wait := r.fec.Patience(now)
 	r.repairTime.Store(int64(max(r.track.ReorderWindow(), wait) + rtt*9/8 + loss.CheckEvery))
 	out = r.track.Collect(now, rtt, wait, out)
 	if !r.track.Pending() {
 		return out, never, fec
 	}
-	return out, min(due, r.track.Due), fec
+	return out, r.track.Due, fec
 }
 
 // Announce handles the highest link sequence number in a probe: packets up to it that have not arrived are missing.

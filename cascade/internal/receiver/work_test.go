@@ -93,16 +93,10 @@ func worstFrames() map[string]func(i int) []byte {
 				return linktest.MediaFrame(1, uint32(i), linktest.RTP(uint16(i), 1000))
 			}
 			for j := range 60 {
-				body := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 192, Index: (60*i + j) % 256, Sliding: true, Span: 255 * ms}, []byte{byte(j)})
+				body := wire.AppendParity(nil, wire.ParityHeader{Base: 1, Packets: 192, Index: (60*i + j) % 256, Span: 255 * ms}, []byte{byte(j)})
 				b = append(wire.AppendHead(b, wire.TypeSliding, len(body), false), body...)
 			}
 			return b
-		},
-		"graded noise": func(i int) []byte {
-			body := wire.AppendParity(nil, wire.ParityHeader{
-				Base: uint32(1 + i/fec.MaxSymbols*fec.MaxPackets), Packets: fec.MaxPackets, Index: i % fec.MaxSymbols, Parity: fec.MaxSymbols, Graded: true,
-			}, noise[:1150])
-			return append(wire.AppendHead(nil, wire.TypeGraded, len(body), true), body...)
 		},
 		"NACKs": func(i int) (b []byte) {
 			for range 4 {

@@ -87,7 +87,7 @@ func (c *cache) put(it item, l *Lane, now time.Duration) {
 	slot.release()
 	it.pkt.Retain()
 	*slot = cachedItem{item: it, extSeq: it.pkt.ExtSeq, lane: l, sent: now}
-	if it.flow != nil && it.flow.Plain == 0 { // otherwise the stream holds a different packet
+	if it.flow != nil {
 		slot.stream = it.pkt.Stream
 	}
 	if old := it.seq - HeldPackets; it.seq > HeldPackets && c.slot(old).seq == old {

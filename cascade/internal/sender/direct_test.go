@@ -79,7 +79,7 @@ func (s *Sender) one(f *Flow, cam *linktest.Camera, marker bool, now time.Durati
 // Frames of every size, with parity and control frames among them, can be parsed from the datagrams of a direct lane.
 func TestDirectDatagramsParse(t *testing.T) {
 	s, conns, f, cam := newDirectSender(t, 1)
-	s.AdaptRepair(150*ms, 0.05, 4, testFeatures, ms)
+	s.AdaptRepair(150*ms, 0.05, 4, wire.Features, ms)
 	now, media, control := ms, 0, 0
 	for size := 20; size < 1400; size++ {
 		cam.Size = size%620 + 20
@@ -95,7 +95,7 @@ func TestDirectDatagramsParse(t *testing.T) {
 				fr, rest, err := wire.Next(b)
 				require.NoError(t, err)
 				switch fr.Type {
-				case wire.TypeParity, wire.TypeGraded, wire.TypeSliding:
+				case wire.TypeSliding:
 					_, _, err = wire.ParseParity(fr)
 				case wire.TypeAnswer:
 					control++

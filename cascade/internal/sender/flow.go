@@ -16,8 +16,8 @@ const keyframeTime = 10 * time.Millisecond
 type Flow struct {
 	ID        uint32
 	Audio     bool
-	Sparse    bool          // the peer understands Withheld: packets it does not need can be left out
-	Plain     uint8         // payload type of redundant audio that the peer gets without redundancy; 0 if none
+	Sparse    bool          // Deprecated: has no effect. Every peer understands Withheld.
+	Plain     uint8         // Deprecated: has no effect. Every peer understands redundant audio.
 	Relayed   atomic.Bool   // the source comes from another node
 	Duplicate atomic.Bool   // the peer gets the same packets from another node as well
 	pass      atomic.Uint32 // EncodingSet that is sent; encodingState.gate decides on layers
@@ -44,11 +44,8 @@ func (f *Flow) Passes(encoding uint8) bool {
 }
 
 // skips reports whether the peer does not need a packet: its layer is above the demand, or it is audio without
-// speech. Peers that would take the gap for a loss get every packet. Sender.mu is held.
+// speech. Sender.mu is held.
 func (f *Flow) skips(p *rtpstream.Packet) bool {
-	if !f.Sparse {
-		return false
-	}
 	pass, waits := f.encoding(p).gate.Pass(p)
 	if waits {
 		f.Keyframes[p.Stream.Encoding%rtpstream.MaxEncodings].Awaited.Store(true)
@@ -92,9 +89,7 @@ func (s *Sender) LayersOf(f *Flow) (bytes layers.Count, through layers.Passing) 
 	defer s.mu.Unlock()
 	through.Set = rtpstream.EncodingSet(f.pass.Load())
 	for e := range f.encodings {
-		if through.Layers[e] = f.encodings[e].gate.Now(); !f.Sparse {
-			through.Layers[e] = rtpstream.AllLayers
-		}
+		through.Layers[e] = f.encodings[e].gate.Now()
 	}
 	return f.layerBytes, through
 }

@@ -57,5 +57,5 @@ func (s *Sender) sendMark(now time.Duration) {
 		return
 	}
 	p.Stream = m.stream
-	s.send(item{pkt: p, flow: &m.flow, class: wire.ClassRest, compact: s.repair.compact, queued: now}, s.pick(now, nil, false), now)
+	s.send(item{pkt: p, flow: &m.flow, class: wire.ClassRest, queued: now}, s.pick(now, nil, false), now)
 }

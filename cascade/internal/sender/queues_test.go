@@ -73,7 +73,6 @@ func TestNoQueueHoldsMoreThanItMay(t *testing.T) {
 
 	// The other places have a short limit in time …
 	for name, may := range map[string]time.Duration{
-		"a symbol of parity":                            parityPatience + fec.BurstSpread,
 		"a copy of a packet":                            fec.MaxCopies * audioCopyGap,
 		"a second copy of a retransmission":             maxCopyGap,
 		"gathered for a direct lane":                    MaxGatherTime,

@@ -16,7 +16,6 @@ const (
 	paddingBytes   = 1000                   // largest size of a padding frame
 	paddingTime    = 4 * time.Millisecond   // it takes no more than this at the current rate, so that a probe at a low rate is exact
 	paddingMin     = 100                    // smallest size of a padding frame
-	fillPackets    = 64                     // latest packets that are repeated in place of padding
 	unreportedTime = 500 * time.Millisecond // after this time and two round trips without a report, samples are made from round trips
 	resumedReports = 8                      // consecutive reports after which these are used again
 	minQueueBytes  = 16 << 10               // minimum size of the queue for packets to send
@@ -29,12 +28,10 @@ const (
 // Sender.mu.
 type rateControl struct {
 	on      bool // the rate is controlled
-	padded  bool // the peer understands padding
 	ctl     rate.Control
 	windows rate.Windows
 	log     rate.Log
 	pool    rtpstream.Pool // of padding
-	filled  uint64         // packets repeated in place of padding
 
 	gate           rate.Gate
 	clock          time.Duration
@@ -152,11 +149,11 @@ func (s *Sender) shedding() (changed bool) {
 	return changed
 }
 
-// LimitRate turns the rate control on. padded is set if the peer understands padding.
-func (s *Sender) LimitRate(padded bool, now time.Duration) {
+// LimitRate turns the rate control on. The first argument has no effect: every peer understands padding.
+func (s *Sender) LimitRate(_ bool, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rate.on, s.rate.padded = true, padded
+	s.rate.on = true
 	s.setPace(now)
 }
 
@@ -213,44 +210,19 @@ func (s *Sender) repairRoom() float64 {
 	return min(max(float64(q.ctl.Budget())-8*s.cache.budget.Media, 0), fec.RepairRate)
 }
 
-// pad fills the rate that media does not use while the path is probed. It sends padding, or recent packets again if the
-// peer does not understand padding. s.mu is held.
+// pad fills the rate that media does not use with padding while the path is probed. s.mu is held.
 func (s *Sender) pad(now time.Duration) {
 	if !s.rate.on || !s.rate.ctl.Pads() {
 		return
 	}
 	for s.sched.empty() && s.pace.Ready(now, false) && s.room(now, false) {
-		it, ok := s.fillPacket()
-		if !ok {
-			return
-		}
-		s.pace.Spend(len(it.rtp()))
-		s.stats.Padding.Add(uint64(len(it.rtp())))
-		s.enqueue(it, s.pick(now, it.avoid, false))
-	}
-}
-
-// fillPacket returns a padding frame or a recent packet.
-func (s *Sender) fillPacket() (it item, ok bool) {
-	if s.rate.padded {
 		p := s.rate.pool.Get()
 		size := min(max(int(float64(s.rate.ctl.Pace())/8*paddingTime.Seconds()), paddingMin), paddingBytes)
 		clear(p.Buffer()[:size])
-		return item{pkt: p, half: halfPadding, size: size, class: wire.ClassRest}, true
+		s.pace.Spend(size)
+		s.stats.Padding.Add(uint64(size))
+		s.enqueue(item{pkt: p, half: halfPadding, size: size, class: wire.ClassRest}, s.pick(now, nil, false))
 	}
-	for range fillPackets {
-		s.rate.filled++
-		back := 1 + s.rate.filled%fillPackets
-		if back >= s.next {
-			return item{}, false
-		}
-		if it, ok = s.cache.copyOf(s.next - back); ok && len(it.rtp()) > paddingBytes/2 {
-			return it, true
-		} else if ok {
-			it.pkt.Release()
-		}
-	}
-	return item{}, false
 }
 
 // RateState is the state of the rate control, for layer planning and status.

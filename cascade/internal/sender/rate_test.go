@@ -11,42 +11,36 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 )
 
-// A peer that does not know padding would count it as garbage and close the link.
-func TestProbeWithoutPadding(t *testing.T) {
-	for _, padded := range []bool{true, false} {
-		s, lanes, f, cam := newTestSender(t, 1)
-		l := lanes[0]
-		cam.Size = 1000
-		now := time.Second
-		s.LimitRate(padded, now)
-		s.rate.ctl.LimitToWindows(1e6, now)
-		s.Want(5e6, 5e6, 0)
-		padding, again := 0, 0
-		for i := range 3000 {
-			if i%20 == 0 {
-				s.feed(f, cam, 1, now) // 400 kbit/s
-			}
-			s.Tick(now)
-			for b, ok := s.Fill(l, nil, now); ok; b, ok = s.Fill(l, nil, now) {
-				fr, _, err := wire.Next(b)
-				require.NoError(t, err)
-				var h wire.Header
-				if fr.Type == wire.TypePadding {
-					padding++
-				} else if _, err = wire.ParseMedia(fr, &h); h.Retransmission {
-					again++
-				}
-				require.NoError(t, err)
-			}
-			now += ms
+// A probe is filled with padding, not with packets that are sent again.
+func TestProbeIsPadded(t *testing.T) {
+	s, lanes, f, cam := newTestSender(t, 1)
+	l := lanes[0]
+	cam.Size = 1000
+	now := time.Second
+	s.LimitRate(true, now)
+	s.rate.ctl.LimitToWindows(1e6, now)
+	s.Want(5e6, 5e6, 0)
+	padding, again := 0, 0
+	for i := range 3000 {
+		if i%20 == 0 {
+			s.feed(f, cam, 1, now) // 400 kbit/s
 		}
-		sent := padding
-		if !padded {
-			require.Zero(t, padding)
-			sent = again
+		s.Tick(now)
+		for b, ok := s.Fill(l, nil, now); ok; b, ok = s.Fill(l, nil, now) {
+			fr, _, err := wire.Next(b)
+			require.NoError(t, err)
+			var h wire.Header
+			if fr.Type == wire.TypePadding {
+				padding++
+			} else if _, err = wire.ParseMedia(fr, &h); h.Retransmission {
+				again++
+			}
+			require.NoError(t, err)
 		}
-		require.Greater(t, sent, 10)
+		now += ms
 	}
+	require.Greater(t, padding, 10)
+	require.Zero(t, again)
 }
 
 // If a peer sends no reports, the packets that it requests count as lost, and all others as received.

@@ -12,13 +12,12 @@ import (
 
 // Limits of repair that is sent before the peer requests anything.
 const (
-	parityQueue             = 2 * fec.MaxSymbols
-	parityPatience          = 20 * time.Millisecond // a symbol that has waited longer would come too late
 	copyQueue               = 512
 	copyMinLoss             = fec.MinLoss
 	minCopyGap              = 4 * time.Millisecond  // how far behind a retransmission its copy leaves where losses come in bursts …
 	maxCopyGap              = 12 * time.Millisecond // … and where packets are few
 	copyGapPackets          = 8                     // packets that should lie between the two
+	copyGapWindow           = 41 * time.Millisecond // about the time in which the packets of a window are sent
 	retransmissionCopyQueue = 512
 	ageEvery                = 250 * time.Millisecond
 )
@@ -29,16 +28,12 @@ type repair struct {
 	pool                 rtpstream.Pool
 	path                 fec.PathLoss
 	ladder               *fec.Ladder // parity that the path needs; nil if none
-	compact              bool        // the peer understands graded symbols and short headers
 	copying              bool        // audio is sent more than once
 	copier               fec.Copier
 	round                time.Duration // latest call of adapt
 	bursts               bool          // losses come in bursts: retransmissions are sent twice
 	announcedDue         time.Duration // latest result of due: if something is due earlier, the ticker has to wake up
-	sliding              bool          // the peer understands sliding windows
-	enc                  fec.BlockEncoder
 	slide                fec.SlidingEncoder
-	parity               rtpstream.Ring[item]                    // queued is when each has to leave at the latest
 	copies               [fec.MaxCopies]rtpstream.Ring[sendCopy] // the oldest first
 	retransmissionCopies rtpstream.Ring[sendCopy]                // copies of retransmissions, the oldest first
 }
@@ -50,11 +45,11 @@ type sendCopy struct {
 }
 
 func newRepair() repair {
-	return repair{parity: rtpstream.NewRing[item](parityQueue), copies: newCopyQueues(), retransmissionCopies: rtpstream.NewRing[sendCopy](retransmissionCopyQueue)}
+	return repair{copies: newCopyQueues(), retransmissionCopies: rtpstream.NewRing[sendCopy](retransmissionCopyQueue)}
 }
 
-// AdaptRepair plans the repair for what is known of the path and the peer. It returns the loss to expect. It is called
-// by one goroutine only.
+// AdaptRepair plans the repair for what is known of the path. It plans parity if features has FEATURE_FEC. It returns
+// the loss to expect. It is called by one goroutine only.
 func (s *Sender) AdaptRepair(rtt time.Duration, loss, burst float64, features uint32, now time.Duration) float64 {
 	s.mu.Lock()
 	r := &s.repair
@@ -77,25 +72,12 @@ func (s *Sender) AdaptRepair(rtt time.Duration, loss, burst float64, features ui
 	s.cache.budget.Round(s.repairRoom() / 8 * min(now-r.round, time.Second).Seconds())
 	r.round = now
 	perByte := s.cache.budget.PerMediaByte()
-	r.enc.PerMediaByte = perByte
 	r.slide.SetPerMediaByte(perByte, rtt)
-	code := fec.EvenCode
-	if r.compact = features&uint32(cascadepb.Feature_FEATURE_COMPACT) != 0; r.compact {
-		code = fec.GradedCode
-	}
 	r.ladder = ladder
-	if r.sliding = features&uint32(cascadepb.Feature_FEATURE_SLIDING) != 0; r.sliding {
-		r.slide.Follow(ladder)
-	} else {
-		r.enc.Follow(ladder, code)
-	}
+	r.slide.Follow(ladder)
 	r.bursts = plan.Bursty() > 0
 	r.copying = copying
-	packets := 0
-	if code.Graded {
-		packets = max(r.enc.LastPackets, r.slide.Planned)
-	}
-	r.copier.Plan(perByte, plan.Bursty(), packets)
+	r.copier.Plan(perByte, plan.Bursty(), r.slide.Planned)
 	return loss
 }
 
@@ -120,11 +102,7 @@ func (s *Sender) addRepair(it *item, now time.Duration) {
 	default:
 		r.slide.CountCopies(0, len(it.rtp()))
 	}
-	if r.enc.Wanted() {
-		h := it.header()
-		r.enc.Add(it.seq, &h, it.rtp(), now)
-	}
-	s.sendRepair(now, 1)
+	s.sendRepair(now)
 	if r.slide.Wanted() { // no symbol that leaves earlier can cover this packet
 		h := it.header()
 		r.slide.Add(it.seq, &h, it.rtp(), now)
@@ -140,34 +118,10 @@ func (s *Sender) wakeIfDue(now time.Duration) {
 	}
 }
 
-// sendRepair closes the open block if it is complete, and sends parity and copies that are due. It also sends so many
-// spare symbols before they are due. s.mu is held.
-func (s *Sender) sendRepair(now time.Duration, early int) {
+// sendRepair sends parity and copies that are due. s.mu is held.
+func (s *Sender) sendRepair(now time.Duration) {
 	r := &s.repair
-	r.enc.SavedShare = s.cache.budget.SavedShare()
-	r.slide.SavedShare = r.enc.SavedShare
-	if r.enc.Full(now) {
-		s.endBlock(now)
-		early = 0
-	}
-	for r.parity.Len() > 0 && (early > 0 || r.parity.Peek().queued <= now) {
-		if now-r.parity.Peek().queued > parityPatience {
-			it := r.parity.Pop()
-			it.pkt.Release()
-			continue
-		}
-		if !s.room(now, false) || !s.pace.Ready(now, false) {
-			break
-		}
-		it := r.parity.Pop()
-		if !s.cache.budget.Take(fec.Parity, it.size) {
-			it.pkt.Release()
-			continue
-		}
-		s.stats.Parity.Add(1)
-		s.put(it, nil, now)
-		early--
-	}
+	r.slide.SavedShare = s.cache.budget.SavedShare()
 	s.sendSlidingSymbols(now)
 	for i := range r.copies {
 		s.repeatDue(&r.copies[i], fec.AudioCopy, &s.stats.Copies, now)
@@ -187,7 +141,7 @@ func (s *Sender) sendSlidingSymbols(now time.Duration) {
 			continue
 		}
 		pkt := r.pool.Get()
-		it := item{pkt: pkt, half: halfParity, kind: wire.TypeSliding, class: wire.ClassRest, queued: now}
+		it := item{pkt: pkt, half: halfParity, class: wire.ClassRest, queued: now}
 		it.size = len(wire.AppendParity(pkt.Buffer()[:0], h, symbol))
 		if !s.cache.budget.Take(fec.Parity, it.size) {
 			pkt.Release()
@@ -221,26 +175,6 @@ func (s *Sender) put(it item, avoid *Lane, now time.Duration) {
 	s.enqueue(it, l)
 }
 
-// endBlock closes the open block and queues its parity symbols.
-func (s *Sender) endBlock(now time.Duration) {
-	r := &s.repair
-	h := r.enc.Finish()
-	spread := r.enc.Spread()
-	for i := range h.Parity {
-		if r.parity.Full() {
-			old := r.parity.Pop()
-			old.pkt.Release()
-		}
-		h.Index = i
-		pkt := r.pool.Get()
-		body := wire.AppendParity(pkt.Buffer()[:0], h, r.enc.Symbol(i))
-		r.parity.Push(item{
-			pkt: pkt, half: halfParity, kind: h.Type(), size: len(body), class: wire.ClassRest,
-			queued: now + spread*time.Duration(i+1)/time.Duration(h.Parity),
-		})
-	}
-}
-
 // Due returns when repair, or a packet that waits for the pacer, is due; or never.
 func (s *Sender) Due(now time.Duration) time.Duration {
 	s.mu.Lock()
@@ -251,7 +185,7 @@ func (s *Sender) Due(now time.Duration) time.Duration {
 
 func (s *Sender) dueLocked(now time.Duration) time.Duration {
 	r := &s.repair
-	due, paced := r.enc.Due(), time.Duration(0)
+	due, paced := never, time.Duration(0)
 	if s.rate.on {
 		due = min(due, s.rate.ctl.Due(), s.markDue())
 	}
@@ -260,9 +194,6 @@ func (s *Sender) dueLocked(now time.Duration) time.Duration {
 		if !s.sched.empty() || s.rate.on && s.rate.ctl.Pads() {
 			due = min(due, paced)
 		}
-	}
-	if r.parity.Len() > 0 {
-		due = min(due, max(r.parity.Peek().queued, paced))
 	}
 	if at := r.slide.Due(); at < never {
 		due = min(due, max(at, paced))
@@ -279,14 +210,10 @@ func (s *Sender) dueLocked(now time.Duration) time.Duration {
 }
 
 func (r *repair) clear() {
-	for r.parity.Len() > 0 {
-		it := r.parity.Pop()
-		it.pkt.Release()
-	}
 	r.copies, r.retransmissionCopies = newCopyQueues(), rtpstream.NewRing[sendCopy](retransmissionCopyQueue)
 }
 
 // copyGap returns how far behind a retransmission its copy leaves, so that one burst of losses does not take both.
 func (r *repair) copyGap() time.Duration {
-	return min(max(copyGapPackets*fec.BurstAge/time.Duration(max(r.enc.LastPackets, r.slide.Planned, 1)), minCopyGap), maxCopyGap)
+	return min(max(copyGapPackets*copyGapWindow/time.Duration(max(r.slide.Planned, 1)), minCopyGap), maxCopyGap)
 }

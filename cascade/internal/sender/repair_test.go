@@ -10,17 +10,11 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 )
 
-// A release without FEC gets neither parity frames nor longer probes, and recovers losses by NACK. A release with FEC
-// gets the parity frames that it knows.
-func TestPeerGetsTheParityItKnows(t *testing.T) {
-	const sliding = uint32(cascadepb.Feature_FEATURE_SLIDING)
-	const compact = uint32(cascadepb.Feature_FEATURE_COMPACT)
-	for known, want := range map[uint32]uint8{
-		0: 0, sliding: 0, testFeatures: wire.TypeSliding, testFeatures &^ sliding: wire.TypeGraded, testFeatures &^ sliding &^ compact: wire.TypeParity,
-	} {
+// A link that loses packets sends parity, unless that is turned off.
+func TestLossesBringParity(t *testing.T) {
+	for _, known := range []uint32{0, wire.Features} {
 		s, lanes, f, cam := newTestSender(t, 2)
 		now := 10 * ms
 		for i := range 300 {
@@ -33,14 +27,13 @@ func TestPeerGetsTheParityItKnows(t *testing.T) {
 			for _, l := range lanes {
 				b, _ := s.Fill(l, nil, now)
 				for len(b) > 0 {
-					fr, rest, err := wire.Next(b)
+					_, rest, err := wire.Next(b)
 					require.NoError(t, err)
-					require.True(t, !fr.Parity() || fr.Type == want)
 					b = rest
 				}
 			}
 		}
-		require.Equal(t, want > 0, s.stats.Parity.Load() > 0)
+		require.Equal(t, known != 0, s.stats.Parity.Load() > 0)
 		s.Close()
 	}
 }
@@ -55,7 +48,7 @@ func TestPeerCannotExceedItsRepairBudget(t *testing.T) {
 	for now := ms; now < 20*time.Second; now += 10 * ms {
 		s.feed(f, cam, 1, now)
 		if now%(100*ms) == ms {
-			s.AdaptRepair(150*ms, 0.5, 8, uint32(cascadepb.Feature_FEATURE_FEC|cascadepb.Feature_FEATURE_SLIDING|cascadepb.Feature_FEATURE_COMPACT), now)
+			s.AdaptRepair(150*ms, 0.5, 8, wire.Features, now)
 		}
 		s.Retransmit([]wire.NackEntry{{Base: uint32(s.next - min(s.next-1, 33)), Bits: math.MaxUint32}}, now, 0)
 		s.Tick(now)

@@ -28,9 +28,7 @@ type item struct {
 	retransmission bool
 	past           bool  // kept since the latest keyframe, for a peer that starts an encoding
 	withheld       uint8 // packets of the stream directly before this one that the peer does not get on purpose
-	compact        bool  // the peer understands short headers
 	half           uint8 // 0 whole packet, 1 first half, 2 second half, 3 parity symbol, 4 padding
-	kind           uint8 // of a parity symbol: frame type
 	size           int   // of parity and padding: bytes of the frame's body, at the start of the buffer
 	avoid          *Lane // of a retransmission: the lane on which it was lost
 	queued         time.Duration
@@ -224,7 +222,7 @@ func (s *scheduler) drop(it item, why stats.DropReason) {
 		enc.dropping, enc.dropTimestamp = true, it.pkt.Timestamp
 		switch {
 		case it.pkt.Temporal > 0 && it.class != wire.ClassBase: // only packets up to the next base layer frame depend on it
-		case it.class == wire.ClassBase || !it.flow.Sparse:
+		case it.class == wire.ClassBase:
 			it.flow.Keyframes[it.pkt.Stream.Encoding%rtpstream.MaxEncodings].Broken.Store(true)
 		default:
 			enc.stopLayer(it.pkt)

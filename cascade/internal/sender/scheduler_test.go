@@ -10,7 +10,6 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
@@ -18,9 +17,6 @@ const ms = time.Millisecond
 
 // testConfig is the default of package cascade.
 var testConfig = Config{QueueBytes: 1 << 20, QueueDelay: 60 * ms, AudioQueueDelay: 60 * ms, SuspectAfter: 300 * ms}
-
-// testFeatures are the features of a peer that concern repair.
-const testFeatures = uint32(cascadepb.Feature_FEATURE_FEC | cascadepb.Feature_FEATURE_COMPACT | cascadepb.Feature_FEATURE_SLIDING)
 
 // bench is a scheduler with packets for it.
 type bench struct {
@@ -145,7 +141,9 @@ func newTestSender(t testing.TB, n int) (*Sender, []*Lane, *Flow, *linktest.Came
 		s.Attach(l, ms)
 		lanes = append(lanes, l)
 	}
-	return s, lanes, &Flow{ID: 1}, linktest.NewCamera("TR_1", false, 1)
+	f := &Flow{ID: 1}
+	s.SetLayers(f, linktest.AllLayers(0), false)
+	return s, lanes, f, linktest.NewCamera("TR_1", false, 1)
 }
 
 func (s *Sender) feed(f *Flow, cam *linktest.Camera, n int, now time.Duration) {
@@ -179,9 +177,8 @@ func (s *Sender) waits() (n int) {
 
 // If a packet of an upper spatial layer is dropped, the layers from there on stop until a keyframe, which is requested.
 func TestDroppedSpatialLayerWaitsForAKeyframe(t *testing.T) {
-	late := func(sparse bool, tid uint8) (*Sender, *Flow, *linktest.Camera) {
+	late := func(tid uint8) (*Sender, *Flow, *linktest.Camera) {
 		s, _, f, cam := newTestSender(t, 0) // nothing is sent
-		f.Sparse = sparse
 		f.encodings[0].gate.Open(rtpstream.AllLayers)
 		require.Equal(t, 3, s.pictureOf(f, cam, 1000, tid, false, ms))
 		it := s.sched.take(wire.ClassBase + wire.Class(min(tid, 1))) // it has been sent
@@ -190,7 +187,7 @@ func TestDroppedSpatialLayerWaitsForAKeyframe(t *testing.T) {
 		require.Zero(t, s.waits())
 		return s, f, cam
 	}
-	s, f, cam := late(true, 0)
+	s, f, cam := late(0)
 	require.False(t, f.Keyframes[0].Broken.Load())
 	require.Equal(t, 1, s.pictureOf(f, cam, 2000, 0, false, 70*ms), "the base goes on")
 	require.True(t, f.Keyframes[0].Awaited.Load(), "a keyframe is asked for")
@@ -198,18 +195,12 @@ func TestDroppedSpatialLayerWaitsForAKeyframe(t *testing.T) {
 	require.Equal(t, 3, s.pictureOf(f, cam, 4000, 0, false, 72*ms))
 	s.Close()
 
-	s, f, cam = late(false, 0)
-	require.True(t, f.Keyframes[0].Broken.Load(), "to a peer that would take the gap for loss all is sent, once it is mended")
-	require.Equal(t, 3, s.pictureOf(f, cam, 2000, 0, false, 70*ms))
-	s.Close()
-
-	s, f, cam = late(true, 1)
+	s, f, cam = late(1)
 	require.Equal(t, 3, s.pictureOf(f, cam, 2000, 0, false, 70*ms), "nothing of the base builds on an upper temporal layer")
 	require.False(t, f.Keyframes[0].Broken.Load())
 	s.Close()
 
 	s, _, f, cam = newTestSender(t, 0)
-	f.Sparse = true
 	f.encodings[0].gate.Open(rtpstream.AllLayers)
 	s.pictureOf(f, cam, 1000, 0, false, ms)
 	it := s.sched.take(wire.ClassBase)
@@ -263,8 +254,8 @@ func TestSenderRetransmitsWithinBudgetOnAnotherLane(t *testing.T) {
 	other := lanes[1-from.Index]
 	require.Equal(t, 1, other.queue.Len())
 	again, _ := s.Fill(other, nil, 50*ms)
-	require.Equal(t, byte(0x20), again[6]&0x20, "the retransmission flag")
-	again[6] &^= 0x20
+	require.Equal(t, byte(1), again[0]&1, "the retransmission flag")
+	again[0] &^= 1
 	require.Equal(t, first, again, "the same link sequence number and packet")
 	s.Retransmit([]wire.NackEntry{{Base: 1}}, 55*ms, 20*ms)
 	require.EqualValues(t, 1, s.stats.Retransmissions.Load(), "not twice within half a round trip")
@@ -295,7 +286,7 @@ func TestAudioMayOweTheBudget(t *testing.T) {
 // Frames of every size, with parity among them, can be parsed from shared datagrams.
 func TestSharedDatagramsParse(t *testing.T) {
 	s, lanes, f, cam := newTestSender(t, 1)
-	s.AdaptRepair(150*ms, 0.05, 4, testFeatures, ms)
+	s.AdaptRepair(150*ms, 0.05, 4, wire.Features, ms)
 	now, frames := ms, 0
 	for size := 20; size < 1400; size++ {
 		cam.Size = size%620 + 20

@@ -126,7 +126,7 @@ func (s *Sender) accept(f *Flow, p *rtpstream.Packet, past bool, now time.Durati
 	}
 	s.offered += uint64(len(p.Raw()))
 	f.layerBytes.Add(p)
-	it := item{pkt: p.Retain(), flow: f, compact: s.repair.compact, queued: now, deadline: now + s.videoDelay, past: past, withheld: before}
+	it := item{pkt: p.Retain(), flow: f, queued: now, deadline: now + s.videoDelay, past: past, withheld: before}
 	switch {
 	case f.Audio:
 		it.class, it.deadline = wire.ClassAudio, now+s.audioDelay
@@ -258,12 +258,12 @@ func (s *Sender) Fill(l *Lane, b []byte, now time.Duration) ([]byte, bool) {
 func (it *item) append(b []byte, last bool) []byte {
 	switch it.half {
 	case halfParity:
-		return append(wire.AppendHead(b, it.kind, it.size, last), it.rtp()...)
+		return append(wire.AppendHead(b, wire.TypeSliding, it.size, last), it.rtp()...)
 	case halfPadding:
 		return append(wire.AppendHead(b, wire.TypePadding, it.size, last), it.rtp()...)
 	}
 	h := it.header()
-	if it.compact && h.FitsShort() {
+	if h.FitsShort() {
 		if c := it.flow.Contexts[h.Encoding%rtpstream.MaxEncodings].Load(); c != nil {
 			if b, ok := wire.AppendContext(b, &h, c, it.rtp(), last); ok {
 				return b
@@ -345,7 +345,7 @@ func (s *Sender) Tick(now time.Duration) (changed bool) {
 	s.fillLanes(now)
 	s.sendMark(now)
 	changed = s.shedding()
-	s.sendRepair(now, 0)
+	s.sendRepair(now)
 	s.unlockAndFlush()
 	return changed
 }

@@ -63,7 +63,7 @@ type Probe struct {
 	Sent    time.Duration // sender's monotonic clock, µs on the wire
 	Highest uint32        // highest link sequence number sent so far: shows losses after which no packet follows
 	Loss    uint16        // share of packets of the other direction lost before repair, in 1/65535
-	Burst   uint8         // mean length of these losses in packets, in 1/16; 0 for a peer without FEATURE_FEC
+	Burst   uint8         // mean length of these losses in packets, in 1/16; 0 if none were lost
 }
 
 // AppendProbe appends a probe frame. AppendAnswer appends the answer.
@@ -77,7 +77,7 @@ type Probe struct {
 //	|   probe only: loss (16)       |    [burst]    |
 //	+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+
 //
-// Burst is sent if both peers have FEATURE_FEC.
+// Burst is left out if it is 0.
 func AppendProbe(b []byte, p Probe) []byte {
 	n := 14
 	if p.Burst != 0 {

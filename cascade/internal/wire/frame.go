@@ -26,16 +26,16 @@ const (
 	TypeNack     = 3
 	TypeProbe    = 4
 	TypeAnswer   = 5
-	TypeParity   = 6  // a parity symbol
 	TypeReport   = 7  // a rate report
 	TypePadding  = 8  // nothing, to see whether the path carries more
-	TypeGraded   = 9  // a symbol of a graded block
-	TypeVideo    = 10 // octets without meaning, to see whether the path carries more
+	TypeVideo    = 10 // a packet of video behind a short header
 	TypeAudio    = 11 // the same of audio
-	TypeSliding  = 12 // a symbol of a sliding window
+	TypeSliding  = 12 // a parity symbol over a sliding window
 
 	TypeContextVideo = 13 // a packet of video behind a short header, with a compressed RTP header
 	TypeContextAudio = 14 // the same of audio
+
+	retiredTypes = 1<<6 | 1<<9 // releases before d655461 sent blocks of parity with these types
 
 	HeadBytes = 3 // octet and length
 )
@@ -63,9 +63,7 @@ func (f *Frame) Media() bool {
 }
 
 // Parity reports whether the frame carries a parity symbol.
-func (f *Frame) Parity() bool {
-	return f.Type == TypeParity || f.Type == TypeGraded || f.Type == TypeSliding
-}
+func (f *Frame) Parity() bool { return f.Type == TypeSliding }
 
 // Short reports whether the frame has a short header.
 func (f *Frame) Short() bool { return f.Type == TypeVideo || f.Type == TypeAudio || f.Compressed() }
@@ -87,7 +85,7 @@ func Next(b []byte) (f Frame, rest []byte, err error) {
 	if head>>6 != FrameVersion || f.resent && !f.Short() {
 		return f, nil, ErrVersion
 	}
-	if f.Type < TypeMedia || f.Type > TypeContextAudio {
+	if f.Type < TypeMedia || f.Type > TypeContextAudio || retiredTypes&(uint(1)<<f.Type) != 0 {
 		return f, nil, ErrType
 	}
 	if head&2 == 0 {
@@ -212,7 +210,7 @@ const MaxHeaderBytes = HeadBytes + 4 + 4 + 3 + 2
 //
 // K keyframe, M marker, R retransmission, S second half, P past, Q quiet; Cls class; Enc encoding; SID and TID spatial
 // and temporal layer. Withheld is how many packets of the stream directly before this one were left out on purpose. For
-// video, 255 stands for none, as in releases before FEATURE_WITHHELD. These get no other value, nor P or Q.
+// video, 255 stands for none.
 func AppendMedia(b []byte, h *Header, rtp []byte, last bool) []byte {
 	kind, n := uint8(TypeMedia), 7+varintBytes(h.Flow)+len(rtp)
 	if h.Total != 0 {

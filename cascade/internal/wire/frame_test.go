@@ -283,7 +283,7 @@ func FuzzFrame(f *testing.F) {
 				require.NoError(t, err)
 				require.Equal(t, h, h2)
 				require.Equal(t, rtp, rtp2)
-			case TypeParity, TypeGraded, TypeSliding:
+			case TypeSliding:
 				if h, symbol, err := ParseParity(fr); err == nil {
 					require.Equal(t, fr.Body, AppendParity(nil, h, symbol))
 				}

@@ -11,6 +11,12 @@ import (
 // Version is the version of control messages and frames together.
 const Version = 1
 
+// Features are the extensions of that version that every node has, since release d655461. A greeting names them, because
+// that release uses only what its peer names.
+const Features = uint32(cascadepb.Feature_FEATURE_FEC | cascadepb.Feature_FEATURE_RATE | cascadepb.Feature_FEATURE_WITHHELD |
+	cascadepb.Feature_FEATURE_COMPACT | cascadepb.Feature_FEATURE_LINK_STATE | cascadepb.Feature_FEATURE_SLIDING |
+	cascadepb.Feature_FEATURE_HEADER_CONTEXT | cascadepb.Feature_FEATURE_RED | cascadepb.Feature_FEATURE_RESUME)
+
 // DemandMessage encodes a demand. begin holds the encodings of which the receiver has nothing yet.
 func DemandMessage(d rtpstream.Demand, begin rtpstream.EncodingSet) *cascadepb.Demand {
 	m := &cascadepb.Demand{Encodings: uint32(d.Encodings), Replay: uint32(begin)}

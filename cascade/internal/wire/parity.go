@@ -11,35 +11,16 @@ import (
 const (
 	ParityHeaderBytes = 7 // in front of the symbol
 
-	MaxBlock        = 128 // packets of a block …
-	MaxParity       = 40  // … and its symbols
-	MaxGradedBlock  = 192 // packets of a graded block or a sliding window …
-	MaxGradedParity = 64  // … and the symbols of such a block
-	MaxSymbolBytes  = 1490
+	MaxWindow      = 192 // packets that a symbol covers
+	MaxSymbolBytes = 1490
 )
 
-// ParityHeader describes a parity symbol. A block is a run of link sequence numbers.
+// ParityHeader describes a parity symbol. Its window is a run of link sequence numbers.
 type ParityHeader struct {
-	Base    uint32 // first link sequence number of the block
-	Packets int    // in the block, 1 to 128; 1 to 192 if graded
-	Index   int    // of this symbol, from 0
-	Parity  int    // symbols of the block, 1 to 40; 1 to 64 if graded
-	Graded  bool   // symbols have different lengths, and a block may be larger
-
-	Sliding bool          // the symbol covers a sliding window in place of a block; Parity is 0
-	Span    time.Duration // how long a packet stays in that window, 1 to 255 ms
-}
-
-// Type returns the frame type.
-func (h *ParityHeader) Type() uint8 {
-	switch {
-	case h.Sliding:
-		return TypeSliding
-	case h.Graded:
-		return TypeGraded
-	default:
-		return TypeParity
-	}
+	Base    uint32        // first link sequence number of the window
+	Packets int           // in the window, 1 to MaxWindow
+	Index   int           // of this symbol, modulo 256
+	Span    time.Duration // how long a packet stays in the window, 1 to 255 ms
 }
 
 // AppendParity appends the body of a parity frame.
@@ -49,22 +30,15 @@ func (h *ParityHeader) Type() uint8 {
 //	+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+
 //	|Ver| Type  |L|0|         [Length]              |
 //	+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+
-//	|          base: first link sequence number of the block        |
+//	|          base: first link sequence number of the window       |
 //	+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+
-//	|  packets − 1  |     index     | parities/span |  symbol bytes …
+//	|  packets − 1  |     index     |     span      |  symbol bytes …
 //
-// For a sliding window the index is modulo 256, and the last octet holds the milliseconds for which a packet stays in
-// the window: symbols that cover the packet may follow for so long. Only a peer with FEATURE_SLIDING gets such a frame.
-//
-// Only a peer with FEATURE_FEC gets parity, and a graded block only with FEATURE_COMPACT. The symbols of a block have
-// one length. In a graded block each has a length of its own, since fewer symbols suffice for the ends of long packets.
+// Symbols that cover a packet may follow it for the milliseconds of span. Each symbol has a length of its own, since
+// fewer symbols suffice for the ends of long packets.
 func AppendParity(b []byte, h ParityHeader, symbol []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, h.Base)
-	last := byte(h.Parity)
-	if h.Sliding {
-		last = byte(h.Span / time.Millisecond)
-	}
-	b = append(b, byte(h.Packets-1), byte(h.Index), last)
+	b = append(b, byte(h.Packets-1), byte(h.Index), byte(h.Span/time.Millisecond))
 	return append(b, symbol...)
 }
 
@@ -75,22 +49,10 @@ func ParseParity(f Frame) (h ParityHeader, symbol []byte, err error) {
 		return h, nil, ErrShort
 	}
 	h = ParityHeader{
-		Base: binary.BigEndian.Uint32(body), Packets: int(body[4]) + 1, Index: int(body[5]), Parity: int(body[6]),
-		Graded: f.Type == TypeGraded,
+		Base: binary.BigEndian.Uint32(body), Packets: int(body[4]) + 1, Index: int(body[5]), Span: time.Duration(body[6]) * time.Millisecond,
 	}
 	symbol = body[ParityHeaderBytes:]
-	packets, parity := MaxBlock, MaxParity
-	if f.Type != TypeParity {
-		packets, parity = MaxGradedBlock, MaxGradedParity
-	}
-	valid := h.Packets <= packets && len(symbol) <= MaxSymbolBytes
-	if f.Type == TypeSliding {
-		h.Parity, h.Sliding, h.Span = 0, true, time.Duration(body[6])*time.Millisecond
-		valid = valid && h.Span > 0
-	} else {
-		valid = valid && h.Parity <= parity && h.Index < h.Parity
-	}
-	if !valid {
+	if h.Packets > MaxWindow || len(symbol) > MaxSymbolBytes || h.Span == 0 {
 		return h, nil, ErrField
 	}
 	return h, symbol, nil
@@ -103,7 +65,7 @@ func ParseParity(f Frame) (h ParityHeader, symbol []byte, err error) {
 //	+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+-+
 //	  frame's body, its link sequence number left out and R cleared …
 //
-// F marks a fragment. The link sequence number follows from the place in the block.
+// F marks a fragment. The link sequence number follows from the place in the window.
 func AppendSymbol(b []byte, h *Header, rtp []byte) []byte {
 	return AppendSymbolUpTo(b, h, rtp, len(rtp))
 }

@@ -20,7 +20,7 @@ const reportBytes = 20
 // MaxReportAge is the upper bound of Report.Age.
 const MaxReportAge = time.Minute
 
-// AppendReport appends a report frame. Only peers with FEATURE_RATE understand it.
+// AppendReport appends a report frame.
 //
 //	 0                   1                   2                   3
 //	 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1

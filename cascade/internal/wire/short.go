@@ -30,7 +30,7 @@ func (h *Header) FitsShort() bool {
 //	                                                +-+-+-+-+-+-+-+-+
 //
 // K, M, R, Q, Enc and TID are as in the long header; B is set for the base class. Audio has its own class, encoding 0
-// and no marker. No packet was withheld before this one. Only a peer with FEATURE_COMPACT gets such a frame.
+// and no marker. No packet was withheld before this one.
 func AppendShort(b []byte, h *Header, rtp []byte, last bool) []byte {
 	kind := uint8(TypeAudio)
 	if h.Class != ClassAudio {
