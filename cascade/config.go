@@ -17,7 +17,7 @@ type Config struct {
 	Lanes         int           // minimum number of media connections of a link, 2 to MaxLanes; default 2
 	MaxLanes      int           // maximum number, up to 128; default 128. The smaller value of both ends counts
 	Linger        time.Duration // a flow without subscribers is closed after this; default 3 s
-	LinkIdle      time.Duration // a link that neither end needs is closed after this; default 60 s
+	LinkIdle      time.Duration // a link that neither end needs is closed after this, or after 3 s if it has carried no media; default 60 s
 	ProbeInterval time.Duration // between probes on each lane, 10 ms to 1 s; default 100 ms
 	SuspectAfter  time.Duration // silence on all lanes after which a link is suspected; default 300 ms, at least 2 probe intervals
 	DownTimeout   time.Duration // a link that is down this long is closed and opened again; default 3 s

@@ -17,6 +17,10 @@ import (
 // linkProven is how long a link has to last to reset the back-off of the next attempts.
 const linkProven = 5 * time.Second
 
+// unusedIdle replaces Config.LinkIdle for a node with which no media was exchanged. The link only watched that node, and its probes cost more than
+// opening it again.
+const unusedIdle = 3 * time.Second
+
 // banTime is how long links from a peer that violated the protocol are refused.
 const banTime = 5 * time.Second
 
@@ -203,7 +207,11 @@ func (p *peer) use(now time.Duration, l *link, wanted bool) time.Duration {
 	if p.idleAt == 0 {
 		p.idleAt = now
 	}
-	if end := p.idleAt + p.c.cfg.LinkIdle; now < end {
+	idle := p.c.cfg.LinkIdle
+	if in, out := &p.stats.In.Packets, &p.stats.Out.Packets; in[0].Load()+in[1].Load()+out[0].Load()+out[1].Load() == 0 {
+		idle = min(idle, unusedIdle)
+	}
+	if end := p.idleAt + idle; now < end {
 		return end
 	}
 	l.close(cascadepb.CloseReason_CLOSE_REASON_IDLE)

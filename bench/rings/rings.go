@@ -18,8 +18,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// settleTime is how long a mesh that has just started gets to choose its voters, before it counts as idle.
-const settleTime = 5 * time.Second
+// settleTime is how long a mesh that has just started gets to choose its voters and close the links to former neighbours, before it counts as idle.
+const settleTime = 10 * time.Second
 
 // Config describes a run.
 type Config struct {

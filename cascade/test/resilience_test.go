@@ -270,3 +270,17 @@ func TestSilenceOutlastsTheLink(t *testing.T) {
 		require.False(t, a.Silent("b"))
 	})
 }
+
+func TestLinkThatOnlyWatchedClosesSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := linktest.NewHub(20 * time.Millisecond)
+		a := startTestNode(t, h, "a")
+		startTestNode(t, h, "b")
+		release := a.Keep("b")
+		time.Sleep(10 * time.Second)
+		require.WithinDuration(t, time.Now(), a.Answers()["b"], 100*time.Millisecond)
+		release()
+		time.Sleep(4 * time.Second)
+		require.Empty(t, a.Answers())
+	})
+}
