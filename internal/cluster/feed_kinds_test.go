@@ -228,7 +228,9 @@ func TestSlowFeedOnALongPathCausesNoProbes(t *testing.T) {
 				sum := 0.0
 				for _, f := range families {
 					for _, metric := range f.GetMetric() {
-						sum += metric.GetCounter().GetValue()
+						if f.GetName() == "meridian_cluster_requests_total" {
+							sum += metric.GetCounter().GetValue()
+						}
 					}
 				}
 				return sum

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -49,7 +50,9 @@ func TestAskAnotherNode(t *testing.T) {
 		require.NoError(t, old.AskAsPrevious("b", "knock", &knockpb.Request{Token: make([]byte, 12), Tcp: []string{"192.0.2.1:7881"}}, &res))
 		require.Equal(t, refused, res.GetTcp()[0].GetState())
 
-		m.Unlist("old") // A node that is examined while it is stopped has no gossip.
+		// A node that is examined while it is stopped has no gossip, so it takes every node for one of its own release.
+		m.Describe("old", func(info *mesh.NodeInfo) { info.Incarnation = 1 })
+		time.Sleep(time.Second)
 		found, err := a.Ask(t.Context(), "old", addresses)
 		require.NoError(t, err)
 		require.Equal(t, open, found.TCP[0].State)
