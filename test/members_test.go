@@ -73,3 +73,32 @@ func TestIdleNodeSendsAsMuchInALargerMesh(t *testing.T) {
 	t.Logf("packets of a node in a second, by the size of the mesh: %v", packets)
 	require.Less(t, packets[24], 1.25*packets[3])
 }
+
+// The leader lets a room go to another node only if it has noticed the failure of the owner itself.
+func TestOwnerWithoutALinkToTheLeaderIsReplacedInTime(t *testing.T) {
+	testneed.WithoutRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := idleMesh(t, 6)
+		leader := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == n.ownership.Status().Leader })]
+		links := leader.status(t).Links
+		far := slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool {
+			return n == leader || slices.ContainsFunc(links, func(l api.LinkStatus) bool { return l.Peer == n.cfg.ID })
+		})
+		require.Len(t, far, 3)
+		owner, edge := far[0], far[1]
+		ownerOf := func() mesh.NodeID {
+			e, _ := edge.ownership.Lookup("board")
+			return e.Owner
+		}
+		joinForData(t, owner, "board", "alice")
+		time.Sleep(time.Second)
+		joinForData(t, edge, "board", "bob")
+		time.Sleep(2 * time.Second)
+		require.Equal(t, owner.cfg.ID, ownerOf())
+
+		owner.cut(t, nodes...)
+		time.Sleep(2300 * time.Millisecond)
+		require.Equal(t, edge.cfg.ID, ownerOf())
+		owner.mend(t, nodes...)
+	})
+}
