@@ -191,3 +191,14 @@ func (p *passing) Gather(b []byte) error {
 func (p *passing) Flush() error { return nil }
 
 func (p *passing) Handle(meshnet.Handler) [][]byte { return nil }
+
+// The goroutines that forward packets ask for keyframes and change demands. Neither waits for the lock of the node.
+func TestFeedbackTakesNoLockOfTheNode(t *testing.T) {
+	flow := inFlowOf(linktest.NewCamera("TR_1", false, 1))
+	sub := flow.media.Subscribe(&countSink{})
+	flow.remote.c.mu.Lock()
+	defer flow.remote.c.mu.Unlock()
+	sub.SetDemand(linktest.AllLayers(0))
+	sub.RequestKeyframe(0, rtpstream.KeyframeForRepair)
+	require.NotZero(t, flow.wantKeys[0].why.Load())
+}

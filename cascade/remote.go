@@ -126,6 +126,7 @@ type remote struct {
 
 	received      atomic.Bool                   // packets have arrived at any time
 	pendingResume atomic.Pointer[pendingResume] // of a node that pulls from here before anything has arrived here
+	flows         atomic.Pointer[[]*inFlow]     // primary, previous and standby; replaced under Cascade.mu
 	writeMu       sync.Mutex                    // held while a packet is written: several links may bring packets of one stream
 	limitMu       sync.Mutex                    // keeps changes of the available encodings in order
 
@@ -149,6 +150,7 @@ func newRemoteLocked(c *Cascade, key flowKey, src mesh.Source, origin mesh.NodeI
 		Encodings: len(src.Encodings), DependencyDescriptor: wire.DependencyDescriptor(src), RED: src.RED,
 	}, r)
 	r.primary = r.newInFlowLocked(origin)
+	r.listFlowsLocked()
 	c.remotes[remoteKey{key, origin}] = r
 	c.byMedia[r.media] = r
 	return r
@@ -179,17 +181,15 @@ func (r *remote) DemandChanged() {
 	}
 }
 
-// inFlows returns the flows that bring the source.
-func (r *remote) inFlows() []*inFlow {
-	r.c.mu.Lock()
-	defer r.c.mu.Unlock()
-	all := []*inFlow{r.primary}
-	for _, f := range []*inFlow{r.previous, r.standby} {
-		if f != nil {
-			all = append(all, f)
-		}
-	}
-	return all
+// inFlows returns the flows that bring the source. It takes no lock, because the goroutines that forward packets ask for
+// keyframes and change demands.
+func (r *remote) inFlows() []*inFlow { return *r.flows.Load() }
+
+// listFlowsLocked updates what inFlows returns. It follows every change of primary, previous or standby. Cascade.mu is
+// held.
+func (r *remote) listFlowsLocked() {
+	all := slices.DeleteFunc([]*inFlow{r.primary, r.previous, r.standby}, func(f *inFlow) bool { return f == nil })
+	r.flows.Store(&all)
 }
 
 // pullFrom makes the flow from a node the primary one. It reuses the previous or the standby flow if that comes from
@@ -277,6 +277,7 @@ func (r *remote) updateStandbyLocked() {
 	if r.standby == nil && r.standbyNode != "" && r.standbyNode != r.primary.peer.id && (r.previous == nil || r.previous.peer.id != r.standbyNode) {
 		r.standby = r.newInFlowLocked(r.standbyNode)
 	}
+	r.listFlowsLocked()
 }
 
 // onStandbyLocked reports whether f is the standby flow and the primary flow works. Cascade.mu is held.
@@ -335,6 +336,7 @@ func (r *remote) endPrevious(f *inFlow, change uint64) {
 		if old != nil && old.peer.id == r.standbyNode && r.standby == nil {
 			r.standby = old
 		}
+		r.listFlowsLocked()
 	}
 	r.c.mu.Unlock()
 	if old != nil {
@@ -396,6 +398,7 @@ func (r *remote) arrivesThroughLocked(nodes []mesh.NodeID) bool {
 		}
 		r.standby.peer.signal()
 		r.standby, r.standbyNode = nil, ""
+		r.listFlowsLocked()
 	}
 	return slices.Contains(nodes, r.primary.peer.id) || (r.previous != nil && slices.Contains(nodes, r.previous.peer.id)) ||
 		slices.Contains(nodes, r.origin)
