@@ -42,9 +42,8 @@
 // # Repair
 //
 // A retransmission over an ocean is late, so links repair ahead of loss. Parity covers a window that slides, because
-// the last packets of a block have little parity behind them. A window ends
-// 6 ms before the 60 ms in which a packet is to be there, for machines that are a few milliseconds late, and earlier in
-// bursts, so that the rest can be asked for.
+// the last packets of a block have little parity behind them. A window ends 6 ms before the 60 ms in which a packet is
+// to be there, for machines that are a few milliseconds late, and earlier in bursts, so that the rest can be asked for.
 //
 // The number of symbols follows from the losses on a Gilbert channel with the loss and burst length the peer reports.
 // The loss is the mean of ten seconds; in the first second it is 1 %, or what the link to the same node lost last time.

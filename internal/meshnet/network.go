@@ -35,7 +35,7 @@ const (
 // can prevent it. Conn.ALPN returns ALPNMedia. The suffix is the version of the direct packets.
 const alpnMediaDirect = "meridian-media/1+direct3"
 
-// Network is a node's connection to the mesh: one UDP socket and one identity. Dial and OpenService work immediately; peers are
+// Network is a node's connection to the mesh: one UDP port and one identity. Dial and OpenService work immediately; peers are
 // answered while Run runs. It is safe for concurrent use.
 type Network struct {
 	cfg       Config

@@ -95,7 +95,7 @@ func (b *Budget) Take(kind Kind, bytes int) bool {
 }
 
 // SavedShare returns the share of parity to be saved because bytes become short, 0 to 1. Without it, the last symbols of a
-// block would be refused.
+// window would be refused.
 func (b *Budget) SavedShare() float64 {
 	least := reserved[Parity]
 	return min(max((plentySavings-b.Bytes/b.most)/(plentySavings-least), 0), 1)
