@@ -141,10 +141,12 @@ func (f *audienceFlags) view(cmd *cobra.Command, servers []startServer, progress
 	var results []audience.Viewed
 	for _, start := range servers {
 		var res audience.Viewed
-		if res, err = audience.MostViewers(cmd.Context(), start, f.viewing, progress); err != nil {
+		if res, err = audience.MostViewers(cmd.Context(), start, f.viewing, progress); len(res.Trials) > 0 { // also of a search that was interrupted
+			results = append(results, res)
+		}
+		if err != nil {
 			break
 		}
-		results = append(results, res)
 	}
 	if err == nil && results[0].Most.Viewers == 0 {
 		err = fmt.Errorf("not one viewer was served: %s", results[0].Limit.Problem)

@@ -47,10 +47,11 @@ type Room struct {
 	reportedLevels map[mesh.SourceID]reportedLevel // of microphones on other nodes
 	rankPending    atomic.Bool                     // a microphone became loud since the speakers were last ranked
 
-	audience   audience
-	departures departures
-	recording  recordingState
-	recorders  []*Recorder // of this node
+	audience    audience
+	departures  departures
+	recording   recordingState
+	wasRecorded bool        // at the latest tick
+	recorders   []*Recorder // of this node
 
 	secondCodecs bool // a participant has needed or published a second codec
 
@@ -300,8 +301,11 @@ func (r *Room) tick(now time.Time) {
 	for _, s := range r.sessions {
 		s.tick(now)
 	}
-	for _, s := range r.seats {
-		s.tickConsent(now)
+	if recorded := r.recording.policy != ""; recorded || r.wasRecorded { // one more tick after a recording ends its deadlines
+		r.wasRecorded = recorded
+		for _, s := range r.seats {
+			s.tickConsent(now)
+		}
 	}
 	if now.Sub(r.ratedAt) >= qualityInterval {
 		r.ratedAt = now

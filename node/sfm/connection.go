@@ -215,6 +215,7 @@ func (e *Endpoint) connectionChanged(c *connection) {
 	}
 	state := c.pc.ConnectionState()
 	if state == webrtc.PeerConnectionStateConnected {
+		e.startDownlink()
 		if c.arrival != nil && c.arrival.release == nil {
 			c.arrival.Release() // its answer leads here again
 			return

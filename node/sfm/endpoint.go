@@ -31,7 +31,8 @@ type Endpoint struct {
 	commands *commandQueue
 	demand   chan struct{} // capacity 1: the demand for a source has changed, or a source was paused or resumed
 
-	down *media.Downlink
+	down          *media.Downlink
+	startDownlink func() // has a worker serve down; a listener needs none until it is connected or subscribed
 
 	reliable, lossy, tracks *outChannel
 
@@ -62,6 +63,7 @@ func newEndpoint(s *SFM, cfg EndpointConfig, h Handler) *Endpoint {
 	}
 	e.sections.resumed = cfg.Resumed.bindings()
 	e.down = s.media.NewDownlink(e.demandChanged)
+	e.startDownlink = sync.OnceFunc(e.down.Start)
 	e.reliable = newOutChannel(s.metrics, true)
 	e.reliable.willOpen = (cfg.SinglePC || cfg.CanSubscribe) && !cfg.OneOffer
 	e.lossy = newOutChannel(s.metrics, false)
@@ -71,7 +73,9 @@ func newEndpoint(s *SFM, cfg EndpointConfig, h Handler) *Endpoint {
 
 // run starts the endpoint's goroutines.
 func (e *Endpoint) run() {
-	e.down.Start()
+	if e.cfg.CanPublish || e.cfg.Resumed != nil {
+		e.startDownlink()
+	}
 	go func() {
 		e.loop()
 		e.wg.Wait() // the loop is the last goroutine

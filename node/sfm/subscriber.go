@@ -48,6 +48,7 @@ func (e *Endpoint) subscribe(s Subscribe) {
 	case e.cfg.AdaptiveStream && s.Source.Kind == mesh.Video:
 		wanted.Quality = 0 // until the client reports its layout
 	}
+	e.startDownlink()
 	next := &subscription{Subscribe: s, sender: e.down.NewSender(media.SenderConfig{
 		Source: s.Source, Media: s.Media, CNAME: string(s.Publisher), Wanted: wanted, AdaptiveStream: e.cfg.AdaptiveStream,
 		Resumed: e.sections.resumed != nil,

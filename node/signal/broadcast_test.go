@@ -2,6 +2,7 @@ package signal
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -34,7 +35,10 @@ func TestBroadcastsAndRostersArriveWhole(t *testing.T) {
 		plain, _, plainConn := f.join(t)
 		clients := map[*client]*Conn{compressing: s.conn(t), plain: plainConn}
 		for _, n := range []int{0, 1, 30, 2500} {
-			ps := listeners(n)
+			ps, own := listeners(n), mesh.Participant{ID: "PA_own"}
+			if n == 1 {
+				own.Metadata = strings.Repeat("m", 70_000) // more than one stored block
+			}
 			update, roster, conversions := BroadcastUpdate(ps), NewRoster(ps), 0
 			convert := update.convert
 			update.convert = func(cfg *Config) []*livekit.SignalResponse { conversions++; return convert(cfg) }
@@ -42,8 +46,8 @@ func TestBroadcastsAndRostersArriveWhole(t *testing.T) {
 			for c, conn := range clients {
 				conn.SendRefreshToken("before")
 				conn.Send(update)
-				conn.SendJoin(JoinResponse{Participant: mesh.Participant{ID: "PA_own"}, Roster: roster})
-				conn.SendJoin(JoinResponse{Participant: mesh.Participant{ID: "PA_own"}, Others: ps})
+				conn.SendJoin(JoinResponse{Participant: own, Roster: roster})
+				conn.SendJoin(JoinResponse{Participant: own, Others: ps})
 				require.Equal(t, "before", c.recv().GetRefreshToken())
 				for _, want := range updates(ps) {
 					require.True(t, proto.Equal(want, c.recv()))

@@ -47,6 +47,7 @@ type Conn struct {
 
 	pingInterval time.Duration // of the client
 	patient      atomic.Bool   // the client was given Config.PatientPingTimeout
+	pingsTwice   atomic.Bool   // the client is patient and sends ping_req, so the answer to its ping waits for that to its ping_req
 	text         atomic.Bool   // the client's last frame was text, so it is answered in JSON
 	lastReceived atomic.Int64  // when the last frame came from the client, in Unix nanoseconds
 	loss         lossDetector  // owned by the reader
@@ -169,7 +170,9 @@ func (c *Conn) enqueue(o outgoing) {
 	c.queue = append(c.queue, o)
 	c.queued += o.size
 	c.mu.Unlock()
-	c.wakeWriter()
+	if o.msg.GetPong() == 0 || !c.pingsTwice.Load() { // both answers then share a write
+		c.wakeWriter()
+	}
 }
 
 func (c *Conn) wakeWriter() {

@@ -490,3 +490,21 @@ func TestPatientClientNeedsFewPongs(t *testing.T) {
 	require.Greater(t, pongs(false, 3500*time.Millisecond), 300.0)
 	require.InDelta(t, 30, pongs(true, 3500*time.Millisecond), 10)
 }
+
+// SDKs send each ping in both forms. A patient client gets the two answers together.
+func TestPatientClientGetsBothPongsAtOnce(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t, func(c *Config) { c.PatientPingTimeout = 2 * c.QuietInterval })
+		c, _, conn := f.join(t)
+		conn.SendJoin(JoinResponse{Patient: true})
+		c.recv()
+		for range 3 {
+			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: 1}})
+			time.Sleep(100 * time.Millisecond)
+			require.EqualValues(t, max(1, f.metric(t, "messages_total", "out", "pong_resp")), f.metric(t, "messages_total", "out", "pong"), "only the first is sent alone")
+			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: &livekit.Ping{Timestamp: 1}}})
+			require.NotZero(t, c.recv().GetPong())
+			require.NotNil(t, c.recv().GetPongResp())
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"math"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -32,6 +33,16 @@ func deflate(b []byte) []byte {
 	_, _ = w.Write(b) // a buffer does not fail
 	_ = w.Flush()
 	return out.Bytes()
+}
+
+// store is deflate without compression (RFC 1951 §3.2.4), for a few bytes that are not worth a compressor.
+func store(b []byte) (blocks []byte) {
+	for chunk := range slices.Chunk(b, math.MaxUint16) {
+		n := uint16(len(chunk)) // #nosec G115 -- a chunk's length
+		blocks = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(append(blocks, 0), n), ^n)
+		blocks = append(blocks, chunk...)
+	}
+	return blocks
 }
 
 // binaryFrame returns a server's frame whose payload is head followed by tail (RFC 6455 §5.2). tail is not copied.
@@ -63,9 +74,7 @@ func (o outgoing) frame(compress bool) (net.Buffers, error) {
 		return nil, err
 	}
 	if compress {
-		if tail = bytes.TrimSuffix(o.shared.compressed(), []byte(flushMarker)); len(head) > 0 {
-			head = deflate(head)
-		}
+		head, tail = store(head), bytes.TrimSuffix(o.shared.compressed(), []byte(flushMarker))
 	}
 	return binaryFrame(compress, head, tail), nil
 }

@@ -216,7 +216,7 @@ func (j Joined) String() string {
 		fmt.Fprintf(&b, "| %d | %d | %.0f ms | %.0f ms | %.2f ms |\n", s.Until, s.Failed, s.P50, s.P95, s.CPUPerJoin)
 	}
 	fmt.Fprintf(&b, "\n%d failed; p50 %.0f ms, p95 %.0f ms", j.Failed, j.P50, j.P95)
-	if len(j.Steps) > 1 {
+	if len(j.Steps) > 1 && j.Failed == 0 { // a join that failed has not done its work
 		fmt.Fprintf(&b, "; a join of the last line costs %.2f times one of the first", j.LastToFirst)
 	}
 	fmt.Fprintf(&b, "\nwith all present: %.2f cores, %.0f kB for a listener\n", j.StayCores, j.MemoryKB)
