@@ -34,6 +34,7 @@ const (
 type claiming struct {
 	done      map[mesh.RoomName]claim    // the rooms whose owner this node is or was
 	running   map[mesh.RoomName]uint64   // the epochs of the claims in progress
+	delivered map[string]bool            // keys of events that were delivered during them, and may still be in an answer
 	unclaimed []*room                    // rooms to claim
 	past      map[mesh.RoomName]position // by room, the last event of a failed node that this one took over
 	claimants claimants
@@ -73,14 +74,20 @@ func (w *Webhooks) homes(name mesh.RoomName) []mesh.NodeID {
 	return nodes[:min(len(nodes), 2)]
 }
 
-// claimFor makes sure that the room is claimed for an epoch before it sends. The caller holds mu.
+// claimFor makes sure that the room is claimed for an epoch before it sends. It goes on sending while an old claim is repeated. The caller holds mu.
 func (w *Webhooks) claimFor(q *room, epoch uint64) {
 	q.epoch = max(q.epoch, epoch)
-	c := w.claims.done[q.name]
-	if q.claimed = c.epoch >= q.epoch && c.at.After(w.claims.changedAt) && time.Since(c.at) < claimLife; !q.claimed {
+	c, done := w.claims.done[q.name]
+	if q.claimed = done && c.epoch >= q.epoch; !w.knownAtHomes(q) {
 		w.claims.unclaimed = append(w.claims.unclaimed, q)
 		wakeUp(w.claims.wake)
 	}
+}
+
+// knownAtHomes reports whether a room has a recent claim at its present homes. The caller holds mu.
+func (w *Webhooks) knownAtHomes(q *room) bool {
+	c := w.claims.done[q.name]
+	return q.claimed && c.at.After(w.claims.changedAt) && time.Since(c.at) < claimLife
 }
 
 // keepClaiming claims rooms until ctx ends.
@@ -105,12 +112,12 @@ func (w *Webhooks) keepClaiming(ctx context.Context) {
 func (w *Webhooks) claim(ctx context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	queues, began := w.claims.unclaimed, time.Now()
+	queues, began := slices.DeleteFunc(w.claims.unclaimed, w.knownAtHomes), time.Now()
 	if w.claims.unclaimed = nil; len(queues) == 0 {
 		return
 	}
 	r := w.newRound(queues)
-	w.claims.running = r.epochs
+	w.claims.running, w.claims.delivered = r.epochs, map[string]bool{}
 	for range maxHops {
 		next := r.next
 		r.next = map[mesh.NodeID][]mesh.RoomName{}
@@ -118,7 +125,7 @@ func (w *Webhooks) claim(ctx context.Context) {
 		w.claimFromAll(ctx, r, next)
 		w.mu.Lock()
 	}
-	if w.claims.running = nil; ctx.Err() != nil {
+	if w.claims.running, w.claims.delivered = nil, nil; ctx.Err() != nil {
 		return
 	}
 	if len(w.claims.done) > maxKnown {
@@ -225,18 +232,19 @@ func (w *Webhooks) claimFrom(ctx context.Context, r *round, peer mesh.NodeID, na
 // take queues an event that another node has handed over. The caller holds mu.
 func (w *Webhooks) take(from mesh.NodeID, m *pb.Event) bool {
 	e := w.events[m.GetKey()]
+	if e == nil && !w.claims.delivered[m.GetKey()] {
+		e = w.keep(from, m)
+	}
 	if e == nil {
-		if e = w.keep(from, m); e == nil {
-			return false
-		}
+		return false
 	}
 	w.setHome(e, w.self)
-	e.loaded, e.keeper = false, from
+	e.loaded = false
 	if !slices.Contains(e.copies, from) {
 		e.copies = append(e.copies, from)
 	}
 	e.takenFrom = e.copies
-	w.copy(e)
+	w.copy(e) // A home that has handed it over needs it, too: the former owner may take its copy back meanwhile.
 	return true
 }
 

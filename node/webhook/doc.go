@@ -16,7 +16,8 @@
 //	the node restarts           │ it continues with its journal, except for events that another node has taken over
 //	node and copy are both lost │ their events are lost, and so are those of the last moment (Config.CopyAfter) of a node that never returns
 //
-// An event can be repeated, also after later events of its room if two nodes could not reach each other. Its ID stays the same.
+// An event can be repeated, also after later events of its room if two nodes could not reach each other. Its ID stays the same. A failed node's
+// events can come after those of the new owner if both homes of the room are new by then, because only their node moves the copies.
 //
 // While a node of release d655461 is live, which knows no homes, rooms are claimed from all nodes.
 //

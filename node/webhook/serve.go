@@ -19,6 +19,7 @@ import (
 
 const (
 	maxMessageBytes = 8 << 20
+	maxKeyBytes     = 256 // The key of an event is the ID of a node and a number.
 	exchangeTimeout = 5 * time.Second
 	holdTime        = 20 * time.Second // A node has this long to take over the events that it has claimed.
 )
@@ -59,7 +60,11 @@ func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
 		w.remove(e)
 	}
 	for _, key := range x.GetDelivered() {
+		if d := w.claims.delivered; d != nil && len(d) < maxKnown && len(key) <= maxKeyBytes {
+			d[key] = true
+		}
 		if e := w.events[key]; e != nil {
+			w.passOnDelivery(peer, e)
 			w.remove(e)
 		}
 	}
@@ -80,6 +85,19 @@ func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
 		}
 	}
 	return a
+}
+
+// passOnDelivery tells those to which this node may have handed an event over that a peer has delivered it. A former owner goes on sending until the
+// claim reaches it, which is after the homes. The caller holds mu.
+func (w *Webhooks) passOnDelivery(peer mesh.NodeID, e *event) {
+	if (e.home == peer || e.home == w.self) && !time.Now().Before(e.room.heldTill) {
+		return
+	}
+	for _, c := range w.claims.claimants.of(e.room.name) {
+		if c.node != peer && !w.cluster.Gone(c.node) {
+			w.feed.Send(c.node, &pb.Exchange{Delivered: []string{e.key}})
+		}
+	}
 }
 
 // yield leaves the delivery of an event to another node. The caller holds mu.
