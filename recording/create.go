@@ -104,7 +104,7 @@ func (s *Service) writtenElsewhere(ctx context.Context, r *Recording) []bool {
 func (s *Service) assign(ctx context.Context, r Recording) (Recording, error) {
 	others := slices.DeleteFunc(s.recorders(), func(id mesh.NodeID) bool { return id == r.Node })
 	r, err := s.beginAt(ctx, r, r.Node)
-	refused := func() bool { return errors.Is(err, ErrLimit) || errors.Is(err, ErrUnavailable) }
+	refused := func() bool { return ctx.Err() == nil && (errors.Is(err, ErrLimit) || errors.Is(err, ErrUnavailable)) }
 	for group := range slices.Chunk(cluster.HomesAmong(others, string(r.Request.Room), len(others)), askedAtOnce) {
 		if !refused() {
 			break

@@ -11,6 +11,7 @@ import (
 // This file has the requests between nodes, which are JSON. No answer has secrets.
 
 const (
+	briefTimeout  = 2 * time.Second // It is for questions that other nodes can answer as well.
 	askTimeout    = 10 * time.Second
 	createTimeout = 30 * time.Second // It leaves time to try several nodes.
 	filesTimeout  = 10 * time.Minute // A recording may have thousands of segments in a bucket.
@@ -60,8 +61,8 @@ func (s *Service) newMethods(service *cluster.Service) methods {
 		delete:   newAction(service, "delete", filesTimeout, func(ctx context.Context, q *target) (*Recording, *failure) { return nil, s.delete(ctx, q.ID) }),
 		purge:    newAction(service, "purge", filesTimeout, s.purgeForPeer),
 		read:     newQuestion(service, "read", filesTimeout, s.read),
-		capacity: newQuestion(service, "capacity", askTimeout, s.capacity),
-		recorded: newQuestion(service, "recorded", askTimeout, s.recordedHere),
+		capacity: newQuestion(service, "capacity", briefTimeout, s.capacity),
+		recorded: newQuestion(service, "recorded", briefTimeout, s.recordedHere),
 		list:     newQuestion(service, "list", askTimeout, func(_ context.Context, q *Query) *listing { return &listing{s.listKnown(q)} }),
 	}
 }

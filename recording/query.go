@@ -134,43 +134,51 @@ func (s *Service) Recorded() map[mesh.RoomName]bool {
 	for _, node := range s.cluster.Live() {
 		asked[node] = nil
 	}
-	return s.recordedAt(context.Background(), asked)
-}
-
-// RecordedAmong returns those of some rooms that are being recorded. It asks the first home of each.
-func (s *Service) RecordedAmong(ctx context.Context, rooms []mesh.RoomName) map[mesh.RoomName]bool {
-	asked, mixed := map[mesh.NodeID][]mesh.RoomName{}, s.previous.Mixed()
-	for _, room := range rooms {
-		home := s.self
-		if homes := s.cluster.Homes(string(room), copies); !mixed && !slices.Contains(homes, s.self) {
-			if home = homes[0]; !s.cluster.Alive(home) {
-				home = homes[1]
-			}
-		}
-		asked[home] = append(asked[home], room)
-	}
-	return s.recordedAt(ctx, asked)
-}
-
-func (s *Service) recordedAt(ctx context.Context, asked map[mesh.NodeID][]mesh.RoomName) map[mesh.RoomName]bool {
 	recorded := map[mesh.RoomName]bool{}
+	s.askRecorded(context.Background(), asked, recorded)
+	return recorded
+}
+
+// RecordedAmong returns those of some rooms that are being recorded. It asks the first home of each, or the second if that does not answer.
+func (s *Service) RecordedAmong(ctx context.Context, rooms []mesh.RoomName) map[mesh.RoomName]bool {
+	recorded, mixed := map[mesh.RoomName]bool{}, s.previous.Mixed()
+	for rank := range 2 {
+		asked := map[mesh.NodeID][]mesh.RoomName{}
+		for _, room := range rooms {
+			home := s.self
+			if homes := s.cluster.Homes(string(room), copies); !mixed && !slices.Contains(homes, s.self) {
+				home = homes[rank]
+			}
+			asked[home] = append(asked[home], room)
+		}
+		rooms = s.askRecorded(ctx, asked, recorded)
+	}
+	return recorded
+}
+
+// askRecorded asks each of some nodes about its rooms, and adds the answers to recorded. It returns the rooms of those that give none.
+func (s *Service) askRecorded(ctx context.Context, asked map[mesh.NodeID][]mesh.RoomName, recorded map[mesh.RoomName]bool) (unknown []mesh.RoomName) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for node, rooms := range asked {
 		wg.Go(func() {
-			a, err := s.methods.recorded.Call(ctx, node, &roomList{rooms})
-			if err != nil {
-				return
+			var a *roomList
+			if s.cluster.Alive(node) {
+				a, _ = s.methods.recorded.Call(ctx, node, &roomList{rooms})
 			}
 			mu.Lock()
 			defer mu.Unlock()
+			if a == nil {
+				unknown = append(unknown, rooms...)
+				return
+			}
 			for _, room := range a.Rooms {
 				recorded[room] = true
 			}
 		})
 	}
 	wg.Wait()
-	return recorded
+	return unknown
 }
 
 // recordedHere returns those of some rooms that this node knows to be recorded, or all if none is named.

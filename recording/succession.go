@@ -97,7 +97,7 @@ func (s *Service) takeOver(ctx context.Context) {
 				return
 			}
 			for _, r := range orphans {
-				wg.Go(func() { s.goOn(ctx, r, s.holders(ctx, &Query{Room: r.Request.Room})) })
+				wg.Go(func() { s.goOn(ctx, r, s.holders(ctx, &Query{Room: r.Request.Room}), briefTimeout) })
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func (s *Service) resume(ctx context.Context, running time.Duration) {
 	}
 	var wg sync.WaitGroup
 	for _, r := range paused {
-		wg.Go(func() { s.goOn(ctx, r, s.cluster.Live()) })
+		wg.Go(func() { s.goOn(ctx, r, s.cluster.Live(), askTimeout) })
 	}
 	wg.Wait()
 }
@@ -126,9 +126,11 @@ func (r Recording) nextLeg(node mesh.NodeID, handover bool) *Recording {
 	return &r
 }
 
-// goOn begins the next leg of a recording on this node, unless one of some nodes knows a later state.
-func (s *Service) goOn(ctx context.Context, r *Recording, nodes []mesh.NodeID) {
-	latest := first(s.listAt(ctx, nodes, &Query{ID: r.ID, Rules: true}))
+// goOn begins the next leg of a recording on this node, unless one of some nodes tells of a later state within a timeout.
+func (s *Service) goOn(ctx context.Context, r *Recording, nodes []mesh.NodeID, timeout time.Duration) {
+	asking, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	latest := first(s.listAt(asking, nodes, &Query{ID: r.ID, Rules: true}))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
