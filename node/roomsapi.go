@@ -47,7 +47,7 @@ func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.
 			}
 		}
 	}
-	figures, recorded := n.figures(ctx, names)
+	figures, recorded := n.figures(ctx, names, names)
 	out := make([]api.RoomInfo, len(figures))
 	for i, f := range figures {
 		out[i] = api.RoomInfo{Room: f.Room, Participants: f.Participants, Publishers: f.Publishers, Recording: recorded[f.Room.Name]}
@@ -55,9 +55,14 @@ func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.
 	return out, ctx.Err()
 }
 
-// info adds the numbers of participants to the record of a room.
-func (n *roomsAPI) info(ctx context.Context, meta mesh.Room) api.RoomInfo {
-	figures, recorded := n.figures(ctx, []mesh.RoomName{meta.Name})
+// info adds the numbers of participants to the record of a room. A room that is new has no recording yet, so its homes are not asked.
+func (n *roomsAPI) info(ctx context.Context, meta mesh.Room, isNew bool) api.RoomInfo {
+	names := []mesh.RoomName{meta.Name}
+	recordable := names
+	if isNew {
+		recordable = nil
+	}
+	figures, recorded := n.figures(ctx, names, recordable)
 	info := api.RoomInfo{Room: meta, Recording: recorded[meta.Name]}
 	for _, f := range figures {
 		info.Participants, info.Publishers = f.Participants, f.Publishers
@@ -65,10 +70,10 @@ func (n *roomsAPI) info(ctx context.Context, meta mesh.Room) api.RoomInfo {
 	return info
 }
 
-// figures asks the owners of some rooms for their figures, and meanwhile their homes whether they are being recorded.
-func (n *roomsAPI) figures(ctx context.Context, names []mesh.RoomName) ([]directory.RoomFigures, map[mesh.RoomName]bool) {
+// figures asks the owners of some rooms for their figures, and meanwhile the homes of some whether they are being recorded.
+func (n *roomsAPI) figures(ctx context.Context, names, recordable []mesh.RoomName) ([]directory.RoomFigures, map[mesh.RoomName]bool) {
 	recorded := make(chan map[mesh.RoomName]bool, 1)
-	go func() { recorded <- n.recordings.RecordedAmong(ctx, names) }()
+	go func() { recorded <- n.recordings.RecordedAmong(ctx, recordable) }()
 	return n.directory.Figures(ctx, names), <-recorded
 }
 
@@ -82,9 +87,10 @@ func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomIn
 			return api.RoomInfo{}, errors.Join(api.ErrConflict, err)
 		}
 	}
+	now := time.Now()
 	created, err := n.directory.Create(ctx, mesh.Room{
 		Agents: agents,
-		Name:   c.Name, Metadata: c.Metadata, CreatedAt: time.Now(),
+		Name:   c.Name, Metadata: c.Metadata, CreatedAt: now,
 		EmptyTimeout: c.EmptyTimeout, DepartureTimeout: c.DepartureTimeout, MaxParticipants: c.MaxParticipants,
 		MinPlayoutDelay: c.MinPlayoutDelay, MaxPlayoutDelay: c.MaxPlayoutDelay, SyncStreams: c.SyncStreams,
 	})
@@ -94,7 +100,7 @@ func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomIn
 	if err = n.sendAgents(ctx, created, dispatches); err != nil {
 		return api.RoomInfo{}, err
 	}
-	return n.info(ctx, created), nil
+	return n.info(ctx, created, created.CreatedAt.Equal(now)), nil
 }
 
 // DeleteRoom implements api.Rooms.
@@ -108,7 +114,7 @@ func (n *roomsAPI) UpdateRoomMetadata(ctx context.Context, room mesh.RoomName, m
 	if err != nil {
 		return api.RoomInfo{}, apiError(err)
 	}
-	return n.info(ctx, meta), nil
+	return n.info(ctx, meta, false), nil
 }
 
 // ListParticipants implements api.Rooms.
