@@ -36,7 +36,8 @@ type FeedConfig[M any] struct {
 	// Lost is called at the receiver when a peer is gone or has dropped messages, before any later message. What the peer has said no longer holds,
 	// and its Resync will say it again. It may be nil.
 	Lost func(peer mesh.NodeID)
-	// Restarted is called when a new process of a peer speaks or answers, before any of its messages. It may be nil.
+	// Restarted is called when a new process of a peer speaks or answers, before any of its messages. It is also called when a peer
+	// has been gone for an hour, because the feed then forgets it, and could not tell its next process from this one. It may be nil.
 	Restarted func(peer mesh.NodeID)
 	// Dropped counts the messages that are dropped at the sender. It is called under locks, and may be nil.
 	Dropped func(why Drop, messages int)
@@ -249,6 +250,9 @@ func (f *Feed[M]) tick(now time.Time) {
 	}
 	for peer, at := range f.goneAt {
 		if now.Sub(at) > forgetAfter {
+			if f.in[peer] != nil && f.cfg.Restarted != nil {
+				f.cluster.spawn(func() { f.cfg.Restarted(peer) })
+			}
 			delete(f.goneAt, peer)
 			delete(f.owing, peer)
 			delete(f.out, peer)

@@ -197,9 +197,12 @@ func (d *Directory) ownerChanged(name mesh.RoomName, o Ownership, ok bool) {
 	}
 }
 
-// restarted is called before the frames of a peer's new process. The participants that the former one had reported are gone.
+// restarted is called before the frames of a peer's new process, or when the peer has been gone for long. The participants that the former process
+// had reported are gone.
 func (d *Directory) restarted(peer mesh.NodeID) {
-	d.log.Info("node restarted", "node", string(peer))
+	if !d.cluster.Gone(peer) {
+		d.log.Info("node restarted", "node", string(peer))
+	}
 	d.inAllRooms(func(r *room) { r.restarted(peer) })
 }
 

@@ -91,3 +91,23 @@ func TestRoomsDoNotCrowdOutEachOther(t *testing.T) {
 		require.EqualValues(t, messages-len(got["alice"]), testutil.ToFloat64(a.metrics.dropped.WithLabelValues(dropRoomFull)))
 	})
 }
+
+// A new process numbers its messages from the beginning, however long its node was away.
+func TestReliableDataOfARestartedNode(t *testing.T) {
+	for _, away := range []time.Duration{0, time.Hour + time.Minute} {
+		withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
+			a := c.nodes["a"]
+			a.join("alice")
+			c.pass(time.Minute)
+			c.nodes["b"].join("bob").Data(mesh.DataMessage{Sender: "bob", Reliable: true})
+			c.pass(time.Second)
+			require.Len(t, a.data, 1)
+			c.kill("b")
+			c.Unlist("b")
+			c.pass(away)
+			c.start("b").join("ben").Data(mesh.DataMessage{Sender: "ben", Reliable: true})
+			c.pass(5 * time.Second)
+			require.Len(t, a.data, 2, "after %v", away)
+		})
+	}
+}
