@@ -5,11 +5,16 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-const indexHomes = 2
+const (
+	indexHomes = 2
+	// otherHomeTimeout is how long Find waits for the other home when one has named nodes. Both are told the same, and the other may have just failed.
+	otherHomeTimeout = 100 * time.Millisecond
+)
 
 // Index finds the nodes that have something under a key, without asking all. Each node tells the homes of its keys, and tells them again when nodes
 // come and go. The homes keep only hashes. It is safe for concurrent use.
@@ -81,8 +86,22 @@ func (x *Index) Set(item string, keys ...string) {
 
 // Find returns the nodes that have an item under a key, sorted. One that has set the key a moment ago may be missing. It fails if no home answers.
 func (x *Index) Find(ctx context.Context, key string) (nodes []mesh.NodeID, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	homes := x.cluster.Homes(key, indexHomes)
+	results := make(chan Result[indexNodes], len(homes))
+	for _, home := range homes {
+		go func() {
+			answer, err := x.find.Call(ctx, home, &indexKey{key})
+			results <- Result[indexNodes]{home, answer, err}
+		}()
+	}
 	answered := false
-	for _, result := range x.find.CallAll(ctx, x.cluster.Homes(key, indexHomes), &indexKey{key}) {
+	for range homes {
+		if len(nodes) > 0 {
+			defer time.AfterFunc(otherHomeTimeout, cancel).Stop()
+		}
+		result := <-results
 		if err = cmp.Or(err, result.Err); result.Err == nil {
 			answered, nodes = true, append(nodes, result.Answer.Nodes...)
 		}

@@ -124,3 +124,40 @@ func TestParticipantMovesFromDeadOwnerInALargeMesh(t *testing.T) {
 		require.Zero(t, edge.gone)
 	})
 }
+
+// The index answers although the dead owner is one of the room's two homes.
+func TestParticipantMovesFromDeadOwnerThatIsAHome(t *testing.T) {
+	withLargeMesh(t, maxNearMirrors+4, func(c *testMesh, _, next, edge *node) {
+		require.NotContains(t, next.nearest(maxNearMirrors), edge.id)
+		home := c.nodes[next.cluster.Home(string(call))]
+		home.join("alice")
+		c.pass(time.Second)
+		edge.join("bob")
+		c.pass(time.Second)
+		c.quorum(false, next.id, edge.id)
+		c.kill(home.id)
+		killed := time.Now()
+		next.takeOver("alice")
+		require.Less(t, time.Since(killed), 1500*time.Millisecond)
+	})
+}
+
+// The only edge learns of the new owner before it misses the former one, so it never lists the room in the index.
+func TestParticipantMovesToTheNewOwnerInALargeMesh(t *testing.T) {
+	withLargeMesh(t, maxNearMirrors+4, func(c *testMesh, a, next, edge *node) {
+		require.NotContains(t, next.nearest(maxNearMirrors), edge.id)
+		a.join("alice")
+		c.pass(time.Second)
+		edge.join("bob")
+		c.pass(2 * stayListed)
+		c.allSeemAlive.Store(true)
+		c.kill(a.id)
+		entry, _ := next.Lookup(call)
+		_, err := next.Reassign(c.t.Context(), call, entry.Epoch, next.id)
+		require.NoError(t, err)
+		next.takeOver("alice")
+		c.pass(500 * time.Millisecond)
+		require.Equal(t, next.id, edge.roster["alice"].Node)
+		require.Zero(t, edge.gone)
+	})
+}

@@ -12,7 +12,7 @@ import (
 // owner are often lost together. The client then resumes at a node that has never had the room. Edges report only their own participants, also
 // to a new owner, but each has a mirror of all records:
 //
-//	new node ── List (mirror) ──▶ the nearest nodes, and those that have lost the owner, too (search.go)
+//	new node ── List (mirror) ──▶ the room's known nodes, the nearest ones, and those that have lost the owner, too (search.go)
 //	new node ◀─ records ──────── those that have the room
 //
 // The copies stay for Config.EdgeGrace unless their node or an owner confirms them.
@@ -40,6 +40,7 @@ func (r *room) copyMirrors() {
 		s.mirroredAt, s.mirrors = now, map[mesh.NodeID]bool{}
 		r.askMirrors(r.d.nearest(maxNearMirrors))
 	}
+	r.askMirrors(r.roster.RemoteNodes()) // An edge that learns of a new owner before it misses the former one is never in the index.
 	if len(r.d.cluster.Live())-1 > maxNearMirrors && now.Sub(s.soughtAt) >= r.d.cfg.Tick {
 		s.soughtAt = now
 		r.seek(r.askMirrors)
