@@ -90,6 +90,7 @@ type Agents struct {
 	supply   supply                      // guarded by mu
 	plans    map[mesh.RoomName]*plan     // guarded by mu
 	due      map[mesh.RoomName]time.Time // guarded by mu; when to step the plans
+	resting  map[mesh.RoomName]time.Time // guarded by mu; large rooms are not stepped again before these times
 	announce bool                        // guarded by mu; the workers of this node changed
 	told     map[group]float32           // guarded by mu; what the other nodes know of the workers here; nil if there never were any
 }
@@ -106,7 +107,7 @@ const (
 func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 	a := &Agents{
 		deps: deps, log: log, calls: make(chan struct{}, maxCalls), wake: make(chan struct{}, 1),
-		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{},
+		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{}, resting: map[mesh.RoomName]time.Time{},
 		arrivals: ratelimit.NewKeyed[netip.Addr](ratelimit.Rate{PerSecond: arrivalRate, Burst: arrivalBurst}, maxAddresses),
 		warnings: ratelimit.NewKeyed[netip.Addr](ratelimit.Per(1, scanEvery), maxAddresses),
 	}

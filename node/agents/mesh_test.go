@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,7 @@ type fakeMesh struct {
 	t     *testing.T
 	net   *clustertest.Mesh
 	nodes map[mesh.NodeID]*fakeNode
+	views atomic.Int64 // It counts the calls of View.
 
 	mu      sync.Mutex
 	room    mesh.Room
@@ -107,6 +109,7 @@ func (n *fakeNode) Owned() []mesh.Room {
 }
 
 func (n *fakeNode) View(name mesh.RoomName) (mesh.Room, []mesh.Participant, bool) {
+	n.mesh.views.Add(1)
 	n.mesh.mu.Lock()
 	defer n.mesh.mu.Unlock()
 	return n.mesh.room, slices.Clone(n.mesh.people), name == "r" && n.mesh.room.Owner == n.id

@@ -2,6 +2,7 @@ package agents
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
@@ -13,6 +14,13 @@ import (
 )
 
 // This file executes the plans of the rooms that this node owns.
+
+// A step looks at everybody in its room. So a large room rests after it, the longer the larger it is.
+const (
+	restAbove     = 1000 // people
+	restPerPerson = 100 * time.Microsecond
+	maxRest       = 2 * time.Second
+)
 
 // Changed is called when somebody joined or published in a room that this node owns, or when the room started. It does not block.
 func (a *Agents) Changed(room mesh.RoomName) {
@@ -71,8 +79,9 @@ func (a *Agents) scan(now time.Time) {
 func (a *Agents) stepDue(now time.Time) {
 	var rooms []mesh.RoomName
 	a.mu.Lock()
+	maps.DeleteFunc(a.resting, func(_ mesh.RoomName, until time.Time) bool { return !now.Before(until) })
 	for room, at := range a.due {
-		if !now.Before(at) {
+		if _, rests := a.resting[room]; !rests && !now.Before(at) {
 			rooms = append(rooms, room)
 			delete(a.due, room)
 		}
@@ -92,6 +101,9 @@ func (a *Agents) step(room mesh.RoomName) {
 	if !ok {
 		delete(a.plans, room)
 		return
+	}
+	if len(people) > restAbove {
+		a.resting[room] = now.Add(min(time.Duration(len(people))*restPerPerson, maxRest))
 	}
 	v := view{meta, people}
 	p := a.planLocked(meta, now)

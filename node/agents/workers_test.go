@@ -195,3 +195,21 @@ func TestRequestForAJobTokenIsAnswered(t *testing.T) {
 		require.Empty(t, answer.GetCreateJobToken().GetToken())
 	})
 }
+
+func TestCrowdIsLookedAtSeldom(t *testing.T) {
+	inMesh(t, []mesh.NodeID{"a"}, func(t *testing.T, m *fakeMesh) {
+		a := m.nodes["a"]
+		w := a.register(&livekit.RegisterWorkerRequest{AgentName: "helper"})
+		m.mu.Lock()
+		m.people = make([]mesh.Participant, 10000)
+		m.mu.Unlock()
+		before := m.views.Load()
+		for range 50 {
+			a.Changed("r")
+			time.Sleep(100 * time.Millisecond)
+		}
+		require.LessOrEqual(t, m.views.Load()-before, int64(7), "one each second, and one for a scan")
+		require.NoError(t, a.Dispatch(t.Context(), "r", dispatch.New("helper", time.Now())))
+		require.NotNil(t, w.offered(2*time.Second))
+	})
+}
