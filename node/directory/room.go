@@ -191,7 +191,7 @@ func (r *room) pause(now time.Time) time.Duration {
 	r.mu.Lock()
 	needed := r.role != RoleOwner || len(r.roster.Records) > 0 || r.usage.handles > 0 || r.roster.Pending() > 0
 	r.mu.Unlock()
-	if needed || len(r.edges) > 0 || len(r.creates) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
+	if needed || r.saveIsUrgent() || len(r.edges) > 0 || len(r.creates) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
 		return tick
 	}
 	until := min(r.sequencer.emptySince.Add(r.sequencer.timeout()).Sub(now), idleCheckInterval)

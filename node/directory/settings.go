@@ -17,17 +17,20 @@ import (
 // has no edge that could send them to a new owner.
 
 const (
-	saveInterval = time.Second      // minimum time between two changes of the table; the first change is immediate
-	saveRetry    = 30 * time.Second // after a failed change
+	saveInterval = time.Second      // It is the time between two changes of the table, unless the second is urgent.
+	saveRetry    = 30 * time.Second // It replaces saveInterval after a failed change.
 	saveTimeout  = 2 * time.Second  // A change of the metadata waits so long for the table.
+
+	// Urgent changes of one room are limited too, because the voters write each to disk and send it to all nodes.
+	maxSavesPerSecond      = 20
+	maxSavedBytesPerSecond = mesh.MaxMetadataBytes
 )
 
 // savedSettings contains the room's settings in the ownership table.
 type savedSettings struct {
 	kept   mesh.Room // only the settings are set
-	saving bool      // a call is in progress
-	failed bool      // the latest call has failed
-	saveAt time.Time // earliest time of the next call
+	saving bool      // a call is in progress, or the pause after it
+	saveAt time.Time // earliest time of the next call that is not urgent
 }
 
 // withSettings returns m with the settings from another record.
@@ -74,11 +77,19 @@ func withEntry(m mesh.Room, o Ownership) mesh.Room {
 	return m
 }
 
-// saveSettings stores the settings in the ownership table if they have changed.
+// saveIsUrgent reports whether the table lacks what a join needs. Nodes that do not take part in the room learn from it that they have to ask for a
+// seat, and with which metadata a join begins.
+func (r *room) saveIsUrgent() bool {
+	return r.meta.MaxParticipants > 0 && r.saved.kept.MaxParticipants == 0 || r.meta.Metadata != r.saved.kept.Metadata
+}
+
+// saveSettings stores the settings in the ownership table if they have changed. Changes that come during a call, or the pause after it, are stored
+// together by the next.
 func (r *room) saveSettings(now time.Time) {
-	// Nodes that do not take part in the room learn from the table that they have to ask for a seat, and with which metadata a join begins.
-	urgent := r.meta.MaxParticipants > 0 && r.saved.kept.MaxParticipants == 0 || r.meta.Metadata != r.saved.kept.Metadata
-	if r.currentRole() != RoleOwner || r.sequencer.releasing || r.saved.saving || now.Before(r.saved.saveAt) && (!urgent || r.saved.failed) {
+	if r.currentRole() != RoleOwner || r.sequencer.releasing || r.saved.saving {
+		return
+	}
+	if now.Before(r.saved.saveAt) && (!r.saveIsUrgent() || !r.d.cluster.Quorum()) {
 		return
 	}
 	if now := settingsOf(r.meta); r.saved.kept == now {
@@ -91,8 +102,13 @@ func (r *room) saveSettings(now time.Time) {
 		bounded, cancel := context.WithTimeout(ctx, r.d.cfg.CallTimeout)
 		defer cancel()
 		err := r.d.keeper.Describe(bounded, r.name, epoch, settings)
+		pause := max(time.Second/maxSavesPerSecond, time.Duration(len(settings))*time.Second/maxSavedBytesPerSecond)
+		if err != nil {
+			pause = saveInterval
+		}
+		wait.For(ctx, time.Until(now.Add(pause)))
 		r.post(ctx, func() {
-			r.saved.saving, r.saved.failed = false, err != nil
+			r.saved.saving = false
 			switch {
 			case err != nil:
 				r.saved.saveAt = time.Now().Add(jitter(saveRetry))
