@@ -11,7 +11,7 @@ import (
 const firstSweep = 64
 
 // Keyed has a Limiter for each key. It forgets keys that have their whole burst again. When it is full it also forgets the half that has used least,
-// so a flood of new keys neither locks others out nor frees a key that is above its limit.
+// so a flood of new keys locks nobody out. It frees a key only if half of the table has used as much as that key.
 type Keyed[K comparable] struct {
 	rate Rate
 	most int

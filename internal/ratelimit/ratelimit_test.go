@@ -20,6 +20,26 @@ func TestLimiter(t *testing.T) {
 	require.False(t, l.Allow(1, At(time.Hour)), "only a burst is saved up")
 }
 
+// Goroutines read the clock before they get the lock, so under load their times arrive out of order.
+func TestTimeCountsOnce(t *testing.T) {
+	l, allowed := New(Rate{PerSecond: 100, Burst: 10}), 0
+	for now := time.Second; now < 2*time.Second; now += time.Millisecond {
+		for _, at := range []time.Duration{now, now - 50*time.Millisecond} {
+			if l.Allow(1, At(at)) {
+				allowed++
+			}
+		}
+	}
+	require.InDelta(t, 110, allowed, 1)
+
+	l = New(Per(1, time.Second))
+	for range 10 {
+		l.Take(1, At(time.Second))
+		l.Take(1, At(0))
+	}
+	require.Equal(t, 20*time.Second, l.Delay(1, At(time.Second)))
+}
+
 func TestNoLimit(t *testing.T) {
 	l, k := New(PerSecond(0, time.Second)), NewKeyed[int](Rate{}, 10)
 	require.True(t, l.Allow(1e9, At(0)) && k.Allow(1, 1e9, At(0)))
