@@ -16,7 +16,7 @@
 //
 // # Goroutines
 //
-// Run: one, which fetches what this node has missed.
+// Run: one that fetches what this node has missed, and one that repeats its revocations to nodes that return.
 //
 // # Units and limits
 //

@@ -15,6 +15,7 @@ const (
 	maxMessageBytes = 1 << 20
 	batchRecords    = 32768            // in one message
 	questionTimeout = 10 * time.Second // for receiving a question and sending its answers
+	look            = time.Second      // between two looks at the list of members
 	maxParallel     = 256              // questions of one node at a time
 )
 

@@ -74,6 +74,7 @@ type Store struct {
 	runCluster func(context.Context)
 	store      *cluster.Method[pb.Question, pb.Answer]
 	exchange   *cluster.StreamMethod[pb.Question, pb.Answer]
+	own        recent
 
 	mu      sync.RWMutex
 	before  map[key]int64  // guarded by mu
@@ -120,14 +121,11 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 		s.log.Error("revocation not saved", "err", err)
 		missing = append(missing, s.cluster.Self())
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
-	defer cancel()
+	s.own.add(news[0])
 	others := slices.DeleteFunc(s.cluster.MemberIDs(), func(id mesh.NodeID) bool { return id == s.cluster.Self() })
-	for _, r := range s.store.CallAll(ctx, others, &pb.Question{Records: appendRecords(nil, news)}) {
-		if r.Err != nil {
-			s.log.Warn("revocation not confirmed", "node", string(r.Node), "err", r.Err)
-			missing = append(missing, r.Node)
-		}
+	for _, r := range s.tell(ctx, others, news) {
+		s.log.Warn("revocation not confirmed", "node", string(r.Node), "err", r.Err)
+		missing = append(missing, r.Node)
 	}
 	if len(missing) > 0 {
 		return &UnconfirmedError{missing}
@@ -215,12 +213,12 @@ func (s *Store) expire(now time.Time) {
 }
 
 // Run fetches the revocations that this node has missed, until ctx ends: from each node that becomes one of its cluster.Partners, and
-// from one of them in turn every Config.Interval.
+// from one of them in turn every Config.Interval. It also repeats the recent revocations of this node to nodes that may have missed them.
 func (s *Store) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.runCluster(ctx) })
-	const look = time.Second // between two looks at the list of members
+	running.Go(func() { s.repeat(ctx) })
 	tick := time.NewTicker(look)
 	defer tick.Stop()
 	met, turn := map[mesh.NodeID]bool{}, 0

@@ -201,6 +201,36 @@ func TestRevocationSpreadsAmongPartners(t *testing.T) {
 	})
 }
 
+// The node that took a revocation may be the one that is cut off, so that no partner of most nodes has it.
+func TestMissedRevocationIsRepeated(t *testing.T) {
+	for _, unlisted := range []bool{false, true} {
+		withCluster(t, func(c *stores) {
+			a := c.start("a")
+			var others []*node
+			for i := range 8 {
+				others = append(others, c.start(mesh.NodeID(fmt.Sprint("n", i))))
+			}
+			time.Sleep(2 * time.Second)
+			for _, n := range others {
+				if a.process.Cut(n.process); unlisted {
+					c.Unlist(n.cluster.Self())
+				}
+			}
+			issued := time.Now()
+			require.Equal(t, unlisted, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)) == nil)
+			time.Sleep(2 * time.Second)
+			c.Switch.Heal()
+			for _, n := range others {
+				c.List(n.cluster.Self())
+			}
+			time.Sleep(4 * time.Second)
+			for _, n := range others {
+				require.True(t, n.Revoked("r", "alice", issued), n.cluster.Self())
+			}
+		})
+	}
+}
+
 func TestNodeOfThePreviousRelease(t *testing.T) {
 	withCluster(t, func(c *stores) {
 		issued := time.Now()
