@@ -85,10 +85,10 @@ func (s *Service) open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, er
 	}
 	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, r.path())
 	if err != nil {
-		s.release(c)
+		s.release(peer, c)
 		return nil, c.explain(ctx, err)
 	}
-	context.AfterFunc(ctx, func() { s.release(c) })
+	context.AfterFunc(ctx, func() { s.release(peer, c) })
 	return grpcPipe{ctx, stream, c}, nil
 }
 
@@ -98,8 +98,8 @@ func (s *Service) invoke(ctx context.Context, peer mesh.NodeID, r Route, request
 	if b == nil || !b.Needs(peer) {
 		began := time.Now()
 		answer, err = s.invokeOnce(ctx, peer, r, request)
-		// The connection was one with an earlier process. A process that has got the request does not forget its connection so soon, so none gets
-		// it twice.
+		// The connection was one with an earlier process. A process that has got the request forgets its connection so soon only if it has closed
+		// that, and the packet that says so was lost.
 		if errors.Is(err, meshnet.ErrForgotten) && time.Since(began) < goneAfter {
 			answer, err = s.invokeOnce(ctx, peer, r, request)
 		}
@@ -126,7 +126,7 @@ func (s *Service) invokeOnce(ctx context.Context, peer mesh.NodeID, r Route, req
 	if err != nil {
 		return nil, err
 	}
-	defer s.release(c)
+	defer s.release(peer, c)
 	err = c.conn.Invoke(ctx, r.path(), &request, &answer)
 	return answer, c.explain(ctx, err)
 }
@@ -135,6 +135,12 @@ func (r Route) path() string { return "/" + r.Service + "/" + r.Method }
 
 // use returns the client for a peer, which it makes if there is none. Call release afterwards.
 func (s *Service) use(peer mesh.NodeID) (*client, error) {
+	var replaced bool
+	defer func() {
+		if replaced {
+			s.closeRetired()
+		}
+	}()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cluster.ctx.Err() != nil {
@@ -143,7 +149,7 @@ func (s *Service) use(peer mesh.NodeID) (*client, error) {
 	c := s.clients[peer]
 	if c != nil && c.broken() {
 		s.retireLocked(peer)
-		c = nil
+		c, replaced = nil, true
 	}
 	if c == nil {
 		var err error
@@ -181,11 +187,19 @@ func (s *Service) newClient(peer mesh.NodeID) (_ *client, err error) {
 	return c, err
 }
 
-func (s *Service) release(c *client) {
+// release ends a use of a client. A broken one is closed at once, because some deprecated constructors never run their cluster.
+func (s *Service) release(peer mesh.NodeID, c *client) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	c.users--
 	c.usedAt = time.Now()
+	broken := c.broken()
+	if broken && s.clients[peer] == c {
+		s.retireLocked(peer)
+	}
+	s.mu.Unlock()
+	if broken {
+		s.closeRetired()
+	}
 }
 
 // retire makes later requests to a peer take a new connection. The streams on the present one go on.
@@ -204,13 +218,20 @@ func (s *Service) retireLocked(peer mesh.NodeID) {
 
 // closeIdle closes the connections that are retired or have long been unused.
 func (s *Service) closeIdle(now time.Time) {
-	var idle []*client
 	s.mu.Lock()
 	for peer, c := range s.clients {
 		if c.users == 0 && (c.broken() || now.Sub(c.usedAt) > idleAfter) {
 			s.retireLocked(peer)
 		}
 	}
+	s.mu.Unlock()
+	s.closeRetired()
+}
+
+// closeRetired closes the retired connections that are no longer in use.
+func (s *Service) closeRetired() {
+	var idle []*client
+	s.mu.Lock()
 	for c := range s.retired {
 		if c.users == 0 {
 			delete(s.retired, c)
@@ -235,6 +256,8 @@ type peerConn struct {
 	failed  func(error) // It gets the errors of the stream, and may be nil.
 	closed  func()
 	closing sync.Once
+
+	requests atomic.Int32 // It counts those that this node is serving.
 }
 
 func (c *peerConn) Read(b []byte) (int, error) {

@@ -25,7 +25,8 @@ type Method[Q, A any] struct {
 // NewMethod adds a method to a service. timeout limits each request on both sides; the context of answer also has the caller's deadline. The caller
 // gets the text of answer's error, so that must contain no secret. A nil answer is an empty one.
 //
-// The same process never gets a request twice. A node that has just restarted may get one that its former process got, too.
+// A request is sent once more if the node turns out to have forgotten the connection, as after a restart. It may have executed the first, so what
+// answer stores must bear a repetition.
 func NewMethod[Q, A any](s *Service, name string, timeout time.Duration, answer func(ctx context.Context, peer mesh.NodeID, q *Q) (*A, error)) *Method[Q, A] {
 	m := &Method[Q, A]{service: s, timeout: timeout, answer: answer}
 	m.route = s.handle(name, true, timeout, m.serve)

@@ -17,12 +17,10 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
-const (
-	streamPrefix = "rpc." // It precedes the name of a service on the network.
-	connsPerPeer = 4      // A peer has one connection to a service, and for a while those that it has retired.
-)
+const streamPrefix = "rpc." // It precedes the name of a service on the network.
 
 // Limits are those of a service, for each peer.
 type Limits struct {
@@ -43,7 +41,6 @@ type Service struct {
 	mu       sync.Mutex
 	methods  map[string]*endpoint        // guarded by mu; by path
 	server   *grpc.Server                // guarded by mu; nil until a peer connects
-	accepted chan net.Conn               // It passes connections to server.
 	incoming map[mesh.NodeID][]*peerConn // guarded by mu; oldest first
 	serving  map[mesh.NodeID]int         // guarded by mu
 	clients  map[mesh.NodeID]*client     // guarded by mu
@@ -89,7 +86,7 @@ type Bridge interface {
 // Service registers a service. Call it, and add the methods, before the network runs.
 func (c *Cluster) Service(name string, limits Limits) *Service {
 	s := &Service{
-		cluster: c, name: name, limits: limits, methods: map[string]*endpoint{}, accepted: make(chan net.Conn),
+		cluster: c, name: name, limits: limits, methods: map[string]*endpoint{},
 		sent: c.messages.of(name), in: c.requests.of(name, "in"), out: c.requests.of(name, "out"),
 		incoming: map[mesh.NodeID][]*peerConn{}, serving: map[mesh.NodeID]int{}, clients: map[mesh.NodeID]*client{}, retired: map[*client]struct{}{},
 	}
@@ -170,19 +167,15 @@ func (s *Service) accept(peer mesh.NodeID, stream io.ReadWriteCloser) {
 		return
 	}
 	if s.server == nil {
-		s.startServerLocked()
+		s.server = s.newServer()
 	}
 	s.incoming[peer] = append(s.incoming[peer], conn)
-	surplus := slices.Clone(s.incoming[peer][:max(len(s.incoming[peer])-connsPerPeer, 0)])
+	server, surplus := s.server, meshnet.Surplus(s.incoming[peer], func(c *peerConn) bool { return c.requests.Load() > 0 })
 	s.mu.Unlock()
-	for _, old := range surplus {
-		_ = old.Close()
+	if surplus != nil {
+		_ = surplus.Close()
 	}
-	select {
-	case s.accepted <- conn:
-	case <-s.cluster.ctx.Done():
-		_ = conn.Close()
-	}
+	_ = server.Serve(&listener{conn}) // It returns at once, and the connection goes on. If the server has stopped, close has closed conn.
 }
 
 func (s *Service) forget(conn *peerConn) {
@@ -193,17 +186,15 @@ func (s *Service) forget(conn *peerConn) {
 	}
 }
 
-func (s *Service) startServerLocked() {
+func (s *Service) newServer() *grpc.Server {
 	// An answer keeps its HTTP/2 stream until the peer has read it, so the limit on streams bounds what a peer that never reads can leave here. It is
 	// above Parallel, because gRPC makes a caller wait at it, and a caller above Parallel is to be refused.
 	streams := uint32(2*s.limits.Parallel + 16) // #nosec G115 -- a small number
-	server := grpc.NewServer(
+	return grpc.NewServer(
 		grpc.InTapHandle(s.begin), grpc.UnknownServiceHandler(s.serve), grpc.ForceServerCodecV2(rawCodec{}), grpc.MaxConcurrentStreams(streams),
 		grpc.MaxRecvMsgSize(s.limits.RequestBytes), grpc.MaxSendMsgSize(s.limits.AnswerBytes), grpc.MaxHeaderListSize(4<<10),
 		grpc.StaticStreamWindowSize(s.limits.window()), grpc.StaticConnWindowSize(connWindow), grpc.ReadBufferSize(readBuffer),
 	)
-	s.server = server
-	s.cluster.wg.Go(func() { _ = server.Serve(listener{s}) }) // It fails only when the cluster stops.
 }
 
 func (l Limits) window() int32 {
@@ -239,6 +230,8 @@ func (s *Service) serve(_ any, stream grpc.ServerStream) error {
 	defer r.cancel()
 	from, _ := grpcpeer.FromContext(ctx)
 	conn := from.Addr.(*peerConn)
+	conn.requests.Add(1)
+	defer conn.requests.Add(-1)
 	var p Pipe = grpcPipe{ctx: ctx, stream: stream}
 	if r.route.Unary {
 		p = unaryPipe{p}
@@ -301,17 +294,15 @@ func (s *Service) close() {
 	}
 }
 
-// listener is the net.Listener of a service's server.
-type listener struct{ s *Service }
+// listener accepts one connection. So a service has no goroutine while it has no connection.
+type listener struct{ conn net.Conn }
 
-func (l listener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.s.accepted:
-		return conn, nil
-	case <-l.s.cluster.ctx.Done():
-		return nil, net.ErrClosed
+func (l *listener) Accept() (conn net.Conn, _ error) {
+	if conn, l.conn = l.conn, nil; conn == nil {
+		return nil, io.EOF
 	}
+	return conn, nil
 }
 
-func (listener) Close() error     { return nil }
-func (l listener) Addr() net.Addr { return nodeAddr(l.s.cluster.self) }
+func (*listener) Close() error   { return nil }
+func (*listener) Addr() net.Addr { return nodeAddr("") }

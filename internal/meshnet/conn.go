@@ -26,7 +26,8 @@ type Conn struct {
 
 	traffic traffic // used by Network.closeUnanswered only
 
-	provoking atomic.Bool // a datagram of Network.provoke is queued
+	provoking atomic.Bool  // a datagram of Network.provoke is queued
+	services  atomic.Int32 // It counts the open streams of services.
 
 	trustedFrom atomic.Uint64 // number of received packets at which the connection is trusted again after Network.Doubt; 0 if never doubted
 }

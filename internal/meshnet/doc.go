@@ -55,7 +55,7 @@
 // # Units and limits
 //
 //   - Streams a peer may have open on one connection: Config.MaxStreams. Service names: 64 bytes. Messages: MaxMessageBytes.
-//   - Control connections per peer: 4. An unused control or gossip connection sends a keep-alive every 25 s.
+//   - Control connections per peer: 16, and 4 without a stream. An unused control or gossip connection sends a keep-alive every 25 s.
 //   - Joining nodes: 32 at once, 4 per address; 20 in a row per address, then one every 3 s.
 //   - Datagrams: [Conn.MaxDatagramBytes].
 //   - A direct session: 64 packets wait for a flush, 1024 for Receive. Packets may be late by 8128 numbers. A key encrypts 2^24

@@ -16,7 +16,7 @@ type pool struct {
 	n *Network
 
 	mu    sync.Mutex
-	conns map[mesh.NodeID][]*Conn  // guarded by mu; oldest first, at most controlsPerPeer
+	conns map[mesh.NodeID][]*Conn  // guarded by mu; oldest first, limited by Surplus
 	dials map[mesh.NodeID]*dialing // guarded by mu
 }
 
@@ -132,7 +132,7 @@ func (p *pool) doubts(peer mesh.NodeID) bool {
 	return len(list) > 0 && !slices.ContainsFunc(list, (*Conn).trusted)
 }
 
-// add makes c available to OpenService. Beyond controlsPerPeer the oldest connection is closed, so that a peer cannot accumulate
+// add makes c available to OpenService. A surplus connection is closed, so that a peer cannot accumulate
 // them. The older ones are tested, because the peer may have dialled after giving them up.
 func (p *pool) add(c *Conn) {
 	p.mu.Lock()
@@ -141,11 +141,8 @@ func (p *pool) add(c *Conn) {
 	}
 	p.settleLocked(c.peer, p.dials[c.peer], c, nil)
 	p.conns[c.peer] = append(p.conns[c.peer], c)
-	var evicted *Conn
-	if list := p.conns[c.peer]; len(list) > controlsPerPeer {
-		evicted = list[0]
-		p.conns[c.peer] = slices.Delete(list, 0, 1)
-	}
+	evicted := Surplus(p.conns[c.peer], func(c *Conn) bool { return c.services.Load() > 0 })
+	p.conns[c.peer] = slices.DeleteFunc(p.conns[c.peer], func(o *Conn) bool { return o == evicted })
 	p.mu.Unlock()
 	if evicted != nil {
 		_ = evicted.Close(CodeBusy, "too many control connections")

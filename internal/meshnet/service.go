@@ -14,7 +14,6 @@ const (
 	serviceVersion    = 1
 	maxServiceName    = 64              // bytes
 	headerTimeout     = 5 * time.Second // a stream without a header by then is reset
-	controlsPerPeer   = 4               // control connections per peer: two of a simultaneous dial, two of a restart
 	maxServiceRetries = 2
 	doubtfulDial      = 1500 * time.Millisecond // handshake timeout for a peer that has stopped answering
 )
@@ -54,6 +53,7 @@ func (n *Network) OpenService(ctx context.Context, peer mesh.NodeID, name string
 		if err == nil {
 			if _, err = s.Write(appendHeader(nil, name)); err == nil {
 				n.metrics.services.WithLabelValues(dirOut).Inc()
+				c.countService(s)
 				n.provoke(c)
 				return s, nil
 			}
@@ -65,6 +65,12 @@ func (n *Network) OpenService(ctx context.Context, peer mesh.NodeID, name string
 		}
 	}
 	return nil, fmt.Errorf("meshnet: open %s on %s: %w", name, peer, last)
+}
+
+// countService counts a stream until this side can no longer write to it.
+func (c *Conn) countService(s *Stream) {
+	c.services.Add(1)
+	context.AfterFunc(s.qs.Context(), func() { c.services.Add(-1) })
 }
 
 // Doubt reports that peer has stopped answering. OpenService then ignores the current control connections and dials a new one,
@@ -121,6 +127,7 @@ func (n *Network) serveControl(c *Conn) {
 		if err != nil {
 			return
 		}
+		c.countService(s)
 		n.wg.Go(func() { n.serveStream(c.peer, s) })
 	}
 }

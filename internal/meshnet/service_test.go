@@ -262,7 +262,7 @@ func TestPoolEvicts(t *testing.T) {
 	a, b, _ := pair(t)
 	ctx := testCtx(t)
 	var conns []*Conn
-	for range controlsPerPeer + 1 {
+	for range idlePerPeer + 1 {
 		c, err := a.Dial(ctx, b.LocalAddr(), "b", ALPNControl)
 		require.NoError(t, err)
 		conns = append(conns, c)
