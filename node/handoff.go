@@ -21,8 +21,9 @@ import (
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// handoffLimits are those of the streams on which nodes forward signalling, WHIP and WHEP as HTTP/1.1, one for each request.
-var handoffLimits = cluster.Limits{RequestBytes: cluster.ChunkBytes, AnswerBytes: cluster.ChunkBytes, Parallel: 1024, WindowBytes: 256 << 10}
+// handoffLimits are those of the streams on which nodes forward signalling, WHIP and WHEP as HTTP/1.1, one for each request. All clients of a
+// large node may come back to it during its drain, and go to the same other node.
+var handoffLimits = cluster.Limits{RequestBytes: cluster.ChunkBytes, AnswerBytes: cluster.ChunkBytes, Parallel: 1 << 15, WindowBytes: 256 << 10}
 
 // clientAddrHeader is the header with the client's address.
 const clientAddrHeader = "Meridian-Client"
