@@ -74,6 +74,14 @@ func simulate(t *testing.T, size, regions int) (mean share) {
 	for i := range size {
 		nodes = append(nodes, m.start(mesh.NodeID(fmt.Sprintf("n%03d", i)), t.TempDir()))
 	}
+	t.Cleanup(func() { // One after the other, each would wait for those that have stopped.
+		var all sync.WaitGroup
+		for _, n := range nodes {
+			all.Go(n.kill)
+		}
+		all.Wait()
+	})
+	t.Log(size, "nodes run")
 	name := func(i int) calls.Who { return calls.Who{User: fmt.Sprint("u", i)} }
 	each := func(users int, f func(i int, at *node)) {
 		var all sync.WaitGroup
@@ -98,6 +106,7 @@ func simulate(t *testing.T, size, regions int) (mean share) {
 		require.NoError(t, err)
 	})
 	before := traffic(nodes)
+	t.Log(users, "users exist")
 
 	inboxes, ids := make([]*calls.Inbox, users), make([]string, users/2)
 	each(users, func(i int, at *node) {
@@ -140,6 +149,7 @@ func simulate(t *testing.T, size, regions int) (mean share) {
 		require.NoError(t, err)
 		expect(users/2+callees[i], call.Over)
 	})
+	t.Log(len(ids), "calls have ended")
 	time.Sleep(3 * time.Second)
 	after := traffic(nodes)
 	for _, n := range nodes {

@@ -44,6 +44,7 @@ type Mesh struct {
 	hosts   map[mesh.NodeID]*testnet.Host // guarded by mu
 	nodes   map[mesh.NodeID]*Node         // guarded by mu; the latest process of each
 	members map[mesh.NodeID]mesh.NodeInfo // guarded by mu
+	sorted  []mesh.NodeInfo               // guarded by mu; the members, or nil after a change
 }
 
 // Node is one process.
@@ -219,6 +220,7 @@ func (m *Mesh) change(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
+	m.sorted = nil
 	for _, n := range m.nodes {
 		if n.Cluster != nil {
 			n.Refresh()
@@ -230,11 +232,12 @@ func (m *Mesh) change(f func()) {
 func (m *Mesh) Members() []mesh.NodeInfo {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	list := make([]mesh.NodeInfo, 0, len(m.members))
-	for _, id := range slices.Sorted(maps.Keys(m.members)) {
-		list = append(list, m.members[id])
+	if m.sorted == nil {
+		for _, id := range slices.Sorted(maps.Keys(m.members)) {
+			m.sorted = append(m.sorted, m.members[id])
+		}
 	}
-	return list
+	return slices.Clone(m.sorted)
 }
 
 // Lookup returns a member.
