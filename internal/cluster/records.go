@@ -339,7 +339,7 @@ func (r *Records[V]) list(e *record[V]) {
 	}
 	if w.records[e] = struct{}{}; !e.head.Final {
 		if w.open++; w.open == 1 {
-			w.unwatch = r.cluster.Watch(e.head.Writer)
+			w.unwatch = r.watch(e.head.Writer)
 		}
 	}
 }

@@ -197,6 +197,15 @@ func (r *Records[V]) giveBack(c Change) {
 	}
 }
 
+// watch has the failure of a node noticed within two seconds. Neighbours report that of a live member, so where they do, a node with records of many
+// others probes none of them. A node that gossip does not list yet is watched all the same, because it would otherwise count as gone.
+func (r *Records[V]) watch(node mesh.NodeID) (release func()) {
+	if _, live := slices.BinarySearch(r.cluster.Live(), node); live && r.cluster.deps.Report != nil {
+		return func() {}
+	}
+	return r.cluster.Watch(node)
+}
+
 // watchHolders watches the holders of the own records that are not final, so that a copy that fails is replaced as fast as a writer.
 func (r *Records[V]) watchHolders() {
 	holders := map[mesh.NodeID]bool{}
@@ -215,7 +224,7 @@ func (r *Records[V]) watchHolders() {
 	}
 	for node, needed := range holders {
 		if needed && r.watching[node] == nil {
-			r.watching[node] = r.cluster.Watch(node)
+			r.watching[node] = r.watch(node)
 		}
 	}
 }

@@ -264,3 +264,32 @@ func TestUpgradedWriterGetsItsRecordsBack(t *testing.T) {
 		require.Equal(t, mesh.NodeID("old"), m.requireSettled(t, "k").Writer)
 	})
 }
+
+func TestRecordsNeedNoProbesWhereNeighboursReport(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
+		m.Neighbours = true
+		m.Delay(oneWay)
+		for i := range 12 {
+			m.start(mesh.NodeID(fmt.Sprint("n", i)))
+		}
+		packets := func() uint64 {
+			time.Sleep(5 * time.Second)
+			before := m.Switch.Stats().Sent()
+			time.Sleep(10 * time.Second)
+			return m.Switch.Stats().Sent() - before
+		}
+		idle := packets()
+		for i := range 40 {
+			m.nodes["n0"].write(fmt.Sprint(i), "first")
+		}
+		require.Less(t, packets(), idle*5/4)
+
+		m.nodes["n0"].Kill()
+		delete(m.nodes, "n0")
+		time.Sleep(3 * time.Second)
+		for i := range 40 {
+			require.EqualValues(t, 1, m.requireSettled(t, fmt.Sprint(i), m.ids()...).Epoch)
+		}
+	})
+}
