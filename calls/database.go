@@ -24,9 +24,10 @@ const (
 
 // database executes requests in PostgreSQL, in this node's SQLite file, or on the node that keeps it.
 type database struct {
-	s       *Service
-	claimed atomic.Int64 // keeper.Since in Unix milliseconds, if this process has made its node the keeper
-	had     atomic.Bool  // the mesh has had a database
+	s        *Service
+	claiming chan struct{} // It has an element while this node tries to become the keeper.
+	claimed  atomic.Int64  // keeper.Since in Unix milliseconds, if this process has made its node the keeper
+	had      atomic.Bool   // the mesh has had a database
 
 	mu      sync.Mutex
 	keeper  *keeper       // guarded by mu; nil while none is known
@@ -39,7 +40,7 @@ type database struct {
 }
 
 func newDatabase(s *Service) *database {
-	d := &database{s: s}
+	d := &database{s: s, claiming: make(chan struct{}, 1)}
 	d.had.Store(hadOnDisk(s.deps.Dir))
 	if node := s.cfg.DatabaseNode; node != "" {
 		d.keeper = &keeper{Node: node}

@@ -146,12 +146,20 @@ func (d *database) claim(ctx context.Context) error {
 	if _, err := d.keeperOrCandidate(ctx); err != nil {
 		return err
 	}
+	if d.knownKeeper() == nil { // Of many requests at once, one asks the other nodes.
+		select {
+		case d.claiming <- struct{}{}:
+			defer func() { <-d.claiming }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	if d.knownKeeper() == nil {
 		if err := d.s.askAll(ctx, new(request), func(a *answer) { d.learn(a.Keeper) }); err != nil {
 			return err
 		}
 		if d.knownKeeper() == nil {
-			d.claimed.CompareAndSwap(0, d.s.Now().UnixMilli()) // requests that get here at once make the same claim
+			d.claimed.Store(d.s.Now().UnixMilli())
 			d.learn(&keeper{Node: d.s.self, Since: time.UnixMilli(d.claimed.Load()).UTC()})
 			d.tellAll()
 		}
