@@ -46,7 +46,10 @@ func TestRejectedEventLetsLaterOnesPass(t *testing.T) {
 			h.app.answers(status, 1)
 			time.Sleep(time.Hour + time.Minute)
 			require.Equal(t, numbers(2, 20), h.app.all("red")[3:], "a mended receiver gets them, in their order")
-			time.Sleep(n.cfg.MaxAge)
+			n.mu.Lock()
+			n.cfg.MaxAge = 5 * time.Hour // The cluster's ticks of three days would take many seconds.
+			n.mu.Unlock()
+			time.Sleep(3 * time.Hour)
 			require.Zero(t, n.Status()[0].Waiting)
 		})
 	}
