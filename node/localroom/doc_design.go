@@ -13,6 +13,7 @@
 //   - The work for a listener that joins, changes or leaves does not depend on the size of its room. A message for many clients is encoded
 //     once (signal.Broadcast). A large room also sends fewer of them: see audience.go.
 //   - Every client gets the record of every visible participant, as the SDKs expect. Those bytes grow with the square of a visible audience.
+//   - Changes of publishers and messages to everybody are not gathered: each costs one write for each client.
 //
 // # Data
 //
