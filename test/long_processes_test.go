@@ -113,7 +113,9 @@ func (n *process) kill(t *testing.T) {
 		_ = n.cmd.Wait()
 	}
 	if text, _ := os.ReadFile(n.log); t.Failed() {
-		lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(l string) bool { return strings.Contains(l, "INFO") || strings.Contains(l, "raft") })
+		lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(l string) bool {
+			return strings.Contains(l, "level=INFO") || strings.Contains(l, "msg=raft") || strings.Contains(l, `"msg":"audit"`)
+		})
 		t.Logf("%s:\n%s", n.id, strings.Join(lines[max(0, len(lines)-30):], "\n"))
 	}
 }
