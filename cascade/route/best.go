@@ -102,15 +102,14 @@ func (s *Snapshot) viaGateway(q Query) (NextHop, bool) {
 }
 
 // detours returns the paths over the gateway of each region for which both links are measured and up. The regions of the origin and of this
-// node are considered only if the direct path is down, because a path over them that seems shorter is a measurement error. A gateway takes
-// no detour over its own region, whose nodes pull from it.
+// node are considered only if the direct path is down, because a path over them that seems shorter is a measurement error.
 func (s *Snapshot) detours(q Query, dead bool) []NextHop {
 	if q.Role == Detour {
 		return nil
 	}
 	var ways []NextHop
 	for _, r := range s.regions {
-		if here := r.name == s.byID[q.Self].Region; here && q.Role == Serving || (here || r.name == s.byID[q.Origin].Region) && !dead {
+		if here := r.name == s.byID[q.Self].Region; here && s.feedsRegion(q) || (here || r.name == s.byID[q.Origin].Region) && !dead {
 			continue
 		}
 		if slices.ContainsFunc(q.Avoid, func(id mesh.NodeID) bool { return s.byID[id].Region == r.name }) {
@@ -127,4 +126,10 @@ func (s *Snapshot) detours(q Query, dead bool) []NextHop {
 		}
 	}
 	return ways
+}
+
+// feedsRegion reports whether any node of its region may pull the source from this node, which therefore takes no detour over one of them.
+// That is not so for a parent in the origin's region: its detour leads over a node of the first level, which pulls from the origin.
+func (s *Snapshot) feedsRegion(q Query) bool {
+	return q.Role == Serving && (s.byID[q.Origin].Region != s.byID[q.Self].Region || !s.tree(q).mayBranch())
 }

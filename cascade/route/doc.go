@@ -18,8 +18,9 @@
 //
 // A path has at most one detour, and five links: origin, detour, gateway, two parents, watcher. A node that is used as a detour pulls the
 // source directly from the origin. A node that is used as a gateway or parent pulls it from another region, or from a node with a higher
-// weight. So if nodes disagree on the members of the mesh, an additional copy may be sent, but there is no loop. A mesh with a node that
-// knows no trees (Node.Flat) has none, and its paths have three links at most.
+// weight. So if nodes disagree on who is in the mesh or in the room, an additional copy may be sent, but there is no loop. If they disagree
+// on who is draining, a node may ask its own child, and the cascade refuses that flow. A mesh with a node that knows no trees (Node.Flat) has
+// none, and its paths have three links at most.
 //
 // # Entry points
 //

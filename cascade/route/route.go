@@ -80,7 +80,7 @@ func (s *Snapshot) costOf(w NextHop, q Query) (NextHop, bool) {
 	}
 	node, here := s.byID[w.From]
 	if !here || node.Draining || q.Role == Detour || slices.Contains(q.Avoid, w.From) ||
-		q.Role == Serving && node.Region == s.byID[q.Self].Region {
+		node.Region == s.byID[q.Self].Region && s.feedsRegion(q) {
 		return w, false
 	}
 	first, up := s.measured(q.Origin, w.From)

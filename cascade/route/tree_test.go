@@ -175,3 +175,22 @@ func TestParentFails(t *testing.T) {
 		require.Equal(t, []int{fanOut, 1}, []int{children, copies})
 	}
 }
+
+// In a mesh of one region, the only way around a failed link leads over another node of the region.
+func TestParentTakesDetourInItsRegion(t *testing.T) {
+	all := largeMesh(70, 0)
+	room := idsOf(all)
+	from := agreed(NewSnapshot(all, allUp), "TR_1", room)
+	for id, parent := range from {
+		if parent != "us0" {
+			continue
+		}
+		s := NewSnapshot(all, func(a, b mesh.NodeID) (Link, bool) { return Link{RTT: ms, Down: a == "us0" && b == id}, true })
+		q := Query{Self: id, Origin: "us0", Source: "TR_1", Role: Serving, Room: room}
+		r := Route{}.Update(0, s, q)
+		require.Equal(t, ViaDetour, r.Kind)
+		require.Equal(t, mesh.NodeID("us0"), from[r.From], "the detour is on the first level")
+		_, usable := s.costOf(r.Way, q)
+		require.True(t, usable)
+	}
+}

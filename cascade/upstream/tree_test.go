@@ -166,3 +166,27 @@ func (n *testNode) status() cascade.RemoteStatus {
 	defer r.Close()
 	return r.Status()
 }
+
+// A parent whose link to the origin fails takes a detour within its region, not across the ocean and back, and keeps its children.
+func TestParentLosesItsLinkToTheOrigin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, nodes := startAudience(t, 10, 1)
+		a.join(nodes...)
+		time.Sleep(time.Second)
+		parent := a.requireTree(t, "us")
+		for _, id := range nodes { // as the nodes of a room do
+			if id != parent {
+				defer a.nodes[parent].cascade.Keep(id)()
+			}
+		}
+		time.Sleep(4 * time.Second) // the links are measured and reported
+		a.cut("us1", parent)
+		a.gap()
+		time.Sleep(time.Second)
+		require.Less(t, a.gap(), time.Second)
+		time.Sleep(avoidTime + time.Second) // children that were sent away would be back
+		require.LessOrEqual(t, a.gap(), 40*ms)
+		require.Equal(t, mesh.NodeID("us"), a.wayOf(parent).From[:2])
+		require.NotEmpty(t, a.nodes[parent].status().To)
+	})
+}
