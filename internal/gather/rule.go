@@ -8,8 +8,8 @@ const (
 	Longest  = 5 * time.Millisecond
 )
 
-// The loads between which the window grows, as shares of all processors. They count only the time in which packets are read and
-// sent. With waking up, signalling and garbage collection, the process takes about half as much again.
+// The loads between which the window grows, as shares of all processors. They count only the time in which packets are read, or
+// sent in messages that a longer window may merge. Waking up, signalling and garbage collection come on top.
 const (
 	idleLoad = 0.03
 	busyLoad = 0.09

@@ -48,6 +48,7 @@ type Downlink struct {
 
 	// Owned by the worker.
 	nextControl       time.Duration // when to run control
+	roundAt           time.Duration // start of the latest round that served it
 	division          divisionState
 	pacer             pacer
 	padWaitSince      time.Duration // since when a probe waits for the end of a picture; 0 if it does not

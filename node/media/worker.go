@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/gather"
 	"github.com/meridian-sfu/meridian/node/media/loss"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
@@ -22,6 +23,10 @@ const (
 	gatherRound = 1500 * time.Microsecond // from the start of one round to the next, while packets keep arriving
 	idleAfter   = 5 * time.Millisecond
 )
+
+// mergeWithin is the time between two rounds for a client below which a longer window may put their packets into one message. Only
+// the work for such clients counts as load. The frames of a single camera are further apart, so its viewers would wait for nothing.
+const mergeWithin = 2 * gather.Longest
 
 // controlInterval is how often a worker checks whether control of its clients is due. It is a fraction of quickTick,
 // the shortest interval they need, which keeps the delay small.
@@ -54,6 +59,7 @@ type worker struct {
 
 	// Owned by the goroutine run. lossyTimer is also reset by watch.
 	ranAt        time.Duration // when clients were last served; 0 while there are none
+	mergeable    float64       // share of the latest round's clients that had a round within mergeWithin before it
 	delayed      []*Downlink   // clients with delayed packets
 	delayedTimer *time.Timer   // runs while there are any
 	lossyTimer   *time.Timer   // runs while lossy is not empty
@@ -187,8 +193,8 @@ func signal(c chan<- struct{}) {
 // run serves until ctx ends.
 func (w *worker) run(ctx context.Context) {
 	buf := &scratch{out: newOutBatch(w.forwarder.metrics, w.number)}
-	gather := time.NewTimer(gatherBusy)
-	defer gather.Stop()
+	pause := time.NewTimer(gatherBusy)
+	defer pause.Stop()
 	look := time.NewTicker(controlInterval)
 	defer look.Stop()
 	defer w.delayedTimer.Stop()
@@ -234,14 +240,14 @@ func (w *worker) run(ctx context.Context) {
 		case <-w.wakeUp:
 		}
 		if wait := w.gatherTime(began, ended); wait > 0 {
-			gather.Reset(wait)
+			pause.Reset(wait)
 			for waiting := true; waiting; {
 				select {
 				case <-ctx.Done():
 					return
 				case <-w.audioMissing: // a request for lost audio has no time to wait for the window
 					uplinks, _ = w.sendFeedback(uplinks, true, buf)
-				case <-gather.C:
+				case <-pause.C:
 					waiting = false
 				case <-w.flushNow:
 					waiting = false
@@ -252,7 +258,7 @@ func (w *worker) run(ctx context.Context) {
 		list = w.round(began, list, buf)
 		ended = w.forwarder.Now()
 		window := w.forwarder.flusher.Window
-		window.Worked(began, ended)
+		window.Worked(ended-time.Duration(w.mergeable*float64(ended-began)), ended)
 		if extra := window.Extra(ended); ended-lookedAt >= controlInterval-checkEarly-extra/2 {
 			check(controlInterval + checkLate + extra)
 		}
@@ -312,11 +318,17 @@ func (w *worker) round(now time.Duration, list []*Downlink, buf *scratch) []*Dow
 	for i := -roundAhead; i < 0; i++ {
 		prefetchRound(list, i)
 	}
+	again := 0
 	for i, g := range list {
 		prefetchRound(list, i)
+		if now-g.roundAt < mergeWithin {
+			again++
+		}
+		g.roundAt = now
 		g.scheduled.Store(false) // packets queued from now on schedule it again
 		w.serve(g, now, buf, false)
 	}
+	w.mergeable = float64(again) / float64(max(len(list), 1))
 	buf.out.flush()
 	clear(list)
 	return list

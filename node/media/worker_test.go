@@ -224,3 +224,24 @@ func TestWorkerGathersLongerUnderLoad(t *testing.T) {
 		require.Equal(t, gatherIdle, wait())
 	})
 }
+
+// A round counts as load only for the clients whose messages a longer window would merge.
+func TestOnlyMergeableWorkWidensTheWindow(t *testing.T) {
+	x, _ := sealedBench(t, mesh.Video, Binding{SSRC: 7, PayloadType: 96})
+	w := x.g.worker
+	w.add(x.g)
+	defer x.g.Close()
+	after := func(gap time.Duration) float64 {
+		x.now += gap
+		w.schedule(x.g)
+		w.round(x.now, nil, x.buf)
+		return w.mergeable
+	}
+	after(time.Second)
+	require.Zero(t, after(time.Second/30), "one camera")
+	require.Zero(t, after(20*time.Millisecond), "one microphone")
+	require.Equal(t, 1.0, after(gather.Shortest), "ten microphones")
+	require.Equal(t, 1.0, after(gather.Longest+time.Millisecond), "also when the window is long")
+	w.round(x.now, nil, x.buf)
+	require.Zero(t, w.mergeable, "no client")
+}
