@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"net/netip"
 	"runtime"
 	"sync"
 	"testing"
@@ -139,4 +140,28 @@ func TestPortIsExclusive(t *testing.T) {
 	c, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(cfg.Listen))
 	require.NoError(t, err)
 	require.NoError(t, c.Close())
+}
+
+// A node that listens on all addresses answers from the one that a peer has dialled, whichever socket reads that peer. The system
+// would choose 127.0.0.1.
+func TestEverySocketAnswersFromTheDialledAddress(t *testing.T) {
+	withProcessors(t, 4)
+	ca, cfg := testCA(t), testConfig()
+	cfg.Listen = netip.MustParseAddrPort("0.0.0.0:0")
+	accepted := make(chan *Conn)
+	hub := runNet(t, cfg, testIdentity(t, ca, "hub"), func(n *Network) { n.Handle(ALPNMedia, func(c *Conn) { accepted <- c; <-c.Done() }) })
+	require.Len(t, hub.direct.(*batchSocket).readers, 4)
+	dialled := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), hub.LocalAddr().Port())
+	for i := range 12 {
+		c, err := testNet(t, ca, mesh.NodeID(fmt.Sprint("n", i)), nil).Dial(testCtx(t), dialled, "hub", ALPNMedia)
+		require.NoError(t, err)
+		far, near := directOf(t, c, <-accepted)
+		require.Equal(t, dialled.Addr(), near.local)
+		reaches(t, far, near, "there")
+		reaches(t, near, far, "back")
+		far.in.mu.Lock()
+		challenged := far.in.path.to
+		far.in.mu.Unlock()
+		require.False(t, challenged.IsValid(), "media came from %s", challenged)
+	}
 }

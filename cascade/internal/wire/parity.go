@@ -87,15 +87,6 @@ func AppendSymbolUpTo(b []byte, h *Header, rtp []byte, most int) []byte {
 	return b
 }
 
-// SymbolBytes returns the length of the symbol for a packet with rtpBytes.
-func SymbolBytes(h *Header, rtpBytes int) int {
-	n := 2 + varintBytes(h.Flow) + 3 + rtpBytes
-	if h.Total != 0 {
-		n += 2
-	}
-	return n
-}
-
 // SymbolLength returns the length of the packet's part of a symbol. The rest is padding.
 func SymbolLength(symbol []byte) (n int, ok bool) {
 	if len(symbol) < 2 {
