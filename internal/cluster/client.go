@@ -43,11 +43,16 @@ type client struct {
 	dialled atomic.Bool
 	stream  atomic.Pointer[peerConn]
 	cause   atomic.Pointer[error] // It is the first reason why the stream is of no use, or nil.
-	users   int                   // guarded by Service.mu
-	usedAt  time.Time             // guarded by Service.mu
+	discard func()
+	users   int       // guarded by Service.mu
+	usedAt  time.Time // guarded by Service.mu
 }
 
-func (c *client) fail(cause error) { c.cause.CompareAndSwap(nil, &cause) }
+func (c *client) fail(cause error) {
+	if c.cause.CompareAndSwap(nil, &cause) {
+		go c.discard() // The caller may be a goroutine that gRPC waits for when it closes.
+	}
+}
 
 func (c *client) broken() bool { return c.cause.Load() != nil }
 
@@ -85,10 +90,10 @@ func (s *Service) open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, er
 	}
 	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, r.path())
 	if err != nil {
-		s.release(peer, c)
+		s.release(c)
 		return nil, c.explain(ctx, err)
 	}
-	context.AfterFunc(ctx, func() { s.release(peer, c) })
+	context.AfterFunc(ctx, func() { s.release(c) })
 	return grpcPipe{ctx, stream, c}, nil
 }
 
@@ -126,7 +131,7 @@ func (s *Service) invokeOnce(ctx context.Context, peer mesh.NodeID, r Route, req
 	if err != nil {
 		return nil, err
 	}
-	defer s.release(peer, c)
+	defer s.release(c)
 	err = c.conn.Invoke(ctx, r.path(), &request, &answer)
 	return answer, c.explain(ctx, err)
 }
@@ -135,12 +140,6 @@ func (r Route) path() string { return "/" + r.Service + "/" + r.Method }
 
 // use returns the client for a peer, which it makes if there is none. Call release afterwards.
 func (s *Service) use(peer mesh.NodeID) (*client, error) {
-	var replaced bool
-	defer func() {
-		if replaced {
-			s.closeRetired()
-		}
-	}()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cluster.ctx.Err() != nil {
@@ -149,7 +148,7 @@ func (s *Service) use(peer mesh.NodeID) (*client, error) {
 	c := s.clients[peer]
 	if c != nil && c.broken() {
 		s.retireLocked(peer)
-		c, replaced = nil, true
+		c = nil
 	}
 	if c == nil {
 		var err error
@@ -164,6 +163,7 @@ func (s *Service) use(peer mesh.NodeID) (*client, error) {
 
 func (s *Service) newClient(peer mesh.NodeID) (_ *client, err error) {
 	c := new(client)
+	c.discard = func() { s.discard(peer, c) }
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		if c.dialled.Swap(true) {
 			c.fail(net.ErrClosed)
@@ -187,19 +187,24 @@ func (s *Service) newClient(peer mesh.NodeID) (_ *client, err error) {
 	return c, err
 }
 
-// release ends a use of a client. A broken one is closed at once, because some deprecated constructors never run their cluster.
-func (s *Service) release(peer mesh.NodeID, c *client) {
+func (s *Service) release(c *client) {
 	s.mu.Lock()
 	c.users--
 	c.usedAt = time.Now()
-	broken := c.broken()
-	if broken && s.clients[peer] == c {
+	s.mu.Unlock()
+	if c.broken() {
+		s.closeRetired()
+	}
+}
+
+// discard closes a broken client as soon as it is unused. That cannot wait for closeIdle, because some deprecated constructors never run their cluster.
+func (s *Service) discard(peer mesh.NodeID, c *client) {
+	s.mu.Lock()
+	if s.clients[peer] == c {
 		s.retireLocked(peer)
 	}
 	s.mu.Unlock()
-	if broken {
-		s.closeRetired()
-	}
+	s.closeRetired()
 }
 
 // retire makes later requests to a peer take a new connection. The streams on the present one go on.
@@ -220,7 +225,7 @@ func (s *Service) retireLocked(peer mesh.NodeID) {
 func (s *Service) closeIdle(now time.Time) {
 	s.mu.Lock()
 	for peer, c := range s.clients {
-		if c.users == 0 && (c.broken() || now.Sub(c.usedAt) > idleAfter) {
+		if c.users == 0 && now.Sub(c.usedAt) > idleAfter {
 			s.retireLocked(peer)
 		}
 	}
