@@ -18,7 +18,7 @@ func after(r Rule, load float64, d time.Duration) Rule {
 }
 
 func TestWindowFollowsTheLoad(t *testing.T) {
-	for load, want := range map[float64]time.Duration{0: Shortest, idleLoad: Shortest, 0.068: 3500 * time.Microsecond, 0.1: Longest, 1: Longest} {
+	for load, want := range map[float64]time.Duration{0: Shortest, idleLoad: Shortest, 0.227: 3500 * time.Microsecond, 0.33: Longest, 1: Longest} {
 		require.Equal(t, want, after(Rule{}, load, time.Minute).Length(), "load %v", load)
 	}
 	busy := after(Rule{}, 0.5, 3*time.Second)
@@ -38,7 +38,7 @@ func TestOneStallChangesNothing(t *testing.T) {
 // window ever turn back.
 func TestWindowDoesNotOscillate(t *testing.T) {
 	noise := rand.New(rand.NewPCG(1, 2))
-	for offered := 0.0; offered < 0.3; offered += 0.001 {
+	for offered := 0.0; offered < 1; offered += 0.003 {
 		for _, r := range []Rule{{}, after(Rule{}, 1, time.Minute)} {
 			var rose, fell bool
 			for range 10 * time.Minute / period {
@@ -61,11 +61,11 @@ func TestWindowMeasuresAllProcessors(t *testing.T) {
 		}
 	}
 	many, one := NewWindow(16), NewWindow(1)
-	work(many, ms)
-	require.Zero(t, many.Extra(now), "a fifth of one processor in sixteen")
-	work(one, ms)
+	work(many, 2*ms)
+	require.Zero(t, many.Extra(now), "two fifths of one processor in sixteen")
+	work(one, 2*ms)
 	require.Equal(t, Longest-Shortest, one.Extra(now))
-	require.Zero(t, testing.AllocsPerRun(1, func() { work(one, ms) }))
+	require.Zero(t, testing.AllocsPerRun(1, func() { work(one, 2*ms) }))
 
 	now += forgetAfter
 	require.Zero(t, one.Extra(now), "the first packet after a rest")

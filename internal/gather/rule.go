@@ -11,8 +11,8 @@ const (
 // The loads between which the window grows, as shares of all processors. They count only the time in which packets are read, or
 // sent in messages that a longer window may merge. Waking up, signalling and garbage collection come on top.
 const (
-	idleLoad = 0.03
-	busyLoad = 0.09
+	idleLoad = 0.1
+	busyLoad = 0.3
 )
 
 const (
