@@ -55,7 +55,7 @@ type Config struct {
 	RarePingInterval time.Duration
 	// QuietInterval is the time without a message to a client after which it gets an unsolicited pong, so that it does not resume while the
 	// connection works. LossyInterval replaces it for clients whose link loses packets. Default 1.2 s, which answers to pings do not reach, and
-	// 100 ms.
+	// 100 ms. A node that is late itself, or has hundreds of such clients, falls back to QuietInterval.
 	QuietInterval, LossyInterval time.Duration
 }
 

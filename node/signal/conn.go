@@ -51,6 +51,7 @@ type Conn struct {
 	text         atomic.Bool   // the client's last frame was text, so it is answered in JSON
 	lastReceived atomic.Int64  // when the last frame came from the client, in Unix nanoseconds
 	loss         lossDetector  // owned by the reader
+	guard        *lossGuard
 	pace         pace
 	regions      regionScreen
 	lossyUntil   atomic.Int64 // the link counts as lossy until then, in Unix nanoseconds
@@ -77,8 +78,8 @@ type outgoing struct {
 }
 
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
-func newConn(cfg *Config, m *metrics, ws *websocket.Conn, raw *socket, sdk string) *Conn {
-	c := &Conn{cfg: cfg, pace: newPace(cfg), m: m, ws: ws, raw: raw, pingInterval: cfg.pingInterval(sdk), wake: make(chan struct{}, 1)}
+func newConn(cfg *Config, m *metrics, guard *lossGuard, ws *websocket.Conn, raw *socket, sdk string) *Conn {
+	c := &Conn{cfg: cfg, pace: newPace(cfg), m: m, guard: guard, ws: ws, raw: raw, pingInterval: cfg.pingInterval(sdk), wake: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(c.writeLoop)
 	c.wg.Go(c.keepalive)
@@ -207,7 +208,8 @@ func (c *Conn) writeLoop() {
 	for {
 		select {
 		case <-c.wake:
-		case <-idle.C:
+		case due := <-idle.C:
+			c.guard.woke(due, time.Now(), max(c.cfg.ClientPingInterval, c.cfg.RarePingInterval))
 			if time.Since(time.Unix(0, c.lastReceived.Load())) < c.pingInterval+c.pingTimeout()-c.cfg.ClientPingInterval {
 				if err := c.writeMessage(outgoing{msg: &livekit.SignalResponse{Message: &livekit.SignalResponse_Pong{Pong: time.Now().UnixMilli()}}}, false); err != nil {
 					c.writeFailed(err)
@@ -219,6 +221,7 @@ func (c *Conn) writeLoop() {
 		case <-c.ctx.Done():
 			return
 		}
+		wrote := false
 		for c.ctx.Err() == nil {
 			o, more, closing := c.next()
 			if closing {
@@ -235,9 +238,10 @@ func (c *Conn) writeLoop() {
 				c.writeFailed(err)
 				return
 			}
-			if !more {
-				idle.Reset(c.untilPong())
-			}
+			wrote = true
+		}
+		if wrote { // also discards a time that became due while the client was slow to read
+			idle.Reset(c.untilPong())
 		}
 	}
 }

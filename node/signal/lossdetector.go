@@ -1,9 +1,12 @@
 package signal
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
+
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
@@ -13,7 +16,34 @@ const (
 
 	// lossyFor is how long a link counts as lossy after a loss.
 	lossyFor = time.Minute
+
+	// maxLossyPongs is the most pongs a second that a node sends early because links are lossy.
+	maxLossyPongs = 2000
 )
+
+// lossGuard keeps a busy node from making its load worse. Such a node reads pings late and answers them late, so all links look lossy. The
+// connections of a server share one guard.
+type lossGuard struct {
+	excusedUntil atomic.Int64 // signs of loss before then are the node's own delay, in Unix nanoseconds
+	pongs        *ratelimit.Limiter
+}
+
+func newLossGuard() *lossGuard {
+	return &lossGuard{pongs: ratelimit.New(ratelimit.PerSecond(maxLossyPongs, time.Second))}
+}
+
+// woke records that a writer runs only now for a timer that was due earlier. If that is late, the signs of loss so far do not count, nor do those
+// of the next two pings, because a ping reports the round trip of the one before.
+func (g *lossGuard) woke(due, now time.Time, pingInterval time.Duration) {
+	if now.Sub(due) > lossDelay {
+		g.excusedUntil.Store(now.Add(2 * pingInterval).UnixNano())
+	}
+}
+
+// allowPong reports whether a link that counts as lossy until the given time gets its next pong early, and counts that pong.
+func (g *lossGuard) allowPong(lossyUntil int64, now time.Time) bool {
+	return now.UnixNano() < lossyUntil && lossyUntil-int64(lossyFor) > g.excusedUntil.Load() && g.pongs.Allow(1, now)
+}
 
 // lossDetector finds out from a client's pings whether its link loses packets. Unlike the statistics of the socket, this also works through a
 // proxy.
@@ -70,12 +100,12 @@ func (c *Conn) pingTimeout() time.Duration {
 // A client resumes if an answer to its ping is missing for too long. TCP retransmits a lost packet only after a timeout, which doubles each
 // time, unless later packets arrive and reveal the loss at once. So a client on a lossy link gets pongs more often.
 func (c *Conn) untilPong() time.Duration {
-	now, interval, lossy := time.Now().UnixNano(), c.cfg.QuietInterval, c.cfg.LossyInterval
+	now, interval, lossy := time.Now(), c.cfg.QuietInterval, c.cfg.LossyInterval
 	if c.patient.Load() {
 		interval, lossy = c.pingInterval+interval, interval
 	}
-	if now < c.lossyUntil.Load() {
+	if c.guard.allowPong(c.lossyUntil.Load(), now) {
 		interval = lossy
 	}
-	return interval - time.Duration(now)%max(interval/pongSteps, 1)
+	return interval - time.Duration(now.UnixNano())%max(interval/pongSteps, 1)
 }

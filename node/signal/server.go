@@ -23,6 +23,7 @@ type Server struct {
 	joiner Joiner
 	log    *slog.Logger
 	m      *metrics
+	guard  *lossGuard
 
 	mu        sync.Mutex
 	conns     map[*Conn]struct{} // guarded by mu
@@ -45,7 +46,7 @@ func New(cfg Config, keys func() token.Keys, joiner Joiner, log *slog.Logger, re
 	if err != nil {
 		return nil, fmt.Errorf("signal: metrics: %w", err)
 	}
-	s := &Server{cfg: cfg, keys: keys, joiner: joiner, log: log, m: m, conns: make(map[*Conn]struct{}), testSlots: make(chan struct{}, maxConnectionTests)}
+	s := &Server{cfg: cfg, keys: keys, joiner: joiner, log: log, m: m, guard: newLossGuard(), conns: make(map[*Conn]struct{}), testSlots: make(chan struct{}, maxConnectionTests)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
