@@ -9,21 +9,31 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/livekit/protocol/livekit"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node/room"
 )
 
-// joinToSignal adds a client to the room "hall" that reads what it is sent, with compression like a browser, and connects no media.
-func joinToSignal(t *testing.T, n *testNode, name string, got func(*livekit.SignalResponse)) {
-	t.Helper()
+// dialHall opens the signalling of a client of the room "hall", with compression like a browser.
+func dialHall(ctx context.Context, n *testNode, name string) (*websocket.Conn, error) {
 	jwt, err := token.Mint(testKey, testSecret, token.Claims{
 		Identity: mesh.Identity(name), Grant: token.Grant{RoomJoin: true, Room: "hall", CanSubscribe: new(false)},
 	}, time.Hour, time.Now())
-	require.NoError(t, err)
-	ws, _, err := websocket.Dial(t.Context(), n.url+"/rtc?protocol=16&access_token="+jwt, &websocket.DialOptions{CompressionMode: websocket.CompressionNoContextTakeover})
+	if err != nil {
+		return nil, err
+	}
+	ws, _, err := websocket.Dial(ctx, n.url+"/rtc?protocol=16&access_token="+jwt, &websocket.DialOptions{CompressionMode: websocket.CompressionNoContextTakeover})
+	return ws, err
+}
+
+// joinToSignal adds a client to the room "hall" that reads what it is sent, and connects no media.
+func joinToSignal(t *testing.T, n *testNode, name string, got func(*livekit.SignalResponse)) {
+	t.Helper()
+	ws, err := dialHall(t.Context(), n, name)
 	require.NoError(t, err)
 	ended := make(chan struct{})
 	go func() {
@@ -90,6 +100,47 @@ func TestLargeRoomGathersItsListeners(t *testing.T) {
 		}
 		late.eventually("it is told of all departures", func() bool { return present == 0 })
 		late.note(func() { require.Equal(t, 2, updates, "the first departure at once, the others together") })
+	})
+}
+
+// A listener's quality went only to itself. When it begins to publish, the others get it, although it has not changed.
+func TestListenerThatPublishesIsRatedForAll(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		for i := range 100 {
+			joinToSignal(t, n, fmt.Sprint("silent-", i), func(*livekit.SignalResponse) {})
+		}
+		other, guest := joinForData(t, n, "hall", "other"), join(t, n, "hall", "guest", personOptions{silent: true})
+		time.Sleep(10 * time.Second)
+		other.note(func() { require.NotContains(t, qualitiesOf(other), guest.LocalParticipant.SID()) })
+		guest.share(t, nil)
+		other.eventually("gets the quality of the new publisher", func() bool { return qualitiesOf(other)[guest.LocalParticipant.SID()] })
+	})
+}
+
+// While a room is busy, joins wait before their WebSocket is accepted. Those whose client gives up meanwhile never enter the room.
+func TestAbandonedJoinsDoNotEnterABusyRoom(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		joinToSignal(t, n, "first", func(*livekit.SignalResponse) {})
+		hall := n.rooms.Find("hall")
+		go hall.View(func(*room.Room) { time.Sleep(3 * time.Second) })
+		impatient, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		for i := range 100 {
+			go func() {
+				if ws, err := dialHall(impatient, n, fmt.Sprint("impatient-", i)); err == nil {
+					<-impatient.Done()
+					_ = ws.CloseNow()
+				}
+			}()
+		}
+		time.Sleep(time.Second)
+		joinToSignal(t, n, "patient", func(*livekit.SignalResponse) {})
+		time.Sleep(3 * time.Second)
+		const accepted = 32 // before the others had to wait
+		hall.View(func(r *room.Room) { assert.Equal(t, 2+accepted, r.Len()) })
+		require.Equal(t, 2+accepted, n.rooms.Attached())
 	})
 }
 

@@ -26,7 +26,6 @@ type audience struct {
 
 	list *visibleList // nil until a client has joined or resumed in a large room
 
-	ratedLarge   bool // the room was large when the qualities were last sent
 	recordersDue bool // a listener has changed since the recorders were last woken
 }
 

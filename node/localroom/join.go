@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -18,7 +20,7 @@ import (
 
 // This file handles a client that joins a room:
 //
-//	Join     before the WebSocket is accepted: checks whether the client may join, and opens the room
+//	Join     before the WebSocket is accepted: checks whether the client may join, opens the room, and waits for its turn
 //	Attach   after that: adds the participant to the room, sends the JoinResponse, creates the endpoint for its media
 //
 // The JoinResponse does not wait for other nodes: a room that this node does not know yet opens provisionally. Only for a room with a limit
@@ -33,6 +35,13 @@ const (
 	joinTries = 20
 	joinRetry = 50 * time.Millisecond
 )
+
+const (
+	joinsAtOnce = 32              // clients of one room between Join and the end of Attach
+	maxTurn     = 5 * time.Second // after which a client whose upgrade stalls no longer keeps another one waiting
+)
+
+var errRoomBusy = &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "too many clients are joining this room: try again later"}
 
 // Check reports whether Join would refuse a client now.
 func (g *Registry) Check(ctx context.Context, req signal.JoinRequest) error {
@@ -50,8 +59,26 @@ func (g *Registry) Join(ctx context.Context, req signal.JoinRequest) (*Session, 
 		return nil, err
 	}
 	s := newSession(place)
+	if s.endTurn, err = s.room.awaitTurn(ctx); err != nil {
+		g.release(s.room)
+		entering.End(err)
+		return nil, err
+	}
 	s.joinTrace = newJoinTrace(trace.FromContext(ctx), entering)
 	return s, nil
+}
+
+// awaitTurn waits until fewer than joinsAtOnce clients are joining. A backlog thus waits before the upgrade, where ctx ends when a client
+// gives up, and not in the room's queue, where it would delay those who have joined. end may be called more than once.
+func (r *Room) awaitTurn(ctx context.Context) (end func(), err error) {
+	select {
+	case r.turns <- struct{}{}:
+	case <-ctx.Done():
+		return nil, errRoomBusy
+	}
+	free := sync.OnceFunc(func() { <-r.turns })
+	limit := time.AfterFunc(maxTurn, free)
+	return func() { limit.Stop(); free() }, nil
 }
 
 // admit acquires the room, and a place in it if their number is limited.
@@ -96,6 +123,7 @@ func refusal(err error) error {
 func newSession(place *seat) *Session {
 	s := &Session{
 		seat:       place,
+		endTurn:    func() {},
 		protocol:   place.room.rooms.protocols.take(&place.req),
 		dataPace:   ratelimit.New(ratelimit.PerSecond(place.room.rooms.cfg.DataRate, dataPaceBurst)),
 		announced:  announced{pending: map[string]mesh.Source{}},
@@ -109,6 +137,7 @@ func newSession(place *seat) *Session {
 // Attach adds the participant to the room and creates its endpoint. The latter takes milliseconds, mostly for the certificate, so it does
 // not happen in the room's goroutine.
 func (s *Session) Attach(c *signal.Conn) {
+	defer s.endTurn()
 	if s.signalling.resuming.CompareAndSwap(true, false) {
 		s.reattach(c)
 		return

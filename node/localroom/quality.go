@@ -245,14 +245,9 @@ func (r *Room) demandOf(id mesh.SourceID) rtpstream.EncodingSet {
 func (r *Room) sendConnectionQualities() {
 	var all, changed []signal.ConnectionQuality
 	told, large := r.qualities, r.state.Large()
-	if large != r.audience.ratedLarge { // told has listeners that only some clients know of
-		r.audience.ratedLarge, told = large, nil
-	}
 	r.qualities = make(map[mesh.ParticipantID]mesh.Quality, len(told))
 	rate := func(p *mesh.Participant) (q signal.ConnectionQuality, known bool) {
-		if known = !p.Permission.Hidden && p.Quality != (mesh.Quality{}); known {
-			r.qualities[p.ID] = p.Quality
-		}
+		known = !p.Permission.Hidden && p.Quality != (mesh.Quality{})
 		return signal.ConnectionQuality{Participant: p.ID, Level: signal.ConnectionLevel(p.Quality.Level), Score: p.Quality.Score}, known
 	}
 	shown := r.state.All()
@@ -261,7 +256,8 @@ func (r *Room) sendConnectionQualities() {
 	}
 	for p := range shown {
 		if q, known := rate(&p); known {
-			if all = append(all, q); told[p.ID] != p.Quality {
+			all, r.qualities[p.ID] = append(all, q), p.Quality
+			if told[p.ID] != p.Quality {
 				changed = append(changed, q)
 			}
 		}
@@ -277,10 +273,11 @@ func (r *Room) sendConnectionQualities() {
 			s.conn.Send(changedMessage)
 		}
 		if large && len(s.record.Sources) == 0 {
-			if q, known := rate(&s.record); known && (r.unrated[id] || told[id] != s.record.Quality) {
+			if q, known := rate(&s.record); known && (r.unrated[id] || s.toldQuality != s.record.Quality) {
 				s.conn.SendConnectionQuality([]signal.ConnectionQuality{q})
 			}
 		}
+		s.toldQuality = s.record.Quality
 	}
 	clear(r.unrated)
 }

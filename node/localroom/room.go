@@ -25,7 +25,8 @@ type Room struct {
 	name   mesh.RoomName
 	log    *slog.Logger
 	handle *directory.Handle
-	users  int // guarded by rooms.mu; seats and joins in progress: at 0 the room is closed on this node
+	turns  chan struct{} // holds an element for each client that is joining; see awaitTurn
+	users  int           // guarded by rooms.mu; seats and joins in progress: at 0 the room is closed on this node
 
 	state      *room.Room
 	seats      map[mesh.ParticipantID]*seat    // all participants of this node
@@ -36,7 +37,7 @@ type Room struct {
 	throttled  map[mesh.NodeID]bool    // nodes that slow down their senders of reliable data at our request
 	sifTrailer []byte
 
-	qualities map[mesh.ParticipantID]mesh.Quality // The clients were last sent these.
+	qualities map[mesh.ParticipantID]mesh.Quality // All clients were last sent these.
 	unrated   map[mesh.ParticipantID]bool         // These clients have joined or resumed since, and get all qualities.
 	ratedAt   time.Time                           // The latest rating of the connections was due then.
 	rating    bool                                // A rating that rateConnections began is still in progress.
@@ -74,6 +75,7 @@ func newRoom(ctx context.Context, g *Registry, name mesh.RoomName, meta mesh.Roo
 		rooms:          g,
 		name:           name,
 		log:            g.log.With("room", name),
+		turns:          make(chan struct{}, joinsAtOnce),
 		state:          room.New(name),
 		seats:          map[mesh.ParticipantID]*seat{},
 		sessions:       map[mesh.ParticipantID]*Session{},

@@ -24,7 +24,8 @@ const (
 type Session struct {
 	*seat
 
-	// These two fields are set before the session enters the room.
+	// These three fields are set before the session enters the room.
+	endTurn   func()   // It lets the next client join; see awaitTurn.
 	offerOnly bool     // The client has no signalling, as with WHIP.
 	protocol  protocol // The client's media has to use it.
 
@@ -42,6 +43,7 @@ type Session struct {
 
 	stats             sfm.EndpointStats // as last collected by rateConnections
 	quality           qualityMeter      // rates the client's connection
+	toldQuality       mesh.Quality      // its own, as last sent to the client
 	mediaFailedAt     time.Time         // zero unless media has failed
 	negotiationErrors int               // invalid descriptions and candidates from the client; owned by the endpoint's goroutine
 
@@ -266,6 +268,7 @@ func (s *Session) Leave(reason signal.LeaveReason) {
 
 // Closed implements signal.Session. A client whose connection failed may resume; one that closed it regularly has left.
 func (s *Session) Closed(err error) {
+	s.endTurn() // if the upgrade failed
 	s.room.postWait(func() {
 		if s.room.sessions[s.record.ID] != s { // the participant never entered the room, or has left it
 			if !s.ended {
