@@ -50,6 +50,25 @@ func TestRequestThatGivesUpEarlyStillLeadsToAVerdict(t *testing.T) {
 	})
 }
 
+func TestWatchThatEndsDuringASilenceStillLeadsToAVerdict(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m, a, b, _ := echoMesh(t)
+		release := a.Watch("b")
+		time.Sleep(time.Second)
+		m.Switch.Partition([]netip.Addr{a.Addr}, []netip.Addr{b.Addr})
+		for a.Alive("b") {
+			time.Sleep(10 * time.Millisecond)
+		}
+		release()
+		time.Sleep(20 * time.Second)
+		gone := a.Gone("b")
+		m.Switch.Heal()
+		time.Sleep(3 * time.Second)
+		require.True(t, a.Alive("b"), "it answers again")
+		require.True(t, gone)
+	})
+}
+
 func TestNodeThatIsHeardButDoesNotHearIsGone(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m, a, b, _ := echoMesh(t)

@@ -22,7 +22,7 @@ type hearing struct {
 	answeredAt time.Time
 	heardAt    time.Time // The silence counts from here: the latest answer, or the start of the watch if that is later.
 	watchers   int
-	owes       bool // The node has not answered since the latest watch began, which therefore lasts until it does or is gone.
+	owes       bool // The node has not answered since the latest watch or probe began. It stays watched until it does or is gone.
 	linkDown   bool
 	overdue    bool
 	silent     bool
@@ -137,7 +137,7 @@ func (c *Cluster) reviewSilenceLocked(p *peer, now time.Time) bool {
 	if (silence >= probeAfter || p.silent) && p.endProbe == nil && c.ctx.Err() == nil {
 		ctx, end := context.WithCancel(c.ctx)
 		known := p.incarnation
-		p.endProbe = end
+		p.endProbe, p.owes = end, true
 		c.wg.Go(func() {
 			defer end()
 			c.sendProbe(ctx, p, known)
