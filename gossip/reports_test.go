@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -33,10 +34,12 @@ func TestReportIsNotSentToANodeThatCannotReadIt(t *testing.T) {
 		old := startNode(t, ca, "old", a.addr.String())
 		b := startNode(t, ca, "b", a.addr.String())
 		b.UpdateSelf(func(self *mesh.NodeInfo) { self.Incarnation = 1 })
+		a.UpdateSelf(func(self *mesh.NodeInfo) { self.Incarnation = 1 })
 		time.Sleep(3 * time.Second)
 		a.Report([]mesh.NodeID{"x", "y"})
 		time.Sleep(time.Second)
 		require.Equal(t, []mesh.NodeID{"a", "x", "y"}, b.reported())
 		require.Empty(t, old.reported())
+		require.Zero(t, testutil.ToFloat64(a.transport.metrics.drops.WithLabelValues(dropClosed)), "it sends itself none")
 	})
 }
