@@ -1,7 +1,9 @@
 package meshnet
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -100,6 +102,35 @@ func TestOtherConnectionsKeepTheShortTimeoutAtBothEnds(t *testing.T) {
 		require.ErrorIs(t, c.Err(), ErrTimeout)
 		for _, c := range p.b.conns.snapshot() {
 			require.NotEqual(t, ALPNRaft, c.alpn)
+		}
+	})
+}
+
+// Release d655461 has the short timeout on all connections, and QUIC takes the shorter of both.
+func TestUnusedConnectionStaysOpenIfThePeerHasTheShortTimeout(t *testing.T) {
+	withQuietPair(t, func(t *testing.T, p *quietPair) {
+		cfg := p.a.cfg.quic()
+		cfg.KeepAlivePeriod = 0 // The listener's pings alone have to keep it open.
+		qc, err := p.a.transport.Dial(t.Context(), net.UDPAddrFromAddrPort(p.b.LocalAddr()), p.a.identity.Load().clientTLS("b", p.a.offer(ALPNControl)), cfg)
+		require.NoError(t, err)
+		defer func() { _ = qc.CloseWithError(CodeOK, "") }()
+		time.Sleep(3 * quietTimeout)
+		require.NoError(t, context.Cause(qc.Context()))
+	})
+}
+
+// A NAT or a firewall keeps a flow open while it sees packets, and some count only those from the inside.
+func TestUnusedConnectionSendsFromBothEndsWithinThirtySeconds(t *testing.T) {
+	withQuietPair(t, func(t *testing.T, p *quietPair) {
+		for _, c := range append(p.a.conns.snapshot(), p.b.conns.snapshot()...) {
+			sent, at := c.qc.ConnectionStats().PacketsSent, time.Now()
+			for range 300 {
+				time.Sleep(time.Second)
+				require.Less(t, time.Since(at), 30*time.Second)
+				if n := c.qc.ConnectionStats().PacketsSent; n != sent {
+					sent, at = n, time.Now()
+				}
+			}
 		}
 	})
 }
