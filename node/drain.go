@@ -136,6 +136,7 @@ func (n *Node) runDrain(ctx context.Context) error {
 		case now := <-tick.C:
 			if s := n.drainStatus(); s.Draining && s.Refuges > 0 {
 				n.handOver(ctx) // first, so that the moves are ordered by an owner that stays
+				n.rooms.Draining(s.Deadline)
 				n.moveGroup(s.Deadline.Sub(now) - min(moveTime, s.Deadline.Sub(s.Since)/2))
 			}
 		case <-ctx.Done():

@@ -35,7 +35,13 @@ func (e entrance) Enter(ctx context.Context, r participant.Request, p participan
 	}
 	_, badRoom := mesh.ParseRoomName(string(r.Room))
 	_, badIdentity := mesh.ParseIdentity(string(r.Identity))
-	if err := cmp.Or(badRoom, badIdentity, e.n.refuseIfFull(req), e.n.allowJoin(ctx, req)); err != nil {
+	if err := cmp.Or(badRoom, badIdentity); err != nil {
+		return nil, err
+	}
+	if err := e.n.allowJoin(ctx, req); err != nil {
+		return nil, err
+	}
+	if err := e.n.refuseIfFull(req); err != nil {
 		return nil, err
 	}
 	err = e.n.admit(ctx, &req, func() (err error) {

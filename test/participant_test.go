@@ -23,7 +23,7 @@ type line struct {
 	participant.Passive
 	participant.Seat
 	heard, reason atomic.Int32
-	muted         atomic.Bool
+	muted, drains atomic.Bool
 	sounds        map[mesh.SourceID]*rtpstream.Subscription // owned by the room's goroutine
 }
 
@@ -78,6 +78,7 @@ func (l *line) Unsubscribed(id mesh.SourceID) {
 
 func (l *line) Muted(_ mesh.SourceID, muted bool)               { l.muted.Store(muted) }
 func (l *line) Recorded(mesh.ConsentPolicy) bool                { return true }
+func (l *line) Draining(deadline time.Time)                     { l.drains.Store(deadline.After(time.Now())) }
 func (l *line) Left(reason int32)                               { l.reason.Store(reason) }
 func (l *line) WritePacket(*rtpstream.Packet)                   { l.heard.Add(1) }
 func (l *line) RequestKeyframe(uint8, rtpstream.KeyframeReason) {}
@@ -198,6 +199,8 @@ func TestNewKindFollowsTheRules(t *testing.T) {
 		us.askDrain(t, "POST", "/v1/drain?within=1h")
 		_, err = dial(t, us, "r", "late")
 		require.ErrorContains(t, err, "draining")
+		require.Eventually(t, caller.drains.Load, patience(t), 10*time.Millisecond)
+		require.False(t, listener.drains.Load())
 		_, err = lksdk.NewRoomServiceClient(eu.http(), testKey, testSecret).DeleteRoom(t.Context(), &livekit.DeleteRoomRequest{Room: "r"})
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {

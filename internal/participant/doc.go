@@ -13,7 +13,7 @@
 //  2. Authenticate the caller, and call [Rooms.Enter] with its identity and permissions.
 //  3. To send, call [Seat.Publish], and write RTP packets to the source's streams.
 //  4. To receive, attach an rtpstream.Sink to the source in [Participant.Subscribed], and set its demand. Close it in Unsubscribed.
-//  5. Call [Seat.Leave] when the caller hangs up. A draining node waits for that until its deadline.
+//  5. Call [Seat.Leave] when the caller hangs up. After [Participant.Draining] the node waits for that until the deadline.
 //
 // test/participant_test.go has a complete example. Data messages and moves to another node or room need a LiveKit client.
 //

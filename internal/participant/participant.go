@@ -38,6 +38,8 @@ type Participant interface {
 	Changed(record *mesh.Participant, ended []mesh.SourceID)
 	// Recorded reports that the room is recorded. The participant is left out of the recording, and asked again, until it returns true.
 	Recorded(mesh.ConsentPolicy) (told bool)
+	// Draining is called every second while the node drains and another one can take the participant, which should leave before the deadline.
+	Draining(deadline time.Time)
 	// Left is the last call, after Unsubscribed for all sources. Its own sources end. The reason is a number of LiveKit's DisconnectReason.
 	Left(reason int32)
 }
@@ -72,6 +74,9 @@ func (Passive) Changed(*mesh.Participant, []mesh.SourceID) {}
 
 // Recorded implements Participant.
 func (Passive) Recorded(mesh.ConsentPolicy) bool { return false }
+
+// Draining implements Participant.
+func (Passive) Draining(time.Time) {}
 
 // Left implements Participant.
 func (Passive) Left(int32) {}

@@ -3,6 +3,7 @@ package localroom
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
@@ -68,6 +69,9 @@ func (s client) Changed(record *mesh.Participant, ended []mesh.SourceID) {
 
 // Recorded relies on the room's state, which every client with a connection has been sent. The application of a Peer answers for it.
 func (s client) Recorded(mesh.ConsentPolicy) bool { return s.present() }
+
+// Draining does nothing, because the drain asks a few clients at a time to move.
+func (client) Draining(time.Time) {}
 
 func (s client) Left(reason int32) {
 	action := signal.ActionDisconnect

@@ -23,6 +23,17 @@ func (g *Registry) Enter(ctx context.Context, req signal.JoinRequest, who partic
 	return sharedSeat{s}, nil
 }
 
+// Draining tells the participants that this node drains until the deadline.
+func (g *Registry) Draining(deadline time.Time) {
+	for _, r := range g.All() {
+		r.post(func() {
+			for _, s := range r.seats {
+				s.who.Draining(deadline)
+			}
+		})
+	}
+}
+
 // sharedSeat is a seat for other goroutines than the room's.
 type sharedSeat struct{ seat *seat }
 
