@@ -207,7 +207,7 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 	n.ownership, err = ownership.New(oc, ownership.Deps{
 		Net:     ownership.OverMeshnet(n.mesh),
 		Members: n.gossip.Members,
-		Alive:   n.alive,
+		Alive:   n.ownerAlive,
 		AnnounceCluster: func(id string) {
 			n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
 		},

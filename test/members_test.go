@@ -74,31 +74,50 @@ func TestIdleNodeSendsAsMuchInALargerMesh(t *testing.T) {
 	require.Less(t, packets[24], 1.25*packets[3])
 }
 
+// unlinked returns those of some nodes to which a node has no link.
+func (n *testNode) unlinked(t *testing.T, nodes []*testNode) []*testNode {
+	links := n.status(t).Links
+	return slices.DeleteFunc(slices.Clone(nodes), func(o *testNode) bool {
+		return o == n || slices.ContainsFunc(links, func(l api.LinkStatus) bool { return l.Peer == o.cfg.ID })
+	})
+}
+
 // The leader lets a room go to another node only if it has noticed the failure of the owner itself.
 func TestOwnerWithoutALinkToTheLeaderIsReplacedInTime(t *testing.T) {
 	testneed.WithoutRace(t)
-	inVirtualTime(t, func(t *testing.T) {
-		nodes := idleMesh(t, 6)
-		leader := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == n.ownership.Status().Leader })]
-		links := leader.status(t).Links
-		far := slices.DeleteFunc(slices.Clone(nodes), func(n *testNode) bool {
-			return n == leader || slices.ContainsFunc(links, func(l api.LinkStatus) bool { return l.Peer == n.cfg.ID })
-		})
-		require.Len(t, far, 3)
-		owner, edge := far[0], far[1]
-		ownerOf := func() mesh.NodeID {
-			e, _ := edge.ownership.Lookup("board")
-			return e.Owner
-		}
-		joinForData(t, owner, "board", "alice")
-		time.Sleep(time.Second)
-		joinForData(t, edge, "board", "bob")
-		time.Sleep(2 * time.Second)
-		require.Equal(t, owner.cfg.ID, ownerOf())
+	for name, c := range map[string]struct {
+		reported bool // The owner is cut off from its neighbours too.
+		within   time.Duration
+	}{
+		"its neighbours report it": {true, 2300 * time.Millisecond},
+		"nobody reports it":        {false, 6 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				nodes := idleMesh(t, 6)
+				leader := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == n.ownership.Status().Leader })]
+				far := leader.unlinked(t, nodes)
+				require.Len(t, far, 3)
+				owner := far[slices.IndexFunc(far, func(n *testNode) bool { return len(n.unlinked(t, far)) > 0 })]
+				edge := owner.unlinked(t, far)[0]
+				ownerOf := func() mesh.NodeID {
+					e, _ := edge.ownership.Lookup("board")
+					return e.Owner
+				}
+				joinForData(t, owner, "board", "alice")
+				time.Sleep(time.Second)
+				joinForData(t, edge, "board", "bob")
+				time.Sleep(2 * time.Second)
+				require.Equal(t, owner.cfg.ID, ownerOf())
 
-		owner.cut(t, nodes...)
-		time.Sleep(2300 * time.Millisecond)
-		require.Equal(t, edge.cfg.ID, ownerOf())
-		owner.mend(t, nodes...)
-	})
+				if !c.reported {
+					nodes = []*testNode{leader, edge}
+				}
+				owner.cut(t, nodes...)
+				time.Sleep(c.within)
+				require.Equal(t, edge.cfg.ID, ownerOf())
+				owner.mend(t, nodes...)
+			})
+		})
+	}
 }

@@ -85,6 +85,15 @@ func (c *Cluster) watchNeighboursLocked(now time.Time) (links, reports []mesh.No
 	return links, reports
 }
 
+// Check has a member probed at once, as after a report. It serves a node that is told of a failure in another way, and does not block.
+func (c *Cluster) Check(id mesh.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := c.peers[id]; p != nil && p.member && c.checkLocked(p, time.Now()) {
+		poke(c.wake)
+	}
+}
+
 // checkLocked has a node probed at once, and reports whether that is new. A node that is watched or has just answered needs no check.
 func (c *Cluster) checkLocked(p *peer, now time.Time) bool {
 	if c.watched[p] || now.Sub(p.answeredAt) < suspectAfter {
