@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/calls/push"
 )
 
@@ -48,17 +49,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 		mos: f.NewHistogramVec(histogram("mos", "Mean opinion score of a participant in a call, by kind of network, and whether its node or its device measured.",
 			2.5, 3, 3.5, 4, 4.3), []string{"network", "measured_by"}),
 	}
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls that ring or are active, and that this node decides.")), func() float64 {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		own := 0
-		for _, e := range s.live {
-			if e.node() == s.self {
-				own++
-			}
-		}
-		return float64(own)
-	})
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), s.liveInMesh)
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls on this node that wait for the database. Each is on a few nodes.")), func() float64 {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -120,4 +111,31 @@ func (m *metrics) rate(q *call.Quality) {
 		by = "device"
 	}
 	m.mos.WithLabelValues(q.Network, by).Observe(q.MOS)
+}
+
+// Decides returns the number of calls that ring or are active, and that this node decides. The node publishes it with its load.
+func (s *Service) Decides() int {
+	return s.countLive(func(node mesh.NodeID) bool { return node == s.self })
+}
+
+// liveInMesh adds up the calls that the members publish. Nodes of the previous release publish no number, but send their calls to all nodes.
+func (s *Service) liveInMesh() float64 {
+	sum := float64(s.countLive(func(node mesh.NodeID) bool { return node == s.self || s.previous.has(node) }))
+	for _, m := range s.cluster.Members() {
+		if m.ID != s.self && !s.cluster.Gone(m.ID) {
+			sum += float64(m.Load.Calls)
+		}
+	}
+	return sum
+}
+
+func (s *Service) countLive(decidedBy func(mesh.NodeID) bool) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.live {
+		if decidedBy(e.node()) {
+			n++
+		}
+	}
+	return n
 }

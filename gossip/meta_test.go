@@ -26,7 +26,7 @@ func TestMetaRoundTrip(t *testing.T) {
 		{ID: "b", Region: "x", IPv4: netip.MustParseAddr("192.0.2.1"), IPv6: netip.MustParseAddr("2001:db8::1"), NameServer: true},
 		{
 			ID: "c", Region: "ap-south", Latitude: -90, Longitude: 180, Draining: true, RaftCluster: "r",
-			Load: mesh.Load{CPU: 1, EgressBitrate: math.MaxUint64, Participants: math.MaxUint32, Capacity: math.MaxUint32},
+			Load: mesh.Load{CPU: 1, EgressBitrate: math.MaxUint64, Participants: math.MaxUint32, Capacity: math.MaxUint32, Calls: math.MaxUint32},
 		},
 	} {
 		b, err := encodeMeta(n)
@@ -61,7 +61,7 @@ func TestMetaLimits(t *testing.T) {
 			n.ID, n.Region = mesh.NodeID(strings.Repeat("i", 63)), mesh.Region(strings.Repeat("r", 63))
 			n.Zone, n.ClientURL = strings.Repeat("z", 63), "wss://"+strings.Repeat("x", 154)
 			n.Version, n.RaftCluster = strings.Repeat("1", 48), strings.Repeat("r", 64)
-			n.Load = mesh.Load{CPU: 1, EgressBitrate: math.MaxUint64, Participants: math.MaxUint32, Capacity: math.MaxUint32}
+			n.Load = mesh.Load{CPU: 1, EgressBitrate: math.MaxUint64, Participants: math.MaxUint32, Capacity: math.MaxUint32, Calls: math.MaxUint32}
 		}, "shorten client URL (160 bytes)"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -39,13 +39,13 @@ func (n *Node) runLoad(ctx context.Context) error {
 func (n *Node) publishLoad(cpu float64) {
 	n.publishURL()
 	n.load.cpu.Store(math.Float64bits(cpu))
-	participants := n.rooms.Attached()
+	participants, calls := n.rooms.Attached(), n.calls.Decides()
 	n.gossip.UpdateSelf(func(self *mesh.NodeInfo) {
 		// Small changes are not published, to save gossip traffic.
 		if d := cpu - self.Load.CPU; d > 0.05 || d < -0.05 {
 			self.Load.CPU = cpu
 		}
-		self.Load.Participants = uint32(participants)
+		self.Load.Participants, self.Load.Calls = uint32(participants), uint32(calls)
 		if e := n.load.rates.total(); e > self.Load.EgressBitrate+self.Load.EgressBitrate/10 || e < self.Load.EgressBitrate-self.Load.EgressBitrate/10 {
 			self.Load.EgressBitrate = e
 		}

@@ -223,12 +223,14 @@ func (n *node) cutOff() (heal func()) {
 }
 
 // kept returns the number of "calls" or "users" in a node's memory.
-func (n *node) kept(what string) int {
+func (n *node) kept(what string) int { return n.gauge("meridian_calls_kept_" + what) }
+
+func (n *node) gauge(name string) int {
 	families, err := n.process.Metrics.Gather()
 	require.NoError(n.cluster.t, err)
 	for _, f := range families {
 		for _, sample := range f.GetMetric() {
-			if f.GetName() == "meridian_calls_kept_"+what {
+			if f.GetName() == name {
 				return int(sample.GetGauge().GetValue())
 			}
 		}

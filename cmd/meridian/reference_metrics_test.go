@@ -72,7 +72,7 @@ func allMetrics(t *testing.T) (all []metric) {
 		for _, series := range f.GetMetric() {
 			for _, l := range series.GetLabel() {
 				values := m.labels[l.GetName()]
-				if !slices.Contains(openLabels, l.GetName()) {
+				if !slices.Contains(openLabels, l.GetName()) || f.GetName() == "meridian_calls_pushes_total" { // Its services are push services.
 					values = append(values, l.GetValue())
 				}
 				slices.Sort(values)

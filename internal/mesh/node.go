@@ -40,4 +40,5 @@ type Load struct {
 	EgressBitrate uint64  // bits per second sent to clients and nodes
 	Participants  uint32  // participants attached now
 	Capacity      uint32  // maximum number of participants; 0 if not stated
+	Calls         uint32  // calls that ring or are active, and that the node decides
 }

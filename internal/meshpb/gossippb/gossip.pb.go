@@ -248,7 +248,9 @@ type Load struct {
 	EgressBitrate uint64 `protobuf:"varint,2,opt,name=egress_bitrate,json=egressBitrate,proto3" json:"egress_bitrate,omitempty"`
 	Participants  uint32 `protobuf:"varint,3,opt,name=participants,proto3" json:"participants,omitempty"`
 	// 0: no limit.
-	Capacity      uint32 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Capacity uint32 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// Calls that ring or are active, and that the node decides.
+	Calls         uint32 `protobuf:"varint,5,opt,name=calls,proto3" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -307,6 +309,13 @@ func (x *Load) GetParticipants() uint32 {
 func (x *Load) GetCapacity() uint32 {
 	if x != nil {
 		return x.Capacity
+	}
+	return 0
+}
+
+func (x *Load) GetCalls() uint32 {
+	if x != nil {
+		return x.Calls
 	}
 	return 0
 }
@@ -481,12 +490,13 @@ const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\x0ekeeps_settings\x18\x11 \x01(\bR\rkeepsSettings\x12-\n" +
 	"\x12moves_participants\x18\x12 \x01(\bR\x11movesParticipants\x12\x18\n" +
 	"\afailing\x18\x13 \x01(\bR\afailing\x12 \n" +
-	"\vincarnation\x18\x14 \x01(\x06R\vincarnation\"\x7f\n" +
+	"\vincarnation\x18\x14 \x01(\x06R\vincarnation\"\x95\x01\n" +
 	"\x04Load\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x02R\x03cpu\x12%\n" +
 	"\x0eegress_bitrate\x18\x02 \x01(\x04R\regressBitrate\x12\"\n" +
 	"\fparticipants\x18\x03 \x01(\rR\fparticipants\x12\x1a\n" +
-	"\bcapacity\x18\x04 \x01(\rR\bcapacity\"\xb9\x01\n" +
+	"\bcapacity\x18\x04 \x01(\rR\bcapacity\x12\x14\n" +
+	"\x05calls\x18\x05 \x01(\rR\x05calls\"\xb9\x01\n" +
 	"\n" +
 	"Coordinate\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
