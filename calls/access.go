@@ -69,7 +69,7 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 	switch {
 	case !errors.Is(err, errForgotten):
 		return err
-	case !needsCall:
+	case !needsCall && (sure || b.User != ""): // The call of a home that does not answer may keep a guest out.
 		return nil
 	case sure && s.cluster.Quorum():
 		return call.ErrEnded
@@ -129,7 +129,7 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 		return nil, nil
 	}
 	var i *call.Invitation
-	s.catchUp(ctx, id, false, func() bool {
+	sure := s.catchUp(ctx, id, false, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if e := s.calls[id]; e != nil {
@@ -137,7 +137,9 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 		}
 		return i != nil
 	})
-	if i == nil {
+	if i == nil && !sure {
+		return nil, ErrUnknown
+	} else if i == nil {
 		return nil, nil
 	}
 	r, err := s.decide(ctx, command{Call: id, Verb: Leave, User: i.User})

@@ -18,7 +18,8 @@ const (
 
 // find makes this node follow a call, if it exists. It reports false if it has found none and cannot rule out that there is one.
 //
-// The home of the ID may lack a call that has just started, or while calls move to their new homes. It is then asked again if patient is set.
+// The home of the ID may lack a call while calls move to their new homes, and is then asked again. If patient is set, that also holds for a call
+// that may have just started, and on a node that has not joined its mesh yet.
 func (s *Service) find(ctx context.Context, id string, patient bool) (sure bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -28,9 +29,9 @@ func (s *Service) find(ctx context.Context, id string, patient bool) (sure bool)
 		for _, v := range found {
 			s.takeLocked(s.records.Homes(id, 1)[0], v)
 		}
-		settled := !s.movesLocked(id) && !s.isYoung(id)
+		moves := s.movesLocked(id)
 		s.mu.Unlock()
-		if len(found) > 0 || err == nil && (!patient || settled && s.deps.Joined()) {
+		if len(found) > 0 || err == nil && !moves && (!patient || !s.isYoung(id) && s.deps.Joined()) {
 			break
 		}
 		if !wait.For(ctx, findRetry) {

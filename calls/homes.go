@@ -34,8 +34,6 @@ type standing struct {
 	Calls    []*version `json:"calls,omitempty"`
 	Receipts []receipt  `json:"receipts,omitempty"`
 	Limited  bool       `json:"limited,omitempty"` // The user may not ring so many.
-
-	guessed bool // No home has answered, so it is what this node knows.
 }
 
 // activity is what follows from a user's calls.
@@ -163,14 +161,33 @@ func (s *Service) reviewCallLocked(p *person, e *entry) {
 	if len(p.followers) > 0 {
 		s.reportActivityLocked(p, s.standingLocked(p.id).activity)
 	}
-	i, v := e.record.Of(p.id), e.version
-	if i == nil || !s.mayReach(e) {
+	if e.record.Of(p.id) == nil || !s.mayReach(e) {
 		return
 	}
-	lacks := slices.ContainsFunc(p.sessions, func(x session) bool { return !slices.Contains(v.Nodes, x.Node) }) ||
-		i.State == call.Ringing && p.user != nil && p.user.Blocks(i.By) && !slices.Contains(v.Blocked, p.id)
-	if lacks && s.home(p.id) == s.self {
+	lacksDevice := slices.ContainsFunc(p.sessions, func(x session) bool { return !slices.Contains(e.version.Nodes, x.Node) })
+	lacksBlock := p.user != nil && slices.ContainsFunc(e.record.Invitations, func(i call.Invitation) bool {
+		blocks := i.User == p.id && p.user.Blocks(i.By) || i.By == p.id && p.user.Blocks(i.User)
+		return blocks && i.State == call.Ringing && !slices.Contains(e.version.Blocked, i.User)
+	})
+	if (lacksDevice || lacksBlock) && s.home(p.id) == s.self {
 		s.tellStandingLocked(s.standingLocked(p.id), e.node())
+	}
+}
+
+// placeLocked notes the homes of a user. If this node was one, it gives the user's settings to those that are new or have been away: without a
+// follower, nobody else would. If it has become the first, it reviews the calls that came before it knew that.
+func (s *Service) placeLocked(p *person, homes []mesh.NodeID) {
+	before := p.placed
+	p.placed = homes
+	for _, node := range homes {
+		if _, away := s.changed[node]; p.user != nil && slices.Contains(before, s.self) && (away || !slices.Contains(before, node)) {
+			s.sendLocked(node, &notice{Moved: p.user})
+		}
+	}
+	if homes[0] == s.self && before[0] != s.self {
+		for e := range s.reachingLocked(p.id) {
+			s.reviewCallLocked(p, e)
+		}
 	}
 }
 
@@ -218,7 +235,7 @@ func (s *Service) passChange(ctx context.Context, peer mesh.NodeID, u *user.User
 		nodes = withAll(nodes, slices.Collect(maps.Keys(p.followers)))
 	}
 	nodes = slices.DeleteFunc(nodes, s.previous.has)
-	for _, node := range nodes {
+	for _, node := range withAll(nodes, s.homes(u.ID)) { // The peer may not know of a new home yet.
 		s.sendLocked(node, &notice{Users: []*user.User{u}})
 	}
 	s.mu.Unlock()

@@ -74,7 +74,7 @@ func (s *Service) takeStandingLocked(peer mesh.NodeID, st *standing) {
 	st.Calls, st.Receipts = nil, nil
 	if p := s.people[st.ID]; p != nil {
 		if len(p.homes) > 0 && p.homes[0] == peer {
-			if p.told = st; st.Erased {
+			if p.told, p.forgetAt = st, s.Now().Add(keepPerson); st.Erased {
 				s.eraseSettingsLocked(p)
 			}
 		}
@@ -107,13 +107,15 @@ func (s *Service) movesLocked(key string) bool {
 	return moves
 }
 
-// move tells the new homes of the users whom this node follows. The cluster moves the calls.
+// move tells the new homes of the users whom this node follows, or whose home it was. The cluster moves the calls.
 func (s *Service) move() {
 	s.db.compare(false)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.people {
-		if len(p.homes) > 0 && !slices.Equal(p.homes, s.homes(p.id)) {
+		homes := s.homes(p.id)
+		s.placeLocked(p, homes)
+		if len(p.homes) > 0 && !slices.Equal(p.homes, homes) {
 			s.declareLocked(p, true)
 		} else {
 			s.forgetSettingsLocked(p)
@@ -123,6 +125,9 @@ func (s *Service) move() {
 
 // settleLocked forgets changes of the mesh that are over, and shows the presences that were held back for them.
 func (s *Service) settleLocked(now time.Time) {
+	if !s.deps.Joined() { // This node is a new home until the others have had time to notice it.
+		s.changed[s.self] = now
+	}
 	for node, at := range s.changed {
 		if now.Sub(at) >= settleAfter {
 			delete(s.changed, node)

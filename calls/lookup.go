@@ -91,7 +91,6 @@ func (s *Service) lookUp(ctx context.Context, q query) map[string]*standing {
 	defer s.mu.Unlock()
 	for id := range homes {
 		answers[id] = s.queryLocked(&q, id)
-		answers[id].guessed = true
 	}
 	return answers
 }

@@ -31,6 +31,7 @@ type notice struct {
 	Compare     bool    `json:"compare,omitempty"` // The sender wants to know what the receiver knows of the database.
 
 	Users    []*user.User `json:"users,omitempty"`
+	Moved    *user.User   `json:"moved,omitempty"` // The sender takes the receiver for a new home of this user.
 	Receipts []receipt    `json:"receipts,omitempty"`
 	Stored   []string     `json:"stored,omitempty"` // These calls have ended, and are in the database.
 	Interest *interest    `json:"interest,omitempty"`
@@ -135,6 +136,9 @@ func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
 	}
 	for _, u := range n.Users {
 		s.takeUserLocked(peer, u)
+	}
+	if n.Moved != nil && s.admitLocked(peer, n.Moved.ID) != nil { // This node may not know yet that it is a home.
+		s.takeUserLocked(peer, n.Moved)
 	}
 	if n.Standing != nil {
 		s.takeStandingLocked(peer, n.Standing)

@@ -25,11 +25,12 @@ type person struct {
 	user     *user.User  // It is nil until the database has answered. It is replaced, never changed.
 	sessions []session   // They are this node's own, and those that it was told as a home. The list is replaced, never changed.
 	lastSeen time.Time   // It is when the last device disconnected.
-	forgetAt time.Time   // The user is kept beyond it while there are sessions or followers.
+	forgetAt time.Time   // The user is kept beyond it while there are sessions or followers, and the settings while the user is active.
 
 	receipts   []receipt // They are the latest acknowledgements of the user's devices.
 	receiptsAt time.Time
 
+	placed    []mesh.NodeID             // They were the user's homes when this node last looked.
 	followers map[mesh.NodeID]following // They follow the user at this home.
 	reported  activity                  // The followers that watch have it.
 
@@ -53,7 +54,7 @@ type session struct {
 func (s *Service) admitLocked(from mesh.NodeID, id string) *person {
 	p := s.people[id]
 	if p == nil && (from == s.self || s.named[from] < maxPeoplePerNode) {
-		p = &person{id: id, from: from, forgetAt: s.Now().Add(keepPerson)}
+		p = &person{id: id, from: from, placed: s.homes(id), forgetAt: s.Now().Add(keepPerson)}
 		s.people[id] = p
 		s.named[from]++
 	}
@@ -74,9 +75,27 @@ func (s *Service) forgetPeopleLocked(now time.Time) {
 	for _, p := range s.people {
 		if !p.needed() && now.After(p.forgetAt) {
 			s.forgetPersonLocked(p)
-		} else if p.receipts != nil && now.Sub(p.receiptsAt) > keepReceipts {
+			continue
+		}
+		if p.receipts != nil && now.Sub(p.receiptsAt) > keepReceipts {
 			p.receipts = nil
 		}
+		if p.user != nil && now.After(p.forgetAt) && !s.activeLocked(p) {
+			s.expireSettingsLocked(p)
+		}
+	}
+}
+
+// activeLocked reports whether a user has a connected device or a call.
+func (s *Service) activeLocked(p *person) bool {
+	return len(p.sessions)+len(s.liveOf[p.id]) > 0 || p.told != nil && (len(p.told.Sessions) > 0 || p.told.InCall)
+}
+
+// expireSettingsLocked drops the settings of a user who is kept only as somebody's contact, and tells no watcher. They would otherwise outlive
+// a user whom the database has removed, or whose erasure this node has missed.
+func (s *Service) expireSettingsLocked(p *person) {
+	if p.user = nil; p.shown != nil {
+		p.shown = new(shown)
 	}
 }
 

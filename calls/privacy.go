@@ -98,20 +98,23 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 // eraseFromLiveCalls declines the rings of a user, and has the nodes of the calls that go on erase the user from them.
 func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 	var commands []command
-	own := s.lookUpOne(ctx, id, query{Live: true, fresh: true})
-	switch {
-	case own.guessed:
-		return errUndecided
-	case own.InCall:
-		return errInCall
-	}
-	for _, v := range own.Calls {
-		if v.Of(id).State == call.Ringing {
-			commands = append(commands, command{Call: v.ID, Verb: Decline, User: id})
+	for _, callID := range s.gatherLiveCalls(ctx, id) {
+		r, err := s.decide(ctx, command{Call: callID, Verb: read}) // Another node's copy may be outdated.
+		if errors.Is(err, errUndecided) {
+			return err
+		} else if err != nil || r.State == call.Ended {
+			continue
 		}
-		commands = append(commands, command{Call: v.ID, Verb: erase, User: id})
+		switch i := r.Of(id); {
+		case i == nil:
+			continue
+		case i.In():
+			return errInCall
+		case i.State == call.Ringing:
+			commands = append(commands, command{Call: callID, Verb: Decline, User: id})
+		}
+		commands = append(commands, command{Call: callID, Verb: erase, User: id})
 	}
-	s.follow(id, own.Calls...)
 	for _, c := range commands {
 		_, err := s.decide(ctx, c)
 		if errors.Is(err, errUndecided) {
@@ -122,6 +125,28 @@ func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 		s.awaitHolders(ctx, c.Call)
 	}
 	return nil
+}
+
+// gatherLiveCalls makes this node follow the calls of a user that have not ended, and returns their IDs. It asks all nodes, because a home that
+// is new lacks them.
+func (s *Service) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
+	var asking []func()
+	for _, node := range slices.DeleteFunc(s.members(), s.previous.has) { // Those have sent their calls to this node.
+		asking = append(asking, func() {
+			for _, st := range s.askHome(ctx, node, query{Live: true}, []string{id}) {
+				if st != nil {
+					s.follow(id, st.Calls...)
+				}
+			}
+		})
+	}
+	together(asking...)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for e := range s.liveOf[id] {
+		calls = append(calls, e.record.ID)
+	}
+	return calls
 }
 
 // eraseFromLive executes the verb erase. Every node erases the user from a call that has ended.

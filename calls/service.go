@@ -95,6 +95,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	}
 	s.cluster, s.runCluster = clusterOf(&deps, log)
 	s.self = s.cluster.Self()
+	s.changed[s.self] = time.Now()
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.metrics = newMetrics(reg, s)
 	s.db = newDatabase(s)
