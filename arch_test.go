@@ -379,7 +379,6 @@ func TestProgramImportsNoTesting(t *testing.T) {
 	}
 }
 
-
 // streamUsers may open and accept streams of the mesh. Every other package reaches a node through package cluster.
 var streamUsers = []string{
 	"internal/meshnet", "internal/cluster", "internal/cluster/clustertest", "internal/previous",

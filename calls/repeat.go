@@ -94,7 +94,7 @@ func (s *Service) executed(ctx context.Context, q repeat) (r *call.Record, taken
 	defer cancel()
 	switch a, lost := s.ask(ctx, s.home(q.User), &request{Repeat: &q}); {
 	case lost != nil:
-		return nil, false, nil //nolint:nilerr // The call itself still recognises a request that has changed it.
+		return nil, false, nil // The call itself still recognises a request that has changed it.
 	case a.Decision.Refusal != nil:
 		return nil, false, a.Decision.Refusal
 	case a.Decision.Record.valid():

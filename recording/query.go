@@ -60,7 +60,7 @@ func (s *Service) holders(ctx context.Context, q *Query) []mesh.NodeID {
 		nodes, _ = s.index.Find(ctx, q.ID)
 	case q.Room != "":
 		if found, err := s.index.Find(ctx, string(q.Room)); err == nil {
-			nodes = append(found, s.cluster.Homes(string(q.Room), copies)...)
+			nodes = slices.Concat(found, s.cluster.Homes(string(q.Room), copies))
 		}
 	}
 	if len(nodes) == 0 {

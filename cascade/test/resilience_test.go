@@ -249,6 +249,8 @@ func TestManyFlowsSurviveANewLink(t *testing.T) {
 }
 
 // A node does not seem alive again when the link to it is closed for its silence.
+//
+//nolint:staticcheck // Silent is deprecated, and has to keep working.
 func TestSilenceOutlastsTheLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := linktest.NewHub(20 * time.Millisecond)

@@ -42,10 +42,13 @@ func startEcho(m *clustertest.Mesh, id mesh.NodeID) *echoNode {
 	n.repeat = cluster.NewStreamMethod(s, "repeat", func(_ context.Context, _ mesh.NodeID, s *cluster.Stream[text, text]) error {
 		for {
 			m, err := s.Receive()
-			if err != nil {
+			if errors.Is(err, io.EOF) {
 				return nil
 			}
-			if err := s.Send(m); err != nil {
+			if err == nil {
+				err = s.Send(m)
+			}
+			if err != nil {
 				return err
 			}
 		}

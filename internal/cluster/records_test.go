@@ -91,7 +91,7 @@ func (m *noteMesh) requireSettled(t *testing.T, key string, followers ...mesh.No
 	}
 	require.NotNil(t, version)
 	homes := slices.DeleteFunc(m.nodes[version.Writer].Homes(key, 3), func(id mesh.NodeID) bool { return id == version.Writer })
-	want := append(homes[:2:2], version.Writer)
+	want := []mesh.NodeID{homes[0], homes[1], version.Writer}
 	require.Subset(t, holders, want)
 	require.Subset(t, append(want, followers...), holders)
 	return version

@@ -77,7 +77,8 @@ func (d *directoryStreams) collect(peer mesh.NodeID, part *pb.Response, bytes in
 	if q == nil || q.peer != peer {
 		return
 	}
-	part.Participants, part.Rooms = append(q.got.Participants, part.GetParticipants()...), append(q.got.Rooms, part.GetRooms()...)
+	q.got.Participants, q.got.Rooms = append(q.got.Participants, part.GetParticipants()...), append(q.got.Rooms, part.GetRooms()...)
+	part.Participants, part.Rooms = q.got.Participants, q.got.Rooms
 	if q.got, q.space = part, q.space-bytes; !part.GetMore() || q.space < 0 {
 		delete(d.pending, q.id)
 		close(q.done)

@@ -19,8 +19,8 @@ var helpers = group{agent: "helper"}
 
 // capacityOf returns what this node knows of the helpers at another.
 func (n *fakeNode) capacityOf(id mesh.NodeID) (free float32, known bool) {
-	n.Agents.mu.Lock()
-	defer n.Agents.mu.Unlock()
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	free, known = n.supply.nodes[id][helpers]
 	return free, known
 }

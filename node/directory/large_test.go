@@ -109,7 +109,7 @@ func TestRoomWithoutQuorumInALargeMesh(t *testing.T) {
 // The only edge is not among the nodes that are asked at once.
 func TestParticipantMovesFromDeadOwnerInALargeMesh(t *testing.T) {
 	withLargeMesh(t, maxNearMirrors+4, func(c *testMesh, a, next, edge *node) {
-		require.NotContains(t, next.nearest(maxNearMirrors), edge.id)
+		require.NotContains(t, next.nearest(), edge.id)
 		a.join("alice")
 		c.pass(time.Second)
 		edge.join("bob")
@@ -128,7 +128,7 @@ func TestParticipantMovesFromDeadOwnerInALargeMesh(t *testing.T) {
 // The index answers although the dead owner is one of the room's two homes.
 func TestParticipantMovesFromDeadOwnerThatIsAHome(t *testing.T) {
 	withLargeMesh(t, maxNearMirrors+4, func(c *testMesh, _, next, edge *node) {
-		require.NotContains(t, next.nearest(maxNearMirrors), edge.id)
+		require.NotContains(t, next.nearest(), edge.id)
 		home := c.nodes[next.cluster.Home(string(call))]
 		home.join("alice")
 		c.pass(time.Second)
@@ -145,7 +145,7 @@ func TestParticipantMovesFromDeadOwnerThatIsAHome(t *testing.T) {
 // The only edge learns of the new owner before it misses the former one, so it never lists the room in the index.
 func TestParticipantMovesToTheNewOwnerInALargeMesh(t *testing.T) {
 	withLargeMesh(t, maxNearMirrors+4, func(c *testMesh, a, next, edge *node) {
-		require.NotContains(t, next.nearest(maxNearMirrors), edge.id)
+		require.NotContains(t, next.nearest(), edge.id)
 		a.join("alice")
 		c.pass(time.Second)
 		edge.join("bob")

@@ -38,7 +38,7 @@ func (r *room) copyMirrors() {
 	s, now := &r.search, time.Now()
 	if now.Sub(s.mirroredAt) >= r.d.cfg.EdgeGrace {
 		s.mirroredAt, s.mirrors = now, map[mesh.NodeID]bool{}
-		r.askMirrors(r.d.nearest(maxNearMirrors))
+		r.askMirrors(r.d.nearest())
 	}
 	r.askMirrors(r.roster.RemoteNodes()) // An edge that learns of a new owner before it misses the former one is never in the index.
 	if len(r.d.cluster.Live())-1 > maxNearMirrors && now.Sub(s.soughtAt) >= r.d.cfg.Tick {

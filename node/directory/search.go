@@ -130,15 +130,15 @@ func (d *Directory) distance(node mesh.NodeID) time.Duration {
 	return unknownDistance
 }
 
-// nearest returns at most n of the other live nodes.
-func (d *Directory) nearest(n int) []mesh.NodeID {
+// nearest returns at most maxNearMirrors of the other live nodes.
+func (d *Directory) nearest() []mesh.NodeID {
 	nodes := d.cluster.Others()
 	distances := make(map[mesh.NodeID]time.Duration, len(nodes))
 	for _, node := range nodes {
 		distances[node] = d.distance(node)
 	}
 	slices.SortStableFunc(nodes, func(a, b mesh.NodeID) int { return cmp.Compare(distances[a], distances[b]) })
-	return nodes[:min(n, len(nodes))]
+	return nodes[:min(maxNearMirrors, len(nodes))]
 }
 
 // farthest returns the round-trip time to the farthest live node. A message between any two nodes takes no longer than their halves of it.
