@@ -19,19 +19,22 @@ const (
 // find makes this node follow a call, if it exists. It reports false if it has found none and cannot rule out that there is one.
 //
 // The home of the ID may lack a call while calls move to their new homes, and is then asked again. If patient is set, that also holds for a call
-// that may have just started, and on a node that has not joined its mesh yet.
+// that may have just started, and on a node that has not joined its mesh yet; and the next home is asked too.
 func (s *Service) find(ctx context.Context, id string, patient bool) (sure bool) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	for !s.knows(id) {
+		settled := s.isSettled(id, patient)
 		found, err := s.records.Find(ctx, id)
+		if patient && err == nil && len(found) == 0 {
+			found, _ = s.records.Search(ctx, id) // The home has answered, and no other node has to.
+		}
 		s.mu.Lock()
 		for _, v := range found {
 			s.takeLocked(s.records.Homes(id, 1)[0], v)
 		}
-		moves := s.movesLocked(id)
 		s.mu.Unlock()
-		if len(found) > 0 || err == nil && !moves && (!patient || !s.isYoung(id) && s.deps.Joined()) {
+		if len(found) > 0 || err == nil && settled && s.isSettled(id, patient) {
 			break
 		}
 		if !wait.For(ctx, findRetry) {
@@ -45,6 +48,16 @@ func (s *Service) knows(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.calls[id] != nil
+}
+
+// isSettled reports whether the home of an ID has had the time to get its call.
+func (s *Service) isSettled(id string, patient bool) bool {
+	if patient && (s.isYoung(id) || !s.deps.Joined()) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.movesLocked(id)
 }
 
 // isYoung reports whether an ID was made so recently that the first version of its call may still be on its way.

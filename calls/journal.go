@@ -164,10 +164,14 @@ func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
 	return batch, rows >= rowsPerFlush || len(batch.Qualities) < len(s.journal.qualities) || len(batch.Visits) < len(s.journal.visits)
 }
 
-// adoptUnstoredLocked makes this node write the ended calls of nodes that are gone or late.
+// adoptUnstoredLocked makes this node write the ended calls of nodes that are gone or late. Those of a node that is gone get another copy.
 func (s *Service) adoptUnstoredLocked(now time.Time) {
 	for id, e := range s.unstored {
-		if _, waits := s.journal.calls[id]; !waits && (now.Sub(e.record.EndedAt) > adoptAfter || s.cluster.Gone(e.node())) {
+		gone := s.cluster.Gone(e.node())
+		if gone {
+			s.records.Rescue(id)
+		}
+		if _, waits := s.journal.calls[id]; !waits && (gone || now.Sub(e.record.EndedAt) > adoptAfter) {
 			s.journal.add(id)
 		}
 	}

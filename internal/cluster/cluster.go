@@ -69,6 +69,7 @@ type Cluster struct {
 	wg   sync.WaitGroup
 
 	mu          sync.Mutex
+	region      mesh.Region           // guarded by mu
 	peers       map[mesh.NodeID]*peer // guarded by mu
 	watched     map[*peer]bool        // guarded by mu
 	ring        ring                  // guarded by mu

@@ -10,11 +10,34 @@ import (
 type view struct {
 	live   []mesh.NodeID // sorted
 	hashes []uint64      // of live
+
+	abroad []mesh.NodeID // These live nodes are in other regions, and not of the previous release.
+	mixed  bool          // A live node is of the previous release.
 }
 
 func newView(live []mesh.NodeID) *view {
 	slices.Sort(live)
-	return &view{live, hashesOf(live)}
+	return &view{live: live, hashes: hashesOf(live)}
+}
+
+// viewLocked returns the nodes that are live now.
+func (c *Cluster) viewLocked() *view {
+	live, mixed := []mesh.NodeID{c.self}, false
+	var abroad []mesh.NodeID
+	for id, p := range c.peers {
+		if !p.live {
+			continue
+		}
+		if live = append(live, id); p.listed == 0 {
+			mixed = true
+		} else if p.region != c.region {
+			abroad = append(abroad, id)
+		}
+	}
+	v := newView(live)
+	slices.Sort(abroad)
+	v.abroad, v.mixed = abroad, mixed
+	return v
 }
 
 // Homes returns the first n of the live nodes in the order of a key, or all if there are fewer. Nodes that see the same live nodes get the same

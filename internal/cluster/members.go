@@ -17,6 +17,7 @@ type Change struct {
 // peer is what this node knows of another. Its fields are guarded by Cluster.mu.
 type peer struct {
 	id     mesh.NodeID
+	region mesh.Region
 	member bool
 	live   bool // It is the state that subscribers were last told.
 
@@ -128,13 +129,7 @@ func (c *Cluster) review(now time.Time, stood time.Duration, relist bool) {
 		c.concludeLocked(p, &o)
 	}
 	if len(o.changes) > 0 {
-		live := []mesh.NodeID{c.self}
-		for id, p := range c.peers {
-			if p.live {
-				live = append(live, id)
-			}
-		}
-		c.view.Store(newView(live))
+		c.view.Store(c.viewLocked())
 	}
 	subscribers, services := c.subscribers, c.services
 	c.mu.Unlock()
@@ -159,7 +154,9 @@ func (c *Cluster) listLocked(listed []mesh.NodeInfo, now time.Time, o *outcome) 
 	for i := range listed {
 		if id := listed[i].ID; id != c.self {
 			members[id] = listed[i].Incarnation
-			c.peerLocked(id)
+			c.peerLocked(id).region = listed[i].Region
+		} else {
+			c.region = listed[i].Region
 		}
 	}
 	moved := false

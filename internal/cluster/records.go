@@ -53,19 +53,20 @@ type RecordsConfig[V any] struct {
 //
 // Nodes that cannot reach each other may both write. When they meet, the greater version replaces the other. Versions are never changed after Put.
 //
-// The caller holds the lock, except for Homes, Confirm, Await and Find.
+// The caller holds the lock, except for Homes, Confirm, Await, Find and Search.
 type Records[V any] struct {
 	cluster *Cluster
 	cfg     RecordsConfig[V]
 	feed    *Feed[pb.Replica]
 	find    *Method[pb.Find, pb.Found]
+	search  *Method[pb.Find, pb.Found]
 
 	byKey    map[string]*record[V]
 	byPlace  map[string][]*record[V]
 	byWriter map[mesh.NodeID]*writer[V]
 	taken    map[mesh.NodeID]int // It counts the records by the node that sent them first.
 
-	watching  map[mesh.NodeID]func() // It has the holders of the own records that are not final.
+	watching  map[mesh.NodeID]func() // It has the writers and holders whose failure no neighbour would report.
 	placedFor *view                  // The own records have their copies at the homes of this view.
 	holdBack  time.Duration          // It is for how long this node still succeeds nobody.
 }
@@ -83,13 +84,13 @@ type record[V any] struct {
 	incarnation uint64 // It is that of the writer at that time.
 	offeredTo   mesh.NodeID
 	offeredAt   time.Time
+	rescuedFor  *view
 }
 
 // writer has the records of one writer.
 type writer[V any] struct {
 	records map[*record[V]]struct{}
-	open    int    // It counts those that are not final.
-	unwatch func() // The writer is watched while there are any.
+	open    int // It counts those that are not final.
 }
 
 const findTimeout = 3 * time.Second
@@ -105,6 +106,7 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 		Messages: 2*cfg.PerPeer + 1024, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Receive: r.receive, Resync: r.resync, Lost: r.lost,
 	})
 	r.find = NewMethod(s, name+".find", findTimeout, r.answerFind)
+	r.search = NewMethod(s, name+".search", findTimeout, r.answerSearch)
 	s.cluster.everyTick(r.tick)
 	s.cluster.Subscribe(r.giveBack)
 	return r
@@ -148,14 +150,10 @@ func (r *Records[V]) Holders(key string) []mesh.NodeID {
 // Homes is Cluster.Homes among the nodes that keep records, which those of the previous release do not.
 func (r *Records[V]) Homes(key string, n int) []mesh.NodeID {
 	homes := r.cluster.Homes(key, n)
-	if slices.ContainsFunc(homes, r.lacksRecords) {
-		homes = slices.DeleteFunc(r.cluster.Homes(key, len(r.cluster.Live())), r.lacksRecords)
+	if slices.ContainsFunc(homes, r.cluster.IsPrevious) {
+		homes = slices.DeleteFunc(r.cluster.Homes(key, len(r.cluster.Live())), r.cluster.IsPrevious)
 	}
 	return homes[:min(n, len(homes))]
-}
-
-func (r *Records[V]) lacksRecords(id mesh.NodeID) bool {
-	return id != r.cluster.self && r.cluster.deps.Previous != nil && r.cluster.deps.Previous.Needs(id)
 }
 
 // Put makes v the latest version, and sends it to the other nodes. This node is its writer, or hands the record to the writer that v names.
@@ -236,10 +234,22 @@ func (r *Records[V]) Await(ctx context.Context, nodes []mesh.NodeID) {
 
 // Find asks the homes of a place for its records, and returns the latest versions that they and this node know. It does not keep them. It fails if
 // no home answers.
-func (r *Records[V]) Find(ctx context.Context, place string) (found []*V, err error) {
+func (r *Records[V]) Find(ctx context.Context, place string) ([]*V, error) {
+	return r.latest(place, r.find.CallAll(ctx, r.Homes(place, r.cfg.Copies), &pb.Find{Place: place}))
+}
+
+// Search has the next home after those that Find asks do the same. The two ends of a failed path each leave the other out of their homes, so Find
+// can miss a record that such a node writes or looks for.
+func (r *Records[V]) Search(ctx context.Context, place string) ([]*V, error) {
+	homes := slices.DeleteFunc(r.Homes(place, r.cfg.Copies+1), func(id mesh.NodeID) bool { return id == r.cluster.self })
+	return r.latest(place, r.search.CallAll(ctx, homes[max(len(homes)-1, 0):], &pb.Find{Place: place}))
+}
+
+// latest returns the latest versions among some answers and those of this node.
+func (r *Records[V]) latest(place string, results []Result[pb.Found]) (found []*V, err error) {
 	answered := false
 	var versions []*V
-	for _, result := range r.find.CallAll(ctx, r.Homes(place, r.cfg.Copies), &pb.Find{Place: place}) {
+	for _, result := range results {
 		answered, err = answered || result.Err == nil, cmp.Or(err, result.Err)
 		for _, b := range result.Answer.GetRecords() {
 			if v, err := decode[V](b); err == nil {
@@ -275,6 +285,15 @@ func (r *Records[V]) answerFind(_ context.Context, _ mesh.NodeID, q *pb.Find) (*
 	a := new(pb.Found)
 	for _, e := range r.byPlace[q.GetPlace()] {
 		a.Records = append(a.Records, Encode(e.value).bytes)
+	}
+	return a, nil
+}
+
+func (r *Records[V]) answerSearch(ctx context.Context, _ mesh.NodeID, q *pb.Find) (*pb.Found, error) {
+	found, _ := r.Find(ctx, q.GetPlace()) // What this node has itself is an answer too.
+	a := new(pb.Found)
+	for _, v := range found {
+		a.Records = append(a.Records, Encode(v).bytes)
 	}
 	return a, nil
 }
@@ -339,7 +358,7 @@ func (r *Records[V]) list(e *record[V]) {
 	}
 	if w.records[e] = struct{}{}; !e.head.Final {
 		if w.open++; w.open == 1 {
-			w.unwatch = r.watch(e.head.Writer)
+			r.watch(e.head.Writer)
 		}
 	}
 }
@@ -351,9 +370,7 @@ func (r *Records[V]) unlist(e *record[V], head Head) {
 	}
 	w := r.byWriter[head.Writer]
 	if !head.Final {
-		if w.open--; w.open == 0 {
-			w.unwatch()
-		}
+		w.open--
 	}
 	if delete(w.records, e); len(w.records) == 0 {
 		delete(r.byWriter, head.Writer)

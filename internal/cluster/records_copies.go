@@ -17,26 +17,34 @@ const (
 	maxHoldBack   = 3 * goneAfter // It is longer than the probes take to find a node that has returned.
 )
 
-// targets returns the other nodes that are to have a record.
+// targets returns the other nodes that are to have a record. If the mesh has several regions, one of them is in another than this node.
 func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
 	c := r.cluster
-	others := func(nodes []mesh.NodeID) []mesh.NodeID {
-		return slices.DeleteFunc(nodes, func(id mesh.NodeID) bool { return id == c.self || r.lacksRecords(id) })
-	}
-	nodes := others(r.Homes(e.head.Place, r.cfg.Copies+1))
-	nodes = append(nodes[:min(len(nodes), r.cfg.Copies)], e.head.Writer)
+	nodes := append(r.otherHomes(e.head.Place, r.cfg.Copies), e.head.Writer)
 	e.followers = slices.DeleteFunc(e.followers, c.Gone)
 	nodes = append(nodes, e.followers...)
 	if r.cfg.Readers != nil {
 		nodes = append(nodes, r.cfg.Readers(e.value)...)
 	}
+	abroad := c.view.Load().abroad
+	if !slices.ContainsFunc(nodes, func(id mesh.NodeID) bool { _, is := slices.BinarySearch(abroad, id); return is }) {
+		nodes = append(nodes, HomesAmong(abroad, e.head.Place, 1)...)
+	}
 	slices.Sort(nodes)
-	return slices.DeleteFunc(others(slices.Compact(nodes)), func(id mesh.NodeID) bool { return id != e.head.Writer && c.Gone(id) })
+	return slices.DeleteFunc(slices.Compact(nodes), func(id mesh.NodeID) bool {
+		return id == c.self || r.cluster.IsPrevious(id) || id != e.head.Writer && c.Gone(id)
+	})
+}
+
+// otherHomes returns the first n homes of a place besides this node.
+func (r *Records[V]) otherHomes(place string, n int) []mesh.NodeID {
+	homes := slices.DeleteFunc(r.Homes(place, n+1), func(id mesh.NodeID) bool { return id == r.cluster.self })
+	return homes[:min(len(homes), n)]
 }
 
 // send sends a message to a node that may be of the previous release, which gets none.
 func (r *Records[V]) send(node mesh.NodeID, m *pb.Replica) {
-	if !r.lacksRecords(node) {
+	if !r.cluster.IsPrevious(node) {
 		r.feed.Send(node, m)
 	}
 }
@@ -197,34 +205,57 @@ func (r *Records[V]) giveBack(c Change) {
 	}
 }
 
-// watch has the failure of a node noticed within two seconds. Neighbours report that of a live member, so where they do, a node with records of many
-// others probes none of them. A node that gossip does not list yet is watched all the same, because it would otherwise count as gone.
-func (r *Records[V]) watch(node mesh.NodeID) (release func()) {
-	if _, live := slices.BinarySearch(r.cluster.Live(), node); live && r.cluster.deps.Report != nil {
-		return func() {}
-	}
-	return r.cluster.Watch(node)
+// neighboursReport reports whether the failure of any live node is reported by its neighbours. Those of the previous release report none.
+func (r *Records[V]) neighboursReport() bool {
+	return r.cluster.deps.Report != nil && !r.cluster.view.Load().mixed
 }
 
-// watchHolders watches the holders of the own records that are not final, so that a copy that fails is replaced as fast as a writer.
-func (r *Records[V]) watchHolders() {
-	holders := map[mesh.NodeID]bool{}
-	if w := r.byWriter[r.cluster.self]; w != nil && w.open > 0 {
-		for e := range w.records {
+// reported reports whether a node's failure is noticed within two seconds without a watch. A node with records of many others then probes none of
+// them. A node that gossip does not list yet needs a watch, because it would otherwise count as gone.
+func (r *Records[V]) reported(node mesh.NodeID) bool {
+	return node == r.cluster.self || r.neighboursReport() && r.feed.isLive(node)
+}
+
+func (r *Records[V]) watch(node mesh.NodeID) {
+	if r.watching[node] == nil && !r.reported(node) {
+		r.watching[node] = r.cluster.Watch(node)
+	}
+}
+
+// reviewWatches watches the writers of the records that are not final, and the holders of the own ones. So a copy that fails is replaced as fast as
+// a writer.
+func (r *Records[V]) reviewWatches() {
+	needed := map[mesh.NodeID]bool{}
+	for node, w := range r.byWriter {
+		needed[node] = w.open > 0
+	}
+	if needed[r.cluster.self] && !r.neighboursReport() {
+		for e := range r.byWriter[r.cluster.self].records {
 			for _, node := range e.holders {
-				holders[node] = holders[node] || !e.head.Final
+				needed[node] = needed[node] || !e.head.Final
 			}
 		}
 	}
 	for node, release := range r.watching {
-		if !holders[node] {
+		if !needed[node] || r.reported(node) {
 			release()
 			delete(r.watching, node)
 		}
 	}
-	for node, needed := range holders {
-		if needed && r.watching[node] == nil {
-			r.watching[node] = r.watch(node)
+	for node := range needed {
+		if needed[node] && !r.cluster.Gone(node) { // A watch would make a node that has left count as there for two more seconds.
+			r.watch(node)
+		}
+	}
+}
+
+// Rescue sends a final record whose writer is gone to its first other home, once for each change of the live nodes. If each holder does so, the record
+// stays on two nodes.
+func (r *Records[V]) Rescue(key string) {
+	if e, v := r.byKey[key], r.cluster.view.Load(); e != nil && e.rescuedFor != v {
+		e.rescuedFor = v
+		for _, node := range r.otherHomes(e.head.Place, 1) {
+			r.feed.Send(node, e.replica())
 		}
 	}
 }
@@ -248,7 +279,7 @@ func (r *Records[V]) tick(now time.Time) {
 	r.cfg.Lock.Lock()
 	defer r.cfg.Lock.Unlock()
 	r.place()
-	r.watchHolders()
+	r.reviewWatches()
 	switch {
 	case len(r.byKey) == 0:
 		r.holdBack = 0

@@ -293,3 +293,22 @@ func TestRecordsNeedNoProbesWhereNeighboursReport(t *testing.T) {
 		}
 	})
 }
+
+func TestWriterBetweenNodesOfThePreviousReleaseIsWatched(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
+		m.Neighbours = true
+		for i := range 3 {
+			m.start(mesh.NodeID(fmt.Sprint("n", i)))
+		}
+		time.Sleep(time.Second)
+		m.nodes["n0"].write("k", "first")
+		for i := range 16 { // They report nobody.
+			m.AddPrevious(mesh.NodeID(fmt.Sprint("old", i))).Start()
+		}
+		time.Sleep(5 * time.Second)
+		m.nodes["n0"].Kill()
+		time.Sleep(3 * time.Second)
+		require.EqualValues(t, 1, m.nodes["n1"].read("k").Epoch)
+	})
+}

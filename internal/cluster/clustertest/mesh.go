@@ -36,6 +36,8 @@ type Mesh struct {
 
 	// Neighbours makes the nodes that are added later watch their neighbours, as real ones do. They have no links, so they send probes.
 	Neighbours bool
+	// Regions has the regions of the nodes that are added later. The others are in one without a name.
+	Regions map[mesh.NodeID]mesh.Region
 
 	t  *testing.T
 	ca *meshnet.CA
@@ -108,7 +110,7 @@ func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
 	})
 	n := &Node{
 		Net: meshnet.Services{Network: network}, Addr: addr.Addr(), mesh: m, socket: socket, Metrics: prometheus.NewRegistry(),
-		info: mesh.NodeInfo{ID: id, MeshAddr: addr, Incarnation: incarnation},
+		info: mesh.NodeInfo{ID: id, Region: m.Regions[id], MeshAddr: addr, Incarnation: incarnation},
 	}
 	if incarnation != 0 {
 		deps := cluster.Deps{
