@@ -80,6 +80,7 @@ type record[V any] struct {
 	holders   []mesh.NodeID // The writer has sent this version to them.
 	followers []mesh.NodeID // They have asked the writer for the versions.
 
+	direct      bool   // The writer has sent this version on its feed, so it knows that this node has the record.
 	unsure      bool   // The writer's feed was lost since it sent this version.
 	incarnation uint64 // It is that of the writer at that time.
 	offeredTo   mesh.NodeID
@@ -108,7 +109,7 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 	r.find = NewMethod(s, name+".find", findTimeout, r.answerFind)
 	r.search = NewMethod(s, name+".search", findTimeout, r.answerSearch)
 	s.cluster.everyTick(r.tick)
-	s.cluster.Subscribe(r.giveBack)
+	s.cluster.Subscribe(r.welcome)
 	return r
 }
 
@@ -168,9 +169,9 @@ func (r *Records[V]) Put(v *V) {
 func (r *Records[V]) Amend(v *V) {
 	if head, ok := r.cfg.Head(v); ok && r.byKey[head.Key] != nil {
 		e := r.byKey[head.Key]
-		unsure, incarnation := e.unsure, e.incarnation
+		former := *e
 		r.store(r.cluster.self, v, head)
-		e.unsure, e.incarnation = unsure, incarnation
+		e.direct, e.unsure, e.incarnation = former.direct, former.unsure, former.incarnation
 	}
 }
 
@@ -331,7 +332,7 @@ func (r *Records[V]) store(from mesh.NodeID, v *V, head Head) (e *record[V], old
 		r.taken[from]++
 	}
 	former := *e
-	e.value, e.head, e.unsure, e.incarnation = v, head, false, r.cluster.incarnationOf(head.Writer)
+	e.value, e.head, e.direct, e.unsure, e.incarnation = v, head, false, false, r.cluster.incarnationOf(head.Writer)
 	if former.value == nil || former.head.Writer != head.Writer || former.head.Final != head.Final || former.head.Place != head.Place {
 		if former.value != nil {
 			r.unlist(e, former.head)

@@ -136,7 +136,7 @@ func (r *Records[V]) receiveVersion(peer mesh.NodeID, v *V) {
 			r.feed.Send(peer, e.replica())
 		}
 	case e.head.Writer == peer:
-		e.unsure, e.incarnation = false, r.cluster.incarnationOf(peer)
+		e.direct, e.unsure, e.incarnation = true, false, r.cluster.incarnationOf(peer)
 	case isNew && !e.head.Final && !r.cluster.Gone(e.head.Writer):
 		r.send(e.head.Writer, &pb.Replica{Follow: head.Key})
 	}
@@ -193,14 +193,21 @@ func (r *Records[V]) settle(peer mesh.NodeID) {
 	}
 }
 
-// giveBack sends a writer that has restarted the records that nobody has taken over, also if they did not come by its feed.
-func (r *Records[V]) giveBack(c Change) {
+// welcome deals with a writer that has become live. One that has restarted gets back the records that nobody has taken over, also if they did not
+// come by its feed. Any other is asked for the records of which this node has only heard from others.
+func (r *Records[V]) welcome(c Change) {
+	if !c.Live {
+		return
+	}
 	now := r.cluster.incarnationOf(c.Node)
 	r.cfg.Lock.Lock()
 	defer r.cfg.Lock.Unlock()
 	for _, e := range r.of(c.Node) {
-		if c.Live && e.incarnation != now {
+		switch {
+		case e.incarnation != now:
 			r.send(c.Node, e.replica())
+		case !e.direct && !e.head.Final:
+			r.send(c.Node, &pb.Replica{Follow: e.head.Key})
 		}
 	}
 }

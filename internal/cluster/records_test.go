@@ -312,3 +312,29 @@ func TestWriterBetweenNodesOfThePreviousReleaseIsWatched(t *testing.T) {
 		require.EqualValues(t, 1, m.nodes["n1"].read("k").Epoch)
 	})
 }
+
+func TestRecordThatWasTakenWhileItsWriterWasGoneIsFollowed(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 6)
+		writer := m.nodes["n0"]
+		writer.write("k", "first")
+		time.Sleep(time.Second)
+		homes := writer.Homes("k", 6)
+		n := m.nodes[homes[5]]
+		if n == writer {
+			n = m.nodes[homes[4]]
+		}
+		n.Cut(writer.Node)
+		defer n.Watch("n0")()
+		time.Sleep(5 * time.Second)
+		n.mu.Lock()
+		n.notes.Take("n1", writer.read("k"))
+		n.mu.Unlock()
+		time.Sleep(time.Minute) // The request to follow is given up.
+		m.Switch.Heal()
+		time.Sleep(10 * time.Second)
+		writer.write("k", "second")
+		time.Sleep(time.Second)
+		require.Equal(t, "second", n.read("k").Text)
+	})
+}
