@@ -40,12 +40,8 @@ const (
 
 func keys() token.Keys { return token.Keys{"app": secret} }
 
-// inBothMeshes runs a scenario with three nodes, and with nine, of which most know nothing of a call.
-func inBothMeshes(t *testing.T, scenario func(t *testing.T)) {
-	for _, size := range []string{"3 nodes", "9 nodes"} {
-		t.Run(size, func(t *testing.T) { testbubble.Run(t, scenario) })
-	}
-}
+// inBothMeshes runs a scenario with three nodes. If TestScenariosWithNineNodes lists it, that runs it with nine, of which most know nothing of a call.
+func inBothMeshes(t *testing.T, scenario func(t *testing.T)) { testbubble.Run(t, scenario) }
 
 // cluster is a mesh of the nodes a, b and c, and perhaps more. Node a keeps the SQLite file.
 type cluster struct {
@@ -97,7 +93,7 @@ func newClusterDialling(t *testing.T, dial dialer, change ...func(*calls.Config)
 // startCluster starts the nodes at once, and does not wait for them.
 func startCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
 	m, ids := emptyCluster(t, dial, change...), "abc"
-	if strings.HasSuffix(t.Name(), "9_nodes") {
+	if strings.HasPrefix(t.Name(), "TestScenariosWithNineNodes/") {
 		ids = "abcdefghi"
 	}
 	for _, id := range ids {

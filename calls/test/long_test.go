@@ -5,6 +5,9 @@ package test
 import (
 	"fmt"
 	"math/rand/v2"
+	"path"
+	"reflect"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -22,6 +25,25 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
+
+func TestScenariosWithNineNodes(t *testing.T) {
+	for _, test := range []func(*testing.T){
+		TestNodeCatchesUpBeforeItRefuses, TestNodeThatIsCutOffDoesNotEndACall, TestAcceptingLeavesTheOtherCall, TestRoomOfAnApplicationIsNoCall,
+		TestGuestIsNoUserByAnAttribute, TestMilestonesAreSentOnce, TestMetadataGoesWithTheCall, TestRepeatedStartRingsOnce,
+		TestRepeatedChangesChangeNothing, TestUnknownNames, TestIDInUpperCase, TestCallsKeepTheTimeOfTheMesh, TestKeeperReturnsWithAnEmptyDisk,
+		TestAnyNodeIsKilledWhileItRings, TestRingOfADeadNodeEnds, TestNodeThatIsCutOffEndsNoCalls, TestNodeThatReturnsTakesOverNoCalls,
+		TestForgottenCallDoesNotComeBack, TestDatabaseAway, TestDatabaseLocked, TestInboxResumes, TestCallOfAMeshThatStopped,
+		TestConnectedUserIsRungBeforeTheDatabaseHasIt, TestRingsAreCountedAcrossNodes, TestUsersWithTheLongestIDs,
+		TestUsersRingEachOtherAcrossReleases, TestBothReleasesChooseTheSameSuccessor, TestErasureFromACallThatGoesOn, TestWhereUsersAreStaysHidden,
+		TestLostDeviceStaysOut, TestLostDeviceReturnsWithAnUndatedToken, TestRingOfABlockedCallerEndsOnAllDevices, TestPushRingsAndWithdraws,
+		TestPushIsRepeatedOnlyWhileItRings, TestOnlyNodeRestarts, TestCallWithSQLite, TestExactlyOneDeviceAnswers,
+		TestTwoWhoCallEachOtherAreInOneCall, TestRingsThatAreNotAnswered, TestUserWhoHangsUpInTheSDKLeaves, TestBadRequests,
+		TestInboxEndsWithItsToken, TestOnlyARoomThatIsKnownIsEnded, TestWebPushOutlastsAChangeOfTheAPIKey, TestMetricsTellWhichKeysAreStillShown,
+		TestPresence, TestDirectNeedsBothAndTheMesh, TestExportAndErase,
+	} {
+		t.Run(path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())[1:], test)
+	}
+}
 
 func TestCallsOutlastManyFaults(t *testing.T) {
 	testneed.WithoutRace(t)
