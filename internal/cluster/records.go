@@ -80,7 +80,7 @@ type record[V any] struct {
 	holders   []mesh.NodeID // The writer has sent this version to them.
 	followers []mesh.NodeID // They have asked the writer for the versions.
 
-	direct      bool   // The writer has sent this version on its feed, so it knows that this node has the record.
+	asked       bool   // This node has asked the writer for the versions, and has got none since.
 	unsure      bool   // The writer's feed was lost since it sent this version.
 	incarnation uint64 // It is that of the writer at that time.
 	offeredTo   mesh.NodeID
@@ -109,7 +109,6 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 	r.find = NewMethod(s, name+".find", findTimeout, r.answerFind)
 	r.search = NewMethod(s, name+".search", findTimeout, r.answerSearch)
 	s.cluster.everyTick(r.tick)
-	s.cluster.Subscribe(r.welcome)
 	return r
 }
 
@@ -171,14 +170,14 @@ func (r *Records[V]) Amend(v *V) {
 		e := r.byKey[head.Key]
 		former := *e
 		r.store(r.cluster.self, v, head)
-		e.direct, e.unsure, e.incarnation = former.direct, former.unsure, former.incarnation
+		e.asked, e.unsure, e.incarnation = former.asked, former.unsure, former.incarnation
 	}
 }
 
 // Take keeps a version that came in another way, such as an answer, unless a later one is known. Its writer is asked for those that follow.
 func (r *Records[V]) Take(from mesh.NodeID, v *V) {
-	if e := r.take(from, v); e != nil && !e.head.Final {
-		r.send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
+	if e := r.take(from, v); e != nil {
+		r.follow(e)
 	}
 }
 
@@ -332,7 +331,7 @@ func (r *Records[V]) store(from mesh.NodeID, v *V, head Head) (e *record[V], old
 		r.taken[from]++
 	}
 	former := *e
-	e.value, e.head, e.direct, e.unsure, e.incarnation = v, head, false, false, r.cluster.incarnationOf(head.Writer)
+	e.value, e.head, e.asked, e.unsure, e.incarnation = v, head, false, false, r.cluster.incarnationOf(head.Writer)
 	if former.value == nil || former.head.Writer != head.Writer || former.head.Final != head.Final || former.head.Place != head.Place {
 		if former.value != nil {
 			r.unlist(e, former.head)

@@ -77,9 +77,14 @@ func (r *Records[V]) spread(e *record[V], isNew bool) {
 	}
 	if e.holders = targets; e.head.Writer != r.cluster.self {
 		e.followers = nil
-		if !e.head.Final {
-			r.send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
-		}
+		r.follow(e)
+	}
+}
+
+// follow asks the writer of a record for its later versions. If the request is dropped, resync repeats it.
+func (r *Records[V]) follow(e *record[V]) {
+	if e.asked = !e.head.Final; e.asked {
+		r.send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
 	}
 }
 
@@ -136,9 +141,9 @@ func (r *Records[V]) receiveVersion(peer mesh.NodeID, v *V) {
 			r.feed.Send(peer, e.replica())
 		}
 	case e.head.Writer == peer:
-		e.direct, e.unsure, e.incarnation = true, false, r.cluster.incarnationOf(peer)
-	case isNew && !e.head.Final && !r.cluster.Gone(e.head.Writer):
-		r.send(e.head.Writer, &pb.Replica{Follow: head.Key})
+		e.asked, e.unsure, e.incarnation = false, false, r.cluster.incarnationOf(peer)
+	case isNew:
+		r.follow(e)
 	}
 }
 
@@ -156,7 +161,8 @@ func (r *Records[V]) addFollower(peer mesh.NodeID, key string) {
 	}
 }
 
-// resync sends a peer all own records that it is to have.
+// resync sends a peer all own records that it is to have, and repeats the requests for its records. If it has restarted, it gets back those that
+// nobody has taken over.
 func (r *Records[V]) resync(peer mesh.NodeID) {
 	r.cfg.Lock.Lock()
 	defer r.cfg.Lock.Unlock()
@@ -164,6 +170,14 @@ func (r *Records[V]) resync(peer mesh.NodeID) {
 	for _, e := range r.of(r.cluster.self) {
 		if slices.Contains(e.holders, peer) {
 			r.feed.Send(peer, e.replica())
+		}
+	}
+	now := r.cluster.incarnationOf(peer)
+	for _, e := range r.of(peer) {
+		if e.incarnation != now {
+			r.send(peer, e.replica())
+		} else if e.asked {
+			r.follow(e)
 		}
 	}
 	if r.feed.used(peer) {
@@ -187,27 +201,8 @@ func (r *Records[V]) settle(peer mesh.NodeID) {
 		case !e.unsure:
 		case e.incarnation != now:
 			r.feed.Send(peer, e.replica())
-		case !e.head.Final:
-			r.feed.Send(peer, &pb.Replica{Follow: e.head.Key})
-		}
-	}
-}
-
-// welcome deals with a writer that has become live. One that has restarted gets back the records that nobody has taken over, also if they did not
-// come by its feed. Any other is asked for the records of which this node has only heard from others.
-func (r *Records[V]) welcome(c Change) {
-	if !c.Live {
-		return
-	}
-	now := r.cluster.incarnationOf(c.Node)
-	r.cfg.Lock.Lock()
-	defer r.cfg.Lock.Unlock()
-	for _, e := range r.of(c.Node) {
-		switch {
-		case e.incarnation != now:
-			r.send(c.Node, e.replica())
-		case !e.direct && !e.head.Final:
-			r.send(c.Node, &pb.Replica{Follow: e.head.Key})
+		default:
+			r.follow(e)
 		}
 	}
 }
