@@ -92,3 +92,17 @@ func TestDeviceThatRingsIsCutOff(t *testing.T) {
 		}
 	})
 }
+
+func TestLiveCallsAreCountedAtEveryNode(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		us, eu := startCalls(t, "bob")
+		counts := func() []float64 {
+			time.Sleep(10 * time.Second) // Gossip carries the numbers.
+			return []float64{counter(t, us, "meridian_calls_live"), counter(t, eu, "meridian_calls_live")}
+		}
+		c := us.asUser(t, "alice", "POST", "/v1/calls", `{"to":["bob"]}`)
+		require.Equal(t, []float64{1, 1}, counts())
+		us.asUser(t, "alice", "POST", "/v1/calls/"+c.ID+"/cancel", "")
+		require.Equal(t, []float64{0, 0}, counts())
+	})
+}
