@@ -32,6 +32,7 @@ func TestNodeCatchesUpBeforeItRefuses(t *testing.T) {
 		require.Zero(t, m.c.kept("calls"), "the ring is faster than the record")
 		require.NoError(t, m.c.allows(ring.Prepare.ParticipantToken))
 		started.Wait()
+		time.Sleep(time.Second) // The request of c to follow the call reaches b.
 
 		m.a.kill() // with the database
 		accepted, began := bob.act(ring.Call.ID, "accept"), time.Now()
