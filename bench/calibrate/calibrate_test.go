@@ -84,7 +84,7 @@ func TestWatch(t *testing.T) {
 			"meridian_cascade_packets_total{direction=\"out\",peer=\"a\"} %d\nother 3\n", 1000*n, n)
 	}))
 	defer node.Close()
-	sum, err := ask(t.Context(), []string{node.URL, node.URL})
+	sum, err := sent(t.Context(), []string{node.URL, node.URL})
 	require.NoError(t, err)
 	require.Equal(t, Trunk{Packets: 3, Bytes: 3000}, sum)
 	require.Equal(t, Trunk{}, Watch(t.Context(), []string{node.URL})(), "no traffic yet")

@@ -1,15 +1,12 @@
 package calibrate
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/ask"
 )
 
 // pollInterval is how often nodes are asked for their traffic.
@@ -30,7 +27,7 @@ func Watch(ctx context.Context, metrics []string) (stop func() Trunk) {
 				done <- middle(seconds)
 				return
 			case now := <-tick.C:
-				sum, err := ask(ctx, metrics)
+				sum, err := sent(ctx, metrics)
 				if err != nil {
 					continue // the next poll includes it
 				}
@@ -63,42 +60,16 @@ func middle(seconds []Trunk) Trunk {
 	return seconds[len(seconds)/2]
 }
 
-func ask(ctx context.Context, metrics []string) (sum Trunk, err error) {
-	for _, url := range metrics {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+// sent returns the traffic that nodes have sent to others so far.
+func sent(ctx context.Context, urls []string) (sum Trunk, err error) {
+	for _, url := range urls {
+		metrics, err := ask.Scrape(ctx, url)
 		if err != nil {
-			return sum, err
+			return sum, fmt.Errorf("calibrate: %w", err)
 		}
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return sum, err
-		}
-		sum.read(res.Body)
-		if err := res.Body.Close(); err != nil {
-			return sum, err
-		}
-		if res.StatusCode != http.StatusOK {
-			return sum, fmt.Errorf("calibrate: %s answers %s", url, res.Status)
-		}
+		packets, _ := metrics.Sum("meridian_cascade_packets_total", `direction="out"`) // a single node has no links
+		bytes, _ := metrics.Sum("meridian_cascade_bytes_total", `direction="out"`)
+		sum = Trunk{sum.Packets + packets, sum.Bytes + bytes}
 	}
 	return sum, nil
-}
-
-// read adds the traffic that a node sent to others, from its metrics in Prometheus's text format.
-func (t *Trunk) read(r io.Reader) {
-	for lines := bufio.NewScanner(r); lines.Scan(); {
-		line := lines.Text()
-		into := &t.Bytes
-		if strings.HasPrefix(line, "meridian_cascade_packets_total{") {
-			into = &t.Packets
-		} else if !strings.HasPrefix(line, "meridian_cascade_bytes_total{") {
-			continue
-		}
-		if !strings.Contains(line, `direction="out"`) {
-			continue
-		}
-		if v, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64); err == nil {
-			*into += v
-		}
-	}
 }

@@ -1,15 +1,13 @@
 package churn
 
 import (
-	"bufio"
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/ask"
 )
 
 // Sample holds the resources used by all nodes at one moment.
@@ -60,45 +58,18 @@ func takeSample(ctx context.Context, urls []string) (s Sample, err error) {
 func (s *Sample) add(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	metrics, err := ask.Scrape(ctx, url)
 	if err != nil {
 		return fmt.Errorf("churn: %w", err)
 	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return fmt.Errorf("churn: %w", err)
-	}
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("churn: %s answers %s", url, res.Status)
-	}
-	return s.read(res.Body)
-}
-
-// read adds the metrics of one node, in Prometheus's text format.
-func (s *Sample) read(r io.Reader) error {
-	found := map[string]bool{}
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		name, rest, _ := strings.Cut(lines.Text(), " ")
-		name, _, _ = strings.Cut(name, "{")
-		field, ok := gauges[name]
-		if !ok {
-			continue
+	for name, field := range gauges {
+		value, err := metrics.Sum(name)
+		if optional := name == "meridian_cascade_flows_open"; err != nil && (!optional || !errors.Is(err, ask.ErrNoMetric)) { // a single node has no links
+			return fmt.Errorf("churn: %w", err)
 		}
-		v, err := strconv.ParseFloat(rest, 64)
-		if err != nil {
-			return fmt.Errorf("churn: metric %s: %w", name, err)
-		}
-		found[name] = true
-		*field(s) += v
+		*field(s) += value
 	}
-	for name := range gauges {
-		if !found[name] && name != "meridian_cascade_flows_open" { // a single node has no links
-			return fmt.Errorf("churn: no metric %s", name)
-		}
-	}
-	return lines.Err()
+	return nil
 }
 
 // Result holds all samples, the oldest first.

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/route"
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Scenario is a kind of failure.
@@ -66,11 +68,7 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("failover: "+format, args...))
 		}
 	}
-	known := false
-	for _, s := range Scenarios {
-		known = known || s == c.Scenario
-	}
-	bad(known, "scenario is %q, must be one of %v", c.Scenario, Scenarios)
+	bad(slices.Contains(Scenarios, c.Scenario), "scenario is %q, must be one of %v", c.Scenario, Scenarios)
 	bad(c.Trials >= 1 && c.Trials <= 10000, "trials is %d, must be 1 to 10000", c.Trials)
 	bad(c.Parallel >= 1 && c.Parallel <= 1000, "parallel is %d, must be 1 to 1000", c.Parallel)
 	bad(c.MinRTT > 0 && c.MinRTT <= c.MaxRTT && c.MaxRTT <= 2*time.Second, "round trips from %s to %s make no sense", c.MinRTT, c.MaxRTT)
@@ -271,12 +269,6 @@ func (t *trial) wait(ctx context.Context, most time.Duration, f func() bool) boo
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
+	wait.For(ctx, d)
+	return ctx.Err()
 }

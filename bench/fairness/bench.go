@@ -8,8 +8,10 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/child"
 	"github.com/meridian-sfu/meridian/bench/trunk"
 	"github.com/meridian-sfu/meridian/bench/wan"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -19,6 +21,9 @@ const (
 	hostB   = "b"
 	tcpPort = 5001
 )
+
+// patience is how long a process may take for a message.
+const patience = 20 * time.Second
 
 // Progress is called at the start of each phase with the remaining time of the whole run. It may be nil.
 type Progress func(what string, left time.Duration)
@@ -50,7 +55,10 @@ func (b *Bench) Run(ctx context.Context, progress Progress) (res *Result, err er
 	r := &run{cfg: b.cfg, course: b.cfg.schedule(), net: network}
 	defer r.close()
 	progress("network and processes", b.cfg.Takes())
-	if err := r.startTCP(ctx); err != nil {
+	if r.receiver, err = r.startTCP(ctx, hostB); err != nil {
+		return nil, err
+	}
+	if r.sender, err = r.startTCP(ctx, hostA); err != nil {
 		return nil, err
 	}
 	if !b.cfg.Cold {
@@ -78,37 +86,35 @@ type run struct {
 	start  int64     // on the clock of trunk.Now
 	began  time.Time // the same time
 
-	sender, receiver *child
+	sender, receiver *child.Process[tcpMessage]
 	media            *trunk.Live
 }
 
 func (r *run) close() {
-	for _, c := range []*child{r.sender, r.receiver} {
-		if c != nil {
-			c.stop()
-		}
-	}
+	r.sender.Stop()
+	r.receiver.Stop()
 	if r.media != nil {
 		r.media.Close()
 	}
 }
 
-func (r *run) startTCP(ctx context.Context) (err error) {
-	to := netip.AddrPortFrom(r.net.Host(hostB).Addr(), tcpPort)
-	for _, end := range []struct {
-		host string
-		send bool
-		into **child
-	}{{hostB, false, &r.receiver}, {hostA, true, &r.sender}} {
-		cmd := r.command(ctx, end.host, r.cfg.TCPNode)
-		*end.into, err = startChild(ctx, cmd, r.cfg.Nice, &tcpJob{
-			Send: end.send, Addr: to, Control: r.cfg.Control, Flows: r.cfg.Flows, Times: r.course.tcp[:], End: r.course.end,
-		})
-		if err != nil {
+// startTCP starts the TCP process of a host, and waits until it is ready. The one at hostA sends.
+func (r *run) startTCP(ctx context.Context, host string) (*child.Process[tcpMessage], error) {
+	cmd := r.command(ctx, host, r.cfg.TCPNode)
+	launch := func() error {
+		if err := cmd.Start(); err != nil || r.cfg.Nice == 0 {
 			return err
 		}
+		return osprocess.SetPriority(cmd.Process.Pid, r.cfg.Nice)
 	}
-	return nil
+	p, err := child.Start[tcpMessage]("fairness: a TCP process", cmd, launch, &tcpJob{
+		Send: host == hostA, Addr: netip.AddrPortFrom(r.net.Host(hostB).Addr(), tcpPort), Control: r.cfg.Control, Flows: r.cfg.Flows,
+		Times: r.course.tcp[:], End: r.course.end,
+	})
+	if err == nil {
+		_, err = p.Hear(ctx, patience)
+	}
+	return p, err // run.close stops it
 }
 
 func (r *run) startMedia(ctx context.Context) (err error) {
@@ -128,7 +134,7 @@ func (r *run) command(ctx context.Context, host string, command []string) *exec.
 
 // begin sends the start time to all processes.
 func (r *run) begin(ctx context.Context) error {
-	if err := errors.Join(r.receiver.tell(r.start), r.sender.tell(r.start)); err != nil {
+	if err := errors.Join(r.receiver.Tell(r.start), r.sender.Tell(r.start)); err != nil {
 		return err
 	}
 	if r.cfg.Cold {
@@ -161,16 +167,15 @@ func (r *run) watch(ctx context.Context, progress Progress) (*Result, error) {
 		after := r.net.Stats(hostA, hostB)
 		passed = append(passed, testnet.Stats{Passed: after.Passed - before.Passed, Overflow: after.Overflow - before.Overflow})
 	}
-	const patience = 20 * time.Second
 	media, err := r.media.Report(ctx, patience)
 	if err != nil {
 		return nil, err
 	}
-	got, err := r.receiver.hear(ctx, patience)
+	got, err := r.receiver.Hear(ctx, patience)
 	if err != nil {
 		return nil, err
 	}
-	sent, err := r.sender.hear(ctx, patience)
+	sent, err := r.sender.Hear(ctx, patience)
 	if err != nil {
 		return nil, err
 	}

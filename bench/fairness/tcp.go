@@ -1,10 +1,7 @@
 package fairness
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,7 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/child"
 	"github.com/meridian-sfu/meridian/bench/trunk"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // tcpJob is the first message to a TCP process. The second is the start time, in nanoseconds on the clock of trunk.Now.
@@ -26,11 +25,10 @@ type tcpJob struct {
 	End     time.Duration  `json:"end"`
 }
 
-// tcpMessage is sent by a TCP process: that it is ready, its report, or an error.
+// tcpMessage is sent by a TCP process: first that it is ready, then its report.
 type tcpMessage struct {
 	Ready  bool       `json:"ready,omitzero"`
 	Report *tcpReport `json:"report,omitempty"`
-	Error  string     `json:"error,omitempty"`
 }
 
 // tcpReport is what one TCP process measured.
@@ -50,41 +48,12 @@ type tcpSample struct {
 // Node runs a TCP process of a bench. It reads orders from in and writes answers to out, one JSON object a line. It returns when in
 // or ctx ends.
 func Node(ctx context.Context, in io.Reader, out io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	lines := make(chan []byte, 2)
-	go func() { // ends when the parent closes in, or with the process
-		defer cancel()
-		for sc := bufio.NewScanner(in); sc.Scan(); {
-			select {
-			case lines <- append([]byte(nil), sc.Bytes()...):
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	enc := json.NewEncoder(out)
-	err := runTCP(ctx, lines, enc)
-	if err != nil && ctx.Err() == nil {
-		return errors.Join(err, enc.Encode(tcpMessage{Error: err.Error()}))
-	}
-	return nil
+	return child.Serve(ctx, in, out, runTCP)
 }
 
-func runTCP(ctx context.Context, lines <-chan []byte, out *json.Encoder) error {
-	read := func(into any) error {
-		select {
-		case line := <-lines:
-			if err := json.Unmarshal(line, into); err != nil {
-				return fmt.Errorf("fairness: order: %w", err)
-			}
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+func runTCP(ctx context.Context, parent *child.Parent) error {
 	var j tcpJob
-	if err := read(&j); err != nil {
+	if err := parent.Hear(ctx, &j); err != nil {
 		return err
 	}
 	t := &tcpEnd{job: j}
@@ -101,10 +70,7 @@ func runTCP(ctx context.Context, lines <-chan []byte, out *json.Encoder) error {
 	} else if err := canControl(j.Control); err != nil {
 		return err
 	}
-	if err := out.Encode(tcpMessage{Ready: true}); err != nil {
-		return err
-	}
-	if err := read(&t.start); err != nil {
+	if err := parent.Ask(ctx, tcpMessage{Ready: true}, &t.start); err != nil {
 		return err
 	}
 	t.started.Store(true)
@@ -126,11 +92,7 @@ func runTCP(ctx context.Context, lines <-chan []byte, out *json.Encoder) error {
 			r.Arrived = append(r.Arrived, t.arrived[i].Load())
 		}
 	}
-	if err := out.Encode(tcpMessage{Report: r}); err != nil {
-		return err
-	}
-	<-ctx.Done()
-	return nil
+	return parent.Finish(ctx, tcpMessage{Report: r})
 }
 
 // tcpEnd is one end of all TCP connections.
@@ -226,12 +188,6 @@ func (t *tcpEnd) sendFor(ctx context.Context, end time.Time, samples []tcpSample
 }
 
 func sleepUntil(ctx context.Context, at time.Time) error {
-	timer := time.NewTimer(time.Until(at))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	wait.For(ctx, time.Until(at))
+	return ctx.Err()
 }

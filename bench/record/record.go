@@ -12,7 +12,6 @@
 package record
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -20,7 +19,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path"
 	"slices"
@@ -28,6 +26,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -214,8 +213,8 @@ func (m *Mesh) record(ctx context.Context, sc load.Scenario) (ids []string, err 
 		var info struct {
 			ID string `json:"egress_id"`
 		}
-		url := "http" + strings.TrimPrefix(m.URLs[0], "ws") + "/twirp/livekit.Egress/StartRoomCompositeEgress"
-		if answer, err = fetch(ctx, http.MethodPost, url, jwt, fmt.Sprintf(`{"room_name":%q,"file_outputs":[{}]}`, room)); err == nil {
+		server, request := "http"+strings.TrimPrefix(m.URLs[0], "ws"), fmt.Appendf(nil, `{"room_name":%q,"file_outputs":[{}]}`, room)
+		if answer, err = ask.Twirp(ctx, server, "Egress/StartRoomCompositeEgress", jwt, request); err == nil {
 			err = json.Unmarshal(answer, &info)
 		}
 		ids = append(ids, info.ID)
@@ -225,28 +224,7 @@ func (m *Mesh) record(ctx context.Context, sc load.Scenario) (ids []string, err 
 
 // metric returns a node's metric of recordings; 0 if it cannot be read.
 func (m *Mesh) metric(ctx context.Context, node int, name string) float64 {
-	text, _ := fetch(ctx, http.MethodGet, m.Metrics[node], "", "")
-	_, rest, _ := strings.Cut(string(text), "\nmeridian_recording_"+name+" ")
-	line, _, _ := strings.Cut(rest, "\n")
-	value, _ := strconv.ParseFloat(line, 64)
+	metrics, _ := ask.Scrape(ctx, m.Metrics[node])
+	value, _ := metrics.Sum("meridian_recording_" + name)
 	return value
-}
-
-func fetch(ctx context.Context, method, url, jwt, body string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("Authorization", "Bearer "+jwt)
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	answer, err := io.ReadAll(res.Body)
-	if err == nil && res.StatusCode != http.StatusOK {
-		err = fmt.Errorf("record: %s: %s", url, bytes.TrimSpace(answer))
-	}
-	return answer, err
 }

@@ -12,8 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -156,7 +158,7 @@ func (r *Rehearsal) start(ctx context.Context, n Node, root string, log io.Write
 	const boot = `mount --bind /dev "$0/dev" && mount -t proc proc "$0/proc" && exec chroot "$0" /usr/local/bin/meridian serve --config /etc/meridian/meridian.yaml`
 	host := r.net.Host(n.Name)
 	cmd := host.Command(ctx, "sh", "-c", boot, root)
-	out := &lines{to: log, prefix: n.Name + ": "}
+	out := (&osprocess.LineWriter{To: log}).Prefixed(n.Name + ": ")
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	if err := cmd.Start(); err != nil {
@@ -186,17 +188,9 @@ func (r *Rehearsal) await(ctx context.Context, n *Running) error {
 	defer client.CloseIdleConnections()
 	last := errors.New("not asked yet")
 	for {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return fmt.Errorf("rehearsal: %s: %w", n.Name, err)
-		}
-		res, err := client.Do(req)
+		_, err := ask.Get(ctx, client, url)
 		if err == nil {
-			_ = res.Body.Close()
-			if res.StatusCode == http.StatusOK {
-				return nil
-			}
-			err = fmt.Errorf("%s answers %s", url, res.Status)
+			return nil
 		}
 		if ctx.Err() == nil {
 			last = err

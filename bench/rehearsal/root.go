@@ -5,14 +5,11 @@ import (
 	"context"
 	"debug/elf"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 
 	"github.com/meridian-sfu/meridian/bench/wan"
 )
@@ -77,30 +74,5 @@ func dialTo(from *wan.Host, addr netip.Addr) func(ctx context.Context, network, 
 			return nil, err
 		}
 		return from.DialContext(ctx, network, net.JoinHostPort(addr.String(), port))
-	}
-}
-
-// lines adds a prefix to complete lines.
-type lines struct {
-	to     io.Writer
-	prefix string
-
-	mu   sync.Mutex
-	rest string // guarded by mu
-}
-
-func (l *lines) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.rest += string(b)
-	for {
-		line, rest, whole := strings.Cut(l.rest, "\n")
-		if !whole {
-			return len(b), nil
-		}
-		l.rest = rest
-		if _, err := io.WriteString(l.to, l.prefix+line+"\n"); err != nil {
-			return len(b), err
-		}
 	}
 }

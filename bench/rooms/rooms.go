@@ -1,14 +1,10 @@
 package rooms
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Config describes the measurement.
@@ -80,7 +78,7 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 	if err != nil {
 		return res, err
 	}
-	api := &client{urls: c.URLs, bearer: "Bearer " + jwt}
+	api := &client{urls: c.URLs, token: jwt}
 	res.Rooms = c.Rooms
 	if res.CPUWithout, err = api.cpu(ctx, c.Idle); err != nil {
 		return res, err
@@ -131,8 +129,8 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 
 // client sends requests to the nodes in turn.
 type client struct {
-	urls   []string
-	bearer string
+	urls  []string
+	token string
 }
 
 func (a *client) call(ctx context.Context, i int, method string, request, answer any) error {
@@ -140,26 +138,9 @@ func (a *client) call(ctx context.Context, i int, method string, request, answer
 	if err != nil {
 		return fmt.Errorf("rooms: %w", err)
 	}
-	url := strings.TrimSuffix(a.urls[i%len(a.urls)], "/") + "/twirp/livekit.RoomService/" + method
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("rooms: %w", err)
-	}
-	req.Header.Set("Authorization", a.bearer)
-	req.Header.Set("Content-Type", "application/json")
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return fmt.Errorf("rooms: %w", err)
-	}
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10))
-		return fmt.Errorf("rooms: %s: %s: %s", method, res.Status, text)
-	}
-	if answer == nil {
-		_, err = io.Copy(io.Discard, res.Body)
-	} else {
-		err = json.NewDecoder(res.Body).Decode(answer)
+	text, err := ask.Twirp(ctx, a.urls[i%len(a.urls)], "RoomService/"+method, a.token, body)
+	if err == nil && answer != nil {
+		err = json.Unmarshal(text, answer)
 	}
 	if err != nil {
 		return fmt.Errorf("rooms: %s: %w", method, err)
@@ -202,9 +183,7 @@ func (a *client) cpu(ctx context.Context, during time.Duration) (float64, error)
 		return 0, nil
 	}
 	before, start := a.cpuSeconds(ctx), time.Now()
-	select {
-	case <-time.After(during):
-	case <-ctx.Done():
+	if !wait.For(ctx, during) {
 		return 0, context.Cause(ctx)
 	}
 	return (a.cpuSeconds(ctx) - before) / time.Since(start).Seconds(), nil
@@ -212,21 +191,9 @@ func (a *client) cpu(ctx context.Context, during time.Duration) (float64, error)
 
 func (a *client) cpuSeconds(ctx context.Context) (sum float64) {
 	for _, url := range a.urls {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/metrics", nil)
-		if err != nil {
-			continue
-		}
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			continue
-		}
-		for lines := bufio.NewScanner(res.Body); lines.Scan(); {
-			if rest, ok := strings.CutPrefix(lines.Text(), "process_cpu_seconds_total "); ok {
-				v, _ := strconv.ParseFloat(rest, 64) // 0 if it is not a number
-				sum += v
-			}
-		}
-		_ = res.Body.Close()
+		metrics, _ := ask.Scrape(ctx, strings.TrimSuffix(url, "/")+"/metrics") // a server without metrics counts as 0
+		seconds, _ := metrics.Sum("process_cpu_seconds_total")
+		sum += seconds
 	}
 	return sum
 }

@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"sync"
 
+	"github.com/meridian-sfu/meridian/bench/internal/child"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
@@ -16,7 +15,7 @@ type Program struct {
 	name    string
 	process *os.Process
 	in      io.WriteCloser
-	last    tail          // end of its output on stderr
+	last    child.Tail    // end of its output on stderr
 	gone    chan struct{} // closed when it has ended
 }
 
@@ -77,27 +76,3 @@ func (p *Program) Done() <-chan struct{} { return p.gone }
 
 // Said returns the end of the program's output on stderr.
 func (p *Program) Said() string { return p.last.String() }
-
-// tail keeps the end of a program's output.
-type tail struct {
-	mu sync.Mutex
-	b  []byte // guarded by mu
-}
-
-const tailBytes = 2000
-
-// Write implements io.Writer.
-func (t *tail) Write(b []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.b = append(t.b, b...)
-	t.b = t.b[max(len(t.b)-tailBytes, 0):]
-	return len(b), nil
-}
-
-// String returns the stored output.
-func (t *tail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return strings.TrimSpace(string(t.b))
-}

@@ -137,11 +137,8 @@ func (n *node) runEmulator(ctx context.Context) error {
 	if n.job.Emulate {
 		m.Listening, m.Other = o.ends[toReceiver].addr, o.ends[toSender].addr
 	}
-	if err := n.out.Encode(m); err != nil {
-		return err
-	}
 	var peers order
-	if err := n.read(ctx, &peers); err != nil {
+	if err := n.parent.Ask(ctx, m, &peers); err != nil {
 		return err
 	}
 	if n.job.Emulate {
@@ -157,21 +154,14 @@ func (n *node) runEmulator(ctx context.Context) error {
 		cancel()
 		<-done
 	}()
-	if err := n.out.Encode(message{Ready: true}); err != nil {
-		return err
-	}
 	var start order
-	if err := n.read(ctx, &start); err != nil {
+	if err := n.parent.Ask(ctx, message{Ready: true}, &start); err != nil {
 		return err
 	}
 	starts <- start.Start
 	select {
 	case r := <-reports:
-		if err := n.out.Encode(message{Report: &r}); err != nil {
-			return err
-		}
-		<-ctx.Done()
-		return nil
+		return n.parent.Finish(ctx, message{Report: &r})
 	case <-ctx.Done():
 		return ctx.Err()
 	}

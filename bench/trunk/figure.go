@@ -2,6 +2,7 @@ package trunk
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -48,10 +49,7 @@ func WriteFigure(w io.Writer, results []Result) error {
 	slices.Sort(rates)
 	slices.Sort(rtts)
 	slices.SortFunc(losses, func(a, b lossKey) int {
-		if a.loss != b.loss {
-			return cmpFloat(a.loss, b.loss)
-		}
-		return cmpFloat(a.burst, b.burst)
+		return cmp.Or(cmp.Compare(a.loss, b.loss), cmp.Compare(a.burst, b.burst))
 	})
 	rates, rtts, losses = slices.Compact(rates), slices.Compact(rtts), slices.Compact(losses)
 
@@ -73,16 +71,6 @@ func WriteFigure(w io.Writer, results []Result) error {
 	d.f(`</svg>`)
 	_, err := w.Write(d.b.Bytes())
 	return err
-}
-
-func cmpFloat(a, b float64) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 type drawing struct{ b bytes.Buffer }

@@ -124,22 +124,22 @@ func StartLive(ctx context.Context, cfg LiveConfig) (*Live, error) {
 // Begin sets the start time, on the clock of Now.
 func (l *Live) Begin(start int64) error {
 	o := order{Start: start}
-	return errors.Join(l.receiver.tell(o), l.sender.tell(o))
+	return errors.Join(l.receiver.Tell(o), l.sender.Tell(o))
 }
 
 // Report returns the report, which is ready a second or two after the end of the media. It waits for at most patience.
 func (l *Live) Report(ctx context.Context, patience time.Duration) (*LiveReport, error) {
-	var sent, got *liveReport
+	var sent, got *LiveReport
 	for _, p := range []struct {
 		process *process
-		into    **liveReport
+		into    **LiveReport
 	}{{l.sender, &sent}, {l.receiver, &got}} {
-		m, err := p.process.hear(ctx, patience)
+		m, err := p.process.Hear(ctx, patience)
 		if err != nil {
 			return nil, err
 		}
 		if m.Live == nil || len(m.Live.Windows) != len(l.cfg.Windows) {
-			return nil, fmt.Errorf("trunk: the %s has no report", p.process.role)
+			return nil, fmt.Errorf("%s has no report", p.process.Name)
 		}
 		*p.into = m.Live
 	}
@@ -155,11 +155,8 @@ func (l *Live) Report(ctx context.Context, patience time.Duration) (*LiveReport,
 
 // Close stops the nodes and waits for them.
 func (l *Live) Close() {
-	for _, p := range []*process{l.sender, l.receiver} {
-		if p != nil {
-			p.stop()
-		}
-	}
+	l.sender.Stop()
+	l.receiver.Stop()
 }
 
 // Now returns the monotonic clock that all processes of the machine share, in nanoseconds.

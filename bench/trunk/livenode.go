@@ -2,8 +2,6 @@ package trunk
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -19,49 +17,9 @@ type livePlan struct {
 	Windows []Window      `json:"windows"`
 }
 
-// liveReport is one node's part of a LiveReport.
-type liveReport LiveReport
-
 // window returns the index of the window that contains at, or -1.
 func (p *livePlan) window(at time.Duration) int {
 	return slices.IndexFunc(p.Windows, func(w Window) bool { return at >= w.From && at < w.To })
-}
-
-// live runs a node of a Live.
-func (n *node) live(ctx context.Context) (err error) {
-	plan := n.job.Live
-	if n.clock, err = newClock(); err != nil {
-		return err
-	}
-	n.load = newWorkload(n.job.Cell.Rate, n.job.Seed)
-	udp, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(plan.Listen, 0)))
-	if err != nil {
-		return fmt.Errorf("trunk: %w", err)
-	}
-	here := udp.LocalAddr().(*net.UDPAddr).AddrPort()
-	n.wire = &wire{UDPConn: udp, port: here.Port()}
-	defer func() { _ = udp.Close() }()
-	if err := n.out.Encode(message{Listening: here}); err != nil {
-		return err
-	}
-	var o order
-	if err := n.read(ctx, &o); err != nil {
-		return err
-	}
-	if n.job.Role == roleSender {
-		return n.liveSender(ctx, o.Peer)
-	}
-	return n.liveReceiver(ctx, o.Peer)
-}
-
-// finishLive reports and then waits for ctx to end, because the other node may still need this one.
-func (n *node) finishLive(ctx context.Context, r *liveReport) error {
-	r.SocketDrops = socketDrops(n.wire.port)
-	if err := n.out.Encode(message{Live: r}); err != nil {
-		return err
-	}
-	<-ctx.Done()
-	return nil
 }
 
 // liveSender sends the workload from plan.From to plan.To.
@@ -75,7 +33,7 @@ func (n *node) liveSender(ctx context.Context, peer netip.AddrPort) error {
 		return err
 	}
 	plan := n.job.Live
-	r := &liveReport{Windows: make([]WindowReport, len(plan.Windows))}
+	r := &LiveReport{Windows: make([]WindowReport, len(plan.Windows))}
 	var lateness []time.Duration
 	next := plan.From
 	b := make([]byte, 2048)
@@ -111,7 +69,8 @@ func (n *node) liveSender(ctx context.Context, peer netip.AddrPort) error {
 	}
 	slices.Sort(lateness)
 	r.LateP99 = quantile(lateness, 0.99)
-	return n.finishLive(ctx, r)
+	r.SocketDrops = socketDrops(n.wire.port)
+	return n.parent.Finish(ctx, message{Live: r})
 }
 
 func (s *meridianSender) sample(now time.Duration) LiveSample {
@@ -149,7 +108,9 @@ func (n *node) liveReceiver(ctx context.Context, peer netip.AddrPort) error {
 	if err := n.sleep(ctx, n.start+int64(plan.To+liveStraggle)); err != nil {
 		return err
 	}
-	return n.finishLive(ctx, m.report())
+	r := m.report()
+	r.SocketDrops = socketDrops(n.wire.port)
+	return n.parent.Finish(ctx, message{Live: r})
 }
 
 // liveStraggle is how long packets still count after the end of the media.
@@ -192,10 +153,10 @@ func (m *liveMeter) packet(raw []byte, now int64) {
 	}
 }
 
-func (m *liveMeter) report() *liveReport {
+func (m *liveMeter) report() *LiveReport {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := &liveReport{Arrived: m.arrived}
+	r := &LiveReport{Arrived: m.arrived}
 	for i, w := range m.windows {
 		a := w.report(m.plan.Late, m.plan.Late)
 		var audio []time.Duration

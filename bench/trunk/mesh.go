@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // credentials are a node's certificate, signed by the bench's temporary CA.
@@ -53,17 +54,13 @@ func (b *background) stop() {
 
 // waitFor returns when ready reports that nothing is missing. If ctx ends before, its error says what was missing.
 func waitFor(ctx context.Context, ready func() (missing string)) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
 	for {
 		missing := ready()
 		if missing == "" {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("%w: waiting for %s", context.Cause(ctx), missing)
-		case <-tick.C:
 		}
 	}
 }

@@ -103,20 +103,6 @@ func TestOutcome(t *testing.T) {
 	require.InDelta(t, 2.5, tr.harness().Harness, 1e-9)
 }
 
-func TestParseStat(t *testing.T) {
-	require.Equal(t, (1+2+3+6+7+8)*10*time.Millisecond, parseStat([]byte("cpu  1 2 3 4 5 6 7 8 9 10\ncpu0 1 2 3\n")))
-	for _, bad := range []string{"", "cpu 1 2", "intr 1 2 3 4 5 6 7 8 9", "cpu a b c d e f g h i"} {
-		require.Zero(t, parseStat([]byte(bad)), bad)
-	}
-}
-
-func TestParseSteal(t *testing.T) {
-	require.Equal(t, 80*time.Millisecond, parseSteal([]byte("cpu  1 2 3 4 5 6 7 8 9 10\n")))
-	for _, bad := range []string{"", "cpu 1 2", "intr 1 2 3 4 5 6 7 8 9", "cpu 1 2 3 4 5 6 7 x 9"} {
-		require.Zero(t, parseSteal([]byte(bad)), bad)
-	}
-}
-
 func TestParseDrops(t *testing.T) {
 	const table = `   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
   308: 0100007F:1F90 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 4312 2 0000000000000000 17

@@ -1,14 +1,14 @@
 package trunk
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/netip"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/child"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Roles of node processes.
@@ -38,14 +38,13 @@ type order struct {
 	Start int64          `json:"start,omitzero"` // when the sender starts, ns of the monotonic clock
 }
 
-// message is sent by a node process, in this order: its address, that it is ready, its report. An error may replace any of them.
+// message is sent by a node process, in this order: its address, that it is ready, its report.
 type message struct {
 	Listening netip.AddrPort `json:"listening,omitzero"` // emulator: the address for the sender
 	Other     netip.AddrPort `json:"other,omitzero"`     // emulator: the address for the receiver
 	Ready     bool           `json:"ready,omitzero"`
 	Report    *report        `json:"report,omitempty"`
-	Live      *liveReport    `json:"live,omitempty"`
-	Error     string         `json:"error,omitempty"`
+	Live      *LiveReport    `json:"live,omitempty"`
 }
 
 // report is what one process measured during the counted time.
@@ -71,57 +70,29 @@ const setupTimeout = 20 * time.Second
 // Node runs a node process of a bench. It reads orders from in and writes answers to out, one JSON object a line. It returns when
 // in or ctx ends.
 func Node(ctx context.Context, in io.Reader, out io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	lines := make(chan []byte)
-	go func() { // ends when the parent closes in, or with the process
-		defer cancel() // the parent has ended or has closed in to stop this process
-		for sc := bufio.NewScanner(in); sc.Scan(); {
-			select {
-			case lines <- append([]byte(nil), sc.Bytes()...):
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	n := &node{lines: lines, out: json.NewEncoder(out)}
-	err := n.run(ctx)
-	if err != nil && ctx.Err() == nil {
-		return errors.Join(err, n.out.Encode(message{Error: err.Error()}))
-	}
-	return nil
+	return child.Serve(ctx, in, out, func(ctx context.Context, parent *child.Parent) error {
+		n := &node{parent: parent}
+		return n.run(ctx)
+	})
 }
 
 type node struct {
-	lines <-chan []byte
-	out   *json.Encoder
-	job   job
-	wire  *wire
-	clock clock
-	load  *workload
-	start int64
-}
-
-func (n *node) read(ctx context.Context, into any) error {
-	select {
-	case line := <-n.lines:
-		if err := json.Unmarshal(line, into); err != nil {
-			return fmt.Errorf("trunk: order: %w", err)
-		}
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	parent *child.Parent
+	job    job
+	wire   *wire
+	clock  clock
+	load   *workload
+	start  int64
 }
 
 func (n *node) run(ctx context.Context) (err error) {
-	if err := n.read(ctx, &n.job); err != nil {
+	if err := n.parent.Hear(ctx, &n.job); err != nil {
 		return err
 	}
-	if n.job.Live != nil {
-		return n.live(ctx)
-	}
-	if err := n.job.Cell.Validate(); err != nil {
+	live, addr := n.job.Live != nil, netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	if live {
+		addr = n.job.Live.Listen
+	} else if err := n.job.Cell.Validate(); err != nil {
 		return err
 	}
 	if n.clock, err = newClock(); err != nil {
@@ -131,19 +102,15 @@ func (n *node) run(ctx context.Context) (err error) {
 		return n.runEmulator(ctx)
 	}
 	n.load = newWorkload(n.job.Cell.Rate, n.job.Seed)
-	if n.wire, err = openWire(); err != nil {
+	if n.wire, err = openWire(addr); err != nil {
 		return err
 	}
 	defer func() { _ = n.wire.Close() }()
-	here, err := netip.ParseAddrPort(n.wire.LocalAddr().String())
-	if err != nil {
-		return fmt.Errorf("trunk: %w", err)
-	}
-	if err := n.out.Encode(message{Listening: here}); err != nil {
-		return err
+	if !live {
+		_, _ = n.wire.SetReadBuffer(socketBuffer), n.wire.SetWriteBuffer(socketBuffer) // the kernel may grant less; drops are reported
 	}
 	var o order
-	if err := n.read(ctx, &o); err != nil {
+	if err := n.parent.Ask(ctx, message{Listening: netip.AddrPortFrom(addr, n.wire.port)}, &o); err != nil {
 		return err
 	}
 	if n.job.Emulate {
@@ -151,7 +118,12 @@ func (n *node) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if n.job.Role == roleSender {
+	switch sends := n.job.Role == roleSender; {
+	case live && sends:
+		return n.liveSender(ctx, o.Peer)
+	case live:
+		return n.liveReceiver(ctx, o.Peer)
+	case sends:
 		return n.sender(ctx, o.Peer)
 	}
 	return n.receiver(ctx, o.Peer)
@@ -164,11 +136,8 @@ func (n *node) begin(ctx context.Context, ready func(context.Context) error) err
 	if err := ready(setup); err != nil {
 		return fmt.Errorf("%s of %s is not ready: %w", n.job.Role, n.job.Contestant, err)
 	}
-	if err := n.out.Encode(message{Ready: true}); err != nil {
-		return err
-	}
 	var o order
-	if err := n.read(ctx, &o); err != nil {
+	if err := n.parent.Ask(ctx, message{Ready: true}, &o); err != nil {
 		return err
 	}
 	n.start = o.Start
@@ -192,7 +161,8 @@ func (n *node) sender(ctx context.Context, peer netip.AddrPort) error {
 	if err != nil {
 		return err
 	}
-	return n.finish(ctx, r)
+	r.SocketDrops = socketDrops(n.wire.port)
+	return n.parent.Finish(ctx, message{Report: r})
 }
 
 func (n *node) receiver(ctx context.Context, peer netip.AddrPort) error {
@@ -237,29 +207,14 @@ func (n *node) receiver(ctx context.Context, peer netip.AddrPort) error {
 	if cell.temporaryBottleneck() {
 		r.Recovery = m.log.report(cell, audio, inTime, late)
 	}
-	return n.finish(ctx, &r)
+	r.SocketDrops = socketDrops(n.wire.port)
+	return n.parent.Finish(ctx, message{Report: &r})
 }
 
 // straggle is how long the receiver waits beyond the late limit, so that a late packet counts as late and not as lost.
 const straggle = 500 * time.Millisecond
 
-// finish reports and then waits for ctx to end, because the other node may still need this one.
-func (n *node) finish(ctx context.Context, r *report) error {
-	r.SocketDrops = socketDrops(n.wire.port)
-	if err := n.out.Encode(message{Report: r}); err != nil {
-		return err
-	}
-	<-ctx.Done()
-	return nil
-}
-
 func (n *node) sleep(ctx context.Context, until int64) error {
-	t := time.NewTimer(n.clock.until(until))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	wait.For(ctx, n.clock.until(until))
+	return ctx.Err()
 }

@@ -1,6 +1,7 @@
 package trunk
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -136,12 +137,8 @@ func (b *Bench) TakesAll(cells []Cell) time.Duration {
 	used := 0.0
 	for _, i := range heaviestFirst(cells) {
 		for len(running) > 0 && used+cells[i].weight() > b.capacity() {
-			first := slices.IndexFunc(running, func(r run) bool {
-				return !slices.ContainsFunc(running, func(s run) bool { return s.until < r.until })
-			})
-			now = running[first].until
-			used -= running[first].weight
-			running = slices.Delete(running, first, first+1)
+			slices.SortStableFunc(running, func(r, s run) int { return cmp.Compare(r.until, s.until) })
+			now, used, running = running[0].until, used-running[0].weight, running[1:]
 		}
 		r := run{now + time.Duration(len(b.cfg.Contestants))*b.takes(cells[i]), cells[i].weight()}
 		running, used, end = append(running, r), used+r.weight, max(end, r.until)

@@ -39,17 +39,17 @@ func (b *Bench) trial(ctx context.Context, name string, cell Cell) (*trial, erro
 	if err != nil {
 		return nil, err
 	}
-	defer o.stop()
+	defer o.Stop()
 	r, err := startProcess(ctx, rh, &rj)
 	if err != nil {
 		return nil, err
 	}
-	defer r.stop()
+	defer r.Stop()
 	s, err := startProcess(ctx, sh, &sj)
 	if err != nil {
 		return nil, err
 	}
-	defer s.stop()
+	defer s.Stop()
 	if err := introduce(ctx, o, r, s); err != nil {
 		return nil, err
 	}
@@ -65,27 +65,27 @@ func (b *Bench) measure(ctx context.Context, cell Cell, o, r, s *process) (*tria
 	begin := (c.now()/int64(grid) + 1) * int64(grid)
 	begin += int64(200 * time.Millisecond)
 	now := order{Start: begin}
-	if err := errors.Join(o.tell(now), r.tell(now), s.tell(now)); err != nil {
+	if err := errors.Join(o.Tell(now), r.Tell(now), s.Tell(now)); err != nil {
 		return nil, err
 	}
-	stolen := readSteal()
+	stolen := machine.ReadTimes().Steal
 	t := &trial{cell: cell}
 	patience := b.cfg.Warmup + cell.Duration + 5*cell.RTT + 20*time.Second
 	for _, p := range []struct {
 		process *process
 		into    **report
 	}{{s, &t.sender}, {r, &t.receiver}, {o, &t.emulator}} {
-		m, err := p.process.hear(ctx, patience)
+		m, err := p.process.Hear(ctx, patience)
 		if err != nil {
 			return nil, err
 		}
 		if m.Report == nil || (p.process == o) != (m.Report.Emulator != nil) {
-			return nil, fmt.Errorf("trunk: the %s has no report", p.process.role)
+			return nil, fmt.Errorf("%s has no report", p.process.Name)
 		}
 		*p.into = m.Report
 	}
 	t.stallMax, t.stallSum = b.watching().Stalls(time.Now().Add(c.until(begin)), time.Now())
-	t.steal = readSteal() - stolen
+	t.steal = machine.ReadTimes().Steal - stolen
 	return t, nil
 }
 
@@ -100,7 +100,7 @@ func introduce(ctx context.Context, o, r, s *process) error {
 		if p.process == nil {
 			continue
 		}
-		m, err := p.process.hear(ctx, setupTimeout)
+		m, err := p.process.Hear(ctx, setupTimeout)
 		if err != nil {
 			return err
 		}
@@ -111,18 +111,18 @@ func introduce(ctx context.Context, o, r, s *process) error {
 		forReceiver.Peer, forSender.Peer = emulator.Other, emulator.Listening
 	}
 	if o != nil { // before any packet arrives
-		if err := o.tell(order{Peer: sender.Listening, Other: receiver.Listening}); err != nil {
+		if err := o.Tell(order{Peer: sender.Listening, Other: receiver.Listening}); err != nil {
 			return err
 		}
-		if _, err := o.hear(ctx, setupTimeout); err != nil {
+		if _, err := o.Hear(ctx, setupTimeout); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(r.tell(forReceiver), s.tell(forSender)); err != nil {
+	if err := errors.Join(r.Tell(forReceiver), s.Tell(forSender)); err != nil {
 		return err
 	}
 	for _, p := range []*process{r, s} {
-		if _, err := p.hear(ctx, setupTimeout+5*time.Second); err != nil {
+		if _, err := p.Hear(ctx, setupTimeout+5*time.Second); err != nil {
 			return err
 		}
 	}

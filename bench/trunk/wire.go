@@ -9,7 +9,7 @@ import (
 // socketBuffer is the receive buffer of contestants that do not set one themselves.
 const socketBuffer = 4 << 20
 
-// wire is a contestant's UDP socket on loopback, with all features of a socket. Its peer is the emulator, or without emulation the
+// wire is a contestant's UDP socket, with all features of a socket. Its peer is the emulator, or without emulation the
 // other node.
 type wire struct {
 	*net.UDPConn
@@ -17,13 +17,11 @@ type wire struct {
 	mark *net.UDPConn // sends marks to the emulator; nil without one
 }
 
-func openWire() (*wire, error) {
-	udp, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+func openWire(addr netip.Addr) (*wire, error) {
+	udp, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)))
 	if err != nil {
 		return nil, fmt.Errorf("trunk: %w", err)
 	}
-	_ = udp.SetReadBuffer(socketBuffer) // the kernel may grant less; drops are reported
-	_ = udp.SetWriteBuffer(socketBuffer)
 	return &wire{UDPConn: udp, port: udp.LocalAddr().(*net.UDPAddr).AddrPort().Port()}, nil
 }
 

@@ -219,7 +219,7 @@ func runDev(ctx context.Context, nodes []*devNode, delay map[[2]mesh.Region]time
 			return err
 		}
 		n.cmd.Env = withoutOverrides(os.Environ()) // a variable such as MERIDIAN_MESH_LISTEN cannot apply to all nodes
-		n.cmd.Stderr = out.Prefixed(string(n.id))
+		n.cmd.Stderr = out.Prefixed("[" + string(n.id) + "] ")
 		n.cmd.SysProcAttr = osprocess.OwnGroup() // only this process receives Ctrl-C, and then stops the nodes in an orderly way
 		if err := n.cmd.Start(); err != nil {
 			return fmt.Errorf("dev: start %s: %w", n.id, err)

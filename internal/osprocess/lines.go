@@ -19,9 +19,9 @@ func (l *LineWriter) Write(b []byte) (int, error) {
 	return l.To.Write(b)
 }
 
-// Prefixed returns a writer for one process, whose lines begin with its name.
-func (l *LineWriter) Prefixed(name string) io.Writer {
-	return &prefixWriter{to: l, prefix: "[" + name + "] "}
+// Prefixed returns a writer for one process, whose lines begin with the prefix.
+func (l *LineWriter) Prefixed(prefix string) io.Writer {
+	return &prefixWriter{to: l, prefix: prefix}
 }
 
 // prefixWriter adds a prefix to every line. Lines longer than maxLogLine are split.
