@@ -3,6 +3,7 @@ package signal
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -20,6 +21,38 @@ type socket struct {
 
 	turn chan struct{} // holds an element during a write, so that a control frame of the library does not interrupt writeFrame
 	held []byte        // guarded by turn; written, and not sent yet
+
+	written frameScanner // guarded by turn
+}
+
+// frameScanner follows the frames that the library writes (RFC 6455 §5.2). The library sends a Close frame by itself when the client closes or breaks
+// the protocol, and tells nobody.
+type frameScanner struct {
+	header  [10]byte // A server's frames have no mask.
+	have    int      // bytes of header
+	payload uint64   // bytes until the next frame
+	closed  bool     // A Close frame has begun.
+}
+
+func (f *frameScanner) scan(b []byte) {
+	const finalClose = 0x88
+	for len(b) > 0 {
+		if skip := min(f.payload, uint64(len(b))); skip > 0 {
+			f.payload, b = f.payload-skip, b[skip:]
+			continue
+		}
+		f.header[f.have], f.have, b = b[0], f.have+1, b[1:]
+		switch length := f.header[1] & 0x7f; {
+		case f.have == 1:
+			f.closed = f.closed || f.header[0] == finalClose
+		case length < 126:
+			f.payload, f.have = uint64(length), 0
+		case length == 126 && f.have == 4:
+			f.payload, f.have = uint64(binary.BigEndian.Uint16(f.header[2:])), 0
+		case f.have == len(f.header):
+			f.payload, f.have = binary.BigEndian.Uint64(f.header[2:]), 0
+		}
+	}
 }
 
 func newSocket(conn net.Conn) *socket { return &socket{Conn: conn, turn: make(chan struct{}, 1)} }
@@ -33,7 +66,8 @@ func (s *socket) Write(b []byte) (int, error) {
 			return 0, err
 		}
 	}
-	more := s.more.Load()
+	s.written.scan(b)
+	more := s.more.Load() && !s.written.closed
 	if len(s.held) == 0 && (!more || len(b) >= signalBuffer) {
 		return s.Conn.Write(b)
 	}
@@ -45,10 +79,13 @@ func (s *socket) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// writeFrame sends a whole frame past the library, which must not be writing a message.
+// writeFrame sends a whole frame past the library, which must not be writing a message. Like the library, it sends none after a Close frame.
 func (s *socket) writeFrame(frame net.Buffers) error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
+	if s.written.closed {
+		return net.ErrClosed
+	}
 	if len(s.held) > 0 {
 		frame[0], s.held = append(s.held, frame[0]...), nil
 	}

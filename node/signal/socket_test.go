@@ -2,6 +2,7 @@ package signal
 
 import (
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,4 +56,27 @@ func TestSocketReportsErrorsOfHeldMessages(t *testing.T) {
 	s.more.Store(false)
 	_, err = s.Write([]byte("b"))
 	require.ErrorIs(t, err, net.ErrClosed)
+}
+
+// RFC 6455 §5.5.1: no data frame follows a Close frame. The library sends one by itself when the client closes, or breaks the protocol.
+func TestNoFrameFollowsAClose(t *testing.T) {
+	const closeFrame = "\x88\x02\x03\xe8"
+	like := func(n int) string { return strings.Repeat("\x88", n) }
+	messages := "\x82\x00" + "\x82\x7d" + like(125) + "\x82\x7e\x01\x00" + like(256) + "\x02\x7f\x00\x00\x00\x00\x00\x01\x00\x00" + like(1<<16) + "\x80\x00"
+	for _, size := range []int{1, 3, signalBuffer, len(messages)} {
+		for _, more := range []bool{false, true} {
+			conn := new(writeRecorder)
+			s := newSocket(conn)
+			s.more.Store(more)
+			for part := range slices.Chunk([]byte(messages), size) {
+				_, err := s.Write(part)
+				require.NoError(t, err)
+			}
+			require.NoError(t, s.writeFrame(net.Buffers{[]byte("\x82\x01a")}), "a payload is no Close frame")
+			_, err := s.Write([]byte(closeFrame))
+			require.NoError(t, err)
+			require.ErrorIs(t, s.writeFrame(net.Buffers{[]byte("\x82\x01b")}), net.ErrClosed)
+			require.True(t, messages+"\x82\x01a"+closeFrame == strings.Join(conn.writes, ""), "the Close frame is the last, and is not held back")
+		}
+	}
 }
