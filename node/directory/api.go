@@ -39,7 +39,7 @@ func (d *Directory) SendData(ctx context.Context, room mesh.RoomName, m mesh.Dat
 func (d *Directory) UpdateRoom(ctx context.Context, room mesh.RoomName, metadata string) (mesh.Room, error) {
 	a, err := d.call(ctx, room, &pb.Request{Ask: &pb.Request_SetMetadata{SetMetadata: &pb.SetMetadata{Metadata: metadata}}})
 	if err == nil {
-		d.awaitSaved(ctx, a.room)
+		d.awaitMetadata(ctx, a.room)
 	}
 	return a.room, err
 }

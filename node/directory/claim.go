@@ -128,7 +128,7 @@ func (r *room) follow(o Ownership) {
 func (r *room) mergeEntry(o Ownership) mesh.Room {
 	kept, ok := decodeSettings(o.Settings)
 	r.saved.kept = settingsOf(kept)
-	state := revision{kept.Epoch, kept.Version}
+	state := revisionOf(kept)
 	if !ok || (r.claim.known && !state.after(r.ownerRevision)) {
 		return withOwnership(r.meta, o)
 	}

@@ -17,7 +17,7 @@ import (
 func (d *Directory) Create(ctx context.Context, meta mesh.Room) (mesh.Room, error) {
 	m, err := d.create(ctx, meta)
 	if err == nil && meta.Metadata != "" {
-		d.awaitSaved(ctx, m)
+		d.awaitMetadata(ctx, m)
 	}
 	return m, err
 }

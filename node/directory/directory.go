@@ -108,7 +108,8 @@ func (d *Directory) Open(ctx context.Context, name mesh.RoomName, meta mesh.Room
 	if r == nil {
 		d.log.Warn("too many rooms, this one is not connected with other nodes", "room", string(name))
 		meta.Name = name
-		return &Handle{room: newRoom(d, name, meta)}, meta
+		r, record = newRoom(d, name, meta), meta
+		r.inform()
 	}
 	return &Handle{room: r}, record
 }

@@ -16,7 +16,8 @@
 //   - Edge: sends the owner a snapshot of its participants and then the changes, and receives the others in the same way. After a gap in the numbers
 //     of the updates it requests a new snapshot.
 //   - Owner: decides on duplicate identities (the last join stays), on the seats of a room with a limit (seats.go), on the room's record, and
-//     on its end, which every edge has to confirm. It saves the room's settings in the ownership table (settings.go).
+//     on its end, which every edge has to confirm. It saves the room's settings in the ownership table (settings.go), and has its edges confirm new
+//     metadata (metadata.go).
 //
 // What happens when nodes fail:
 //

@@ -29,6 +29,8 @@ type attachment struct {
 // revision identifies a state of the room's record: the epoch of its owner, and the version of the record.
 type revision struct{ epoch, version uint64 }
 
+func revisionOf(m mesh.Room) revision { return revision{m.Epoch, m.Version} }
+
 func (v revision) after(o revision) bool {
 	return v.epoch > o.epoch || (v.epoch == o.epoch && v.version > o.version)
 }
@@ -179,7 +181,7 @@ func (a *attachment) finishSnapshot(reported []string) {
 }
 
 func (a *attachment) adoptMeta(m mesh.Room) {
-	a.room.ownerRevision = revision{m.Epoch, m.Version}
+	a.room.ownerRevision = revisionOf(m)
 	m.Name, m.ID, m.Owner, m.Epoch = a.room.name, a.room.claim.owner.ID, a.room.claim.owner.Node, a.room.claim.owner.Epoch
 	a.room.setMeta(m)
 }

@@ -49,6 +49,7 @@ type node struct {
 	stop     func()
 	dead     bool
 	quorum   bool
+	lags     bool // Its view of the table gets no changes.
 	registry *prometheus.Registry
 	logged   testlog.Log
 	watchers []func(mesh.RoomName, Ownership, bool)

@@ -183,7 +183,7 @@ func (r *room) receiveReport(peer mesh.NodeID, epoch uint64, rep *pb.Report) {
 // restore takes the room's settings from an edge that has a later revision.
 func (s *sequencer) restore(w *pb.Room) {
 	known := wire.DecodeRoom(w)
-	later := revision{known.Epoch, known.Version}
+	later := revisionOf(known)
 	if w == nil || known.ID != s.room.meta.ID || known.Epoch > s.room.claim.owner.Epoch || !later.after(s.restored) ||
 		(known.Epoch == s.room.claim.owner.Epoch && known.Version <= s.room.meta.Version) {
 		return

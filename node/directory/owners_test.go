@@ -21,7 +21,7 @@ func (c *testMesh) publish() {
 	var changes []change
 	c.mu.Lock()
 	for _, n := range c.nodes {
-		if n.dead || !n.quorum {
+		if n.dead || !n.quorum || n.lags {
 			continue
 		}
 		for name, o := range c.table {

@@ -117,6 +117,9 @@ func (d *Directory) serveRequest(ctx context.Context, peer mesh.NodeID, req *pb.
 		if r == nil {
 			r = d.adopt(name)
 		}
+		if req.GetConfirm().GetEdges() {
+			r.confirmEdges(ctx)
+		}
 		a = r.request(ctx, req)
 	}
 	return a.toWire(), nil
@@ -156,30 +159,18 @@ func answerFromWire(w *pb.Response) answer {
 
 // request executes a request in the room's goroutine. Its changes are sent before it returns. r may be nil.
 func (r *room) request(ctx context.Context, req *pb.Request) answer {
-	got := make(chan answer, 1)
-	if r == nil || !r.post(ctx, func() {
-		a := r.perform(req)
-		r.flush()
-		got <- a
-	}) {
+	var a answer
+	if !r.call(ctx, func() { a = r.perform(req) }) {
 		return notOwner
 	}
-	select {
-	case a := <-got:
-		return a
-	case <-r.done:
-	case <-ctx.Done():
-	}
-	select {
-	case a := <-got: // The request itself may have ended the room.
-		return a
-	default:
-		return notOwner
-	}
+	return a
 }
 
-// perform executes a request. Only the owner may do so, or the node with a provisional room; any node lists its mirror.
+// perform executes a request. Only the owner may do so, or the node with a provisional room; any node lists its mirror, or confirms.
 func (r *room) perform(req *pb.Request) answer {
+	if req.GetConfirm() != nil && !r.over() {
+		return answer{status: pb.Status_STATUS_OK, room: r.meta}
+	}
 	if req.GetList().GetMirror() && !r.over() {
 		return answer{status: pb.Status_STATUS_OK, room: r.meta, participants: r.roster.Except("")}
 	}

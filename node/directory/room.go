@@ -45,6 +45,9 @@ type room struct {
 
 	messages messages
 
+	informed context.Context //nolint:containedctx // It ends when joins need not wait for the owner any more; see metadata.go.
+	inform   context.CancelFunc
+
 	toHandler   []mesh.Participant // The next flush passes these changed records to the Handler.
 	metaChanged bool               // The next flush passes meta on.
 
@@ -129,6 +132,7 @@ func newRoom(d *Directory, name mesh.RoomName, meta mesh.Room) *room {
 		room: r, received: make(map[mesh.NodeID]uint64), backlogs: make(map[mesh.NodeID]backlogReport),
 		number: uint64(time.Since(d.began)) + 1, // higher than the numbers of an earlier room of this name in the same process
 	}
+	r.informed, r.inform = context.WithCancel(context.Background())
 	r.claim.room, r.sequencer.room, r.attachment.room = r, r, r
 	r.announcer = newAnnouncer(r)
 	return r
@@ -218,6 +222,30 @@ func (l *loop) post(ctx context.Context, f func()) bool {
 	return false
 }
 
+// call runs f in the room's goroutine, and sends its changes. It reports whether that was done before ctx or the room ended; otherwise f may still run.
+// r may be nil.
+func (r *room) call(ctx context.Context, f func()) bool {
+	ran := make(chan struct{})
+	if r == nil || !r.post(ctx, func() {
+		f()
+		r.flush()
+		close(ran)
+	}) {
+		return false
+	}
+	select {
+	case <-ran:
+	case <-r.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-ran: // f itself may have ended the room.
+		return true
+	default:
+		return false
+	}
+}
+
 func (l *loop) wakeUp() {
 	select {
 	case l.wake <- struct{}{}:
@@ -243,6 +271,7 @@ func (r *room) step() {
 	r.answerCreates()
 	r.saveSettings(time.Now())
 	r.flush()
+	r.releaseJoins()
 }
 
 // flush sends changes to the Handler and, on the owner, to the edges.
@@ -376,7 +405,7 @@ func (r *room) setMeta(m mesh.Room) {
 	r.mu.Lock()
 	r.meta = m
 	if r.role == RoleOwner {
-		r.ownerRevision = revision{m.Epoch, m.Version}
+		r.ownerRevision = revisionOf(m)
 	}
 	r.mu.Unlock()
 	r.metaChanged = true

@@ -38,8 +38,8 @@ type Newcomer struct {
 	Helper   bool // see mesh.Participant.Helper
 }
 
-// Admit reserves a seat. Call it before Put. Participants who are already in the room keep their seat. It waits at most two
-// seconds for the owner. Errors: ErrFull, ErrEnded.
+// Admit reserves a seat. Call it before Put. Participants who are already in the room keep their seat. If the room has just been opened here and another
+// node owns it, Admit returns after Handler.RoomChanged has had the owner's record. It waits at most two seconds for the owner. Errors: ErrFull, ErrEnded.
 func (h *Handle) Admit(ctx context.Context, who Newcomer) error {
 	r := h.room
 	r.mu.Lock()
@@ -51,7 +51,13 @@ func (h *Handle) Admit(ctx context.Context, who Newcomer) error {
 	if ended {
 		return ErrEnded
 	}
+	began := time.Now()
 	err := r.d.seat(ctx, r, r.name, who, true)
+	if err == nil {
+		if r.awaitOwner(ctx, began); r.over() {
+			err = ErrEnded
+		}
+	}
 	if err != nil {
 		r.mu.Lock()
 		delete(r.usage.joining, who.Identity)
@@ -84,24 +90,13 @@ func (d *Directory) seat(ctx context.Context, r *room, name mesh.RoomName, who N
 	if r == nil && owned && o.Node == d.self {
 		r, _ = d.enterRoom(name)
 	}
-	if r == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	free := make(chan bool, 1)
-	if !r.post(ctx, func() { free <- r.sequencer.hasSeat(who.Identity, take) }) {
-		return nil // the room has ended, or Run has not started
+	free := false
+	if r.call(ctx, func() { free = r.sequencer.hasSeat(who.Identity, take) }) && !free {
+		return ErrFull
 	}
-	select {
-	case ok := <-free:
-		if !ok {
-			return ErrFull
-		}
-	case <-r.done:
-	case <-ctx.Done():
-	}
-	return nil
+	return nil // This is also the answer if the room has ended, or Run has not started.
 }
 
 // seatTimeoutFor returns how long a join waits for the owner's answer. The answer takes up to three round trips, if a connection has to be opened

@@ -19,7 +19,6 @@ import (
 const (
 	saveInterval = time.Second      // It is the time between two changes of the table, unless the second is urgent.
 	saveRetry    = 30 * time.Second // It replaces saveInterval after a failed change.
-	saveTimeout  = 2 * time.Second  // A change of the metadata waits so long for the table.
 
 	// Urgent changes of one room are limited too, because the voters write each to disk and send it to all nodes.
 	maxSavesPerSecond      = 20
@@ -78,7 +77,7 @@ func withEntry(m mesh.Room, o Ownership) mesh.Room {
 }
 
 // saveIsUrgent reports whether the table lacks what a join needs. Nodes that do not take part in the room learn from it that they have to ask for a
-// seat, and with which metadata a join begins.
+// seat, and with which metadata a join begins if the owner does not answer.
 func (r *room) saveIsUrgent() bool {
 	return r.meta.MaxParticipants > 0 && r.saved.kept.MaxParticipants == 0 || r.meta.Metadata != r.saved.kept.Metadata
 }
@@ -118,29 +117,6 @@ func (r *room) saveSettings(now time.Time) {
 			}
 		})
 	})
-}
-
-// awaitSaved returns when a join at any node would begin with the metadata of a record, or later metadata. A join does not wait for the room's owner,
-// and so has only the ownership table. No other node is asked: the change has to be in the table here, and to have had the time to cross the mesh.
-func (d *Directory) awaitSaved(ctx context.Context, m mesh.Room) {
-	if _, keeps := d.deps.Owners.(Keeper); !keeps || len(d.cluster.Live()) == 1 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
-	defer cancel()
-	for seen := ""; d.cluster.Quorum(); {
-		o, owned := d.deps.Owners.Lookup(m.Name)
-		if owned && o.Settings != seen && (o.ID == m.ID || m.ID == "") {
-			seen = o.Settings
-			if kept, _ := decodeSettings(seen); kept.Metadata == m.Metadata || m.ID != "" && (revision{kept.Epoch, kept.Version}).after(revision{m.Epoch, m.Version}) {
-				wait.For(ctx, d.farthest())
-				return
-			}
-		}
-		if !wait.For(ctx, findInterval/4) {
-			return
-		}
-	}
 }
 
 // configure applies a CreateRoom request to an open room. Only the settings in the request change. A repeated request changes nothing,

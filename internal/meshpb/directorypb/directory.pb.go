@@ -1530,6 +1530,7 @@ type Request struct {
 	//	*Request_Rooms
 	//	*Request_Recall
 	//	*Request_Perform
+	//	*Request_Confirm
 	Ask           isRequest_Ask `protobuf_oneof:"ask"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1676,6 +1677,15 @@ func (x *Request) GetPerform() *Perform {
 	return nil
 }
 
+func (x *Request) GetConfirm() *Confirm {
+	if x != nil {
+		if x, ok := x.Ask.(*Request_Confirm); ok {
+			return x.Confirm
+		}
+	}
+	return nil
+}
+
 type isRequest_Ask interface {
 	isRequest_Ask()
 }
@@ -1720,6 +1730,10 @@ type Request_Perform struct {
 	Perform *Perform `protobuf:"bytes,11,opt,name=perform,proto3,oneof"` // sent to the participant's node instead of the owner; returns an outcome
 }
 
+type Request_Confirm struct {
+	Confirm *Confirm `protobuf:"bytes,14,opt,name=confirm,proto3,oneof"` // never to release d655461
+}
+
 func (*Request_Moderate) isRequest_Ask() {}
 
 func (*Request_SetMetadata) isRequest_Ask() {}
@@ -1739,6 +1753,8 @@ func (*Request_Rooms) isRequest_Ask() {}
 func (*Request_Recall) isRequest_Ask() {}
 
 func (*Request_Perform) isRequest_Ask() {}
+
+func (*Request_Confirm) isRequest_Ask() {}
 
 type Moderate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1836,6 +1852,51 @@ func (x *SetMetadata) GetMetadata() string {
 	return ""
 }
 
+// Confirm asks any node of the room for the record with which a join there would begin.
+type Confirm struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Edges         bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"` // the owner answers when its edges have its record too
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Confirm) Reset() {
+	*x = Confirm{}
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Confirm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Confirm) ProtoMessage() {}
+
+func (x *Confirm) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
+func (*Confirm) Descriptor() ([]byte, []int) {
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Confirm) GetEdges() bool {
+	if x != nil {
+		return x.Edges
+	}
+	return false
+}
+
 type EndRoom struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1844,7 +1905,7 @@ type EndRoom struct {
 
 func (x *EndRoom) Reset() {
 	*x = EndRoom{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1917,7 @@ func (x *EndRoom) String() string {
 func (*EndRoom) ProtoMessage() {}
 
 func (x *EndRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1930,7 @@ func (x *EndRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndRoom.ProtoReflect.Descriptor instead.
 func (*EndRoom) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 type List struct {
@@ -1881,7 +1942,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1954,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +1967,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *List) GetMirror() bool {
@@ -1927,7 +1988,7 @@ type Seat struct {
 
 func (x *Seat) Reset() {
 	*x = Seat{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2000,7 @@ func (x *Seat) String() string {
 func (*Seat) ProtoMessage() {}
 
 func (x *Seat) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2013,7 @@ func (x *Seat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seat.ProtoReflect.Descriptor instead.
 func (*Seat) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Seat) GetIdentity() string {
@@ -1980,7 +2041,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2053,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2066,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Recall) GetIdentity() string {
@@ -2038,7 +2099,7 @@ type Perform struct {
 
 func (x *Perform) Reset() {
 	*x = Perform{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2111,7 @@ func (x *Perform) String() string {
 func (*Perform) ProtoMessage() {}
 
 func (x *Perform) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2124,7 @@ func (x *Perform) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Perform.ProtoReflect.Descriptor instead.
 func (*Perform) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Perform) GetParticipant() string {
@@ -2139,7 +2200,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2212,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2225,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Move) GetTo() *Room {
@@ -2184,7 +2245,7 @@ type Forward struct {
 
 func (x *Forward) Reset() {
 	*x = Forward{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2257,7 @@ func (x *Forward) String() string {
 func (*Forward) ProtoMessage() {}
 
 func (x *Forward) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2270,7 @@ func (x *Forward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forward.ProtoReflect.Descriptor instead.
 func (*Forward) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Forward) GetTo() string {
@@ -2231,7 +2292,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2304,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2317,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Call) GetMethod() string {
@@ -2292,7 +2353,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2365,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2378,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Outcome) GetProblem() uint32 {
@@ -2350,7 +2411,7 @@ type Rooms struct {
 
 func (x *Rooms) Reset() {
 	*x = Rooms{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2362,7 +2423,7 @@ func (x *Rooms) String() string {
 func (*Rooms) ProtoMessage() {}
 
 func (x *Rooms) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2375,7 +2436,7 @@ func (x *Rooms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rooms.ProtoReflect.Descriptor instead.
 func (*Rooms) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Rooms) GetNames() []string {
@@ -2400,7 +2461,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2473,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2486,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Response) GetId() uint64 {
@@ -2489,7 +2550,7 @@ type RoomFigures struct {
 
 func (x *RoomFigures) Reset() {
 	*x = RoomFigures{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2562,7 @@ func (x *RoomFigures) String() string {
 func (*RoomFigures) ProtoMessage() {}
 
 func (x *RoomFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2575,7 @@ func (x *RoomFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomFigures.ProtoReflect.Descriptor instead.
 func (*RoomFigures) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RoomFigures) GetRoom() *Room {
@@ -2562,7 +2623,7 @@ type Room struct {
 
 func (x *Room) Reset() {
 	*x = Room{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2635,7 @@ func (x *Room) String() string {
 func (*Room) ProtoMessage() {}
 
 func (x *Room) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2648,7 @@ func (x *Room) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Room.ProtoReflect.Descriptor instead.
 func (*Room) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Room) GetName() string {
@@ -2734,7 +2795,7 @@ type Participant struct {
 
 func (x *Participant) Reset() {
 	*x = Participant{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2807,7 @@ func (x *Participant) String() string {
 func (*Participant) ProtoMessage() {}
 
 func (x *Participant) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2820,7 @@ func (x *Participant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Participant.ProtoReflect.Descriptor instead.
 func (*Participant) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Participant) GetId() string {
@@ -2942,7 +3003,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3015,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3028,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Backup) GetOf() string {
@@ -3005,7 +3066,7 @@ type DataTrack struct {
 
 func (x *DataTrack) Reset() {
 	*x = DataTrack{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3078,7 @@ func (x *DataTrack) String() string {
 func (*DataTrack) ProtoMessage() {}
 
 func (x *DataTrack) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3030,7 +3091,7 @@ func (x *DataTrack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataTrack.ProtoReflect.Descriptor instead.
 func (*DataTrack) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DataTrack) GetId() string {
@@ -3079,7 +3140,7 @@ type Quality struct {
 
 func (x *Quality) Reset() {
 	*x = Quality{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3091,7 +3152,7 @@ func (x *Quality) String() string {
 func (*Quality) ProtoMessage() {}
 
 func (x *Quality) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3104,7 +3165,7 @@ func (x *Quality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quality.ProtoReflect.Descriptor instead.
 func (*Quality) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Quality) GetLevel() uint32 {
@@ -3138,7 +3199,7 @@ type Permission struct {
 
 func (x *Permission) Reset() {
 	*x = Permission{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3150,7 +3211,7 @@ func (x *Permission) String() string {
 func (*Permission) ProtoMessage() {}
 
 func (x *Permission) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3224,7 @@ func (x *Permission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permission.ProtoReflect.Descriptor instead.
 func (*Permission) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Permission) GetCanSubscribe() bool {
@@ -3238,7 +3299,7 @@ type SubscriberACL struct {
 
 func (x *SubscriberACL) Reset() {
 	*x = SubscriberACL{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3250,7 +3311,7 @@ func (x *SubscriberACL) String() string {
 func (*SubscriberACL) ProtoMessage() {}
 
 func (x *SubscriberACL) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3263,7 +3324,7 @@ func (x *SubscriberACL) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriberACL.ProtoReflect.Descriptor instead.
 func (*SubscriberACL) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SubscriberACL) GetIdentities() map[string]*SourceList {
@@ -3282,7 +3343,7 @@ type SourceList struct {
 
 func (x *SourceList) Reset() {
 	*x = SourceList{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3355,7 @@ func (x *SourceList) String() string {
 func (*SourceList) ProtoMessage() {}
 
 func (x *SourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3368,7 @@ func (x *SourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceList.ProtoReflect.Descriptor instead.
 func (*SourceList) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SourceList) GetSources() []string {
@@ -3348,7 +3409,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3421,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3434,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Source) GetId() string {
@@ -3550,7 +3611,7 @@ type Encoding struct {
 
 func (x *Encoding) Reset() {
 	*x = Encoding{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3562,7 +3623,7 @@ func (x *Encoding) String() string {
 func (*Encoding) ProtoMessage() {}
 
 func (x *Encoding) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3575,7 +3636,7 @@ func (x *Encoding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encoding.ProtoReflect.Descriptor instead.
 func (*Encoding) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Encoding) GetRid() string {
@@ -3623,7 +3684,7 @@ type HeaderExtension struct {
 
 func (x *HeaderExtension) Reset() {
 	*x = HeaderExtension{}
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3635,7 +3696,7 @@ func (x *HeaderExtension) String() string {
 func (*HeaderExtension) ProtoMessage() {}
 
 func (x *HeaderExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_meridian_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3648,7 +3709,7 @@ func (x *HeaderExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderExtension.ProtoReflect.Descriptor instead.
 func (*HeaderExtension) Descriptor() ([]byte, []int) {
-	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *HeaderExtension) GetId() uint32 {
@@ -3770,7 +3831,7 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\tEndAnswer\x12\x14\n" +
 	"\x05empty\x18\x01 \x01(\bR\x05empty\"\x1f\n" +
 	"\x05Ended\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\x05R\x06reason\"\xfa\x04\n" +
+	"\x06reason\x18\x01 \x01(\x05R\x06reason\"\xb6\x05\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04room\x18\r \x01(\tR\x04room\x12=\n" +
@@ -3784,13 +3845,16 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\x05rooms\x18\t \x01(\v2\x1c.meridian.directory.v1.RoomsH\x00R\x05rooms\x127\n" +
 	"\x06recall\x18\n" +
 	" \x01(\v2\x1d.meridian.directory.v1.RecallH\x00R\x06recall\x12:\n" +
-	"\aperform\x18\v \x01(\v2\x1e.meridian.directory.v1.PerformH\x00R\aperformB\x05\n" +
+	"\aperform\x18\v \x01(\v2\x1e.meridian.directory.v1.PerformH\x00R\aperform\x12:\n" +
+	"\aconfirm\x18\x0e \x01(\v2\x1e.meridian.directory.v1.ConfirmH\x00R\aconfirmB\x05\n" +
 	"\x03askJ\x04\b\f\x10\r\"Z\n" +
 	"\bModerate\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x122\n" +
 	"\x05order\x18\x02 \x01(\v2\x1c.meridian.directory.v1.OrderR\x05order\")\n" +
 	"\vSetMetadata\x12\x1a\n" +
-	"\bmetadata\x18\x01 \x01(\tR\bmetadata\"\t\n" +
+	"\bmetadata\x18\x01 \x01(\tR\bmetadata\"\x1f\n" +
+	"\aConfirm\x12\x14\n" +
+	"\x05edges\x18\x01 \x01(\bR\x05edges\"\t\n" +
 	"\aEndRoom\"\x1e\n" +
 	"\x04List\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\bR\x06mirror\"6\n" +
@@ -3990,7 +4054,7 @@ func file_meridian_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_meridian_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meridian_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_meridian_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_meridian_directory_v1_directory_proto_goTypes = []any{
 	(Status)(0),             // 0: meridian.directory.v1.Status
 	(*Frame)(nil),           // 1: meridian.directory.v1.Frame
@@ -4016,32 +4080,33 @@ var file_meridian_directory_v1_directory_proto_goTypes = []any{
 	(*Request)(nil),         // 21: meridian.directory.v1.Request
 	(*Moderate)(nil),        // 22: meridian.directory.v1.Moderate
 	(*SetMetadata)(nil),     // 23: meridian.directory.v1.SetMetadata
-	(*EndRoom)(nil),         // 24: meridian.directory.v1.EndRoom
-	(*List)(nil),            // 25: meridian.directory.v1.List
-	(*Seat)(nil),            // 26: meridian.directory.v1.Seat
-	(*Recall)(nil),          // 27: meridian.directory.v1.Recall
-	(*Perform)(nil),         // 28: meridian.directory.v1.Perform
-	(*Move)(nil),            // 29: meridian.directory.v1.Move
-	(*Forward)(nil),         // 30: meridian.directory.v1.Forward
-	(*Call)(nil),            // 31: meridian.directory.v1.Call
-	(*Outcome)(nil),         // 32: meridian.directory.v1.Outcome
-	(*Rooms)(nil),           // 33: meridian.directory.v1.Rooms
-	(*Response)(nil),        // 34: meridian.directory.v1.Response
-	(*RoomFigures)(nil),     // 35: meridian.directory.v1.RoomFigures
-	(*Room)(nil),            // 36: meridian.directory.v1.Room
-	(*Participant)(nil),     // 37: meridian.directory.v1.Participant
-	(*Backup)(nil),          // 38: meridian.directory.v1.Backup
-	(*DataTrack)(nil),       // 39: meridian.directory.v1.DataTrack
-	(*Quality)(nil),         // 40: meridian.directory.v1.Quality
-	(*Permission)(nil),      // 41: meridian.directory.v1.Permission
-	(*SubscriberACL)(nil),   // 42: meridian.directory.v1.SubscriberACL
-	(*SourceList)(nil),      // 43: meridian.directory.v1.SourceList
-	(*Source)(nil),          // 44: meridian.directory.v1.Source
-	(*Encoding)(nil),        // 45: meridian.directory.v1.Encoding
-	(*HeaderExtension)(nil), // 46: meridian.directory.v1.HeaderExtension
-	nil,                     // 47: meridian.directory.v1.Change.AttributesEntry
-	nil,                     // 48: meridian.directory.v1.Participant.AttributesEntry
-	nil,                     // 49: meridian.directory.v1.SubscriberACL.IdentitiesEntry
+	(*Confirm)(nil),         // 24: meridian.directory.v1.Confirm
+	(*EndRoom)(nil),         // 25: meridian.directory.v1.EndRoom
+	(*List)(nil),            // 26: meridian.directory.v1.List
+	(*Seat)(nil),            // 27: meridian.directory.v1.Seat
+	(*Recall)(nil),          // 28: meridian.directory.v1.Recall
+	(*Perform)(nil),         // 29: meridian.directory.v1.Perform
+	(*Move)(nil),            // 30: meridian.directory.v1.Move
+	(*Forward)(nil),         // 31: meridian.directory.v1.Forward
+	(*Call)(nil),            // 32: meridian.directory.v1.Call
+	(*Outcome)(nil),         // 33: meridian.directory.v1.Outcome
+	(*Rooms)(nil),           // 34: meridian.directory.v1.Rooms
+	(*Response)(nil),        // 35: meridian.directory.v1.Response
+	(*RoomFigures)(nil),     // 36: meridian.directory.v1.RoomFigures
+	(*Room)(nil),            // 37: meridian.directory.v1.Room
+	(*Participant)(nil),     // 38: meridian.directory.v1.Participant
+	(*Backup)(nil),          // 39: meridian.directory.v1.Backup
+	(*DataTrack)(nil),       // 40: meridian.directory.v1.DataTrack
+	(*Quality)(nil),         // 41: meridian.directory.v1.Quality
+	(*Permission)(nil),      // 42: meridian.directory.v1.Permission
+	(*SubscriberACL)(nil),   // 43: meridian.directory.v1.SubscriberACL
+	(*SourceList)(nil),      // 44: meridian.directory.v1.SourceList
+	(*Source)(nil),          // 45: meridian.directory.v1.Source
+	(*Encoding)(nil),        // 46: meridian.directory.v1.Encoding
+	(*HeaderExtension)(nil), // 47: meridian.directory.v1.HeaderExtension
+	nil,                     // 48: meridian.directory.v1.Change.AttributesEntry
+	nil,                     // 49: meridian.directory.v1.Participant.AttributesEntry
+	nil,                     // 50: meridian.directory.v1.SubscriberACL.IdentitiesEntry
 }
 var file_meridian_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: meridian.directory.v1.Frame.hello:type_name -> meridian.directory.v1.Hello
@@ -4055,62 +4120,63 @@ var file_meridian_directory_v1_directory_proto_depIdxs = []int32{
 	19, // 8: meridian.directory.v1.Frame.end_answer:type_name -> meridian.directory.v1.EndAnswer
 	20, // 9: meridian.directory.v1.Frame.ended:type_name -> meridian.directory.v1.Ended
 	21, // 10: meridian.directory.v1.Frame.request:type_name -> meridian.directory.v1.Request
-	34, // 11: meridian.directory.v1.Frame.response:type_name -> meridian.directory.v1.Response
+	35, // 11: meridian.directory.v1.Frame.response:type_name -> meridian.directory.v1.Response
 	14, // 12: meridian.directory.v1.Frame.voices:type_name -> meridian.directory.v1.Voices
 	16, // 13: meridian.directory.v1.Frame.track_data:type_name -> meridian.directory.v1.TrackData
 	17, // 14: meridian.directory.v1.Frame.behind:type_name -> meridian.directory.v1.Behind
-	37, // 15: meridian.directory.v1.Report.participants:type_name -> meridian.directory.v1.Participant
-	36, // 16: meridian.directory.v1.Report.known:type_name -> meridian.directory.v1.Room
-	37, // 17: meridian.directory.v1.Report.remembered:type_name -> meridian.directory.v1.Participant
-	37, // 18: meridian.directory.v1.Report.departed:type_name -> meridian.directory.v1.Participant
-	37, // 19: meridian.directory.v1.Update.participants:type_name -> meridian.directory.v1.Participant
-	36, // 20: meridian.directory.v1.Update.room:type_name -> meridian.directory.v1.Room
+	38, // 15: meridian.directory.v1.Report.participants:type_name -> meridian.directory.v1.Participant
+	37, // 16: meridian.directory.v1.Report.known:type_name -> meridian.directory.v1.Room
+	38, // 17: meridian.directory.v1.Report.remembered:type_name -> meridian.directory.v1.Participant
+	38, // 18: meridian.directory.v1.Report.departed:type_name -> meridian.directory.v1.Participant
+	38, // 19: meridian.directory.v1.Update.participants:type_name -> meridian.directory.v1.Participant
+	37, // 20: meridian.directory.v1.Update.room:type_name -> meridian.directory.v1.Room
 	8,  // 21: meridian.directory.v1.Command.order:type_name -> meridian.directory.v1.Order
 	9,  // 22: meridian.directory.v1.Order.evict:type_name -> meridian.directory.v1.Evict
 	10, // 23: meridian.directory.v1.Order.mute:type_name -> meridian.directory.v1.Mute
 	11, // 24: meridian.directory.v1.Order.change:type_name -> meridian.directory.v1.Change
 	12, // 25: meridian.directory.v1.Order.subscribe:type_name -> meridian.directory.v1.Subscribe
-	47, // 26: meridian.directory.v1.Change.attributes:type_name -> meridian.directory.v1.Change.AttributesEntry
-	41, // 27: meridian.directory.v1.Change.permission:type_name -> meridian.directory.v1.Permission
+	48, // 26: meridian.directory.v1.Change.attributes:type_name -> meridian.directory.v1.Change.AttributesEntry
+	42, // 27: meridian.directory.v1.Change.permission:type_name -> meridian.directory.v1.Permission
 	15, // 28: meridian.directory.v1.Voices.voices:type_name -> meridian.directory.v1.Voice
 	22, // 29: meridian.directory.v1.Request.moderate:type_name -> meridian.directory.v1.Moderate
 	23, // 30: meridian.directory.v1.Request.set_metadata:type_name -> meridian.directory.v1.SetMetadata
-	24, // 31: meridian.directory.v1.Request.end_room:type_name -> meridian.directory.v1.EndRoom
-	25, // 32: meridian.directory.v1.Request.list:type_name -> meridian.directory.v1.List
+	25, // 31: meridian.directory.v1.Request.end_room:type_name -> meridian.directory.v1.EndRoom
+	26, // 32: meridian.directory.v1.Request.list:type_name -> meridian.directory.v1.List
 	13, // 33: meridian.directory.v1.Request.send:type_name -> meridian.directory.v1.Data
-	26, // 34: meridian.directory.v1.Request.seat:type_name -> meridian.directory.v1.Seat
-	36, // 35: meridian.directory.v1.Request.create:type_name -> meridian.directory.v1.Room
-	33, // 36: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
-	27, // 37: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
-	28, // 38: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
-	8,  // 39: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
-	31, // 40: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
-	29, // 41: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
-	30, // 42: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
-	36, // 43: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
-	0,  // 44: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
-	36, // 45: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
-	37, // 46: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
-	35, // 47: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
-	32, // 48: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
-	36, // 49: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
-	48, // 50: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
-	41, // 51: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
-	44, // 52: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
-	42, // 53: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
-	40, // 54: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
-	39, // 55: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
-	38, // 56: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
-	44, // 57: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
-	49, // 58: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
-	45, // 59: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
-	46, // 60: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
-	43, // 61: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	27, // 34: meridian.directory.v1.Request.seat:type_name -> meridian.directory.v1.Seat
+	37, // 35: meridian.directory.v1.Request.create:type_name -> meridian.directory.v1.Room
+	34, // 36: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
+	28, // 37: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
+	29, // 38: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
+	24, // 39: meridian.directory.v1.Request.confirm:type_name -> meridian.directory.v1.Confirm
+	8,  // 40: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
+	32, // 41: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
+	30, // 42: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
+	31, // 43: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
+	37, // 44: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
+	0,  // 45: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
+	37, // 46: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
+	38, // 47: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
+	36, // 48: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
+	33, // 49: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
+	37, // 50: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
+	49, // 51: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
+	42, // 52: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
+	45, // 53: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
+	43, // 54: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
+	41, // 55: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
+	40, // 56: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
+	39, // 57: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
+	45, // 58: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
+	50, // 59: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
+	46, // 60: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
+	47, // 61: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
+	44, // 62: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_meridian_directory_v1_directory_proto_init() }
@@ -4153,8 +4219,9 @@ func file_meridian_directory_v1_directory_proto_init() {
 		(*Request_Rooms)(nil),
 		(*Request_Recall)(nil),
 		(*Request_Perform)(nil),
+		(*Request_Confirm)(nil),
 	}
-	file_meridian_directory_v1_directory_proto_msgTypes[27].OneofWrappers = []any{
+	file_meridian_directory_v1_directory_proto_msgTypes[28].OneofWrappers = []any{
 		(*Perform_Call)(nil),
 		(*Perform_Move)(nil),
 		(*Perform_Forward)(nil),
@@ -4165,7 +4232,7 @@ func file_meridian_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meridian_directory_v1_directory_proto_rawDesc), len(file_meridian_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
