@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
 )
@@ -18,23 +16,25 @@ import (
 //	          ◀─ undelivered events, other nodes ──   (which finishes a request in progress, and pauses)
 //	          ── took: their keys ─────────────────▶  (which keeps them as copies)
 //
-// The homes have the copies, and know the nodes that have claimed the room before, which may have events that are not copied yet.
+// The homes have the copies, and know the nodes that have claimed the room before, which may have events that are not copied yet. Each node is asked
+// about many rooms at once, and a room waits only for the nodes that it has asked.
 
 const (
-	claimTick    = time.Second
-	claimLife    = time.Minute      // A room with a further event is then claimed again, so that its homes keep knowing its owner.
-	joinTimeout  = 30 * time.Second // until a node that finds no mesh delivers what it has
-	maxClaims    = 10_000           // rooms in one request
-	maxKnown     = 50_000           // rooms whose claims are remembered
-	maxExchanges = 32               // nodes asked at the same time
-	maxHops      = 3                // from the homes to the nodes that they name, and so on
+	claimTick   = time.Second
+	claimLife   = time.Minute      // A room with a further event is then claimed again, so that its homes keep knowing its owner.
+	joinTimeout = 30 * time.Second // until a node that finds no mesh delivers what it has
+	maxClaims   = 10_000           // rooms in one request
+	maxKnown    = 50_000           // rooms whose claims are remembered
+	maxHops     = 3                // from the homes to the nodes that they name, and so on
 )
 
 // claiming is the state of the claims. It is guarded by Webhooks.mu.
 type claiming struct {
 	done      map[mesh.RoomName]claim    // the rooms whose owner this node is or was
-	running   map[mesh.RoomName]uint64   // the epochs of the claims in progress
-	delivered map[string]bool            // keys of events that were delivered during them, and may still be in an answer
+	running   map[mesh.RoomName]*attempt // the claims in progress
+	asking    map[mesh.NodeID][]*attempt // It has those that wait for the next request to a node, and an entry while askNode runs for it.
+	stalled   map[mesh.NodeID]bool       // These nodes have not answered their last request.
+	delivered map[string]time.Time       // keys of events that were delivered during a request, and may still be in an answer
 	unclaimed []*room                    // rooms to claim
 	past      map[mesh.RoomName]position // by room, the last event of a failed node that this one took over
 	claimants claimants
@@ -47,18 +47,20 @@ type claim struct {
 	at    time.Time
 }
 
-// round is one attempt to claim some rooms. It is guarded by Webhooks.mu.
-type round struct {
-	epochs map[mesh.RoomName]uint64
-	asked  map[source]bool                 // It is true once the node has answered.
-	next   map[mesh.NodeID][]mesh.RoomName // These have yet to be asked.
-	later  map[mesh.RoomName]bool          // Another node is sending an event of these rooms.
+// attempt is the claim of one room while it is in progress. It is guarded by Webhooks.mu.
+type attempt struct {
+	claim
+	name      mesh.RoomName
+	asked     map[mesh.NodeID]*question
+	inherited bool    // Another node has had the room.
+	busy      bool    // Another node is sending an event of the room.
+	again     []*room // These queues have got further events meanwhile.
 }
 
-// source is a node that may have events of a room.
-type source struct {
-	node mesh.NodeID
-	room mesh.RoomName
+// question is the request of an attempt to one node.
+type question struct {
+	hop            int
+	over, answered bool
 }
 
 func wakeUp(c chan struct{}) {
@@ -108,122 +110,154 @@ func (w *Webhooks) keepClaiming(ctx context.Context) {
 	}
 }
 
-// claim takes over the events of all unclaimed rooms, and begins to send.
+// claim begins to claim the unclaimed rooms.
 func (w *Webhooks) claim(ctx context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	queues, began := slices.DeleteFunc(w.claims.unclaimed, w.knownAtHomes), time.Now()
-	if w.claims.unclaimed = nil; len(queues) == 0 {
+	maps.DeleteFunc(w.claims.delivered, func(_ string, at time.Time) bool { return time.Since(at) > holdTime })
+	queues := slices.DeleteFunc(w.claims.unclaimed, w.knownAtHomes)
+	w.claims.unclaimed = nil
+	epochs := map[mesh.RoomName]uint64{}
+	for _, q := range queues {
+		if a := w.claims.running[q.name]; a == nil {
+			epochs[q.name] = max(epochs[q.name], q.epoch)
+		} else if !slices.Contains(a.again, q) {
+			a.again = append(a.again, q)
+		}
+	}
+	for name, epoch := range epochs {
+		sources := w.sourcesOf(name)
+		a := &attempt{claim: claim{epoch, time.Now()}, name: name, asked: map[mesh.NodeID]*question{}, inherited: len(sources) > 0}
+		w.claims.running[name] = a
+		nodes := append(w.homes(name), sources...)
+		if w.previous.Mixed() {
+			nodes = w.cluster.Live()
+		}
+		for _, node := range nodes {
+			w.plan(ctx, a, node, 1)
+		}
+		w.conclude(a)
+	}
+}
+
+// plan has an attempt ask a node, once. The caller holds mu.
+func (w *Webhooks) plan(ctx context.Context, a *attempt, node mesh.NodeID, hop int) {
+	if a.asked[node] != nil || hop > maxHops || node == w.self || !w.cluster.Alive(node) || w.ctx == nil {
 		return
 	}
-	r := w.newRound(queues)
-	w.claims.running, w.claims.delivered = r.epochs, map[string]bool{}
-	for range maxHops {
-		next := r.next
-		r.next = map[mesh.NodeID][]mesh.RoomName{}
-		w.mu.Unlock()
-		w.claimFromAll(ctx, r, next)
-		w.mu.Lock()
+	if _, running := w.claims.asking[node]; !running {
+		w.wg.Go(func() { w.askNode(ctx, node) })
 	}
-	if w.claims.running, w.claims.delivered = nil, nil; ctx.Err() != nil {
+	a.asked[node], w.claims.asking[node] = &question{hop: hop}, append(w.claims.asking[node], a)
+}
+
+// askNode claims rooms from a node until none is left. The events of a node that fails come later, from itself or from the node with their copies.
+func (w *Webhooks) askNode(ctx context.Context, node mesh.NodeID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer delete(w.claims.asking, node)
+	for len(w.claims.asking[node]) > 0 {
+		waiting := w.claims.asking[node]
+		batch := waiting[:min(len(waiting), maxClaims)]
+		w.claims.asking[node] = waiting[len(batch):]
+		w.mu.Unlock()
+		err := w.claimFrom(ctx, node, batch)
+		if w.mu.Lock(); ctx.Err() != nil {
+			return
+		}
+		if delete(w.claims.stalled, node); err != nil {
+			w.claims.stalled[node] = true
+			w.log.Debug("webhook events not taken over", "node", string(node), "err", err)
+		}
+		for _, a := range batch {
+			a.asked[node].over = true
+		}
+		for _, a := range slices.Concat(batch, w.claims.asking[node]) {
+			w.conclude(a)
+		}
+	}
+}
+
+// waits reports whether an attempt lacks an answer. It does without that of a stalled node if another one knows no earlier owner. The caller holds mu.
+func (w *Webhooks) waits(a *attempt) bool {
+	stalled, answered := false, false
+	for node, q := range a.asked {
+		if !q.over && (a.inherited || !w.claims.stalled[node]) {
+			return true
+		}
+		stalled, answered = stalled || !q.over, answered || q.answered
+	}
+	return stalled && !answered
+}
+
+// conclude lets a room send, unless its attempt waits or has ended before. The caller holds mu.
+func (w *Webhooks) conclude(a *attempt) {
+	if w.claims.running[a.name] != a || w.waits(a) {
+		return
+	}
+	delete(w.claims.running, a.name)
+	if a.busy { // It is claimed again after claimTick.
+		w.claims.unclaimed = slices.AppendSeq(w.claims.unclaimed, w.queuesOf(a.name))
 		return
 	}
 	if len(w.claims.done) > maxKnown {
 		clear(w.claims.done) // It costs a request for each room that goes on.
 	}
-	for name, epoch := range r.epochs {
-		if r.later[name] { // It is claimed again after claimTick.
-			w.claims.unclaimed = slices.AppendSeq(w.claims.unclaimed, w.queuesOf(name))
-			continue
-		}
-		epoch = max(w.claims.done[name].epoch, epoch)
-		w.claims.done[name] = claim{epoch, began}
-		for q := range w.queuesOf(name) {
-			w.settle(r, q)
-			q.claimed = epoch >= q.epoch
-			w.schedule(q)
-		}
+	epoch := max(w.claims.done[a.name].epoch, a.epoch)
+	w.claims.done[a.name] = claim{epoch, a.at}
+	for q := range w.queuesOf(a.name) {
+		w.settle(a, q)
+		q.claimed = epoch >= q.epoch
+		w.schedule(q)
+	}
+	for _, q := range a.again {
+		w.claimFor(q, q.epoch)
 	}
 }
 
-// newRound plans whom to ask first. The caller holds mu.
-func (w *Webhooks) newRound(queues []*room) *round {
-	r := &round{epochs: map[mesh.RoomName]uint64{}, asked: map[source]bool{}, next: map[mesh.NodeID][]mesh.RoomName{}, later: map[mesh.RoomName]bool{}}
-	for _, q := range queues {
-		r.epochs[q.name] = max(r.epochs[q.name], q.epoch)
-	}
-	for name := range r.epochs {
-		nodes := append(w.homes(name), w.sourcesOf(name)...)
-		if w.previous.Mixed() {
-			nodes = w.cluster.Live()
-		}
-		for _, node := range nodes {
-			w.plan(r, source{node, name})
-		}
-	}
-	return r
-}
-
-// plan has a round ask a node about a room, once. The caller holds mu.
-func (w *Webhooks) plan(r *round, s source) {
-	_, claimed := r.epochs[s.room]
-	if _, planned := r.asked[s]; claimed && !planned && s.node != w.self && w.cluster.Alive(s.node) {
-		r.asked[s], r.next[s.node] = false, append(r.next[s.node], s.room)
-	}
-}
-
-// claimFromAll asks some nodes at once. The events of one that fails come later, from itself or from the node with their copies.
-func (w *Webhooks) claimFromAll(ctx context.Context, r *round, rooms map[mesh.NodeID][]mesh.RoomName) {
-	var all errgroup.Group
-	all.SetLimit(maxExchanges)
-	for _, peer := range slices.Sorted(maps.Keys(rooms)) {
-		for names := range slices.Chunk(rooms[peer], maxClaims) {
-			all.Go(func() error { return w.claimFrom(ctx, r, peer, names) })
-		}
-	}
-	if err := all.Wait(); err != nil {
-		w.log.Debug("webhook events not taken over", "err", err)
-	}
-}
-
-// claimFrom takes over the events that a node has of the named rooms.
-func (w *Webhooks) claimFrom(ctx context.Context, r *round, peer mesh.NodeID, names []mesh.RoomName) error {
-	ctx, cancel := context.WithTimeout(ctx, holdTime)
+// claimFrom takes over the events that a node has of some rooms.
+func (w *Webhooks) claimFrom(running context.Context, peer mesh.NodeID, batch []*attempt) error {
+	ctx, cancel := context.WithTimeout(running, holdTime)
 	defer cancel()
-	x := new(pb.Exchange)
-	for _, name := range names {
-		x.Claim = append(x.Claim, &pb.Room{Name: string(name), Epoch: r.epochs[name]})
+	x, attempts := new(pb.Exchange), map[string]*attempt{}
+	for _, a := range batch {
+		x.Claim, attempts[string(a.name)] = append(x.Claim, &pb.Room{Name: string(a.name), Epoch: a.epoch}), a
 	}
 	returned := map[string]bool{}
 	for {
-		a, err := w.exchange.Call(ctx, peer, x)
+		answer, err := w.exchange.Call(ctx, peer, x)
 		if err != nil {
 			return err
 		}
 		var keys []string
 		w.mu.Lock()
-		for _, name := range names {
-			r.asked[source{peer, name}] = true
+		for _, a := range batch {
+			a.asked[peer].answered = true
 		}
-		for _, name := range a.GetBusy() {
-			r.later[mesh.RoomName(name)] = true
+		for _, name := range answer.GetBusy() {
+			if a := attempts[name]; a != nil {
+				a.busy = true
+			}
 		}
-		for _, s := range a.GetSources() {
-			w.plan(r, source{mesh.NodeID(s.GetNode()), mesh.RoomName(s.GetRoom())})
+		for _, s := range answer.GetSources() {
+			if a := attempts[s.GetRoom()]; a != nil {
+				a.inherited = true
+				w.plan(running, a, mesh.NodeID(s.GetNode()), a.asked[peer].hop+1)
+			}
 		}
-		for _, m := range a.GetEvents() {
+		for _, m := range answer.GetEvents() {
 			if w.take(peer, m) {
 				keys, returned[m.GetKey()] = append(keys, m.GetKey()), true
 			}
 		}
-		if !a.GetMore() {
-			w.forgetPast(a.GetPast(), returned)
+		if !answer.GetMore() {
+			w.forgetPast(answer.GetPast(), returned)
 		}
 		w.mu.Unlock()
 		if len(keys) == 0 {
 			return nil
 		}
-		if _, err := w.exchange.Call(ctx, peer, &pb.Exchange{Took: keys}); err != nil || !a.GetMore() {
+		if _, err := w.exchange.Call(ctx, peer, &pb.Exchange{Took: keys}); err != nil || !answer.GetMore() {
 			return err
 		}
 	}
@@ -232,7 +266,7 @@ func (w *Webhooks) claimFrom(ctx context.Context, r *round, peer mesh.NodeID, na
 // take queues an event that another node has handed over. The caller holds mu.
 func (w *Webhooks) take(from mesh.NodeID, m *pb.Event) bool {
 	e := w.events[m.GetKey()]
-	if e == nil && !w.claims.delivered[m.GetKey()] {
+	if _, delivered := w.claims.delivered[m.GetKey()]; e == nil && !delivered {
 		e = w.keep(from, m)
 	}
 	if e == nil {
@@ -244,20 +278,26 @@ func (w *Webhooks) take(from mesh.NodeID, m *pb.Event) bool {
 		e.copies = append(e.copies, from)
 	}
 	e.takenFrom = e.copies
-	w.copy(e) // A home that has handed it over needs it, too: the former owner may take its copy back meanwhile.
+	w.copy(e)                                 // A home that has handed it over needs it, too: the former owner may take its copy back meanwhile.
+	if w.claims.running[e.room.name] == nil { // The room has not waited for this answer.
+		w.claimFor(e.room, e.at.epoch)
+		w.schedule(e.room)
+	}
 	return true
 }
 
 // settle deals with the events of failed nodes in a claimed room, and has those from before the start copied. The caller holds mu.
-func (w *Webhooks) settle(r *round, q *room) {
+func (w *Webhooks) settle(a *attempt, q *room) {
 	failed := func(node mesh.NodeID) bool {
-		answered, planned := r.asked[source{node, q.name}]
-		return !answered && (planned || !w.cluster.Alive(node))
+		if asked := a.asked[node]; asked != nil {
+			return !asked.answered
+		}
+		return !w.cluster.Alive(node)
 	}
 	for _, e := range q.events {
 		switch {
 		case e.home != w.self:
-			if e.at.epoch <= r.epochs[q.name] && failed(e.home) {
+			if e.at.epoch <= a.epoch && failed(e.home) {
 				w.adopt(e)
 			}
 		case e.takenFrom != nil && failed(e.origin()):

@@ -1,13 +1,18 @@
 package webhook
 
 import (
+	"context"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
@@ -98,4 +103,119 @@ func TestNewOwnerDoesNotGoBackBehindWhatTheFormerHasSent(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Equal(t, numbers(1, 301), h.app.events("red"))
 	})
+}
+
+// startStalling adds a node that is alive, and answers no claim.
+func (h *hooks) startStalling(id mesh.NodeID) {
+	n := h.net.Add(id)
+	s := n.Service("webhook", cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: 16})
+	cluster.NewMethod(s, "exchange", time.Hour, func(ctx context.Context, _ mesh.NodeID, _ *pb.Exchange) (*pb.Answer, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	})
+	cluster.NewFeed(s, "copies", cluster.FeedConfig[pb.Exchange]{Messages: 1, Bytes: 1, Receive: func(context.Context, mesh.NodeID, *pb.Exchange) {}})
+	n.Start()
+	time.Sleep(time.Second)
+}
+
+func TestHomeThatStallsDelaysNoOtherRoom(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		h := newHooks(t)
+		h.startAll("abcde")
+		h.startStalling("s")
+		a := h.nodes["a"]
+		rooms := map[bool][]string{}
+		for i := range 40 {
+			name := fmt.Sprint("room", i)
+			stalls := slices.Contains(a.homes(mesh.RoomName(name)), "s")
+			rooms[stalls] = append(rooms[stalls], name)
+		}
+		requirePrompt := func(names []string) {
+			for _, name := range names {
+				a.add(name, 1, 1)
+				time.Sleep(100 * time.Millisecond)
+				require.Equal(t, []int{1}, h.app.all(name), name)
+			}
+		}
+		a.add(rooms[true][0], 1, 1)
+		requirePrompt(rooms[false])
+		time.Sleep(exchangeTimeout)
+		require.Equal(t, []int{1}, h.app.all(rooms[true][0]))
+		requirePrompt(rooms[true][1:]) // The other home knows no earlier owner of these.
+	})
+}
+
+// The home with the copies has missed one claim, and is slow to answer the next.
+func TestRoomWithAFormerOwnerWaitsForAHomeThatHasStalled(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		h := newHooks(t)
+		h.app.down = true
+		h.startAll("abcdefgh")
+		former, next := h.bystanders()[0], h.bystanders()[1]
+		former.add("red", 1, 1)
+		time.Sleep(time.Second)
+		home := h.nodes[h.keepers()[0]]
+		former.kill()
+		h.net.Unlist(former.id)
+		time.Sleep(3 * time.Second)
+		require.NoError(t, h.net.Switch.SetPair(home.peer.Addr, next.peer.Addr, testnet.Link{Delay: 200 * time.Millisecond}))
+		next.mu.Lock()
+		next.claims.stalled[home.id] = true
+		next.mu.Unlock()
+		h.app.set(func() { h.app.down = false })
+		next.add("red", 2, 2)
+		h.requireDelivered(2)
+	})
+}
+
+// The owner of a room is killed again and again while the receiver answers 503. Any node succeeds it, and it returns sooner or later.
+func TestOrderSurvivesKilledOwners(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				random := rand.New(rand.NewPCG(seed, 0))
+				upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
+				letters := "abcdef"[:3+random.IntN(4)]
+				h := newHooks(t)
+				h.net.Delay(time.Millisecond + upTo(40*time.Millisecond))
+				h.startAll(letters)
+				owner, last := h.nodes["a"], 0
+				announce := func(epoch uint64) {
+					for range 2 {
+						last++
+						owner.add("red", epoch, last)
+					}
+				}
+				for epoch := uint64(1); epoch <= 3; epoch++ {
+					h.app.set(func() { h.app.refuse = 1 })
+					announce(epoch)
+					for !owner.Safe("red", fmt.Sprint("EV_red_", last)) {
+						time.Sleep(10 * time.Millisecond)
+					}
+					failed, dir := owner.id, owner.kill()
+					for owner.id == failed {
+						owner = h.nodes[mesh.NodeID(letters[random.IntN(len(letters))])]
+					}
+					steps := []func(){
+						func() { h.start(failed, dir) },
+						func() { announce(epoch + 1) },
+						func() { h.app.set(func() { h.app.refuse = 0 }) },
+					}
+					for _, i := range random.Perm(len(steps)) {
+						time.Sleep(upTo(12 * time.Second))
+						steps[i]()
+					}
+					time.Sleep(10 * time.Second)
+				}
+				time.Sleep(2 * time.Minute)
+				var first []int
+				for _, n := range h.app.all("red") {
+					if !slices.Contains(first, n) {
+						first = append(first, n)
+					}
+				}
+				require.Equal(t, numbers(1, last), first)
+			})
+		})
+	}
 }

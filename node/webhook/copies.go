@@ -7,6 +7,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file keeps a copy of each waiting event at a home of its room, which delivers it if its node fails and no new owner of the room takes it.
@@ -48,6 +49,7 @@ func (w *Webhooks) copyAgain(node mesh.NodeID) {
 			e.keeper = ""
 		}
 	}
+	delete(w.claims.stalled, node)
 	w.copies.again, w.claims.changedAt = true, time.Now()
 	wakeUp(w.copies.wake)
 }
@@ -62,7 +64,7 @@ func (w *Webhooks) keepCopying(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-w.copies.wake:
-			wait(ctx, w.cfg.CopyAfter) // Most events are delivered by then.
+			wait.For(ctx, w.cfg.CopyAfter) // Most events are delivered by then.
 			w.distribute()
 		case now := <-adopting.C:
 			w.adoptFromFailed(now)
@@ -133,7 +135,7 @@ func (w *Webhooks) copyTo(ctx context.Context, node mesh.NodeID) {
 		}
 		w.mu.Unlock()
 		if !kept {
-			wait(ctx, adoptInterval)
+			wait.For(ctx, adoptInterval)
 		}
 	}
 }

@@ -19,6 +19,9 @@
 // An event can be repeated, also after later events of its room if two nodes could not reach each other. Its ID stays the same. A failed node's
 // events can come after those of the new owner if both homes of the room are new by then, because only their node moves the copies.
 //
+// A room's first event waits up to five seconds for a home that does not answer. Rooms with other homes do not wait for it, and later rooms only if they
+// have had another owner.
+//
 // While a node of release d655461 is live, which knows no homes, rooms are claimed from all nodes.
 //
 // # Entry points
@@ -29,7 +32,7 @@
 // # Goroutines
 //
 //   - Run: writes the journal.
-//   - keepClaiming, one: claims rooms. It starts one per node that it asks, at most 32 at a time.
+//   - keepClaiming, one: claims rooms. It starts one per node that it asks.
 //   - keepCopying, one: finds the events to copy, and adopts those of failed nodes. It starts one per node that copies wait for.
 //   - deliver, at most Config.Parallel per receiver: one request each.
 //

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file keeps the journal up to date. The goroutine of Run writes it, so neither rooms nor receivers wait for the disk.
@@ -103,7 +105,7 @@ func (e *event) stored() *storedEvent {
 // keepJournal writes changes until ctx ends.
 func (w *Webhooks) keepJournal(ctx context.Context) {
 	for w.journal == nil {
-		if wait(ctx, journalRetry); ctx.Err() != nil {
+		if !wait.For(ctx, journalRetry) {
 			return
 		}
 		w.mu.Lock()
@@ -120,7 +122,7 @@ func (w *Webhooks) keepJournal(ctx context.Context) {
 			return
 		case <-w.changes.wake:
 			if !w.write() {
-				wait(ctx, journalRetry)
+				wait.For(ctx, journalRetry)
 				wakeUp(w.changes.wake)
 				continue
 			}
@@ -134,15 +136,6 @@ func (w *Webhooks) keepJournal(ctx context.Context) {
 			}
 			dirty = false
 		}
-	}
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
 	}
 }
 

@@ -92,7 +92,7 @@ func oldEvents(last uint64) (events []*pb.Event) {
 
 // An old node copies its events to the next node by name, which need not be a home of their room.
 func TestEventsOfAnOldNodeAreTakenOver(t *testing.T) {
-	for _, then := range []string{"drains", "fails", "fails with the room"} {
+	for _, then := range []string{"drains", "fails", "fails and its partner succeeds it", "fails with the room"} {
 		t.Run(then, func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
 				h := newHooks(t)
@@ -113,6 +113,11 @@ func TestEventsOfAnOldNodeAreTakenOver(t *testing.T) {
 					h.net.Unlist("old")
 					time.Sleep(5 * time.Second)
 					owner.add("red", 2, 5)
+					h.requireDelivered(5)
+				case "fails and its partner succeeds it":
+					o.Kill()
+					time.Sleep(2 * time.Second)
+					partner.add("red", 2, 5)
 					h.requireDelivered(5)
 				default:
 					o.Kill()

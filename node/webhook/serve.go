@@ -20,6 +20,7 @@ import (
 const (
 	maxMessageBytes = 8 << 20
 	maxKeyBytes     = 256 // The key of an event is the ID of a node and a number.
+	maxExchanges    = 64  // So many requests of one node are served at once.
 	exchangeTimeout = 5 * time.Second
 	holdTime        = 20 * time.Second // A node has this long to take over the events that it has claimed.
 )
@@ -27,7 +28,7 @@ const (
 // join adds the service of webhooks to the cluster.
 func (w *Webhooks) join() {
 	w.previous = previous.Track(w.cluster)
-	s := w.cluster.Service("webhook", cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: 2 * maxExchanges})
+	s := w.cluster.Service("webhook", cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: maxExchanges})
 	w.exchange = cluster.NewMethod(s, "exchange", exchangeTimeout, func(_ context.Context, peer mesh.NodeID, x *pb.Exchange) (*pb.Answer, error) {
 		return w.answer(peer, x), nil
 	})
@@ -60,8 +61,8 @@ func (w *Webhooks) answer(peer mesh.NodeID, x *pb.Exchange) *pb.Answer {
 		w.remove(e)
 	}
 	for _, key := range x.GetDelivered() {
-		if d := w.claims.delivered; d != nil && len(d) < maxKnown && len(key) <= maxKeyBytes {
-			d[key] = true
+		if d := w.claims.delivered; len(w.claims.asking) > 0 && len(d) < maxKnown && len(key) <= maxKeyBytes {
+			d[key] = time.Now()
 		}
 		if e := w.events[key]; e != nil {
 			w.passOnDelivery(peer, e)
@@ -212,7 +213,10 @@ func (w *Webhooks) hold(peer mesh.NodeID, name mesh.RoomName, epoch uint64) (eve
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	past = w.claims.past[name]
-	claiming := w.claims.running[name]
+	var claiming uint64
+	if a := w.claims.running[name]; a != nil {
+		claiming = a.epoch
+	}
 	newest := max(w.claims.done[name].epoch, claiming)
 	for q := range w.queuesOf(name) {
 		newest = max(newest, q.epoch)

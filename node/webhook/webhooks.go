@@ -99,7 +99,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 	var errs []error
 	w := &Webhooks{
 		cfg: cfg, deps: deps, log: log,
-		claims: claiming{done: map[mesh.RoomName]claim{}, past: map[mesh.RoomName]position{}, wake: make(chan struct{}, 1)},
+		claims: claiming{
+			done: map[mesh.RoomName]claim{}, running: map[mesh.RoomName]*attempt{}, asking: map[mesh.NodeID][]*attempt{}, stalled: map[mesh.NodeID]bool{},
+			delivered: map[string]time.Time{}, past: map[mesh.RoomName]position{}, wake: make(chan struct{}, 1),
+		},
 		copies: copying{outbox: map[mesh.NodeID][]*event{}, senders: map[mesh.NodeID]*sender{}, wake: make(chan struct{}, 1)},
 		events: map[string]*event{}, known: map[string]bool{}, changes: changes{wake: make(chan struct{}, 1)}, rewrites: make(chan chan<- bool),
 	}
