@@ -73,15 +73,7 @@ func (h *Handle) FindVersion(ctx context.Context, id mesh.ParticipantID, version
 // Flush returns when the other nodes will get earlier changes of Put before any later message of Data.
 func (h *Handle) Flush() {
 	for range 2 { // the room handles changes between two calls
-		done := make(chan struct{})
-		if !h.room.post(context.Background(), func() { close(done) }) {
-			return
-		}
-		select {
-		case <-done:
-		case <-h.room.done:
-			return
-		}
+		h.room.call(context.Background(), func() {})
 	}
 }
 
