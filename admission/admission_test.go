@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
@@ -272,7 +273,7 @@ func TestJoinWithoutAnIssuerAnywhere(t *testing.T) {
 		cert, key, err := m.ca.Issue("a", time.Hour)
 		require.NoError(t, err)
 		for name, data := range map[string][]byte{cfg.CAFile: m.ca.CertPEM(), cfg.CertFile: cert, cfg.KeyFile: key} {
-			require.NoError(t, writeFile(name, data, 0o600))
+			require.NoError(t, disk.Replace(name, data, 0o600))
 		}
 		m.start(cfg)
 		cfg = m.config("new")
@@ -293,7 +294,7 @@ func TestJoinSendsNoTokenToExpiredMember(t *testing.T) {
 		cert, key, err := m.ca.Issue("a", 5*time.Second)
 		require.NoError(t, err)
 		for name, data := range map[string][]byte{cfg.CAFile: m.ca.CertPEM(), cfg.CertFile: cert, cfg.KeyFile: key} {
-			require.NoError(t, writeFile(name, data, 0o600))
+			require.NoError(t, disk.Replace(name, data, 0o600))
 		}
 		cfg.Interval = time.Hour // prevents renewal
 		a := m.start(cfg)
@@ -329,14 +330,14 @@ func TestRenewalAndRotation(t *testing.T) {
 		next, err := meshnet.NewCA("next", 24*time.Hour)
 		require.NoError(t, err)
 		for _, n := range []*member{a, b} {
-			require.NoError(t, writeFile(n.cfg.CAFile, append(append([]byte{}, next.CertPEM()...), m.ca.CertPEM()...), 0o644))
+			require.NoError(t, disk.Replace(n.cfg.CAFile, append(append([]byte{}, next.CertPEM()...), m.ca.CertPEM()...), 0o644))
 		}
 		eventually(t, func() bool { return !a.net.Identity().UnderFirstCA() && !b.net.Identity().UnderFirstCA() }, "the bundle is reloaded")
 		m.ca = next
 		m.issuerFile()
 		eventually(t, func() bool { return a.net.Identity().UnderFirstCA() && b.net.Identity().UnderFirstCA() }, "all nodes have a certificate of the new CA")
 		for _, n := range []*member{a, b} {
-			require.NoError(t, writeFile(n.cfg.CAFile, next.CertPEM(), 0o644))
+			require.NoError(t, disk.Replace(n.cfg.CAFile, next.CertPEM(), 0o644))
 		}
 		eventually(t, func() bool { return bytes.Equal(a.net.Identity().CAs(), next.CertPEM()) }, "the old CA is removed")
 		cfg := m.config("c")
@@ -426,11 +427,11 @@ func TestRevocationSpreads(t *testing.T) {
 		a, b := m.startTwo()
 		list, err := Revoke(m.ca, "", Revocation{Token: "x"}, time.Now())
 		require.NoError(t, err)
-		require.NoError(t, writeFile(a.cfg.RevokedFile, []byte(list), 0o600))
+		require.NoError(t, disk.Replace(a.cfg.RevokedFile, []byte(list), 0o600))
 		eventually(t, func() bool { return b.list().number() > 0 }, "forwarded to the other member")
 		list, err = Revoke(m.ca, list, Revocation{Node: "b"}, time.Now())
 		require.NoError(t, err)
-		require.NoError(t, writeFile(b.cfg.RevokedFile, []byte(list), 0o600))
+		require.NoError(t, disk.Replace(b.cfg.RevokedFile, []byte(list), 0o600))
 		select {
 		case err := <-b.err:
 			require.ErrorIs(t, err, meshnet.ErrRevoked)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
@@ -52,26 +52,5 @@ func (c *Config) readKey() ([]byte, error) {
 	if b, err = meshnet.NewKey(); err != nil {
 		return nil, err
 	}
-	return b, writeFile(c.KeyFile, b, 0o600)
-}
-
-// writeFile replaces a file atomically: after a crash either the old or the new file exists in full.
-func writeFile(name string, data []byte, mode fs.FileMode) (err error) {
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-") // created with mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
+	return b, disk.Replace(c.KeyFile, b, 0o600)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
@@ -221,7 +222,7 @@ func (k *Keeper) applyRevocations(from requester, r revoked) error {
 		k.mu.Unlock()
 		return nil
 	}
-	saved := writeFile(k.cfg.RevokedFile, []byte(r.text+"\n"), 0o644) // written first, because the next list may be written as soon as others see this one
+	saved := disk.Replace(k.cfg.RevokedFile, []byte(r.text+"\n"), 0o644) // written first, because the next list may be written as soon as others see this one
 	before := k.revoked.list
 	k.revoked = r
 	err := k.deps.Net.SetIdentity(k.deps.Net.Identity().WithRevocations(r.list)) // while locked, so that lists are applied in order
@@ -339,7 +340,7 @@ func (k *Keeper) renew(ctx context.Context) error {
 }
 
 func (k *Keeper) save(chain []byte) error {
-	err := writeFile(k.cfg.CertFile, chain, 0o644)
+	err := disk.Replace(k.cfg.CertFile, chain, 0o644)
 	k.unsaved.Store(err != nil)
 	if err != nil {
 		return fmt.Errorf("mesh.cert: renewed certificate: %w", err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
@@ -113,11 +114,11 @@ func (c *Config) accept(chain, cas, key []byte) error {
 		if _, err := meshnet.NewIdentity(cas, chain, key); err != nil {
 			return fmt.Errorf("received certificate: %w", err)
 		}
-		if err := writeFile(c.CAFile, cas, 0o644); err != nil {
+		if err := disk.Replace(c.CAFile, cas, 0o644); err != nil {
 			return fmt.Errorf("mesh.ca: %w: the node must be able to write this file when it joins", err)
 		}
 	}
-	if err := writeFile(c.CertFile, chain, 0o644); err != nil {
+	if err := disk.Replace(c.CertFile, chain, 0o644); err != nil {
 		return fmt.Errorf("mesh.cert: %w: the node must be able to write this file", err)
 	}
 	return nil

@@ -2,11 +2,12 @@ package recording
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+
+	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
 // listFormat is the version of the files in which a node lists its recordings.
@@ -24,24 +25,10 @@ func (l listFiles) name(id string) string { return filepath.Join(l.dir, id+".jso
 
 func (l listFiles) save(r *Recording) error {
 	text, err := json.Marshal(listEntry{listFormat, r})
-	if err == nil {
-		err = os.MkdirAll(l.dir, 0o700)
-	}
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(l.dir, "*.new")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), l.name(r.ID))
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-	}
-	return err
+	return disk.Replace(l.name(r.ID), text, 0o600)
 }
 
 func (l listFiles) remove(id string) { _ = os.Remove(l.name(id)) }
@@ -51,7 +38,7 @@ func (l listFiles) load(log *slog.Logger) (all []*Recording) {
 	entries, _ := os.ReadDir(l.dir) // the folder is made with the first recording
 	for _, entry := range entries {
 		name := filepath.Join(l.dir, entry.Name())
-		if filepath.Ext(name) == ".new" {
+		if filepath.Ext(name) == disk.DraftExt {
 			_ = os.Remove(name)
 			continue
 		}

@@ -1,11 +1,11 @@
-// Package disk checks whether there is space for the files a node writes: its ownership log, its certificates, its audit log.
+// Package disk writes a node's small files, and checks whether there is space for all: its ownership log, its certificates, its audit log.
 //
 //	Check("/var/lib/meridian") ─▶ nil, ErrLow or ErrFull with the folder, the remaining space and what to do
 //
 // # Entry points
 //
 // Check examines the file system of a folder, and creates a small file there for a moment, because this is the only way to notice a
-// quota. ForeignToRoot tells a command whether the node could read what it writes.
+// quota. ForeignToRoot tells a command whether the node could read what it writes. Replace writes a file atomically.
 //
 // # Goroutines
 //

@@ -17,6 +17,8 @@ import (
 
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
+
+	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
 const (
@@ -204,7 +206,7 @@ func (o *orders) install(pair []byte) error {
 	o.renewalInfo, o.renewalInfoAt = acme.RenewalInfo{}, time.Now().Add(renewalInfoInterval) // a new certificate needs no renewal info yet
 	o.k.log.Info("new certificate for clients", "domains", cert.Leaf.DNSNames, "until", cert.Leaf.NotAfter)
 	o.k.auditChange("acme")
-	if err := replaceFile(filepath.Join(o.acme.Dir, pairFile), pair); err != nil {
+	if err := disk.Replace(filepath.Join(o.acme.Dir, pairFile), pair, 0o600); err != nil {
 		// The certificate is served until the node restarts, and then orders another one.
 		o.k.log.Error("cannot write the new certificate for clients", "err", err)
 	}

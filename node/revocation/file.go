@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
+
+	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
 // fileHeader is the first line of the file. Records follow it. New revocations are appended, so there may be several for one key; the latest time
@@ -55,24 +56,9 @@ func (s *file) add(list []record) error {
 }
 
 // replace writes a new file. After a crash either the old or the new one exists in full.
-func (s *file) replace(list []record) (err error) {
-	if err = os.MkdirAll(filepath.Dir(s.name), 0o700); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(s.name), "."+filepath.Base(s.name)+"-") // created with mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	_, err = f.Write(appendRecords([]byte(fileHeader), list))
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err = os.Rename(f.Name(), s.name); err == nil {
+func (s *file) replace(list []record) error {
+	err := disk.Replace(s.name, appendRecords([]byte(fileHeader), list), 0o600)
+	if err == nil {
 		s.records = len(list)
 	}
 	return err
