@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // ErrSpent is returned by Deps.Spend if the token has no uses left.
@@ -229,10 +230,7 @@ func (k *Keeper) applyRevocations(from requester, r revoked) error {
 	k.mu.Unlock()
 	k.auditRevoked(before, r.list, from)
 	k.log.Warn("new list of revocations", "number", r.number())
-	select {
-	case k.revocationsChanged <- struct{}{}:
-	default:
-	}
+	wait.Wake(k.revocationsChanged)
 	return errors.Join(err, saved)
 }
 

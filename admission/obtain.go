@@ -12,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Intervals between attempts to join.
@@ -57,10 +58,7 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 			said = err.Error()
 			log.Warn("could not join the mesh yet, retrying", "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause/2 + rand.N(pause)): // random, so that nodes started together do not retry in step
-		}
+		wait.For(ctx, pause/2+rand.N(pause)) // random, so that nodes started together do not retry in step
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // fileInterval is how often the database file is checked for changes.
@@ -75,18 +77,12 @@ func (g *File) Problem() string {
 // Run reloads the database when its file changes, until ctx ends. If the new file is unusable, the previous database stays in use
 // and Problem returns the reason. Run returns nil.
 func (g *File) Run(ctx context.Context, log *slog.Logger) error {
-	tick := time.NewTicker(fileInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for wait.For(ctx, fileInterval) {
 		if g.path != "" {
 			g.check(log)
 		}
 	}
+	return nil
 }
 
 // check reloads a changed file once it has stopped changing, because copying takes a while.

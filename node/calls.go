@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/node/localroom"
@@ -150,9 +151,7 @@ func (r callRooms) Remove(ctx context.Context, room, identity string) {
 // End implements calls.Rooms. It tries again while the room changes its owner.
 func (r callRooms) End(ctx context.Context, room string) {
 	for errors.Is(r.EndRoom(ctx, mesh.RoomName(room)), directory.ErrUnavailable) {
-		select {
-		case <-time.After(time.Second / 4):
-		case <-ctx.Done():
+		if !wait.For(ctx, time.Second/4) {
 			return
 		}
 	}

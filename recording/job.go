@@ -49,7 +49,7 @@ func newJob(s *Service, r *Recording) *job {
 	}
 }
 
-func (j *job) wake() { poke(j.changed) }
+func (j *job) wake() { wait.Wake(j.changed) }
 
 // state returns the recording, and whether it is still this job's.
 func (j *job) state() (r *Recording, own bool) {

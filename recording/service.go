@@ -124,10 +124,3 @@ func (s *Service) Run(ctx context.Context) error {
 
 // Policy returns the policy of a room.
 func (s *Service) Policy(room mesh.RoomName) mesh.ConsentPolicy { return s.cfg.Policy(room) }
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file decides which node goes on with a recording.
@@ -75,7 +76,7 @@ func (s *Service) successor(r *Recording) mesh.NodeID {
 func (s *Service) inheritLocked(r *Recording) {
 	if s.heir(r) == s.self {
 		s.orphans[r.ID] = r
-		poke(s.wake)
+		wait.Wake(s.wake)
 	}
 }
 

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Garbage collection targets, in percent of the memory in use (debug.SetGCPercent). Media causes very little garbage, so half of
@@ -59,8 +61,6 @@ func Run(ctx context.Context) {
 	most := debug.SetMemoryLimit(-1)
 	g, cycles := policy{percent: percentFewClients}, uint64(0)
 	debug.SetGCPercent(g.percent)
-	check := time.NewTicker(checkInterval)
-	defer check.Stop()
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/gc/cycles/total:gc-cycles"},
@@ -69,12 +69,7 @@ func Run(ctx context.Context) {
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-check.C:
-		}
+	for wait.For(ctx, checkInterval) {
 		metrics.Read(samples)
 		value := func(i int) uint64 { return samples[i].Value.Uint64() }
 		live, total := value(0), value(1)

@@ -1,4 +1,4 @@
-// Package wait pauses a goroutine for as long as its context lasts.
+// Package wait pauses a goroutine for as long as its context lasts, and wakes one that waits on a channel.
 package wait
 
 import (
@@ -19,5 +19,21 @@ func For(ctx context.Context, d time.Duration) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// Sleep is For with an error: that of ctx if it has ended first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if For(ctx, d) {
+		return nil
+	}
+	return ctx.Err()
+}
+
+// Wake wakes the reader of a channel of capacity 1. It never blocks.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 )
@@ -25,4 +26,22 @@ func TestNoPause(t *testing.T) {
 		}
 		wg.Wait()
 	})
+}
+
+func TestSleep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		began := time.Now()
+		assert.NoError(t, Sleep(ctx, 2*time.Second))
+		assert.ErrorIs(t, Sleep(ctx, 2*time.Second), context.DeadlineExceeded)
+		assert.Equal(t, 3*time.Second, time.Since(began))
+	})
+}
+
+func TestWakeNeverBlocks(t *testing.T) {
+	c := make(chan struct{}, 1)
+	Wake(c)
+	Wake(c)
+	assert.Len(t, c, 1)
 }

@@ -154,13 +154,6 @@ func (a *Agents) Run(ctx context.Context) error {
 	return nil
 }
 
-func (a *Agents) wakeUp() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
-}
-
 // spawn runs f in a goroutine that Run waits for, unless too many calls are in progress.
 func (a *Agents) spawn(f func(context.Context)) {
 	a.mu.Lock()

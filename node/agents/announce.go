@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file tells the other nodes of the workers here, and learns of theirs.
@@ -46,7 +47,7 @@ func (a *Agents) stockUp(node mesh.NodeID, groups map[group]float32) {
 		}
 	}
 	a.mu.Unlock()
-	a.wakeUp()
+	wait.Wake(a.wake)
 }
 
 // wanted reports whether a room may need such workers.

@@ -8,6 +8,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file changes the dispatches of any room, on behalf of the server API.
@@ -55,9 +56,7 @@ func (a *Agents) change(ctx context.Context, c *pb.Change) (dispatch.List, error
 				return dispatch.List{}, known
 			}
 		}
-		select { // the owner may be changing
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !wait.For(ctx, 200*time.Millisecond) { // the owner may be changing
 			return dispatch.List{}, errors.Join(ErrUnavailable, err)
 		}
 	}
@@ -75,7 +74,7 @@ func (a *Agents) changeOwn(c *pb.Change) (dispatch.List, error) {
 	defer a.mu.Unlock()
 	p := a.planLocked(meta, now)
 	a.due[room] = time.Time{}
-	a.wakeUp()
+	wait.Wake(a.wake)
 	switch {
 	case len(c.GetAdd()) > 0:
 		l := dispatch.Parse(string(c.GetAdd()))

@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -210,6 +211,6 @@ func (a *Agents) reportedLoad(w *worker, u *livekit.UpdateWorkerStatus) {
 	}
 	if before != (w.capacity() > 0) {
 		a.announce = true
-		a.wakeUp()
+		wait.Wake(a.wake)
 	}
 }

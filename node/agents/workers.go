@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file has the workers that are connected to this node.
@@ -137,7 +138,7 @@ func (a *Agents) setFull(w *worker, full bool) {
 	a.mu.Lock()
 	w.full, a.announce = full, true
 	a.mu.Unlock()
-	a.wakeUp()
+	wait.Wake(a.wake)
 }
 
 // ended tells the owners of rooms that a worker is gone.
@@ -167,9 +168,7 @@ func (a *Agents) tell(n *pb.News) {
 					return
 				}
 			}
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
+			if !wait.For(ctx, time.Second) {
 				return
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // warnBefore is the remaining lifetime at which a missing renewal is a problem. For short-lived certificates it is a sixth of the lifetime.
@@ -146,14 +147,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		newOrders(k).run(ctx)
 		return nil
 	}
-	tick := time.NewTicker(fileInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for wait.For(ctx, fileInterval) {
 		switch changed, err := k.reloadFiles(); {
 		case err != nil:
 			k.recordFailure(err)
@@ -164,6 +158,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			k.auditChange("files")
 		}
 	}
+	return nil
 }
 
 // auditChange logs that clients get another certificate, which comes from actor.

@@ -19,6 +19,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -62,7 +63,7 @@ func (o *orders) run(ctx context.Context) {
 		due := o.due()
 		if due.After(now) {
 			failures = 0
-			sleep(ctx, min(due.Sub(now), o.renewalInfoAt.Sub(now)))
+			wait.For(ctx, min(due.Sub(now), o.renewalInfoAt.Sub(now)))
 			continue
 		}
 		err := o.order(ctx)
@@ -73,10 +74,10 @@ func (o *orders) run(ctx context.Context) {
 			continue
 		}
 		failures++
-		wait := o.pause(failures)
+		pause := o.pause(failures)
 		o.k.recordFailure(err)
-		o.k.log.Error("cannot renew certificate for clients", "err", err, "domains", o.acme.Domains, "again_in", wait.Round(time.Second))
-		sleep(ctx, wait)
+		o.k.log.Error("cannot renew certificate for clients", "err", err, "domains", o.acme.Domains, "again_in", pause.Round(time.Second))
+		wait.For(ctx, pause)
 	}
 }
 
@@ -130,11 +131,11 @@ func renewAt(c *tls.Certificate, domains []string, suggested acme.RenewalInfo) t
 // retryAfter returns the time to wait after that many failures: 1, 4, 16, then 60 minutes, and up to a quarter more, so that nodes do not
 // retry at the same time.
 func retryAfter(failures int) time.Duration {
-	wait := minRetry
+	pause := minRetry
 	for range min(failures, 10) - 1 {
-		wait = min(4*wait, maxRetry)
+		pause = min(4*pause, maxRetry)
 	}
-	return wait + mathrand.N(wait/4)
+	return pause + mathrand.N(pause/4)
 }
 
 // order obtains a certificate, serves it and writes it to a file.
@@ -214,10 +215,3 @@ func (o *orders) install(pair []byte) error {
 }
 
 func sortedUnique(s []string) []string { return slices.Compact(slices.Sorted(slices.Values(s))) }
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}

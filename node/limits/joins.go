@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -97,23 +98,16 @@ func network(a netip.Addr) string {
 // Wait returns when a new participant may join: usually at once, and in a storm after up to maxWait. It returns an *ExceededError if that
 // would take longer, or the error of ctx.
 func (j *Joins) Wait(ctx context.Context, w Who) error {
-	wait, err := j.reserve(w, time.Now())
+	delay, err := j.reserve(w, time.Now())
 	if err != nil {
 		j.refused.WithLabelValues(err.Limit).Inc()
 		return err
 	}
-	if wait <= 0 {
+	if delay <= 0 {
 		return nil
 	}
 	j.delayed.Inc()
-	t := time.NewTimer(wait)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait.Sleep(ctx, delay)
 }
 
 // reserve counts a join, and returns how long it has to wait. A refused one does not count.
@@ -125,9 +119,9 @@ func (j *Joins) reserve(w Who, now time.Time) (time.Duration, *ExceededError) {
 			return 0, &ExceededError{k.limit, k.rate, k.of}
 		}
 	}
-	var wait time.Duration
+	var delay time.Duration
 	for _, k := range j.kinds {
-		wait = max(wait, k.joins.Take(k.subject(w), 1, now))
+		delay = max(delay, k.joins.Take(k.subject(w), 1, now))
 	}
-	return wait, nil
+	return delay, nil
 }

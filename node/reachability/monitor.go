@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -45,12 +46,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		pause, again = m.Delay, m.Delay
 	}
 	known := map[string]string{}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+	for wait.For(ctx, pause) {
 		problems, conclusive := m.Check(ctx, m.Addresses())
 		if pause = checkInterval; !conclusive {
 			pause = again
@@ -71,6 +67,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 			known[transport] = problem
 		}
 	}
+	return nil
 }
 
 // Check lets another node test the addresses, and a second one if the first finds a problem. It returns the result of Judge, and whether other

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/livekit/protocol/livekit"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // CloseCode is the reason for closing a WebSocket (RFC 6455 §7.4.1).
@@ -105,7 +106,7 @@ func (c *Conn) closeBecause(code CloseCode, reason string, cause error) {
 	c.closing, c.code, c.reason, c.cause = true, code, reason, cause
 	c.timer = time.AfterFunc(c.cfg.CloseTimeout, c.cancel)
 	c.mu.Unlock()
-	c.wakeWriter()
+	wait.Wake(c.wake)
 }
 
 // abort closes the socket at once. It reports false if the connection was already closing, for another cause.
@@ -172,14 +173,7 @@ func (c *Conn) enqueue(o outgoing) {
 	c.queued += o.size
 	c.mu.Unlock()
 	if o.msg.GetPong() == 0 || !c.pingsTwice.Load() { // both answers then share a write
-		c.wakeWriter()
-	}
-}
-
-func (c *Conn) wakeWriter() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
+		wait.Wake(c.wake)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // paceBurst is for how long a client may save up its rates. It sends hundreds of messages when it enters a large room.
@@ -23,15 +24,8 @@ func (p pace) wait(size int, now time.Time) time.Duration {
 
 // await delays a client that sends faster than allowed.
 func (c *Conn) await(size int) {
-	wait := c.pace.wait(size, time.Now())
-	if wait <= 0 {
-		return
-	}
-	c.m.delayed.Inc()
-	t := time.NewTimer(wait)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-c.ctx.Done():
+	if delay := c.pace.wait(size, time.Now()); delay > 0 {
+		c.m.delayed.Inc()
+		wait.For(c.ctx, delay)
 	}
 }

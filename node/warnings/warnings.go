@@ -1,12 +1,15 @@
 package warnings
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // The subjects of warnings, as label values.
@@ -66,17 +69,10 @@ type loggedWarning struct {
 
 // Watch calls find regularly until ctx ends, and returns nil. every is the time between two calls; 0: the default.
 func (w *Warnings) Watch(ctx context.Context, every time.Duration, find func(now time.Time) []Warning) error {
-	if every == 0 {
-		every = interval
-	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
 	for {
 		w.update(find(time.Now()), time.Now())
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, cmp.Or(every, interval)) {
 			return nil
-		case <-tick.C:
 		}
 	}
 }

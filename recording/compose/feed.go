@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 )
 
@@ -123,10 +124,7 @@ func (f *feed[T]) next(before time.Duration, deadline time.Time) (item timed[T],
 		}
 	}
 	if len(f.items) <= cap(f.items)/4 {
-		select {
-		case f.low <- struct{}{}:
-		default:
-		}
+		wait.Wake(f.low)
 	}
 	if !f.held || f.head.at >= before {
 		return item, false

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/storage"
 	"github.com/meridian-sfu/meridian/recording/timeline"
@@ -55,7 +56,7 @@ func (f *follower) first(ctx context.Context) error {
 		case !f.job.Live || f.finishing():
 			return fmt.Errorf("%w: %s has no folder with a %s", ErrEmpty, f.store.Location(f.job.ID), timeline.FileName)
 		}
-		if err := sleep(ctx, followPoll); err != nil {
+		if err := wait.Sleep(ctx, followPoll); err != nil {
 			return err
 		}
 	}
@@ -64,7 +65,7 @@ func (f *follower) first(ctx context.Context) error {
 // follow publishes plans until the last. A storage that is away delays them.
 func (f *follower) follow(ctx context.Context) error {
 	for !f.plan.Load().Ended {
-		if err := sleep(ctx, followPoll); err != nil {
+		if err := wait.Sleep(ctx, followPoll); err != nil {
 			return err
 		}
 		if err := patiently(ctx, func() error { return f.update(ctx) }); err != nil {

@@ -9,6 +9,7 @@ import (
 	"path"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/storage"
 	"github.com/meridian-sfu/meridian/recording/track"
@@ -27,7 +28,7 @@ func patiently(ctx context.Context, do func() error) error {
 		if err := do(); !errors.Is(err, storage.ErrUnavailable) || time.Since(began) > storagePatience {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := wait.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}
@@ -74,7 +75,7 @@ func (s *storedFile) Read(b []byte) (n int, err error) {
 			return 0, err
 		}
 		s.starved(true)
-		if err := sleep(s.ctx, followPoll); err != nil {
+		if err := wait.Sleep(s.ctx, followPoll); err != nil {
 			return 0, err
 		}
 		if s.file != nil && s.file.Refresh() != nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/track"
@@ -204,7 +205,7 @@ func (j *joiner) openFile(ctx context.Context, file scene.File, exists, ended bo
 	case ended:
 		j.err = io.EOF
 	default:
-		j.err = sleep(ctx, followPoll)
+		j.err = wait.Sleep(ctx, followPoll)
 	}
 }
 

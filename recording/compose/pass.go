@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 )
@@ -117,7 +118,7 @@ func (p *pass) reach(ctx context.Context, t time.Duration) (*scene.Plan, error) 
 		if pause <= 0 {
 			return plan, ctx.Err()
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := wait.Sleep(ctx, pause); err != nil {
 			return nil, err
 		}
 	}
@@ -137,7 +138,7 @@ func encode(ctx context.Context, l *lane, data []byte) error {
 		return ctx.Err()
 	}
 	if err := l.encoder.Write(data); err != nil {
-		_ = sleep(ctx, stopTimeout)
+		wait.For(ctx, stopTimeout)
 		return err
 	}
 	return nil

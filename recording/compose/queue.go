@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
@@ -123,7 +124,7 @@ func Submit(ctx context.Context, job Job, progress func(Progress)) ([]Result, er
 		if err != nil && !errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, fs.ErrNotExist) && ctx.Err() == nil {
 			return nil, fmt.Errorf("hand the job to a worker: %w", err)
 		}
-		if err := sleep(ctx, queuePoll); err != nil {
+		if err := wait.Sleep(ctx, queuePoll); err != nil {
 			return nil, err
 		}
 	}
@@ -167,13 +168,4 @@ func getJSON(ctx context.Context, store *storage.Store, name string, v any) erro
 		return fmt.Errorf("%s: %w", store.Location(name), err)
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

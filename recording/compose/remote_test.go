@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/storage"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
@@ -66,7 +67,7 @@ func workers(t *testing.T, store storage.Config) (started, running *atomic.Int64
 			defer running.Add(-1)
 			assert.Equal(t, store, job.Store)
 			progress(Progress{Done: time.Second})
-			if err := sleep(ctx, lease+10*time.Second); err != nil {
+			if err := wait.Sleep(ctx, lease+10*time.Second); err != nil {
 				return nil, err
 			}
 			return []Result{{Path: job.Key}}, fmt.Errorf("wrong: %w", ErrNeedsKey)

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
 
@@ -168,7 +169,7 @@ func TestWorkerLearnsOfStreams(t *testing.T) {
 		w := &Worker{Store: job.Store, WorkDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 		w.run = func(ctx context.Context, job Job, _ func(Progress)) ([]Result, error) {
 			latest.Store(&[]Output{added})
-			err := sleep(ctx, 3*queuePoll)
+			err := wait.Sleep(ctx, 3*queuePoll)
 			assert.Equal(t, []Output{added}, job.Latest())
 			return []Result{{}}, err
 		}

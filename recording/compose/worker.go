@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
@@ -85,7 +86,7 @@ func (w *Worker) Run(ctx context.Context) (err error) {
 				}
 			})
 		}
-		if sleep(ctx, queuePoll) != nil {
+		if !wait.For(ctx, queuePoll) {
 			return nil
 		}
 	}
@@ -144,7 +145,7 @@ func (w *Worker) take(ctx context.Context, q queued) error {
 	if err := h.write(ctx); err != nil {
 		return err
 	}
-	if err := cmp.Or(sleep(ctx, queuePoll), h.renew(ctx)); errors.Is(err, errLost) {
+	if err := cmp.Or(wait.Sleep(ctx, queuePoll), h.renew(ctx)); errors.Is(err, errLost) {
 		return nil
 	} else if err != nil {
 		return err
@@ -211,7 +212,7 @@ func (h *holding) renew(ctx context.Context) error {
 // With streams, it also reads the job again for their changes.
 func (h *holding) keep(ctx context.Context, streams bool) error {
 	for {
-		if err := sleep(ctx, queuePoll); err != nil {
+		if err := wait.Sleep(ctx, queuePoll); err != nil {
 			return err
 		}
 		if err := h.renew(ctx); errors.Is(err, errLost) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const finishedOnce = 4 // files of an Upload that send parts at a time
@@ -85,7 +87,7 @@ func (f *finisher) run(ctx context.Context) {
 		select {
 		case <-tick.C:
 		case <-f.upload.wake:
-			signal(f.progress)
+			wait.Wake(f.progress)
 		case <-ctx.Done():
 			return
 		}
@@ -134,7 +136,7 @@ func (f *finisher) advance(ctx context.Context, file *spooled, s snapshot, to *d
 	}
 	if err == nil && s.closed {
 		file.whole.Store(true)
-		signal(f.progress)
+		wait.Wake(f.progress)
 	}
 	return err
 }

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const manifestName = reserved + ".json"
@@ -143,7 +145,7 @@ func (sp *Spool) start(u *Upload) error {
 		return errors.New("the spool has stopped")
 	}
 	sp.uploads[u.id], sp.begun = u, append(sp.begun, u)
-	signal(sp.wake)
+	wait.Wake(sp.wake)
 	return nil
 }
 
@@ -234,12 +236,4 @@ func readManifest(dir string) (m manifest, err error) {
 		return m, fmt.Errorf("%s is not valid JSON", manifestName)
 	}
 	return m, errors.Join(m.Config.Validate(), CheckName(m.Folder))
-}
-
-// signal wakes the reader of a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

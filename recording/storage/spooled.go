@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Files and folders in a storage may be read by the group. In the spool, the folder around them keeps others out.
@@ -126,7 +128,7 @@ func (f *spooled) Close() error {
 	f.mu.Unlock()
 	if !again {
 		f.release()
-		signal(f.upload.wake)
+		wait.Wake(f.upload.wake)
 	}
 	return nil
 }

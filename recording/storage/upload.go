@@ -106,7 +106,7 @@ func (u *Upload) Close() {
 	u.mu.Lock()
 	u.closed = true
 	u.mu.Unlock()
-	signal(u.wake)
+	wait.Wake(u.wake)
 }
 
 // Discard gives up: what has not arrived is deleted from the local disk, further writes fail, and Done closes soon. What has arrived

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -82,7 +84,7 @@ func send(ctx context.Context, s Stream, dial dialer) error {
 		if out.origin.IsZero() || time.Since(lost) >= redialTime {
 			return fmt.Errorf("%s: %s", Redact(s.URL), scrub(err, u))
 		}
-		if err := sleepUntil(ctx, time.Now().Add(redialPause)); err != nil {
+		if err := wait.Sleep(ctx, redialPause); err != nil {
 			return err
 		}
 		if s.Redialed != nil {
@@ -119,7 +121,7 @@ func (s *sender) session(ctx context.Context, u *url.URL, dial dialer) error {
 	}
 	for ; err == nil; p, err = s.Source(ctx) {
 		at := p.At - s.first
-		if err := sleepUntil(ctx, s.origin.Add(at)); err != nil {
+		if err := wait.Sleep(ctx, time.Until(s.origin.Add(at))); err != nil {
 			return err
 		}
 		p.At -= start
@@ -131,15 +133,6 @@ func (s *sender) session(ctx context.Context, u *url.URL, dial dialer) error {
 		s.Sent(len(p.Data), at)
 	}
 	return err
-}
-
-func sleepUntil(ctx context.Context, t time.Time) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(time.Until(t)):
-		return nil
-	}
 }
 
 // Redact returns a URL without what may be secret. Of the path, only the application of an RTMP URL stays.
