@@ -18,6 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
@@ -70,9 +71,9 @@ type Keeper struct {
 	unsaved      atomic.Bool            // the certificate in use is newer than its file, which could not be written
 	renewalError atomic.Pointer[string] // error of the last attempt to renew the certificate; nil if it succeeded
 
-	revocationsChanged chan struct{}     // capacity 1: signalled when the list of revocations has changed
-	lastMember         netip.AddrPort    // used by Run only: address of the last member asked
-	logged             map[string]string // used by Run only: logged problems by kind, so that each is logged once
+	revocationsChanged chan struct{}              // capacity 1: signalled when the list of revocations has changed
+	lastMember         netip.AddrPort             // used by Run only: address of the last member asked
+	logged             map[string]*logonce.Latest // used by Run only: logged problems by kind, so that each is logged once
 }
 
 // New creates the keeper of an identity that Obtain has verified, and registers its handlers with the network. It starts nothing.
@@ -84,7 +85,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*K
 	if err != nil {
 		return nil, err
 	}
-	k := &Keeper{cfg: cfg, deps: deps, log: log, metrics: m, revocationsChanged: make(chan struct{}, 1), logged: map[string]string{}}
+	k := &Keeper{cfg: cfg, deps: deps, log: log, metrics: m, revocationsChanged: make(chan struct{}, 1), logged: map[string]*logonce.Latest{}}
 	if k.issuer, err = cfg.readIssuer(); err != nil {
 		return nil, err
 	}
@@ -143,14 +144,12 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 // complain logs an error unless it equals the last one of its kind.
 func (k *Keeper) complain(what string, err error) {
-	text := ""
-	if err != nil {
-		text = err.Error()
+	if k.logged[what] == nil {
+		k.logged[what] = new(logonce.Latest)
 	}
-	if text != k.logged[what] && err != nil {
+	if k.logged[what].IsNew(err) {
 		k.log.Warn("the node's identity could not be maintained", "what", what, "err", err)
 	}
-	k.logged[what] = text
 }
 
 // reload applies changed files: operators rotate the mesh CAs, or provide a certificate or a list of revocations.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -41,7 +42,7 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 		return fmt.Errorf("%w: to get a new certificate create a token with 'meridian ca token' and name its file in mesh.join_token_file", err)
 	}
 	log.Info("joining the mesh", "node", cfg.Node, "reason", err.Error())
-	said := ""
+	var logged logonce.Latest
 	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
 		err := cfg.join(ctx, log)
 		if err == nil {
@@ -54,8 +55,7 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 		if !errors.Is(err, errTemporary) {
 			return fmt.Errorf("this node cannot join the mesh: %w", err)
 		}
-		if err.Error() != said {
-			said = err.Error()
+		if logged.IsNew(err) {
 			log.Warn("could not join the mesh yet, retrying", "err", err)
 		}
 		wait.For(ctx, pause/2+rand.N(pause)) // random, so that nodes started together do not retry in step

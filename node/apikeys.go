@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // keysInterval is how often Config.ReadKeys is called.
@@ -18,26 +20,16 @@ func (n *Node) apiKeys() token.Keys { return *n.keys.Load() }
 
 // watchKeys replaces the API keys when their files change. If the new keys are invalid, the current ones stay valid.
 func (n *Node) watchKeys(ctx context.Context) error {
-	tick := time.NewTicker(keysInterval)
-	defer tick.Stop()
-	lastError := ""
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	var logged logonce.Latest
+	for wait.For(ctx, keysInterval) {
 		if n.cfg.ReadKeys == nil {
 			continue
 		}
-		err := n.rereadKeys()
-		if err == nil {
-			lastError = ""
-		} else if text := err.Error(); text != lastError {
-			lastError = text
+		if err := n.rereadKeys(); logged.IsNew(err) {
 			n.log.Error("API keys not reloaded, the previous ones stay valid", "err", err)
 		}
 	}
+	return nil
 }
 
 func (n *Node) rereadKeys() error {

@@ -15,7 +15,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 const (
@@ -63,19 +65,18 @@ type waiting struct {
 
 // Log writes entries in order. A nil Log discards them.
 type Log struct {
-	node    mesh.NodeID
-	to      io.Writer
-	log     *slog.Logger
-	metrics *metrics
-	queue   chan waiting
+	node            mesh.NodeID
+	to              io.Writer
+	log             *slog.Logger
+	metrics         *metrics
+	queue           chan waiting
+	unauthenticated *ratelimit.Limiter // It limits the lines of unauthenticated callers.
 
-	loggedError string // used by Run only: the last logged error
-	missing     int    // used by Run only: number of lost lines not reported yet
+	logged  logonce.Latest
+	missing int // used by Run only: number of lost lines not reported yet
 
-	mu              sync.Mutex
-	lost            int       // guarded by mu; lost lines since the last one accepted
-	second          time.Time // guarded by mu; the second for which strangers counts
-	unauthenticated int       // guarded by mu; lines from unauthenticated callers
+	mu   sync.Mutex
+	lost int // guarded by mu; lost lines since the last one accepted
 }
 
 // New creates the log of a node. Each line is written by one call of to.Write, on a single goroutine. If Write returns an error
@@ -85,7 +86,10 @@ func New(node mesh.NodeID, to io.Writer, log *slog.Logger, reg prometheus.Regist
 	if err != nil {
 		return nil, fmt.Errorf("audit: metrics: %w", err)
 	}
-	return &Log{node: node, to: to, log: log, metrics: m, queue: make(chan waiting, maxWaiting)}, nil
+	return &Log{
+		node: node, to: to, log: log, metrics: m, queue: make(chan waiting, maxWaiting),
+		unauthenticated: ratelimit.New(ratelimit.Per(maxUnauthenticated, time.Second)),
+	}, nil
 }
 
 // Add queues an entry for writing. It never blocks.
@@ -96,7 +100,7 @@ func (l *Log) Add(e Entry) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e.Actor == "" && !l.allowUnauthenticatedLocked(now) {
+	if e.Actor == "" && !l.unauthenticated.Allow(1, now) {
 		l.loseLocked(lostStranger)
 		return
 	}
@@ -106,14 +110,6 @@ func (l *Log) Add(e Entry) {
 	default: // drop the newest line, so that nobody can displace earlier ones by causing more
 		l.loseLocked(lostQueue)
 	}
-}
-
-func (l *Log) allowUnauthenticatedLocked(now time.Time) bool {
-	if now.Sub(l.second) >= time.Second {
-		l.second, l.unauthenticated = now, 0
-	}
-	l.unauthenticated++
-	return l.unauthenticated <= maxUnauthenticated
 }
 
 func (l *Log) loseLocked(reason string) {
@@ -192,11 +188,7 @@ func (l *Log) write(at time.Time, e Entry) bool {
 	}
 	b = append(Visible(b), '\n')
 	n, err := l.to.Write(b)
-	switch {
-	case err == nil:
-		l.loggedError = ""
-	case err.Error() != l.loggedError:
-		l.loggedError = err.Error()
+	if l.logged.IsNew(err) {
 		l.log.Error("the audit log could not be written", "err", err)
 	}
 	if n < len(b) {

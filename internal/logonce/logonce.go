@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,4 +37,16 @@ func (p *Problems) IsNew(key ...string) bool {
 	}
 	p.latest[name] = now
 	return !known || now.Sub(at) >= forgetAfter
+}
+
+// Latest remembers the latest error of something that is tried again and again. The zero value has none, and it is safe for concurrent use.
+type Latest struct{ text atomic.Value }
+
+// IsNew notes the outcome of an attempt, and reports whether it is an error that the attempt before did not have.
+func (l *Latest) IsNew(err error) bool {
+	if err == nil {
+		l.text.Store("")
+		return false
+	}
+	return l.text.Swap(err.Error()) != err.Error()
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -17,6 +16,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	api "go.opentelemetry.io/otel/trace"
 
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -69,10 +69,9 @@ func New(cfg Config, node mesh.NodeID, region mesh.Region, version string, log *
 	if err != nil {
 		return nil, fmt.Errorf("trace: OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
-	var said atomic.Pointer[string]
+	var logged logonce.Latest
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { // the library has one handler per process
-		text := err.Error()
-		if before := said.Swap(&text); before == nil || *before != text {
+		if logged.IsNew(err) {
 			log.Warn("traces could not be sent", "err", err)
 		}
 	}))

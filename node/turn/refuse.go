@@ -3,8 +3,11 @@ package turn
 import (
 	"log/slog"
 	"net/netip"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // refusalInterval is the shortest time between two log lines on refused destinations. The metric counts all.
@@ -35,12 +38,9 @@ var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
 
 // kindOf returns the kind of a destination that is not media of this node.
 func kindOf(a netip.Addr) string {
-	for _, m := range metadataServices {
-		if a == m {
-			return refusedMetadata
-		}
-	}
 	switch {
+	case slices.Contains(metadataServices, a):
+		return refusedMetadata
 	case a.IsLoopback() || a.IsUnspecified():
 		return refusedLoopback
 	case a.IsLinkLocalUnicast() || a.IsMulticast():
@@ -56,9 +56,8 @@ type refuser struct {
 	log     *slog.Logger
 	metrics *metrics
 
-	mu     sync.Mutex
-	next   time.Time // guarded by mu; of the next log line
-	silent int       // guarded by mu; refusals since the last one
+	lines  *ratelimit.Limiter
+	silent atomic.Int64 // It counts the refusals since the last line.
 }
 
 // refuse notes that a client asked for a destination. A valid port means that the address was permitted.
@@ -68,13 +67,9 @@ func (r *refuser) refuse(client string, to netip.AddrPort) {
 		kind = refusedPort
 	}
 	r.metrics.refused[kind].Inc()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Now()
-	if now.Before(r.next) {
-		r.silent++
+	if !r.lines.Allow(1, time.Now()) {
+		r.silent.Add(1)
 		return
 	}
-	r.log.Warn("TURN client refused: it may only reach the media of this node", "client", client, "destination", to.Addr(), "port", to.Port(), "kind", kind, "earlier", r.silent)
-	r.next, r.silent = now.Add(refusalInterval), 0
+	r.log.Warn("TURN client refused: it may only reach the media of this node", "client", client, "destination", to.Addr(), "port", to.Port(), "kind", kind, "earlier", r.silent.Swap(0))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -52,7 +53,7 @@ type Server struct {
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Server, error) {
 	s := &Server{cfg: cfg, deps: deps, log: log, streams: newStreams(deps.Addresses), clients: map[mesh.ParticipantID]*client{}}
 	s.metrics = newMetrics(reg)
-	s.refuser = refuser{log: log, metrics: s.metrics}
+	s.refuser = refuser{log: log, metrics: s.metrics, lines: ratelimit.New(ratelimit.Per(1, refusalInterval))}
 	if cfg.UDP.IsValid() {
 		conn, err := new(net.ListenConfig).ListenPacket(context.Background(), "udp", cfg.UDP.String())
 		if err != nil {
