@@ -1,7 +1,6 @@
 package agents
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -83,12 +82,9 @@ func (a *Agents) announceWorkers() {
 		all = append(all, &w.record)
 	}
 	mine := groups(all)
-	changed := !maps.EqualFunc(mine, a.told, alike)
-	if a.announce = false; changed {
+	if a.announce = false; !maps.EqualFunc(mine, a.told, alike) {
 		a.told = mine
-	}
-	if changed || len(mine) > 0 {
-		a.announceLocked(a.cluster.Others(), changed)
+		a.announceLocked(a.cluster.Others())
 	}
 	a.mu.Unlock()
 	a.stockUp(a.self, mine)
@@ -99,24 +95,20 @@ func (a *Agents) announceAgain(node mesh.NodeID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.told != nil {
-		a.announceLocked([]mesh.NodeID{node}, true)
+		a.announceLocked([]mesh.NodeID{node})
 	}
 }
 
-// announceLocked sends a.told. Nodes of the previous release get it even if it is no news, because they forget what is not repeated.
-func (a *Agents) announceLocked(nodes []mesh.NodeID, news bool) {
+// announceLocked sends a.told.
+func (a *Agents) announceLocked(nodes []mesh.NodeID) {
 	s := new(pb.Supply)
 	for g, free := range a.told {
 		if len(s.Groups) < maxGroups {
 			s.Groups = append(s.Groups, &pb.Group{Kind: uint32(g.kind), Agent: g.agent, Deployment: g.deployment, Free: free})
 		}
 	}
-	encoded, previous := cluster.Encode(s), a.cluster.Bridge()
-	for _, node := range nodes {
-		if previous != nil && previous.Needs(node) {
-			a.spawnLocked(func(ctx context.Context) { _, _ = a.call(ctx, node, &pb.Call{Body: &pb.Call_Supply{Supply: s}}) }) // It is repeated soon.
-		} else if news {
-			a.supplies.SendEncoded(node, encoded)
-		}
+	encoded := cluster.Encode(s)
+	for _, node := range a.previous.Tell(nodes, s) {
+		a.supplies.SendEncoded(node, encoded)
 	}
 }
