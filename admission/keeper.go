@@ -101,7 +101,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*K
 	}
 	m.show(id)
 	deps.Net.HandleJoin(k.answerJoining)
-	k.deps.Cluster, k.runCluster = deps.cluster(log)
+	k.deps.Cluster, k.runCluster = cluster.OrPrivate(deps.Cluster, serviceName, meshnet.Services{Network: deps.Net}, nil, log)
 	limits := cluster.Limits{RequestBytes: maxRequestBytes, AnswerBytes: maxAnswerBytes, Parallel: maxMemberRequests}
 	k.member = cluster.NewMethod(k.deps.Cluster.Service(serviceName, limits), "ask", memberTimeout, k.answerMember)
 	return k, nil

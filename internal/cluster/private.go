@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"io"
+	"log/slog"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
@@ -31,4 +32,13 @@ func (o overStreams) OpenService(ctx context.Context, peer mesh.NodeID, name str
 
 func (o overStreams) HandleService(name string, h func(mesh.NodeID, io.ReadWriteCloser)) {
 	o.net.HandleService(name, func(peer mesh.NodeID, s *meshnet.Stream) { h(peer, s) })
+}
+
+// OrPrivate returns c, or else the result of NewPrivate. run runs only a private cluster, until ctx ends.
+func OrPrivate(c *Cluster, feature string, net Network, members func() []mesh.NodeID, log *slog.Logger) (_ *Cluster, run func(ctx context.Context)) {
+	if c != nil {
+		return c, func(context.Context) {}
+	}
+	c = NewPrivate(feature, net, members, nil, log)
+	return c, func(ctx context.Context) { _ = c.Run(ctx) } // It never fails.
 }

@@ -113,7 +113,7 @@ func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 		arrivals: ratelimit.NewKeyed[netip.Addr](ratelimit.Rate{PerSecond: arrivalRate, Burst: arrivalBurst}, maxAddresses),
 		warnings: ratelimit.NewKeyed[netip.Addr](ratelimit.Per(1, scanEvery), maxAddresses),
 	}
-	a.cluster, a.runCluster = deps.cluster(log)
+	a.cluster, a.runCluster = cluster.OrPrivate(deps.Cluster, service, deps.Net, deps.Members, log)
 	a.self = a.cluster.Self()
 	a.supply = supply{self: a.self, alive: deps.alive(a.cluster), nodes: map[mesh.NodeID]map[group]float32{}}
 	a.m = newMetrics(reg, a.count)

@@ -3,9 +3,7 @@ package revocation
 import (
 	"context"
 	"io"
-	"log/slog"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
@@ -23,12 +21,3 @@ type Network interface {
 //
 // Deprecated: set Deps.Cluster.
 func OverMeshnet(n *meshnet.Network) Network { return meshnet.Services{Network: n} }
-
-// cluster returns Deps.Cluster, or one on Deps.Net. run runs that one until ctx ends.
-func (d *Deps) cluster(log *slog.Logger) (c *cluster.Cluster, run func(ctx context.Context)) {
-	if d.Cluster != nil {
-		return d.Cluster, func(context.Context) {}
-	}
-	c = cluster.NewPrivate(service, d.Net, d.Members, nil, log)
-	return c, func(ctx context.Context) { _ = c.Run(ctx) } // It never fails.
-}

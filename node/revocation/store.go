@@ -93,7 +93,7 @@ func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("revocation: %w", err)
 	}
 	_, _ = s.take(list) // the file has at most Max
-	s.cluster, s.runCluster = deps.cluster(log)
+	s.cluster, s.runCluster = cluster.OrPrivate(deps.Cluster, service, deps.Net, deps.Members, log)
 	s.register()
 	return s, nil
 }

@@ -3,9 +3,7 @@ package survey
 import (
 	"context"
 	"io"
-	"log/slog"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
@@ -23,11 +21,3 @@ type Network interface {
 //
 // Deprecated: set Deps.Cluster.
 func OverMeshnet(n *meshnet.Network) Network { return meshnet.Services{Network: n} }
-
-// cluster returns Deps.Cluster, or one on Deps.Net. That one is not run, so it notices no silent node before the timeout.
-func (d *Deps) cluster(log *slog.Logger) *cluster.Cluster {
-	if d.Cluster != nil {
-		return d.Cluster
-	}
-	return cluster.NewPrivate(service, d.Net, d.Members, nil, log)
-}

@@ -77,7 +77,8 @@ type query struct {
 // New returns a Survey. It answers other nodes as soon as the network runs.
 func New(cfg Config, deps Deps, log *slog.Logger) *Survey {
 	s := &Survey{cfg: cfg, deps: deps, log: log, queries: map[mesh.RoomName]*query{}}
-	s.deps.Cluster = deps.cluster(log)
+	// A private cluster is not run, so it notices no silent node before the timeout.
+	s.deps.Cluster, _ = cluster.OrPrivate(deps.Cluster, service, deps.Net, deps.Members, log)
 	limits := cluster.Limits{RequestBytes: maxQuestionBytes, AnswerBytes: maxAnswerBytes, Parallel: maxParallel}
 	s.view = cluster.NewMethod(s.deps.Cluster.Service(service, limits), "view", max(questionTimeout, cfg.Timeout), s.answer)
 	return s
