@@ -364,7 +364,7 @@ func TestRenewalBetweenMembers(t *testing.T) {
 			if m.previous {
 				s, err := b.net.OpenService(t.Context(), "a", "admission")
 				require.NoError(t, err)
-				require.NoError(t, meshnet.WriteMessage(s, b.listRequest()))
+				require.NoError(t, meshnet.WriteMessage(s, listRequest(b.list().text)))
 				var answer admissionpb.Answer
 				require.NoError(t, meshnet.ReadMessage(s, maxAnswerBytes, &answer))
 				require.Equal(t, admissionpb.Code_CODE_OK, answer.GetCode())

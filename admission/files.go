@@ -54,3 +54,14 @@ func (c *Config) readKey() ([]byte, error) {
 	}
 	return b, disk.Replace(c.KeyFile, b, 0o600)
 }
+
+// request returns the node's key, and a request for a certificate of it.
+func (c *Config) request() (key, csr []byte, err error) {
+	if key, err = c.readKey(); err != nil {
+		return nil, nil, fmt.Errorf("mesh.key: %w", err)
+	}
+	if csr, err = meshnet.NewRequest(key); err != nil {
+		return nil, nil, fmt.Errorf("mesh.key: %s: %w", c.KeyFile, err)
+	}
+	return key, csr, nil
+}

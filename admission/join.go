@@ -58,13 +58,9 @@ func (c *Config) join(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	key, err := c.readKey()
+	key, csr, err := c.request()
 	if err != nil {
-		return fmt.Errorf("mesh.key: %w", err)
-	}
-	csr, err := meshnet.NewRequest(key)
-	if err != nil {
-		return fmt.Errorf("mesh.key: %s: %w", c.KeyFile, err)
+		return err
 	}
 	req := &admissionpb.Request{Body: &admissionpb.Request_Join{Join: &admissionpb.JoinRequest{
 		Token: string(text), Node: string(c.Node), Region: string(c.Region), Csr: csr,
@@ -113,8 +109,20 @@ func exchangeWith(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerpri
 	}
 	defer func() { _ = conn.Close() }()
 	if conn.Untimely != nil { // send no secrets, but ask for the time
-		req = &admissionpb.Request{Body: &admissionpb.Request_Revocations{Revocations: &admissionpb.Revocations{}}}
+		req = listRequest("")
 	}
+	a, err := roundTrip(conn, addr, req)
+	if err == nil && conn.Untimely != nil {
+		if off := clockError(a); off.Abs() > maxClockError {
+			return nil, temporary("the clock of this machine is %s: set it (timedatectl set-ntp true)", describeClock(off))
+		}
+		return nil, temporary("the certificate of %s, which answers at %s, has expired: %w", conn.Peer, addr, conn.Untimely)
+	}
+	return a, err
+}
+
+// roundTrip sends a request to the member at addr, and reads its answer.
+func roundTrip(conn *meshnet.JoinConn, addr netip.AddrPort, req *admissionpb.Request) (*admissionpb.Answer, error) {
 	req.Version = wireVersion
 	if err := meshnet.WriteMessage(conn, req); err != nil {
 		return nil, temporary("ask %s: %w", addr, err)
@@ -122,12 +130,6 @@ func exchangeWith(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerpri
 	a := &admissionpb.Answer{}
 	if err := meshnet.ReadMessage(conn, maxAnswerBytes, a); err != nil {
 		return nil, temporary("answer of %s: %w", addr, err)
-	}
-	if conn.Untimely != nil {
-		if off := clockError(a); off.Abs() > maxClockError {
-			return nil, temporary("the clock of this machine is %s: set it (timedatectl set-ntp true)", describeClock(off))
-		}
-		return nil, temporary("the certificate of %s, which answers at %s, has expired: %w", conn.Peer, addr, conn.Untimely)
 	}
 	return a, nil
 }

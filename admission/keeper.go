@@ -235,7 +235,7 @@ func (k *Keeper) applyRevocations(from requester, r revoked) error {
 
 // tellAll sends the list of revocations to every member.
 func (k *Keeper) tellAll(ctx context.Context) {
-	for _, r := range k.member.CallAll(ctx, slices.Collect(maps.Keys(k.others())), k.listRequest()) {
+	for _, r := range k.member.CallAll(ctx, slices.Collect(maps.Keys(k.others())), listRequest(k.list().text)) {
 		if r.Err == nil {
 			r.Err = k.take(requester{member: r.Node}, r.Answer)
 		}
@@ -271,7 +271,7 @@ func (k *Keeper) askForNews(ctx context.Context) {
 	if !k.lastMember.IsValid() {
 		return
 	}
-	a, err := exchangeWith(ctx, k.lastMember, k.deps.Net.Identity().FirstCA(), k.listRequest())
+	a, err := exchangeWith(ctx, k.lastMember, k.deps.Net.Identity().FirstCA(), listRequest(k.list().text))
 	if err == nil {
 		err = k.take(requester{from: k.lastMember}, a)
 	}
@@ -280,15 +280,9 @@ func (k *Keeper) askForNews(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) listRequest() *admissionpb.Request {
-	return &admissionpb.Request{Version: wireVersion, Body: &admissionpb.Request_Revocations{
-		Revocations: &admissionpb.Revocations{Statement: k.list().text},
-	}}
-}
-
 // compare sends our list to a member and applies the member's list if that is newer.
 func (k *Keeper) compare(ctx context.Context, peer mesh.NodeID) error {
-	a, err := k.ask(ctx, peer, k.listRequest())
+	a, err := k.ask(ctx, peer, listRequest(k.list().text))
 	if err != nil {
 		return err
 	}

@@ -83,13 +83,9 @@ func (c *Config) Usable() error {
 
 // certifySelf signs the certificate with this node's own issuer.
 func (c *Config) certifySelf(issuer *meshnet.Issuer, log *slog.Logger) error {
-	key, err := c.readKey()
+	key, csr, err := c.request()
 	if err != nil {
-		return fmt.Errorf("mesh.key: %w", err)
-	}
-	csr, err := meshnet.NewRequest(key)
-	if err != nil {
-		return fmt.Errorf("mesh.key: %s: %w", c.KeyFile, err)
+		return err
 	}
 	chain, err := issuer.Sign(c.Node, "", csr, c.Lifetime)
 	if err != nil {

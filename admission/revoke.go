@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"strings"
 	"time"
@@ -35,24 +34,14 @@ func Revoke(ca *meshnet.CA, list string, what Revocation, now time.Time) (string
 			return "", fmt.Errorf("admission: list of revocations: %w", err)
 		}
 	}
-	add := func(m *map[string]int64, key string) {
-		if *m == nil {
-			*m = map[string]int64{}
-		}
-		(*m)[key] = now.Unix()
-	}
 	r.Number = max(r.Number+1, uint64(now.Unix())) // the first list of a new CA must have a higher number than the last one of the old CA
 	switch {
 	case what.Node != "":
-		r.Nodes = maps.Clone(r.Nodes)
-		if r.Nodes == nil {
-			r.Nodes = map[mesh.NodeID]int64{}
-		}
-		r.Nodes[what.Node] = now.Unix()
+		add(&r.Nodes, what.Node, now)
 	case what.Token != "":
-		add(&r.Tokens, what.Token)
+		add(&r.Tokens, what.Token, now)
 	case what.Issuer != meshnet.Fingerprint{}:
-		add(&r.Issuers, what.Issuer.String())
+		add(&r.Issuers, what.Issuer.String(), now)
 	}
 	text, err := ca.SignStatement(revokedKind, r)
 	if err == nil && len(text) > meshnet.MaxStatementBytes {
@@ -61,15 +50,25 @@ func Revoke(ca *meshnet.CA, list string, what Revocation, now time.Time) (string
 	return text, err
 }
 
+func add[K comparable](m *map[K]int64, key K, now time.Time) {
+	if *m == nil {
+		*m = map[K]int64{}
+	}
+	(*m)[key] = now.Unix()
+}
+
 // Tell sends a list of revocations to the member at addr (host:port), which forwards it to all others. ca is the CA's fingerprint.
 func Tell(ctx context.Context, addr string, ca meshnet.Fingerprint, list string) error {
-	a, err := exchange(ctx, addr, ca, &admissionpb.Request{Body: &admissionpb.Request_Revocations{
-		Revocations: &admissionpb.Revocations{Statement: strings.TrimSpace(list)},
-	}})
+	a, err := exchange(ctx, addr, ca, listRequest(strings.TrimSpace(list)))
 	if err != nil {
 		return err
 	}
 	return refusal(a)
+}
+
+// listRequest returns the request that offers a list of revocations, which may be empty, and asks for a newer one.
+func listRequest(text string) *admissionpb.Request {
+	return &admissionpb.Request{Version: wireVersion, Body: &admissionpb.Request_Revocations{Revocations: &admissionpb.Revocations{Statement: text}}}
 }
 
 // revoked is a list of revocations with its signed text.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
 )
 
 // Member describes a member of the mesh and the path to it, as far as this is public.
@@ -57,13 +56,9 @@ func visit(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerprint) (Me
 	search, cancel := context.WithTimeout(ctx, time.Until(end)/2)
 	defer cancel()
 	m := Member{Node: conn.Peer, Addr: addr, PathBytes: conn.PathBytes(search)}
-	ask := &admissionpb.Request{Version: wireVersion, Body: &admissionpb.Request_Revocations{Revocations: &admissionpb.Revocations{}}}
-	if err := meshnet.WriteMessage(conn, ask); err != nil {
-		return m, temporary("ask %s: %w", addr, err)
-	}
-	a := &admissionpb.Answer{}
-	if err := meshnet.ReadMessage(conn, maxAnswerBytes, a); err != nil {
-		return m, temporary("answer of %s: %w", addr, err)
+	a, err := roundTrip(conn, addr, listRequest(""))
+	if err != nil {
+		return m, err
 	}
 	m.ClockAhead = clockError(a)
 	return m, nil

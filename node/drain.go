@@ -59,7 +59,7 @@ func (n *Node) startDrain(within time.Duration) {
 		n.drain.active.Store(true)
 		n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Draining = true })
 		n.log.Info("draining", "participants", n.rooms.Attached(), "within", within)
-		if warning != "" && len(n.others()) > 0 { // in a mesh of one node, nobody expects data to move
+		if warning != "" && len(n.cluster.Others()) > 0 { // in a mesh of one node, nobody expects data to move
 			n.log.Warn("a drain does not move all data", "problem", warning)
 		}
 	}
@@ -101,7 +101,7 @@ func (n *Node) drainStatus() api.DrainStatus {
 	n.drain.mu.Unlock()
 	s.Participants, s.PassedOn = n.rooms.Attached(), int(n.handoff.forwarded.Load())
 	for _, m := range n.gossip.Members() {
-		if m.ID != n.cfg.ID && !m.Draining && n.alive(m.ID) {
+		if m.ID != n.cfg.ID && !m.Draining && n.cluster.Alive(m.ID) {
 			s.Refuges++
 		}
 	}
@@ -198,7 +198,7 @@ func (n *Node) handOver(ctx context.Context) {
 		}
 		to := slices.IndexFunc(r.Nodes, func(id mesh.NodeID) bool {
 			m, ok := n.gossip.Lookup(id)
-			return ok && !m.Draining && n.alive(id)
+			return ok && !m.Draining && n.cluster.Alive(id)
 		})
 		if to < 0 {
 			continue

@@ -55,7 +55,7 @@ func (n *Node) candidates() []geo.Edge {
 	members := n.gossip.Members()
 	edges, outlier := make([]geo.Edge, 0, len(members)), health.Outliers(members)
 	for _, m := range members {
-		edges = append(edges, geo.Edge{NodeInfo: m, Healthy: m.ClientURL != "" && n.alive(m.ID) && !outlier(m)})
+		edges = append(edges, geo.Edge{NodeInfo: m, Healthy: m.ClientURL != "" && n.cluster.Alive(m.ID) && !outlier(m)})
 	}
 	return edges
 }

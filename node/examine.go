@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -32,10 +33,7 @@ const (
 )
 
 // examination collects findings about the connections between this node, the others and its clients.
-type examination struct {
-	node     *Node
-	findings []api.Finding
-}
+type examination struct{ findings []api.Finding }
 
 func (o *examination) add(check, state, format string, args ...any) {
 	o.findings = append(o.findings, api.Finding{Check: check, State: state, Text: fmt.Sprintf(format, args...)})
@@ -43,7 +41,7 @@ func (o *examination) add(check, state, format string, args ...any) {
 
 // examine checks whether clients and other nodes can reach this running node.
 func (n *Node) examine(ctx context.Context) []api.Finding {
-	o := examination{node: n}
+	o := examination{}
 	var seeds []string
 	for _, id := range n.witnesses() {
 		if info, ok := n.gossip.Lookup(id); ok {
@@ -53,7 +51,7 @@ func (n *Node) examine(ctx context.Context) []api.Finding {
 	var reachable []api.Finding
 	var wg sync.WaitGroup
 	wg.Go(func() { reachable = n.examineReachability(ctx, n.witnesses(), netip.AddrPort{}) })
-	o.visit(ctx, seeds)
+	o.reportVisits(visitAll(ctx, n.cfg.Admission(), seeds))
 	wg.Wait()
 	return append(o.findings, reachable...)
 }
@@ -111,11 +109,7 @@ func Examine(ctx context.Context, cfg Config) []api.Finding {
 		context.AfterFunc(running, func() { _ = pc.Close() })
 		wg.Go(func() { reachability.Answer(pc, n.checker.Awaits) })
 	}
-	var peers []mesh.NodeID
-	for id := range found {
-		peers = append(peers, id)
-	}
-	o.findings = append(o.findings, n.examineReachability(ctx, peers, cfg.Mesh.advertise())...)
+	o.findings = append(o.findings, n.examineReachability(ctx, slices.Collect(maps.Keys(found)), cfg.Mesh.advertise())...)
 	stop()
 	wg.Wait()
 	n.unbind()
@@ -156,18 +150,9 @@ func visitAll(ctx context.Context, identity admission.Config, seeds []string) []
 	return out
 }
 
-func (o *examination) visit(ctx context.Context, seeds []string) {
-	o.reportVisits(visitAll(ctx, o.node.cfg.Admission(), seeds))
-}
-
 // reportVisits turns the results of the visits into findings.
 func (o *examination) reportVisits(all []visitResult) {
-	var there []visitResult
-	for _, v := range all {
-		if v.err == nil {
-			there = append(there, v)
-		}
-	}
+	there := slices.DeleteFunc(slices.Clone(all), func(v visitResult) bool { return v.err != nil })
 	for _, v := range all {
 		if v.err == nil {
 			continue

@@ -4,12 +4,12 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -155,7 +155,7 @@ func (h *handoff) proxyTo(id mesh.NodeID) http.Handler {
 		},
 		ModifyResponse: func(res *http.Response) error {
 			for name := range res.Header { // this node sets its own
-				if len(name) > len("Access-Control-") && name[:len("Access-Control-")] == "Access-Control-" {
+				if strings.HasPrefix(name, "Access-Control-") {
 					res.Header.Del(name)
 				}
 			}
@@ -221,5 +221,3 @@ func (l handoffListener) Close() error { l.h.cancel(); return nil }
 func (l handoffListener) Addr() net.Addr {
 	return net.UDPAddrFromAddrPort(l.h.node.cfg.Mesh.advertise())
 }
-
-var _ io.Closer = handoffListener{}

@@ -14,7 +14,7 @@ func (n *Node) buildHealth() {
 	n.health = &health.Monitor{
 		CallSelf: n.sfm.CallSelf, Interval: n.cfg.Checks.Health, Log: n.log,
 		Others: func() []mesh.NodeID {
-			return slices.DeleteFunc(n.witnesses(), func(id mesh.NodeID) bool { return !n.alive(id) })
+			return slices.DeleteFunc(n.witnesses(), func(id mesh.NodeID) bool { return !n.cluster.Alive(id) })
 		},
 		Probe: func(ctx context.Context, witness mesh.NodeID) map[string]string {
 			a := n.clientAddresses()

@@ -6,11 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-type metrics struct {
-	reachable *prometheus.GaugeVec
-}
-
-func newMetrics(reg prometheus.Registerer, n *Node) *metrics {
+// registerMetrics returns the one metric that is not read from the node's state.
+func (n *Node) registerMetrics(reg prometheus.Registerer) (reachable *prometheus.GaugeVec) {
 	gauge := func(name, help string, f func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "meridian_node_" + name, Help: help}, f))
 	}
@@ -29,9 +26,9 @@ func newMetrics(reg prometheus.Registerer, n *Node) *metrics {
 		}
 		return 0
 	})
-	reachable := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+	reachable = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "meridian_node_client_door_open", Help: "0 if another node found that clients cannot reach this one by HTTP, UDP or TCP (label door), else 1.",
 	}, []string{"door"})
 	reg.MustRegister(reachable)
-	return &metrics{reachable: reachable}
+	return reachable
 }

@@ -86,14 +86,3 @@ func (n *Node) publishURL() {
 	}
 	n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.ClientURL = url })
 }
-
-// others returns all live nodes except this one.
-func (n *Node) others() []mesh.NodeID {
-	var ids []mesh.NodeID
-	for _, m := range n.gossip.Members() {
-		if m.ID != n.cfg.ID && n.alive(m.ID) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
-}

@@ -55,7 +55,6 @@ const (
 type Node struct {
 	cfg     Config
 	log     *slog.Logger
-	metrics *metrics
 	audit   *audit.Log
 	trace   *trace.Tracer // nil unless joins are traced
 	started time.Time
@@ -93,14 +92,15 @@ type Node struct {
 	servers  clientServers
 
 	// These fields follow the node's own state.
-	checker  *reachability.Checker
-	health   *health.Monitor
-	warnings *warnings.Warnings
-	proxies  warnings.Proxies
-	load     load
-	drain    drain
-	handoff  *handoff
-	ready    atomic.Bool // stays true once set: a node that loses quorum keeps serving
+	checker   *reachability.Checker
+	reachable *prometheus.GaugeVec
+	health    *health.Monitor
+	warnings  *warnings.Warnings
+	proxies   warnings.Proxies
+	load      load
+	drain     drain
+	handoff   *handoff
+	ready     atomic.Bool // stays true once set: a node that loses quorum keeps serving
 }
 
 // New creates a node and binds all its ports, so that a port in use is reported here. Run starts the components. If reg is also a
@@ -119,7 +119,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	n := &Node{cfg: cfg, log: log, started: time.Now()}
 	n.proxies.Trusted = cfg.HTTP.TrustedProxies
 	n.keys.Store(&cfg.Keys)
-	n.metrics = newMetrics(reg, n)
+	n.reachable = n.registerMetrics(reg)
 	n.warnings = warnings.New(log, reg)
 	if cfg.Audit == nil {
 		cfg.Audit = io.Discard
@@ -381,6 +381,3 @@ func (n *Node) Run(ctx context.Context) error {
 	n.log.Info("node stopped", "node", n.cfg.ID)
 	return err
 }
-
-// alive is the cluster's answer, for the components that are built with a function.
-func (n *Node) alive(id mesh.NodeID) bool { return n.cluster.Alive(id) }

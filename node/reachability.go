@@ -13,7 +13,7 @@ import (
 func (n *Node) reachability() *reachability.Monitor {
 	return &reachability.Monitor{
 		Checker: n.checker, Node: n.cfg.ID, Addresses: n.clientAddresses, Others: n.witnesses, Delay: n.cfg.Checks.Reachability,
-		Reachable: n.metrics.reachable, Log: n.log,
+		Reachable: n.reachable, Log: n.log,
 	}
 }
 

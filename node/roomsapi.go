@@ -25,9 +25,7 @@ func apiError(err error) error {
 		return api.ErrNoRoom
 	case errors.Is(err, directory.ErrNoParticipant):
 		return api.ErrNoParticipant
-	case errors.Is(err, directory.ErrInvalid):
-		return api.Fail(api.ErrConflict, err.Error())
-	case errors.Is(err, directory.ErrUnsupported):
+	case errors.Is(err, directory.ErrInvalid), errors.Is(err, directory.ErrUnsupported):
 		return api.Fail(api.ErrConflict, err.Error())
 	case errors.Is(err, directory.ErrUnavailable):
 		return api.Fail(api.ErrUnavailable, err.Error())

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -43,7 +44,7 @@ func (n *Node) nodeStatuses() []api.NodeStatus {
 	nodes := []api.NodeStatus{}
 	for _, m := range n.gossip.Members() {
 		state := "alive"
-		if !n.alive(m.ID) {
+		if !n.cluster.Alive(m.ID) {
 			state = "suspect"
 		}
 		r := rtt[m.ID]
@@ -121,15 +122,7 @@ func (n *Node) roomStatuses() []api.RoomStatus {
 			rooms = append(rooms, roomStatus(r.Room))
 		}
 	}
-	slices.SortFunc(rooms, func(a, b api.RoomStatus) int {
-		switch {
-		case a.Name < b.Name:
-			return -1
-		case a.Name > b.Name:
-			return 1
-		}
-		return 0
-	})
+	slices.SortFunc(rooms, func(a, b api.RoomStatus) int { return cmp.Compare(a.Name, b.Name) })
 	return rooms
 }
 

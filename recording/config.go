@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,10 +101,7 @@ func (c *Config) Policy(room mesh.RoomName) mesh.ConsentPolicy {
 			found = policy
 		}
 	}
-	if found == "" {
-		return c.Consent
-	}
-	return found
+	return cmp.Or(found, c.Consent)
 }
 
 // shared reports whether other nodes can read what this one has stored.

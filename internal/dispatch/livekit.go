@@ -39,11 +39,7 @@ func FromProto(a interface {
 	if n := len(a.GetAgentName()); n > mesh.MaxNameLength {
 		return Dispatch{}, fmt.Errorf("agent_name has %d bytes, at most %d are allowed", n, mesh.MaxNameLength)
 	}
-	total := 0
-	for k, v := range a.GetAttributes() {
-		total += len(k) + len(v)
-	}
-	if total > mesh.MaxAttributesBytes {
+	if total := mesh.AttributesBytes(a.GetAttributes()); total > mesh.MaxAttributesBytes {
 		return Dispatch{}, fmt.Errorf("attributes have %d bytes, at most %d are allowed", total, mesh.MaxAttributesBytes)
 	}
 	if err := agent.ValidateDeployment(a.GetDeployment()); err != nil {

@@ -116,9 +116,7 @@ const idAlphabet = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 // NewID returns prefix followed by 12 random characters (about 70 bits): "PA_", "RM_", "TR_AM", …
 func NewID(prefix string) string {
 	var b [12]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		panic("mesh: no randomness: " + err.Error()) // crypto/rand never fails on supported systems
-	}
+	_, _ = rand.Read(b[:]) // never fails
 	for i := range b {
 		b[i] = idAlphabet[int(b[i])%len(idAlphabet)]
 	}

@@ -265,3 +265,11 @@ const UserAttribute = "meridian.user"
 func (p *Participant) Ringing() bool {
 	return p.Permission.Hidden && !p.Permission.CanSubscribe && p.Attributes[UserAttribute] != ""
 }
+
+// AttributesBytes returns the size that MaxAttributesBytes limits.
+func AttributesBytes(attributes map[string]string) (n int) {
+	for k, v := range attributes {
+		n += len(k) + len(v)
+	}
+	return n
+}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"maps"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // maxProfileBytes limits name, metadata and attributes in a token created by WithProfile. Clients send tokens in the request URL,
@@ -35,11 +37,7 @@ func (c *Claims) WithProfile(name, metadata string, attributes map[string]string
 	if len(metadata) <= left {
 		d.Metadata, left = metadata, left-len(metadata)
 	}
-	size := 0
-	for k, v := range attributes {
-		size += len(k) + len(v)
-	}
-	if size <= left {
+	if mesh.AttributesBytes(attributes) <= left {
 		d.Attributes = maps.Clone(attributes)
 	}
 	return d

@@ -9,11 +9,8 @@ import (
 // cannot set headers on a WebSocket). It returns false if there is none. A form body is read only from a POST of type
 // application/x-www-form-urlencoded, and only slightly beyond MaxTokenBytes.
 func FromRequest(r *http.Request) (string, bool) {
-	if h := r.Header.Get("Authorization"); h != "" {
-		scheme, raw, ok := strings.Cut(h, " ")
-		if raw = strings.TrimSpace(raw); ok && strings.EqualFold(scheme, "Bearer") && raw != "" {
-			return raw, true
-		}
+	if raw, ok := Bearer(r); ok {
+		return raw, true
 	}
 	if raw := r.URL.Query().Get("access_token"); raw != "" {
 		return raw, true
@@ -25,4 +22,11 @@ func FromRequest(r *http.Request) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// Bearer returns the token of the Authorization header.
+func Bearer(r *http.Request) (string, bool) {
+	scheme, raw, ok := strings.Cut(r.Header.Get("Authorization"), " ")
+	raw = strings.TrimSpace(raw)
+	return raw, ok && raw != "" && strings.EqualFold(scheme, "Bearer")
 }

@@ -32,7 +32,7 @@ var agentDispatchService = map[string]method{
 func dispatcher(rooms Rooms, name string) (Dispatcher, mesh.RoomName, error) {
 	d, ok := rooms.(Dispatcher)
 	if !ok {
-		return nil, "", &twirpError{"unimplemented", "this server does not implement the method"}
+		return nil, "", errUnimplemented
 	}
 	room, err := mesh.ParseRoomName(name)
 	if err != nil {

@@ -209,7 +209,7 @@ func (a *API) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 func (a *API) MayReadStatus(r *http.Request) bool { return a.cfg.OpenStatus || a.hasAdminToken(r) }
 
 func (a *API) hasAdminToken(r *http.Request) bool {
-	raw, ok := bearer(r)
+	raw, ok := token.Bearer(r)
 	got, want := sha256.Sum256([]byte(raw)), sha256.Sum256([]byte(a.cfg.AdminToken)) // equal lengths, so the time of the comparison reveals nothing
 	return ok && a.cfg.AdminToken != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }

@@ -2,8 +2,6 @@ package api
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"path"
 	"time"
@@ -115,8 +113,7 @@ func RecordingWebhook(r *recording.Recording) (id, name string, body []byte, err
 	} else if r.Version == 0 {
 		name = "egress_started"
 	}
-	sum := sha256.Sum256([]byte(name + " " + about))
-	id = "EV_" + hex.EncodeToString(sum[:8])
+	id = eventID(name + " " + about)
 	if body, err = protojson.Marshal(&livekit.WebhookEvent{Event: name, Id: id, CreatedAt: unix(r.UpdatedAt), EgressInfo: egressProto(r)}); err != nil {
 		return "", "", nil, fmt.Errorf("api: webhook event: %w", err)
 	}

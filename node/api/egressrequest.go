@@ -37,21 +37,37 @@ func onlyFields(m proto.Message, at, names string) error {
 
 const composedFields = " webhooks preset advanced file stream segments file_outputs stream_outputs segment_outputs image_outputs"
 
+// template says how a whole room is shown.
+type template interface {
+	GetLayout() string
+	GetAudioOnly() bool
+	GetVideoOnly() bool
+	GetCustomBaseUrl() string
+}
+
+// wholeRoom returns a request without outputs. at is the path of the template's message.
+func wholeRoom(m template, at string) (recording.Request, error) {
+	q := recording.Request{Kind: recording.OfRoom, Job: compose.Job{Layout: m.GetLayout(), AudioOnly: m.GetAudioOnly(), VideoOnly: m.GetVideoOnly()}}
+	switch err := compose.CheckLayout(q.Job.Layout); {
+	case err != nil:
+		return q, invalidField(at+"layout", err)
+	case q.Job.AudioOnly && q.Job.VideoOnly:
+		return q, invalidField(at+"video_only", errors.New("excludes audio_only"))
+	case m.GetCustomBaseUrl() != "":
+		return q, needsBrowser(at + "custom_base_url")
+	}
+	return q, nil
+}
+
 func roomRequest(m *livekit.RoomCompositeEgressRequest) (recording.Request, error) {
-	q := recording.Request{Kind: recording.OfRoom, Job: compose.Job{Layout: m.Layout, AudioOnly: m.AudioOnly, VideoOnly: m.VideoOnly}}
-	if err := compose.CheckLayout(m.Layout); err != nil {
-		return q, invalidField("layout", err)
-	}
-	if m.AudioOnly && m.VideoOnly {
-		return q, invalidField("video_only", errors.New("excludes audio_only"))
-	}
-	if m.CustomBaseUrl != "" {
-		return q, needsBrowser("custom_base_url")
+	q, err := wholeRoom(m, "")
+	if err != nil {
+		return q, err
 	}
 	if err := readMixing(&q, m.AudioMixing); err != nil {
 		return q, err
 	}
-	err := readComposed(&q.Job, m, "room_name layout audio_only video_only audio_mixing")
+	err = readComposed(&q.Job, m, "room_name layout audio_only video_only audio_mixing")
 	return q, err
 }
 

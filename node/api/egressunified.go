@@ -31,7 +31,8 @@ func unifiedRequest(m *livekit.StartEgressRequest) (q recording.Request, err err
 	case m.GetWeb() != nil:
 		err = needsBrowser("web")
 	case m.GetTemplate() != nil:
-		q, err = readTemplate(m.GetTemplate())
+		q, err = wholeRoom(m.GetTemplate(), "template.")
+		err = cmp.Or(err, onlyFields(m.GetTemplate(), "template.", "layout audio_only video_only"))
 	case m.GetMedia() != nil:
 		q, err = readMedia(m.GetMedia())
 	default:
@@ -52,19 +53,6 @@ func unifiedRequest(m *livekit.StartEgressRequest) (q recording.Request, err err
 		err = invalidField("outputs", errors.New("is missing: ask for a file, segments, a stream or images"))
 	}
 	return q, cmp.Or(err, applyCodecs(q.Job.Outputs, m.GetAdvanced()))
-}
-
-func readTemplate(m *livekit.TemplateSource) (recording.Request, error) {
-	q := recording.Request{Kind: recording.OfRoom, Job: compose.Job{Layout: m.Layout, AudioOnly: m.AudioOnly, VideoOnly: m.VideoOnly}}
-	switch err := compose.CheckLayout(m.Layout); {
-	case err != nil:
-		return q, invalidField("template.layout", err)
-	case m.AudioOnly && m.VideoOnly:
-		return q, invalidField("template.video_only", errors.New("excludes audio_only"))
-	case m.CustomBaseUrl != "":
-		return q, needsBrowser("template.custom_base_url")
-	}
-	return q, onlyFields(m, "template.", "layout audio_only video_only")
 }
 
 func readMedia(m *livekit.MediaSource) (q recording.Request, err error) {

@@ -94,7 +94,7 @@ var recordingHints = map[string]string{
 }
 
 func (a *API) participantCall(w http.ResponseWriter, r *http.Request) (*participantCall, error) {
-	raw, _ := bearer(r)
+	raw, _ := token.Bearer(r)
 	claims, err := a.verify(raw)
 	if err != nil {
 		return nil, &twirpError{"unauthenticated", err.Error()}

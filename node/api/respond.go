@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/json"
 	"net/http"
-	"strings"
 )
 
 // errorBody is the error response of all routes except the server API.
@@ -29,11 +28,4 @@ func writeError(w http.ResponseWriter, status int, text, hint string) {
 func writeUnauthorized(w http.ResponseWriter, text, hint string) {
 	w.Header().Set("WWW-Authenticate", "Bearer")
 	writeError(w, http.StatusUnauthorized, text, hint)
-}
-
-// bearer returns the token of the Authorization header.
-func bearer(r *http.Request) (string, bool) {
-	scheme, raw, ok := strings.Cut(r.Header.Get("Authorization"), " ")
-	raw = strings.TrimSpace(raw)
-	return raw, ok && raw != "" && strings.EqualFold(scheme, "Bearer")
 }

@@ -43,7 +43,7 @@ func (e *refusal) Error() string { return e.text }
 // identity, the request may choose one that is nobody else's. Name, metadata and attributes may differ only if the given token allows updating them, and the configuration of the
 // room only if it allows creating rooms.
 func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
-	raw, hasToken := bearer(r)
+	raw, hasToken := token.Bearer(r)
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTokenRequest))
 	if err != nil {
 		var tooLarge *http.MaxBytesError
@@ -312,11 +312,7 @@ func checkLimits(name, metadata string, attributes map[string]string) error {
 	if len(metadata) > mesh.MaxMetadataBytes {
 		return fmt.Errorf("the metadata has %d bytes, at most %d are allowed", len(metadata), mesh.MaxMetadataBytes)
 	}
-	total := 0
-	for k, v := range attributes {
-		total += len(k) + len(v)
-	}
-	if total > mesh.MaxAttributesBytes {
+	if total := mesh.AttributesBytes(attributes); total > mesh.MaxAttributesBytes {
 		return fmt.Errorf("the attributes have %d bytes, at most %d are allowed", total, mesh.MaxAttributesBytes)
 	}
 	return nil

@@ -163,7 +163,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 	}
 	entry.Actor, entry.Identity = "key:"+claims.APIKey, string(claims.Identity)
 	if !implemented || a.deps.Rooms == nil {
-		return nil, false, &twirpError{"unimplemented", "this server does not implement the method"}
+		return nil, false, errUnimplemented
 	}
 	out, err = do.serve(a.withSigner(r.Context(), claims), a.deps.Rooms, &claims.Grant, func(m proto.Message) error {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTwirpRequest))

@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"net/url"
@@ -76,19 +77,9 @@ func (a *ACME) Problems() (errs []error) {
 	return errs
 }
 
-func (a *ACME) directory() string {
-	if a.Directory == "" {
-		return LetsEncrypt
-	}
-	return a.Directory
-}
+func (a *ACME) directory() string { return cmp.Or(a.Directory, LetsEncrypt) }
 
-func (a *ACME) challenge() string {
-	if a.Challenge == "" {
-		return HTTP01
-	}
-	return a.Challenge
-}
+func (a *ACME) challenge() string { return cmp.Or(a.Challenge, HTTP01) }
 
 // isHostname reports whether s is a hostname by RFC 1123 §2.1, in lower case and with at least two labels.
 func isHostname(s string) bool {

@@ -169,16 +169,12 @@ func updateMetadata(r *livekit.UpdateParticipantMetadata) (UpdateMetadata, error
 
 // checkProfile checks a participant's profile against the limits of package mesh.
 func checkProfile(name, metadata string, attributes map[string]string) error {
-	size := 0
-	for k, v := range attributes {
-		size += len(k) + len(v)
-	}
 	switch {
 	case len(name) > mesh.MaxNameLength:
 		return &limitError{"name"}
 	case len(metadata) > mesh.MaxMetadataBytes:
 		return &limitError{"metadata"}
-	case size > mesh.MaxAttributesBytes:
+	case mesh.AttributesBytes(attributes) > mesh.MaxAttributesBytes:
 		return &limitError{"attributes"}
 	}
 	return nil

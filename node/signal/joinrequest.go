@@ -2,6 +2,7 @@ package signal
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/base64"
 	"encoding/json"
@@ -12,9 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/livekit/protocol/livekit"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -164,12 +164,7 @@ func (c *ClientInfo) addCapability(n int32) {
 // fillFromUserAgent fills in missing values from the User-Agent header, and cuts strings that are too long.
 func (c *ClientInfo) fillFromUserAgent(userAgent string) {
 	browser, os := guessBrowser(userAgent)
-	if c.Browser == "" {
-		c.Browser = browser
-	}
-	if c.OS == "" {
-		c.OS = os
-	}
+	c.Browser, c.OS = cmp.Or(c.Browser, browser), cmp.Or(c.OS, os)
 	for _, s := range []*string{&c.SDK, &c.Version, &c.OS, &c.OSVersion, &c.DeviceModel, &c.Browser, &c.BrowserVersion, &c.Network} {
 		*s = strings.ToValidUTF8((*s)[:min(len(*s), maxClientInfoBytes)], "")
 	}

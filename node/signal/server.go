@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -57,7 +59,7 @@ func (s *Server) Run(ctx context.Context) error {
 	<-ctx.Done()
 	s.mu.Lock()
 	s.draining = true
-	conns := s.connsLocked()
+	conns := slices.Collect(maps.Keys(s.conns))
 	s.mu.Unlock()
 	s.cancel()
 	for _, c := range conns {
@@ -72,7 +74,7 @@ func (s *Server) Run(ctx context.Context) error {
 	case <-time.After(s.cfg.ShutdownTimeout):
 	}
 	s.mu.Lock()
-	conns = s.connsLocked()
+	conns = slices.Collect(maps.Keys(s.conns))
 	s.mu.Unlock()
 	for _, c := range conns {
 		c.abort(ErrShutdown)
@@ -83,15 +85,6 @@ func (s *Server) Run(ctx context.Context) error {
 	case <-time.After(time.Second):
 		return errors.New("signal: a method of a session does not return")
 	}
-}
-
-// connsLocked returns the open connections.
-func (s *Server) connsLocked() []*Conn {
-	conns := make([]*Conn, 0, len(s.conns))
-	for c := range s.conns {
-		conns = append(conns, c)
-	}
-	return conns
 }
 
 // route is the result of parsing a request path.

@@ -1,7 +1,6 @@
 package turn
 
 import (
-	"github.com/pion/logging"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -30,22 +29,3 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	reg.MustRegister(refused, bytes, m.allocations, m.dropped)
 	return m
 }
-
-// quiet discards Pion's log messages, which are about the behaviour of single clients.
-type quiet struct{}
-
-// NewLogger implements logging.LoggerFactory.
-func (quiet) NewLogger(string) logging.LeveledLogger { return quiet{} }
-
-// These methods implement logging.LeveledLogger.
-
-func (quiet) Trace(string)          {}
-func (quiet) Tracef(string, ...any) {}
-func (quiet) Debug(string)          {}
-func (quiet) Debugf(string, ...any) {}
-func (quiet) Info(string)           {}
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Warn(string)           {}
-func (quiet) Warnf(string, ...any)  {}
-func (quiet) Error(string)          {}
-func (quiet) Errorf(string, ...any) {}

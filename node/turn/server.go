@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pion/logging"
 	"github.com/pion/stun/v4"
 	"github.com/pion/turn/v5"
 	"github.com/prometheus/client_golang/prometheus"
@@ -68,7 +70,8 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func (s *Server) Run(ctx context.Context) error {
 	generator := relayGenerator{s}
 	cfg := turn.ServerConfig{
-		Realm: realm, AuthHandler: s.authenticate, LoggerFactory: quiet{},
+		Realm: realm, AuthHandler: s.authenticate,
+		LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard}, // Pion's messages are about the behaviour of single clients.
 		EventHandler: turn.EventHandler{
 			OnAllocationCreated: func(from, _ net.Addr, _, _, _ string, relayed net.Addr, _ int) { s.streams.allocated(from, relayed) },
 			OnAllocationDeleted: func(from, _ net.Addr, _, _, _ string) { s.streams.idle(from) },

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/logging"
 	"github.com/pion/turn/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -99,7 +100,7 @@ func newClientOf(t *testing.T, s *Server, conn net.PacketConn, server net.Addr) 
 	own := s.Servers(participant, apiKey)[0]
 	c, err := turn.NewClient(&turn.ClientConfig{
 		STUNServerAddr: server.String(), TURNServerAddr: server.String(), Conn: conn,
-		Username: own.Username, Password: own.Credential, Realm: realm, LoggerFactory: quiet{},
+		Username: own.Username, Password: own.Credential, Realm: realm, LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard},
 	})
 	require.NoError(t, err)
 	require.NoError(t, c.Listen())

@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -124,10 +125,7 @@ func (l *streams) Accept() (net.Conn, error) {
 func (l *streams) Close() error {
 	l.once.Do(func() { close(l.done) })
 	l.mu.Lock()
-	var all []*stream
-	for _, s := range l.open {
-		all = append(all, s)
-	}
+	all := slices.Collect(maps.Values(l.open))
 	l.mu.Unlock()
 	for _, s := range all {
 		_ = s.Close()

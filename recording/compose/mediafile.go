@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -36,12 +37,8 @@ func patiently(ctx context.Context, do func() error) error {
 
 // ofStorage reports whether an error is no fault of one file, so that leaving the file out would not be the whole truth.
 func ofStorage(err error) bool {
-	for _, e := range []error{storage.ErrUnavailable, storage.ErrCredentials, storage.ErrKey, storage.ErrNoBucket, storage.ErrRegion} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	causes := []error{storage.ErrUnavailable, storage.ErrCredentials, storage.ErrKey, storage.ErrNoBucket, storage.ErrRegion}
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 // storedFile reads a file of the recording through failures of the storage.
