@@ -8,6 +8,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
+	"github.com/meridian-sfu/meridian/internal/metric"
 )
 
 // Kinds of requests, used as metric labels.
@@ -48,10 +49,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			m.requests.WithLabelValues(kindJoin, result(code))
 		}
 	}
-	for _, c := range []prometheus.Collector{m.requests, m.expiry, m.oldCA} {
-		if err := reg.Register(c); err != nil {
-			return nil, fmt.Errorf("admission: register metrics: %w", err)
-		}
+	if err := metric.Register(reg, m.requests, m.expiry, m.oldCA); err != nil {
+		return nil, fmt.Errorf("admission: register metrics: %w", err)
 	}
 	return m, nil
 }

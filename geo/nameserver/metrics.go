@@ -1,17 +1,17 @@
 package nameserver
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/metric"
+)
 
 type metrics struct {
 	questions *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
-	m := &metrics{questions: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "meridian_dns_questions_total", Help: "DNS questions for the mesh's zone, by result.",
-	}, []string{"result"})}
-	for _, r := range []string{resultAnswered, resultEmpty, resultUnknown, resultRefused, resultTruncated, resultDropped} {
-		m.questions.WithLabelValues(r)
-	}
+	m := &metrics{questions: metric.Counters("meridian_dns_questions_total", "DNS questions for the mesh's zone, by result.", "result",
+		resultAnswered, resultEmpty, resultUnknown, resultRefused, resultTruncated, resultDropped)}
 	return m, reg.Register(m.questions)
 }

@@ -1,6 +1,10 @@
 package audit
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/metric"
+)
 
 // Reasons for dropping a line.
 const (
@@ -17,17 +21,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		lines: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_audit_lines_total", Help: "Lines written to the audit log."}),
-		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "meridian_audit_lost_total", Help: "Lines dropped from the audit log, by reason.",
-		}, []string{"reason"}),
+		lost:  metric.Counters("meridian_audit_lost_total", "Lines dropped from the audit log, by reason.", "reason", lostQueue, lostStranger, lostWrite),
 	}
-	for _, reason := range []string{lostQueue, lostStranger, lostWrite} {
-		m.lost.WithLabelValues(reason)
-	}
-	for _, c := range []prometheus.Collector{m.lines, m.lost} {
-		if err := reg.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
+	return m, metric.Register(reg, m.lines, m.lost)
 }

@@ -1,6 +1,10 @@
 package agents
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/metric"
+)
 
 // What became of a job, as label values.
 const (
@@ -29,18 +33,10 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer, workers func() float64) *metrics {
-	opts := func(name, help string) prometheus.CounterOpts {
-		return prometheus.CounterOpts{Namespace: "meridian", Subsystem: "agents", Name: name, Help: help}
-	}
 	m := &metrics{
-		jobs:    prometheus.NewCounterVec(opts("jobs_total", "Jobs of rooms that this node owns, by result."), []string{"result"}),
-		refused: prometheus.NewCounterVec(opts("refused_total", "Agent workers refused or passed over, by reason."), []string{"reason"}),
-	}
-	for _, r := range []string{jobTaken, jobRefused, jobAbsent, jobTerminated} {
-		m.jobs.WithLabelValues(r)
-	}
-	for _, r := range []string{refusedToken, refusedDraining, refusedNumber, refusedRegistration, refusedMessage, refusedSize, refusedFlood, refusedLoad, refusedIdle} {
-		m.refused.WithLabelValues(r)
+		jobs: metric.Counters("meridian_agents_jobs_total", "Jobs of rooms that this node owns, by result.", "result", jobTaken, jobRefused, jobAbsent, jobTerminated),
+		refused: metric.Counters("meridian_agents_refused_total", "Agent workers refused or passed over, by reason.", "reason",
+			refusedToken, refusedDraining, refusedNumber, refusedRegistration, refusedMessage, refusedSize, refusedFlood, refusedLoad, refusedIdle),
 	}
 	reg.MustRegister(m.jobs, m.refused, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "meridian", Subsystem: "agents", Name: "workers", Help: "Agent workers connected to this node.",

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/metric"
 )
 
 // routes holds the values of the label route.
@@ -28,12 +30,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Name: "meridian_api_request_duration_seconds", Help: "Time from a request's headers to the end of its answer.",
 			Buckets: []float64{.001, .005, .01, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}, []string{"route"}),
-		places: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "meridian_api_client_places_total", Help: "Requests for ranked edges, by whether the client's location is known.",
-		}, []string{"known"}),
-		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "meridian_api_tokens_total", Help: "Requests for access tokens at POST /v1/edge, by result.",
-		}, []string{"result"}),
+		places: metric.Counters("meridian_api_client_places_total", "Requests for ranked edges, by whether the client's location is known.", "known", "true", "false"),
+		tokens: metric.Counters("meridian_api_tokens_total", "Requests for access tokens at POST /v1/edge, by result.", "result", "issued", "refused", "invalid", "failed"),
 	}
 	for _, r := range routes {
 		m.duration.WithLabelValues(r)
@@ -41,18 +39,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			m.requests.WithLabelValues(r, c)
 		}
 	}
-	for _, k := range []string{"true", "false"} {
-		m.places.WithLabelValues(k)
-	}
-	for _, r := range []string{"issued", "refused", "invalid", "failed"} {
-		m.tokens.WithLabelValues(r)
-	}
-	for _, c := range []prometheus.Collector{m.requests, m.duration, m.places, m.tokens} {
-		if err := reg.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
+	return m, metric.Register(reg, m.requests, m.duration, m.places, m.tokens)
 }
 
 func (m *metrics) request(route string, status int, took time.Duration) {

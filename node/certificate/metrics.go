@@ -1,6 +1,10 @@
 package certificate
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/metric"
+)
 
 type metrics struct {
 	failures prometheus.Counter
@@ -19,10 +23,5 @@ func newMetrics(reg prometheus.Registerer, k *Keeper) (*metrics, error) {
 	m := &metrics{failures: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "meridian_client_certificate_failures_total", Help: "Failed attempts to obtain or read a new certificate for clients.",
 	})}
-	for _, c := range []prometheus.Collector{expiry, m.failures} {
-		if err := reg.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
+	return m, metric.Register(reg, expiry, m.failures)
 }

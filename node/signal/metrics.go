@@ -4,6 +4,8 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/meridian-sfu/meridian/internal/metric"
 )
 
 // Outcomes of joins and reasons for closing connections, as label values.
@@ -36,33 +38,24 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
-	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "meridian_signal_" + name, Help: help}, labels)
-	}
 	m := &metrics{
 		connections: prometheus.NewGauge(prometheus.GaugeOpts{Name: "meridian_signal_connections", Help: "Signalling connections open now."}),
-		joins:       counter("joins_total", "Joins and resumes by result.", "result"),
-		checks:      counter("checks_total", "Requests to /rtc/validate, which asks whether a join would succeed, by result.", "result"),
-		malformed:   counter("malformed_frames_total", "Frames from clients that ended their connection, by reason.", "reason"),
-		slowCloses:  counter("slow_client_closes_total", "Connections closed because the client did not read its messages, by reason.", "reason"),
-		timeouts:    prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_signal_read_timeouts_total", Help: "Connections closed because nothing was received from the client in time."}),
-		delayed:     prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_signal_messages_delayed_total", Help: "Messages read later because the client exceeded limits.messages or limits.message_kb."}),
-		in:          make(map[protoreflect.Name]prometheus.Counter),
-		out:         make(map[protoreflect.Name]prometheus.Counter),
+		joins: metric.Counters("meridian_signal_joins_total", "Joins and resumes by result.", "result",
+			joinOK, joinRefused, joinDenied, joinBadRequest, joinFailed, joinUpgrade, joinUnavailable, joinHandoff),
+		checks: metric.Counters("meridian_signal_checks_total", "Requests to /rtc/validate, which asks whether a join would succeed, by result.", "result",
+			joinOK, joinRefused, joinDenied, joinBadRequest, joinFailed, joinUnavailable, joinHandoff),
+		malformed: metric.Counters("meridian_signal_malformed_frames_total", "Frames from clients that ended their connection, by reason.", "reason",
+			malformedDecode, malformedSize, malformedLimit),
+		slowCloses: metric.Counters("meridian_signal_slow_client_closes_total", "Connections closed because the client did not read its messages, by reason.", "reason",
+			closeQueue, closeWrite),
+		timeouts: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_signal_read_timeouts_total", Help: "Connections closed because nothing was received from the client in time."}),
+		delayed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_signal_messages_delayed_total", Help: "Messages read later because the client exceeded limits.messages or limits.message_kb."}),
+		in:       make(map[protoreflect.Name]prometheus.Counter),
+		out:      make(map[protoreflect.Name]prometheus.Counter),
 	}
-	messages := counter("messages_total", "Signalling messages by direction and kind.", "direction", "kind")
-	for _, result := range []string{joinOK, joinRefused, joinDenied, joinBadRequest, joinFailed, joinUpgrade, joinUnavailable, joinHandoff} {
-		m.joins.WithLabelValues(result)
-	}
-	for _, result := range []string{joinOK, joinRefused, joinDenied, joinBadRequest, joinFailed, joinUnavailable, joinHandoff} {
-		m.checks.WithLabelValues(result)
-	}
-	for _, reason := range []string{malformedDecode, malformedSize, malformedLimit} {
-		m.malformed.WithLabelValues(reason)
-	}
-	for _, reason := range []string{closeQueue, closeWrite} {
-		m.slowCloses.WithLabelValues(reason)
-	}
+	messages := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "meridian_signal_messages_total", Help: "Signalling messages by direction and kind.",
+	}, []string{"direction", "kind"})
 	preset := func(into map[protoreflect.Name]prometheus.Counter, direction string, oneof protoreflect.OneofDescriptor) {
 		into[""] = messages.WithLabelValues(direction, "unknown")
 		for i := range oneof.Fields().Len() {
@@ -72,12 +65,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	}
 	preset(m.in, "in", requestOneof)
 	preset(m.out, "out", responseOneof)
-	for _, c := range []prometheus.Collector{m.connections, m.joins, m.checks, m.malformed, m.slowCloses, m.timeouts, m.delayed, messages} {
-		if err := reg.Register(c); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
+	return m, metric.Register(reg, m.connections, m.joins, m.checks, m.malformed, m.slowCloses, m.timeouts, m.delayed, messages)
 }
 
 var (
