@@ -25,12 +25,14 @@ type board struct {
 	stored   []*entry          // ended and in the database, in that order
 	liveOf   index[*entry]     // by user
 	endedOf  index[*entry]     // by user
+	arrivals uint64            // of all calls so far
 }
 
 // entry is a call and what this node knows besides its record.
 type entry struct {
 	version  *version
 	record   *call.Record // It is the call in version, and is not replaced when only the notes change. It is never changed.
+	arrival  uint64       // It orders the calls as they have come to this node.
 	receipts []receipt
 	storedAt time.Time // It is zero while the call is not in board.stored.
 
@@ -99,7 +101,8 @@ func (e *entry) node() mesh.NodeID { return mesh.NodeID(e.record.Node) }
 // entry returns the entry of a call, which it adds if necessary. The caller then puts a record into it.
 func (b *board) entry(id string) *entry {
 	if b.calls[id] == nil {
-		b.calls[id] = new(entry)
+		b.arrivals++
+		b.calls[id] = &entry{arrival: b.arrivals}
 	}
 	return b.calls[id]
 }

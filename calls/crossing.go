@@ -3,16 +3,15 @@ package calls
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file joins the calls that two users start to each other at once. The nodes of both calls ask the home of the user with the lesser ID, and the
-// call that it hears of first stays.
+// This file joins the calls that two users start to each other at once. The call that reaches the home of the user with the lesser ID first stays.
+// A node that gets the other one replies with the first, so only a node that knows of a crossing has to ask that home.
 
-// crossing asks whether the only callee of a new call has started one to its caller.
+// crossing asks whether the only callee of a new call has started one to its caller before.
 type crossing struct {
 	Call string `json:"call"`
 	From string `json:"from"`
@@ -24,28 +23,32 @@ type crossing struct {
 func (s *Service) confirmStart(outer context.Context, own *call.Record) *call.Record {
 	ctx, cancel := context.WithTimeout(outer, copyTimeout)
 	defer cancel()
-	callee, single := own.Callee()
-	var crossed string
-	var arbiter mesh.NodeID
-	if single {
-		arbiter = s.home(min(callee, own.From))
-	}
 	copies := slices.DeleteFunc(s.records.Homes(own.ID, 2), func(node mesh.NodeID) bool { return node == s.self })
-	together(func() {
-		s.records.Await(ctx, withAll(slices.Clip(copies[:min(len(copies), 1)]), s.homesOfUsers(&own.Call)))
-		s.previous.sync(ctx, allNodes)
-	}, func() {
-		if !single {
-			return
-		}
-		if a, err := s.ask(ctx, arbiter, &request{Crossing: &crossing{own.ID, own.From, callee}}); err == nil {
-			crossed = a.Crossed
-		}
-	})
-	if crossed != "" {
-		s.find(outer, crossed, true)
+	s.records.Await(ctx, withAll(slices.Clip(copies[:min(len(copies), 1)]), s.homesOfUsers(&own.Call)))
+	s.previous.sync(ctx, allNodes)
+
+	s.mu.Lock()
+	other := s.opposite(own)
+	s.mu.Unlock()
+	if other == nil {
+		return own
 	}
-	return s.yield(own, crossed)
+	ctx, cancel = context.WithTimeout(outer, copyTimeout)
+	defer cancel()
+	callee, _ := own.Callee()
+	a, err := s.ask(ctx, s.home(min(callee, own.From)), &request{Crossing: &crossing{own.ID, own.From, callee}})
+	if err != nil {
+		return s.yield(own, "")
+	}
+	return s.yield(own, a.Crossed)
+}
+
+// opposite returns the call with which the only callee of a call is ringing its caller, or nil.
+func (b *board) opposite(r *call.Record) *entry {
+	if callee, ok := r.Callee(); ok {
+		return b.ringFrom(callee, r.From)
+	}
+	return nil
 }
 
 // yield ends a call in favour of the one in the other direction, if that stays, and returns the call that stays.
@@ -53,25 +56,22 @@ func (s *Service) yield(own *call.Record, crossed string) *call.Record {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.calls[own.ID]
-	if e == nil {
+	if e == nil || e.node() != s.self {
 		return own
 	}
-	if callee, ok := e.record.Callee(); ok && e.node() == s.self {
-		if other := s.ringFrom(callee, own.From); other != nil && (other.record.ID == crossed || s.previous.stays(other.record, own)) {
-			s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.Now()) })
-			return other.record
-		}
+	if other := s.opposite(e.record); other != nil && (other.record.ID == crossed || s.previous.stays(other.record, own)) {
+		s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.Now()) })
+		return other.record
 	}
 	return own
 }
 
-// answerCrossing returns the ID of a call in the other direction that was asked about before, and may still ring.
+// answerCrossing returns the ID of a call in the other direction that has come here first, and still rings.
 func (s *Service) answerCrossing(c *crossing) (crossed string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.reserved[c.To+"\n"+c.From]; time.Now().Before(r.until) && (s.calls[r.holder] == nil || s.calls[r.holder].record.State == call.Ringing) {
-		return r.holder
+	if own, other := s.calls[c.Call], s.ringFrom(c.To, c.From); other != nil && (own == nil || other.arrival < own.arrival) {
+		return other.record.ID
 	}
-	s.reserveLocked(c.From+"\n"+c.To, c.Call)
 	return ""
 }

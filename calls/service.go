@@ -57,7 +57,7 @@ type Service struct {
 	warned   map[string]time.Time // guarded by mu; when a failure of a push service was last logged
 
 	lastStamp uint64                 // guarded by mu; of the latest ID of a call
-	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID, or by a caller and a callee
+	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID
 	checks    map[string]struct{}    // guarded by mu; the calls of checkLocked
 
 	named     map[mesh.NodeID]int       // guarded by mu; the number of people by person.from

@@ -129,6 +129,31 @@ func (f *Feed[M]) SendKept(peer mesh.NodeID, m Encoded[M], share string) bool {
 	return f.outFor(peer).add(queued{m.bytes, share})
 }
 
+// Reply is Send for use in Receive. The peer handles the message before its Sync returns, so an answer that is rarely needed costs no request.
+func (f *Feed[M]) Reply(peer mesh.NodeID, m *M) {
+	f.Send(peer, m)
+	o := f.outFor(peer)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.replied = position{o.session, o.endLocked()}
+}
+
+// replies returns the position after the latest reply to a peer, or the zero one if the peer has handled that.
+func (f *Feed[M]) replies(peer mesh.NodeID) (at position) {
+	f.mu.Lock()
+	o := f.out[peer]
+	f.mu.Unlock()
+	if o == nil {
+		return at
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.replied.session == o.session && o.replied.next > o.first {
+		at = o.replied
+	}
+	return at
+}
+
 // Waiting returns the bytes of a share's messages that have yet to be written to a peer.
 func (f *Feed[M]) Waiting(peer mesh.NodeID, share string) int {
 	if f.carried(peer) {

@@ -48,7 +48,10 @@ func withLines(t *testing.T, cfg cluster.FeedConfig[line], test func(t *testing.
 func startLines(m *clustertest.Mesh, id mesh.NodeID, cfg cluster.FeedConfig[line]) *lineNode {
 	n := &lineNode{Node: m.Add(id), stall: make(chan struct{}), dropped: map[cluster.Drop]int{}}
 	cfg.Messages, cfg.Bytes = 40, 1<<20
-	cfg.Receive = func(_ context.Context, _ mesh.NodeID, l *line) {
+	cfg.Receive = func(_ context.Context, peer mesh.NodeID, l *line) {
+		if l.GetValue() == "reply" {
+			n.feed.Reply(peer, wrapperspb.String("stall"))
+		}
 		if l.GetValue() == "stall" {
 			<-n.stall
 		}
@@ -214,6 +217,15 @@ func TestOrderedMethodDoesNotOvertakeItsFeed(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "stall", answer.GetValue())
 		require.Equal(t, []string{"stall", "before", "(asked)"}, b.take())
+		require.Equal(t, []string{"stall"}, a.take())
+	})
+}
+
+func TestSyncWaitsForReplies(t *testing.T) {
+	withLines(t, cluster.FeedConfig[line]{}, func(t *testing.T, _ *clustertest.Mesh, a, _ *lineNode) {
+		a.say("reply")
+		time.AfterFunc(time.Second, func() { close(a.stall) })
+		require.Equal(t, 1, a.feed.Sync(t.Context(), []mesh.NodeID{"b"}, 1))
 		require.Equal(t, []string{"stall"}, a.take())
 	})
 }

@@ -14,7 +14,7 @@ import (
 type OrderedMethod[Q, A any] struct {
 	method *Method[pb.Ordered, pb.Ordered]
 	wrap   func(peer mesh.NodeID, m any) (*pb.Ordered, error)
-	await  func(ctx context.Context, peer mesh.NodeID, m *pb.Ordered)
+	await  func(ctx context.Context, peer mesh.NodeID, at position)
 }
 
 // NewOrderedMethod is NewMethod on the service of a feed. Neither answer nor the feed's Receive may wait for a call of the method.
@@ -24,7 +24,7 @@ func NewOrderedMethod[M, Q, A any](f *Feed[M], name string, timeout time.Duratio
 		if err != nil {
 			return nil, err
 		}
-		if f.await(ctx, peer, m); ctx.Err() != nil {
+		if f.await(ctx, peer, positionOf(m)); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		a, err := answer(ctx, peer, q)
@@ -48,7 +48,7 @@ func (m *OrderedMethod[Q, A]) Call(ctx context.Context, peer mesh.NodeID, q *Q) 
 	if err != nil {
 		return nil, err
 	}
-	m.await(ctx, peer, answer)
+	m.await(ctx, peer, positionOf(answer))
 	return decode[A](answer.GetMessage())
 }
 
@@ -67,11 +67,22 @@ func (f *Feed[M]) wrap(peer mesh.NodeID, m any) (*pb.Ordered, error) {
 	return &pb.Ordered{Message: b, Session: o.session, Next: o.endLocked()}, nil
 }
 
-// await returns when the messages before m have been handled or were dropped, or when ctx ends.
-func (f *Feed[M]) await(ctx context.Context, peer mesh.NodeID, m *pb.Ordered) {
-	for in := f.inFor(peer); m.GetSession() != 0 && ctx.Err() == nil; {
+func positionOf(m *pb.Ordered) position { return position{m.GetSession(), m.GetNext()} }
+
+// awaitReplies keeps an acknowledgement from overtaking the replies that it names, for as long as a silent node counts as live.
+func (f *Feed[M]) awaitReplies(ctx context.Context, peer mesh.NodeID, ack *pb.Ack) {
+	if ack.GetRepliesSession() != 0 {
+		ctx, cancel := context.WithTimeout(ctx, goneAfter)
+		defer cancel()
+		f.await(ctx, peer, position{ack.GetRepliesSession(), ack.GetRepliesNext()})
+	}
+}
+
+// await returns when a peer's messages before a position have been handled or were dropped, or when ctx ends.
+func (f *Feed[M]) await(ctx context.Context, peer mesh.NodeID, at position) {
+	for in := f.inFor(peer); at.session != 0 && ctx.Err() == nil; {
 		in.mu.Lock()
-		if in.at.session == m.GetSession() && in.at.next >= m.GetNext() || follows(in.at.session, m.GetSession()) {
+		if in.at.session == at.session && in.at.next >= at.next || follows(in.at.session, at.session) {
 			in.mu.Unlock()
 			return
 		}

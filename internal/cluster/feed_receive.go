@@ -82,6 +82,8 @@ func (f *Feed[M]) receive(ctx context.Context, peer mesh.NodeID, stream *Stream[
 		if in.inTurn(ctx, func() { ack = f.take(ctx, peer, in, batch) }); ack == nil {
 			return ctx.Err()
 		}
+		replies := f.replies(peer)
+		ack.RepliesSession, ack.RepliesNext = replies.session, replies.next
 		if ack.Incarnation = f.cluster.deps.Incarnation; first || !f.cfg.Lossy {
 			acks.send(ack, batch.GetUrgent() || ack.GetGap())
 		}

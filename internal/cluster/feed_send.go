@@ -38,6 +38,7 @@ type outFeed[M any] struct {
 	session uint64    // guarded by mu
 	first   uint64    // guarded by mu; the number of the oldest message in queue
 	queue   feedQueue // guarded by mu
+	replied position  // guarded by mu; it follows the latest message of Feed.Reply
 	waiters []waiter  // guarded by mu; by their numbers
 	spoken  bool      // guarded by mu; the peer may have messages of a session
 	greet   bool      // guarded by mu; a batch and its acknowledgement are due, even without messages
@@ -261,6 +262,7 @@ func (o *outFeed[M]) connect() (answered bool, err error) {
 				answered = answered || !ack.GetGap()
 				o.feed.cluster.hear(o.peer, true)
 				o.feed.meet(ctx, o.peer, in, ack.GetIncarnation())
+				o.feed.awaitReplies(ctx, o.peer, ack)
 				err = o.acknowledge(session, ack, overdue)
 			}
 			if err != nil {

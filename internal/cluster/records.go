@@ -188,6 +188,16 @@ func (r *Records[V]) Spread(key string) {
 	}
 }
 
+// Reply sends a record to the node whose version Changed is being told. That node has it before its Await returns.
+func (r *Records[V]) Reply(node mesh.NodeID, key string) {
+	if e := r.byKey[key]; e != nil && node != r.cluster.self && !r.cluster.IsPrevious(node) {
+		if e.head.Writer == r.cluster.self {
+			r.addFollower(node, key)
+		}
+		r.feed.Reply(node, e.replica())
+	}
+}
+
 // Withdraw removes an own record from all nodes. Changed is called on the others.
 func (r *Records[V]) Withdraw(key string) {
 	if e := r.byKey[key]; e != nil {

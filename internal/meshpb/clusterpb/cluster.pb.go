@@ -159,9 +159,12 @@ type Ack struct {
 	// The receiver lacks earlier messages of the session, so the sender has to begin a new one.
 	Gap bool `protobuf:"varint,2,opt,name=gap,proto3" json:"gap,omitempty"`
 	// Identifies the receiver's process.
-	Incarnation   uint64 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Incarnation uint64 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The receiver's own messages of this session before the number replies_next come first. The session is 0 if no reply is on its way.
+	RepliesSession uint64 `protobuf:"fixed64,4,opt,name=replies_session,json=repliesSession,proto3" json:"replies_session,omitempty"`
+	RepliesNext    uint64 `protobuf:"varint,5,opt,name=replies_next,json=repliesNext,proto3" json:"replies_next,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Ack) Reset() {
@@ -211,6 +214,20 @@ func (x *Ack) GetGap() bool {
 func (x *Ack) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *Ack) GetRepliesSession() uint64 {
+	if x != nil {
+		return x.RepliesSession
+	}
+	return 0
+}
+
+func (x *Ack) GetRepliesNext() uint64 {
+	if x != nil {
+		return x.RepliesNext
 	}
 	return 0
 }
@@ -489,11 +506,13 @@ const file_meridian_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x1a\n" +
 	"\bmessages\x18\x03 \x03(\fR\bmessages\x12\x16\n" +
 	"\x06urgent\x18\x04 \x01(\bR\x06urgent\x12 \n" +
-	"\vincarnation\x18\x05 \x01(\x06R\vincarnation\"M\n" +
+	"\vincarnation\x18\x05 \x01(\x06R\vincarnation\"\x99\x01\n" +
 	"\x03Ack\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x04R\x04next\x12\x10\n" +
 	"\x03gap\x18\x02 \x01(\bR\x03gap\x12 \n" +
-	"\vincarnation\x18\x03 \x01(\x06R\vincarnation\"Q\n" +
+	"\vincarnation\x18\x03 \x01(\x06R\vincarnation\x12'\n" +
+	"\x0freplies_session\x18\x04 \x01(\x06R\x0erepliesSession\x12!\n" +
+	"\freplies_next\x18\x05 \x01(\x04R\vrepliesNext\"Q\n" +
 	"\aOrdered\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\fR\amessage\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
