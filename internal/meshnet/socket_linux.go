@@ -24,7 +24,7 @@ const (
 )
 
 // batchSocket is a UDP port with a reader and a writer for each processor, which use recvmmsg, sendmmsg, UDP GSO and GRO. QUIC
-// reads through ReadBatch, and otherwise uses the *net.UDPConn with all its options.
+// reads through ReadBatch, writes through WriteMsgUDP, and otherwise uses the *net.UDPConn with all its options.
 //
 //	peers ─ by address ─▶ sockets ─ a reader each ─┬ direct media ─▶ its session's Handler
 //	                                               └ the rest ─▶ queue ─▶ ReadBatch
@@ -36,6 +36,7 @@ type batchSocket struct {
 	further  *udpbatch.Quiet // the other sockets of the port; nil if the system does not share it
 	readers  []*udpbatch.Reader
 	writers  []*batchWriter
+	quicOut  *udpbatch.Writer // writes through the first socket
 	sessions *sessions
 
 	start       sync.Once
@@ -67,6 +68,9 @@ func newBatchSocket(pc net.PacketConn, ss *sessions) directSocket {
 	s.markClosed = sync.OnceFunc(func() { close(s.closed) })
 	everywhere := addrPort(uc.LocalAddr()).Addr().IsUnspecified()
 	var err error
+	if s.quicOut, err = udpbatch.NewWriter(uc); err != nil {
+		return nil
+	}
 	if s.further, err = udpbatch.Spread(uc, runtime.GOMAXPROCS(0), func(fd int) { setOptions(fd, everywhere) }); err == nil {
 		s.readers = s.further.Readers
 		for _, w := range s.further.Writers {
@@ -127,6 +131,14 @@ func (s *batchSocket) ReadBatch(ms []ipv4.Message, _ int) (int, error) {
 		}
 		p = <-s.queue
 	}
+}
+
+// WriteMsgUDP sends QUIC's packets. It spares an idle node the scheduler's handling of a system call, which costs more than the call.
+func (s *batchSocket) WriteMsgUDP(b, control []byte, to *net.UDPAddr) (n, controlBytes int, err error) {
+	if s.quicOut.TryWrite(b, control, to.AddrPort()) {
+		return len(b), len(control), nil
+	}
+	return s.UDPConn.WriteMsgUDP(b, control, to)
 }
 
 // SetReadDeadline makes ReadBatch return once, unless t is zero. quic-go sets a deadline only to end its reading.
