@@ -244,15 +244,21 @@ type DatabaseStatus struct {
 	Engine  string      `json:"engine"`            // "sqlite" or "postgres"
 	Node    mesh.NodeID `json:"node,omitempty"`    // that keeps the SQLite file; empty before it is first needed
 	Problem string      `json:"problem,omitempty"` // why the latest request failed
-	Waiting int         `json:"waiting"`           // ended calls that are not stored yet
+	Waiting int         `json:"waiting"`           // ended calls of the whole mesh that are not stored yet
 }
 
 // Database returns the state of the database.
 func (s *Service) Database() DatabaseStatus {
-	status := DatabaseStatus{Engine: "postgres"}
+	status, published := s.databaseState(), s.unstoredInMesh()
 	s.mu.Lock()
-	status.Waiting = len(s.unstored)
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	status.Waiting = max(len(s.unstored), int(published)) // This node may have calls that their nodes have not published yet.
+	return status
+}
+
+// databaseState is Database without the count of the calls that wait.
+func (s *Service) databaseState() DatabaseStatus {
+	status := DatabaseStatus{Engine: "postgres"}
 	s.db.mu.Lock()
 	defer s.db.mu.Unlock()
 	if s.cfg.Database == "" {

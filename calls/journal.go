@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	flushPause   = 100 * time.Millisecond // gathers more for one transaction
+	flushPause   = 100 * time.Millisecond // between the transactions of a node in a small mesh
 	probePause   = time.Second
 	rowsPerFlush = 2000
 	maxWaiting   = 200_000 // qualities, and visits
@@ -76,12 +76,12 @@ func (s *Service) writeJournal() {
 	defer tick.Stop()
 	for s.ctx.Err() == nil {
 		wake := s.journal.wake
-		if s.Database().Problem != "" {
+		if s.databaseState().Problem != "" {
 			wake = nil
 		}
 		select {
 		case <-wake:
-			wait.For(s.ctx, flushPause)
+			wait.For(s.ctx, s.gatherPause())
 		case <-tick.C:
 			s.db.probe(s.ctx)
 		case <-s.ctx.Done():
@@ -89,6 +89,11 @@ func (s *Service) writeJournal() {
 		for s.flush(s.ctx, false) {
 		}
 	}
+}
+
+// gatherPause returns how long a node gathers rows for one transaction. It grows with the mesh, so that further nodes add no transactions.
+func (s *Service) gatherPause() time.Duration {
+	return min(max(flushPause*time.Duration(len(s.cluster.Live()))/3, flushPause), probePause)
 }
 
 // flush writes one batch, and reports whether more is waiting. all includes calls that have just started.
@@ -180,7 +185,7 @@ func (s *Service) adoptUnstoredLocked(now time.Time) {
 // expire deletes what is older than the configuration allows: on the node with the SQLite file, or on the first node by name.
 func (s *Service) expire() {
 	for pause := time.Minute; wait.For(s.ctx, pause); pause = expireInterval {
-		if s.Database().Node != s.self && (s.cfg.Database == "" || s.firstMember() != s.self) {
+		if s.databaseState().Node != s.self && (s.cfg.Database == "" || s.firstMember() != s.self) {
 			continue
 		}
 		var r store.Retention

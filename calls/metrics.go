@@ -49,12 +49,10 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 		mos: f.NewHistogramVec(histogram("mos", "Mean opinion score of a participant in a call, by kind of network, and whether its node or its device measured.",
 			2.5, 3, 3.5, 4, 4.3), []string{"network", "measured_by"}),
 	}
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), s.liveInMesh)
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls on this node that wait for the database. Each is on a few nodes.")), func() float64 {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return float64(len(s.unstored))
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), func() float64 {
+		return s.inMesh(s.live, func(l mesh.Load) uint32 { return l.Calls })
 	})
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), s.unstoredInMesh)
 	kept := func(what string, count func() int) {
 		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those whose home it is.")
 		f.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 {
@@ -113,27 +111,38 @@ func (m *metrics) rate(q *call.Quality) {
 	m.mos.WithLabelValues(q.Network, by).Observe(q.MOS)
 }
 
-// Decides returns the number of calls that ring or are active, and that this node decides. The node publishes it with its load.
-func (s *Service) Decides() int {
-	return s.countLive(func(node mesh.NodeID) bool { return node == s.self })
+// Decides returns the numbers of calls that this node decides: those that ring or are active, and those that have ended and wait for the database.
+// The node publishes them with its load.
+func (s *Service) Decides() (live, unstored int) {
+	return s.count(s.live, false), s.count(s.unstored, false)
 }
 
-// liveInMesh adds up the calls that the members publish. Nodes of the previous release publish no number, but send their calls to all nodes.
-func (s *Service) liveInMesh() float64 {
-	sum := float64(s.countLive(func(node mesh.NodeID) bool { return node == s.self || s.previous.has(node) }))
+func (s *Service) unstoredInMesh() float64 {
+	return s.inMesh(s.unstored, func(l mesh.Load) uint32 { return l.Unstored })
+}
+
+// inMesh adds the calls that the other members publish to those of a set that this node decides.
+func (s *Service) inMesh(set map[string]*entry, published func(mesh.Load) uint32) float64 {
+	sum := float64(s.count(set, true))
 	for _, m := range s.cluster.Members() {
 		if m.ID != s.self && !s.cluster.Gone(m.ID) {
-			sum += float64(m.Load.Calls)
+			sum += float64(published(m.Load))
 		}
 	}
 	return sum
 }
 
-func (s *Service) countLive(decidedBy func(mesh.NodeID) bool) (n int) {
+// count returns how many calls of a set this node decides. Nodes of the previous release publish no numbers, but send their calls to all nodes, and
+// withPrevious counts those too.
+func (s *Service) count(set map[string]*entry, withPrevious bool) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range s.live {
-		if decidedBy(e.node()) {
+	for _, e := range set {
+		node := e.node()
+		if node != s.self {
+			node = s.records.Decider(e.version)
+		}
+		if node == s.self || withPrevious && s.previous.has(node) {
 			n++
 		}
 	}

@@ -38,7 +38,7 @@ func encodeMeta(n mesh.NodeInfo) ([]byte, error) {
 		Latitude: float32(n.Latitude), Longitude: float32(n.Longitude),
 		Load: &gossippb.Load{
 			Cpu: float32(n.Load.CPU), EgressBitrate: n.Load.EgressBitrate,
-			Participants: n.Load.Participants, Capacity: n.Load.Capacity, Calls: n.Load.Calls,
+			Participants: n.Load.Participants, Capacity: n.Load.Capacity, Calls: n.Load.Calls, Unstored: n.Load.Unstored,
 		},
 		SoftwareVersion: n.Version, Draining: n.Draining, Failing: n.Failing, RaftCluster: n.RaftCluster,
 		CountsTokens: n.CountsTokens, Issuer: n.Issuer,
@@ -72,7 +72,8 @@ func decodeMeta(b []byte) (mesh.NodeInfo, error) {
 		Latitude: float64(m.Latitude), Longitude: float64(m.Longitude),
 		Load: mesh.Load{
 			CPU: float64(m.GetLoad().GetCpu()), EgressBitrate: m.GetLoad().GetEgressBitrate(),
-			Participants: m.GetLoad().GetParticipants(), Capacity: m.GetLoad().GetCapacity(), Calls: m.GetLoad().GetCalls(),
+			Participants: m.GetLoad().GetParticipants(), Capacity: m.GetLoad().GetCapacity(),
+			Calls: m.GetLoad().GetCalls(), Unstored: m.GetLoad().GetUnstored(),
 		},
 		Version: m.SoftwareVersion, Draining: m.Draining, Failing: m.Failing, RaftCluster: m.RaftCluster,
 		CountsTokens: m.CountsTokens, Issuer: m.Issuer, NameServer: m.NameServer,

@@ -39,13 +39,14 @@ func (n *Node) runLoad(ctx context.Context) error {
 func (n *Node) publishLoad(cpu float64) {
 	n.publishURL()
 	n.load.cpu.Store(math.Float64bits(cpu))
-	participants, calls := n.rooms.Attached(), n.calls.Decides()
+	participants := n.rooms.Attached()
+	calls, unstored := n.calls.Decides()
 	n.gossip.UpdateSelf(func(self *mesh.NodeInfo) {
 		// Small changes are not published, to save gossip traffic.
 		if d := cpu - self.Load.CPU; d > 0.05 || d < -0.05 {
 			self.Load.CPU = cpu
 		}
-		self.Load.Participants, self.Load.Calls = uint32(participants), uint32(calls)
+		self.Load.Participants, self.Load.Calls, self.Load.Unstored = uint32(participants), uint32(calls), uint32(unstored)
 		if e := n.load.rates.total(); e > self.Load.EgressBitrate+self.Load.EgressBitrate/10 || e < self.Load.EgressBitrate-self.Load.EgressBitrate/10 {
 			self.Load.EgressBitrate = e
 		}

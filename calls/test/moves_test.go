@@ -117,22 +117,28 @@ func TestTokensAreJudgedWhileTheCallsHomeIsNew(t *testing.T) {
 	})
 }
 
-func TestEveryNodeCountsTheLiveCallsOfTheMesh(t *testing.T) {
+func TestEveryNodeCountsTheCallsOfTheMesh(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newMeshOf(t, 9)
-		counts := func() (each []int) {
-			for _, n := range m.all() { // A node publishes this with its load.
-				m.mesh.Describe(n.id, func(info *mesh.NodeInfo) { info.Load.Calls = uint32(n.Decides()) })
+		counts := func(gauge string) (each []int) {
+			nodes := slices.DeleteFunc(m.all(), func(n *node) bool { return n == m.a }) // It has the database, and is killed below.
+			for _, n := range nodes {                                                   // A node publishes this with its load.
+				live, unstored := n.Decides()
+				m.mesh.Describe(n.id, func(info *mesh.NodeInfo) { info.Load.Calls, info.Load.Unstored = uint32(live), uint32(unstored) })
 			}
-			for _, n := range m.all() {
-				each = append(each, n.gauge("meridian_calls_live"))
+			for _, n := range nodes {
+				each = append(each, n.gauge(gauge))
+				require.GreaterOrEqual(t, n.Database().Waiting, n.gauge("meridian_calls_unstored"))
 			}
 			return slices.Compact(each)
 		}
 		c := m.b.as("alice").call("first")
 		m.c.as("bob").call("first")
-		require.Equal(t, []int{2}, counts())
+		require.Equal(t, []int{2}, counts("meridian_calls_live"))
+		require.Equal(t, []int{0}, counts("meridian_calls_unstored"))
+		m.a.kill()
 		m.b.as("alice").act(c.ID, "cancel")
-		require.Equal(t, []int{1}, counts())
+		require.Equal(t, []int{1}, counts("meridian_calls_live"))
+		require.Equal(t, []int{1}, counts("meridian_calls_unstored"))
 	})
 }

@@ -68,7 +68,7 @@ var boards = []board{
 		graph("Time to answer, p50", "s", "", byNode("{{node}}", quantile("0.5", "meridian_calls_ring_seconds"))),
 		graph("Connected devices", "short", "", byNode("{{node}}", "meridian_calls_inboxes")),
 		graph("Pushes", "ops", "dead: the service does not know the device, whose address is forgotten.", query{"{{service}} {{result}}", "sum by (service, result) (" + rate("meridian_calls_pushes_total", "service, result") + ")"}),
-		graph("Calls that wait for the database", "short", "Each call waits on a few nodes.", byNode("{{node}}", "meridian_calls_unstored")),
+		graph("Calls that wait for the database", "short", "Of the whole mesh, as each node knows them.", byNode("{{node}}", "meridian_calls_unstored")),
 	}},
 	{"capacity.json", "node capacity", "Load of the nodes and its causes.", []panel{
 		graph("Processor", "percentunit", "Of all cores.", byNode("{{node}}", "meridian_node_cpu_ratio")),

@@ -41,4 +41,5 @@ type Load struct {
 	Participants  uint32  // participants attached now
 	Capacity      uint32  // maximum number of participants; 0 if not stated
 	Calls         uint32  // calls that ring or are active, and that the node decides
+	Unstored      uint32  // calls that it decides, and that have ended and wait for the database
 }

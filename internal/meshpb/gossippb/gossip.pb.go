@@ -250,7 +250,9 @@ type Load struct {
 	// 0: no limit.
 	Capacity uint32 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	// Calls that ring or are active, and that the node decides.
-	Calls         uint32 `protobuf:"varint,5,opt,name=calls,proto3" json:"calls,omitempty"`
+	Calls uint32 `protobuf:"varint,5,opt,name=calls,proto3" json:"calls,omitempty"`
+	// Calls that the node decides, and that have ended and wait for the database.
+	Unstored      uint32 `protobuf:"varint,6,opt,name=unstored,proto3" json:"unstored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,6 +318,13 @@ func (x *Load) GetCapacity() uint32 {
 func (x *Load) GetCalls() uint32 {
 	if x != nil {
 		return x.Calls
+	}
+	return 0
+}
+
+func (x *Load) GetUnstored() uint32 {
+	if x != nil {
+		return x.Unstored
 	}
 	return 0
 }
@@ -490,13 +499,14 @@ const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\x0ekeeps_settings\x18\x11 \x01(\bR\rkeepsSettings\x12-\n" +
 	"\x12moves_participants\x18\x12 \x01(\bR\x11movesParticipants\x12\x18\n" +
 	"\afailing\x18\x13 \x01(\bR\afailing\x12 \n" +
-	"\vincarnation\x18\x14 \x01(\x06R\vincarnation\"\x95\x01\n" +
+	"\vincarnation\x18\x14 \x01(\x06R\vincarnation\"\xb1\x01\n" +
 	"\x04Load\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x02R\x03cpu\x12%\n" +
 	"\x0eegress_bitrate\x18\x02 \x01(\x04R\regressBitrate\x12\"\n" +
 	"\fparticipants\x18\x03 \x01(\rR\fparticipants\x12\x1a\n" +
 	"\bcapacity\x18\x04 \x01(\rR\bcapacity\x12\x14\n" +
-	"\x05calls\x18\x05 \x01(\rR\x05calls\"\xb9\x01\n" +
+	"\x05calls\x18\x05 \x01(\rR\x05calls\x12\x1a\n" +
+	"\bunstored\x18\x06 \x01(\rR\bunstored\"\xb9\x01\n" +
 	"\n" +
 	"Coordinate\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
