@@ -81,7 +81,7 @@ func (s *Service) writeJournal() {
 		}
 		select {
 		case <-wake:
-			wait.For(s.ctx, s.gatherPause())
+			wait.For(s.ctx, s.stretch(flushPause, probePause))
 		case <-tick.C:
 			s.db.probe(s.ctx)
 		case <-s.ctx.Done():
@@ -89,11 +89,6 @@ func (s *Service) writeJournal() {
 		for s.flush(s.ctx, false) {
 		}
 	}
-}
-
-// gatherPause returns how long a node gathers rows for one transaction. It grows with the mesh, so that further nodes add no transactions.
-func (s *Service) gatherPause() time.Duration {
-	return min(max(flushPause*time.Duration(len(s.cluster.Live()))/3, flushPause), probePause)
 }
 
 // flush writes one batch, and reports whether more is waiting. all includes calls that have just started.

@@ -18,7 +18,7 @@ import (
 // This file has the messages between nodes, besides the records of calls. They are JSON: fields may be added, but not changed.
 
 const (
-	gatherFor   = time.Second // Receipts and the IDs of stored calls wait this long for company.
+	gatherFor   = time.Second // Receipts and the IDs of stored calls wait this long for company in a small mesh.
 	maxGathered = 1000
 )
 
@@ -97,7 +97,12 @@ func (s *Service) sendLocked(node mesh.NodeID, n *notice) {
 	}
 }
 
-// gatherLocked adds to what some nodes are told within gatherFor.
+// stretch returns how long to gather in this mesh what a mesh of three gathers for d, and at most limit. So further nodes add few writes.
+func (s *Service) stretch(d, limit time.Duration) time.Duration {
+	return min(max(d*time.Duration(len(s.cluster.Live()))/3, d), limit)
+}
+
+// gatherLocked adds to what some nodes are told within three times gatherFor.
 func (s *Service) gatherLocked(nodes []mesh.NodeID, add func(*notice)) {
 	for _, node := range nodes {
 		if node == s.self {

@@ -123,6 +123,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.tick(s.Now())
 		case <-gather.C:
 			s.sendGathered()
+			gather.Reset(s.stretch(gatherFor, 3*gatherFor))
 		case <-s.moved:
 			s.move()
 		case <-sweep.C:
