@@ -74,7 +74,7 @@ func TestBenchUsage(t *testing.T) {
 }
 
 func TestBenchCells(t *testing.T) {
-	f := trunkFlags{rtt: 80 * time.Millisecond, loss: "5%", burst: 4, rate: "20M", bottleneck: "10M", duration: 3 * time.Second}
+	f := trunkFlags{cell: trunk.Cell{RTT: 80 * time.Millisecond, Loss: 0.05, Burst: 4, Rate: 20e6, Bottleneck: 10e6, Duration: 3 * time.Second}}
 	cells, err := f.cells(func(name string) bool { return name == "duration" })
 	require.NoError(t, err)
 	require.Equal(t, trunk.Matrix(3*time.Second), cells)

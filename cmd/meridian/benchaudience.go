@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"time"
 
@@ -22,7 +21,6 @@ type audienceFlags struct {
 	viewing                 audience.Viewing
 	media, json             bool
 	regions, peer, baseline string
-	videoRate, maxLoss      string
 	port                    int
 }
 
@@ -59,9 +57,9 @@ With --peer or --baseline the same is measured for that program, after Meridian.
 	fl.BoolVar(&f.media, "media", false, "search for the most viewers of one speaker instead")
 	fl.IntVar(&f.viewing.First, "viewers", 100, "with --media: viewers of the first trial")
 	fl.IntVar(&f.viewing.Last, "max-viewers", 6400, "with --media: viewers of the largest trial")
-	fl.StringVar(&f.videoRate, "video-rate", "1M", "with --media: bits a second of the camera")
+	parsedVar(fl, &f.viewing.VideoRate, "video-rate", "1M", parseBitrate, "with --media: bits a second of the camera")
 	durationVar(fl, &f.viewing.Duration, "duration", 10*time.Second, "with --media: measured time of a trial")
-	fl.StringVar(&f.maxLoss, "max-loss", "0.1%", "with --media: the share of packets that may be lost, before repair")
+	parsedVar(fl, &f.viewing.MaxLoss, "max-loss", "0.1%", parseShare, "with --media: the share of packets that may be lost, before repair")
 	durationVar(fl, &f.viewing.MaxDelay, "max-delay", 200*time.Millisecond, "with --media: the delay from speaker to viewer that is allowed at p99")
 	fl.StringVar(&f.regions, "regions", "", "regions of the mesh, as for 'meridian dev' (default: three, and one with --media)")
 	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
@@ -71,14 +69,8 @@ With --peer or --baseline the same is measured for that program, after Meridian.
 	return cmd
 }
 
-func (f *audienceFlags) check() (err error) {
+func (f *audienceFlags) check() error {
 	f.viewing.Hidden, f.viewing.Patience = f.joining.Hidden, f.joining.Patience
-	if f.viewing.VideoRate, err = parseBitrate(f.videoRate); err != nil {
-		return fmt.Errorf("--video-rate: %w", err)
-	}
-	if f.viewing.MaxLoss, err = parseShare(f.maxLoss); err != nil {
-		return fmt.Errorf("--max-loss: %w", err)
-	}
 	if f.media {
 		f.regions = cmp.Or(f.regions, "us-east")
 	}
@@ -98,11 +90,7 @@ func (f *audienceFlags) run(cmd *cobra.Command) error {
 	if err := f.check(); err != nil {
 		return usageError("%w\nsee 'meridian bench audience --help'", err)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	servers := []startServer{f.mesh(cmd, "meridian", self)}
+	servers := []startServer{f.mesh(cmd, "meridian", executable())}
 	if f.baseline != "" {
 		servers = append(servers, f.mesh(cmd, "baseline", f.baseline))
 	}
@@ -155,16 +143,17 @@ func (f *audienceFlags) view(cmd *cobra.Command, servers []startServer, progress
 }
 
 func (f *audienceFlags) print(cmd *cobra.Command, results any, text string) error {
-	return writeRuns(cmd, results, "", f.json, func(w io.Writer) error {
-		_, err := io.WriteString(w, text)
-		return err
-	})
+	if f.json {
+		return printJSON(cmd.OutOrStdout(), results)
+	}
+	_, err := io.WriteString(cmd.OutOrStdout(), text)
+	return err
 }
 
 // mesh returns the function that starts a mesh of a release's program.
 func (f *audienceFlags) mesh(cmd *cobra.Command, name, program string) startServer {
 	return func() (audience.Server, func(), error) {
-		dev, err := startDevOf(cmd.Context(), cmd.ErrOrStderr(), []string{program}, "--regions", f.regions, "--port", fmt.Sprint(f.port))
+		dev, err := startDev(cmd.Context(), cmd.ErrOrStderr(), []string{program}, f.regions, f.port)
 		return audience.Server{Name: name, URLs: dev.urls, PIDs: dev.pids, Key: devKey, Secret: devSecret}, dev.stop, err
 	}
 }
@@ -203,13 +192,6 @@ func startPeer(ctx context.Context, program string, port int) (s audience.Server
 
 // answers reports whether an HTTP server at a host and port is ready.
 func answers(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/", nil)
-	if err != nil {
-		return false
-	}
-	req.Close = true
-	res, err := http.DefaultClient.Do(req)
-	return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
+	client := nodeClient{http: http.DefaultClient, base: "http://" + address}
+	return client.send(ctx, http.MethodGet, "/", time.Second, nil) == nil
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -35,14 +34,14 @@ machine's speed. Nodes use one half of the processors, the load generator the ot
 			if rounds < 1 {
 				return usageError("--rounds must be 1 at least, not %d", rounds)
 			}
-			nodes, err := splitProcessors(cmd.Context())
+			program, err := splitProcessors(cmd.Context())
 			if err != nil {
 				return err
 			}
 			run := func(ctx context.Context, m calibrate.Mix) (load.Result, calibrate.Trunk, error) {
 				regions := strings.Join([]string{"us-east", "eu-west", "ap-south"}[:m.Regions], ",")
 				var log bytes.Buffer
-				mesh, err := startDev(ctx, &log, regions, port, nodes...)
+				mesh, err := startDev(ctx, &log, program, regions, port)
 				if err != nil {
 					return load.Result{}, calibrate.Trunk{}, fmt.Errorf("%w\n%s", err, log.String())
 				}
@@ -67,11 +66,7 @@ machine's speed. Nodes use one half of the processors, the load generator the ot
 			if name == "" {
 				o.Machine = fmt.Sprintf("%s/%s, %d processors", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 			}
-			b, err := json.MarshalIndent(o, "", "  ")
-			if err != nil {
-				return err
-			}
-			if err := os.WriteFile(out, append(b, '\n'), 0o644); err != nil { //nolint:gosec // results are for everybody
+			if err := saveJSON(out, o); err != nil {
 				return err
 			}
 			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "wrote %s; next: meridian plan --scenario FILE --calibration %s\n", out, out)
@@ -86,7 +81,7 @@ machine's speed. Nodes use one half of the processors, the load generator the ot
 	return cmd
 }
 
-// splitProcessors binds this process to the upper half of the processors, and returns the command prefix that binds nodes to the
+// splitProcessors binds this process to the upper half of the processors, and returns the command that runs this program on the
 // lower half.
 func splitProcessors(ctx context.Context) ([]string, error) {
 	n := runtime.NumCPU()
@@ -101,5 +96,5 @@ func splitProcessors(ctx context.Context) ([]string, error) {
 	if b, err := own.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("calibrate: %s: %w", strings.TrimSpace(string(b)), err)
 	}
-	return []string{taskset, "-c", fmt.Sprintf("0-%d", n/2-1)}, nil
+	return []string{taskset, "-c", fmt.Sprintf("0-%d", n/2-1), executable()}, nil
 }

@@ -1,14 +1,12 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/meridian-sfu/meridian/bench/call"
 )
@@ -17,7 +15,7 @@ import (
 type callFlags struct {
 	call.Config
 	contestFlags
-	where, loss, rate string
+	where string
 }
 
 // Positions of the emulated path, and the defaults for an access link.
@@ -67,22 +65,22 @@ Results are the median and the worst over all rounds and people. A round starts 
 			if f.show {
 				return showRuns(cmd.OutOrStdout(), args, call.WriteTable)
 			}
-			self, err := os.Executable()
-			if err != nil {
+			if err := f.complete(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			if err := f.complete(self, cmd.Flags().Changed); err != nil {
-				return err
-			}
-			return f.run(cmd, self)
+			return f.run(cmd)
 		},
 	}
-	fl := cmd.Flags()
+	f.define(cmd.Flags())
+	return cmd
+}
+
+func (f *callFlags) define(fl *pflag.FlagSet) {
 	fl.StringVar(&f.where, "where", atOcean, `type of the path: "ocean" between two regions, or "access" of one person to a single node`)
 	durationVar(fl, &f.RTT, "rtt", f.RTT, "round-trip time of the path; the default for --where access is 40ms")
-	fl.StringVar(&f.loss, "loss", "0", `share of packets lost in each direction: "2%" or "0.02"`)
+	parsedVar(fl, &f.Loss, "loss", "0", parseShare, `share of packets lost in each direction: "2%" or "0.02"`)
 	fl.Float64Var(&f.Burst, "burst", 0, "mean number of consecutive lost packets; 0 or 1: independent losses")
-	fl.StringVar(&f.rate, "rate", "0", `capacity of the path in each direction, bits per second of IP packets: "0.5M"; 0: unlimited`)
+	parsedVar(fl, &f.Rate, "rate", "0", parseBitrate, `capacity of the path in each direction, bits per second of IP packets: "0.5M"; 0: unlimited`)
 	durationVar(fl, &f.Queue, "queue", f.Queue, "maximum wait before --rate drops packets")
 	durationVar(fl, &f.Outage, "outage", 0, "length of repeated outages of the path")
 	durationVar(fl, &f.Every, "outage-every", f.Every, "time between the starts of outages")
@@ -92,20 +90,13 @@ Results are the median and the worst over all rounds and people. A round starts 
 	fl.StringVar(&f.Screenshots, "screenshots", "", "folder for a screenshot of each browser at the end of each turn")
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
 	f.add(fl)
-	return cmd
 }
 
 // complete converts the flags to the configuration.
-func (f *callFlags) complete(self string, changed func(string) bool) (err error) {
+func (f *callFlags) complete(changed func(string) bool) error {
 	f.Caller = []string{"node", filepath.Join(f.web, "e2e", "caller.mjs")}
-	f.Generator = []string{self, "bench", "load"}
+	f.Generator = []string{executable(), "bench", "load"}
 	f.Key, f.Secret = devKey, devSecret
-	if f.Loss, err = parseShare(f.loss); err != nil {
-		return usageError("--loss: %w", err)
-	}
-	if f.Rate, err = parseBitrate(f.rate); err != nil {
-		return usageError("--rate: %w", err)
-	}
 	if f.where != atOcean && f.where != atAccess {
 		return usageError(`--where is %q, must be "ocean" or "access"`, f.where)
 	}
@@ -133,52 +124,19 @@ func (f *callFlags) complete(self string, changed func(string) bool) (err error)
 	return nil
 }
 
-func (f *callFlags) run(cmd *cobra.Command, self string) error {
-	if err := needBrowsers(f.web); err != nil {
-		return err
-	}
+func (f *callFlags) run(cmd *cobra.Command) error {
 	b, err := call.New(f.Config)
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "meridian-call-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	var turns []*call.Turn
-	for round := range f.rounds {
-		all, err := f.contestants(filepath.Join(dir, fmt.Sprint(round)), self)
-		if err != nil {
-			return err
-		}
-		for _, c := range all {
-			t, err := b.Run(cmd.Context(), c, round+1, func(what string) {
-				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s round %d of %d, %s: %s\n", time.Now().Format(time.TimeOnly), round+1, f.rounds, c.Name, what)
-			})
-			if t != nil {
-				turns = append(turns, t)
-			}
-			if err != nil {
-				if len(turns) > 0 {
-					err = errors.Join(err, f.report(cmd, turns))
-				}
-				return err
-			}
-		}
-	}
-	return f.report(cmd, turns)
-}
-
-func (f *callFlags) report(cmd *cobra.Command, turns []*call.Turn) error {
-	return writeRuns(cmd, turns, f.out, f.json, func(w io.Writer) error { return call.WriteTable(w, turns) })
+	return contest[call.Turn]{
+		services: f.contestants,
+		turn: func(s service, round int, progress func(string)) (*call.Turn, error) {
+			return b.Run(cmd.Context(), call.Contestant(s), round, progress)
+		},
+		table: call.WriteTable,
+	}.run(cmd, &f.contestFlags)
 }
 
 // contestants writes the configurations for one round into dir.
-func (f *callFlags) contestants(dir, self string) (all []call.Contestant, err error) {
-	services, err := f.services(dir, self, !f.Access)
-	for _, s := range services {
-		all = append(all, call.Contestant(s))
-	}
-	return all, err
-}
+func (f *callFlags) contestants(dir string) ([]service, error) { return f.services(dir, !f.Access) }

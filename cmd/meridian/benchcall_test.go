@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/call"
@@ -14,25 +15,16 @@ import (
 
 func TestCallFlags(t *testing.T) {
 	typed := func(args ...string) (*callFlags, error) {
-		f := callFlags{Config: call.DefaultConfig(), contestFlags: contestFlags{rounds: 1}, where: atOcean, loss: "0", rate: "0"}
-		named := map[string]bool{}
+		f := callFlags{Config: call.DefaultConfig(), contestFlags: contestFlags{rounds: 1}}
+		fl := pflag.NewFlagSet("call", pflag.ContinueOnError)
+		f.define(fl)
 		for _, arg := range args {
 			name, value, _ := strings.Cut(arg, "=")
-			named[name] = true
-			switch name {
-			case "where":
-				f.where = value
-			case "loss":
-				f.loss = value
-			case "rate":
-				f.rate = value
-			case "rtt":
-				f.RTT = time.Second
-			case "only":
-				f.only = value
+			if err := fl.Set(name, value); err != nil {
+				return nil, err
 			}
 		}
-		return &f, f.complete("meridian", func(name string) bool { return named[name] })
+		return &f, f.complete(fl.Changed)
 	}
 	f, err := typed("loss=5%", "rate=0.5M")
 	require.NoError(t, err)
@@ -56,7 +48,7 @@ func TestCallFlags(t *testing.T) {
 // On a long path Meridian has a node on each side and the peer a single server. All written configurations are valid.
 func TestCallContestants(t *testing.T) {
 	f := callFlags{contestFlags: contestFlags{peer: "peer"}}
-	all, err := f.contestants(t.TempDir(), "meridian")
+	all, err := f.contestants(t.TempDir())
 	require.NoError(t, err)
 	require.Len(t, all, 2)
 	require.NotNil(t, all[0].Away)
@@ -69,7 +61,7 @@ func TestCallContestants(t *testing.T) {
 	require.Contains(t, string(text), call.HomeAddr)
 
 	f = callFlags{Config: call.Config{Access: true}}
-	all, err = f.contestants(t.TempDir(), "meridian")
+	all, err = f.contestants(t.TempDir())
 	require.NoError(t, err)
 	require.Len(t, all, 1)
 	require.Nil(t, all[0].Away)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -43,7 +42,7 @@ left over, or grows from pause to pause.`,
 func benchChurn(cmd *cobra.Command, cfg churn.Config, regions string, port int, asJSON bool) (err error) {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
-	mesh, err := startDev(ctx, cmd.ErrOrStderr(), regions, port)
+	mesh, err := startDev(ctx, cmd.ErrOrStderr(), []string{executable()}, regions, port)
 	if err != nil {
 		return err
 	}
@@ -61,7 +60,5 @@ func benchChurn(cmd *cobra.Command, cfg churn.Config, regions string, port int, 
 	if !asJSON {
 		return err
 	}
-	enc := json.NewEncoder(cmd.OutOrStdout())
-	enc.SetIndent("", "  ")
-	return errors.Join(err, enc.Encode(res))
+	return errors.Join(err, printJSON(cmd.OutOrStdout(), res))
 }

@@ -1,15 +1,19 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"os"
+	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/meridian-sfu/meridian/bench/call"
 	"github.com/meridian-sfu/meridian/bench/stage"
 )
 
-// contestFlags are the flags of benchmarks that compare Meridian with a peer, with browsers at two places.
+// contestFlags are the flags of benchmarks that compare Meridian with a peer, with browsers.
 type contestFlags struct {
 	peer, only, web, out string
 	rounds               int
@@ -45,7 +49,7 @@ func (f *contestFlags) checkFiles(command string, args []string) error {
 	return nil
 }
 
-// service carries calls between two places.
+// service carries calls. Away is nil unless it has a server at a second place.
 type service struct {
 	Name string
 	Home stage.Server
@@ -53,16 +57,13 @@ type service struct {
 }
 
 // services writes the configurations for one round into dir. With regions, Meridian has a node at each place.
-func (f *contestFlags) services(dir, self string, regions bool) (all []service, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
+func (f *contestFlags) services(dir string, regions bool) (all []service, err error) {
 	if f.only != "peer" {
 		nodes := []*devNode{{id: "home-1", region: "us-east", address: call.HomeAddr, port: devBasePort}}
 		if regions {
 			nodes = append(nodes, &devNode{id: "away-1", region: "eu-west", address: call.AwayAddr, port: devBasePort})
 		}
-		servers, err := meridianServers(dir, self, nodes...)
+		servers, err := meridianServers(dir, nodes...)
 		if err != nil {
 			return nil, err
 		}
@@ -80,4 +81,64 @@ func (f *contestFlags) services(dir, self string, regions bool) (all []service, 
 		all = append(all, service{Name: "peer", Home: s})
 	}
 	return all, nil
+}
+
+// contest is a benchmark in which services take turns, each with a result of type T.
+type contest[T any] struct {
+	services func(dir string) ([]service, error) // It writes the configurations for one round.
+	turn     func(s service, round int, progress func(string)) (*T, error)
+	table    func(io.Writer, []*T) error
+}
+
+// run gives each service a turn in each round, and reports the results. After an error it reports those so far.
+func (c contest[T]) run(cmd *cobra.Command, f *contestFlags) error {
+	if err := needBrowsers(f.web); err != nil {
+		return err
+	}
+	var turns []*T
+	var err error
+	for round := 1; round <= f.rounds && err == nil; round++ {
+		turns, err = c.appendRound(turns, round, func(name, what string) {
+			cmd.PrintErrf("%s round %d of %d, %s: %s\n", time.Now().Format(time.TimeOnly), round, f.rounds, name, what)
+		})
+	}
+	if len(turns) == 0 {
+		return err
+	}
+	return errors.Join(err, saveJSON(f.out, turns), printAs(cmd.OutOrStdout(), f.json, turns, c.table))
+}
+
+func (c contest[T]) appendRound(turns []*T, round int, progress func(name, what string)) ([]*T, error) {
+	dir, err := os.MkdirTemp("", "meridian-bench-")
+	if err != nil {
+		return turns, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	services, err := c.services(dir)
+	if err != nil {
+		return turns, err
+	}
+	for _, s := range services {
+		t, err := c.turn(s, round, func(what string) { progress(s.Name, what) })
+		if t != nil {
+			turns = append(turns, t)
+		}
+		if err != nil {
+			return turns, err
+		}
+	}
+	return turns, nil
+}
+
+// showRuns prints the turns of earlier runs as one table.
+func showRuns[T any](w io.Writer, files []string, table func(io.Writer, []T) error) error {
+	var all []T
+	for _, name := range files {
+		var turns []T
+		if err := readJSON(name, &turns); err != nil {
+			return err
+		}
+		all = append(all, turns...)
+	}
+	return table(w, all)
 }

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,7 +16,6 @@ import (
 func newBenchFailoverCommand() *cobra.Command {
 	cfg := failover.DefaultConfig()
 	var scenarios []string
-	var loss string
 	var asJSON bool
 	resumes := resumeFlags{trials: 5, port: 17880}
 	cmd := &cobra.Command{
@@ -40,10 +37,6 @@ routes if a third region costs at most 80 ms more round trip. On a small machine
   meridian bench failover --scenario resume,takeover,drain`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var err error
-			if cfg.Loss, err = parseShare(loss); err != nil {
-				return usageError("--loss: %w", err)
-			}
 			links, browsers := splitScenarios(scenarios)
 			if len(browsers) > 0 {
 				if err := resumes.run(cmd, browsers, asJSON); err != nil || len(links) == 0 {
@@ -71,7 +64,7 @@ routes if a third region costs at most 80 ms more round trip. On a small machine
 	durationVar(fl, &cfg.MinRTT, "min-rtt", cfg.MinRTT, "minimum round-trip time between two regions")
 	durationVar(fl, &cfg.MaxRTT, "max-rtt", cfg.MaxRTT, "maximum round-trip time between two regions")
 	durationVar(fl, &cfg.Jitter, "jitter", cfg.Jitter, "maximum random addition to the delay of each packet")
-	fl.StringVar(&loss, "loss", "0", `share of packets lost on every path: "2%" or "0.02"`)
+	parsedVar(fl, &cfg.Loss, "loss", "0", parseShare, `share of packets lost on every path: "2%" or "0.02"`)
 	durationVar(fl, &cfg.Outage, "outage", cfg.Outage, "length of the failure")
 	fl.StringVar(&resumes.web, "web", "web", "folder with the browser scripts and their packages")
 	fl.IntVar(&resumes.trials, "browser-trials", resumes.trials, "number of trials per scenario with browsers")
@@ -101,12 +94,7 @@ func benchFailover(cmd *cobra.Command, cfg failover.Config, scenarios []string, 
 			break
 		}
 	}
-	if asJSON {
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		return errors.Join(append(errs, enc.Encode(reports))...)
-	}
-	return errors.Join(append(errs, failover.WriteTable(cmd.OutOrStdout(), reports))...)
+	return errors.Join(append(errs, printAs(cmd.OutOrStdout(), asJSON, reports, failover.WriteTable))...)
 }
 
 // resumeFlags are the flags of `bench failover` for clients that resume.
@@ -138,23 +126,14 @@ func (f *resumeFlags) run(cmd *cobra.Command, scenarios []string, asJSON bool) e
 	if err := needBrowsers(f.web); err != nil {
 		return err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	var reports []*failover.ResumeReport
 	var errs []error
 	for _, s := range scenarios {
-		r, err := failover.RunResumes(cmd.Context(), failover.Scenario(s), []string{"node", filepath.Join(f.web, "e2e", "resumer.mjs")}, self, f.trials, f.port, cmd.ErrOrStderr())
+		r, err := failover.RunResumes(cmd.Context(), failover.Scenario(s), []string{"node", filepath.Join(f.web, "e2e", "resumer.mjs")}, executable(), f.trials, f.port, cmd.ErrOrStderr())
 		errs = append(errs, err)
 		if r != nil && r.Trials > 0 {
 			reports = append(reports, r)
 		}
 	}
-	if asJSON {
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		return errors.Join(append(errs, enc.Encode(reports))...)
-	}
-	return errors.Join(append(errs, failover.WriteResumeTable(cmd.OutOrStdout(), reports))...)
+	return errors.Join(append(errs, printAs(cmd.OutOrStdout(), asJSON, reports, failover.WriteResumeTable))...)
 }

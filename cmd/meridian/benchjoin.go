@@ -1,12 +1,7 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -43,19 +38,22 @@ and the packages of web/ ('make bench-join' installs them).`,
 			if f.show {
 				return showRuns(cmd.OutOrStdout(), args, join.WriteTable)
 			}
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
 			f.Joiner = []string{"node", filepath.Join(f.web, "e2e", "joiner.mjs")}
 			f.Key, f.Secret = devKey, devSecret
 			if err := f.check(); err != nil {
 				return err
 			}
-			if err := f.Validate(); err != nil {
+			b, err := join.New(f.Config)
+			if err != nil {
 				return usageError("%w\nsee 'meridian bench join --help'", err)
 			}
-			return f.run(cmd, self)
+			return contest[join.Turn]{
+				services: func(dir string) ([]service, error) { return f.services(dir, f.RTT > 0) },
+				turn: func(s service, round int, progress func(string)) (*join.Turn, error) {
+					return b.Run(cmd.Context(), join.Contestant(s), round, progress)
+				},
+				table: join.WriteTable,
+			}.run(cmd, &f.contestFlags)
 		},
 	}
 	fl := cmd.Flags()
@@ -68,44 +66,4 @@ and the packages of web/ ('make bench-join' installs them).`,
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
 	f.add(fl)
 	return cmd
-}
-
-func (f *joinFlags) run(cmd *cobra.Command, self string) error {
-	if err := needBrowsers(f.web); err != nil {
-		return err
-	}
-	b, err := join.New(f.Config)
-	if err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp("", "meridian-join-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	var turns []*join.Turn
-	report := func(err error) error {
-		if len(turns) == 0 {
-			return err
-		}
-		return errors.Join(err, writeRuns(cmd, turns, f.out, f.json, func(w io.Writer) error { return join.WriteTable(w, turns) }))
-	}
-	for round := range f.rounds {
-		services, err := f.services(filepath.Join(dir, fmt.Sprint(round)), self, f.RTT > 0)
-		if err != nil {
-			return err
-		}
-		for _, s := range services {
-			t, err := b.Run(cmd.Context(), join.Contestant(s), round+1, func(what string) {
-				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s round %d of %d, %s: %s\n", time.Now().Format(time.TimeOnly), round+1, f.rounds, s.Name, what)
-			})
-			if t != nil {
-				turns = append(turns, t)
-			}
-			if err != nil {
-				return report(err)
-			}
-		}
-	}
-	return report(nil)
 }

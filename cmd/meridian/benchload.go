@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,12 +17,11 @@ import (
 // loadFlags holds the flags as entered.
 type loadFlags struct {
 	load.Scenario
-	rate, out string
-	audioRate string
-	json      bool
-	show      bool
-	compare   bool
-	details   bool
+	out     string
+	json    bool
+	show    bool
+	compare bool
+	details bool
 }
 
 func newBenchLoadCommand() *cobra.Command {
@@ -80,8 +78,8 @@ Results:
 	fl.IntVar(&f.Subscribers, "subscribers", f.Subscribers, "total number of subscribers; 0 with --room only publishes")
 	fl.StringVar(&f.Media, "media", f.Media, "what publishers send: video, audio or both")
 	fl.IntVar(&f.Encodings, "encodings", f.Encodings, "simulcast encodings of a camera, 1 to 3")
-	fl.StringVar(&f.rate, "rate", "2M", "bit rate of the highest encoding; each lower one has a quarter")
-	fl.StringVar(&f.audioRate, "audio-rate", "40k", "bit rate of speaking publishers")
+	parsedVar(fl, &f.VideoRate, "rate", "2M", parseBitrate, "bit rate of the highest encoding; each lower one has a quarter")
+	parsedVar(fl, &f.AudioRate, "audio-rate", "40k", parseBitrate, "bit rate of speaking publishers")
 	fl.IntVar(&f.Speakers, "speakers", 0, "number of speaking publishers per room, the others are silent; 0: all")
 	fl.Float64Var(&f.Unread, "unread", 0, "share of subscribers whose media is discarded unread, so that one core can load a whole server core; the others are measured (Linux)")
 	fl.StringVar(&f.Layout, "layout", f.Layout, "what subscribers show: "+strings.Join(load.Layouts(), ", "))
@@ -107,14 +105,6 @@ Results:
 }
 
 func (f *loadFlags) run(cmd *cobra.Command) error {
-	rate, err := parseBitrate(f.rate)
-	if err != nil {
-		return usageError("--rate: %w", err)
-	}
-	f.VideoRate = rate
-	if f.AudioRate, err = parseBitrate(f.audioRate); err != nil {
-		return usageError("--audio-rate: %w", err)
-	}
 	if f.Secret == "" {
 		f.Secret = os.Getenv("MERIDIAN_API_SECRET")
 	}
@@ -132,7 +122,7 @@ func (f *loadFlags) run(cmd *cobra.Command) error {
 	if err != nil && r.SubscribersConnected == 0 {
 		return err
 	}
-	return errors.Join(err, f.print(cmd.OutOrStdout(), r), f.save(r))
+	return errors.Join(err, f.print(cmd.OutOrStdout(), r), saveJSON(f.out, r))
 }
 
 func (f *loadFlags) print(w io.Writer, r load.Result) error {
@@ -142,22 +132,16 @@ func (f *loadFlags) print(w io.Writer, r load.Result) error {
 	if !f.details {
 		r.PerSubscriber = nil
 	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	return enc.Encode(r)
+	return printJSON(w, r)
 }
 
 // showFiles prints earlier results, one line per file or pair of files.
 func (f *loadFlags) showFiles(w io.Writer, files []string) error {
 	var rows []load.Row
 	for _, name := range files {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
 		row := load.Row{Name: strings.TrimSuffix(filepath.Base(name), ".json")}
-		if err := json.Unmarshal(b, &row.Result); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+		if err := readJSON(name, &row.Result); err != nil {
+			return err
 		}
 		rows = append(rows, row)
 	}
@@ -165,15 +149,4 @@ func (f *loadFlags) showFiles(w io.Writer, files []string) error {
 		return load.WriteComparison(w, rows)
 	}
 	return load.WriteTable(w, rows)
-}
-
-func (f *loadFlags) save(r load.Result) error {
-	if f.out == "" {
-		return nil
-	}
-	b, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(f.out, append(b, '\n'), 0o644) //nolint:gosec // results are for everybody
 }

@@ -16,7 +16,7 @@ import (
 func TestShowLoads(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "video-100-1-peer.json")
 	f := loadFlags{out: name}
-	require.NoError(t, f.save(load.Result{Subscribers: 7, SubscribersConnected: 6, Loss: 0.02}))
+	require.NoError(t, saveJSON(f.out, load.Result{Subscribers: 7, SubscribersConnected: 6, Loss: 0.02}))
 	var out bytes.Buffer
 	require.NoError(t, f.showFiles(&out, []string{name}))
 	require.Contains(t, out.String(), "| video-100-1-peer | 6 of 7 |")

@@ -31,7 +31,7 @@ nodes, records one call, kills the recording node, and reads what has reached th
 			if rounds < 1 || calls.Rooms < 1 || calls.People < 1 || calls.Duration < time.Second {
 				return usageError("--rounds, --rooms and --people must be 1 at least, and --duration 1s")
 			}
-			b := recordBench{calls: calls, port: port, out: cmd.OutOrStdout()}
+			b := recordBench{calls: calls, port: port, program: []string{executable()}, out: cmd.OutOrStdout()}
 			if kill {
 				return b.kills(cmd.Context(), rounds)
 			}
@@ -50,10 +50,10 @@ nodes, records one call, kills the recording node, and reads what has reached th
 }
 
 type recordBench struct {
-	calls  record.Calls
-	port   int
-	prefix []string
-	out    io.Writer
+	calls   record.Calls
+	port    int
+	program []string
+	out     io.Writer
 }
 
 // onMesh calls f with a new mesh.
@@ -64,7 +64,7 @@ func (b *recordBench) onMesh(ctx context.Context, regions string, f func(record.
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	var log bytes.Buffer
-	m, err := startDevWith(ctx, &log, b.prefix, "--regions", regions, "--port", fmt.Sprint(b.port), "--dir", dir)
+	m, err := startDev(ctx, &log, b.program, regions, b.port, "--dir", dir)
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, log.String())
 	}
@@ -73,7 +73,7 @@ func (b *recordBench) onMesh(ctx context.Context, regions string, f func(record.
 }
 
 func (b *recordBench) costs(ctx context.Context, rounds int) (err error) {
-	if b.prefix, err = splitProcessors(ctx); err != nil {
+	if b.program, err = splitProcessors(ctx); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprint(b.out, "| round | cores without | cores with | packets/s without | with | MB written | frames missing |\n|---|---|---|---|---|---|---|\n")

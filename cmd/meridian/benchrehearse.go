@@ -42,15 +42,11 @@ Nothing leaves this machine: it uses the addresses of the deployment, but contac
 }
 
 func rehearse(ctx context.Context, files string, stdout, stderr io.Writer) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	nodes, err := readDeployment(files)
 	if err != nil {
 		return err
 	}
-	r, err := rehearsal.Up(ctx, rehearsal.Config{Nodes: nodes, Binary: self, Log: &osprocess.LineWriter{To: stderr}})
+	r, err := rehearsal.Up(ctx, rehearsal.Config{Nodes: nodes, Binary: executable(), Log: &osprocess.LineWriter{To: stderr}})
 	if err != nil {
 		return err
 	}

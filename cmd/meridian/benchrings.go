@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -155,17 +154,11 @@ func (f *ringsFlags) compareDatabases(cmd *cobra.Command, m ringsMesh) error {
 
 // measure starts a mesh with a database, and prints the result of one run.
 func (f *ringsFlags) measure(cmd *cobra.Command, m ringsMesh, database string, rtt time.Duration) (res rings.Result, err error) {
-	program := m.program
-	if program == "" {
-		if program, err = os.Executable(); err != nil {
-			return res, err
-		}
-	}
 	if f.Push, err = new(net.ListenConfig).Listen(cmd.Context(), "tcp", "127.0.0.1:0"); err != nil {
 		return res, err
 	}
 	defer func() { _ = f.Push.Close() }()
-	dev, err := startDevOf(cmd.Context(), cmd.ErrOrStderr(), []string{program}, "--regions", m.regions, "--port", fmt.Sprint(f.port), "--delay", f.delays,
+	dev, err := startDev(cmd.Context(), cmd.ErrOrStderr(), []string{cmp.Or(m.program, executable())}, m.regions, f.port, "--delay", f.delays,
 		"--database", database, "--push-host", "http://"+f.Push.Addr().String())
 	if err != nil {
 		return res, err
@@ -174,10 +167,7 @@ func (f *ringsFlags) measure(cmd *cobra.Command, m ringsMesh, database string, r
 	f.Delay = func(from, to int) time.Duration {
 		return m.delay[[2]mesh.Region{m.nodes[from].region, m.nodes[to].region}]
 	}
-	f.Nodes = nil
-	for _, url := range dev.urls {
-		f.Nodes = append(f.Nodes, "http"+strings.TrimPrefix(url, "ws"))
-	}
+	f.Nodes = dev.http
 	res, err = rings.Run(cmd.Context(), f.Config, func(line string) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), line) })
 	if err != nil {
 		return res, err

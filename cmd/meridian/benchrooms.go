@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -26,14 +25,12 @@ the rooms at the end.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			if len(cfg.URLs) == 0 {
-				mesh, err := startDev(ctx, cmd.ErrOrStderr(), regions, port)
+				mesh, err := startDev(ctx, cmd.ErrOrStderr(), []string{executable()}, regions, port)
 				if err != nil {
 					return err
 				}
 				defer mesh.stop()
-				for _, url := range mesh.urls {
-					cfg.URLs = append(cfg.URLs, "http"+url[len("ws"):])
-				}
+				cfg.URLs = mesh.http
 			}
 			if err := cfg.Validate(); err != nil {
 				return usageError("%w\nsee 'meridian bench rooms --help'", err)
@@ -46,9 +43,7 @@ the rooms at the end.`,
 				_, err = fmt.Fprint(cmd.OutOrStdout(), res)
 				return err
 			}
-			enc := json.NewEncoder(cmd.OutOrStdout())
-			enc.SetIndent("", "  ")
-			return enc.Encode(res)
+			return printJSON(cmd.OutOrStdout(), res)
 		},
 	}
 	fl := cmd.Flags()

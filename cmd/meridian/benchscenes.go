@@ -1,12 +1,8 @@
 package main
 
 import (
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,11 +12,9 @@ import (
 
 // scenesFlags holds the flags as entered.
 type scenesFlags struct {
-	peer, web, out string
-	steps          []string
-	rounds         int
-	json           bool
-	audio          bool // audio only: whether the peer may pause video does not matter
+	contestFlags
+	steps []string
+	audio bool // audio only: whether the peer may pause video does not matter
 }
 
 func newBenchScenesCommand() *cobra.Command {
@@ -49,23 +43,23 @@ A note below the table lists times when the browser had no processor for over 10
   meridian bench scenes --peer .tools/livekit-server-v1.13.3 --rounds 2 --out bench/results/scenes.json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			cfg.Generator = []string{self, "bench", "load"}
-			cfg.Viewer = []string{"node", filepath.Join(f.web, "e2e", "viewer.mjs")}
-			cfg.Key, cfg.Secret = devKey, devSecret
 			if err := f.parseSteps(&cfg); err != nil {
 				return err
 			}
-			if err := cfg.Validate(); err != nil {
+			b, err := f.newBench(cfg)
+			if err != nil {
 				return usageError("%w\nsee 'meridian bench scenes --help'", err)
 			}
-			if f.rounds < 1 {
-				return usageError("--rounds must be at least 1, not %d", f.rounds)
+			if err := f.check(); err != nil {
+				return err
 			}
-			return f.run(cmd, cfg, self)
+			return contest[scenes.Result]{
+				services: f.servers,
+				turn: func(s service, _ int, progress func(string)) (*scenes.Result, error) {
+					return b.Run(cmd.Context(), s.Home, progress)
+				},
+				table: scenes.WriteTable,
+			}.run(cmd, &f.contestFlags)
 		},
 	}
 	fl := cmd.Flags()
@@ -101,75 +95,20 @@ func (f *scenesFlags) parseSteps(cfg *scenes.Config) error {
 	return nil
 }
 
-func (f *scenesFlags) run(cmd *cobra.Command, cfg scenes.Config, self string) error {
-	var runs []*scenes.Result
-	err := f.turns(cmd, cfg, self, func(b *scenes.Bench, _ int, s scenes.Server, tell scenes.Progress) error {
-		r, err := b.Run(cmd.Context(), s, tell)
-		runs = append(runs, r)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return writeRuns(cmd, runs, f.out, f.json, func(w io.Writer) error { return scenes.WriteTable(w, runs) })
-}
-
-// turns runs each server once per round.
-func (f *scenesFlags) turns(
-	cmd *cobra.Command, cfg scenes.Config, self string, turn func(b *scenes.Bench, round int, s scenes.Server, tell scenes.Progress) error,
-) error {
-	if err := needBrowsers(f.web); err != nil {
-		return err
-	}
-	b, err := scenes.New(cfg)
-	if err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp("", "meridian-scenes-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	for round := range f.rounds {
-		servers, err := f.servers(filepath.Join(dir, fmt.Sprint(round)), self)
-		if err != nil {
-			return err
-		}
-		for _, s := range servers {
-			err := turn(b, round, s, func(what string) {
-				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s round %d of %d, %s: %s\n", time.Now().Format(time.TimeOnly), round+1, f.rounds, s.Name, what)
-			})
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+func (f *scenesFlags) newBench(cfg scenes.Config) (*scenes.Bench, error) {
+	cfg.Generator = []string{executable(), "bench", "load"}
+	cfg.Viewer = []string{"node", filepath.Join(f.web, "e2e", "viewer.mjs")}
+	cfg.Key, cfg.Secret = devKey, devSecret
+	return scenes.New(cfg)
 }
 
 // servers writes the configurations for one round into dir.
-func (f *scenesFlags) servers(dir, self string) ([]scenes.Server, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	servers, err := meridianServers(dir, self, &devNode{id: "scene-1", region: "us-east", address: scenes.Addr, port: devBasePort})
-	if err != nil || f.peer == "" {
-		return servers, err
+func (f *scenesFlags) servers(dir string) ([]service, error) {
+	all, err := f.services(dir, false)
+	if err != nil || f.peer == "" || f.audio {
+		return all, err
 	}
 	// By default the peer never pauses video for lack of bandwidth; a setting enables it.
-	for _, pauses := range []bool{false, true} {
-		if pauses && f.audio {
-			break
-		}
-		name := "peer"
-		if pauses {
-			name = "peer with pausing"
-		}
-		s, err := peerServer(dir, name, f.peer, scenes.Addr, pauses)
-		if err != nil {
-			return nil, err
-		}
-		servers = append(servers, s)
-	}
-	return servers, nil
+	s, err := peerServer(dir, "peer with pausing", f.peer, scenes.Addr, true)
+	return append(all, service{Name: s.Name, Home: s}), err
 }

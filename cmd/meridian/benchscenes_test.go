@@ -25,14 +25,14 @@ func TestScenesSteps(t *testing.T) {
 
 // Both servers listen where the browser can reach them, and the written configuration is valid.
 func TestScenesServers(t *testing.T) {
-	servers, err := (&scenesFlags{peer: "peer"}).servers(t.TempDir(), "meridian")
+	servers, err := (&scenesFlags{contestFlags: contestFlags{peer: "peer"}}).servers(t.TempDir())
 	require.NoError(t, err)
 	require.Len(t, servers, 3)
-	cfg, err := loadConfig(servers[0].Command[3])
+	cfg, err := loadConfig(servers[0].Home.Command[3])
 	require.NoError(t, err)
 	require.Equal(t, scenes.Addr, cfg.HTTP.Listen.Addr().String())
 	for _, s := range servers[1:] {
-		text, err := os.ReadFile(s.Command[2])
+		text, err := os.ReadFile(s.Home.Command[2])
 		require.NoError(t, err)
 		require.Contains(t, string(text), scenes.Addr)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // meridianServers writes the configurations of one mesh into dir. The nodes find each other as in any mesh.
-func meridianServers(dir, self string, nodes ...*devNode) ([]stage.Server, error) {
+func meridianServers(dir string, nodes ...*devNode) ([]stage.Server, error) {
 	ca, err := devCA(dir)
 	if err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func meridianServers(dir, self string, nodes ...*devNode) ([]stage.Server, error
 		if err != nil {
 			return nil, err
 		}
-		servers = append(servers, stage.Server{Name: "meridian", Command: []string{self, "serve", "--config", config}, Port: n.port, Ready: "/readyz"})
+		servers = append(servers, stage.Server{Name: "meridian", Command: []string{executable(), "serve", "--config", config}, Port: n.port, Ready: "/readyz"})
 	}
 	return servers, nil
 }

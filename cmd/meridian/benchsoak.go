@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,7 +12,6 @@ import (
 
 func newBenchSoakCommand() *cobra.Command {
 	cfg := soak.DefaultConfig()
-	loss, rate := "3%", "2M"
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "soak",
@@ -25,13 +23,6 @@ the first. Ctrl-C ends it early, without a verdict.`,
   meridian bench soak --duration 2m --rate 8M --loss 5%`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var err error
-			if cfg.Loss, err = parseShare(loss); err != nil {
-				return usageError("--loss: %w", err)
-			}
-			if cfg.Rate, err = parseBitrate(rate); err != nil {
-				return usageError("--rate: %w", err)
-			}
 			s, err := soak.New(cfg, slog.New(slog.DiscardHandler))
 			if err != nil {
 				return usageError("%w\nsee 'meridian bench soak --help'", err)
@@ -44,8 +35,8 @@ the first. Ctrl-C ends it early, without a verdict.`,
 	durationVar(fl, &cfg.Every, "every", cfg.Every, "interval between samples; 0: a fortieth of the duration")
 	durationVar(fl, &cfg.Churn, "churn", cfg.Churn, "interval between changes")
 	durationVar(fl, &cfg.RTT, "rtt", cfg.RTT, "round-trip time of every path")
-	fl.StringVar(&loss, "loss", loss, `maximum share of packets lost in each direction: "3%" or "0.03"`)
-	fl.StringVar(&rate, "rate", rate, `RTP published by each of the three, bits per second: "2M", "500k"`)
+	parsedVar(fl, &cfg.Loss, "loss", "3%", parseShare, `maximum share of packets lost in each direction: "3%" or "0.03"`)
+	parsedVar(fl, &cfg.Rate, "rate", "2M", parseBitrate, `RTP published by each of the three, bits per second: "2M", "500k"`)
 	fl.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "seed of the losses and the churn")
 	fl.BoolVar(&asJSON, "json", false, "print JSON: one object with all samples")
 	return cmd
@@ -63,7 +54,5 @@ func benchSoak(cmd *cobra.Command, s *soak.Soak, asJSON bool) error {
 	if !asJSON {
 		return err
 	}
-	enc := json.NewEncoder(out)
-	enc.SetIndent("", "  ")
-	return errors.Join(err, enc.Encode(res))
+	return errors.Join(err, printJSON(out, res))
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,21 +16,17 @@ import (
 	"github.com/meridian-sfu/meridian/bench/trunk"
 )
 
-// trunkFlags holds the flags as entered.
+// trunkFlags is the command line of 'meridian bench trunk'.
 type trunkFlags struct {
-	rtt, jitter, duration, warmup time.Duration
-	from, to, queue               time.Duration
-	loss, rate, bottleneck        string
-	burst                         float64
-	seed                          uint64
-	nice                          int
-	json, bare, quick             bool
-	out                           string
-	only                          []string
+	trunk.Config
+	cell        trunk.Cell
+	json, quick bool
+	out         string
+	only        []string
 }
 
 func newBenchTrunkCommand() *cobra.Command {
-	var f trunkFlags
+	f := trunkFlags{Config: trunk.DefaultConfig()}
 	cmd := &cobra.Command{
 		Use:   "trunk",
 		Short: "Measure a link between two nodes over an emulated long path",
@@ -69,25 +64,19 @@ A bottleneck (--bottleneck 10M --warmup 3s) makes a link withhold layers: see wi
 			if err != nil {
 				return err
 			}
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			cfg := trunk.DefaultConfig()
-			cfg.Command = []string{self, "bench", trunkNode}
-			cfg.Seed, cfg.Warmup, cfg.Nice, cfg.Bare = f.seed, f.warmup, f.nice, f.bare
+			f.Command = []string{executable(), "bench", trunkNode}
 			if len(f.only) > 0 {
-				cfg.Contestants = f.only
+				f.Contestants = f.only
 			}
 			for i, name := range f.only {
 				if slices.Contains(f.only[:i], name) {
 					return usageError("--only: %s is given twice", name)
 				}
 			}
-			if err := cfg.Validate(); err != nil {
+			if err := f.Validate(); err != nil {
 				return usageError("%w", err)
 			}
-			b, err := trunk.New(cfg)
+			b, err := trunk.New(f.Config)
 			if err != nil {
 				return err
 			}
@@ -95,21 +84,21 @@ A bottleneck (--bottleneck 10M --warmup 3s) makes a link withhold layers: see wi
 		},
 	}
 	fl := cmd.Flags()
-	durationVar(fl, &f.rtt, "rtt", 150*time.Millisecond, "round-trip time of the path")
-	fl.StringVar(&f.loss, "loss", "0", `share of packets lost in each direction: "2%" or "0.02"`)
-	fl.Float64Var(&f.burst, "burst", 0, "mean number of consecutive lost packets; 0 or 1: independent losses")
-	durationVar(fl, &f.jitter, "jitter", 0, "maximum random addition to the delay of each packet")
-	fl.StringVar(&f.bottleneck, "bottleneck", "0", `capacity of the path in bits per second: "10M"; 0: unlimited`)
-	durationVar(fl, &f.from, "bottleneck-from", 0, "start of the bottleneck within the measured time")
-	durationVar(fl, &f.to, "bottleneck-to", 0, "end of the bottleneck within the measured time; without both flags it is permanent")
-	durationVar(fl, &f.queue, "bottleneck-queue", 0, "maximum wait before the bottleneck drops packets (default 100ms)")
-	fl.StringVar(&f.rate, "rate", "20M", `RTP offered, bits per second: "20M", "500k"`)
-	durationVar(fl, &f.duration, "duration", 10*time.Second, "measured time per contestant and cell; in the matrix 4s, and three times as long up to 2 Mbit/s")
+	durationVar(fl, &f.cell.RTT, "rtt", 150*time.Millisecond, "round-trip time of the path")
+	parsedVar(fl, &f.cell.Loss, "loss", "0", parseShare, `share of packets lost in each direction: "2%" or "0.02"`)
+	fl.Float64Var(&f.cell.Burst, "burst", 0, "mean number of consecutive lost packets; 0 or 1: independent losses")
+	durationVar(fl, &f.cell.Jitter, "jitter", 0, "maximum random addition to the delay of each packet")
+	parsedVar(fl, &f.cell.Bottleneck, "bottleneck", "0", parseBitrate, `capacity of the path in bits per second: "10M"; 0: unlimited`)
+	durationVar(fl, &f.cell.BottleneckFrom, "bottleneck-from", 0, "start of the bottleneck within the measured time")
+	durationVar(fl, &f.cell.BottleneckTo, "bottleneck-to", 0, "end of the bottleneck within the measured time; without both flags it is permanent")
+	durationVar(fl, &f.cell.BottleneckQueue, "bottleneck-queue", 0, "maximum wait before the bottleneck drops packets (default 100ms)")
+	parsedVar(fl, &f.cell.Rate, "rate", "20M", parseBitrate, `RTP offered, bits per second: "20M", "500k"`)
+	durationVar(fl, &f.cell.Duration, "duration", 10*time.Second, "measured time per contestant and cell; in the matrix 4s, and three times as long up to 2 Mbit/s")
 	fl.BoolVar(&f.quick, "quick", false, "the matrix with 1s of measured time")
-	durationVar(fl, &f.warmup, "warmup", time.Second, "traffic before the measured time")
-	fl.Uint64Var(&f.seed, "seed", 1, "seed of the traffic and the losses")
-	fl.IntVar(&f.nice, "nice", 0, "scheduling priority of the measured processes on a busy machine, -20 first; below 0 needs root")
-	fl.BoolVar(&f.bare, "bare", false, "no emulated path: the cost of a packet on a real socket; one cell")
+	durationVar(fl, &f.Warmup, "warmup", time.Second, "traffic before the measured time")
+	fl.Uint64Var(&f.Seed, "seed", 1, "seed of the traffic and the losses")
+	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of the measured processes on a busy machine, -20 first; below 0 needs root")
+	fl.BoolVar(&f.Bare, "bare", false, "no emulated path: the cost of a packet on a real socket; one cell")
 	fl.StringSliceVar(&f.only, "only", nil, "only these contestants: "+strings.Join(trunk.Contestants, ", "))
 	fl.BoolVar(&f.json, "json", false, "print JSON: one object for a cell, an array for the matrix")
 	fl.StringVar(&f.out, "out", "", "folder for results.json, table.md and trunk.svg")
@@ -122,11 +111,11 @@ func (f *trunkFlags) cells(changed func(string) bool) ([]trunk.Cell, error) {
 	for _, name := range []string{"rtt", "loss", "burst", "jitter", "bottleneck", "bottleneck-from", "bottleneck-to", "bottleneck-queue", "rate"} {
 		one = one || changed(name)
 	}
-	if f.bare {
-		if changed("rtt") && f.rtt != 0 || changed("loss") || changed("jitter") || changed("bottleneck") {
+	if f.Bare {
+		if changed("rtt") && f.cell.RTT != 0 || changed("loss") || changed("jitter") || changed("bottleneck") {
 			return nil, usageError("--bare has no path: remove --rtt, --loss, --jitter and --bottleneck")
 		}
-		f.rtt, one = 0, true
+		f.cell.RTT, one = 0, true
 	}
 	switch {
 	case f.quick && one:
@@ -135,7 +124,7 @@ func (f *trunkFlags) cells(changed func(string) bool) ([]trunk.Cell, error) {
 		return nil, usageError("--quick sets 1s of measured time: remove --duration or --quick")
 	}
 	if !one {
-		d := f.duration
+		d := f.cell.Duration
 		switch {
 		case changed("duration"):
 		case f.quick:
@@ -146,27 +135,12 @@ func (f *trunkFlags) cells(changed func(string) bool) ([]trunk.Cell, error) {
 		cells := trunk.Matrix(d)
 		return cells, asUsage(cells[0].Validate())
 	}
-	loss, err := parseShare(f.loss)
-	if err != nil {
-		return nil, usageError("--loss: %w", err)
-	}
-	rate, err := parseBitrate(f.rate)
-	if err != nil {
-		return nil, usageError("--rate: %w", err)
-	}
-	bottleneck, err := parseBitrate(f.bottleneck)
-	if err != nil {
-		return nil, usageError("--bottleneck: %w", err)
-	}
-	if bottleneck == 0 && changed("bottleneck-queue") {
+	c := f.cell
+	if c.Bottleneck == 0 && changed("bottleneck-queue") {
 		return nil, usageError("--bottleneck-queue needs --bottleneck")
 	}
-	c := trunk.Cell{
-		RTT: f.rtt, Loss: loss, Burst: f.burst, Jitter: f.jitter, Bottleneck: bottleneck, Rate: rate, Duration: f.duration,
-		BottleneckFrom: f.from, BottleneckTo: f.to, BottleneckQueue: f.queue,
-	}
-	if f.from > 0 && f.to == 0 {
-		c.BottleneckTo = f.duration
+	if c.BottleneckFrom > 0 && c.BottleneckTo == 0 {
+		c.BottleneckTo = c.Duration
 	}
 	return []trunk.Cell{c}, asUsage(c.Validate())
 }
@@ -178,10 +152,10 @@ func runBench(cmd *cobra.Command, b *trunk.Bench, cells []trunk.Cell, f *trunkFl
 		}
 	}
 	byCell := make([]*trunk.Result, len(cells))
-	left := newTimeLeft(b, cells)
+	end := time.Now().Add(b.TakesAll(cells)) // an estimate
 	finished := 0
 	progress := func(what string, _ time.Duration) {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "[%d of %d done, about %v left] %s\n", finished, len(cells), left.now(), what)
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "[%d of %d done, about %v left] %s\n", finished, len(cells), max(0, time.Until(end)).Round(time.Second), what)
 	}
 	err := b.RunAll(cmd.Context(), cells, progress, func(i int, r trunk.Result) {
 		if byCell[i] == nil {
@@ -194,7 +168,7 @@ func runBench(cmd *cobra.Command, b *trunk.Bench, cells []trunk.Cell, f *trunkFl
 				rest = append(rest, c)
 			}
 		}
-		left.done(b, rest)
+		end = time.Now().Add(b.TakesAll(rest))
 	})
 	var results []trunk.Result
 	for _, r := range byCell {
@@ -211,36 +185,11 @@ func runBench(cmd *cobra.Command, b *trunk.Bench, cells []trunk.Cell, f *trunkFl
 	return errors.Join(err, printBench(cmd.OutOrStdout(), results, f.json, len(cells) == 1), saveBench(f.out, results), failures(results))
 }
 
-// timeLeft estimates the remaining time.
-type timeLeft struct {
-	since time.Time
-	rest  time.Duration
-}
-
-func newTimeLeft(b *trunk.Bench, cells []trunk.Cell) *timeLeft {
-	t := new(timeLeft)
-	t.done(b, cells)
-	return t
-}
-
-func (t *timeLeft) done(b *trunk.Bench, rest []trunk.Cell) {
-	t.since, t.rest = time.Now(), b.TakesAll(rest)
-}
-
-func (t *timeLeft) now() time.Duration {
-	return max(0, t.rest-time.Since(t.since)).Round(time.Second)
-}
-
 func printBench(w io.Writer, results []trunk.Result, asJSON, single bool) error {
-	if !asJSON {
-		return trunk.WriteTable(w, results)
+	if asJSON && single {
+		return printJSON(w, results[0])
 	}
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	if single {
-		return enc.Encode(results[0])
-	}
-	return enc.Encode(results)
+	return printAs(w, asJSON, results, trunk.WriteTable)
 }
 
 // saveBench writes the three result files into dir, replacing those of an earlier run.
@@ -248,20 +197,11 @@ func saveBench(dir string, results []trunk.Result) error {
 	if dir == "" {
 		return nil
 	}
-	for name, write := range map[string]func(io.Writer) error{
-		"results.json": func(w io.Writer) error { return printBench(w, results, true, false) },
-		"table.md":     func(w io.Writer) error { return trunk.WriteTable(w, results) },
-		"trunk.svg":    func(w io.Writer) error { return trunk.WriteFigure(w, results) },
-	} {
-		file, err := os.Create(filepath.Join(dir, name))
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(write(file), file.Close()); err != nil {
-			return fmt.Errorf("%s: %w", file.Name(), err)
-		}
-	}
-	return nil
+	return errors.Join(
+		saveJSON(filepath.Join(dir, "results.json"), results),
+		saveResult(filepath.Join(dir, "table.md"), results, trunk.WriteTable),
+		saveResult(filepath.Join(dir, "trunk.svg"), results, trunk.WriteFigure),
+	)
 }
 
 // failures returns an error for the contestants that failed, so that the command fails after printing the results.

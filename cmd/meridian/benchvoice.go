@@ -1,9 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -13,9 +10,8 @@ import (
 )
 
 func newBenchVoiceCommand() *cobra.Command {
-	cfg := scenes.DefaultConfig()
 	v := scenes.Voice{RTT: 20 * time.Millisecond, Loss: 0.05, Burst: 1, Duration: 50 * time.Second}
-	f := scenesFlags{rounds: 2, audio: true}
+	f := scenesFlags{contestFlags: contestFlags{rounds: 2}, audio: true}
 	cmd := &cobra.Command{
 		Use:   "voice",
 		Short: "Measure what is heard of a speaker whose path loses packets",
@@ -29,18 +25,11 @@ stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and 
   meridian bench voice --burst 2 --peer .tools/livekit-server-v1.13.3`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			cfg.Generator = []string{self, "bench", "load"}
-			cfg.Viewer = []string{"node", filepath.Join(f.web, "e2e", "viewer.mjs")}
-			cfg.Key, cfg.Secret = devKey, devSecret
 			v.Speaker = []string{"node", filepath.Join(f.web, "e2e", "speaker.mjs")}
 			if err := v.Validate(); err != nil {
 				return usageError("%w\nsee 'meridian bench voice --help'", err)
 			}
-			return f.listen(cmd, cfg, v, self)
+			return f.listen(cmd, v)
 		},
 	}
 	fl := cmd.Flags()
@@ -55,24 +44,17 @@ stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and 
 }
 
 // listen measures the voice over each server, without redundancy and then with it.
-func (f *scenesFlags) listen(cmd *cobra.Command, cfg scenes.Config, v scenes.Voice, self string) error {
-	var all []*scenes.Heard
-	err := f.turns(cmd, cfg, self, func(b *scenes.Bench, round int, s scenes.Server, tell scenes.Progress) error {
-		v.Redundant = round == 1
-		h, err := b.Listen(cmd.Context(), s, v, tell)
-		all = append(all, h)
-		return err
-	})
+func (f *scenesFlags) listen(cmd *cobra.Command, v scenes.Voice) error {
+	b, err := f.newBench(scenes.DefaultConfig())
 	if err != nil {
 		return err
 	}
-	if !f.json {
-		return scenes.WriteVoices(cmd.OutOrStdout(), all)
-	}
-	text, err := json.MarshalIndent(all, "", "  ")
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(cmd.OutOrStdout(), string(text))
-	return err
+	return contest[scenes.Heard]{
+		services: f.servers,
+		turn: func(s service, round int, progress func(string)) (*scenes.Heard, error) {
+			v.Redundant = round == 2
+			return b.Listen(cmd.Context(), s.Home, v, progress)
+		},
+		table: scenes.WriteVoices,
+	}.run(cmd, &f.contestFlags)
 }

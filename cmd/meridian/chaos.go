@@ -1,11 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/netip"
 	"os"
@@ -127,10 +127,7 @@ func (f *chaosFlags) run(cmd *cobra.Command) error {
 	if len(report.Trials) == 0 {
 		return err
 	}
-	if f.out != "" {
-		text, problem := json.MarshalIndent(report, "", "  ")
-		err = errors.Join(err, problem, writeResult(f.out, text))
-	}
+	err = errors.Join(err, saveJSON(f.out, report))
 	if wrong := report.AllViolations(); len(wrong) > 0 {
 		err = errors.Join(err, fmt.Errorf("with seed %d:\n  %s", f.Seed, strings.Join(wrong, "\n  ")))
 	}
@@ -155,14 +152,6 @@ func (f *chaosFlags) showFiles(cmd *cobra.Command, files []string) error {
 }
 
 func (f *chaosFlags) present(cmd *cobra.Command, reports ...chaos.Report) error {
-	err := chaos.WriteTable(cmd.OutOrStdout(), reports...)
-	if f.figure == "" {
-		return err
-	}
-	var svg bytes.Buffer
-	return errors.Join(err, chaos.WriteFigure(&svg, reports...), writeResult(f.figure, svg.Bytes()))
-}
-
-func writeResult(name string, data []byte) error {
-	return os.WriteFile(name, data, 0o644) //nolint:gosec // results are for everybody
+	figure := func(w io.Writer, reports []chaos.Report) error { return chaos.WriteFigure(w, reports...) }
+	return errors.Join(chaos.WriteTable(cmd.OutOrStdout(), reports...), saveResult(f.figure, reports, figure))
 }

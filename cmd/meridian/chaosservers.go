@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -17,10 +16,6 @@ const chaosDrain = 8 * time.Second
 
 // chaosNodes writes the configurations of a mesh. former is the program of the release before, or empty.
 func chaosNodes(dir, former string, addresses []netip.Addr, hooks string) (all []chaos.Server, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
 	var nodes []*devNode
 	for i, a := range addresses {
 		region := []mesh.Region{"us-east", "eu-west", "ap-south"}[i%3]
@@ -29,7 +24,7 @@ func chaosNodes(dir, former string, addresses []netip.Addr, hooks string) (all [
 			devOptions: devOptions{hooks: []string{hooks}, bucket: chaos.BucketBeside(hooks), drainDeadline: chaosDrain, deployed: true},
 		})
 	}
-	servers, err := meridianServers(dir, self, nodes...)
+	servers, err := meridianServers(dir, nodes...)
 	for i, s := range servers {
 		all = append(all, chaos.Server{ID: string(nodes[i].id), Command: s.Command, DataDir: filepath.Join(dir, string(nodes[i].id), "data")})
 		if former != "" {

@@ -188,3 +188,27 @@ func durationVar(f *pflag.FlagSet, to *time.Duration, name string, value time.Du
 	*to = value
 	f.Var((*userinput.Duration)(to), name, usage)
 }
+
+// parsedVar defines a flag whose text is converted by parse. value is the text of its default.
+func parsedVar[T any](f *pflag.FlagSet, to *T, name, value string, parse func(string) (T, error), usage string) {
+	v := &parsedValue[T]{to: to, parse: parse}
+	if err := v.Set(value); err != nil {
+		panic(err) // our own default
+	}
+	f.Var(v, name, usage)
+}
+
+type parsedValue[T any] struct {
+	text  string
+	to    *T
+	parse func(string) (T, error)
+}
+
+func (v *parsedValue[T]) String() string { return v.text }
+func (v *parsedValue[T]) Type() string   { return "string" }
+
+func (v *parsedValue[T]) Set(text string) (err error) {
+	v.text = text
+	*v.to, err = v.parse(text)
+	return err
+}

@@ -211,12 +211,3 @@ func (c *composeFlags) work(cmd *cobra.Command) error {
 	log.Info("waiting for jobs", "storage", store.String())
 	return w.Run(cmd.Context())
 }
-
-// composeCommand returns the command by which a node starts a composer: this program.
-func composeCommand() []string {
-	self, err := os.Executable()
-	if err != nil {
-		self = os.Args[0]
-	}
-	return []string{self, "compose", "--job", "-"}
-}

@@ -196,10 +196,6 @@ func checkPorts(ctx context.Context, nodes []*devNode) error {
 }
 
 func runDev(ctx context.Context, nodes []*devNode, delay map[[2]mesh.Region]time.Duration, dir, logLevel string, stdout, stderr io.Writer) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -214,7 +210,7 @@ func runDev(ctx context.Context, nodes []*devNode, delay map[[2]mesh.Region]time
 		if err != nil {
 			return err
 		}
-		n.cmd = exec.CommandContext(context.WithoutCancel(ctx), self, "serve", "--config", name, "--tethered") // ended by stopAll, in an orderly way
+		n.cmd = exec.CommandContext(context.WithoutCancel(ctx), executable(), "serve", "--config", name, "--tethered") // ended by stopAll, in an orderly way
 		if n.tether, err = n.cmd.StdinPipe(); err != nil {
 			return err
 		}

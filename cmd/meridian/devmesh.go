@@ -10,34 +10,19 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strings"
 )
 
 // devMesh is a mesh on this machine, started by a benchmark with 'meridian dev'.
 type devMesh struct {
-	urls, metrics []string
-	pids          []int  // process IDs of the nodes
-	stop          func() // ends the mesh and waits
+	urls, http, metrics []string
+	pids                []int  // process IDs of the nodes
+	stop                func() // ends the mesh and waits
 }
 
-// startDev starts a mesh, whose log goes to stderr. prefix is a command that runs it, such as taskset.
-func startDev(ctx context.Context, stderr io.Writer, regions string, port int, prefix ...string) (devMesh, error) {
-	return startDevWith(ctx, stderr, prefix, "--regions", regions, "--port", fmt.Sprint(port))
-}
-
-// startDevWith is startDev with any flags of 'meridian dev'.
-func startDevWith(ctx context.Context, stderr io.Writer, prefix []string, flags ...string) (devMesh, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return devMesh{}, err
-	}
-	return startDevOf(ctx, stderr, append(slices.Clone(prefix), self), flags...)
-}
-
-// startDevOf is startDevWith for any release. program is the command that runs it.
-func startDevOf(ctx context.Context, stderr io.Writer, program []string, flags ...string) (devMesh, error) {
+// startDev starts a mesh with further flags of 'meridian dev'. program is the command that runs a release. The log goes to stderr.
+func startDev(ctx context.Context, stderr io.Writer, program []string, regions string, port int, flags ...string) (devMesh, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	command := slices.Concat(program, []string{"dev", "--log", "error"}, flags)
+	command := slices.Concat(program, []string{"dev", "--log", "error", "--regions", regions, "--port", fmt.Sprint(port)}, flags)
 	dev := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // our own program, or one that its user names
 	dev.Cancel = func() error { return dev.Process.Signal(os.Interrupt) }
 	dev.WaitDelay = 2 * devStopTimeout
@@ -66,22 +51,23 @@ func startDevOf(ctx context.Context, stderr io.Writer, program []string, flags .
 
 // readReady reads the line with the addresses of a mesh's nodes.
 func readReady(r io.Reader) (devMesh, error) {
-	line, err := bufio.NewReader(r).ReadString('\n')
+	line, err := bufio.NewReader(r).ReadBytes('\n')
 	if err != nil {
 		return devMesh{}, errors.New("the mesh did not start: its log is above")
 	}
 	var ready struct {
 		Regions []struct {
-			URL, Metrics string
-			PID          int
+			URL, HTTP, Metrics string
+			PID                int
 		}
 	}
-	if err := json.Unmarshal([]byte(strings.TrimSpace(line)), &ready); err != nil {
+	if err := json.Unmarshal(line, &ready); err != nil {
 		return devMesh{}, fmt.Errorf("ready line of the mesh: %w", err)
 	}
 	var m devMesh
 	for _, n := range ready.Regions {
-		m.urls, m.metrics, m.pids = append(m.urls, n.URL), append(m.metrics, n.Metrics), append(m.pids, n.PID)
+		m.urls, m.http = append(m.urls, n.URL), append(m.http, n.HTTP)
+		m.metrics, m.pids = append(m.metrics, n.Metrics), append(m.pids, n.PID)
 	}
 	return m, nil
 }

@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -73,9 +73,7 @@ It takes at most 15 seconds. Exit code 0: nothing prevents clients from connecti
 
 func printFindings(out io.Writer, found []api.Finding, asJSON bool) error {
 	if asJSON {
-		enc := json.NewEncoder(out)
-		enc.SetIndent("", "  ")
-		return enc.Encode(api.Examination{Findings: found})
+		return printJSON(out, api.Examination{Findings: found})
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, f := range found {
@@ -177,13 +175,7 @@ func (r *report) addresses(cfg node.Config) []netip.Addr {
 // askRunning asks the running node to check itself.
 func askRunning(ctx context.Context, cfg *node.Config, token string) []api.Finding {
 	var r report
-	if token == "" {
-		token = os.Getenv("MERIDIAN_ADMIN_TOKEN")
-	}
-	if token == "" {
-		token = cfg.HTTP.AdminToken
-	}
-	if token == "" {
+	if token = cmp.Or(token, os.Getenv("MERIDIAN_ADMIN_TOKEN"), cfg.HTTP.AdminToken); token == "" {
 		r.say(api.CheckReachability, api.FindingWarning, "the running node checks itself only with its admin token: set http.admin_token or MERIDIAN_HTTP_ADMIN_TOKEN, or stop the node and run this again")
 		return r
 	}

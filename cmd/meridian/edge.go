@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -64,9 +63,7 @@ func newEdgeCommand() *cobra.Command {
 				return err
 			}
 			if asJSON {
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				return enc.Encode(answer)
+				return printJSON(cmd.OutOrStdout(), answer)
 			}
 			if len(answer.Edges) == 0 {
 				return errors.New("the mesh has no healthy edge")

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -82,16 +80,11 @@ func (f *planFlags) run(w io.Writer) error {
 	}
 	p := plan.Make(in, costs, prices)
 	p.OldPrices = prices.Old(in, time.Now())
-	if f.svg != "" {
-		var picture bytes.Buffer
-		if err := errors.Join(p.WriteFigure(&picture), os.WriteFile(f.svg, picture.Bytes(), 0o644)); err != nil { //nolint:gosec // a picture for everybody
-			return err
-		}
+	if err := saveResult(f.svg, p, func(w io.Writer, p plan.Plan) error { return p.WriteFigure(w) }); err != nil {
+		return err
 	}
 	if f.json {
-		enc := json.NewEncoder(w)
-		enc.SetIndent("", "  ")
-		return enc.Encode(p)
+		return printJSON(w, p)
 	}
 	return p.WriteTable(w)
 }

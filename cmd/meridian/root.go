@@ -19,6 +19,15 @@ func init() {
 	}
 }
 
+// executable returns the path of this program, for commands that start it again.
+func executable() string {
+	self, err := os.Executable()
+	if err != nil {
+		return os.Args[0]
+	}
+	return self
+}
+
 // Exit codes: 0 success, 1 other errors, 2 wrong usage or configuration, 3 the mesh could not be reached.
 const (
 	exitUsage       = 2

@@ -78,7 +78,7 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 			if err := admission.Obtain(ctx, cfg.Admission(), log); err != nil {
 				return err
 			}
-			cfg.Media.Recording.ComposeCommand = composeCommand()
+			cfg.Media.Recording.ComposeCommand = []string{executable(), "compose", "--job", "-"}
 			reg := prometheus.NewRegistry()
 			reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 			n, err := node.New(cfg, log, reg)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,12 +22,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 			if err := flags.get(cmd.Context(), "/v1/status", &s); err != nil {
 				return err
 			}
-			if asJSON {
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				return enc.Encode(s)
-			}
-			return printStatus(cmd.OutOrStdout(), &s)
+			return printAs(cmd.OutOrStdout(), asJSON, &s, printStatus)
 		},
 	}
 	flags.add(cmd, "URL of any node of the mesh")
@@ -61,9 +55,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 				all = append(all, n)
 			}
 			if asJSON {
-				enc := json.NewEncoder(cmd.OutOrStdout())
-				enc.SetIndent("", "  ")
-				return enc.Encode(all)
+				return printJSON(cmd.OutOrStdout(), all)
 			}
 			return printWebhooks(cmd.OutOrStdout(), all, time.Now())
 		},
