@@ -1,10 +1,10 @@
 package call
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
@@ -51,26 +51,21 @@ func DefaultConfig() Config {
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	check := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("call: "+format, args...))
-		}
-	}
-	check(len(c.Caller) > 0, "no command for browsers")
-	check(len(c.Generator) > 0 || c.People <= withBrowsers, "no command for the generator")
-	check(c.Key != "" && c.Secret != "", "API key or secret is missing")
-	check(c.People >= 2 && c.People <= 9, "people is %d, must be 2 to 9", c.People)
-	check(c.Lines >= 180 && c.Lines <= 720 && c.Lines%90 == 0, "lines is %d, must be 180, 360, 540 or 720", c.Lines)
-	check(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
-	check(c.Loss >= 0 && c.Loss <= 0.5, "loss is %g, must be 0 to 0.5", c.Loss)
-	check(c.Burst >= 0 && c.Burst <= 100, "burst is %g, must be 0 to 100", c.Burst)
-	check(c.Rate == 0 || c.Rate >= 50_000, "rate is %d, must be at least 50k, or 0", c.Rate)
-	check(c.Queue >= 20*time.Millisecond && c.Queue <= 5*time.Second, "queue is %v, must be 20ms to 5s", c.Queue)
-	check(c.Outage >= 0 && c.Every >= 2*c.Outage && c.Every >= time.Second, "an outage of %v every %v: must take at most half of the time, and start at most once a second", c.Outage, c.Every)
-	check(c.Duration >= 5*time.Second, "duration is %v, must be at least 5s", c.Duration)
-	check(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
-	return errors.Join(errs...)
+	check := problems.List{Prefix: "call: "}
+	check.Require(len(c.Caller) > 0, "no command for browsers")
+	check.Require(len(c.Generator) > 0 || c.People <= withBrowsers, "no command for the generator")
+	check.Require(c.Key != "" && c.Secret != "", "API key or secret is missing")
+	check.Require(c.People >= 2 && c.People <= 9, "people is %d, must be 2 to 9", c.People)
+	check.Require(c.Lines >= 180 && c.Lines <= 720 && c.Lines%90 == 0, "lines is %d, must be 180, 360, 540 or 720", c.Lines)
+	check.Require(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
+	check.Require(c.Loss >= 0 && c.Loss <= 0.5, "loss is %g, must be 0 to 0.5", c.Loss)
+	check.Require(c.Burst >= 0 && c.Burst <= 100, "burst is %g, must be 0 to 100", c.Burst)
+	check.Require(c.Rate == 0 || c.Rate >= 50_000, "rate is %d, must be at least 50k, or 0", c.Rate)
+	check.Require(c.Queue >= 20*time.Millisecond && c.Queue <= 5*time.Second, "queue is %v, must be 20ms to 5s", c.Queue)
+	check.Require(c.Outage >= 0 && c.Every >= 2*c.Outage && c.Every >= time.Second, "an outage of %v every %v: must take at most half of the time, and start at most once a second", c.Outage, c.Every)
+	check.Require(c.Duration >= 5*time.Second, "duration is %v, must be at least 5s", c.Duration)
+	check.Require(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
+	return check.Err()
 }
 
 // Path describes the path between the two places and the number of people briefly.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -31,19 +32,12 @@ func DefaultConfig() Config {
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	if len(c.Metrics) == 0 {
-		errs = append(errs, errors.New("churn: no metrics URL"))
-	}
-	if c.Turns < 1 {
-		errs = append(errs, fmt.Errorf("churn: turns is %d, must be at least 1", c.Turns))
-	} else if c.Duration < time.Duration(c.Turns)*time.Second {
-		errs = append(errs, fmt.Errorf("churn: duration is %v, must be at least a second per turn", c.Duration))
-	}
-	if c.Rest <= 0 {
-		errs = append(errs, fmt.Errorf("churn: rest is %v, must be positive", c.Rest))
-	}
-	return errors.Join(append(errs, c.Load.Validate())...)
+	check := problems.List{Prefix: "churn: "}
+	check.Require(len(c.Metrics) > 0, "no metrics URL")
+	check.Require(c.Turns >= 1, "turns is %d, must be at least 1", c.Turns)
+	check.Require(c.Turns < 1 || c.Duration >= time.Duration(c.Turns)*time.Second, "duration is %v, must be at least a second per turn", c.Duration)
+	check.Require(c.Rest > 0, "rest is %v, must be positive", c.Rest)
+	return errors.Join(check.Err(), c.Load.Validate())
 }
 
 const sampleEvery = 10 * time.Second

@@ -1,11 +1,10 @@
 package fairness
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/trunk"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
@@ -41,23 +40,18 @@ func DefaultConfig() Config {
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	check := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("fairness: "+format, args...))
-		}
-	}
-	check(len(c.MediaNode) > 0 && len(c.TCPNode) > 0, "no commands for node processes")
-	check(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
-	check(c.Rate >= 1e6 && c.Rate <= 200e6, "rate is %d, must be 1M to 200M", c.Rate)
-	check(c.Queue >= 5*time.Millisecond && c.Queue <= 2*time.Second, "queue is %v, must be 5ms to 2s", c.Queue)
-	check(c.Loss >= 0 && c.Loss <= 0.5, "loss is %v, must be 0 to 50%%", c.Loss)
-	check(c.Offered >= trunk.LowestRate && c.Offered <= trunk.MaxRate, "offered is %d, must be 50k to 200M", c.Offered)
-	check(slices.Contains(Controls, c.Control), "tcp is %q, must be one of %v", c.Control, Controls)
-	check(c.Flows >= 1 && c.Flows <= 64, "flows is %d, must be 1 to 64", c.Flows)
-	check(c.Duration >= 500*time.Millisecond && c.Duration <= time.Hour, "duration is %v, must be 500ms to 1h", c.Duration)
-	check(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
-	return errors.Join(errs...)
+	check := problems.List{Prefix: "fairness: "}
+	check.Require(len(c.MediaNode) > 0 && len(c.TCPNode) > 0, "no commands for node processes")
+	check.Require(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
+	check.Require(c.Rate >= 1e6 && c.Rate <= 200e6, "rate is %d, must be 1M to 200M", c.Rate)
+	check.Require(c.Queue >= 5*time.Millisecond && c.Queue <= 2*time.Second, "queue is %v, must be 5ms to 2s", c.Queue)
+	check.Require(c.Loss >= 0 && c.Loss <= 0.5, "loss is %v, must be 0 to 50%%", c.Loss)
+	check.Require(c.Offered >= trunk.LowestRate && c.Offered <= trunk.MaxRate, "offered is %d, must be 50k to 200M", c.Offered)
+	check.Require(slices.Contains(Controls, c.Control), "tcp is %q, must be one of %v", c.Control, Controls)
+	check.Require(c.Flows >= 1 && c.Flows <= 64, "flows is %d, must be 1 to 64", c.Flows)
+	check.Require(c.Duration >= 500*time.Millisecond && c.Duration <= time.Hour, "duration is %v, must be 500ms to 1h", c.Duration)
+	check.Require(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
+	return check.Err()
 }
 
 // Takes estimates how long a run takes.

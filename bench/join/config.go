@@ -1,10 +1,9 @@
 package join
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
 )
 
@@ -37,22 +36,17 @@ func DefaultConfig() Config {
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	check := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("join: "+format, args...))
-		}
-	}
-	check(len(c.Joiner) > 0, "no command for browsers")
-	check(c.Key != "" && c.Secret != "", "API key or secret is missing")
-	check(c.People == 2 || c.People == 3, "people is %d, must be 2 or 3", c.People)
-	check(c.Meetings >= 1, "meetings is %d, must be at least 1", c.Meetings)
-	check(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
-	check(c.Lines >= 180 && c.Lines <= 720 && c.Lines%90 == 0, "lines is %d, must be 180, 360, 540 or 720", c.Lines)
-	check(c.Screen >= 0 && c.Screen <= 1080 && c.Screen%90 == 0, "screen is %d, must be 0, or a multiple of 90 up to 1080", c.Screen)
-	check(c.Stay >= 0 && c.Stay <= time.Minute, "stay is %v, must be 0 to 1m", c.Stay)
-	check(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
-	return errors.Join(errs...)
+	check := problems.List{Prefix: "join: "}
+	check.Require(len(c.Joiner) > 0, "no command for browsers")
+	check.Require(c.Key != "" && c.Secret != "", "API key or secret is missing")
+	check.Require(c.People == 2 || c.People == 3, "people is %d, must be 2 or 3", c.People)
+	check.Require(c.Meetings >= 1, "meetings is %d, must be at least 1", c.Meetings)
+	check.Require(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
+	check.Require(c.Lines >= 180 && c.Lines <= 720 && c.Lines%90 == 0, "lines is %d, must be 180, 360, 540 or 720", c.Lines)
+	check.Require(c.Screen >= 0 && c.Screen <= 1080 && c.Screen%90 == 0, "screen is %d, must be 0, or a multiple of 90 up to 1080", c.Screen)
+	check.Require(c.Stay >= 0 && c.Stay <= time.Minute, "stay is %v, must be 0 to 1m", c.Stay)
+	check.Require(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
+	return check.Err()
 }
 
 // Contestant is a service that carries the meetings.

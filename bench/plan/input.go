@@ -2,10 +2,11 @@ package plan
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 )
 
 // Input describes the expected use of a mesh.
@@ -56,44 +57,38 @@ func DefaultInput() Input {
 
 // Validate returns all problems, joined; prices contains the known clouds, places and machines.
 func (in Input) Validate(prices Prices) error {
-	var errs []error
-	bad := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf(format, args...))
-		}
-	}
-	bad(len(in.Regions) > 0, "regions: none; at least one is needed")
+	var check problems.List
+	check.Require(len(in.Regions) > 0, "regions: none; at least one is needed")
 	for _, name := range slices.Sorted(maps.Keys(in.Regions)) {
 		r := in.Regions[name]
-		if _, err := prices.place(r); err != nil {
-			errs = append(errs, fmt.Errorf("regions.%s: %w", name, err))
-		}
+		_, err := prices.place(r)
+		check.Require(err == nil, "regions.%s: %w", name, err)
 		_, known := in.Regions[r.Refuge]
-		bad(r.Refuge == "" || known && r.Refuge != name, "regions.%s.refuge: %q is not another region", name, r.Refuge)
+		check.Require(r.Refuge == "" || known && r.Refuge != name, "regions.%s.refuge: %q is not another region", name, r.Refuge)
 	}
-	bad(len(in.Calls) > 0, "calls_per_hour: none; there is nothing to plan for")
+	check.Require(len(in.Calls) > 0, "calls_per_hour: none; there is nothing to plan for")
 	for _, pair := range slices.Sorted(maps.Keys(in.Calls)) {
-		bad(valid(in.Calls[pair]), "calls_per_hour.%s must not be negative", pair)
+		check.Require(valid(in.Calls[pair]), "calls_per_hour.%s must not be negative", pair)
 		for _, name := range strings.Split(pair, "/") {
 			_, known := in.Regions[name]
-			bad(known, "calls_per_hour.%s: %q is not among the regions (%s)", pair, name, strings.Join(slices.Sorted(maps.Keys(in.Regions)), ", "))
+			check.Require(known, "calls_per_hour.%s: %q is not among the regions (%s)", pair, name, strings.Join(slices.Sorted(maps.Keys(in.Regions)), ", "))
 		}
 	}
 	total := 0.0
 	for _, size := range slices.Sorted(maps.Keys(in.Sizes)) {
-		bad(size >= 2 && size <= 10_000, "sizes: a call has 2 to 10000 participants, not %d", size)
-		bad(valid(in.Sizes[size]), "sizes.%d must not be negative", size)
+		check.Require(size >= 2 && size <= 10_000, "sizes: a call has 2 to 10000 participants, not %d", size)
+		check.Require(valid(in.Sizes[size]), "sizes.%d must not be negative", size)
 		total += in.Sizes[size]
 	}
-	bad(total > 0, "sizes: all weights are 0")
-	bad(valid(in.Minutes) && in.Minutes > 0, "minutes must be positive, not %g", in.Minutes)
-	bad(in.VideoShare >= 0 && in.VideoShare <= 1, "video_share must be 0 to 1, not %g", in.VideoShare)
-	bad(valid(in.Peak) && in.Peak >= 1, "peak_factor must be 1 or more, not %g", in.Peak)
-	bad(in.Trough >= 0 && in.Trough <= 1, "trough_factor must be 0 to 1, not %g", in.Trough)
-	bad(slices.Contains(redundancies, in.Redundancy), "redundancy must be %s, not %q", strings.Join(redundancies, ", "), in.Redundancy)
-	bad(in.Redundancy != "region" || len(in.Regions) > 1, `redundancy: "region" needs a second region; with one, use "node"`)
-	bad(in.Utilisation > 0 && in.Utilisation <= 1, "utilisation must be above 0 and at most 1, not %g", in.Utilisation)
-	return errors.Join(append(errs, in.Media.Validate())...)
+	check.Require(total > 0, "sizes: all weights are 0")
+	check.Require(valid(in.Minutes) && in.Minutes > 0, "minutes must be positive, not %g", in.Minutes)
+	check.Require(in.VideoShare >= 0 && in.VideoShare <= 1, "video_share must be 0 to 1, not %g", in.VideoShare)
+	check.Require(valid(in.Peak) && in.Peak >= 1, "peak_factor must be 1 or more, not %g", in.Peak)
+	check.Require(in.Trough >= 0 && in.Trough <= 1, "trough_factor must be 0 to 1, not %g", in.Trough)
+	check.Require(slices.Contains(redundancies, in.Redundancy), "redundancy must be %s, not %q", strings.Join(redundancies, ", "), in.Redundancy)
+	check.Require(in.Redundancy != "region" || len(in.Regions) > 1, `redundancy: "region" needs a second region; with one, use "node"`)
+	check.Require(in.Utilisation > 0 && in.Utilisation <= 1, "utilisation must be above 0 and at most 1, not %g", in.Utilisation)
+	return errors.Join(check.Err(), in.Media.Validate())
 }
 
 // traffic returns the load of each region in an average hour, the bytes per second between them, and the number of concurrent calls

@@ -1,9 +1,9 @@
 package plan
 
 import (
-	"errors"
-	"fmt"
 	"math"
+
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 )
 
 // Overhead of packets on the wire.
@@ -64,21 +64,16 @@ func DefaultMedia() Media {
 
 // Validate returns every problem, joined.
 func (m Media) Validate() error {
-	var errs []error
-	bad := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("media."+format, args...))
-		}
-	}
-	bad(len(m.Encodings) > 0, "encodings: a camera needs at least one")
+	check := problems.List{Prefix: "media."}
+	check.Require(len(m.Encodings) > 0, "encodings: a camera needs at least one")
 	for i, e := range m.Encodings {
-		bad(e.Height > 0 && valid(e.Bitrate) && e.Bitrate > 0 && valid(e.Frames) && e.Frames > 0 && valid(e.Packets), "encodings: number %d needs positive height, bits_per_second and frames_per_second", i+1)
-		bad(i == 0 || e.Height > m.Encodings[i-1].Height, "encodings: from the smallest to the largest, but number %d is %d lines after %d", i+1, e.Height, m.Encodings[max(i-1, 0)].Height)
+		check.Require(e.Height > 0 && valid(e.Bitrate) && e.Bitrate > 0 && valid(e.Frames) && e.Frames > 0 && valid(e.Packets), "encodings: number %d needs positive height, bits_per_second and frames_per_second", i+1)
+		check.Require(i == 0 || e.Height > m.Encodings[i-1].Height, "encodings: from the smallest to the largest, but number %d is %d lines after %d", i+1, e.Height, m.Encodings[max(i-1, 0)].Height)
 	}
-	bad(valid(m.AudioRate) && m.AudioRate > 0, "audio_bits_per_second must be positive")
-	bad(valid(m.Speaking), "speaking must not be negative")
-	bad(len(m.Tiles) > 0, "tiles: at least one is needed")
-	return errors.Join(errs...)
+	check.Require(valid(m.AudioRate) && m.AudioRate > 0, "audio_bits_per_second must be positive")
+	check.Require(valid(m.Speaking), "speaking must not be negative")
+	check.Require(len(m.Tiles) > 0, "tiles: at least one is needed")
+	return check.Err()
 }
 
 // shown returns the encoding for a tile: the smallest that is at least as high.

@@ -2,12 +2,13 @@ package plan
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 )
 
 // Prices is a table of cloud prices without tax. prices.yaml is the built-in one, which also names its sources.
@@ -77,35 +78,30 @@ func (t Tiers) first() float64 {
 
 // Validate returns every problem, joined.
 func (p Prices) Validate() error {
-	var errs []error
-	bad := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf(format, args...))
-		}
-	}
-	bad(p.Currency != "", "currency is missing")
+	var check problems.List
+	check.Require(p.Currency != "", "currency is missing")
 	for cloud, c := range p.Clouds {
-		bad(c.Date != "" && c.Source != "", "clouds.%s needs the date and the source of its figures", cloud)
+		check.Require(c.Date != "" && c.Source != "", "clouds.%s needs the date and the source of its figures", cloud)
 		for name, where := range c.Places {
 			at := "clouds." + cloud + ".places." + name
-			bad(len(where.Machines) > 0, "%s.machines: none", at)
+			check.Require(len(where.Machines) > 0, "%s.machines: none", at)
 			for kind, m := range where.Machines {
-				bad(valid(m.Cores) && valid(m.Memory) && valid(m.Network) && m.Cores > 0 && m.Memory > 0 && m.Network > 0,
+				check.Require(valid(m.Cores) && valid(m.Memory) && valid(m.Network) && m.Cores > 0 && m.Memory > 0 && m.Network > 0,
 					"%s.machines.%s needs positive cores, gib and gbit_per_second", at, kind)
-				bad(valid(m.PerHour), "%s.machines.%s.per_hour must not be negative", at, kind)
+				check.Require(valid(m.PerHour), "%s.machines.%s.per_hour must not be negative", at, kind)
 			}
 			last := 0.0
 			for i, tier := range where.Egress {
 				end := i == len(where.Egress)-1
-				bad(valid(tier.Price), "%s.egress: a price is negative", at)
-				bad(end && tier.UpTo == 0 || !end && tier.UpTo > last, "%s.egress: up_to_gb must grow, and only the last tier has none", at)
+				check.Require(valid(tier.Price), "%s.egress: a price is negative", at)
+				check.Require(end && tier.UpTo == 0 || !end && tier.UpTo > last, "%s.egress: up_to_gb must grow, and only the last tier has none", at)
 				last = tier.UpTo
 			}
-			bad(valid(where.Included), "%s.included_gb_per_machine must not be negative", at)
-			bad(where.ToRegions == nil || valid(*where.ToRegions), "%s.to_regions must not be negative", at)
+			check.Require(valid(where.Included), "%s.included_gb_per_machine must not be negative", at)
+			check.Require(where.ToRegions == nil || valid(*where.ToRegions), "%s.to_regions must not be negative", at)
 		}
 	}
-	return errors.Join(errs...)
+	return check.Err()
 }
 
 // place holds the prices that Make needs for a region.

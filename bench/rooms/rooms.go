@@ -3,7 +3,6 @@ package rooms
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/ask"
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -31,17 +31,11 @@ func DefaultConfig() Config { return Config{Rooms: 2000, AtOnce: 16, Idle: 10 * 
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	if len(c.URLs) == 0 {
-		errs = append(errs, errors.New("rooms: no URL"))
-	}
-	if c.Rooms < 1 || c.AtOnce < 1 {
-		errs = append(errs, fmt.Errorf("rooms: %d rooms, %d at once: both must be at least 1", c.Rooms, c.AtOnce))
-	}
-	if c.Idle < 0 {
-		errs = append(errs, fmt.Errorf("rooms: idle is %v, must not be negative", c.Idle))
-	}
-	return errors.Join(errs...)
+	check := problems.List{Prefix: "rooms: "}
+	check.Require(len(c.URLs) > 0, "no URL")
+	check.Require(c.Rooms >= 1 && c.AtOnce >= 1, "%d rooms, %d at once: both must be at least 1", c.Rooms, c.AtOnce)
+	check.Require(c.Idle >= 0, "idle is %v, must not be negative", c.Idle)
+	return check.Err()
 }
 
 // Result holds the measurements.

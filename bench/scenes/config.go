@@ -1,10 +1,9 @@
 package scenes
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -72,24 +71,19 @@ func DefaultConfig() Config {
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	check := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("scenes: "+format, args...))
-		}
-	}
-	check(len(c.Generator) > 0 && len(c.Viewer) > 0, "no commands for generator and viewer")
-	check(c.Key != "" && c.Secret != "", "API key or secret is missing")
-	check(c.Publishers >= 1 && c.Publishers <= 25, "publishers is %d, must be 1 to 25", c.Publishers)
-	check(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
-	check(c.Queue >= 20*time.Millisecond && c.Queue <= 5*time.Second, "queue is %v, must be 20ms to 5s", c.Queue)
-	check(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
-	check(len(c.Steps) > 0, "no steps")
+	check := problems.List{Prefix: "scenes: "}
+	check.Require(len(c.Generator) > 0 && len(c.Viewer) > 0, "no commands for generator and viewer")
+	check.Require(c.Key != "" && c.Secret != "", "API key or secret is missing")
+	check.Require(c.Publishers >= 1 && c.Publishers <= 25, "publishers is %d, must be 1 to 25", c.Publishers)
+	check.Require(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
+	check.Require(c.Queue >= 20*time.Millisecond && c.Queue <= 5*time.Second, "queue is %v, must be 20ms to 5s", c.Queue)
+	check.Require(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
+	check.Require(len(c.Steps) > 0, "no steps")
 	for _, s := range c.Steps {
-		check(s.Rate >= 20_000, "step %q: rate is %d, must be at least 20k", s.Name, s.Rate)
-		check(s.Duration > Settle, "step %q: duration is %v, must be more than %v", s.Name, s.Duration, Settle)
+		check.Require(s.Rate >= 20_000, "step %q: rate is %d, must be at least 20k", s.Name, s.Rate)
+		check.Require(s.Duration > Settle, "step %q: duration is %v, must be more than %v", s.Name, s.Duration, Settle)
 	}
-	return errors.Join(errs...)
+	return check.Err()
 }
 
 // Takes returns the approximate duration of a run.

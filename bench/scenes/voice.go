@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/testnet"
@@ -45,18 +46,13 @@ type given struct {
 
 // Validate returns all problems of v, joined.
 func (v Voice) Validate() error {
-	var errs []error
-	check := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("scenes: "+format, args...))
-		}
-	}
-	check(len(v.Speaker) > 0, "no command for the speaker")
-	check(v.RTT >= 0 && v.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", v.RTT)
-	check(v.Loss >= 0 && v.Loss <= 0.5, "loss is %g, must be 0 to 0.5", v.Loss)
-	check(v.Burst >= 0 && v.Burst <= 100, "burst is %g, must be 0 to 100", v.Burst)
-	check(v.Duration > time.Second, "duration is %v, must be more than 1s", v.Duration)
-	return errors.Join(errs...)
+	check := problems.List{Prefix: "scenes: "}
+	check.Require(len(v.Speaker) > 0, "no command for the speaker")
+	check.Require(v.RTT >= 0 && v.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", v.RTT)
+	check.Require(v.Loss >= 0 && v.Loss <= 0.5, "loss is %g, must be 0 to 0.5", v.Loss)
+	check.Require(v.Burst >= 0 && v.Burst <= 100, "burst is %g, must be 0 to 100", v.Burst)
+	check.Require(v.Duration > time.Second, "duration is %v, must be more than 1s", v.Duration)
+	return check.Err()
 }
 
 // Listen measures the voice over one server. It returns the errors of Run.

@@ -1,9 +1,9 @@
 package soak
 
 import (
-	"errors"
-	"fmt"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 )
 
 // Config configures a soak test.
@@ -26,19 +26,14 @@ func DefaultConfig() Config {
 
 // Validate returns every problem of the configuration, joined.
 func (c Config) Validate() error {
-	var errs []error
-	bad := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("soak: "+format, args...))
-		}
-	}
-	bad(c.Duration >= 10*time.Second, "duration is %s, must be at least 10s", c.Duration)
-	bad(c.Every >= 0 && c.Every <= c.Duration/6, "every is %s, must be at most a sixth of the duration", c.Every)
-	bad(c.Churn >= 10*time.Millisecond, "churn is %s, must be at least 10ms", c.Churn)
-	bad(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %s, must be up to 2s", c.RTT)
-	bad(c.Loss >= 0 && c.Loss <= 0.5, "loss is %v, must be 0 to 0.5", c.Loss)
-	bad(c.Rate >= 1e5 && c.Rate <= 50e6, "rate is %d, must be 100k to 50M", c.Rate)
-	return errors.Join(errs...)
+	check := problems.List{Prefix: "soak: "}
+	check.Require(c.Duration >= 10*time.Second, "duration is %s, must be at least 10s", c.Duration)
+	check.Require(c.Every >= 0 && c.Every <= c.Duration/6, "every is %s, must be at most a sixth of the duration", c.Every)
+	check.Require(c.Churn >= 10*time.Millisecond, "churn is %s, must be at least 10ms", c.Churn)
+	check.Require(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %s, must be up to 2s", c.RTT)
+	check.Require(c.Loss >= 0 && c.Loss <= 0.5, "loss is %v, must be 0 to 0.5", c.Loss)
+	check.Require(c.Rate >= 1e5 && c.Rate <= 50e6, "rate is %d, must be 100k to 50M", c.Rate)
+	return check.Err()
 }
 
 func (c Config) every() time.Duration {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/machine"
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
@@ -31,28 +32,16 @@ func DefaultConfig() Config {
 
 // Validate returns all problems of c, joined.
 func (c Config) Validate() error {
-	var errs []error
-	if len(c.Command) == 0 {
-		errs = append(errs, errors.New("trunk: no command for node processes"))
-	}
-	if c.Nice < -20 || c.Nice > 19 {
-		errs = append(errs, fmt.Errorf("trunk: nice is %d, must be -20 to 19", c.Nice))
-	}
-	if c.Attempts < 1 || c.Attempts > 10 {
-		errs = append(errs, fmt.Errorf("trunk: attempts are %d, must be 1 to 10", c.Attempts))
-	}
-	if c.Warmup < 0 || c.Warmup > time.Minute {
-		errs = append(errs, fmt.Errorf("trunk: warm-up is %v, must be 0 to 1m", c.Warmup))
-	}
-	if len(c.Contestants) == 0 {
-		errs = append(errs, errors.New("trunk: no contestants"))
-	}
+	check := problems.List{Prefix: "trunk: "}
+	check.Require(len(c.Command) > 0, "no command for node processes")
+	check.Require(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
+	check.Require(c.Attempts >= 1 && c.Attempts <= 10, "attempts are %d, must be 1 to 10", c.Attempts)
+	check.Require(c.Warmup >= 0 && c.Warmup <= time.Minute, "warm-up is %v, must be 0 to 1m", c.Warmup)
+	check.Require(len(c.Contestants) > 0, "no contestants")
 	for _, name := range c.Contestants {
-		if !slices.Contains(Contestants, name) {
-			errs = append(errs, fmt.Errorf("trunk: no contestant is called %q: there are %v", name, Contestants))
-		}
+		check.Require(slices.Contains(Contestants, name), "no contestant is called %q: there are %v", name, Contestants)
 	}
-	return errors.Join(errs...)
+	return check.Err()
 }
 
 // Progress is called before each step, with its description and how long it takes. It may be nil.

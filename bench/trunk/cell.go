@@ -2,10 +2,10 @@ package trunk
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
 
@@ -44,27 +44,22 @@ const Slack = 60 * time.Millisecond
 
 // Validate returns all problems of c, joined.
 func (c Cell) Validate() error {
-	var errs []error
-	check := func(ok bool, format string, args ...any) {
-		if !ok {
-			errs = append(errs, fmt.Errorf(format, args...))
-		}
-	}
-	check(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
-	check(c.Loss >= 0 && c.Loss <= 0.5, "loss is %v, must be 0 to 50%%", c.Loss)
-	check(c.Burst >= 0 && c.Burst <= 1000, "burst is %v, must be up to 1000 packets", c.Burst)
-	check(c.Jitter >= 0 && c.Jitter <= 500*time.Millisecond, "jitter is %v, must be 0 to 500ms", c.Jitter)
-	check(c.Bottleneck == 0 || (c.Bottleneck >= 100_000 && c.Bottleneck <= 10_000_000_000),
+	var check problems.List
+	check.Require(c.RTT >= 0 && c.RTT <= 2*time.Second, "rtt is %v, must be 0 to 2s", c.RTT)
+	check.Require(c.Loss >= 0 && c.Loss <= 0.5, "loss is %v, must be 0 to 50%%", c.Loss)
+	check.Require(c.Burst >= 0 && c.Burst <= 1000, "burst is %v, must be up to 1000 packets", c.Burst)
+	check.Require(c.Jitter >= 0 && c.Jitter <= 500*time.Millisecond, "jitter is %v, must be 0 to 500ms", c.Jitter)
+	check.Require(c.Bottleneck == 0 || (c.Bottleneck >= 100_000 && c.Bottleneck <= 10_000_000_000),
 		"bottleneck is %d, must be 100k to 10G, or 0 for none", c.Bottleneck)
-	check(c.BottleneckQueue >= 0 && c.BottleneckQueue <= 10*time.Second, "queue of the bottleneck is %v, must be up to 10s", c.BottleneckQueue)
+	check.Require(c.BottleneckQueue >= 0 && c.BottleneckQueue <= 10*time.Second, "queue of the bottleneck is %v, must be up to 10s", c.BottleneckQueue)
 	if c.BottleneckFrom != 0 || c.BottleneckTo != 0 {
-		check(c.Bottleneck > 0, "a temporary bottleneck needs a rate")
-		check(c.BottleneckFrom >= 0 && c.BottleneckFrom < c.BottleneckTo && c.BottleneckTo <= c.Duration,
+		check.Require(c.Bottleneck > 0, "a temporary bottleneck needs a rate")
+		check.Require(c.BottleneckFrom >= 0 && c.BottleneckFrom < c.BottleneckTo && c.BottleneckTo <= c.Duration,
 			"bottleneck is from %v to %v, must be in order and within %v", c.BottleneckFrom, c.BottleneckTo, c.Duration)
 	}
-	check(c.Rate >= LowestRate && c.Rate <= MaxRate, "rate is %d, must be 50k to 200M", c.Rate)
-	check(c.Duration >= minDuration && c.Duration <= maxDuration, "duration is %v, must be 500ms to 1h", c.Duration)
-	return errors.Join(errs...)
+	check.Require(c.Rate >= LowestRate && c.Rate <= MaxRate, "rate is %d, must be 50k to 200M", c.Rate)
+	check.Require(c.Duration >= minDuration && c.Duration <= maxDuration, "duration is %v, must be 500ms to 1h", c.Duration)
+	return check.Err()
 }
 
 // link returns one direction of the path.
