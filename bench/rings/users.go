@@ -106,7 +106,8 @@ func (r *run) listen(ctx context.Context, u *caller, conn *websocket.Conn) error
 		if m.Type == "ring" {
 			from := r.find(m.Call.From)
 			r.record(&r.ring, time.Since(*from.due.Load())-r.Delay(from.node, u.node))
-			r.note(outer, r.do(outer, u, http.MethodPost, "/v1/calls/"+m.Call.ID+"/decline", "", nil))
+			// A device goes on reading while its request waits. Otherwise it would miss the node's pings under overload, and be disconnected.
+			r.wg.Go(func() { r.note(outer, r.do(outer, u, http.MethodPost, "/v1/calls/"+m.Call.ID+"/decline", "", nil)) })
 		}
 	}
 }
