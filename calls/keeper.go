@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -38,14 +39,7 @@ func (k *keeper) write(dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	name := filepath.Join(dir, keeperFile)
-	if err := os.WriteFile(name+".new", text, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(name+".new", name)
+	return disk.Replace(filepath.Join(dir, keeperFile), text, 0o600)
 }
 
 func (d *database) knownKeeper() *keeper {
