@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 //	at any other node     │ the join waits for the owner's snapshot, if the ownership table names a live owner
 //
 // A node whose table lacks the room takes it for a new one, and its joins ask nobody. So the owner of a new room does not confirm until the entry has
-// had the time to reach the farthest node. All these waits have a limit, after which the Handler gets the metadata as a change.
+// had the time to reach the farthest node; in a mesh of a few nodes it asks those instead. All these waits have a limit, after which the Handler gets
+// the metadata as a change.
 
 // metadataTimeout is how long a change of the metadata waits for the room's nodes and for the ownership table.
 const metadataTimeout = 2 * time.Second
@@ -81,18 +83,40 @@ func (r *room) confirmEdges(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	for _, node := range edges {
-		wg.Go(func() { r.d.confirmEdge(ctx, node, meta) })
+		wg.Go(func() { r.d.confirmAt(ctx, node, meta) })
 	}
-	wait.For(ctx, r.d.farthest()-time.Since(since))
+	if len(r.d.cluster.Live()) > fewNodes {
+		wait.For(ctx, r.d.farthest()-time.Since(since))
+	} else {
+		for _, node := range r.d.cluster.Others() {
+			if time.Since(since) < r.d.seatTimeoutFor(node) && !slices.Contains(edges, node) {
+				wg.Go(func() { r.d.confirmAt(ctx, node, meta) })
+			}
+		}
+	}
 	wg.Wait()
 }
 
-// confirmEdge asks an edge until it has a record, or has left the room. The first answer follows the update, unless the edge waits for a snapshot.
-func (d *Directory) confirmEdge(ctx context.Context, node mesh.NodeID, m mesh.Room) {
-	ctx, cancel := context.WithTimeout(ctx, d.seatTimeoutFor(node))
+// answerConfirm answers with the record with which a join here would begin. That is empty if this node would take the room for a new one.
+func (d *Directory) answerConfirm(ctx context.Context, name mesh.RoomName, req *pb.Request) answer {
+	_, owned := d.deps.Owners.Lookup(name)
+	r := d.find(name)
+	if r == nil && !owned {
+		return answer{status: pb.Status_STATUS_OK}
+	}
+	if req.GetConfirm().GetEdges() {
+		r.confirmEdges(ctx)
+	}
+	return r.request(ctx, req)
+}
+
+// confirmAt asks a node until it has a record, would ask the owner for it, or is silent. An edge's first answer follows the update, unless it waits for
+// a snapshot.
+func (d *Directory) confirmAt(ctx context.Context, node mesh.NodeID, m mesh.Room) {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	for d.alive(node) && !d.cluster.IsPrevious(node) {
-		a, err := d.callPeer(ctx, node, m.Name, confirmRequest(false), metadataTimeout)
+		a, err := d.callPeer(ctx, node, m.Name, confirmRequest(false), d.seatTimeoutFor(node))
 		if err != nil || a.status != pb.Status_STATUS_OK || !revisionOf(m).after(revisionOf(a.room)) || !wait.For(ctx, findInterval) {
 			return
 		}

@@ -176,7 +176,7 @@ func TestSilentEdgeDelaysAChangeOfMetadataBriefly(t *testing.T) {
 
 // A node without the entry takes the room for a new one, and asks nobody.
 func TestEntryOfANewRoomHasTimeToSpread(t *testing.T) {
-	withCluster(t, abc, func(c *testMesh) {
+	withCluster(t, []mesh.NodeID{"a", "b", "c", "d", "e", "f"}, func(c *testMesh) {
 		c.Delay(100 * time.Millisecond)
 		began := time.Now()
 		_, err := c.nodes["a"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "first"})
@@ -187,5 +187,22 @@ func TestEntryOfANewRoomHasTimeToSpread(t *testing.T) {
 		_, err = c.nodes["a"].UpdateRoom(c.t.Context(), call, "second")
 		require.NoError(c.t, err)
 		require.Less(c.t, time.Since(began), 100*time.Millisecond, "a later change waits only for the table")
+	})
+}
+
+func TestNodesOfASmallMeshConfirmANewRoom(t *testing.T) {
+	withCluster(t, abc, func(c *testMesh) {
+		late := c.nodes["c"]
+		late.lag()
+		time.AfterFunc(1500*time.Millisecond, func() {
+			c.mu.Lock()
+			late.lags = false
+			c.mu.Unlock()
+			c.publish()
+		})
+		_, err := c.nodes["a"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "first"})
+		require.NoError(c.t, err)
+		metadata, _ := late.admit("carol")
+		require.Equal(c.t, "first", metadata)
 	})
 }

@@ -110,15 +110,14 @@ func (d *Directory) serveRequest(ctx context.Context, peer mesh.NodeID, req *pb.
 		a.status = pb.Status_STATUS_INVALID
 	case req.GetRooms() != nil:
 		a = d.answerRooms(req.GetRooms().GetNames())
+	case req.GetConfirm() != nil:
+		a = d.answerConfirm(ctx, name, req)
 	case req.GetPerform() != nil:
 		a = d.answerPerform(ctx, name, req.GetPerform())
 	default:
 		r := d.find(name)
 		if r == nil {
 			r = d.adopt(name)
-		}
-		if req.GetConfirm().GetEdges() {
-			r.confirmEdges(ctx)
 		}
 		a = r.request(ctx, req)
 	}
