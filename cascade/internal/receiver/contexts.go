@@ -132,7 +132,7 @@ func (r *Receiver) parseInboundCut(f wire.Frame, now time.Duration) (wire.Inboun
 	if c == nil {
 		return wire.Inbound{}, wire.ErrContext
 	}
-	in.Packet = r.pool.Get()
+	in.Packet = r.pool.GetFor(wire.RTPHeaderBytes + len(rtp))
 	in.Size = c.Restore(in.Packet.Buffer(), cut, in.Header.Marker, rtp)
 	if err := in.Packet.Parse(in.Size); err != nil {
 		in.Packet.Release()

@@ -27,7 +27,7 @@ func ParseInbound(f Frame, pool *rtpstream.Pool, now time.Duration) (Inbound, er
 	case f.Compressed():
 		return Inbound{}, ErrType
 	}
-	in.Packet, in.Size = pool.Get(), len(rtp)
+	in.Packet, in.Size = pool.GetFor(len(rtp)), len(rtp)
 	copy(in.Packet.Buffer(), rtp)
 	if in.Header.Total == 0 {
 		if err := in.Packet.Parse(in.Size); err != nil {
@@ -44,7 +44,7 @@ func ParseInboundParity(f Frame, pool *rtpstream.Pool, now time.Duration) (Inbou
 	if err != nil {
 		return Inbound{}, err
 	}
-	in := Inbound{At: now, Parity: h, Packet: pool.Get(), Size: len(symbol)}
+	in := Inbound{At: now, Parity: h, Packet: pool.GetFor(len(symbol)), Size: len(symbol)}
 	copy(in.Packet.Buffer(), symbol)
 	return in, nil
 }
