@@ -4,10 +4,12 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+
+	"github.com/meridian-sfu/meridian/internal/prefetch"
 )
 
-// tableShards is the number of parts of a table. A change copies one part: some forty entries with 10,000 clients.
-const tableShards = 256
+// tableShards is the number of parts of a table. A change copies one part: some ten entries with 10,000 clients.
+const tableShards = 1024
 
 // tableKey is a key of a table.
 type tableKey interface {
@@ -18,15 +20,34 @@ type tableKey interface {
 // table is a map that is read without a lock, because every packet looks into it. A key that is missing has the zero value. The
 // zero table is empty, and safe for concurrent use.
 type table[K tableKey, V comparable] struct {
-	mu     sync.Mutex                           // serializes changes
-	shards [tableShards]atomic.Pointer[map[K]V] // replaced, never modified
+	mu     sync.Mutex                               // serializes changes
+	shards [tableShards]atomic.Pointer[shard[K, V]] // replaced, never modified; nil without entries
 }
 
+// shard is a part of a table. Most have a single entry. It is kept outside the map, where a look-up would wait for memory three
+// more times.
+type shard[K tableKey, V comparable] struct {
+	key    K
+	value  V
+	others map[K]V
+}
+
+func (t *table[K, V]) shardOf(k K) *atomic.Pointer[shard[K, V]] {
+	return &t.shards[k.hash()%tableShards]
+}
+
+// prefetch loads what get reads first.
+func (t *table[K, V]) prefetch(k K) { prefetch.Of(t.shardOf(k).Load()).Fetch() }
+
 func (t *table[K, V]) get(k K) (v V) {
-	if m := t.shards[k.hash()%tableShards].Load(); m != nil {
-		v = (*m)[k]
+	switch s := t.shardOf(k).Load(); {
+	case s == nil:
+		return v
+	case s.key == k:
+		return s.value
+	default:
+		return s.others[k]
 	}
-	return v
 }
 
 func (t *table[K, V]) set(k K, v V) { t.update(k, func(V) V { return v }) }
@@ -40,9 +61,10 @@ func (t *table[K, V]) update(k K, change func(V) V) {
 	if v == old {
 		return
 	}
-	shard, fresh := &t.shards[k.hash()%tableShards], map[K]V{}
-	if m := shard.Load(); m != nil {
-		maps.Copy(fresh, *m)
+	fresh := map[K]V{}
+	if s := t.shardOf(k).Load(); s != nil {
+		maps.Copy(fresh, s.others)
+		fresh[s.key] = s.value
 	}
 	var none V
 	if v == none {
@@ -50,5 +72,16 @@ func (t *table[K, V]) update(k K, change func(V) V) {
 	} else {
 		fresh[k] = v
 	}
-	shard.Store(&fresh)
+	t.shardOf(k).Store(newShard(fresh))
+}
+
+// newShard returns a shard that owns the entries, or nil if there are none.
+func newShard[K tableKey, V comparable](entries map[K]V) *shard[K, V] {
+	for k, v := range entries {
+		if delete(entries, k); len(entries) == 0 {
+			entries = nil
+		}
+		return &shard[K, V]{k, v, entries}
+	}
+	return nil
 }

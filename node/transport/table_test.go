@@ -10,8 +10,8 @@ import (
 
 func (t *table[K, V]) len() (n int) {
 	for i := range t.shards {
-		if m := t.shards[i].Load(); m != nil {
-			n += len(*m)
+		if s := t.shards[i].Load(); s != nil {
+			n += 1 + len(s.others)
 		}
 	}
 	return n
@@ -21,7 +21,7 @@ func (t *table[K, V]) len() (n int) {
 func TestTable(t *testing.T) {
 	var clients table[addressPair, int]
 	pair := func(i int) addressPair {
-		return addressPair{client: netip.AddrPortFrom(netip.MustParseAddr("192.0.2.1"), uint16(i))}
+		return addressPair{client: netip.AddrPortFrom(netip.MustParseAddr("192.0.2.1"), uint16(i*tableShards/64))} // some sixteen in a shard
 	}
 	var writers sync.WaitGroup
 	for range 4 {
