@@ -24,6 +24,9 @@ func (r *PlainReader) Coalesces() bool { return false }
 // Stamp returns false: Run.Came stays zero.
 func (r *PlainReader) Stamp() bool { return false }
 
+// Buffer returns 0: the size of the receive buffer is not known.
+func (r *PlainReader) Buffer() int { return 0 }
+
 // Locate returns false: Run.At stays zero.
 func (r *PlainReader) Locate() bool { return false }
 

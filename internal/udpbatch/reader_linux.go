@@ -75,6 +75,13 @@ func (r *Reader) Stamp() (stamps bool) {
 	return stamps && err == nil
 }
 
+// Buffer returns the size of the receive buffer that the system has granted, in bytes, or 0 if the socket is closed. The system
+// charges its own records of a packet to that buffer too (socket(7), SO_RCVBUF).
+func (r *Reader) Buffer() (bytes int) {
+	_ = r.raw.Control(func(fd uintptr) { bytes, _ = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF) })
+	return bytes
+}
+
 // Locate enables Run.At and reports whether the system supports it.
 func (r *Reader) Locate() (locates bool) {
 	err := r.raw.Control(func(fd uintptr) {

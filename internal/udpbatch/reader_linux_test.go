@@ -49,3 +49,13 @@ func TestAwaitLetsPacketsGather(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderReportsItsBuffer(t *testing.T) {
+	c := socket(t, "127.0.0.1:0")
+	require.NoError(t, c.SetReadBuffer(10_000))
+	r, err := NewReader(c)
+	require.NoError(t, err)
+	require.Equal(t, 20_000, r.Buffer(), "Linux doubles the size, for its own records")
+	require.NoError(t, c.Close())
+	require.Zero(t, r.Buffer())
+}

@@ -17,8 +17,7 @@ const readRetryDelay = 10 * time.Millisecond
 // a processor busy with wake-ups (node/media/doc_design.go, "Packets gather"). These are the times of an idle node. A
 // busy one adds the same to each of them (Flusher.Window).
 const (
-	minGather       = time.Millisecond        // while the processors are busy
-	pollGather      = 1500 * time.Microsecond // while the socket is polled
+	minGather       = time.Millisecond // while the processors are busy
 	MaxGather       = gather.Shortest
 	minSecondGather = 300 * time.Microsecond // a shorter second pause is skipped
 )
@@ -27,9 +26,9 @@ const (
 // it, as that is cheaper at high rates.
 const manyRuns = 4
 
-// roomyPackets is the number of packets that may gather in a socket because of a longer window. They take about half of the
-// buffer that Linux grants with the traditional net.core.rmem_max of 208 KiB.
-const roomyPackets = 96
+// bufferPerPacket is the size of a socket's buffer, in bytes, for each packet that may gather there because of a longer window. It
+// is about twice what Linux charges for a packet, and allows 96 with the traditional net.core.rmem_max of 208 KiB.
+const bufferPerPacket = 4400
 
 // reader is a goroutine that reads a share of the packets of a Socket.
 //
@@ -41,6 +40,7 @@ type reader struct {
 	flusher  *Flusher
 	pause    *udpbatch.Pause
 	stamped  bool                            // the system provides arrival times
+	room     int                             // packets that may gather in the socket
 	lookedAt time.Duration                   // when the socket was last read
 	packets  int                             // read since the latest pause began
 	extra    time.Duration                   // what the window adds to the pauses of this round
@@ -50,6 +50,7 @@ type reader struct {
 // packetReader is a udpbatch.Reader or a udpbatch.PlainReader.
 type packetReader interface {
 	Stamp() bool
+	Buffer() int
 	Await() error
 	Take() (int, error)
 	More() bool
@@ -67,7 +68,7 @@ type Flusher struct {
 
 // run reads until the socket is closed.
 func (r *reader) run() {
-	r.stamped, r.pause = r.Stamp(), new(udpbatch.Pause)
+	r.stamped, r.room, r.pause = r.Stamp(), r.Buffer()/bufferPerPacket, new(udpbatch.Pause)
 	if r.socket.plain == nil { // an emulated network may have a virtual clock, which the system's timers do not follow
 		r.pause = udpbatch.NewPause()
 	}
@@ -81,13 +82,10 @@ func (r *reader) run() {
 		}
 		if err == nil {
 			began, rest := r.flusher.Now(), MaxGather
-			switch {
-			case late:
+			if late {
 				rest = minGather
-			case many:
-				rest = pollGather
 			}
-			r.extra = extraFor(r.flusher.Window.Extra(began), rest, r.packets, began-before)
+			r.extra = r.extraFor(r.flusher.Window.Extra(began), rest, r.packets, began-before)
 			rest, before, r.packets = rest+r.extra, began, 0
 			r.pause.Sleep(rest)
 			late = r.flusher.Now()-began > rest+minGather/2
@@ -104,12 +102,12 @@ func (r *reader) run() {
 }
 
 // extraFor returns how much of the window's extra time a pause may take, after so many packets have arrived within a time. Where
-// packets are dense, a short pause gives large batches already, and a long one would overflow the socket.
-func extraFor(extra, pause time.Duration, packets int, within time.Duration) time.Duration {
+// packets are dense, a long pause would overflow a small buffer.
+func (r *reader) extraFor(extra, pause time.Duration, packets int, within time.Duration) time.Duration {
 	if packets == 0 {
 		return extra
 	}
-	return max(0, min(extra, within*roomyPackets/time.Duration(packets)-pause))
+	return max(0, min(extra, within*time.Duration(r.room)/time.Duration(packets)-pause))
 }
 
 // gather reads all packets and has them sent. If patient, it first collects more while the first packet for a client

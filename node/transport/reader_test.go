@@ -123,9 +123,13 @@ func TestMediaReaderReportsArrivalTimes(t *testing.T) {
 // A longer window never lets more packets gather than a small socket holds.
 func TestDensePacketsKeepPausesShort(t *testing.T) {
 	const ms = time.Millisecond
+	extraFor := (&reader{room: 2 * 208 << 10 / bufferPerPacket}).extraFor
 	require.Equal(t, 3*ms, extraFor(3*ms, MaxGather, 0, 0))
 	require.Equal(t, 3*ms, extraFor(3*ms, MaxGather, 50, 5*ms))
 	require.Equal(t, 2*ms, extraFor(3*ms, MaxGather, 120, 5*ms), "96 packets in 4 ms")
 	require.Zero(t, extraFor(3*ms, MaxGather, 500, 5*ms))
 	require.Zero(t, extraFor(0, MaxGather, 1, time.Hour), "an idle node")
+
+	large := reader{room: 2 * socketBuffer / bufferPerPacket}
+	require.Equal(t, 3*ms, large.extraFor(3*ms, MaxGather, 500, 5*ms), "a large buffer allows the whole window")
 }
