@@ -18,7 +18,7 @@ func after(r Rule, load float64, d time.Duration) Rule {
 }
 
 func TestWindowFollowsTheLoad(t *testing.T) {
-	for load, want := range map[float64]time.Duration{0: Shortest, idleLoad: Shortest, 0.227: 3500 * time.Microsecond, 0.33: Longest, 1: Longest} {
+	for load, want := range map[float64]time.Duration{0: Shortest, idleLoad: Shortest, 0.1135: 3500 * time.Microsecond, 0.165: Longest, 1: Longest} {
 		require.Equal(t, want, after(Rule{}, load, time.Minute).Length(), "load %v", load)
 	}
 	busy := after(Rule{}, 0.5, 3*time.Second)

@@ -8,11 +8,12 @@ const (
 	Longest  = 5 * time.Millisecond
 )
 
-// The loads between which the window grows, as shares of all processors. They count only the time in which packets are read, or
-// sent in messages that a longer window may merge. Waking up, signalling and garbage collection come on top.
+// The loads between which the window grows, as shares of all processors. They count only the time in which media is read, or
+// sent in messages that a longer window may merge. With waking up, signalling and garbage collection, the node takes about half as
+// much again.
 const (
-	idleLoad = 0.1
-	busyLoad = 0.3
+	idleLoad = 0.05
+	busyLoad = 0.15
 )
 
 const (

@@ -135,7 +135,11 @@ func (r *reader) gather(patient bool) (many bool, err error) {
 func (r *reader) takeAll() (runs int, first time.Duration, err error) {
 	if r.socket.plain == nil { // on an emulated network, Take waits for a packet
 		began := r.flusher.Now()
-		defer func() { r.flusher.Window.Worked(began, r.flusher.Now()) }()
+		defer func() {
+			if first > 0 { // reports alone are no load: a longer window would delay a camera's viewers and save little
+				r.flusher.Window.Worked(began, r.flusher.Now())
+			}
+		}()
 	}
 	for {
 		n, err := r.Take()

@@ -9,6 +9,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/gather"
 	"github.com/meridian-sfu/meridian/internal/udpbatch"
 )
 
@@ -132,4 +133,25 @@ func TestDensePacketsKeepPausesShort(t *testing.T) {
 
 	large := reader{room: 2 * socketBuffer / bufferPerPacket}
 	require.Equal(t, 3*ms, large.extraFor(3*ms, MaxGather, 500, 5*ms), "a large buffer allows the whole window")
+}
+
+// The time of reading counts as load only where packets are forwarded.
+func TestReportsDoNotWidenTheWindow(t *testing.T) {
+	for _, forwards := range []bool{false, true} {
+		s, x, now := newTestSocket(t), loopback(t), time.Second
+		p := &Flusher{Window: gather.NewWindow(1), HasReady: func() bool { return forwards }}
+		p.Now = func() time.Duration { now += 10 * time.Millisecond; return now }
+		r := reader{packetReader: s.readers[0], socket: s, flusher: p}
+		if !r.Stamp() {
+			t.Skip("the system reads packet by packet")
+		}
+		for range 200 {
+			_, err := x.WriteTo([]byte{0}, s.group[0].LocalAddr())
+			require.NoError(t, err)
+			require.NoError(t, r.Await())
+			_, _, err = r.takeAll()
+			require.NoError(t, err)
+		}
+		require.Equal(t, forwards, p.Window.Extra(now) > 0)
+	}
 }
