@@ -2,11 +2,11 @@
 //
 // # Packets gather
 //
-// Waking up costs more than forwarding. On an idle node, readers let packets gather for 2 ms and workers begin rounds
+// Waking up costs more than forwarding. On an idle node, readers let packets gather for 1.5 to 2 ms and workers begin rounds
 // 1.5 ms apart; that is most of the median delay. A busy node adds up to 3 ms to both (package gather). That saves a fifth of the
-// processor time in small rooms and with microphones, and adds 1.3 ms to the median. With one camera it saves little, so clients
-// whose packets are far apart do not count as load (mergeWithin). Packets of other nodes are read at once and gather at the workers,
-// because a link would take their wait for a queue on its path.
+// processor time with microphones and a tenth in small rooms, and adds 1.3 to 3 ms to the median. With one camera it saves little,
+// so neither reports nor clients whose packets are far apart count as load (mergeWithin). Packets of other nodes are read at once and
+// gather at the workers, because a link would take their wait for a queue on its path.
 //
 // All runs of packets are read before a reader rests, else packets are lost. Clients' packets come to sockets that Go's poller does
 // not know, because the poller wakes a thread for each packet.

@@ -17,7 +17,8 @@ const readRetryDelay = 10 * time.Millisecond
 // a processor busy with wake-ups (node/media/doc_design.go, "Packets gather"). These are the times of an idle node. A
 // busy one adds the same to each of them (Flusher.Window).
 const (
-	minGather       = time.Millisecond // while the processors are busy
+	minGather       = time.Millisecond        // while the processors are busy
+	pollGather      = 1500 * time.Microsecond // while the socket is polled for media, on an idle node only
 	MaxGather       = gather.Shortest
 	minSecondGather = 300 * time.Microsecond // a shorter second pause is skipped
 )
@@ -40,6 +41,7 @@ type reader struct {
 	flusher  *Flusher
 	pause    *udpbatch.Pause
 	stamped  bool                            // the system provides arrival times
+	media    bool                            // the latest batch had packets for clients
 	room     int                             // packets that may gather in the socket
 	lookedAt time.Duration                   // when the socket was last read
 	packets  int                             // read since the latest pause began
@@ -82,10 +84,14 @@ func (r *reader) run() {
 		}
 		if err == nil {
 			began, rest := r.flusher.Now(), MaxGather
-			if late {
+			extra := r.flusher.Window.Extra(began)
+			switch {
+			case late:
 				rest = minGather
+			case many && r.media && extra == 0:
+				rest = pollGather
 			}
-			r.extra = r.extraFor(r.flusher.Window.Extra(began), rest, r.packets, began-before)
+			r.extra = r.extraFor(extra, rest, r.packets, began-before)
 			rest, before, r.packets = rest+r.extra, began, 0
 			r.pause.Sleep(rest)
 			late = r.flusher.Now()-began > rest+minGather/2
@@ -119,7 +125,8 @@ func (r *reader) gather(patient bool) (many bool, err error) {
 		defer r.flusher.Gathering.Add(-1)
 	}
 	runs, first, err := r.takeAll()
-	if patient && r.stamped && err == nil && runs < manyRuns && first > 0 {
+	r.media = first > 0
+	if patient && r.stamped && err == nil && runs < manyRuns && r.media {
 		if left := first + MaxGather + r.extra - r.flusher.Now(); left >= minSecondGather {
 			r.pause.Sleep(left)
 			var more int
