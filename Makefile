@@ -149,7 +149,7 @@ clips: ## generate the video and audio of bench/load (needs libvpx-dev and libop
 	$(CC) -O2 -Wall -Wextra -o $(TOOLS)/encode-clips bench/load/clips/encode.c -lvpx -lopus -lm
 	$(TOOLS)/encode-clips bench/load/clips
 
-bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under the same load; about 20 minutes on an idle machine
+bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under the same load; about 5 minutes on an idle machine
 	scripts/bench-peers $(TOOLS)/$(PEER) bench/results
 	scripts/put-table bench-peers bench/results/table.md docs/performance.md
 
