@@ -108,8 +108,7 @@ func (d *Directory) Open(ctx context.Context, name mesh.RoomName, meta mesh.Room
 	if r == nil {
 		d.log.Warn("too many rooms, this one is not connected with other nodes", "room", string(name))
 		meta.Name = name
-		r, record = newRoom(d, name, meta), meta
-		r.inform()
+		return &Handle{room: newRoom(d, name, meta)}, meta
 	}
 	return &Handle{room: r}, record
 }

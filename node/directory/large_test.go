@@ -67,20 +67,23 @@ func TestRequestsInALargeMeshReachFewNodes(t *testing.T) {
 }
 
 func TestChangeOfMetadataWaitsForNoOtherNode(t *testing.T) {
-	withCluster(t, abc, func(c *testMesh) {
-		c.nodes["a"].join("alice")
-		c.pass(time.Second)
-		c.allSeemAlive.Store(true)
-		c.kill("c")
-		for i := range 5 {
-			began := time.Now()
-			_, err := c.nodes["b"].UpdateRoom(c.t.Context(), call, fmt.Sprint(i))
-			require.NoError(t, err)
-			require.Less(t, time.Since(began), 100*time.Millisecond)
-			entry, _ := c.nodes["b"].Lookup(call)
-			require.Equal(t, fmt.Sprint(i), withEntry(mesh.Room{}, entry).Metadata)
-		}
-	})
+	// Only a mesh of a few nodes asks those outside the room, and not when they are known to have failed.
+	for nodes, seemsAlive := range map[int]bool{3: false, 6: true} {
+		withCluster(t, []mesh.NodeID{"a", "b", "c", "d", "e", "f"}[:nodes], func(c *testMesh) {
+			c.nodes["a"].join("alice")
+			c.pass(time.Second)
+			c.allSeemAlive.Store(seemsAlive)
+			c.kill("c")
+			for i := range 5 {
+				began := time.Now()
+				_, err := c.nodes["b"].UpdateRoom(c.t.Context(), call, fmt.Sprint(i))
+				require.NoError(t, err)
+				require.Less(t, time.Since(began), 100*time.Millisecond)
+				entry, _ := c.nodes["b"].Lookup(call)
+				require.Equal(t, fmt.Sprint(i), withEntry(mesh.Room{}, entry).Metadata)
+			}
+		})
+	}
 }
 
 func TestRoomWithoutQuorumInALargeMesh(t *testing.T) {

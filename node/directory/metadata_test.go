@@ -93,27 +93,33 @@ func (n *node) admit(who mesh.Identity) (string, time.Duration) {
 	return opened.Metadata, time.Since(began)
 }
 
-func TestJoinHasTheMetadataThatItsTableLacks(t *testing.T) {
-	for _, how := range []string{"update", "create", "update without quorum"} {
+func TestChangeOfMetadataWaitsForATableThatLags(t *testing.T) {
+	for _, how := range []string{"update", "create", "create a new room"} {
 		t.Run(how, func(t *testing.T) {
 			withCluster(t, abc, func(c *testMesh) {
 				c.Delay(40 * time.Millisecond)
-				_, took := c.nodes["a"].admit("alice")
-				require.Zero(c.t, took, "the room is new")
-				c.pass(time.Second)
-				c.nodes["c"].lag()
-				c.quorum(how != "update without quorum", abc...)
+				if how != "create a new room" {
+					c.nodes["a"].admit("alice")
+					c.pass(time.Second)
+				}
+				late := c.nodes["c"]
+				late.lag()
+				time.AfterFunc(1500*time.Millisecond, func() {
+					c.mu.Lock()
+					late.lags = false
+					c.mu.Unlock()
+					c.publish()
+				})
 				var err error
-				if how == "create" {
-					_, err = c.nodes["b"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "new"})
-				} else {
+				if how == "update" {
 					_, err = c.nodes["b"].UpdateRoom(c.t.Context(), call, "new")
+				} else {
+					_, err = c.nodes["b"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "new"})
 				}
 				require.NoError(c.t, err)
-				metadata, _ := c.nodes["c"].admit("carol")
+				metadata, took := late.admit("carol")
 				require.Equal(c.t, "new", metadata)
-				_, took = c.nodes["c"].admit("dave")
-				require.Zero(c.t, took, "the room is open at the node")
+				require.Zero(c.t, took, "a join works from what its node knows")
 			})
 		})
 	}
@@ -139,25 +145,6 @@ func TestEdgesConfirmNewMetadata(t *testing.T) {
 	})
 }
 
-func TestSilentOwnerDelaysOnlyTheFirstJoins(t *testing.T) {
-	withCluster(t, abc, func(c *testMesh) {
-		_, err := c.nodes["a"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "saved"})
-		require.NoError(c.t, err)
-		c.allSeemAlive.Store(true)
-		c.kill("a")
-		b := c.nodes["b"]
-		metadata, took := b.admit("bob")
-		require.Equal(c.t, "saved", metadata)
-		require.InDelta(c.t, b.seatTimeoutFor("a"), took, float64(b.cfg.Tick))
-		_, took = b.admit("bert")
-		require.Zero(c.t, took)
-
-		c.allSeemAlive.Store(false)
-		_, took = c.nodes["c"].admit("carol")
-		require.Zero(c.t, took, "the owner is known to have failed")
-	})
-}
-
 func TestSilentEdgeDelaysAChangeOfMetadataBriefly(t *testing.T) {
 	withCluster(t, abc, func(c *testMesh) {
 		a := c.nodes["a"]
@@ -170,39 +157,18 @@ func TestSilentEdgeDelaysAChangeOfMetadataBriefly(t *testing.T) {
 		began := time.Now()
 		_, err := c.nodes["b"].UpdateRoom(c.t.Context(), call, "new")
 		require.NoError(c.t, err)
-		require.InDelta(c.t, a.seatTimeoutFor("c"), time.Since(began), float64(findInterval))
+		require.LessOrEqual(c.t, time.Since(began), 2*a.seatTimeoutFor("c")+findInterval) // The owner asks it, and so does the node of the request.
 	})
 }
 
-// A node without the entry takes the room for a new one, and asks nobody.
-func TestEntryOfANewRoomHasTimeToSpread(t *testing.T) {
+func TestMetadataHasTimeToCrossALargeMesh(t *testing.T) {
 	withCluster(t, []mesh.NodeID{"a", "b", "c", "d", "e", "f"}, func(c *testMesh) {
 		c.Delay(100 * time.Millisecond)
+		c.nodes["f"].lag()
 		began := time.Now()
 		_, err := c.nodes["a"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "first"})
 		require.NoError(c.t, err)
 		require.Greater(c.t, time.Since(began), 200*time.Millisecond)
-
-		began = time.Now()
-		_, err = c.nodes["a"].UpdateRoom(c.t.Context(), call, "second")
-		require.NoError(c.t, err)
-		require.Less(c.t, time.Since(began), 100*time.Millisecond, "a later change waits only for the table")
-	})
-}
-
-func TestNodesOfASmallMeshConfirmANewRoom(t *testing.T) {
-	withCluster(t, abc, func(c *testMesh) {
-		late := c.nodes["c"]
-		late.lag()
-		time.AfterFunc(1500*time.Millisecond, func() {
-			c.mu.Lock()
-			late.lags = false
-			c.mu.Unlock()
-			c.publish()
-		})
-		_, err := c.nodes["a"].Create(c.t.Context(), mesh.Room{Name: call, Metadata: "first"})
-		require.NoError(c.t, err)
-		metadata, _ := late.admit("carol")
-		require.Equal(c.t, "first", metadata)
+		require.Less(c.t, time.Since(began), time.Second, "it waits for no node outside the room")
 	})
 }

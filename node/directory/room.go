@@ -45,9 +45,6 @@ type room struct {
 
 	messages messages
 
-	informed context.Context //nolint:containedctx // It ends when joins need not wait for the owner any more; see metadata.go.
-	inform   context.CancelFunc
-
 	toHandler   []mesh.Participant // The next flush passes these changed records to the Handler.
 	metaChanged bool               // The next flush passes meta on.
 
@@ -132,7 +129,6 @@ func newRoom(d *Directory, name mesh.RoomName, meta mesh.Room) *room {
 		room: r, received: make(map[mesh.NodeID]uint64), backlogs: make(map[mesh.NodeID]backlogReport),
 		number: uint64(time.Since(d.began)) + 1, // higher than the numbers of an earlier room of this name in the same process
 	}
-	r.informed, r.inform = context.WithCancel(context.Background())
 	r.claim.room, r.sequencer.room, r.attachment.room = r, r, r
 	r.announcer = newAnnouncer(r)
 	return r
@@ -271,7 +267,6 @@ func (r *room) step() {
 	r.answerCreates()
 	r.saveSettings(time.Now())
 	r.flush()
-	r.releaseJoins()
 }
 
 // flush sends changes to the Handler and, on the owner, to the edges.

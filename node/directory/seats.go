@@ -38,8 +38,8 @@ type Newcomer struct {
 	Helper   bool // see mesh.Participant.Helper
 }
 
-// Admit reserves a seat. Call it before Put. Participants who are already in the room keep their seat. If the room has just been opened here and another
-// node owns it, Admit returns after Handler.RoomChanged has had the owner's record. It waits at most two seconds for the owner. Errors: ErrFull, ErrEnded.
+// Admit reserves a seat. Call it before Put. Participants who are already in the room keep their seat. It waits at most two
+// seconds for the owner. Errors: ErrFull, ErrEnded.
 func (h *Handle) Admit(ctx context.Context, who Newcomer) error {
 	r := h.room
 	r.mu.Lock()
@@ -51,13 +51,7 @@ func (h *Handle) Admit(ctx context.Context, who Newcomer) error {
 	if ended {
 		return ErrEnded
 	}
-	began := time.Now()
 	err := r.d.seat(ctx, r, r.name, who, true)
-	if err == nil {
-		if r.awaitOwner(ctx, began); r.over() {
-			err = ErrEnded
-		}
-	}
 	if err != nil {
 		r.mu.Lock()
 		delete(r.usage.joining, who.Identity)

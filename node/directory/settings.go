@@ -77,7 +77,7 @@ func withEntry(m mesh.Room, o Ownership) mesh.Room {
 }
 
 // saveIsUrgent reports whether the table lacks what a join needs. Nodes that do not take part in the room learn from it that they have to ask for a
-// seat, and with which metadata a join begins if the owner does not answer.
+// seat, and with which metadata a join begins.
 func (r *room) saveIsUrgent() bool {
 	return r.meta.MaxParticipants > 0 && r.saved.kept.MaxParticipants == 0 || r.meta.Metadata != r.saved.kept.Metadata
 }

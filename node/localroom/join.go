@@ -23,8 +23,8 @@ import (
 //	Join     before the WebSocket is accepted: checks whether the client may join, opens the room, and waits for its turn
 //	Attach   after that: adds the participant to the room, sends the JoinResponse, creates the endpoint for its media
 //
-// A room that this node does not know yet opens provisionally, without waiting for other nodes. A join waits for the room's owner only if the room
-// has a limit of participants, or if it is the first here in a room that another node owns (Handle.Admit).
+// The JoinResponse does not wait for other nodes: a room that this node does not know yet opens provisionally. Only for a room with a limit
+// of participants the join waits for the room's owner (Handle.Admit).
 
 // regionAttribute tells other clients which region a participant is connected to.
 const regionAttribute = "meridian.region"

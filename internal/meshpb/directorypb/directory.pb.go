@@ -1852,7 +1852,7 @@ func (x *SetMetadata) GetMetadata() string {
 	return ""
 }
 
-// Confirm asks any node of the room for the record with which a join there would begin.
+// Confirm asks any node for the record with which a join there would begin.
 type Confirm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edges         bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"` // the owner answers when its edges have its record too
