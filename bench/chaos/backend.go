@@ -23,7 +23,7 @@ const (
 	hooksPort       = 9000
 	bucketPort      = 9001
 	ringDelay       = 200 * time.Millisecond // after the start of a fault
-	settleWithin    = 90 * time.Second       // after the last trial: webhooks are repeated within 30 s
+	settleWithin    = 4 * time.Minute        // after the last trial: webhooks are repeated within 30 s, and idle connections between nodes close within 3 min
 	spareGoroutines = 30                     // goroutines that a node may have gained, such as those of idle connections
 )
 
