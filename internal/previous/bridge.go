@@ -57,16 +57,6 @@ func (b *Bridge) Needs(peer mesh.NodeID) bool {
 	return member && info.Incarnation == 0
 }
 
-// Nodes returns the members that are of the previous release.
-func Nodes(members []mesh.NodeInfo) (ids []mesh.NodeID) {
-	for i := range members {
-		if members[i].Incarnation == 0 {
-			ids = append(ids, members[i].ID)
-		}
-	}
-	return ids
-}
-
 // Open calls a method in the protocol of the previous release.
 func (b *Bridge) Open(ctx context.Context, peer mesh.NodeID, r cluster.Route) (cluster.Pipe, error) {
 	if c := b.carriers[r.Service]; c != nil {
