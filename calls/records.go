@@ -81,7 +81,7 @@ func (s *Service) homesOfUsers(c *call.Call) (nodes []mesh.NodeID) {
 }
 
 // changedLocked does all that follows on this node from a new version, or from the withdrawal of a call.
-func (s *Service) changedLocked(from mesh.NodeID, v, old *version) {
+func (s *Service) changedLocked(_ mesh.NodeID, v, old *version) {
 	if v == nil {
 		s.dropLocked(s.calls[old.ID])
 		return
@@ -91,9 +91,9 @@ func (s *Service) changedLocked(from mesh.NodeID, v, old *version) {
 	if e.record == nil || !sameCall(&v.Record, e.record) {
 		s.applyLocked(e, &v.Record, s.Now())
 	}
-	if old == nil && from == e.node() {
+	if old == nil { // The first version may have come by way of a third node.
 		if other := s.opposite(e.record); other != nil {
-			s.records.Reply(from, other.record.ID)
+			s.records.Reply(e.node(), other.record.ID)
 		}
 	}
 	if v.Stored || e.record.Outcome == call.Merged {

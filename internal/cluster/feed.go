@@ -129,7 +129,8 @@ func (f *Feed[M]) SendKept(peer mesh.NodeID, m Encoded[M], share string) bool {
 	return f.outFor(peer).add(queued{m.bytes, share})
 }
 
-// Reply is Send for use in Receive. The peer handles the message before its Sync returns, so an answer that is rarely needed costs no request.
+// Reply is Send for a message that the peer handles before any later acknowledgement ends its Sync,
+// so an answer that is rarely needed costs no request.
 func (f *Feed[M]) Reply(peer mesh.NodeID, m *M) {
 	f.Send(peer, m)
 	o := f.outFor(peer)

@@ -188,7 +188,7 @@ func (r *Records[V]) Spread(key string) {
 	}
 }
 
-// Reply sends a record to the node whose version Changed is being told. That node has it before its Await returns.
+// Reply sends a record to a node, which has it before any further version of its own is confirmed. It is for use in Changed.
 func (r *Records[V]) Reply(node mesh.NodeID, key string) {
 	if e := r.byKey[key]; e != nil && node != r.cluster.self && !r.cluster.IsPrevious(node) {
 		if e.head.Writer == r.cluster.self {
