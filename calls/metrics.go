@@ -137,9 +137,13 @@ func (s *Service) inMesh(set map[string]*entry, published func(mesh.Load) uint32
 func (s *Service) count(set map[string]*entry, withPrevious bool) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	gone := map[mesh.NodeID]bool{}
 	for _, e := range set {
 		node := e.node()
-		if node != s.self {
+		if _, known := gone[node]; !known {
+			gone[node] = s.cluster.Gone(node)
+		}
+		if gone[node] {
 			node = s.records.Decider(e.version)
 		}
 		if node == s.self || withPrevious && s.previous.has(node) {

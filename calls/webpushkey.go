@@ -18,7 +18,7 @@ const (
 // so that all nodes agree on it before there is a database. A mesh that has none does not create one for this.
 func (s *Service) keepWebPushKey() {
 	for pause := webPushKeyRetry; wait.For(s.ctx, pause); {
-		status := s.Database()
+		status := s.databaseState()
 		if status.Problem != "" || s.cfg.Database == "" && status.Node == "" {
 			pause = webPushKeyRetry
 			continue
