@@ -17,7 +17,7 @@ type OrderedMethod[Q, A any] struct {
 	await  func(ctx context.Context, peer mesh.NodeID, at position)
 }
 
-// NewOrderedMethod is NewMethod on the service of a feed. Neither answer nor the feed's Receive may wait for a call of the method.
+// NewOrderedMethod is NewMethod on the service of a feed. The feed's Receive must not wait for a call of the method.
 func NewOrderedMethod[M, Q, A any](f *Feed[M], name string, timeout time.Duration, answer func(ctx context.Context, peer mesh.NodeID, q *Q) (*A, error)) *OrderedMethod[Q, A] {
 	method := NewMethod(f.service, name, timeout, func(ctx context.Context, peer mesh.NodeID, m *pb.Ordered) (*pb.Ordered, error) {
 		q, err := decode[Q](m.GetMessage())

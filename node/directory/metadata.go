@@ -98,8 +98,8 @@ func (d *Directory) answerConfirm(ctx context.Context, name mesh.RoomName, req *
 	return r.request(ctx, req)
 }
 
-// confirmAt asks each node until it has the metadata of a record or later metadata, or is silent. An edge's first answer follows the update, unless
-// it waits for a snapshot.
+// confirmAt asks each node until it has the metadata of a record or later metadata, or is silent, or the room has ended. An edge's first answer
+// follows the update, unless it waits for a snapshot.
 func (d *Directory) confirmAt(ctx context.Context, nodes []mesh.NodeID, m mesh.Room) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
@@ -109,7 +109,9 @@ func (d *Directory) confirmAt(ctx context.Context, nodes []mesh.NodeID, m mesh.R
 			for d.alive(node) && !d.cluster.IsPrevious(node) {
 				a, err := d.callPeer(ctx, node, m.Name, confirmRequest(false), d.seatTimeoutFor(node))
 				has := a.room.Metadata == m.Metadata || m.ID != "" && revisionOf(a.room).after(revisionOf(m))
-				if err != nil || a.status != pb.Status_STATUS_OK || has || !wait.For(ctx, findInterval) {
+				o, _ := d.deps.Owners.Lookup(m.Name)
+				ended := m.ID != "" && o.ID != m.ID
+				if err != nil || a.status != pb.Status_STATUS_OK || has || ended || !wait.For(ctx, findInterval) {
 					return
 				}
 			}
