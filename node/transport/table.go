@@ -24,8 +24,8 @@ type table[K tableKey, V comparable] struct {
 	shards [tableShards]atomic.Pointer[shard[K, V]] // replaced, never modified; nil without entries
 }
 
-// shard is a part of a table. Most have a single entry. It is kept outside the map, where a look-up would wait for memory three
-// more times.
+// shard is a part of a table. With up to a thousand clients most have a single entry. It is kept outside the map, where a look-up
+// would wait for memory three more times.
 type shard[K tableKey, V comparable] struct {
 	key    K
 	value  V

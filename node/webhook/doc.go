@@ -19,8 +19,8 @@
 // An event can be repeated, also after later events of its room if two nodes could not reach each other. Its ID stays the same. A failed node's
 // events can come after those of the new owner if both homes of the room are new by then, because only their node moves the copies.
 //
-// A room's first event waits up to five seconds for a home that does not answer. Rooms with other homes do not wait for it, and later rooms only if they
-// have had another owner.
+// A room's first event waits up to ten seconds for a home that does not answer. Rooms with other homes do not wait for it, and later rooms only if they
+// have had another owner, or have no other home that answers.
 //
 // While a node of release d655461 is live, which knows no homes, rooms are claimed from all nodes.
 //
