@@ -135,7 +135,7 @@ func (s *batchSocket) ReadBatch(ms []ipv4.Message, _ int) (int, error) {
 
 // WriteMsgUDP sends QUIC's packets. It spares an idle node the scheduler's handling of a system call, which costs more than the call.
 func (s *batchSocket) WriteMsgUDP(b, control []byte, to *net.UDPAddr) (n, controlBytes int, err error) {
-	if s.quicOut.TryWrite(b, control, to.AddrPort()) {
+	if to.Zone == "" && s.quicOut.TryWrite(b, control, to.AddrPort()) { // Only package net caches the interfaces that zones name.
 		return len(b), len(control), nil
 	}
 	return s.UDPConn.WriteMsgUDP(b, control, to)
