@@ -250,6 +250,11 @@ func (f *Feed[M]) follow(c Change) {
 	}
 	f.mu.Unlock()
 	if c.Live {
+		if in != nil && f.cfg.Restarted != nil && !f.carried(c.Node) {
+			// A restart that came to light only with the peer's next message would undo what others have passed on of the new process.
+			o = f.outFor(c.Node)
+			o.askToAnswer()
+		}
 		if o != nil {
 			o.resume()
 		}

@@ -139,6 +139,17 @@ func TestFeedTellsOfARestart(t *testing.T) {
 	})
 }
 
+func TestIdleFeedTellsOfARestartAtOnce(t *testing.T) {
+	cfg := cluster.FeedConfig[line]{Patient: true, Restarted: told}
+	withLines(t, cfg, func(t *testing.T, m *clustertest.Mesh, a, b *lineNode) {
+		time.Sleep(10 * time.Minute)
+		a.Kill()
+		startLines(m, "a", cfg)
+		time.Sleep(2 * time.Second)
+		require.Equal(t, []string{"(restarted)"}, b.take())
+	})
+}
+
 func TestKeptMessagesOutlastAnOverflowWithinTheirShare(t *testing.T) {
 	withLines(t, cluster.FeedConfig[line]{Patient: true}, func(t *testing.T, m *clustertest.Mesh, a, b *lineNode) {
 		a.Cut(b.Node)

@@ -122,6 +122,14 @@ func (o *outFeed[M]) interrupt() {
 	}
 }
 
+// askToAnswer makes an acknowledgement due, which names the peer's process.
+func (o *outFeed[M]) askToAnswer() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.greet, o.urgent = true, true
+	poke(o.wake)
+}
+
 // resume deals with a peer that has become live. An attempt to connect that began before may have backed off, so a new one replaces it.
 func (o *outFeed[M]) resume() {
 	o.mu.Lock()
