@@ -23,6 +23,7 @@ for (const define of [defineStamps, defineCallers]) await page.evaluate(define)
 for await (const line of createInterface({ input: process.stdin })) {
   const command = JSON.parse(line)
   const answer = await (command.do === 'yield' ? yieldProcessors() : page.evaluate((c) => window.obey(c), command)).catch((err) => ({ error: err.message.split('\n')[0] }))
+  if (command.do === 'leave') await page.requestGC() // Chromium allows a page 500 peer connections, and counts closed ones until they are collected.
   process.stdout.write(`${JSON.stringify(answer)}\n`)
 }
 await page.context().browser().close()
@@ -95,6 +96,7 @@ async function defineCallers() {
       await Promise.all(callers.map(({ room }) => room.disconnect()))
       for (const track of tracks) track.stop()
       callers = []
+      window.connections.length = 0
       await window.forgetStreams()
     },
     look() {},
