@@ -150,6 +150,23 @@ func TestIdleFeedTellsOfARestartAtOnce(t *testing.T) {
 	})
 }
 
+// The peer returns at any point of the attempts to reach it, and of the pauses between them.
+func TestFeedTellsOfARestartAfterAnyAbsence(t *testing.T) {
+	cfg := cluster.FeedConfig[line]{Patient: true, Restarted: told}
+	withLines(t, cfg, func(t *testing.T, m *clustertest.Mesh, a, b *lineNode) {
+		for away := time.Duration(0); away < 3*time.Second; away += 25 * time.Millisecond {
+			b.Stop()
+			m.List("b") // Its connections close before gossip has its farewell.
+			time.Sleep(450 * time.Millisecond)
+			m.Unlist("b")
+			time.Sleep(away)
+			b = startLines(m, "b", cfg)
+			time.Sleep(5 * time.Second)
+			require.Equal(t, []string{"(restarted)"}, a.take(), "after %v", away)
+		}
+	})
+}
+
 func TestKeptMessagesOutlastAnOverflowWithinTheirShare(t *testing.T) {
 	withLines(t, cluster.FeedConfig[line]{Patient: true}, func(t *testing.T, m *clustertest.Mesh, a, b *lineNode) {
 		a.Cut(b.Node)

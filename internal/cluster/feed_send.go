@@ -45,6 +45,7 @@ type outFeed[M any] struct {
 	urgent  bool      // guarded by mu; the peer has yet to be asked for an acknowledgement at once
 	resync  bool      // guarded by mu; messages were dropped, and FeedConfig.Resync is due
 	running bool      // guarded by mu
+	back    bool      // guarded by mu; the peer has become live since the latest attempt to connect began
 	up      bool      // guarded by mu; the peer has answered on the present stream
 	abort   func()    // guarded by mu; ends the present stream, or is nil
 }
@@ -143,7 +144,7 @@ func (o *outFeed[M]) resume() {
 	if stuck && o.abort != nil {
 		o.abort()
 	}
-	if o.running {
+	if o.back = true; o.running {
 		poke(o.retry)
 	} else if o.greet {
 		o.startLocked()
@@ -220,7 +221,7 @@ func (o *outFeed[M]) run() {
 			o.dropLocked()
 		}
 		resync := o.resync
-		running := resync || len(o.queue.list) > 0 || o.greet && !gone
+		running := resync || len(o.queue.list) > 0 || o.greet && (!gone || o.back)
 		o.running, o.resync = running, false
 		o.mu.Unlock()
 		if !running {
@@ -249,6 +250,7 @@ func (o *outFeed[M]) connect() (answered bool, err error) {
 	defer fail(nil)
 	o.mu.Lock()
 	session, due := o.session, o.resync
+	o.back = false
 	o.urgent, o.abort = len(o.waiters) > 0 || o.greet, func() { fail(nil) }
 	o.mu.Unlock()
 	if due {
