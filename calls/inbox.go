@@ -174,7 +174,8 @@ func (s *Service) deliverLocked(p *person, e *entry, old *call.Record) {
 	if old != nil {
 		before = old.Events(p.id)
 	}
-	stale := old == nil && s.Now().Sub(r.ChangedAt) > keepEnded // It may come from a node that was cut off.
+	// An old call may come from a node that was cut off. The time alone does not tell, because a clock that has jumped is corrected only later.
+	stale := old == nil && !s.records.Fresh(e.version) && s.Now().Sub(r.ChangedAt) > keepEnded
 	for _, event := range p.events(&r.Call) {
 		if stale && (event.Type != call.Ring || r.Due(s.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
 			continue

@@ -39,3 +39,14 @@ func TestCallsKeepTheTimeOfTheMesh(t *testing.T) {
 		})
 	}
 }
+
+func TestDeviceRingsAtANodeWhoseClockHasJumped(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
+		m := newCluster(t)
+		m.b.jumped.Store(int64(time.Hour))
+		phone := m.b.as("bob").connect("phone")
+		time.Sleep(3 * time.Second)
+		m.a.as("alice").call("bob")
+		phone.next("ring")
+	})
+}

@@ -72,6 +72,7 @@ type node struct {
 	metrics *prometheus.Registry // of the API
 	process *clustertest.Node
 	stop    func()
+	jumped  atomic.Int64 // by how much the time of its calls is ahead of the others, as a time.Duration
 }
 
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
@@ -139,7 +140,7 @@ func (m *cluster) start(id mesh.NodeID, dir string) *node {
 	n.Service, err = calls.New(m.cfg, calls.Deps{
 		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
 		Webhooks:    hooksOf{n},
-		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load()) },
+		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) },
 		RoomKnown:   func(room string) bool { return len(m.rooms.in(room)) > 0 },
 		Joined:      func() bool { return true },
 		Push:        push.Deps{Secret: m.pushSecret, URL: "wss://example.org", Dial: testbubble.NewHost(m.t).DialContext},

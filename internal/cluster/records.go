@@ -65,6 +65,7 @@ type Records[V any] struct {
 	byPlace  map[string][]*record[V]
 	byWriter map[mesh.NodeID]*writer[V]
 	taken    map[mesh.NodeID]int // It counts the records by the node that sent them first.
+	fresh    *V                  // It is the version that is being put, or received straight from its writer's Put.
 
 	watching  map[mesh.NodeID]func() // It has the writers and holders whose failure no neighbour would report.
 	placedFor *view                  // The own records have their copies at the homes of this view.
@@ -160,8 +161,19 @@ func (r *Records[V]) Homes(key string, n int) []mesh.NodeID {
 func (r *Records[V]) Put(v *V) {
 	head, _ := r.cfg.Head(v)
 	e, old := r.store(r.cluster.self, v, head)
+	defer r.noteFresh(v)()
 	r.spread(e, true)
 	r.cfg.Changed(r.cluster.self, v, old)
+}
+
+// Fresh reports, in Changed, whether the writer has just made a version. One that is sent again after a failure is not fresh. It needs no clock.
+func (r *Records[V]) Fresh(v *V) bool { return v == r.fresh }
+
+// noteFresh makes a version the fresh one until done is called. Changed may put another meanwhile.
+func (r *Records[V]) noteFresh(v *V) (done func()) {
+	before := r.fresh
+	r.fresh = v
+	return func() { r.fresh = before }
 }
 
 // Amend replaces the version of a known record on this node alone, without calling Changed. It is for what each holder learns in another way.

@@ -55,7 +55,9 @@ func (r *Records[V]) spread(e *record[V], isNew bool) {
 	var message Encoded[pb.Replica]
 	send := func(node mesh.NodeID) {
 		if message.bytes == nil {
-			message = Encode(e.replica())
+			m := e.replica()
+			m.Fresh = r.Fresh(e.value)
+			message = Encode(m)
 		}
 		r.feed.SendEncoded(node, message)
 	}
@@ -107,6 +109,9 @@ func (r *Records[V]) receive(_ context.Context, peer mesh.NodeID, m *pb.Replica)
 	defer r.cfg.Lock.Unlock()
 	switch {
 	case v != nil:
+		if m.GetFresh() {
+			defer r.noteFresh(v)()
+		}
 		r.receiveVersion(peer, v)
 	case m.GetFollow() != "":
 		r.addFollower(peer, m.GetFollow())

@@ -331,7 +331,7 @@ func (*Again) Descriptor() ([]byte, []int) {
 	return file_meridian_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
-// Replica is a message about replicated records. It has one of its fields.
+// Replica is a message about replicated records. It has one of its first four fields.
 type Replica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A version of a record.
@@ -341,7 +341,9 @@ type Replica struct {
 	// The key of a record whose writer sends no further versions to the receiver.
 	Drop string `protobuf:"bytes,3,opt,name=drop,proto3" json:"drop,omitempty"`
 	// The sender has sent all records that the receiver is to have from it.
-	Complete      bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
+	Complete bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
+	// With record: its writer has just made this version, and does not repeat an earlier one.
+	Fresh         bool `protobuf:"varint,5,opt,name=fresh,proto3" json:"fresh,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +402,13 @@ func (x *Replica) GetDrop() string {
 func (x *Replica) GetComplete() bool {
 	if x != nil {
 		return x.Complete
+	}
+	return false
+}
+
+func (x *Replica) GetFresh() bool {
+	if x != nil {
+		return x.Fresh
 	}
 	return false
 }
@@ -517,12 +526,13 @@ const file_meridian_cluster_v1_cluster_proto_rawDesc = "" +
 	"\amessage\x18\x01 \x01(\fR\amessage\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\x04R\x04next\"\a\n" +
-	"\x05Again\"i\n" +
+	"\x05Again\"\x7f\n" +
 	"\aReplica\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\tR\x06follow\x12\x12\n" +
 	"\x04drop\x18\x03 \x01(\tR\x04drop\x12\x1a\n" +
-	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"\x1c\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x14\n" +
+	"\x05fresh\x18\x05 \x01(\bR\x05fresh\"\x1c\n" +
 	"\x04Find\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\"!\n" +
 	"\x05Found\x12\x18\n" +
