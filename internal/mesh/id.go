@@ -14,7 +14,8 @@ type NodeID string
 // Region is the name of a node's location, by the same rules as a NodeID.
 type Region string
 
-// RoomName is the name of a room, chosen by the application: 1 to MaxNameLength bytes of UTF-8.
+// RoomName identifies a room in the whole mesh: it is a Project, and the name that the application has chosen in it. Project.ParseRoom and
+// Project.Room make one, and Local returns the application's name. Only nodes and their stores get it as a string.
 type RoomName string
 
 // Identity is the application's name of a participant: 1 to MaxNameLength bytes of UTF-8, unique within a room.
@@ -67,9 +68,9 @@ func ParseRegion(s string) (Region, error) {
 	return Region(s), nil
 }
 
-// ParseRoomName returns s as a RoomName if it is valid.
-func ParseRoomName(s string) (RoomName, error) {
-	if err := checkName("room name", s); err != nil {
+// ParseQualifiedRoom returns s as a RoomName if it is valid. It is for names that another node has sent, never for those of an application.
+func ParseQualifiedRoom(s string) (RoomName, error) {
+	if err := RoomName(s).Check(); err != nil {
 		return "", err
 	}
 	return RoomName(s), nil
