@@ -16,7 +16,7 @@ import (
 const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/gather", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch", "internal/ratelimit", "internal/metric", "internal/session"}
+var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/gather", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch", "internal/ratelimit", "internal/metric", "internal/session", "internal/project"}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here, and
 // a part in ARCHITECTURE.md.
@@ -76,6 +76,7 @@ var allowed = map[string][]string{
 	"deploy/sbom":          {},
 	"internal/usage":       {},
 	"internal/session":     {},
+	"internal/project":     {},
 	"internal/audit":       {},
 	"internal/trace":       {},
 	"internal/mesh":        {},

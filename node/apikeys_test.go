@@ -30,7 +30,7 @@ func TestAPIKeysReload(t *testing.T) {
 	require.Len(t, n.apiKeys(), 2, "invalid keys are ignored")
 	next = token.Keys{"new": secret + "2"}
 	require.NoError(t, n.rereadKeys())
-	key, _ := n.apiKeys().Signer(oldKey)
+	key, _ := n.apiKeys().Signer("", oldKey)
 	require.Equal(t, "new", key, "clients that joined with the old key get tokens signed with the new one")
 
 	ended, cancel := context.WithCancel(context.Background())

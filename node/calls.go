@@ -44,7 +44,7 @@ func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 		Cluster: n.cluster, Rooms: callRooms{n.directory}, Region: n.cfg.Region, Dir: n.cfg.callsDir(),
 		Joined: func() bool { return n.ready.Load() || n.ownership.Status().Ready },
 		Push: push.Deps{URL: n.clientURL(), Secret: func() string {
-			_, secret := n.apiKeys().Signer("")
+			_, secret := n.apiKeys().Signer(mesh.DefaultProject, "")
 			return secret
 		}},
 		RoomKnown: func(room string) bool {
@@ -54,7 +54,10 @@ func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 		Mute:        n.muteInCall,
 		Webhooks:    n.webhooksOfCalls(),
 		ClockBehind: func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
-		EraseAudit:  n.audit.Erase, EraseRecordings: n.recordings.Erase, EraseSessions: n.sessions.Erase,
+		EraseAudit: func(ctx context.Context, user string) (int, error) {
+			return n.audit.Erase(ctx, mesh.DefaultProject, user)
+		},
+		EraseRecordings: n.recordings.Erase, EraseSessions: n.sessions.Erase,
 		EraseWebhooks: func(ctx context.Context, user string) (int, error) { return n.webhooks.Erase(ctx, user) },
 	}, n.log, reg)
 	n.observers.Add(n.observeCalls)

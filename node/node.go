@@ -28,6 +28,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/nearest"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/internal/session/journal"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -64,6 +65,10 @@ type Node struct {
 	trace   *trace.Tracer // nil unless joins are traced
 	started time.Time
 	keys    atomic.Pointer[token.Keys]
+
+	// These fields have the applications that share the mesh.
+	projects *project.Table
+	purges   []purge
 
 	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
 	socket      net.PacketConn // It is the mesh port with emulated delays, or nil if package meshnet opens the port.
@@ -140,7 +145,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if place, ok := PlaceOfRegion(cfg.Region); ok && cfg.Latitude == 0 && cfg.Longitude == 0 {
 		cfg.Latitude, cfg.Longitude = place.Latitude, place.Longitude
 	}
-	n := &Node{cfg: cfg, log: log, started: time.Now()}
+	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable()}
 	n.proxies.Trusted = cfg.HTTP.TrustedProxies
 	n.keys.Store(&cfg.Keys)
 	n.reachable = n.registerMetrics(reg)
@@ -322,7 +327,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Keys: n.apiKeys, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
+	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
 		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
 	}}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {

@@ -33,7 +33,7 @@ func (e entrance) Enter(ctx context.Context, r participant.Request, p participan
 	if e.n.drain.active.Load() {
 		return nil, errors.New("this node is draining: use another one")
 	}
-	_, badRoom := mesh.ParseRoomName(string(r.Room))
+	_, badRoom := mesh.ParseQualifiedRoom(string(r.Room))
 	_, badIdentity := mesh.ParseIdentity(string(r.Identity))
 	if err := cmp.Or(badRoom, badIdentity); err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
 // announceRecording queues a webhook. A recording's events have a queue of their own, because they do not come from the room's owner.
 func (n *Node) announceRecording(r recording.Recording) {
 	if n.recordings.NeedsLinks() {
-		key, secret := n.apiKeys().Signer("")
+		key, secret := n.apiKeys().Signer(r.Request.Room.Project(), "")
 		r = api.WithLinks(r, (*roomsAPI)(n).ClientURL(r.Node), key, secret, time.Now().Add(webhookLinkTTL))
 	}
 	id, name, body, err := api.RecordingWebhook(&r)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/webhook"
@@ -46,7 +47,7 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 			if _, known := keys[key]; key != "" && !known { // removed since the start
 				return key, ""
 			}
-			return keys.Signer(key)
+			return keys.Signer(token.ProjectOf(key), key)
 		},
 		Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
 	}, n.log, reg)

@@ -72,7 +72,7 @@ func (a *API) demo(r *request) (any, error) {
 			return nil, err
 		}
 	}
-	key, secret := a.Keys().Signer("")
+	key, secret := a.Keys().Signer(mesh.DefaultProject, "")
 	signed, err := token.Mint(key, secret, token.Claims{Identity: mesh.Identity(body.User), Name: demoName(body.User)}, demoTokenTTL, time.Now())
 	return map[string]string{"token": signed}, err
 }

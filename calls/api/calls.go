@@ -77,7 +77,7 @@ func (a *API) connection(edge destination, key string, c *call.Call, i *call.Inv
 	if i.State == call.Ringing {
 		claims.Permit(mesh.Permission{Hidden: true, CanPublish: true})
 	}
-	key, secret := a.Keys().Signer(key)
+	key, secret := a.Keys().Signer(token.ProjectOf(key), key)
 	signed, err := token.Mint(key, secret, claims, joinTokenTTL, time.Now())
 	return Connection{edge.of(c.Room), signed}, err
 }

@@ -138,7 +138,7 @@ func (a *API) joinByLink(r *request) (_ any, err error) {
 	}
 	if i != nil && i.Guest && err == nil {
 		// The token names a room without a grant for it. So it joins nothing, and no release takes it for a user's.
-		key, secret := a.Keys().Signer("")
+		key, secret := a.Keys().Signer(mesh.DefaultProject, "")
 		out.Guest = id
 		out.GuestToken, err = token.Mint(key, secret, token.Claims{Identity: mesh.Identity(id), Grant: token.Grant{Room: c.Room}}, guestTokenTTL, time.Now())
 	}

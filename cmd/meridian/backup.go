@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/backup"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -99,7 +100,7 @@ func (f *backupFlags) source(ctx context.Context) (func(io.Writer) (*backup.Mani
 			return nil, err
 		}
 		local = &backup.Machine{Node: c.node.Stores(), Config: c.file.filesToKeep(f.config)}
-		key, secret = c.node.Keys.Signer("")
+		key, secret = c.node.Keys.Signer(mesh.DefaultProject, "")
 	}
 	switch {
 	case f.fromDisk && local == nil:

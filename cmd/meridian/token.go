@@ -42,7 +42,7 @@ func newTokenCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				key, secret = cfg.Keys.Signer("")
+				key, secret = cfg.Keys.Signer(mesh.DefaultProject, "")
 			} else if key == "" {
 				key, secret = devKey, devSecret
 			}
@@ -51,7 +51,7 @@ func newTokenCommand() *cobra.Command {
 			}
 			claims := token.Claims{Name: name, Metadata: metadata}
 			if room != "" {
-				if _, err := mesh.ParseRoomName(room); err != nil {
+				if _, err := mesh.DefaultProject.ParseRoom(room); err != nil {
 					return usageError("--room: %w", err)
 				}
 				claims.Grant.Room = room

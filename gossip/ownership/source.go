@@ -216,7 +216,7 @@ func batchFromFrame(f *ownershippb.WatchFrame, whole *[]Entry) (batch, error) {
 		return batch{}, fmt.Errorf("%w: table of more than %d entries", ErrInvalid, MaxEntries)
 	}
 	for _, name := range f.GetRemoved() {
-		room, err := mesh.ParseRoomName(name)
+		room, err := mesh.ParseQualifiedRoom(name)
 		if err != nil {
 			return batch{}, err
 		}

@@ -53,7 +53,7 @@ func (c command) validate() error {
 	if c.kind == opSpend {
 		return c.use.validate()
 	}
-	if _, err := mesh.ParseRoomName(string(c.room)); err != nil {
+	if _, err := mesh.ParseQualifiedRoom(string(c.room)); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	switch c.kind {

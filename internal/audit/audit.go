@@ -28,6 +28,8 @@ const (
 
 // Entry is one line of the audit log without the time and node, which Log adds.
 type Entry struct {
+	Project mesh.Project // whose names the entry has, or which it changes; the default one for what concerns the whole mesh
+
 	Actor    string // "key:" and an API key's ID, "admin", "node:" and an ID, "token:" and a join token's ID, "ca", "acme", "files", "user"; empty for an unauthenticated caller
 	Identity string // of the participant an API key's token was made for, if any
 	Address  string // the caller's address; empty for local actions
@@ -43,17 +45,18 @@ const OK = "ok"
 
 // line is an Entry in the format in which it is written.
 type line struct {
-	Time     string      `json:"time"`
-	Msg      string      `json:"msg"` // distinguishes these lines from others in a node's log
-	Node     mesh.NodeID `json:"node"`
-	Actor    string      `json:"actor"`
-	Identity string      `json:"identity"`
-	Address  string      `json:"address"`
-	Action   string      `json:"action"`
-	Object   string      `json:"object"`
-	Change   string      `json:"change"`
-	Outcome  string      `json:"outcome"`
-	Request  string      `json:"request"`
+	Time     string       `json:"time"`
+	Msg      string       `json:"msg"` // distinguishes these lines from others in a node's log
+	Node     mesh.NodeID  `json:"node"`
+	Project  mesh.Project `json:"project"`
+	Actor    string       `json:"actor"`
+	Identity string       `json:"identity"`
+	Address  string       `json:"address"`
+	Action   string       `json:"action"`
+	Object   string       `json:"object"`
+	Change   string       `json:"change"`
+	Outcome  string       `json:"outcome"`
+	Request  string       `json:"request"`
 }
 
 type waiting struct {
@@ -179,7 +182,7 @@ func Visible(b []byte) []byte {
 
 func (l *Log) write(at time.Time, e Entry) bool {
 	b, err := json.Marshal(line{
-		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node,
+		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node, Project: e.Project,
 		Actor: short(e.Actor), Identity: short(e.Identity), Address: short(e.Address), Action: short(e.Action),
 		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request),
 	})

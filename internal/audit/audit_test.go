@@ -73,7 +73,7 @@ func TestLine(t *testing.T) {
 	flush(l)
 	got := lines(t, &b)
 	require.Len(t, got, 2)
-	for _, field := range []string{"time", "msg", "node", "actor", "identity", "address", "action", "object", "change", "outcome", "request"} {
+	for _, field := range []string{"time", "msg", "node", "project", "actor", "identity", "address", "action", "object", "change", "outcome", "request"} {
 		require.Contains(t, got[1], field, "every line has every field")
 		delete(got[1], field)
 	}

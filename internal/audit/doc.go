@@ -1,8 +1,8 @@
 // Package audit records who changed what, when and from where. It writes one line of JSON for each change requested by a person, an
 // application or a node, whether it succeeded or failed.
 //
-//	{"time":"2026-05-04T10:11:12.345678Z","msg":"audit","node":"us-east-1","actor":"key:app","identity":"","address":"203.0.113.9",
-//	 "action":"participant.remove","object":"room/standup/participant/bob","change":"","outcome":"ok","request":"RQ_…"}
+//	{"time":"2026-05-04T10:11:12.345678Z","msg":"audit","node":"us-east-1","project":"default","actor":"key:app","identity":"",
+//	 "address":"203.0.113.9","action":"participant.remove","object":"room/standup/participant/bob","change":"","outcome":"ok","request":"RQ_…"}
 //
 // Every line has all fields. Lines never contain secrets, tokens, metadata or messages: callers name what was changed, not its
 // contents.

@@ -19,16 +19,17 @@ const erased = "(erased)"
 
 // erasure asks Run to erase an identity.
 type erasure struct {
+	project  mesh.Project
 	identity string
 	lines    int
 	err      error
 	done     chan struct{}
 }
 
-// Erase replaces an identity in the present file of the log, and with it the address of its own requests. The lines stay, as the record of what was done.
+// Erase replaces an identity of a project in the present file of the log, and with it the address of its own requests. The lines stay, as the record of what was done.
 // It returns the number of changed lines; 0 if the log is no file. Rotated files are not changed.
-func (l *Log) Erase(ctx context.Context, identity string) (int, error) {
-	e := &erasure{identity: identity, done: make(chan struct{})}
+func (l *Log) Erase(ctx context.Context, project mesh.Project, identity string) (int, error) {
+	e := &erasure{project: project, identity: identity, done: make(chan struct{})}
 	select {
 	case l.queue <- waiting{erasure: e}: // behind the lines that wait
 	case <-ctx.Done():
@@ -45,12 +46,12 @@ func (l *Log) Erase(ctx context.Context, identity string) (int, error) {
 func (l *Log) erase(e *erasure) {
 	defer close(e.done)
 	if f, ok := l.to.(*logFile); ok {
-		e.lines, e.err = eraseIn(f.name, e.identity)
+		e.lines, e.err = eraseIn(f.name, e.project, e.identity)
 	}
 }
 
 // eraseIn replaces the file if a line changes. The next Write opens the new one.
-func eraseIn(name, identity string) (lines int, err error) {
+func eraseIn(name string, project mesh.Project, identity string) (lines int, err error) {
 	in, err := os.Open(name)
 	if err != nil {
 		return 0, err
@@ -68,7 +69,7 @@ func eraseIn(name, identity string) (lines int, err error) {
 	for r := bufio.NewReader(in); err == nil; {
 		var text []byte
 		text, err = r.ReadBytes('\n')
-		if changed := withoutIdentity(text, identity); changed != nil {
+		if changed := withoutIdentity(text, project, identity); changed != nil {
 			text = changed
 			lines++
 		}
@@ -84,9 +85,9 @@ func eraseIn(name, identity string) (lines int, err error) {
 }
 
 // withoutIdentity returns a line without an identity; nil if it has none. A user's devices have the identity with a suffix after "#".
-func withoutIdentity(text []byte, identity string) []byte {
+func withoutIdentity(text []byte, project mesh.Project, identity string) []byte {
 	var l line
-	if !bytes.Contains(text, []byte(`"audit"`)) || json.Unmarshal(text, &l) != nil {
+	if !bytes.Contains(text, []byte(`"audit"`)) || json.Unmarshal(text, &l) != nil || l.Project != project {
 		return nil
 	}
 	before, device := l, mesh.DevicePrefix(identity)

@@ -29,7 +29,10 @@ func TestErase(t *testing.T) {
 	l.Add(Entry{Actor: "key:app", Identity: "b/ob", Address: "203.0.113.9", Object: Room("r")})
 	l.Add(Entry{Actor: "key:app", Address: "203.0.113.1", Object: Source("r", "b/ob#1f", "TR_1")})
 	l.Add(Entry{Actor: "key:app", Object: Participant("r", "b/obby")})
-	lines, err := l.Erase(ctx, "b/ob")
+	lines, err := l.Erase(ctx, "shop", "b/ob")
+	require.NoError(t, err)
+	require.Zero(t, lines, "the user of another project has the same name")
+	lines, err = l.Erase(ctx, "", "b/ob")
 	require.NoError(t, err)
 	require.Equal(t, 2, lines)
 	l.Add(Entry{Actor: "user", Action: UserErase})
@@ -49,8 +52,8 @@ func TestEraseALongIdentity(t *testing.T) {
 	for _, identity := range []string{id, mesh.DevicePrefix(id) + "0123456789ab"} {
 		text, err := json.Marshal(map[string]string{"msg": "audit", "identity": identity, "object": Participant("r", identity)[:maxValue]})
 		require.NoError(t, err)
-		without := string(withoutIdentity(text, id))
+		without := string(withoutIdentity(text, "", id))
 		require.Equal(t, 2, strings.Count(without, erased), without)
-		require.Nil(t, withoutIdentity(text, "y"+id[1:]))
+		require.Nil(t, withoutIdentity(text, "", "y"+id[1:]))
 	}
 }

@@ -12,6 +12,7 @@ import (
 // Claims holds the contents of a verified token.
 type Claims struct {
 	APIKey   string        // the API key that signed it ("iss")
+	Project  mesh.Project  // that of the API key
 	Identity mesh.Identity // "sub", else "identity", else "jti"; empty in tokens for the server API; its length has not been checked
 
 	Name        string

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // MinSecretLength is the minimum length of an API secret in bytes: the output size of SHA-256 (RFC 7518 §3.2).
@@ -33,21 +34,30 @@ func (k Keys) secrets(key string) []string {
 	}
 }
 
-// Signer returns the key and secret for signing new tokens: the preferred key if it exists, otherwise the alphabetically first.
-// Both are empty if there are no keys. For the key of 'meridian dev', the secret is the one that examples verify with.
-func (k Keys) Signer(preferred string) (key, secret string) {
-	if len(k) == 0 {
-		return "", ""
-	}
-	key = preferred
-	if _, ok := k[key]; !ok {
-		key = slices.Min(slices.Collect(maps.Keys(k)))
+// Signer returns the key and secret for signing new tokens of a project: the preferred key if the project has it, otherwise its alphabetically
+// first. Keys of the configuration come before those that the mesh has made. Both are empty if the project has no keys. For the key of
+// 'meridian dev', the secret is the one that examples verify with.
+func (k Keys) Signer(p mesh.Project, preferred string) (key, secret string) {
+	if _, ok := k[preferred]; ok && ProjectOf(preferred) == p {
+		key = preferred
+	} else {
+		key = k.first(p)
 	}
 	secret = k[key]
 	if key == DevKey && secret == DevLongSecret {
 		secret = DevSecret
 	}
 	return key, secret
+}
+
+func (k Keys) first(p mesh.Project) (first string) {
+	firstMade := true
+	for key := range k {
+		if of, made := madeFor(key); of == p && (first == "" || firstMade && !made || firstMade == made && key < first) {
+			first, firstMade = key, made
+		}
+	}
+	return first
 }
 
 // Equal reports whether both hold the same keys and secrets.

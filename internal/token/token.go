@@ -186,6 +186,9 @@ func MintUntil(key, secret string, c Claims, end, now time.Time) (string, error)
 	if key == "" || secret == "" {
 		return "", errors.New("token: an API key and its secret are needed to sign")
 	}
+	if (c.APIKey != "" || c.Project != mesh.DefaultProject) && ProjectOf(key) != c.Project {
+		return "", errors.New("token: the API key is of another project than the claims")
+	}
 	w := wire{
 		RegisteredClaims: jwt.RegisteredClaims{Issuer: key, Subject: string(c.Identity)},
 		Identity:         string(c.Identity),
@@ -224,6 +227,7 @@ func MintUntil(key, secret string, c Claims, end, now time.Time) (string, error)
 func (w *wire) claims() *Claims {
 	c := &Claims{
 		APIKey:      w.Issuer,
+		Project:     ProjectOf(w.Issuer),
 		Identity:    mesh.Identity(w.Subject),
 		Name:        w.Name,
 		Metadata:    w.Metadata,

@@ -104,7 +104,7 @@ func (a *Agents) jobToken(w *worker, job *livekit.Job, yes *livekit.Availability
 
 // simulate gives a worker a job that it asks for itself, as its developers do for tests. No dispatch belongs to it.
 func (a *Agents) simulate(w *worker, s *livekit.SimulateJobRequest) {
-	if _, err := mesh.ParseRoomName(s.GetRoom().GetName()); err != nil {
+	if _, err := mesh.ParseQualifiedRoom(s.GetRoom().GetName()); err != nil {
 		return
 	}
 	job := &livekit.Job{Id: mesh.NewID("AJ_"), Type: livekit.JobType_JT_ROOM, Room: s.GetRoom(), Participant: s.GetParticipant(), AgentName: w.group.agent}

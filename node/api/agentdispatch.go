@@ -29,20 +29,20 @@ var agentDispatchService = map[string]method{
 	"ListDispatch":   rpc(isAdmin[*livekit.ListAgentDispatchRequest], listDispatch),
 }
 
-func dispatcher(rooms Rooms, name string) (Dispatcher, mesh.RoomName, error) {
+func dispatcher(rooms Rooms, in mesh.Project, name string) (Dispatcher, mesh.RoomName, error) {
 	d, ok := rooms.(Dispatcher)
 	if !ok {
 		return nil, "", errUnimplemented
 	}
-	room, err := mesh.ParseRoomName(name)
+	room, err := in.ParseRoom(name)
 	if err != nil {
 		return nil, "", invalidArgument(err)
 	}
 	return d, room, nil
 }
 
-func createDispatch(ctx context.Context, rooms Rooms, m *livekit.CreateAgentDispatchRequest) (*livekit.AgentDispatch, error) {
-	to, room, err := dispatcher(rooms, m.GetRoom())
+func createDispatch(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.CreateAgentDispatchRequest) (*livekit.AgentDispatch, error) {
+	to, room, err := dispatcher(rooms, in, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +56,8 @@ func createDispatch(ctx context.Context, rooms Rooms, m *livekit.CreateAgentDisp
 	return d.Proto(room), nil
 }
 
-func deleteDispatch(ctx context.Context, rooms Rooms, m *livekit.DeleteAgentDispatchRequest) (*livekit.AgentDispatch, error) {
-	to, room, err := dispatcher(rooms, m.GetRoom())
+func deleteDispatch(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.DeleteAgentDispatchRequest) (*livekit.AgentDispatch, error) {
+	to, room, err := dispatcher(rooms, in, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +73,8 @@ func deleteDispatch(ctx context.Context, rooms Rooms, m *livekit.DeleteAgentDisp
 	return out, nil
 }
 
-func listDispatch(ctx context.Context, rooms Rooms, m *livekit.ListAgentDispatchRequest) (*livekit.ListAgentDispatchResponse, error) {
-	to, room, err := dispatcher(rooms, m.GetRoom())
+func listDispatch(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ListAgentDispatchRequest) (*livekit.ListAgentDispatchResponse, error) {
+	to, room, err := dispatcher(rooms, in, m.GetRoom())
 	if err != nil {
 		return nil, err
 	}

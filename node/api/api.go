@@ -15,6 +15,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/logonce"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -51,6 +52,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 	}
 	if deps.Allows == nil {
 		deps.Allows = func(context.Context, *token.Claims, token.Use) error { return nil }
+	}
+	if deps.Admit == nil {
+		deps.Admit = func(mesh.Project) error { return nil }
 	}
 	if deps.Audit == nil {
 		deps.Audit = func(audit.Entry) {}

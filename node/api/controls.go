@@ -30,12 +30,12 @@ func controls(rooms Rooms) (Controls, error) {
 // maxTracks is the number of requests that a room keeps for a participant, and therefore the most that one call may contain.
 const maxTracks = 4096
 
-func updateSubscriptions(ctx context.Context, rooms Rooms, m *livekit.UpdateSubscriptionsRequest) (*livekit.UpdateSubscriptionsResponse, error) {
+func updateSubscriptions(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateSubscriptionsRequest) (*livekit.UpdateSubscriptionsResponse, error) {
 	c, err := controls(rooms)
 	if err != nil {
 		return nil, err
 	}
-	room, id, err := roomAndIdentity(m)
+	room, id, err := roomAndIdentity(in, m)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ const (
 	maxRPCTimeout     = 2 * time.Minute
 )
 
-func performRPC(ctx context.Context, rooms Rooms, m *livekit.PerformRpcRequest) (*livekit.PerformRpcResponse, error) {
+func performRPC(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.PerformRpcRequest) (*livekit.PerformRpcResponse, error) {
 	c, err := controls(rooms)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func performRPC(ctx context.Context, rooms Rooms, m *livekit.PerformRpcRequest) 
 	if m.DestinationIdentity == "" {
 		return nil, invalidArgument(errors.New("destination identity is required"))
 	}
-	room, id, err := roomAndIdentity(&livekit.RoomParticipantIdentity{Room: m.Room, Identity: m.DestinationIdentity})
+	room, id, err := roomAndIdentity(in, &livekit.RoomParticipantIdentity{Room: m.Room, Identity: m.DestinationIdentity})
 	if err != nil {
 		return nil, err
 	}
@@ -163,14 +163,14 @@ func auditDestination[M toRoom](m M) (object, change string) {
 }
 
 // checkDestination returns the participant and the room to which it is moved or forwarded.
-func checkDestination(rooms Rooms, m toRoom) (c Controls, room mesh.RoomName, id mesh.Identity, to mesh.RoomName, err error) {
+func checkDestination(rooms Rooms, in mesh.Project, m toRoom) (c Controls, room mesh.RoomName, id mesh.Identity, to mesh.RoomName, err error) {
 	if c, err = controls(rooms); err != nil {
 		return nil, "", "", "", err
 	}
-	if room, id, err = roomAndIdentity(m); err != nil {
+	if room, id, err = roomAndIdentity(in, m); err != nil {
 		return nil, "", "", "", err
 	}
-	if to, err = mesh.ParseRoomName(m.GetDestinationRoom()); err != nil {
+	if to, err = in.ParseRoom(m.GetDestinationRoom()); err != nil {
 		return nil, "", "", "", invalidArgument(fmt.Errorf("destination_room: %w", err))
 	}
 	if to == room {
@@ -179,16 +179,16 @@ func checkDestination(rooms Rooms, m toRoom) (c Controls, room mesh.RoomName, id
 	return c, room, id, to, nil
 }
 
-func moveParticipant(ctx context.Context, rooms Rooms, m *livekit.MoveParticipantRequest) (*livekit.MoveParticipantResponse, error) {
-	c, room, id, to, err := checkDestination(rooms, m)
+func moveParticipant(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.MoveParticipantRequest) (*livekit.MoveParticipantResponse, error) {
+	c, room, id, to, err := checkDestination(rooms, in, m)
 	if err != nil {
 		return nil, err
 	}
 	return &livekit.MoveParticipantResponse{}, c.MoveParticipant(ctx, room, id, to)
 }
 
-func forwardParticipant(ctx context.Context, rooms Rooms, m *livekit.ForwardParticipantRequest) (*livekit.ForwardParticipantResponse, error) {
-	c, room, id, to, err := checkDestination(rooms, m)
+func forwardParticipant(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ForwardParticipantRequest) (*livekit.ForwardParticipantResponse, error) {
+	c, room, id, to, err := checkDestination(rooms, in, m)
 	if err != nil {
 		return nil, err
 	}

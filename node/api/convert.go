@@ -11,7 +11,7 @@ import (
 
 func roomProto(r RoomInfo) *livekit.Room {
 	return &livekit.Room{
-		Sid: string(r.ID), Name: string(r.Name), Metadata: r.Metadata,
+		Sid: string(r.ID), Name: r.Name.Local(), Metadata: r.Metadata,
 		EmptyTimeout: seconds(r.EmptyTimeout), DepartureTimeout: seconds(r.DepartureTimeout), MaxParticipants: r.MaxParticipants,
 		CreationTime: unix(r.CreatedAt), CreationTimeMs: unixMs(r.CreatedAt),
 		NumParticipants: r.Participants, NumPublishers: r.Publishers, ActiveRecording: r.Recording,

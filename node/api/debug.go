@@ -46,7 +46,7 @@ func (a *API) status(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) room(w http.ResponseWriter, r *http.Request) {
-	name, err := mesh.ParseRoomName(r.PathValue("name"))
+	name, err := mesh.ParseQualifiedRoom(r.PathValue("name"))
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err.Error(), "request /debug/rooms/{name}; GET /v1/status lists the rooms")
 		return

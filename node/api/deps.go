@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -21,6 +22,10 @@ import (
 type Deps struct {
 	// Keys returns the API keys in force. Nil: Config.Keys.
 	Keys func() token.Keys
+	// Projects has the projects of the mesh. Nil: there is only the default one.
+	Projects *project.Table
+	// Admit returns a *project.Refusal if a request of a project is not served. Nil: all are.
+	Admit func(mesh.Project) error
 	// Revoked reports whether a token was revoked. Nil: none was.
 	Revoked func(*token.Claims) bool
 	// Allows returns why a participant's token does not hold for a use now. The error wraps ErrUnavailable if that may change. Nil: all hold.

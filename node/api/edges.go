@@ -84,7 +84,7 @@ func (a *API) addRoom(r *http.Request, q *EdgeQuery) error {
 	}
 	var err error
 	q.Pin = ""
-	if q.Room, err = mesh.ParseRoomName(name); err != nil {
+	if q.Room, err = mesh.ParseQualifiedRoom(name); err != nil {
 		return &refusal{http.StatusBadRequest, err.Error(), "name a room that GET /v1/mesh lists"}
 	}
 	return nil

@@ -104,9 +104,9 @@ func startEgress[T any, In interface {
 	describe := func(m In) (object, change string) {
 		return audit.Room(m.GetRoomName()), string(m.ProtoReflect().Descriptor().Name())
 	}
-	return auditedRPC(audit.RecordingStart, describe, mayRecord[In], func(ctx context.Context, rooms Rooms, m In) (*livekit.EgressInfo, error) {
+	return auditedRPC(audit.RecordingStart, describe, mayRecord[In], func(ctx context.Context, rooms Rooms, in mesh.Project, m In) (*livekit.EgressInfo, error) {
 		return withRecordings(rooms, func(all Recordings) (r recording.Recording, err error) {
-			room, err := mesh.ParseRoomName(m.GetRoomName())
+			room, err := in.ParseRoom(m.GetRoomName())
 			if err != nil {
 				return r, invalidField("room_name", err)
 			}
@@ -123,20 +123,20 @@ func startEgress[T any, In interface {
 	})
 }
 
-func updateLayout(ctx context.Context, rooms Rooms, m *livekit.UpdateLayoutRequest) (*livekit.EgressInfo, error) {
+func updateLayout(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateLayoutRequest) (*livekit.EgressInfo, error) {
 	return withRecordings(rooms, func(all Recordings) (recording.Recording, error) { return all.SetLayout(ctx, m.EgressId, m.Layout) })
 }
 
-func stopEgress(ctx context.Context, rooms Rooms, m *livekit.StopEgressRequest) (*livekit.EgressInfo, error) {
+func stopEgress(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.StopEgressRequest) (*livekit.EgressInfo, error) {
 	return withRecordings(rooms, func(all Recordings) (recording.Recording, error) { return all.Stop(ctx, m.EgressId) })
 }
 
-func listEgress(ctx context.Context, rooms Rooms, m *livekit.ListEgressRequest) (*livekit.ListEgressResponse, error) {
+func listEgress(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ListEgressRequest) (*livekit.ListEgressResponse, error) {
 	all, err := recordingsOf(rooms)
 	if err != nil {
 		return nil, err
 	}
-	list := all.List(ctx, recording.Query{ID: m.EgressId, Room: mesh.RoomName(m.RoomName), Open: m.Active, After: m.GetPageToken().GetToken()})
+	list := all.List(ctx, recording.Query{ID: m.EgressId, Room: in.Room(m.RoomName), Open: m.Active, After: m.GetPageToken().GetToken()})
 	out := new(livekit.ListEgressResponse)
 	recorder, _ := rooms.(Recorder) // recordingsOf has checked it
 	for _, r := range list {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/livekit/protocol/livekit"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording"
 	"github.com/meridian-sfu/meridian/recording/compose"
 )
@@ -143,7 +144,7 @@ type streamUpdater interface {
 
 var _ streamUpdater = (*recording.Service)(nil)
 
-func updateStream(ctx context.Context, rooms Rooms, m *livekit.UpdateStreamRequest) (*livekit.EgressInfo, error) {
+func updateStream(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateStreamRequest) (*livekit.EgressInfo, error) {
 	return withRecordings(rooms, func(all Recordings) (r recording.Recording, err error) {
 		updater, ok := all.(streamUpdater)
 		if !ok {

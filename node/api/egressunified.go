@@ -22,7 +22,7 @@ func needsBrowser(field string) error {
 		"or publish the page into the room as a screen share and record that"}
 }
 
-func refuseWebEgress(context.Context, Rooms, *livekit.WebEgressRequest) (*livekit.EgressInfo, error) {
+func refuseWebEgress(context.Context, Rooms, mesh.Project, *livekit.WebEgressRequest) (*livekit.EgressInfo, error) {
 	return nil, needsBrowser("url")
 }
 

@@ -118,7 +118,7 @@ func (a *API) mesh(w http.ResponseWriter, r *http.Request) {
 	var room mesh.RoomName
 	if s := r.URL.Query().Get("room"); s != "" {
 		var err error
-		if room, err = mesh.ParseRoomName(s); err != nil {
+		if room, err = mesh.ParseQualifiedRoom(s); err != nil {
 			writeError(w, http.StatusBadRequest, err.Error(), "use a room that GET /v1/mesh lists")
 			return
 		}

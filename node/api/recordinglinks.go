@@ -84,7 +84,7 @@ type signerKey struct{}
 
 // withSigner lets a method of the server API sign links with the caller's API key.
 func (a *API) withSigner(ctx context.Context, claims *token.Claims) context.Context {
-	return context.WithValue(ctx, signerKey{}, func() (key, secret string) { return a.deps.Keys().Signer(claims.APIKey) })
+	return context.WithValue(ctx, signerKey{}, func() (key, secret string) { return a.deps.Keys().Signer(claims.Project, claims.APIKey) })
 }
 
 // linkedResults is WithLinks for an answer of the server API, if only nodes can read the storage.
@@ -105,7 +105,7 @@ func (a *API) recordingFile(w http.ResponseWriter, r *http.Request) {
 		text, _ := base64.RawURLEncoding.DecodeString(pass[0]) // a wrong key fails below
 		signed, key, expires, signature = id+"/", string(text), pass[1], pass[2]
 	}
-	_, secret := a.deps.Keys().Signer(key)
+	_, secret := a.deps.Keys().Signer(token.ProjectOf(key), key)
 	until, _ := strconv.ParseInt(expires, 10, 64)
 	recorder, records := a.deps.Rooms.(Recorder)
 	if secret == "" || !records || time.Now().Unix() > until || !hmac.Equal([]byte(signature), []byte(signFile(secret, signed, expires))) {

@@ -99,7 +99,7 @@ func (a *API) participantCall(w http.ResponseWriter, r *http.Request, use token.
 	if err != nil {
 		return nil, &twirpError{"unauthenticated", err.Error()}
 	}
-	room, err := mesh.ParseRoomName(claims.Grant.Room)
+	room, err := claims.Project.ParseRoom(claims.Grant.Room)
 	afterCall := (use == token.Review || use == token.Discard) && claims.User != "" // The calls API gives a user such a token without roomJoin.
 	if claims.Grant.RoomRecord && !claims.Grant.RoomJoin && (r.Method == http.MethodGet || r.PathValue("id") != "") {
 		room = "" // a backend lists, stops and deletes the recordings of all rooms, as with the Egress service
@@ -263,7 +263,7 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 	for _, result := range r.Results {
 		out.Size += result.Size
 	}
-	key, secret := a.deps.Keys().Signer(c.claims.APIKey)
+	key, secret := a.deps.Keys().Signer(c.claims.Project, c.claims.APIKey)
 	l := links{c.recorder.ClientURL(r.Node), key, secret, linkExpiry()}
 	if r.Playable() != "" {
 		out.URL = l.to(r, r.Playable())

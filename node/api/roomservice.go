@@ -59,8 +59,8 @@ func checkCreateRoom(m *livekit.CreateRoomRequest) error {
 	return nil
 }
 
-func createRoom(ctx context.Context, rooms Rooms, m *livekit.CreateRoomRequest) (*livekit.Room, error) {
-	name, err := mesh.ParseRoomName(m.Name)
+func createRoom(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.CreateRoomRequest) (*livekit.Room, error) {
+	name, err := in.ParseRoom(m.Name)
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
@@ -107,13 +107,13 @@ func createRoom(ctx context.Context, rooms Rooms, m *livekit.CreateRoomRequest) 
 
 const maxListedNames = 1000
 
-func listRooms(ctx context.Context, rooms Rooms, m *livekit.ListRoomsRequest) (*livekit.ListRoomsResponse, error) {
+func listRooms(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ListRoomsRequest) (*livekit.ListRoomsResponse, error) {
 	if len(m.Names) > maxListedNames {
 		return nil, invalidArgument(fmt.Errorf("%d names are too many, at most %d are allowed", len(m.Names), maxListedNames))
 	}
 	names := make([]mesh.RoomName, 0, len(m.Names))
 	for _, s := range m.Names {
-		if name, err := mesh.ParseRoomName(s); err == nil { // an invalid name belongs to no open room
+		if name, err := in.ParseRoom(s); err == nil { // an invalid name belongs to no open room
 			names = append(names, name)
 		}
 	}
@@ -131,16 +131,16 @@ func listRooms(ctx context.Context, rooms Rooms, m *livekit.ListRoomsRequest) (*
 	return out, nil
 }
 
-func deleteRoom(ctx context.Context, rooms Rooms, m *livekit.DeleteRoomRequest) (*livekit.DeleteRoomResponse, error) {
-	name, err := mesh.ParseRoomName(m.Room)
+func deleteRoom(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.DeleteRoomRequest) (*livekit.DeleteRoomResponse, error) {
+	name, err := in.ParseRoom(m.Room)
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
 	return &livekit.DeleteRoomResponse{}, rooms.DeleteRoom(ctx, name)
 }
 
-func updateRoomMetadata(ctx context.Context, rooms Rooms, m *livekit.UpdateRoomMetadataRequest) (*livekit.Room, error) {
-	name, err := mesh.ParseRoomName(m.Room)
+func updateRoomMetadata(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateRoomMetadataRequest) (*livekit.Room, error) {
+	name, err := in.ParseRoom(m.Room)
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
@@ -154,8 +154,8 @@ func updateRoomMetadata(ctx context.Context, rooms Rooms, m *livekit.UpdateRoomM
 	return roomProto(info), nil
 }
 
-func listParticipants(ctx context.Context, rooms Rooms, m *livekit.ListParticipantsRequest) (*livekit.ListParticipantsResponse, error) {
-	name, err := mesh.ParseRoomName(m.Room)
+func listParticipants(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ListParticipantsRequest) (*livekit.ListParticipantsResponse, error) {
+	name, err := in.ParseRoom(m.Room)
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
@@ -171,12 +171,12 @@ func listParticipants(ctx context.Context, rooms Rooms, m *livekit.ListParticipa
 }
 
 // roomAndIdentity returns the room and the identity that most requests contain.
-func roomAndIdentity(m interface {
+func roomAndIdentity(in mesh.Project, m interface {
 	GetRoom() string
 	GetIdentity() string
 },
 ) (room mesh.RoomName, id mesh.Identity, err error) {
-	room, errRoom := mesh.ParseRoomName(m.GetRoom())
+	room, errRoom := in.ParseRoom(m.GetRoom())
 	id, errIdentity := mesh.ParseIdentity(m.GetIdentity())
 	if err := errors.Join(errRoom, errIdentity); err != nil {
 		return "", "", invalidArgument(err)
@@ -184,8 +184,8 @@ func roomAndIdentity(m interface {
 	return room, id, nil
 }
 
-func getParticipant(ctx context.Context, rooms Rooms, m *livekit.RoomParticipantIdentity) (*livekit.ParticipantInfo, error) {
-	room, id, err := roomAndIdentity(m)
+func getParticipant(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.RoomParticipantIdentity) (*livekit.ParticipantInfo, error) {
+	room, id, err := roomAndIdentity(in, m)
 	if err != nil {
 		return nil, err
 	}
@@ -196,8 +196,8 @@ func getParticipant(ctx context.Context, rooms Rooms, m *livekit.RoomParticipant
 	return participantProto(&p), nil
 }
 
-func removeParticipant(ctx context.Context, rooms Rooms, m *livekit.RoomParticipantIdentity) (*livekit.RemoveParticipantResponse, error) {
-	room, id, err := roomAndIdentity(m)
+func removeParticipant(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.RoomParticipantIdentity) (*livekit.RemoveParticipantResponse, error) {
+	room, id, err := roomAndIdentity(in, m)
 	if err != nil {
 		return nil, err
 	}
@@ -207,8 +207,8 @@ func removeParticipant(ctx context.Context, rooms Rooms, m *livekit.RoomParticip
 	return &livekit.RemoveParticipantResponse{}, rooms.RemoveParticipant(ctx, room, id)
 }
 
-func updateParticipant(ctx context.Context, rooms Rooms, m *livekit.UpdateParticipantRequest) (*livekit.ParticipantInfo, error) {
-	room, id, err := roomAndIdentity(m)
+func updateParticipant(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateParticipantRequest) (*livekit.ParticipantInfo, error) {
+	room, id, err := roomAndIdentity(in, m)
 	if err != nil {
 		return nil, err
 	}
@@ -224,8 +224,8 @@ func updateParticipant(ctx context.Context, rooms Rooms, m *livekit.UpdatePartic
 	return participantProto(&p), nil
 }
 
-func mutePublishedTrack(ctx context.Context, rooms Rooms, m *livekit.MuteRoomTrackRequest) (*livekit.MuteRoomTrackResponse, error) {
-	room, id, err := roomAndIdentity(m)
+func mutePublishedTrack(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.MuteRoomTrackRequest) (*livekit.MuteRoomTrackResponse, error) {
+	room, id, err := roomAndIdentity(in, m)
 	if err != nil {
 		return nil, err
 	}
@@ -242,8 +242,8 @@ func mutePublishedTrack(ctx context.Context, rooms Rooms, m *livekit.MuteRoomTra
 const maxDestinations = 1000
 
 // sendData accepts identities that are not in the room, as LiveKit does: participants may have left.
-func sendData(ctx context.Context, rooms Rooms, m *livekit.SendDataRequest) (*livekit.SendDataResponse, error) {
-	room, err := mesh.ParseRoomName(m.Room)
+func sendData(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.SendDataRequest) (*livekit.SendDataResponse, error) {
+	room, err := in.ParseRoom(m.Room)
 	if err != nil {
 		return nil, invalidArgument(err)
 	}

@@ -127,7 +127,7 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	if !claims.Expires.IsZero() && claims.Expires.Before(end) {
 		end = claims.Expires // also if it has passed: tokens are accepted for token.Leeway after their end
 	}
-	key, secret := a.deps.Keys().Signer(cmp.Or(claims.APIKey, a.cfg.SigningKey))
+	key, secret := a.deps.Keys().Signer(claims.Project, cmp.Or(claims.APIKey, a.cfg.SigningKey))
 	signed, err := token.MintUntil(key, secret, *claims, end, now)
 	if err != nil {
 		a.metrics.tokens.WithLabelValues("failed").Inc()
@@ -193,7 +193,7 @@ func parseTokenRequest(body []byte) (*tokenRequest, error) {
 	maps.DeleteFunc(req.attributes, func(_, value string) bool { return value == "" }) // an empty value means no attribute
 	var err error
 	if s := m.GetRoomName(); s != "" {
-		if req.room, err = mesh.ParseRoomName(s); err != nil {
+		if req.room, err = mesh.ParseQualifiedRoom(s); err != nil {
 			return nil, &refusal{http.StatusBadRequest, err.Error(), "choose another room_name"}
 		}
 	}
@@ -277,7 +277,7 @@ func closedClaims(req *tokenRequest, given *token.Claims) (*token.Claims, error)
 	if !c.Grant.RoomJoin {
 		return forbid("the token does not allow joining a room", "create one with roomJoin and the room's name")
 	}
-	if _, err := mesh.ParseRoomName(c.Grant.Room); err != nil {
+	if _, err := mesh.ParseQualifiedRoom(c.Grant.Room); err != nil {
 		return forbid("the token has no valid room name", "create one with roomJoin and the room's name")
 	}
 	if req.room != "" && string(req.room) != c.Grant.Room {

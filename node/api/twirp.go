@@ -15,6 +15,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -56,29 +57,29 @@ func invalidArgument(err error) error { return &twirpError{"invalid_argument", e
 // method is a method of the server API.
 type method struct {
 	// serve decodes the request, checks the caller's grants and executes it.
-	serve func(ctx context.Context, rooms Rooms, g *token.Grant, decode func(proto.Message) error) (proto.Message, error)
+	serve func(ctx context.Context, rooms Rooms, c *token.Claims, decode func(proto.Message) error) (proto.Message, error)
 	// action is the name of the change in the audit log, and describe returns the details; see auditedRPC. Empty: nothing is logged.
 	action   string
 	describe func(proto.Message) (object, change string)
 }
 
-// procedure executes a decoded request.
-type procedure[In, Out proto.Message] func(context.Context, Rooms, In) (Out, error)
+// procedure executes a decoded request. The names in it are those of the project.
+type procedure[In, Out proto.Message] func(context.Context, Rooms, mesh.Project, In) (Out, error)
 
 // rpc creates a method that makes no changes. allow reports whether the grants suffice for the request.
 func rpc[T any, In interface {
 	*T
 	proto.Message
 }, Out proto.Message](allow func(*token.Grant, In) bool, do procedure[In, Out]) method {
-	return method{serve: func(ctx context.Context, rooms Rooms, g *token.Grant, decode func(proto.Message) error) (proto.Message, error) {
+	return method{serve: func(ctx context.Context, rooms Rooms, c *token.Claims, decode func(proto.Message) error) (proto.Message, error) {
 		in := In(new(T))
 		if err := decode(in); err != nil {
 			return nil, err
 		}
-		if !allow(g, in) {
+		if !allow(&c.Grant, in) {
 			return nil, errPermission
 		}
-		return do(ctx, rooms, in)
+		return do(ctx, rooms, c.Project, in)
 	}}
 }
 
@@ -161,11 +162,14 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 	if err != nil {
 		return nil, false, &twirpError{"unauthenticated", err.Error()}
 	}
-	entry.Actor, entry.Identity = "key:"+claims.APIKey, string(claims.Identity)
+	entry.Project, entry.Actor, entry.Identity = claims.Project, "key:"+claims.APIKey, string(claims.Identity)
+	if err := a.deps.Admit(claims.Project); err != nil {
+		return nil, false, err
+	}
 	if !implemented || a.deps.Rooms == nil {
 		return nil, false, errUnimplemented
 	}
-	out, err = do.serve(a.withSigner(r.Context(), claims), a.deps.Rooms, &claims.Grant, func(m proto.Message) error {
+	out, err = do.serve(a.withSigner(r.Context(), claims), a.deps.Rooms, claims, func(m proto.Message) error {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTwirpRequest))
 		if err != nil {
 			return &twirpError{"malformed", "the request is incomplete or larger than 2 MiB"}
@@ -192,9 +196,14 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 // asTwirpError converts an error for the caller. The text of internal errors is not disclosed.
 func asTwirpError(err error) *twirpError {
 	var e *twirpError
+	var refused *project.Refusal
 	switch {
 	case errors.As(err, &e):
 		return e
+	case errors.As(err, &refused) && refused.Status == http.StatusTooManyRequests:
+		return &twirpError{"resource_exhausted", refused.Error()}
+	case errors.As(err, &refused):
+		return &twirpError{"permission_denied", refused.Error()}
 	case errors.Is(err, ErrNotFound):
 		return &twirpError{"not_found", err.Error()}
 	case errors.Is(err, ErrConflict):

@@ -165,7 +165,7 @@ func (s *Session) refreshToken() {
 	if s.arriving() { // no other node will get this version unless the client's media arrives here
 		claims.Version = s.req.Claims.Version
 	}
-	key, secret := s.room.rooms.deps.Keys().Signer(claims.APIKey)
+	key, secret := s.room.rooms.deps.Keys().Signer(claims.Project, claims.APIKey)
 	s.token.key = key
 	end := claims.Renew(s.token.issued)
 	jwt, err := token.MintUntil(key, secret, claims, end, s.token.issued)

@@ -163,7 +163,7 @@ func (s *Survey) answer(_ context.Context, peer mesh.NodeID, q *pb.Question) (_ 
 	}()
 	var room mesh.RoomName
 	if q.GetRoom() != "" {
-		if room, err = mesh.ParseRoomName(q.GetRoom()); err != nil {
+		if room, err = mesh.ParseQualifiedRoom(q.GetRoom()); err != nil {
 			return nil, err
 		}
 	}

@@ -136,7 +136,7 @@ func FuzzQuestion(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := &Survey{log: discard, deps: Deps{View: func(room mesh.RoomName) []byte {
-			if _, err := mesh.ParseRoomName(string(room)); room != "" && err != nil {
+			if _, err := mesh.ParseQualifiedRoom(string(room)); room != "" && err != nil {
 				t.Fatal(err)
 			}
 			return []byte("{}")

@@ -119,7 +119,7 @@ func (w *Webhooks) had(key string) bool {
 // holds mu.
 func (w *Webhooks) keep(home mesh.NodeID, m *pb.Event) *event {
 	r := w.receiver(m.GetUrl())
-	name, err := mesh.ParseRoomName(m.GetAt().GetName())
+	name, err := mesh.ParseQualifiedRoom(m.GetAt().GetName())
 	if r == nil || err != nil || m.GetKey() == "" || len(m.GetBody()) == 0 || !json.Valid(m.GetBody()) {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (w *Webhooks) handOver(peer mesh.NodeID, claims []*pb.Room, a *pb.Answer) {
 	size := 0
 	for _, claim := range claims {
 		name := mesh.RoomName(claim.GetName())
-		if _, err := mesh.ParseRoomName(string(name)); err != nil {
+		if _, err := mesh.ParseQualifiedRoom(string(name)); err != nil {
 			continue
 		}
 		for _, node := range w.noteClaim(name, claimant{peer, claim.GetEpoch()}) {

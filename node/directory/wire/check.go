@@ -40,7 +40,7 @@ func Check(f *pb.Frame, from mesh.NodeID) error {
 	case nil:
 		return nil // a kind of frame from a later release: ignored
 	default:
-		if _, err := mesh.ParseRoomName(f.GetRoom()); err != nil {
+		if _, err := mesh.ParseQualifiedRoom(f.GetRoom()); err != nil {
 			return fmt.Errorf("%w: %w", ErrFrame, err)
 		}
 	}
