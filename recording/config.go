@@ -116,7 +116,7 @@ func (c *Config) storageIn(folder string) storage.Config {
 	return s
 }
 
-// Deps holds the functions of the node. All but Pin, CheckWebhook and the deprecated ones are required, and only those with a context may block.
+// Deps holds the functions of the node. All but Pin, Admit, CheckWebhook and the deprecated ones are required, and only those with a context may block.
 type Deps struct {
 	Cluster *cluster.Cluster
 	// Net reaches the other nodes if Cluster is nil.
@@ -138,6 +138,10 @@ type Deps struct {
 
 	// Pin returns the regions to which an open room is confined. Nil: no room is.
 	Pin func(mesh.RoomName) mesh.Pin
+
+	// Admit is asked by the node that is to record a new recording. It is not asked for a rule, or for a further leg. It returns a
+	// *project.Refusal if the room's project may not have the recording. Nil: all may.
+	Admit func(ctx context.Context, room mesh.RoomName, id string) error
 
 	// Announce gets each change of state of this node's recordings, in order. It must not use the Service.
 	Announce func(Recording)

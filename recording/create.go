@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/recording/compose"
 )
 
@@ -104,7 +105,10 @@ func (s *Service) writtenElsewhere(ctx context.Context, r *Recording) []bool {
 func (s *Service) assign(ctx context.Context, r Recording) (Recording, error) {
 	others := slices.DeleteFunc(s.recorders(r.Regions), func(id mesh.NodeID) bool { return id == r.Node })
 	r, err := s.beginAt(ctx, r, r.Node)
-	refused := func() bool { return ctx.Err() == nil && (errors.Is(err, ErrLimit) || errors.Is(err, ErrUnavailable)) }
+	refused := func() bool {
+		_, everywhere := errors.AsType[*project.Refusal](err)
+		return ctx.Err() == nil && !everywhere && (errors.Is(err, ErrLimit) || errors.Is(err, ErrUnavailable))
+	}
 	for group := range slices.Chunk(cluster.HomesAmong(others, string(r.Request.Room), len(others)), askedAtOnce) {
 		if !refused() {
 			break
@@ -138,6 +142,9 @@ func (s *Service) beginAt(ctx context.Context, r Recording, node mesh.NodeID) (R
 
 // begin is the part of the node that records.
 func (s *Service) begin(ctx context.Context, r *Recording) (*Recording, *failure) {
+	if problem := s.admit(ctx, r); problem != nil {
+		return nil, problem
+	}
 	j, problem := s.accept(r)
 	if j == nil || r.Request.Kind.rule() || !slices.ContainsFunc(r.Request.Job.Outputs, func(o compose.Output) bool { return o.Path != "" && !r.inFolder(o.Path) }) {
 		return nil, problem
@@ -152,22 +159,49 @@ func (s *Service) begin(ctx context.Context, r *Recording) (*Recording, *failure
 	return r, nil
 }
 
+// admit asks whether the project may have a recording. A node that has the recording already, or no room for it, does not ask.
+func (s *Service) admit(ctx context.Context, r *Recording) *failure {
+	s.mu.Lock()
+	known, problem := s.checkNewLocked(r)
+	s.mu.Unlock()
+	if known || problem != nil || !r.counts() || s.deps.Admit == nil {
+		return problem
+	}
+	err := s.deps.Admit(ctx, r.Request.Room, r.ID)
+	if refusal, ok := errors.AsType[*project.Refusal](err); ok {
+		return &failure{ErrLimit.Error(), refusal.Error(), refusal}
+	} else if err != nil {
+		return unreachable(err)
+	}
+	return nil
+}
+
 // accept makes a new recording this node's. Its job is nil while the service does not run.
 func (s *Service) accept(r *Recording) (*job, *failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case !valid(r) || r.Node != s.self || !s.cluster.Inside(r.Regions, s.self):
-		return nil, fail(ErrInvalid, "the recording is not one for node %s", s.self)
-	case s.findLocked(r.ID) != nil:
-	case len(s.jobs)+len(s.paused) >= maxOpen:
-		return nil, fail(ErrLimit, "node %s has %d recordings that have not ended, and no other node has room: stop some", s.self, maxOpen)
-	case s.composesLive(r) && s.freeLocked() <= 0:
-		return nil, fail(ErrLimit, "every node that records makes as many live outputs as it may: stop one, raise recording.composers, or compose on workers")
-	default:
+	if known, problem := s.checkNewLocked(r); problem != nil {
+		return nil, problem
+	} else if !known {
 		s.records.Put(r)
+		s.countStartLocked(r)
 	}
 	return s.jobs[r.ID], nil
+}
+
+// checkNewLocked reports whether this node knows a recording that it is asked to begin, or why it cannot begin it.
+func (s *Service) checkNewLocked(r *Recording) (known bool, _ *failure) {
+	switch {
+	case !valid(r) || r.Node != s.self || !s.cluster.Inside(r.Regions, s.self):
+		return false, fail(ErrInvalid, "the recording is not one for node %s", s.self)
+	case s.findLocked(r.ID) != nil:
+		return true, nil
+	case len(s.jobs)+len(s.paused) >= maxOpen:
+		return false, fail(ErrLimit, "node %s has %d recordings that have not ended, and no other node has room: stop some", s.self, maxOpen)
+	case s.composesLive(r) && s.freeLocked() <= 0:
+		return false, fail(ErrLimit, "every node that records makes as many live outputs as it may: stop one, raise recording.composers, or compose on workers")
+	}
+	return false, nil
 }
 
 // composesLive reports whether a recording needs a composer on its node while it runs, or will once it has a source.

@@ -38,6 +38,8 @@ type job struct {
 	saving sync.Mutex // orders updates with their files and announcements
 	last   *Recording // guarded by s.mu; the latest state that is this job's
 
+	counted time.Time // guarded by s.mu; the tally has the job's time up to this
+
 	leg      *leg // nil until it has begun; owned by run, as are the fields below
 	composer *composer
 }
@@ -45,7 +47,7 @@ type job struct {
 func newJob(s *Service, r *Recording) *job {
 	return &job{
 		s: s, id: r.ID, log: s.log.With("recording", r.ID, "room", r.Request.Room), changed: make(chan struct{}, 1), named: make(chan struct{}), last: r,
-		webhooks: r.Request.Webhooks,
+		webhooks: r.Request.Webhooks, counted: now(),
 	}
 }
 
@@ -71,6 +73,9 @@ func (j *job) update(change func(*Recording)) *Recording {
 	old, r := j.last, *j.last
 	change(&r)
 	r.Version, r.UpdatedAt = r.Version+1, now()
+	if !r.Records() {
+		j.countUntilLocked(r.StoppedAt)
+	}
 	if r.Ended() {
 		r = r.withoutSecrets()
 		delete(s.jobs, j.id)

@@ -168,12 +168,19 @@ func (s *Service) expire(ctx context.Context) {
 	}
 }
 
-// Erase removes a user from this node's recordings that have ended. One of that user alone is deleted. Of the others it deletes the user's own
+// Erase is EraseIn for the default project.
+func (s *Service) Erase(ctx context.Context, user string) (ids []string, err error) {
+	return s.EraseIn(ctx, mesh.DefaultProject, user)
+}
+
+// EraseIn removes a project's user from this node's recordings that have ended. One of that user alone is deleted. Of the others it deletes the user's own
 // media files. It returns the recordings that still have something of the user, for the caller to name: those that have not ended, those with
 // other people, and those with a file in a request's bucket, whose credentials are gone. These stay listed, so that the file can be found.
-func (s *Service) Erase(ctx context.Context, user string) (ids []string, err error) {
+func (s *Service) EraseIn(ctx context.Context, in mesh.Project, user string) (ids []string, err error) {
 	s.mu.Lock()
-	found := slices.DeleteFunc(s.allLocked(), func(r *Recording) bool { return r.Node != s.self || !slices.Contains(r.users(), user) })
+	found := slices.DeleteFunc(s.allLocked(), func(r *Recording) bool {
+		return r.Node != s.self || r.project() != in || !slices.Contains(r.users(), user)
+	})
 	s.mu.Unlock()
 	for _, r := range found {
 		var problem error

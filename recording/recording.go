@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/recording/compose"
 )
 
@@ -22,14 +23,24 @@ var (
 )
 
 // failure is an error of one of these kinds, with a text for the caller alone.
-type failure struct{ Kind, Text string }
+type failure struct {
+	Kind, Text string
+	Refusal    *project.Refusal `json:",omitempty"` // that of Deps.Admit, if it is the cause
+}
 
 func fail(kind error, format string, args ...any) *failure {
-	return &failure{kind.Error(), fmt.Sprintf(format, args...)}
+	return &failure{Kind: kind.Error(), Text: fmt.Sprintf(format, args...)}
 }
 
 func (f *failure) Error() string        { return f.Text }
 func (f *failure) Is(target error) bool { return target.Error() == f.Kind }
+
+func (f *failure) Unwrap() error {
+	if f.Refusal == nil {
+		return nil
+	}
+	return f.Refusal
+}
 
 // State is the progress of a recording.
 type State string
@@ -79,6 +90,9 @@ type Recording struct {
 
 	Users map[mesh.Identity]string `json:",omitempty"` // whose media or name it has, with the user of each identity
 }
+
+// project returns the project of the recording, which is that of its room.
+func (r *Recording) project() mesh.Project { return r.Request.Room.Project() }
 
 // Ended reports whether the state is final.
 func (r *Recording) Ended() bool { return !r.EndedAt.IsZero() }

@@ -52,6 +52,7 @@ type Service struct {
 	ended    map[string]*Recording       // guarded by mu; of this node
 	creating map[string]*Recording       // guarded by mu; those that this node coordinates, and no node has accepted yet
 	orphans  map[string]*Recording       // guarded by mu; those that this node is about to take over
+	tallies  map[mesh.Project]Tally      // guarded by mu; without Running
 }
 
 // New reads the list of this node's recordings. cfg has been validated.
@@ -65,7 +66,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
 		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
-		creating: map[string]*Recording{}, orphans: map[string]*Recording{},
+		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, tallies: map[mesh.Project]Tally{},
 	}
 	var err error
 	if s.store, err = storage.Open(s.storage); err != nil {

@@ -180,6 +180,7 @@ func (s *Service) handOver(ctx context.Context) {
 			node = roomy[0]
 			free[node]--
 		}
+		j.countUntilLocked(now())
 		s.records.Put(j.last.nextLeg(node, true))
 	}
 }

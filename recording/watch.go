@@ -74,6 +74,7 @@ func (w *watch) over(r *Recording, scene *Scene) (at time.Time, over bool) {
 		over = true
 	case present:
 		w.seen = at
+		w.countUntil(at)
 	case r.Request.Kind == OfRoom || r.Request.Kind.rule() || r.Request.awaitsAnybody():
 	case w.seen.IsZero():
 		over = time.Since(w.since) > rosterGrace
