@@ -57,7 +57,7 @@ func (s *Service) sessionsOn(ctx context.Context, node mesh.NodeID, asked *timel
 	if node != "" && slices.ContainsFunc(asked.Pins, func(pin mesh.Pin) bool { return !s.cluster.Inside(pin, node) }) {
 		return nil, fmt.Errorf("node %s keeps the database, and is outside the regions of a pinned room", node)
 	}
-	r := &store.Request{Sessions: asked}
+	r := &store.Request{Project: asked.Project, Sessions: asked}
 	if cmp.Or(node, s.self) == s.self {
 		out, err := s.db.serve(ctx, r)
 		if err != nil {

@@ -57,7 +57,10 @@ func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 		EraseAudit: func(ctx context.Context, user string) (int, error) {
 			return n.audit.Erase(ctx, mesh.DefaultProject, user)
 		},
-		EraseRecordings: n.recordings.Erase, EraseSessions: n.sessions.Erase,
+		EraseRecordings: n.recordings.Erase,
+		EraseSessions: func(ctx context.Context, person string) error {
+			return n.sessions.Erase(ctx, mesh.DefaultProject, person)
+		},
 		EraseWebhooks: func(ctx context.Context, user string) (int, error) { return n.webhooks.Erase(ctx, user) },
 	}, n.log, reg)
 	n.observers.Add(n.observeCalls)

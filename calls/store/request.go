@@ -6,12 +6,15 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 )
 
 // Request asks for everything that is set in it, in the order of its fields. Each may be repeated without harm.
 type Request struct {
 	Now time.Time `json:"now"`
+	// Project is the only one that the request reads and changes. All names in the request and in its response are those within the project.
+	Project mesh.Project `json:"project,omitempty"`
 
 	Update  *Update  `json:"update,omitempty"` // → Users: all that changed
 	Journal *Journal `json:"journal,omitempty"`
@@ -30,7 +33,10 @@ type Request struct {
 	Expire     *Retention `json:"expire,omitempty"`    // → More
 	Statistics time.Time  `json:"statistics,omitzero"` // of the calls since then → Statistics
 
-	Sessions *timeline.Request `json:"sessions,omitempty"` // → Sessions
+	Sessions *timeline.Request `json:"sessions,omitempty"` // → Sessions. It must have the same Project.
+
+	// DeleteProject deletes some of the project's rows, except its usage (→ More). It is refused for the default project.
+	DeleteProject bool `json:"delete_project,omitempty"`
 }
 
 // Response has the results of a Request.
@@ -43,7 +49,7 @@ type Response struct {
 	WebPushKey string         `json:"web_push_key,omitempty"` // private
 	Consents   []user.Consent `json:"consents,omitempty"`
 	Erased     *Erased        `json:"erased,omitempty"`
-	More       bool           `json:"more,omitempty"` // there is more to expire
+	More       bool           `json:"more,omitempty"` // there is more to expire or to delete
 	Statistics *Statistics    `json:"statistics,omitempty"`
 
 	Sessions *timeline.Response `json:"sessions,omitempty"`

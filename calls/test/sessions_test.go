@@ -191,7 +191,7 @@ func TestTimelinesAreExportedAndErased(t *testing.T) {
 		require.Equal(t, map[string]any{"id": "bob"}, bob.User, "bob has only joined a room")
 		require.Len(t, bob.Sessions, 1)
 		got := bob.Sessions[0]
-		require.Equal(t, []any{mesh.RoomName("standup"), 41, 42, session.Ended}, []any{got.Room, got.Samples[0].RTTMs, got.Samples[1].RTTMs, got.Events[0].Kind})
+		require.Equal(t, []any{"standup", 41, 42, session.Ended}, []any{got.Room, got.Samples[0].RTTMs, got.Samples[1].RTTMs, got.Events[0].Kind})
 		m.c.as("alice").ok("PUT", "/v1/users/me", "")
 		require.Len(t, decode[export](t, m.c.as("alice").ok("GET", "/v1/users/me/export", "").text).Sessions, len(many))
 

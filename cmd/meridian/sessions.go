@@ -174,7 +174,7 @@ func (s *sessionSearch) addReports(ctx context.Context, flags *sessionFlags) err
 			continue
 		}
 		var r report.Room
-		if err := flags.ask(ctx, "/report", map[string]string{"room": string(found.Room)}, s.period, &r); err != nil {
+		if err := flags.ask(ctx, "/report", map[string]string{"room": found.Room}, s.period, &r); err != nil {
 			return err
 		}
 		if s.user != "" && !slices.ContainsFunc(r.Sessions, func(p report.Participant) bool { return p.Session == found.Session }) {

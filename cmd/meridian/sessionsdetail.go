@@ -14,7 +14,7 @@ import (
 // detail prints one session. The verdicts follow the table, so that they stay on the screen.
 func (t *sessionText) detail(d *report.Detail) {
 	s := &d.Session
-	t.line("Session %s of %s in room %s", nameCell(s.Session), whoCell(&s.Who), chosenName(string(s.Room)))
+	t.line("Session %s of %s in room %s", nameCell(s.Session), whoCell(&s.Who), chosenName(s.Room))
 	c := s.Client
 	if said := slices.DeleteFunc([]string{s.Kind, c.SDK, c.Version, c.Browser, c.OS, c.Network}, func(s string) bool { return s == "" }); len(said) > 0 {
 		t.line("Client: %s", chosenNames(said))

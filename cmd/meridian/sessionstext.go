@@ -114,7 +114,7 @@ const axisCells = 60
 
 // room draws the participants of a room on one time axis, and lists the verdicts.
 func (t *sessionText) room(r *report.Room) {
-	t.line("Room %s %s", chosenName(string(r.Room)), t.period(r.From, r.To))
+	t.line("Room %s %s", chosenName(r.Room), t.period(r.From, r.To))
 	t.line("")
 	labels := fmt.Sprintf("|%-*s|%-*s%s|", axisCells/2-1, t.clock(r.From), axisCells/2-2-len(time.TimeOnly), t.clock(r.From.Add(r.To.Sub(r.From)/2)), t.clock(r.To))
 	rows := [][]string{{"WHO", labels, "MOS", "BAD", "SESSION"}}

@@ -15,7 +15,9 @@ type Part struct {
 
 // Request asks a database for one of these things. It is plain data, so that it can travel to the node that keeps the database. Each may be repeated.
 type Request struct {
-	// Write stores parts. A leg replaces one of a lower revision, and a block a shorter one.
+	// Project is the only one whose timelines the request finds, sums up and deletes.
+	Project mesh.Project `json:"project,omitempty"`
+	// Write stores parts, each in the project of its room. A leg replaces one of a lower revision, and a block a shorter one.
 	Write []Part `json:"write,omitempty"`
 	// Pins are those of the parts' rooms. The request fails if the node with the SQLite file is outside one of them.
 	Pins []mesh.Pin `json:"-"`
@@ -25,13 +27,15 @@ type Request struct {
 	Sum *Period `json:"sum,omitempty"`
 	// Expire deletes some of the legs and blocks that ended before it, and gives Response.More.
 	Expire time.Time `json:"expire,omitzero"`
+	// Delete deletes some of the legs and blocks of any age, and gives Response.More. It is refused for the default project.
+	Delete bool `json:"delete,omitempty"`
 }
 
 // Response is the result of a Request.
 type Response struct {
 	Parts  []Part  `json:"parts,omitempty"`
 	Groups []Group `json:"groups,omitempty"`
-	More   bool    `json:"more,omitempty"` // There is more to find or to expire.
+	More   bool    `json:"more,omitempty"` // There is more to find or to delete.
 }
 
 // Period is the time from From to before To. A zero time leaves that side open.

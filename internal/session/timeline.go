@@ -11,6 +11,7 @@ import (
 // Timeline is a session with the legs and entries that were found of it, each in the order of time.
 type Timeline struct {
 	Who
+	Room    string    `json:"room"` // It is the name within the project, and hides Who.Room from JSON.
 	Began   time.Time `json:"began"`
 	Until   time.Time `json:"until"`
 	Reason  Reason    `json:"reason,omitempty"` // of the last leg
@@ -39,7 +40,7 @@ func Read(parts []Part) []Timeline {
 	index := map[mesh.ParticipantID]int{}
 	for _, p := range parts {
 		if _, known := index[p.Session]; !known {
-			index[p.Session], all = len(all), append(all, Timeline{Who: p.Who, Began: p.Began})
+			index[p.Session], all = len(all), append(all, Timeline{Who: p.Who, Room: p.Room.Local(), Began: p.Began})
 		}
 		all[index[p.Session]].add(&p)
 	}

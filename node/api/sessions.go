@@ -48,7 +48,7 @@ func (a *API) listSessions(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	list, err := a.sessions.List(r.Context(), q)
+	list, err := a.sessions.List(r.Context(), mesh.DefaultProject, q)
 	a.writeSessions(w, list, err)
 }
 
@@ -69,7 +69,7 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, "at cannot be given with from or to", "give at for a whole meeting, or from and to for a part of it")
 		return
 	}
-	room, err := a.sessions.Room(r.Context(), q, at, time.Now().UTC().Truncate(time.Millisecond))
+	room, err := a.sessions.Room(r.Context(), mesh.DefaultProject, q, at, time.Now().UTC().Truncate(time.Millisecond))
 	a.writeSessions(w, room, err)
 }
 
@@ -83,7 +83,7 @@ func (a *API) showSession(w http.ResponseWriter, r *http.Request) {
 		a.writeSessions(w, nil, report.ErrNoSession)
 		return
 	}
-	detail, err := a.sessions.Session(r.Context(), mesh.ParticipantID(id), q.Period)
+	detail, err := a.sessions.Session(r.Context(), mesh.DefaultProject, mesh.ParticipantID(id), q.Period)
 	a.writeSessions(w, detail, err)
 }
 
@@ -93,7 +93,7 @@ func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, "hours is not a number from 1 to 2160", "write hours=24 for a day, or hours=168 for a week")
 		return
 	}
-	overview, err := a.sessions.Overview(r.Context(), time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
+	overview, err := a.sessions.Overview(r.Context(), mesh.DefaultProject, time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
 	a.writeSessions(w, overview, err)
 }
 

@@ -146,7 +146,7 @@ func TestErasureDoesNotWaitForTheCollector(t *testing.T) {
 		b.join("standup", "bob").End(time.Now(), session.Left)
 		pass(gatherFor)
 		began := time.Now()
-		require.NoError(t, b.Erase(t.Context(), "alice"))
+		require.NoError(t, b.Erase(t.Context(), "", "alice"))
 		require.Zero(t, time.Since(began))
 		pass(time.Minute)
 		require.Len(t, b.records(legRecord), 1)

@@ -102,16 +102,24 @@ func (j *Journal) Open(began session.Leg) *session.Log {
 	return l.log
 }
 
-// Erase drops the legs of a user or an identity, also those that go on. After it has returned nil, nothing more of them is written. It waits for
+// Erase drops the legs of a project's user or identity, also those that go on. After it has returned nil, nothing more of them is written. It waits for
 // a write to the database that has some of them, and returns an error only if ctx ends meanwhile.
-func (j *Journal) Erase(ctx context.Context, person string) error {
+func (j *Journal) Erase(ctx context.Context, project mesh.Project, person string) error {
+	if !j.drop(ctx, func(l *leg) bool { return l.who.Room.Project() == project && l.isOf(person) }) {
+		return errors.New("a write of the person's timelines is still under way: erase again")
+	}
+	return nil
+}
+
+// drop drops the legs that match. It reports false if ctx has ended before a write that has some of them.
+func (j *Journal) drop(ctx context.Context, matches func(*leg) bool) bool {
 	var writes []<-chan struct{}
 	j.mu.Lock()
 	for l := range j.open {
-		l.erased = l.erased || l.isOf(person)
+		l.erased = l.erased || matches(l)
 	}
 	for _, q := range j.queues {
-		if done := q.eraseLocked(person); done != nil {
+		if done := q.eraseLocked(matches); done != nil {
 			writes = append(writes, done)
 		}
 	}
@@ -120,10 +128,10 @@ func (j *Journal) Erase(ctx context.Context, person string) error {
 		select {
 		case <-done:
 		case <-ctx.Done():
-			return errors.New("a write of the person's timelines is still under way: erase again")
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // Problem says why timelines were lost in the last ten minutes. It is empty if none were.

@@ -315,7 +315,7 @@ func TestErasureDropsWhatWaitsAndWhatGoesOn(t *testing.T) {
 			b.join("standup", "bob"),
 		}
 		talk(20*time.Second, logs...)
-		require.NoError(t, b.Erase(t.Context(), "alice"))
+		require.NoError(t, b.Erase(t.Context(), "", "alice"))
 		require.Equal(t, 4, b.dropped(droppedErased))
 		b.with(func(w *world) { w.err = nil })
 		talk(12*time.Minute, logs...)
@@ -335,13 +335,13 @@ func TestErasureWaitsForAWriteOfThePerson(t *testing.T) {
 		b.join("standup", "alice").End(time.Now(), session.Left)
 		pass(gatherFor)
 		began := time.Now()
-		require.NoError(t, b.Erase(t.Context(), "bob"))
+		require.NoError(t, b.Erase(t.Context(), "", "bob"))
 		require.Zero(t, time.Since(began))
 
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		require.ErrorContains(t, b.Erase(short, "alice"), "erase again")
-		require.NoError(t, b.Erase(t.Context(), "alice"))
+		require.ErrorContains(t, b.Erase(short, "", "alice"), "erase again")
+		require.NoError(t, b.Erase(t.Context(), "", "alice"))
 		require.Contains(t, b.stored(), mesh.ParticipantID("alice"), "the database deletes its rows after this write")
 		pass(time.Minute)
 		require.Len(t, b.now().requests, 1)

@@ -129,15 +129,15 @@ func (q *queue) loseLocked(e *list.Element, reason string, cause error) {
 	}
 }
 
-// eraseLocked drops the items of a person. If some are being written, it returns a channel that is closed after that.
-func (q *queue) eraseLocked(person string) <-chan struct{} {
+// eraseLocked drops the items of the legs that match. If some are being written, it returns a channel that is closed after that.
+func (q *queue) eraseLocked(matches func(*leg) bool) <-chan struct{} {
 	for key, e := range q.index {
-		if key.of.isOf(person) {
+		if matches(key.of) {
 			q.dropLocked(e, droppedErased)
 		}
 	}
 	b := q.writing
-	if b == nil || !slices.ContainsFunc(b.items, func(it item) bool { return it.of.isOf(person) }) {
+	if b == nil || !slices.ContainsFunc(b.items, func(it item) bool { return matches(it.of) }) {
 		return nil
 	}
 	if q.cancels {

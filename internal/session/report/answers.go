@@ -3,7 +3,6 @@ package report
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/verdict"
 )
@@ -32,7 +31,7 @@ type Window struct {
 
 // Room describes what happened in a room.
 type Room struct {
-	Room mesh.RoomName `json:"room"` // It is empty for a call of which nothing was found.
+	Room string `json:"room"` // It is the name within the project, or empty for a call of which nothing was found.
 	Window
 	Sessions []Participant     `json:"sessions"` // the earliest first
 	Verdicts []verdict.Verdict `json:"verdicts"` // They overlap the window, and may name sessions outside it.

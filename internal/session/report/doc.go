@@ -10,7 +10,7 @@
 // # Goroutines
 //
 // None, and callers pass the time. A Reader is safe for concurrent use. It makes two reports or overviews at once, and a further one waits for up to
-// three seconds.
+// three seconds. Only the default project gets both.
 //
 // # Units and limits
 //

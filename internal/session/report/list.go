@@ -29,14 +29,15 @@ const (
 // List returns up to q.Limit sessions that have a leg which q finds, each with all its legs. The limit is 1 to MaxLimit.
 //
 // A session has the place of its earliest leg in the period. That place stays when the session moves, so it is on exactly one page.
-func (r *Reader) List(ctx context.Context, q session.Query) (*List, error) {
+func (r *Reader) List(ctx context.Context, project mesh.Project, q session.Query) (*List, error) {
+	in := reading{r, project}
 	list := &List{Sessions: []Summary{}}
 	for range maxRounds {
-		legs, more, err := r.find(ctx, q, q.Limit+spareLegs)
+		legs, more, err := in.find(ctx, q, q.Limit+spareLegs)
 		if err != nil {
 			return nil, err
 		}
-		whole, err := r.timelinesOf(ctx, legs)
+		whole, err := in.timelinesOf(ctx, legs)
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +61,7 @@ func (r *Reader) List(ctx context.Context, q session.Query) (*List, error) {
 }
 
 // timelinesOf returns the whole sessions to which some legs belong.
-func (r *Reader) timelinesOf(ctx context.Context, legs []session.Part) (map[mesh.ParticipantID]session.Timeline, error) {
+func (r reading) timelinesOf(ctx context.Context, legs []session.Part) (map[mesh.ParticipantID]session.Timeline, error) {
 	ids := make([]mesh.ParticipantID, len(legs))
 	for i := range legs {
 		ids[i] = legs[i].Session

@@ -12,7 +12,7 @@ import (
 // pages returns each session of all pages as its ID and the number of its stays. It calls between after each page.
 func pages(t *testing.T, d *database, q session.Query, between func()) (all []string) {
 	for {
-		list, err := d.reader().List(t.Context(), q)
+		list, err := d.reader().List(t.Context(), "", q)
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(list.Sessions), q.Limit)
 		for _, s := range list.Sessions {
@@ -73,7 +73,7 @@ func TestAPageTakesTwoQueries(t *testing.T) {
 	for i := range 300 {
 		d.add(fmt.Sprint("S", i), 0, 2, samples(0, 1, 4), samples(1, 2, 2))
 	}
-	list, err := d.reader().List(t.Context(), session.Query{Limit: MaxLimit})
+	list, err := d.reader().List(t.Context(), "", session.Query{Limit: MaxLimit})
 	require.NoError(t, err)
 	require.Len(t, list.Sessions, MaxLimit)
 	require.Equal(t, 2, d.queries)

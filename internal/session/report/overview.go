@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 )
 
@@ -42,17 +43,18 @@ const (
 )
 
 // Overview compares the period of a length that ends now with the one before it. The error may be ErrBusy.
-func (r *Reader) Overview(ctx context.Context, length time.Duration, now time.Time) (*Overview, error) {
-	if err := r.enter(ctx); err != nil {
-		return nil, err
-	}
-	defer r.leave()
-	o := &Overview{From: now.Add(-length), To: now, BeforeFrom: now.Add(-2 * length)}
-	current, err := r.ask(ctx, &session.Request{Sum: &session.Period{From: o.From, To: o.To}})
+func (r *Reader) Overview(ctx context.Context, project mesh.Project, length time.Duration, now time.Time) (*Overview, error) {
+	leave, err := reading{r, project}.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
-	before, err := r.ask(ctx, &session.Request{Sum: &session.Period{From: o.BeforeFrom, To: o.From}})
+	defer leave()
+	o := &Overview{From: now.Add(-length), To: now, BeforeFrom: now.Add(-2 * length)}
+	current, err := r.ask(ctx, &session.Request{Project: project, Sum: &session.Period{From: o.From, To: o.To}})
+	if err != nil {
+		return nil, err
+	}
+	before, err := r.ask(ctx, &session.Request{Project: project, Sum: &session.Period{From: o.BeforeFrom, To: o.From}})
 	if err != nil {
 		return nil, err
 	}

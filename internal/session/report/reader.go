@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -25,11 +26,21 @@ var (
 	ErrNoSession = errors.New("no such session")
 )
 
-// Reader reads timelines from a database.
+// Reader reads timelines from a database. Each of its methods sees one project.
 type Reader struct {
 	ask   func(context.Context, *session.Request) (*session.Response, error)
 	judge func([]session.Timeline) []verdict.Verdict
 	busy  chan struct{} // It has an element for each report that is being made.
+
+	// turns has a channel for each project other than the default one, with an element while that makes a report or waits for busy. So no such
+	// project keeps the others waiting.
+	turns sync.Map
+}
+
+// reading reads the timelines of one project.
+type reading struct {
+	*Reader
+	project mesh.Project
 }
 
 // New returns a reader that passes its requests to ask. Its methods return the errors of ask as they are.
@@ -38,24 +49,33 @@ func New(ask func(context.Context, *session.Request) (*session.Response, error))
 }
 
 // enter waits until a further report may be made. Unless it fails, the caller calls leave.
-func (r *Reader) enter(ctx context.Context) error {
+func (r reading) enter(ctx context.Context) (leave func(), _ error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
+	turn := make(chan struct{}, 1)
+	if r.project != mesh.DefaultProject {
+		shared, _ := r.turns.LoadOrStore(r.project, turn)
+		turn = shared.(chan struct{})
+	}
+	select {
+	case turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ErrBusy
+	}
 	select {
 	case r.busy <- struct{}{}:
-		return nil
+		return func() { <-r.busy; <-turn }, nil
 	case <-ctx.Done():
-		return ErrBusy
+		<-turn
+		return nil, ErrBusy
 	}
 }
 
-func (r *Reader) leave() { <-r.busy }
-
 // find returns the first legs of a query, and whether it has more.
-func (r *Reader) find(ctx context.Context, q session.Query, most int) (legs []session.Part, more bool, _ error) {
+func (r reading) find(ctx context.Context, q session.Query, most int) (legs []session.Part, more bool, _ error) {
 	for {
 		q.Limit = min(most-len(legs), session.MaxLegs)
-		found, err := r.ask(ctx, &session.Request{Find: new(q)})
+		found, err := r.ask(ctx, &session.Request{Project: r.project, Find: new(q)})
 		if err != nil {
 			return nil, false, err
 		}
@@ -68,7 +88,7 @@ func (r *Reader) find(ctx context.Context, q session.Query, most int) (legs []se
 }
 
 // legsOf returns the legs that some sessions have at any time, without blocks.
-func (r *Reader) legsOf(ctx context.Context, ids []mesh.ParticipantID) ([]session.Part, error) {
+func (r reading) legsOf(ctx context.Context, ids []mesh.ParticipantID) ([]session.Part, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}

@@ -13,16 +13,18 @@ import (
 // Room reports on the room or the call that q names, in its period. Without a period it reports on a meeting: the one that goes on at the moment
 // at, or else the last before it, or the latest if at is zero. If there is no session, the report is empty, and an open period ends now. The error may
 // be ErrBusy.
-func (r *Reader) Room(ctx context.Context, q session.Query, at, now time.Time) (*Room, error) {
-	if err := r.enter(ctx); err != nil {
-		return nil, err
-	}
-	defer r.leave()
-	found, err := r.search(ctx, q, at)
+func (r *Reader) Room(ctx context.Context, project mesh.Project, q session.Query, at, now time.Time) (*Room, error) {
+	in := reading{r, project}
+	leave, err := in.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
-	room := &Room{Room: q.Room, Sessions: []Participant{}}
+	defer leave()
+	found, err := in.search(ctx, q, at)
+	if err != nil {
+		return nil, err
+	}
+	room := &Room{Room: q.Room.Local(), Sessions: []Participant{}}
 	if len(found.timelines) == 0 {
 		found.used = session.Period{From: now, To: now}
 	} else {
@@ -30,11 +32,11 @@ func (r *Reader) Room(ctx context.Context, q session.Query, at, now time.Time) (
 	}
 	room.Window = fit(q.Period, found.used)
 	room.lack(found.lacks)
-	timelines, err := r.read(ctx, choose(found.timelines, &room.Window), room.Window)
+	timelines, err := in.read(ctx, choose(found.timelines, &room.Window), room.Window)
 	if err != nil {
 		return nil, err
 	}
-	room.Verdicts = r.verdicts(timelines, room.Window)
+	room.Verdicts = in.verdicts(timelines, room.Window)
 	timelines = slices.DeleteFunc(timelines, func(t session.Timeline) bool { return !room.overlaps(t.Began, t.Until) })
 	for _, t := range timelines {
 		room.Sessions = append(room.Sessions, participant(t, &room.Window, maxEvents/len(timelines)))
@@ -43,12 +45,14 @@ func (r *Reader) Room(ctx context.Context, q session.Query, at, now time.Time) (
 }
 
 // Session reports on one session in a period, which may be open. The error may be ErrNoSession or ErrBusy.
-func (r *Reader) Session(ctx context.Context, id mesh.ParticipantID, period session.Period) (*Detail, error) {
-	if err := r.enter(ctx); err != nil {
+func (r *Reader) Session(ctx context.Context, project mesh.Project, id mesh.ParticipantID, period session.Period) (*Detail, error) {
+	in := reading{r, project}
+	leave, err := in.enter(ctx)
+	if err != nil {
 		return nil, err
 	}
-	defer r.leave()
-	legs, err := r.legsOf(ctx, []mesh.ParticipantID{id})
+	defer leave()
+	legs, err := in.legsOf(ctx, []mesh.ParticipantID{id})
 	if err != nil {
 		return nil, err
 	}
@@ -57,14 +61,14 @@ func (r *Reader) Session(ctx context.Context, id mesh.ParticipantID, period sess
 	}
 	own := session.Read(legs)[0]
 	d := &Detail{Window: fit(period, session.Period{From: own.Began, To: own.Until})}
-	found, err := r.legsAround(ctx, session.Query{Room: own.Room, Period: session.Period{From: d.From, To: d.To}})
+	found, err := in.legsAround(ctx, session.Query{Room: own.Who.Room, Period: session.Period{From: d.From, To: d.To}})
 	if err != nil {
 		return nil, err
 	}
 	d.lack(found.lacks)
 	// An outage may last from one session of a person to the next.
 	rejoins := those(found.timelines, func(t *session.Timeline) bool { return t.Identity == own.Identity })
-	timelines, err := r.read(ctx, choose(found.timelines, &d.Window, append([]session.Timeline{own}, rejoins...)...), d.Window)
+	timelines, err := in.read(ctx, choose(found.timelines, &d.Window, append([]session.Timeline{own}, rejoins...)...), d.Window)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +76,7 @@ func (r *Reader) Session(ctx context.Context, id mesh.ParticipantID, period sess
 	if i < 0 { // It has just expired, or was erased.
 		return nil, ErrNoSession
 	}
-	d.Verdicts = slices.DeleteFunc(r.verdicts(timelines, d.Window), func(v verdict.Verdict) bool { return v.Session != id && !slices.Contains(v.Affected, id) })
+	d.Verdicts = slices.DeleteFunc(in.verdicts(timelines, d.Window), func(v verdict.Verdict) bool { return v.Session != id && !slices.Contains(v.Affected, id) })
 	d.Session = Measured{
 		Participant: participant(timelines[i], &d.Window, maxEvents),
 		Samples:     those(timelines[i].Samples, func(s *session.Sample) bool { return d.overlaps(s.From(), s.At) }),
@@ -81,7 +85,7 @@ func (r *Reader) Session(ctx context.Context, id mesh.ParticipantID, period sess
 }
 
 // read returns sessions with all their legs, and with the entries of a window and its margin.
-func (r *Reader) read(ctx context.Context, ids []mesh.ParticipantID, w Window) ([]session.Timeline, error) {
+func (r reading) read(ctx context.Context, ids []mesh.ParticipantID, w Window) ([]session.Timeline, error) {
 	legs, err := r.legsOf(ctx, ids)
 	if err != nil || len(legs) == 0 {
 		return nil, err
@@ -104,7 +108,7 @@ func (r *Reader) read(ctx context.Context, ids []mesh.ParticipantID, w Window) (
 }
 
 // verdicts returns the verdicts that overlap a window.
-func (r *Reader) verdicts(timelines []session.Timeline, w Window) []verdict.Verdict {
+func (r reading) verdicts(timelines []session.Timeline, w Window) []verdict.Verdict {
 	return those(r.judge(timelines), func(v *verdict.Verdict) bool { return w.overlaps(v.From, v.To) })
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 func (d *database) room(t *testing.T, p session.Period, at time.Time) (r *Room, ids []string) {
-	r, err := d.reader().Room(t.Context(), session.Query{Room: "r", Period: p}, at, minute(10_000))
+	r, err := d.reader().Room(t.Context(), "", session.Query{Room: "r", Period: p}, at, minute(10_000))
 	require.NoError(t, err)
 	for _, s := range r.Sessions {
 		ids = append(ids, string(s.Session))
@@ -80,8 +80,8 @@ func TestMeetingBeginsBeforeItsLatestLegs(t *testing.T) {
 func TestRoomOfACall(t *testing.T) {
 	var d database
 	d.add("A", 0, 10).Call = "c"
-	for call, want := range map[string]mesh.RoomName{"c": "r", "unknown": ""} {
-		r, err := d.reader().Room(t.Context(), session.Query{Call: call}, time.Time{}, t0)
+	for call, want := range map[string]string{"c": "r", "unknown": ""} {
+		r, err := d.reader().Room(t.Context(), "", session.Query{Call: call}, time.Time{}, t0)
 		require.NoError(t, err)
 		require.Equal(t, want, r.Room)
 	}
@@ -118,18 +118,18 @@ func TestVerdictsSeeBeyondTheWindow(t *testing.T) {
 	require.InDelta(t, 3, a.MOS, 1e-9, "it is of the whole session")
 	require.Equal(t, []session.Event{{At: minute(30.5), Kind: session.Muted}}, a.Events)
 
-	detail, err := d.reader().Session(t.Context(), "A", minutes(30.25, 31.5))
+	detail, err := d.reader().Session(t.Context(), "", "A", minutes(30.25, 31.5))
 	require.NoError(t, err)
 	require.Equal(t, d.verdicts[1:3], detail.Verdicts)
 	require.Equal(t, a, detail.Session.Participant)
 	require.Len(t, detail.Session.Samples, 2)
 
-	detail, err = d.reader().Session(t.Context(), "B", session.Period{From: minute(100)})
+	detail, err = d.reader().Session(t.Context(), "", "B", session.Period{From: minute(100)})
 	require.NoError(t, err)
 	require.Empty(t, detail.Session.Samples)
 	require.Equal(t, minutes(100, 100), detail.period())
 
-	_, err = d.reader().Session(t.Context(), "nobody", session.Period{})
+	_, err = d.reader().Session(t.Context(), "", "nobody", session.Period{})
 	require.ErrorIs(t, err, ErrNoSession)
 }
 
@@ -151,7 +151,7 @@ func TestLargeRoom(t *testing.T) {
 	judges := func(id mesh.ParticipantID) bool {
 		return slices.ContainsFunc(d.judged, func(t session.Timeline) bool { return t.Session == id })
 	}
-	_, err := d.reader().Session(t.Context(), "asked", session.Period{})
+	_, err := d.reader().Session(t.Context(), "", "asked", session.Period{})
 	require.NoError(t, err)
 	require.True(t, judges("asked") && judges("again"))
 
@@ -159,7 +159,7 @@ func TestLargeRoom(t *testing.T) {
 		d.add(fmt.Sprint("T", i), 2, 10)
 	}
 	d.queries = 0
-	detail, err := d.reader().Session(t.Context(), "first", session.Period{})
+	detail, err := d.reader().Session(t.Context(), "", "first", session.Period{})
 	require.NoError(t, err)
 	require.Len(t, detail.Session.Samples, 10)
 	require.True(t, detail.Incomplete)
@@ -213,16 +213,16 @@ func TestFewReportsAtOnce(t *testing.T) {
 		})
 		results := make(chan error)
 		ask := func() {
-			_, err := r.Session(t.Context(), "A", session.Period{})
+			_, err := r.Session(t.Context(), "", "A", session.Period{})
 			results <- err
 		}
 		for range maxAtOnce {
 			go ask()
 		}
 		synctest.Wait()
-		_, err := r.Room(t.Context(), session.Query{Room: "r"}, time.Time{}, t0)
+		_, err := r.Room(t.Context(), "", session.Query{Room: "r"}, time.Time{}, t0)
 		require.ErrorIs(t, err, ErrBusy)
-		_, err = r.Overview(t.Context(), time.Hour, t0)
+		_, err = r.Overview(t.Context(), "", time.Hour, t0)
 		require.ErrorIs(t, err, ErrBusy)
 
 		go ask() // It waits for its turn.

@@ -16,7 +16,7 @@ type roomLegs struct {
 }
 
 // search finds the legs for Reader.Room.
-func (r *Reader) search(ctx context.Context, q session.Query, at time.Time) (roomLegs, error) {
+func (r reading) search(ctx context.Context, q session.Query, at time.Time) (roomLegs, error) {
 	switch {
 	case !q.From.IsZero() || !q.To.IsZero():
 		return r.legsAround(ctx, q)
@@ -27,7 +27,7 @@ func (r *Reader) search(ctx context.Context, q session.Query, at time.Time) (roo
 }
 
 // legsAround finds the legs in the period of q and in its margin.
-func (r *Reader) legsAround(ctx context.Context, q session.Query) (roomLegs, error) {
+func (r reading) legsAround(ctx context.Context, q session.Query) (roomLegs, error) {
 	q.Period = withMargin(q.Period)
 	legs, more, err := r.find(ctx, q, maxLegs)
 	found := roomLegs{timelines: session.Read(legs)}
@@ -39,7 +39,7 @@ func (r *Reader) legsAround(ctx context.Context, q session.Query) (roomLegs, err
 
 // latestMeeting finds the legs of the latest meeting and of its margin. Legs come in the order of their beginning, so each further page asks only for
 // those that reach into the meeting as far as it is known. They may show that it began earlier.
-func (r *Reader) latestMeeting(ctx context.Context, q session.Query) (found roomLegs, _ error) {
+func (r reading) latestMeeting(ctx context.Context, q session.Query) (found roomLegs, _ error) {
 	var all []session.Part
 	for range maxPages {
 		legs, more, err := r.find(ctx, q, session.MaxLegs)
@@ -61,7 +61,7 @@ func (r *Reader) latestMeeting(ctx context.Context, q session.Query) (found room
 
 // meetingAt finds the legs of the meeting that goes on at a moment, or else of the last one before it. It finds the meeting's beginning among those who
 // had joined by then, and follows it to its end.
-func (r *Reader) meetingAt(ctx context.Context, q session.Query, at time.Time) (roomLegs, error) {
+func (r reading) meetingAt(ctx context.Context, q session.Query, at time.Time) (roomLegs, error) {
 	q.To = at.Add(time.Millisecond)
 	found, err := r.latestMeeting(ctx, q)
 	if err != nil || len(found.timelines) == 0 {
