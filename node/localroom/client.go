@@ -87,5 +87,6 @@ func (s client) Left(reason int32) {
 	if s.endpoint != nil {
 		s.sampleLastPath()
 		s.endpoint.Close()
+		s.room.rooms.tallies.removeEndpoint(s.room.name.Project(), s.endpoint)
 	}
 }

@@ -17,6 +17,7 @@
 //   - Registry.JoinPeer, JoinRecorder, Enter: for the other kinds of participants.
 //   - Registry.Find, All; Room.View: the state of rooms. Room.Connected, Session.Move, Registry.ServeHandover: clients that move to other nodes.
 //   - Deps.Timeline, Deps.Noted, Registry.NodeFailed: what happens to each client (timeline.go).
+//   - Registry.Tally: what each project uses of this node.
 //   - Room.Movable, Session.Relocate: clients that move to a nearer edge.
 //
 // # Goroutines

@@ -253,6 +253,7 @@ func (s *Session) setEndpoint(endpoint *sfm.Endpoint) {
 		return
 	}
 	s.endpoint, s.messages.reader = endpoint, &reader{backlog: endpoint.DataBehind}
+	s.room.rooms.tallies.addEndpoint(s.room.name.Project(), endpoint)
 	s.joinTrace.reach(joinNegotiating)
 	s.updateData()
 	early := s.onReady
@@ -302,6 +303,7 @@ func (s *Session) reattach(c *signal.Conn) {
 			return
 		}
 		s.conn, s.signalling.lostAt = c, time.Time{}
+		s.noteAbsent(false)
 		s.noteNow(session.Reconnected, "")
 		s.sendResumed(c)
 		if !s.req.SinglePC && s.record.Permission.CanSubscribe {

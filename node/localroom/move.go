@@ -65,6 +65,7 @@ func (s *Session) move(to []signal.Destination) {
 	}
 	s.conn.Close(code, "")
 	s.conn, s.signalling.lostAt = nil, time.Now()
+	s.noteAbsent(true)
 	s.log.Info("participant asked to move to another node")
 }
 

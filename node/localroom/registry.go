@@ -90,6 +90,7 @@ type Registry struct {
 
 	protocols requestedProtocols
 	failures  failures
+	tallies   tallies
 
 	mu    sync.Mutex
 	rooms map[mesh.RoomName]*Room // guarded by mu

@@ -35,6 +35,8 @@ type seat struct {
 	profile profile
 	consent consent
 	shownIn map[mesh.RoomName]*forwarded
+	visit   visit // Registry.tallies guards it.
+	counted bool  // The visit has begun.
 	ended   bool
 }
 
@@ -73,6 +75,7 @@ func (s *seat) enter(welcome func(mesh.Participant)) {
 		join = r.state.TakeOver
 	}
 	r.seats[record.ID], r.dataIndex = s, nil
+	s.count()
 	effects := join(record, room.Options{AutoSubscribe: s.req.AutoSubscribe})
 	if !s.arriving() { // before the welcome, so that the server API finds a client as soon as that has joined
 		r.handle.Put(record)
@@ -104,6 +107,7 @@ func (s *seat) publish() {
 	}
 	r := s.room
 	s.record.Version++
+	s.count()
 	s.noteRecording()
 	r.dataIndex = nil
 	record := s.record.Clone()
@@ -281,6 +285,9 @@ func (s *seat) end(reason signal.LeaveReason) {
 		client.endTimeline(reason)
 	}
 	s.ended = true
+	if s.counted {
+		s.room.rooms.tallies.end(s.room.name.Project(), &s.visit)
+	}
 	delete(s.room.seats, s.record.ID)
 	for id := range s.media {
 		s.detach(id)

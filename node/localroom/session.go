@@ -297,6 +297,7 @@ func (s *Session) Closed(err error) {
 			return
 		}
 		s.signalling.lostAt = time.Now()
+		s.noteAbsent(true)
 		s.noteNow(session.Disconnected, "")
 		s.log.Info("participant lost its signalling", "err", err)
 	})

@@ -368,6 +368,7 @@ func (r *Room) handOver(s *Session) {
 	time.AfterFunc(handOverTime, func() {
 		if endpoint != nil {
 			endpoint.Close()
+			r.rooms.tallies.removeEndpoint(r.name.Project(), endpoint)
 		}
 		for id, media := range ending {
 			r.rooms.media.retire(id, media)

@@ -24,9 +24,10 @@ type Downlink struct {
 	worker    *worker
 	queue     rtpstream.Queue[queuedPacket]
 
-	scheduled   atomic.Bool  // it is in the worker's ready list
-	kicked      atomic.Bool  // control must run now
-	queuedSince atomic.Int32 // packets queued since the worker last served it
+	scheduled   atomic.Bool   // it is in the worker's ready list
+	kicked      atomic.Bool   // control must run now
+	queuedSince atomic.Int32  // packets queued since the worker last served it
+	sentBytes   atomic.Uint64 // see Traffic
 	bandwidth   bandwidth
 
 	notifyEndpoint func()       // see NewDownlink
@@ -40,6 +41,7 @@ type Downlink struct {
 	mu        sync.Mutex                // serialises changes of the lists below
 	senders   atomic.Pointer[[]*Sender] // immutable slices
 	receivers atomic.Pointer[[]*Receiver]
+	uplinks   atomic.Pointer[[]*Uplink] // Closed ones stay, for Traffic.
 
 	search struct { // see senderOf
 		sync.Mutex

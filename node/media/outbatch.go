@@ -39,9 +39,10 @@ type outBatch struct {
 	scratch srtp.Scratch
 	groups  []socketMessages
 
-	packets, bytes [2]int // RTP packets and bytes for the metrics: video, audio
-	padding        int
-	full           bool // a socket has the maximum of messages for one write
+	packets, bytes  [2]int // RTP packets and bytes for the metrics: video, audio
+	padding         int
+	sealedForClient uint64 // bytes that sealOne has added since seal began
+	full            bool   // a socket has the maximum of messages for one write
 }
 
 // staged is a rewritten packet that waits to be sealed.
@@ -126,7 +127,10 @@ func (b *outBatch) seal() {
 	default:
 		b.sealUDP(path)
 	}
-	b.n, b.plain = 0, b.plain[:0]
+	if b.to.sentBytes != nil {
+		b.to.sentBytes.Add(b.sealedForClient)
+	}
+	b.n, b.plain, b.sealedForClient = 0, b.plain[:0], 0
 }
 
 func (b *outBatch) sealUDP(path *transport.Destination) {
@@ -175,6 +179,8 @@ func (b *outBatch) sealOne(s *staged, padding int) {
 	}
 	start := len(b.sealed)
 	b.sealed = b.to.rtpSealer.Append(b.sealed, head, payload, &b.scratch, s.ssrc, s.index)
+	size := uint64(len(b.sealed[start:]))
+	b.sealedForClient += size
 	if s.log == nil {
 		return
 	}
@@ -187,7 +193,7 @@ func (b *outBatch) sealOne(s *staged, padding int) {
 		}
 		s.log.note(r)
 	case s.expected.tag != tag:
-		b.sealed = b.sealed[:start]
+		b.sealed, b.sealedForClient = b.sealed[:start], b.sealedForClient-size
 		b.metrics.drops[dropNACKGone].Inc()
 	}
 }

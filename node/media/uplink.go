@@ -43,6 +43,7 @@ type Uplink struct {
 	// mu is held while a packet is written to its stream and passed to the stream's sinks, because the client may
 	// change sockets and a stream has a single writer. Sinks must not call into uplink.
 	mu            sync.Mutex
+	receivedBytes atomic.Uint64           // see Traffic; written with mu held
 	scratch       srtp.Scratch            // guarded by mu
 	streams       []*inStream             // guarded by mu
 	latest        *inStream               // guarded by mu; of the latest packet, as packets arrive in bursts
@@ -91,7 +92,9 @@ type inStream struct {
 
 // NewUplink returns the uplink of one connection of the client.
 func (g *Downlink) NewUplink() *Uplink {
-	return &Uplink{forwarder: g.forwarder, down: g, feedback: feedback{ssrc: rand.Uint32()}}
+	in := &Uplink{forwarder: g.forwarder, down: g, feedback: feedback{ssrc: rand.Uint32()}}
+	changeList(&g.mu, &g.uplinks, in, true)
+	return in
 }
 
 // ReportCount returns the number of RTCP packets received.
@@ -188,6 +191,7 @@ func (in *Uplink) takeRTP(sealed []byte, now time.Duration) {
 	p := in.forwarder.pool.GetFor(len(sealed))
 	in.mu.Lock()
 	if s := in.open(o, p, sealed, now); s != nil {
+		in.receivedBytes.Add(uint64(len(sealed)))
 		in.forward(s, p, now)
 		in.listStream(s)
 	}

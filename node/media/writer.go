@@ -19,6 +19,7 @@ type Writer struct {
 	rtpSealer        srtp.Sealer
 	Destination      atomic.Pointer[transport.Destination] // nil: packets are dropped
 	bandwidth        *bandwidth                            // assigns transport-wide sequence numbers; nil: none are assigned
+	sentBytes        *atomic.Uint64                        // of the client's Downlink; nil: nothing is counted
 	firstDestination transport.Destination                 // memory for the first destination, which most clients keep; written once
 
 	rtcpSealer     srtp.Sealer
@@ -61,6 +62,7 @@ func (in *Uplink) UseWriter(w *Writer) { in.out.Store(w) }
 func (in *Uplink) NewWriter(rtp, rtcp srtp.Key, media bool) *Writer {
 	w := newWriter(rtp, rtcp)
 	w.claimSSRC(in.feedback.ssrc)
+	w.sentBytes = &in.down.sentBytes
 	if media {
 		w.bandwidth = &in.down.bandwidth
 		in.forwarder.metrics.sealed.Inc()

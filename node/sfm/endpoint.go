@@ -180,6 +180,12 @@ func (e *Endpoint) Stats() EndpointStats {
 // Counters returns the counters of the client's media. It does not wait.
 func (e *Endpoint) Counters() Counters { return e.down.Counters() }
 
+// Traffic counts the bytes of a client's media.
+type Traffic = media.Traffic
+
+// Traffic returns the bytes that the client has sent and been sent. It does not wait, and may be called after Close.
+func (e *Endpoint) Traffic() Traffic { return e.down.Traffic() }
+
 // OverTCP reports whether the client's media used TCP when it last connected.
 func (e *Endpoint) OverTCP() bool { return e.overTCP.Load() }
 
