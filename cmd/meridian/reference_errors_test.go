@@ -89,7 +89,10 @@ var refusalForms = map[string]map[string]refusalForm{
 }
 
 // partOfFile overrides the part of a form, for the files that serve a group of routes.
-var partOfFile = map[string]string{"node/api/edges.go": "edges", "node/api/tokensource.go": "edges", "node/api/recordings.go": "recordings"}
+var partOfFile = map[string]string{
+	"node/api/edges.go": "edges", "node/api/tokensource.go": "edges", "node/api/recordings.go": "recordings",
+	"node/api/projects.go": "operators", "node/api/projectskeys.go": "operators", "node/api/projectspatch.go": "operators",
+}
 
 // allRefusals returns the HTTP errors in the source as rows, by the part of the page.
 func allRefusals(t *testing.T) map[string][][]string {

@@ -29,6 +29,12 @@ const (
 	KeyAdd               = "key.add"
 	KeyChange            = "key.change"
 	KeyRemove            = "key.remove"
+	ProjectCreate        = "project.create"
+	ProjectUpdate        = "project.update"
+	ProjectSuspend       = "project.suspend"
+	ProjectResume        = "project.resume"
+	ProjectDelete        = "project.delete"
+	ProjectToken         = "project.token" // the administrators of a project got a new token
 	UserExport           = "user.export"
 	UserErase            = "user.erase"
 	SessionRead          = "session.read"

@@ -30,7 +30,7 @@ const (
 type Entry struct {
 	Project mesh.Project // whose names the entry has, or which it changes; the default one for what concerns the whole mesh
 
-	Actor    string // "key:" and an API key's ID, "admin", "node:" and an ID, "token:" and a join token's ID, "ca", "acme", "files", "user"; empty for an unauthenticated caller
+	Actor    string // "key:" and an API key's ID, "admin", "project-admin", "node:" and an ID, "token:" and a join token's ID, "ca", "acme", "files", "user"; empty for an unauthenticated caller
 	Identity string // of the participant an API key's token was made for, if any
 	Address  string // the caller's address; empty for local actions
 	Action   string // one of the constants

@@ -18,6 +18,12 @@ func Source(room, identity, source string) string {
 	return Participant(room, identity) + "/source/" + within.Replace(source)
 }
 
+// Project returns the object name of a project.
+func Project(id string) string { return "project/" + within.Replace(id) }
+
+// Key returns the object name of an API key.
+func Key(id string) string { return "key/" + within.Replace(id) }
+
 // Session returns the object name of a session's timeline.
 func Session(id string) string { return "session/" + within.Replace(id) }
 

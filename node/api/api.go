@@ -33,6 +33,8 @@ type API struct {
 	sessions        *report.Reader
 	sessionReads    *ratelimit.Keyed[sessionRead] // those that the audit log has got lately
 	sessionProblems logonce.Problems
+
+	adminRequests *ratelimit.Keyed[mesh.Project] // those of each project's administrators
 }
 
 // New checks the configuration and creates the handlers. The error lists all problems of cfg, or says that reg already has the metrics of another
@@ -63,7 +65,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 	if err != nil {
 		return nil, fmt.Errorf("api: register metrics: %w", err)
 	}
-	a := &API{cfg: cfg, deps: deps, log: log, metrics: m, sessions: report.New(deps.Sessions), sessionReads: newSessionReads()}
+	a := &API{cfg: cfg, deps: deps, log: log, metrics: m, sessions: report.New(deps.Sessions), sessionReads: newSessionReads(), adminRequests: newAdminRequests()}
 	a.handler = a.routes()
 	return a, nil
 }
@@ -121,6 +123,23 @@ func (a *API) routes() http.Handler {
 		handle(reportRoute, "sessions", get, false, a.auditedSessions(a.reportRoom))
 		handle(sessionRoute, "sessions", get, false, a.auditedSessions(a.showSession))
 		handle(overviewRoute, "sessions", get, false, a.requireSessionAccess(a.sessionOverview)) // It names nobody.
+	}
+	if a.deps.Manager != nil {
+		handle(projectsRoute, "projects", []string{http.MethodGet, http.MethodHead, http.MethodPost}, false, byMethod(map[string]http.HandlerFunc{
+			http.MethodGet:  a.listProjects,
+			http.MethodPost: a.changing(audit.ProjectCreate, operator, a.createProject),
+		}))
+		handle(projectRoute, "projects", []string{http.MethodGet, http.MethodHead, http.MethodPatch, http.MethodDelete}, false, byMethod(map[string]http.HandlerFunc{
+			http.MethodGet:    a.forProject(a.showProject),
+			http.MethodPatch:  a.changing(audit.ProjectUpdate, operator, a.patchProject),
+			http.MethodDelete: a.changing(audit.ProjectDelete, operator, a.deleteProject),
+		}))
+		handle(projectRoute+"/keys", "projects", post, false, a.changing(audit.KeyAdd, administrator, a.addKey))
+		handle(projectRoute+"/keys/{key}", "projects", []string{http.MethodDelete}, false, a.changing(audit.KeyRemove, administrator, a.withdrawKey))
+		handle(projectRoute+"/admin-token", "projects", post, false, a.changing(audit.ProjectToken, administrator, a.replaceAdminToken))
+	}
+	if a.deps.Rooms != nil {
+		handle(projectRoute+"/rooms", "projects", get, false, a.forProject(a.listProjectRooms))
 	}
 	handle(recordingsPath, "recordings", []string{http.MethodGet, http.MethodPost}, true, a.limited(a.recordings))
 	handle(recordingsPath+"/consent", "recordings", []string{http.MethodPut}, true, a.limited(a.forParticipant("", token.Act, a.consent)))

@@ -13,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
-// This file writes requests to the audit log. Methods of the server API that make changes are created by auditedRPC; other routes use audited.
+// This file writes requests to the audit log. Methods of the server API that make changes are created by auditedRPC; other routes use audited or changing.
 // TestEveryChangeIsAudited checks that no route is missing.
 
 // actorAdmin is the actor of requests with the admin token.
@@ -47,22 +47,34 @@ func (a *API) auditedTo(log func(*http.Request, audit.Entry), describe func(*htt
 		e.Action, e.Object, e.Change = action, object, change
 		rec := &recorder{ResponseWriter: w}
 		h(rec, r)
-		switch e.Actor, e.Outcome = actorAdmin, audit.OK; {
-		case rec.status == http.StatusUnauthorized:
-			e.Actor, e.Outcome = "", "unauthenticated"
-		case rec.status >= 500:
-			e.Outcome = "internal"
-		case rec.status == http.StatusNotFound:
-			e.Outcome = "not_found"
-		case rec.status == http.StatusConflict:
-			e.Outcome = "failed_precondition"
-		case rec.status == http.StatusTooManyRequests:
-			e.Outcome = "resource_exhausted"
-		case rec.status >= 400:
-			e.Outcome = "invalid_argument"
+		if e.Outcome = outcomeOf(rec.status); rec.status != http.StatusUnauthorized {
+			e.Actor = actorAdmin
 		}
 		log(r, e)
 	}
+}
+
+// outcomeOf returns the outcome of a request that was answered with a status.
+func outcomeOf(status int) string {
+	switch {
+	case status == http.StatusUnauthorized:
+		return "unauthenticated"
+	case status == http.StatusForbidden:
+		return "permission_denied"
+	case status == http.StatusNotFound:
+		return "not_found"
+	case status == http.StatusConflict:
+		return "failed_precondition"
+	case status == http.StatusTooManyRequests:
+		return "resource_exhausted"
+	case status == http.StatusServiceUnavailable:
+		return "unavailable"
+	case status >= 500:
+		return "internal"
+	case status >= 400:
+		return "invalid_argument"
+	}
+	return audit.OK
 }
 
 // auditedRPC creates a method of the server API that makes a change. describe returns the changed object and the names of the changed fields.

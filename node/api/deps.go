@@ -24,6 +24,10 @@ type Deps struct {
 	Keys func() token.Keys
 	// Projects has the projects of the mesh. Nil: there is only the default one.
 	Projects *project.Table
+	// Manager changes the projects. Nil: they cannot be listed or changed by HTTP.
+	Manager project.Manager
+	// ProjectNow returns what a project uses in the whole mesh. Nil: answers lack it.
+	ProjectNow func(context.Context, mesh.Project) (ProjectNow, error)
 	// Admit returns a *project.Refusal if a request of a project is not served. Nil: all are.
 	Admit func(mesh.Project) error
 	// Revoked reports whether a token was revoked. Nil: none was.

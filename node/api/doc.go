@@ -9,6 +9,7 @@
 //	GET  /v1/status /v1/mesh /v1/usage /debug/rooms/{name}                  Config.OpenStatus or AdminToken
 //	GET  /v1/examine               what 'meridian doctor' asks              AdminToken
 //	GET  /v1/sessions /v1/sessions/{report,overview,ID}                     AdminToken, or Config.OpenStatus with TokensOpen
+//	*    /v1/projects …            projects, their keys and their rooms     AdminToken, or the token of a project's administrators
 //	GET  /metrics                  Prometheus                               Config.ServeMetrics
 //
 // # Entry points
@@ -23,11 +24,11 @@
 //
 // # Units and limits
 //
-// Bodies: 64 KiB for /v1/edge, 2 MiB for the server API. X-Forwarded-For: the last 32 hops are read. JSON contains milliseconds (`_ms`), kilometres (`_km`)
+// Bodies: 64 KiB for /v1/edge and /v1/projects, 2 MiB for the server API. X-Forwarded-For: the last 32 hops are read. JSON contains milliseconds (`_ms`), kilometres (`_km`)
 // and shares from 0 to 1. Errors are {"error","hint"}, those of the server API {"code","msg"}.
 //
 // # References
 //
-// Twirp wire protocol v7 (https://twitchtv.github.io/twirp/docs/spec_v7.html). LiveKit TokenSource endpoint and RoomService API.
+// JSON merge patch: RFC 7396. Twirp wire protocol v7 (https://twitchtv.github.io/twirp/docs/spec_v7.html). LiveKit TokenSource endpoint and RoomService API.
 // X-Forwarded-For: MDN, "Selecting an IP address". CORS: WHATWG Fetch.
 package api

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/token"
+)
+
+// This file has the routes that make and withdraw a project's credentials. Only the answer that makes a secret has it.
+
+func newKey(id mesh.Project, name string) project.Key {
+	key, secret := token.NewKey(id)
+	return project.Key{ID: key, Secret: secret, Name: name, Created: time.Now().UTC().Truncate(time.Second)}
+}
+
+func (a *API) addKey(c *projectChange) error {
+	var asked struct {
+		Name string `json:"name"`
+	}
+	if _, err := c.decode(&asked); err != nil {
+		return err
+	}
+	key := newKey(c.id, asked.Name)
+	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
+		p.Keys = append(p.Keys, key)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	c.entry.Object = audit.Key(key.ID)
+	writeJSON(c.response, http.StatusCreated, ProjectAnswer{Key: &ProjectKey{Key: key}})
+	return nil
+}
+
+func (a *API) withdrawKey(c *projectChange) error {
+	key := c.PathValue("key")
+	if slices.Contains(a.configuredKeys(c.id), key) {
+		c.entry.Object = audit.Key(key)
+		return &refusal{http.StatusConflict, "this key is in the configuration files", "remove it from the keys of every node"}
+	}
+	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
+		i := slices.IndexFunc(p.Keys, func(k project.Key) bool { return k.ID == key })
+		if i < 0 {
+			return &refusal{http.StatusNotFound, "the project has no such key", "GET /v1/projects/{id} and 'meridian projects show' list its keys"}
+		}
+		if slices.ContainsFunc(p.Settings.Webhooks, func(hook project.Webhook) bool { return hook.Key == key }) {
+			return &refusal{
+				http.StatusConflict, "a webhook of the project is signed with this key",
+				"the operator first gives that webhook another key: 'meridian projects set ID --webhook URL --webhook-key KEY'",
+			}
+		}
+		p.Keys = slices.Delete(p.Keys, i, i+1)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	c.response.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (a *API) replaceAdminToken(c *projectChange) error {
+	if _, err := c.decode(&struct{}{}); err != nil {
+		return err
+	}
+	raw := newAdminToken(c.id)
+	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
+		p.AdminToken = project.HashToken(raw)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	writeJSON(c.response, http.StatusCreated, ProjectAnswer{AdminToken: raw})
+	return nil
+}

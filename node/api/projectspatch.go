@@ -1,0 +1,163 @@
+package api
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/userinput"
+)
+
+// This file reads the bodies of the routes of projects, and applies a JSON merge patch (RFC 7396) to a project.
+
+const maxProjectBody = 64 << 10
+
+// jsonObject is a JSON object as encoding/json decodes it.
+type jsonObject = map[string]any
+
+// editable has the fields of a project that a patch may change.
+type editable struct {
+	Name     string           `json:"name,omitempty"`
+	State    project.State    `json:"state"`
+	Limits   project.Limits   `json:"limits"`
+	Settings project.Settings `json:"settings"`
+}
+
+func (e editable) object() (o jsonObject) {
+	text, _ := json.Marshal(e) // Its numbers have come from JSON, so none is NaN.
+	_ = json.Unmarshal(text, &o)
+	return o
+}
+
+// decode reads the body into a struct, and also returns it as an object. No body is an empty object. An unknown field is an error, since it may be a
+// limit that the sender relies on. No error quotes a text of the body, which may be a secret.
+func (c *projectChange) decode(into any) (o jsonObject, err error) {
+	body, err := io.ReadAll(io.LimitReader(c.Body, maxProjectBody+1))
+	switch {
+	case err != nil:
+		return nil, &refusal{http.StatusBadRequest, "the request is incomplete", "send it again"}
+	case len(body) > maxProjectBody:
+		return nil, &refusal{http.StatusRequestEntityTooLarge, "the request has more than 64 KiB", "send only the fields that change"}
+	case len(bytes.TrimSpace(body)) == 0:
+		return jsonObject{}, nil
+	case json.Unmarshal(body, &o) != nil || o == nil:
+		return nil, &refusal{http.StatusBadRequest, "the body is not a JSON object", "correct the request"}
+	}
+	if err = userinput.FieldsOf(into).CheckJSON(http.Header{}, body); err == nil {
+		d := json.NewDecoder(bytes.NewReader(body))
+		d.DisallowUnknownFields()
+		err = d.Decode(into)
+	}
+	if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
+		err = fmt.Errorf("%s cannot be a JSON %.40s", wrong.Field, wrong.Value)
+	}
+	if err != nil {
+		return nil, &refusal{http.StatusBadRequest, fmt.Sprintf("%.200s", strings.TrimPrefix(err.Error(), "json: ")), "correct the request"}
+	}
+	return o, nil
+}
+
+func (a *API) patchProject(c *projectChange) error {
+	var asked editable
+	patch, err := c.decode(&asked)
+	if err != nil {
+		return err
+	}
+	c.describe(changedFields(nil, patch, ""), asked.State)
+	p, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
+		before := editable{p.Name, p.State, p.Limits, p.Settings}
+		var after editable
+		text, err := json.Marshal(mergePatch(before.object(), patch))
+		if err == nil {
+			err = json.Unmarshal(text, &after)
+		}
+		if err != nil {
+			return fmt.Errorf("api: apply a patch: %w", err)
+		}
+		if after.State != project.Active && after.State != project.Suspended {
+			return &refusal{http.StatusBadRequest, "state is neither active nor suspended", "write one of them; DELETE /v1/projects/{id} deletes a project"}
+		}
+		if err := keepSecrets(&after.Settings, &before.Settings); err != nil {
+			return err
+		}
+		c.describe(changedFields(before.object(), after.object(), ""), after.State)
+		p.Name, p.State, p.Limits, p.Settings = after.Name, after.State, after.Limits, after.Settings
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	writeJSON(c.response, http.StatusOK, ProjectAnswer{Project: a.projectInfo(p)})
+	return nil
+}
+
+// describe puts the names of the changed fields into the audit log. A change of the state is an action of its own.
+func (c *projectChange) describe(fields []string, state project.State) {
+	action, ok := map[project.State]string{project.Suspended: audit.ProjectSuspend, project.Active: audit.ProjectResume}[state]
+	if i := slices.Index(fields, "state"); ok && i >= 0 {
+		fields = slices.Delete(fields, i, i+1)
+	} else {
+		action = audit.ProjectUpdate
+	}
+	c.entry.Action, c.entry.Change = action, strings.Join(fields, " ")
+}
+
+// keepSecrets replaces each secret that was sent as project.Hidden by the one that is stored.
+func keepSecrets(sent, stored *project.Settings) error {
+	for i, secret := range sent.Secrets() {
+		if *secret != project.Hidden {
+			continue
+		}
+		if *secret = *stored.Secrets()[i]; *secret == "" {
+			return &refusal{http.StatusBadRequest, "a secret is sent as (hidden), but the project has none there", "send the secret itself, or leave the field out"}
+		}
+	}
+	return nil
+}
+
+// mergePatch is MergePatch of RFC 7396 §2, and changes target. It ignores the case of names, as encoding/json does.
+func mergePatch(target, patch any) any {
+	changes, ok := patch.(jsonObject)
+	if !ok {
+		return patch
+	}
+	merged, ok := target.(jsonObject)
+	if !ok {
+		merged = jsonObject{}
+	}
+	for name, value := range changes {
+		if name = strings.ToLower(name); value == nil {
+			delete(merged, name)
+		} else {
+			merged[name] = mergePatch(merged[name], value)
+		}
+	}
+	return merged
+}
+
+// changedFields returns the paths of the values that differ between two objects, sorted: "limits.rooms".
+func changedFields(before, after jsonObject, prefix string) (paths []string) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		was, had := before[name]
+		is, has := after[name]
+		innerBefore, _ := was.(jsonObject)
+		innerAfter, _ := is.(jsonObject)
+		if innerBefore != nil || innerAfter != nil {
+			paths = append(paths, changedFields(innerBefore, innerAfter, prefix+name+".")...)
+		} else if had != has || !reflect.DeepEqual(was, is) {
+			paths = append(paths, prefix+name)
+		}
+	}
+	return paths
+}
