@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"mime"
@@ -12,7 +13,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/webhook"
@@ -23,7 +25,7 @@ import (
 type Webhook = webhook.Receiver
 
 // maxWebhooks limits the receivers, since each gets every event.
-const maxWebhooks = 16
+const maxWebhooks = project.MaxWebhooks
 
 // eventNames are the names of events in LiveKit's webhooks.
 var eventNames = map[directory.EventType]string{
@@ -41,24 +43,29 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 	wc.Receivers, wc.Dir = n.cfg.Webhooks, filepath.Join(n.cfg.DataDir, "webhooks")
 	wc.Networks = n.cfg.Media.Recording.WebhookNetworks
 	n.webhooks, err = webhook.New(wc, webhook.Deps{
-		Cluster: n.cluster, Joined: n.cluster.Quorum,
+		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects,
 		Signer: func(key string) (string, string) {
 			keys := n.apiKeys()
 			if _, known := keys[key]; key != "" && !known { // removed since the start
 				return key, ""
 			}
-			return keys.Signer(token.ProjectOf(key), key)
+			return keys.Signer(mesh.DefaultProject, key)
 		},
 		Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
 	}, n.log, reg)
-	if len(wc.Receivers) > 0 {
-		n.observers.Add(n.sendWebhook)
-	}
+	n.observers.Add(n.sendWebhook)
+	n.onDelete("webhooks", func(ctx context.Context, p mesh.Project) error {
+		_, err := n.webhooks.EraseIn(ctx, p, "") // Its receivers have gone with their events, and this rewrites the file.
+		return err
+	})
 	return err
 }
 
 // sendWebhook queues an event for the receivers.
 func (n *Node) sendWebhook(e directory.Event) {
+	if !n.webhooks.Wanted(e.Room.Name.Project()) {
+		return
+	}
 	out := api.RoomEvent{Name: eventNames[e.Type], Time: e.Time, Absences: e.Absences, Room: api.RoomInfo{Room: e.Room, Participants: e.Participants, Publishers: e.Publishers}}
 	if e.Participant.ID != "" {
 		out.Participant = &e.Participant
@@ -68,7 +75,7 @@ func (n *Node) sendWebhook(e directory.Event) {
 	}
 	id, body, err := out.Webhook()
 	if err != nil {
-		n.log.Error("webhook event not sent", "room", string(e.Room.Name), "err", err)
+		n.log.Error("webhook event not sent", "room", e.Room.Name, "err", err)
 		return
 	}
 	n.webhooks.Add(webhook.Event{ID: id, Name: out.Name, Room: e.Room.Name, Regions: e.Room.Regions, Epoch: e.Room.Epoch, Body: body})
@@ -76,8 +83,9 @@ func (n *Node) sendWebhook(e directory.Event) {
 
 func (n *Node) webhookStatus() (all []api.WebhookStatus) {
 	for _, s := range n.webhooks.Status() {
-		out := api.WebhookStatus{URL: s.URL, Waiting: s.Waiting, Bytes: s.Bytes, Copies: s.Copies, Oldest: s.Oldest, Problem: s.Problem}
+		out := api.WebhookStatus{Project: s.Project, URL: s.URL, Waiting: s.Waiting, Bytes: s.Bytes, Copies: s.Copies, Oldest: s.Oldest, Problem: s.Problem}
 		for _, r := range s.Rooms {
+			r.Room = mesh.RoomName(r.Room.Local())
 			out.Rooms = append(out.Rooms, api.WebhookRoom(r))
 		}
 		all = append(all, out)

@@ -66,6 +66,8 @@ type ClientGroup struct {
 
 // WebhookStatus describes the events that wait on a node for a receiver.
 type WebhookStatus struct {
+	Project mesh.Project `json:"project,omitempty"` // Rooms has the names of this project.
+
 	URL     string        `json:"url"` // without its query, which may be secret
 	Waiting int           `json:"waiting"`
 	Bytes   int64         `json:"bytes"`

@@ -156,7 +156,7 @@ func TestOtherNodesCannotFillTheQueueWithNonsense(t *testing.T) {
 		a.add("red", 5, 1)
 		time.Sleep(time.Second)
 		a.mu.Lock()
-		key := a.receivers[0].eldest().key
+		key := a.receivers[""][0].eldest().key
 		a.mu.Unlock()
 		answer, err := h.nodes["b"].exchange.Call(t.Context(), "a", &pb.Exchange{
 			Keep:     []*pb.Event{{}, {Key: "b-1", Url: hookURL, At: &pb.Room{Name: "red"}, Body: []byte("{")}, {Key: "b-2", Url: "https://other.example.org"}},

@@ -67,6 +67,9 @@ func (r Receiver) Check() error {
 
 // host returns the receiver's name in logs and metrics. A path may be secret.
 func (r Receiver) host() string {
+	if r.URL == requestedURL {
+		return requestedHost
+	}
 	u, err := url.Parse(r.URL)
 	if err != nil {
 		return ""

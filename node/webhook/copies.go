@@ -81,7 +81,7 @@ func (w *Webhooks) distribute() {
 	events := w.copies.uncopied
 	if w.copies.again {
 		events = nil
-		for _, r := range w.receivers {
+		for r := range w.allReceivers() {
 			events = append(events, r.oldest...)
 		}
 	}

@@ -24,12 +24,14 @@
 //
 // The events of a pinned room are copied to its homes among the nodes of its regions, and handed over to no other node.
 //
+// An event goes to the receivers of its room's project, and a key of that project signs it (receivers.go).
+//
 // While a node of release d655461 is live, which knows no homes, rooms are claimed from all nodes.
 //
 // # Entry points
 //
-// [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Safe], [Webhooks.Status]; [Webhooks.CheckRequested] and [Webhooks.AddFor] for receivers that
-// requests name; [Webhooks.Erase]. [Deps] contains the functions of the node that the package uses.
+// [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Safe], [Webhooks.Status]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that
+// requests name; [Webhooks.EraseIn]. [Deps] contains the functions of the node that the package uses.
 //
 // # Goroutines
 //

@@ -10,13 +10,22 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Erase removes all events that wait no longer from this node's disk, and returns the number of its waiting events that name a user. These stay,
-// because their receivers rely on them. Copies of other nodes' events are counted there.
+// Erase is EraseIn for the default project.
 func (w *Webhooks) Erase(ctx context.Context, user string) (waiting int, err error) {
+	return w.EraseIn(ctx, mesh.DefaultProject, user)
+}
+
+// EraseIn removes all events that wait no longer from this node's disk, and returns the number of a project's waiting events that name a user. These stay,
+// because their receivers rely on them. Copies of other nodes' events are counted there.
+func (w *Webhooks) EraseIn(ctx context.Context, p mesh.Project, user string) (waiting int, err error) {
 	w.mu.Lock()
-	events := slices.DeleteFunc(slices.Collect(maps.Values(w.events)), func(e *event) bool { return e.home != w.self && w.cluster.Alive(e.home) })
+	events := slices.DeleteFunc(slices.Collect(maps.Values(w.events)), func(e *event) bool {
+		return e.room.receiver.project != p || e.home != w.self && w.cluster.Alive(e.home)
+	})
 	onDisk := w.ctx != nil && w.journal != nil
 	w.mu.Unlock()
 	for _, e := range events {

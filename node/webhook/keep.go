@@ -59,7 +59,7 @@ func (w *Webhooks) load() {
 	w.journal = j
 	unknown := 0
 	for _, s := range order {
-		r := w.receiver(s.URL)
+		r := w.receiver(s.Room.Project(), s.URL)
 		switch {
 		case found[s.Key] != s || w.events[s.Key] != nil:
 		case r == nil:
@@ -76,15 +76,6 @@ func (w *Webhooks) load() {
 		w.metrics.dropped.WithLabelValues(dropUnknown).Add(float64(unknown))
 		w.log.Warn("webhook events dropped: their URL is no longer in the configuration", "events", unknown)
 	}
-}
-
-func (w *Webhooks) receiver(url string) *receiver {
-	for _, r := range w.receivers {
-		if r.URL == url {
-			return r
-		}
-	}
-	return nil
 }
 
 func (s *storedEvent) event(r *receiver) *event {

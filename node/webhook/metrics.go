@@ -64,7 +64,7 @@ func (queueCollector) Describe(out chan<- *prometheus.Desc) { out <- queueLength
 func (c queueCollector) Collect(out chan<- prometheus.Metric) {
 	length, age := map[string]int{}, map[string]time.Duration{}
 	c.w.mu.Lock()
-	for _, r := range c.w.receivers { // several may have the same host
+	for r := range c.w.allReceivers() { // several may have the same host
 		if r.idle() {
 			continue
 		}

@@ -72,12 +72,13 @@ type room struct {
 
 // receiver is the queue of one receiver.
 type receiver struct {
-	Receiver
-	host   string // the receiver's name in logs and metrics
-	rooms  map[mesh.RoomName]*room
-	ready  []*room  // may send, in this order
-	oldest []*event // by time of insertion; may contain removed events
-	active int      // requests in progress
+	Receiver // Its Key may change.
+	project  mesh.Project
+	host     string // the receiver's name in logs and metrics
+	rooms    map[mesh.RoomName]*room
+	ready    []*room  // may send, in this order
+	oldest   []*event // by time of insertion; may contain removed events
+	active   int      // requests in progress
 
 	count    int // waiting events with this node as their home
 	copied   int // events of other nodes
@@ -89,6 +90,9 @@ type receiver struct {
 	taken      int       // events so far
 	rejectedAt time.Time // when the log last named a rejected event
 }
+
+// eventKey returns what identifies an event for this receiver among those for all receivers.
+func (r *receiver) eventKey(id string) string { return r.project.Qualify(r.URL + " " + id) }
 
 func (r *receiver) room(name mesh.RoomName) *room {
 	q := r.rooms[name]

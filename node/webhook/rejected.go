@@ -47,7 +47,7 @@ func (q *room) rejects(e *event, err error) bool {
 func (w *Webhooks) setAside(q *room, e *event, err error) {
 	if r := q.receiver; e.rejected == "" && time.Since(r.rejectedAt) > warnInterval {
 		r.rejectedAt = time.Now()
-		w.log.Warn("webhook event rejected, later ones pass it", "room", string(q.name), "event", e.name, "receiver", r.host, "err", err)
+		w.log.Warn("webhook event rejected, later ones pass it", "room", q.name, "event", e.name, "receiver", r.host, "err", err)
 	}
 	e.rejected, e.inRound = err.Error(), false
 	q.failures, q.problem, q.silent = 0, "", false

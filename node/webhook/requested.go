@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -12,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file has the receivers that requests name for their own events. They share one queue, so that its limits hold for all of them together, and
+// This file has the receivers that requests name for their own events. Those of a project share one queue, so that its limits hold for all of them together, and
 // each event carries its receiver. Whoever names one is not the operator, and must not reach the operator's networks through the node.
 
 // requestedURL stands for that queue in the journal and between nodes, and requestedHost in logs and metrics. An older release has no such receiver,
@@ -32,50 +33,51 @@ func (c *Config) mayReach(a netip.Addr) bool {
 	return mesh.IsPublic(a) || slices.ContainsFunc(c.Networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// configured reports whether a URL is on the server of a receiver in the configuration, which may have any address.
-func (c *Config) configured(address string) bool {
-	u, err := url.Parse(address)
-	return err == nil && slices.ContainsFunc(c.Receivers, func(r Receiver) bool {
-		known, err := url.Parse(r.URL)
-		return err == nil && known.Scheme == u.Scheme && strings.EqualFold(known.Host, u.Host)
-	})
+// CheckRequested is CheckRequestedBy for the default project.
+func (w *Webhooks) CheckRequested(r Receiver) error {
+	return w.CheckRequestedBy(mesh.DefaultProject, r)
 }
 
-// CheckRequested returns the problem of a receiver that a request names, as far as it shows without a look-up. The address that a name leads to is
+// CheckRequestedBy returns the problem of a receiver that a request names, as far as it shows without a look-up. The address that a name leads to is
 // checked at each connection.
-func (w *Webhooks) CheckRequested(r Receiver) error {
+func (w *Webhooks) CheckRequestedBy(p mesh.Project, r Receiver) error {
 	if len(r.URL) > maxURLBytes {
 		return fmt.Errorf("url is longer than %d bytes", maxURLBytes)
 	}
 	if err := r.Check(); err != nil {
 		return err
 	}
-	if _, secret := w.deps.Signer(r.Key); secret == "" {
-		return fmt.Errorf("signing_key: there is no API key %.80q: name one of the mesh's, or leave it out", r.Key)
+	if _, secret := w.signer(p, r.Key); secret == "" {
+		return fmt.Errorf("signing_key: there is no API key %.80q: name one of the project's, or leave it out", r.Key)
 	}
 	u, _ := url.Parse(r.URL) // checked above
 	host := strings.ToLower(u.Hostname())
 	if host == "localhost" {
 		host = "127.0.0.1"
 	}
-	if a, err := netip.ParseAddr(host); err == nil && !w.cfg.mayReach(a) && !w.cfg.configured(r.URL) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if a, err := netip.ParseAddr(host); err == nil && !w.cfg.mayReach(a) && !w.configured(p, r.URL) {
 		return errPrivate
 	}
 	return nil
 }
 
-// AddFor queues an event for one receiver that a request has named, as the index-th of its list. Without a key, that of the first configured receiver
+// AddFor queues an event for one receiver that a request has named, as the index-th of its list. Without a key, that of the project's first receiver
 // signs. It never blocks.
 func (w *Webhooks) AddFor(to Receiver, index int, e Event) {
-	if to.Key == "" && len(w.cfg.Receivers) > 0 {
-		to.Key = w.cfg.Receivers[0].Key
-	}
 	suffix := "-" + strconv.Itoa(index) // receivers do not wait for each other
 	e.ID, e.Room = e.ID+suffix, e.Room+mesh.RoomName(suffix)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.add(w.requested, to, e)
+	if list := w.receivers[e.Room.Project()]; list != nil {
+		to.Key = cmp.Or(to.Key, list[0].Key)
+		w.add(list[len(list)-1], to, e)
+	}
 }
 
+// requested reports whether a receiver is the queue of those that requests name.
+func (r *receiver) requested() bool { return r.URL == requestedURL }
+
 // idle reports whether a receiver is the queue of requested ones, and has nothing to show.
-func (r *receiver) idle() bool { return r.URL == requestedURL && r.count+r.copied == 0 }
+func (r *receiver) idle() bool { return r.requested() && r.count+r.copied == 0 }

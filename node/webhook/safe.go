@@ -10,7 +10,7 @@ import (
 func (w *Webhooks) Safe(room mesh.RoomName, id string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, r := range w.receivers {
+	for _, r := range w.receivers[room.Project()] {
 		if q := r.rooms[room]; q != nil && slices.ContainsFunc(q.events, func(e *event) bool { return e.id == id && e.home == w.self && e.keeper == "" }) {
 			return false
 		}

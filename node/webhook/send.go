@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -96,7 +97,8 @@ func (w *Webhooks) start(r *receiver) {
 		q.busy = true
 		r.active++
 		ctx := w.ctx
-		w.wg.Go(func() { w.deliver(ctx, q, e) })
+		to, client := w.destination(e)
+		w.wg.Go(func() { w.deliver(ctx, e, to, client) })
 	}
 }
 
@@ -110,20 +112,27 @@ func (w *Webhooks) retryIn(q *room, pause time.Duration) {
 	})
 }
 
+// destination returns where an event goes, and by which client. The caller holds mu.
+func (w *Webhooks) destination(e *event) (Receiver, *http.Client) {
+	switch r := e.room.receiver; {
+	case !r.requested():
+		return r.Receiver, w.client
+	case w.configured(r.project, e.to.URL):
+		return e.to, w.client
+	default:
+		return e.to, w.guarded
+	}
+}
+
 // deliver sends one event.
-func (w *Webhooks) deliver(ctx context.Context, q *room, e *event) {
+func (w *Webhooks) deliver(ctx context.Context, e *event, to Receiver, client *http.Client) {
+	q := e.room
 	r := q.receiver
 	body, damaged := w.body(e)
 	var result string
 	var err error
-	switch {
-	case damaged != nil:
-	case r != w.requested:
-		result, err = w.send(ctx, r.Receiver, body)
-	case w.cfg.configured(e.to.URL):
-		result, err = w.send(ctx, e.to, body)
-	default:
-		result, err = w.sendWith(ctx, w.guarded, e.to, body)
+	if damaged == nil {
+		result, err = w.send(ctx, client, r.project, to, body)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -139,7 +148,7 @@ func (w *Webhooks) deliver(ctx context.Context, q *room, e *event) {
 		w.metrics.requests.WithLabelValues(result).Inc()
 		w.remove(e)
 		q.failures, q.problem, q.silent = 0, "", false
-		if r != w.requested { // whose events go to many servers, so that one says nothing of another
+		if !r.requested() { // whose events go to many servers, so that one says nothing of another
 			r.taken++
 		}
 		w.recovered(r)
@@ -188,16 +197,12 @@ func (w *Webhooks) recovered(r *receiver) {
 }
 
 // send posts an event. err is nil if the receiver has taken it.
-func (w *Webhooks) send(ctx context.Context, to Receiver, body []byte) (result string, err error) {
-	return w.sendWith(ctx, w.client, to, body)
-}
-
-func (w *Webhooks) sendWith(ctx context.Context, client *http.Client, to Receiver, body []byte) (result string, err error) {
-	key, secret := w.deps.Signer(to.Key)
+func (w *Webhooks) send(ctx context.Context, client *http.Client, p mesh.Project, to Receiver, body []byte) (result string, err error) {
+	key, secret := w.signer(p, to.Key)
 	if secret == "" {
 		return resultUnsigned, fmt.Errorf("the API key %q, which signs, does not exist: see keys in the configuration", to.Key)
 	}
-	signature, err := token.Mint(key, secret, token.Claims{SHA256: digest(body)}, signatureTTL, time.Now())
+	signature, err := token.Mint(key, secret, token.Claims{Project: p, SHA256: digest(body)}, signatureTTL, time.Now())
 	if err != nil {
 		return resultUnsigned, err
 	}

@@ -64,7 +64,7 @@ func TestRefusedReceivers(t *testing.T) {
 		{app.URL + "/hooks", "old", resultUnsigned, `"old"`},
 		{node.URL + "/hooks", "app", resultSelf, "a node of the mesh"},
 	} {
-		result, err := w.send(t.Context(), Receiver{tc.url, tc.key}, []byte(`{}`))
+		result, err := w.send(t.Context(), w.client, "", Receiver{tc.url, tc.key}, []byte(`{}`))
 		require.Equal(t, tc.result, result, tc.url)
 		if tc.problem == "" {
 			require.NoError(t, err)

@@ -118,8 +118,8 @@ func (w *Webhooks) had(key string) bool {
 // keep queues an event whose home is another node. It returns nil if its receiver is not configured here, or the event is not valid. The caller
 // holds mu.
 func (w *Webhooks) keep(home mesh.NodeID, m *pb.Event) *event {
-	r := w.receiver(m.GetUrl())
 	name, err := mesh.ParseQualifiedRoom(m.GetAt().GetName())
+	r := w.receiver(name.Project(), m.GetUrl())
 	if r == nil || err != nil || m.GetKey() == "" || len(m.GetBody()) == 0 || !json.Valid(m.GetBody()) {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (w *Webhooks) handOver(peer mesh.NodeID, claims []*pb.Room, a *pb.Answer) {
 	size := 0
 	for _, claim := range claims {
 		name := mesh.RoomName(claim.GetName())
-		if _, err := mesh.ParseQualifiedRoom(string(name)); err != nil {
+		if name.Check() != nil {
 			continue
 		}
 		for _, node := range w.noteClaim(name, claimant{peer, claim.GetEpoch()}) {
@@ -201,7 +201,7 @@ func (w *Webhooks) sourcesOf(name mesh.RoomName) (nodes []mesh.NodeID) {
 // queuesOf returns the queues of a room. The caller holds mu.
 func (w *Webhooks) queuesOf(name mesh.RoomName) iter.Seq[*room] {
 	return func(yield func(*room) bool) {
-		for _, r := range w.receivers {
+		for _, r := range w.receivers[name.Project()] {
 			if q := r.rooms[name]; q != nil && !yield(q) {
 				return
 			}

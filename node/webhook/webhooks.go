@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
 	"github.com/meridian-sfu/meridian/internal/previous"
+	"github.com/meridian-sfu/meridian/internal/project"
 )
 
 // Event is an event of a room.
@@ -50,7 +51,9 @@ type Deps struct {
 
 	// Joined reports whether the node knows the mesh, so that it can find out what became of events from before its start.
 	Joined func() bool
-	// Signer returns the API key for the one in a Receiver, and its secret, which is empty if the key does not exist.
+	// Projects has the receivers and keys of the projects besides the default one. May be nil.
+	Projects *project.Table
+	// Signer returns the API key for the one in a Receiver of the default project, and its secret, which is empty if the key does not exist.
 	Signer func(key string) (string, string)
 	// Own reports whether a TCP address is the one at which this node serves clients.
 	Own func(netip.AddrPort) bool
@@ -74,12 +77,11 @@ type Webhooks struct {
 	previous *previous.Tracker
 
 	mu        sync.Mutex
-	wg        sync.WaitGroup  // Add only under mu and while ctx is set
-	ctx       context.Context // guarded by mu; nil unless Run is running
-	receivers []*receiver     // the list is fixed, its elements are guarded by mu
-	requested *receiver       // the last of them, for those that requests name
+	wg        sync.WaitGroup               // Add only under mu and while ctx is set
+	ctx       context.Context              // guarded by mu; nil unless Run is running
+	receivers map[mesh.Project][]*receiver // guarded by mu; the last of each list is for those that requests name
 	events    map[string]*event
-	known     map[string]bool // receiver and ID of each event, to recognise those that are announced again
+	known     map[string]bool // receiver.eventKey of each event, to recognise those that are announced again
 	number    uint64          // of the latest event
 	claims    claiming
 	copies    copying
@@ -115,17 +117,17 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 		if slices.ContainsFunc(cfg.Receivers[:i], func(o Receiver) bool { return o.URL == r.URL }) {
 			errs = append(errs, fmt.Errorf("webhooks[%d]: the URL is there twice, and would get every event twice", i))
 		}
-		w.receivers = append(w.receivers, &receiver{Receiver: r, host: r.host(), rooms: map[mesh.RoomName]*room{}})
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	w.requested = &receiver{Receiver: Receiver{URL: requestedURL}, host: requestedHost, rooms: map[mesh.RoomName]*room{}}
-	w.receivers = append(w.receivers, w.requested)
+	w.receivers = map[mesh.Project][]*receiver{}
+	w.setReceivers(mesh.DefaultProject, append(slices.Clone(cfg.Receivers), Receiver{URL: requestedURL}))
 	w.client, w.guarded = w.newClient(false), w.newClient(true)
 	w.cluster = clusterOf(deps, log)
 	w.self, w.metrics = w.cluster.Self(), newMetrics(reg, w)
 	w.join()
+	deps.Projects.Watch(w.followProjects)
 	return w, nil
 }
 
@@ -145,7 +147,7 @@ func (w *Webhooks) Run(ctx context.Context) error {
 	w.keepJournal(ctx)
 	w.mu.Lock()
 	w.ctx = nil
-	for _, r := range w.receivers {
+	for r := range w.allReceivers() {
 		for _, q := range r.rooms {
 			q.stopTimers()
 		}
@@ -159,12 +161,12 @@ func (w *Webhooks) Run(ctx context.Context) error {
 	return nil
 }
 
-// Add queues an event for every configured receiver. It never blocks.
+// Add queues an event for every receiver of its room's project. It never blocks.
 func (w *Webhooks) Add(e Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, r := range w.receivers {
-		if r != w.requested {
+	for _, r := range w.receivers[e.Room.Project()] {
+		if !r.requested() {
 			w.add(r, Receiver{}, e)
 		}
 	}
@@ -172,7 +174,7 @@ func (w *Webhooks) Add(e Event) {
 
 // add queues an event of this node. The caller holds mu.
 func (w *Webhooks) add(r *receiver, to Receiver, e Event) {
-	if w.known[r.URL+" "+e.ID] {
+	if w.known[r.eventKey(e.ID)] {
 		return // a new owner announced it again
 	}
 	w.number = max(w.number+1, uint64(time.Now().UnixNano())) // #nosec G115 -- after 1970
@@ -186,7 +188,7 @@ func (w *Webhooks) add(r *receiver, to Receiver, e Event) {
 func (w *Webhooks) insert(e *event) {
 	q := e.room
 	r := q.receiver
-	w.events[e.key], w.known[r.URL+" "+e.id] = e, true
+	w.events[e.key], w.known[r.eventKey(e.id)] = e, true
 	q.insert(e)
 	if e.home == w.self {
 		r.count++
@@ -212,7 +214,7 @@ func (w *Webhooks) remove(e *event) {
 	}
 	q := e.room
 	delete(w.events, e.key)
-	delete(w.known, q.receiver.URL+" "+e.id)
+	delete(w.known, q.receiver.eventKey(e.id))
 	if e.home == w.self {
 		q.receiver.count--
 		for _, node := range e.copies {
@@ -235,7 +237,7 @@ func (w *Webhooks) remove(e *event) {
 func (w *Webhooks) drop(e *event, reason string) {
 	if e.home == w.self {
 		w.metrics.dropped.WithLabelValues(reason).Inc()
-		w.log.Warn("webhook event dropped", "reason", reason, "room", string(e.room.name), "event", e.name, "receiver", e.room.receiver.host)
+		w.log.Warn("webhook event dropped", "reason", reason, "room", e.room.name, "event", e.name, "receiver", e.room.receiver.host)
 	}
 	w.remove(e)
 }
@@ -266,6 +268,7 @@ func (c *changes) add(r record) {
 
 // Status describes what waits for a receiver on this node.
 type Status struct {
+	Project mesh.Project `json:"project,omitempty"`
 	URL     string       `json:"url"` // without its query, which may be secret
 	Waiting int          `json:"waiting"`
 	Bytes   int64        `json:"bytes"`
@@ -287,15 +290,15 @@ type RoomStatus struct {
 // maxRooms is the number of rooms in a Status.
 const maxRooms = 20
 
-// Status returns what waits on this node, one entry per configured receiver, and one for all that requests have named.
+// Status returns what waits on this node, one entry per configured receiver, and one for all that a project's requests have named.
 func (w *Webhooks) Status() (all []Status) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, r := range w.receivers {
+	for r := range w.allReceivers() {
 		if r.idle() {
 			continue
 		}
-		s := Status{URL: r.withoutQuery(), Waiting: r.count, Bytes: r.bytes, Copies: r.copied}
+		s := Status{Project: r.project, URL: r.withoutQuery(), Waiting: r.count, Bytes: r.bytes, Copies: r.copied}
 		if r.count > 0 {
 			s.Problem = r.problem
 		}
@@ -319,5 +322,6 @@ func (w *Webhooks) Status() (all []Status) {
 		s.Rooms = s.Rooms[:min(len(s.Rooms), maxRooms)]
 		all = append(all, s)
 	}
+	slices.SortStableFunc(all, func(a, b Status) int { return cmp.Compare(a.Project, b.Project) })
 	return all
 }

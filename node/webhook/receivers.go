@@ -1,0 +1,119 @@
+package webhook
+
+import (
+	"iter"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/token"
+)
+
+// This file keeps the receivers of each project: those of the configuration for the default one, and those of its settings for any other. Each
+// project also has a queue for the receivers that its requests name. So no project gets another's events, or fills another's queue.
+
+// setReceivers gives a project some receivers. Those that it has already keep their events. The caller holds mu.
+func (w *Webhooks) setReceivers(p mesh.Project, wanted []Receiver) {
+	former := w.receivers[p]
+	var list []*receiver
+	for _, to := range wanted {
+		r := w.receiver(p, to.URL)
+		if r == nil {
+			r = &receiver{Receiver: to, project: p, host: to.host(), rooms: map[mesh.RoomName]*room{}}
+		}
+		r.Key = to.Key
+		list = append(list, r)
+	}
+	if w.receivers[p] = list; list == nil {
+		delete(w.receivers, p)
+	}
+	for _, r := range former {
+		if slices.Contains(list, r) {
+			continue
+		}
+		if r.count > 0 {
+			w.metrics.dropped.WithLabelValues(dropUnknown).Add(float64(r.count))
+			w.log.Warn("webhook events dropped: their project no longer has the URL", "project", p.String(), "receiver", r.host, "events", r.count)
+		}
+		for e := r.eldest(); e != nil; e = r.eldest() {
+			w.remove(e)
+		}
+	}
+}
+
+// followProjects applies the settings of all projects but the default one.
+func (w *Webhooks) followProjects(all *project.Set) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, p := range all.All()[1:] {
+		var wanted []Receiver
+		if !p.State.Gone() {
+			for _, hook := range p.Settings.Webhooks {
+				wanted = append(wanted, Receiver(hook))
+			}
+			wanted = append(wanted, Receiver{URL: requestedURL})
+		}
+		w.setReceivers(p.ID, wanted)
+	}
+}
+
+// Wanted reports whether a project has a receiver for all its events.
+func (w *Webhooks) Wanted(p mesh.Project) bool {
+	if p == mesh.DefaultProject {
+		return len(w.cfg.Receivers) > 0
+	}
+	return len(w.deps.Projects.Current().Of(p).Settings.Webhooks) > 0
+}
+
+// receiver returns a project's receiver with a URL, or nil. The caller holds mu.
+func (w *Webhooks) receiver(p mesh.Project, url string) *receiver {
+	for _, r := range w.receivers[p] {
+		if r.URL == url {
+			return r
+		}
+	}
+	return nil
+}
+
+// allReceivers returns the receivers of all projects, those of each in their order. The caller holds mu.
+func (w *Webhooks) allReceivers() iter.Seq[*receiver] {
+	return func(yield func(*receiver) bool) {
+		for _, list := range w.receivers {
+			for _, r := range list {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// configured reports whether a URL is on the server of a receiver that the operator has given a project, which may have any address. The caller
+// holds mu.
+func (w *Webhooks) configured(p mesh.Project, address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && slices.ContainsFunc(w.receivers[p], func(r *receiver) bool {
+		known, err := url.Parse(r.URL)
+		return err == nil && !r.requested() && known.Scheme == u.Scheme && strings.EqualFold(known.Host, u.Host)
+	})
+}
+
+// signer returns the API key of a project that signs for a receiver, and its secret. That is empty if the project has no such key.
+func (w *Webhooks) signer(p mesh.Project, named string) (key, secret string) {
+	if named != "" && token.ProjectOf(named) != p {
+		return named, ""
+	}
+	if p == mesh.DefaultProject {
+		return w.deps.Signer(named)
+	}
+	keys := token.Keys{}
+	for _, k := range w.deps.Projects.Current().Of(p).Keys {
+		keys[k.ID] = k.Secret
+	}
+	if named != "" {
+		return named, keys[named]
+	}
+	return keys.Signer(p, "")
+}
