@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 	"github.com/meridian-sfu/meridian/internal/previous"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -45,6 +46,7 @@ type Deps struct {
 	Cluster    *cluster.Cluster
 	Rooms      Rooms
 	Keys       func() token.Keys        // the API keys
+	Projects   *project.Table           // may be nil
 	Revoked    func(*token.Claims) bool // may be nil
 	ClientAddr func(*http.Request) netip.Addr
 	Accepts    func() bool // whether this node takes new workers
@@ -138,6 +140,7 @@ func (a *Agents) Run(ctx context.Context) error {
 		now := time.Now()
 		if now.Sub(scanned) >= scanEvery {
 			a.scan(now)
+			a.dismissRefused()
 			scanned = now
 		}
 		a.stepDue(now)

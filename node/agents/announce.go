@@ -19,7 +19,8 @@ func (a *Agents) heard(peer mesh.NodeID, s *pb.Supply) {
 	groups := make(map[group]float32)
 	for i, g := range s.GetGroups() {
 		if i < maxGroups {
-			groups[group{dispatch.Kind(g.GetKind()), g.GetAgent(), g.GetDeployment()}] = g.GetFree() // #nosec G115 -- a small number
+			in, agent := mesh.Unqualify(g.GetAgent())
+			groups[group{in, dispatch.Kind(g.GetKind()), agent, g.GetDeployment()}] = g.GetFree() // #nosec G115 -- a small number
 		}
 	}
 	a.stockUp(peer, groups)
@@ -51,6 +52,9 @@ func (a *Agents) stockUp(node mesh.NodeID, groups map[group]float32) {
 
 // wanted reports whether a room may need such workers.
 func wanted(room *mesh.Room, g group, now time.Time) bool {
+	if room.Name.Project() != g.project {
+		return false
+	}
 	return room.Agents != "" || (g.agent == "" && (g.kind != dispatch.ForRoom || now.Sub(room.CreatedAt) <= freshFor))
 }
 
@@ -104,7 +108,7 @@ func (a *Agents) announceLocked(nodes []mesh.NodeID) {
 	s := new(pb.Supply)
 	for g, free := range a.told {
 		if len(s.Groups) < maxGroups {
-			s.Groups = append(s.Groups, &pb.Group{Kind: uint32(g.kind), Agent: g.agent, Deployment: g.deployment, Free: free})
+			s.Groups = append(s.Groups, &pb.Group{Kind: uint32(g.kind), Agent: g.project.Qualify(g.agent), Deployment: g.deployment, Free: free})
 		}
 	}
 	encoded := cluster.Encode(s)

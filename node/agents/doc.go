@@ -7,6 +7,8 @@
 //	                     │ ▼
 //	    dispatches ──▶ owner of the room (plan) ◀── who joins, publishes and leaves
 //
+// A worker gets only the jobs of the project whose API key it has shown.
+//
 // A job is waiting for a worker, offered, taken until the agent joins, present while it is in the room, and ended. If an agent does not join, its
 // connection is lost or its worker dies, another worker gets the job, unless the agent is still in the room. The dispatches and the jobs are in
 // the room's record, from where a new owner continues.

@@ -19,14 +19,22 @@ const (
 	agentNameLabel = "lk.agent_name" // attribute of agents by which applications recognise them, as LiveKit's server sets it
 )
 
+// roomOf returns the room of a job between nodes.
+func roomOf(job *livekit.Job) mesh.RoomName { return mesh.RoomName(job.GetRoom().GetName()) }
+
 func groupOf(job *livekit.Job) group {
-	return group{dispatch.Kind(job.GetType()), job.GetAgentName(), job.GetDeployment()} // #nosec G115 -- a small number
+	return group{roomOf(job).Project(), dispatch.Kind(job.GetType()), job.GetAgentName(), job.GetDeployment()} // #nosec G115 -- a small number
 }
 
 // ask offers a job to a worker. If the worker takes it, ask returns the agent's identity in the room.
 func (a *Agents) ask(ctx context.Context, w *worker, job *livekit.Job, resuming bool) (identity string, err error) {
-	now := time.Now()
-	job = proto.Clone(job).(*livekit.Job)
+	if a.deps.Keys()[w.apiKey] == "" {
+		return "", errors.New("the worker's API key was withdrawn")
+	}
+	now, room := time.Now(), roomOf(job)
+	if job = proto.Clone(job).(*livekit.Job); job.Room != nil {
+		job.Room.Name = room.Local()
+	}
 	job.State = &livekit.JobState{WorkerId: w.id, Status: livekit.JobStatus_JS_RUNNING, StartedAt: now.UnixNano(), UpdatedAt: now.UnixNano()}
 	ch := make(chan *livekit.AvailabilityResponse, 1)
 	a.mu.Lock()
@@ -70,7 +78,7 @@ func (a *Agents) ask(ctx context.Context, w *worker, job *livekit.Job, resuming 
 	}
 	job.State.ParticipantIdentity = identity
 	a.mu.Lock()
-	w.jobs[job.GetId()] = mesh.RoomName(job.GetRoom().GetName())
+	w.jobs[job.GetId()] = room
 	w.given++
 	a.mu.Unlock()
 	return identity, w.write(ctx, &livekit.ServerMessage{Message: &livekit.ServerMessage_Assignment{Assignment: &livekit.JobAssignment{Job: job, Token: raw}}})
@@ -92,7 +100,7 @@ func (a *Agents) jobToken(w *worker, job *livekit.Job, yes *livekit.Availability
 	p := w.permissions
 	secret := a.deps.Keys()[w.apiKey]
 	raw, err = token.Mint(w.apiKey, secret, token.Claims{
-		Identity: mesh.Identity(identity), Name: yes.GetParticipantName(), Metadata: yes.GetParticipantMetadata(), Attributes: attributes, Kind: "agent",
+		Project: w.group.project, Identity: mesh.Identity(identity), Name: yes.GetParticipantName(), Metadata: yes.GetParticipantMetadata(), Attributes: attributes, Kind: "agent",
 		Grant: token.Grant{
 			RoomJoin: true, Agent: true, Room: job.GetRoom().GetName(), Hidden: p.GetHidden(),
 			CanSubscribe: &p.CanSubscribe, CanPublish: &p.CanPublish, CanPublishData: &p.CanPublishData,
@@ -104,9 +112,11 @@ func (a *Agents) jobToken(w *worker, job *livekit.Job, yes *livekit.Availability
 
 // simulate gives a worker a job that it asks for itself, as its developers do for tests. No dispatch belongs to it.
 func (a *Agents) simulate(w *worker, s *livekit.SimulateJobRequest) {
-	if _, err := mesh.ParseQualifiedRoom(s.GetRoom().GetName()); err != nil {
+	room, err := w.group.project.ParseRoom(s.GetRoom().GetName())
+	if err != nil {
 		return
 	}
+	s.Room.Name = string(room)
 	job := &livekit.Job{Id: mesh.NewID("AJ_"), Type: livekit.JobType_JT_ROOM, Room: s.GetRoom(), Participant: s.GetParticipant(), AgentName: w.group.agent}
 	if s.GetParticipant() != nil {
 		job.Type = livekit.JobType_JT_PUBLISHER

@@ -23,18 +23,22 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
-var testKeys = token.Keys{"key": "secret-secret-secret-secret-secret"}
+const shopKey = "mpk_shop_23456789ABCD"
+
+var testKeys = token.Keys{"key": "secret-secret-secret-secret-secret", shopKey: "another-secret-another-secret-another"}
 
 // fakeMesh is a mesh in memory with one room, which its nodes share.
 type fakeMesh struct {
-	t     *testing.T
-	net   *clustertest.Mesh
-	nodes map[mesh.NodeID]*fakeNode
-	views atomic.Int64 // It counts the calls of View.
+	t        *testing.T
+	net      *clustertest.Mesh
+	nodes    map[mesh.NodeID]*fakeNode
+	projects *project.Table
+	views    atomic.Int64 // It counts the calls of View.
 
 	mu      sync.Mutex
 	room    mesh.Room
@@ -55,6 +59,7 @@ type fakeNode struct {
 func inMesh(t *testing.T, names []mesh.NodeID, f func(*testing.T, *fakeMesh)) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := &fakeMesh{t: t, net: clustertest.New(t), nodes: map[mesh.NodeID]*fakeNode{}}
+		m.projects = project.NewTable(&project.Project{ID: "shop", State: project.Active})
 		m.room = mesh.Room{Name: "r", ID: "RM_1", Owner: names[0], Epoch: 1, CreatedAt: time.Now()}
 		for _, id := range names {
 			m.start(id)
@@ -72,7 +77,7 @@ func (m *fakeMesh) start(id mesh.NodeID) {
 	n := &fakeNode{mesh: m, id: id, process: m.net.Add(id), conns: &pipeListener{conns: make(chan net.Conn), done: make(chan struct{})}}
 	m.nodes[id] = n
 	n.Agents = New(Deps{
-		Cluster: n.process.Cluster, Rooms: n, Keys: func() token.Keys { return testKeys }, Accepts: func() bool { return true },
+		Cluster: n.process.Cluster, Rooms: n, Projects: m.projects, Keys: func() token.Keys { return testKeys }, Accepts: func() bool { return true },
 		ClientAddr: func(*http.Request) netip.Addr { return netip.MustParseAddr("192.0.2.1") },
 		RoomInfo:   func(r mesh.Room) *livekit.Room { return &livekit.Room{Name: string(r.Name)} },
 		ParticipantInfo: func(p *mesh.Participant) *livekit.ParticipantInfo {
@@ -102,7 +107,7 @@ func (n *fakeNode) Owner(mesh.RoomName) (mesh.NodeID, bool) {
 }
 
 func (n *fakeNode) Owned() []mesh.Room {
-	if r, _, ok := n.View("r"); ok {
+	if r, _, ok := n.View(n.mesh.name()); ok {
 		return []mesh.Room{r}
 	}
 	return nil
@@ -112,7 +117,7 @@ func (n *fakeNode) View(name mesh.RoomName) (mesh.Room, []mesh.Participant, bool
 	n.mesh.views.Add(1)
 	n.mesh.mu.Lock()
 	defer n.mesh.mu.Unlock()
-	return n.mesh.room, slices.Clone(n.mesh.people), name == "r" && n.mesh.room.Owner == n.id
+	return n.mesh.room, slices.Clone(n.mesh.people), name == n.mesh.room.Name && n.mesh.room.Owner == n.id
 }
 
 func (n *fakeNode) SetAgents(_ context.Context, _ mesh.RoomName, epoch uint64, text string) {
@@ -128,6 +133,12 @@ func (n *fakeNode) Remove(_ context.Context, _ mesh.RoomName, who mesh.Identity)
 	n.mesh.removed = append(n.mesh.removed, who)
 	n.mesh.mu.Unlock()
 	n.mesh.leave(who, livekit.DisconnectReason_PARTICIPANT_REMOVED)
+}
+
+func (m *fakeMesh) name() mesh.RoomName {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.room.Name
 }
 
 func (m *fakeMesh) owner() *fakeNode {
@@ -147,14 +158,14 @@ func (m *fakeMesh) join(who mesh.Identity, kind string) {
 	m.mu.Lock()
 	m.people = append(m.people, mesh.Participant{ID: mesh.ParticipantID("PA_" + who), Identity: who, Kind: kind, JoinedAt: time.Now()})
 	m.mu.Unlock()
-	m.owner().Changed("r")
+	m.owner().Changed(m.name())
 }
 
 func (m *fakeMesh) leave(who mesh.Identity, why livekit.DisconnectReason) {
 	m.mu.Lock()
 	m.people = slices.DeleteFunc(slices.Clone(m.people), func(p mesh.Participant) bool { return p.Identity == who })
 	m.mu.Unlock()
-	m.owner().Left("r", who, int32(why))
+	m.owner().Left(m.name(), who, int32(why))
 }
 
 // pipeListener accepts connections in memory, which a bubble of synctest needs.
@@ -239,8 +250,10 @@ type hand struct {
 	err  error                       // why the connection ended
 }
 
-func jwt(t *testing.T, g token.Grant) http.Header {
-	raw, err := token.Mint("key", testKeys["key"], token.Claims{Grant: g}, 0, time.Now())
+func jwt(t *testing.T, g token.Grant) http.Header { return jwtBy(t, "key", g) }
+
+func jwtBy(t *testing.T, key string, g token.Grant) http.Header {
+	raw, err := token.Mint(key, testKeys[key], token.Claims{Grant: g}, 0, time.Now())
 	require.NoError(t, err)
 	return http.Header{"Authorization": {"Bearer " + raw}}
 }
@@ -251,9 +264,11 @@ func (n *fakeNode) connect(t *testing.T, h http.Header) (*websocket.Conn, *http.
 }
 
 // register connects a worker.
-func (n *fakeNode) register(r *livekit.RegisterWorkerRequest) *hand {
+func (n *fakeNode) register(r *livekit.RegisterWorkerRequest) *hand { return n.registerBy("key", r) }
+
+func (n *fakeNode) registerBy(key string, r *livekit.RegisterWorkerRequest) *hand {
 	t := n.mesh.t
-	ws, _, err := n.connect(t, jwt(t, token.Grant{Agent: true}))
+	ws, _, err := n.connect(t, jwtBy(t, key, token.Grant{Agent: true}))
 	require.NoError(t, err)
 	h := &hand{t: t, ws: ws, from: make(chan *livekit.ServerMessage, 256)}
 	h.send(&livekit.WorkerMessage{Message: &livekit.WorkerMessage_Register{Register: r}})

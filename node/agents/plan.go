@@ -22,8 +22,9 @@ const (
 	maxTries   = 8                // to give a job, if its agents keep failing
 )
 
-// group is all workers that do the same jobs.
+// group is all workers that do the same jobs for one project.
 type group struct {
+	project    mesh.Project
 	kind       dispatch.Kind
 	agent      string
 	deployment string
@@ -75,6 +76,7 @@ type taskKey struct {
 
 // plan decides which agents a room gets. Only the room's owner has one. It is pure: it is told the time, and returns what to do.
 type plan struct {
+	project  mesh.Project
 	id       mesh.RoomID
 	epoch    uint64
 	list     dispatch.List // without jobs: these are in tasks
@@ -110,11 +112,11 @@ const (
 
 // newPlan continues with what the room's record says.
 func newPlan(room mesh.Room, now time.Time) *plan {
-	p := &plan{id: room.ID, epoch: room.Epoch, list: dispatch.Parse(room.Agents), tasks: map[taskKey]*task{}, since: map[mesh.ParticipantID]occasions{}}
+	p := &plan{project: room.Name.Project(), id: room.ID, epoch: room.Epoch, list: dispatch.Parse(room.Agents), tasks: map[taskKey]*task{}, since: map[mesh.ParticipantID]occasions{}}
 	for i := range p.list.Dispatches {
 		d := &p.list.Dispatches[i]
 		for _, j := range d.Jobs {
-			t := &task{job: j, dispatch: d.ID, group: group{j.Kind, d.Agent, d.Deployment}, state: taken, due: now.Add(returnWait), tries: 1}
+			t := &task{job: j, dispatch: d.ID, group: group{p.project, j.Kind, d.Agent, d.Deployment}, state: taken, due: now.Add(returnWait), tries: 1}
 			if !j.Ended.IsZero() {
 				t.state, t.due = ended, time.Time{}
 			}
@@ -193,12 +195,12 @@ func (p *plan) wantAll(now time.Time, v view, m market) {
 			if !listed {
 				p.list.Dispatches, listed = append(p.list.Dispatches, d), true
 			}
-			p.tasks[key] = &task{job: dispatch.Job{ID: mesh.NewID("AJ_"), Kind: kind, For: target}, dispatch: d.ID, group: group{kind, d.Agent, d.Deployment}, due: now}
+			p.tasks[key] = &task{job: dispatch.Job{ID: mesh.NewID("AJ_"), Kind: kind, For: target}, dispatch: d.ID, group: group{p.project, kind, d.Agent, d.Deployment}, due: now}
 		}
-		if m.exists(group{dispatch.ForRoom, d.Agent, d.Deployment}) {
+		if m.exists(group{p.project, dispatch.ForRoom, d.Agent, d.Deployment}) {
 			want(dispatch.ForRoom, "", v.room.CreatedAt)
 		}
-		participants, publishers := m.exists(group{dispatch.ForParticipant, d.Agent, d.Deployment}), m.exists(group{dispatch.ForPublisher, d.Agent, d.Deployment})
+		participants, publishers := m.exists(group{p.project, dispatch.ForParticipant, d.Agent, d.Deployment}), m.exists(group{p.project, dispatch.ForPublisher, d.Agent, d.Deployment})
 		if !participants && !publishers {
 			continue
 		}

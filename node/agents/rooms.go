@@ -154,7 +154,7 @@ func (a *Agents) doLocked(orders []order, v view) {
 		case orderStop, orderAbsent:
 			if o.what == orderAbsent {
 				a.m.jobs.WithLabelValues(jobAbsent).Inc()
-				a.log.Warn("agent did not join, its job goes to another worker", "room", string(room), "job", o.job.ID, "worker", o.job.Worker, "node", string(o.job.Node))
+				a.log.Warn("agent did not join, its job goes to another worker", "room", room, "job", o.job.ID, "worker", o.job.Worker, "node", string(o.job.Node))
 			}
 			a.spawnLocked(func(ctx context.Context) { a.stop(ctx, o.job, o.what == orderAbsent) })
 		case orderEvict:
@@ -163,12 +163,13 @@ func (a *Agents) doLocked(orders []order, v view) {
 	}
 }
 
-// describe returns a job as workers get it.
+// describe returns a job for the node of a worker. Its room has the name that is unique in the mesh, which that node replaces.
 func (a *Agents) describe(o order, v view) *livekit.Job {
 	job := &livekit.Job{
 		Id: o.job.ID, DispatchId: o.dispatch.ID, Type: livekit.JobType(o.job.Kind), Room: a.deps.RoomInfo(v.room),
 		AgentName: o.dispatch.Agent, Metadata: o.dispatch.Metadata, Deployment: o.dispatch.Deployment, Attributes: o.dispatch.Attributes,
 	}
+	job.Room.Name = string(v.room.Name)
 	for i := range v.people {
 		if v.people[i].ID == o.job.For {
 			job.Participant = a.deps.ParticipantInfo(&v.people[i])
@@ -183,14 +184,14 @@ func (a *Agents) describe(o order, v view) *livekit.Job {
 // offer gives a job to a worker, at any node of the room's regions. A node whose remaining workers are not reliable is asked again after all others.
 func (a *Agents) offer(ctx context.Context, room mesh.RoomName, pin mesh.Pin, o order, job *livekit.Job) {
 	a.mu.Lock()
-	nodes := a.supply.choose(group{o.job.Kind, o.dispatch.Agent, o.dispatch.Deployment})
+	nodes := a.supply.choose(group{room.Project(), o.job.Kind, o.dispatch.Agent, o.dispatch.Deployment})
 	a.mu.Unlock()
 	nodes = a.cluster.Among(pin, nodes)
 	ctx, cancel := context.WithTimeout(ctx, offerWait-time.Second)
 	defer cancel()
 	encoded, err := proto.Marshal(job)
 	if err != nil {
-		a.log.Error("job not encoded", "room", string(room), "err", err)
+		a.log.Error("job not encoded", "room", room, "err", err)
 		return
 	}
 	for i, once := 0, len(nodes); i < len(nodes); i++ {
@@ -205,7 +206,7 @@ func (a *Agents) offer(ctx context.Context, room mesh.RoomName, pin mesh.Pin, o 
 			nodes = append(nodes, node)
 		}
 		if err != nil {
-			a.log.Debug("job not taken", "room", string(room), "job", job.GetId(), "node", string(node), "err", err)
+			a.log.Debug("job not taken", "room", room, "job", job.GetId(), "node", string(node), "err", err)
 			continue
 		}
 		a.mu.Lock()
@@ -217,7 +218,7 @@ func (a *Agents) offer(ctx context.Context, room mesh.RoomName, pin mesh.Pin, o 
 			return
 		}
 		a.m.jobs.WithLabelValues(jobTaken).Inc()
-		a.log.Info("agent sent for", "room", string(room), "agent", job.GetAgentName(), "job", job.GetId(), "worker", taken.Worker, "node", string(node))
+		a.log.Info("agent sent for", "room", room, "agent", job.GetAgentName(), "job", job.GetId(), "worker", taken.Worker, "node", string(node))
 		a.Changed(room)
 		return
 	}
@@ -238,7 +239,7 @@ func (a *Agents) terminated(room mesh.RoomName, key taskKey, by dispatch.Job) {
 	}
 	a.mu.Unlock()
 	a.m.jobs.WithLabelValues(jobTerminated).Inc()
-	a.log.Info("job ended by the worker that it was offered to", "room", string(room), "job", by.ID, "worker", by.Worker, "node", string(by.Node))
+	a.log.Info("job ended by the worker that it was offered to", "room", room, "job", by.ID, "worker", by.Worker, "node", string(by.Node))
 	a.Changed(room)
 }
 

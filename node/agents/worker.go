@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -36,6 +37,7 @@ type worker struct {
 	ws          *websocket.Conn
 	text        atomic.Bool // its latest message was JSON, and so is the answer
 	addr        netip.Addr
+	refuse      func(why string) // guarded by Agents.mu; closes the connection; nil before it is accepted, and after the call
 	apiKey      string
 	permissions *livekit.ParticipantPermission
 
@@ -123,7 +125,7 @@ func (w *worker) register(ctx context.Context, server *livekit.ServerInfo, mu sy
 				return &refusal{refusedRegistration, websocket.StatusPolicyViolation, "the worker's type is unknown, or its name is too long"}
 			}
 			mu.Lock()
-			w.group = group{dispatch.Kind(r.GetType()), r.GetAgentName(), r.GetDeployment()} // #nosec G115 -- checked
+			w.group = group{token.ProjectOf(w.apiKey), dispatch.Kind(r.GetType()), r.GetAgentName(), r.GetDeployment()} // #nosec G115 -- checked
 			mu.Unlock()
 			if w.permissions = r.GetAllowedPermissions(); w.permissions == nil {
 				w.permissions = &livekit.ParticipantPermission{CanSubscribe: true, CanPublish: true, CanPublishData: true, CanUpdateMetadata: true}

@@ -22,7 +22,8 @@ import (
 const (
 	maxWorkers    = 2000
 	maxPerAddress = 500
-	maxAsked      = 3 // workers of this node, one after the other, for a job
+	maxPerProject = 1000 // of any but the default one, so that it cannot take all places
+	maxAsked      = 3    // workers of this node, one after the other, for a job
 )
 
 // Path is where workers connect, under any prefix.
@@ -46,9 +47,13 @@ func (a *Agents) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	if err == nil && a.deps.Revoked != nil && a.deps.Revoked(claims) {
 		err = token.ErrRevoked
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		deny(http.StatusUnauthorized, refusedToken, err.Error())
+		return
+	}
+	switch err := a.deps.Projects.Current().Admit(claims.Project); {
+	case err != nil:
+		deny(http.StatusForbidden, refusedToken, err.Error())
 		return
 	case !claims.Grant.Agent:
 		deny(http.StatusUnauthorized, refusedToken, "permissions denied: the token lacks agent")
@@ -88,14 +93,17 @@ func (a *Agents) enter(w *worker) (ctx context.Context, leave func(), problem st
 	if !a.arrivals.Allow(w.addr, 1, time.Now()) {
 		return nil, nil, tooOften
 	}
-	same := 0
+	same, ofProject, in := 0, 0, token.ProjectOf(w.apiKey)
 	for _, o := range a.workers {
 		if o.addr == w.addr {
 			same++
 		}
+		if in != mesh.DefaultProject && token.ProjectOf(o.apiKey) == in {
+			ofProject++
+		}
 	}
 	switch {
-	case len(a.workers) >= maxWorkers:
+	case len(a.workers) >= maxWorkers || ofProject >= maxPerProject:
 		return nil, nil, "this node has too many agent workers: connect to another one"
 	case same >= maxPerAddress:
 		return nil, nil, "this address has too many agent workers at this node: connect to another one, or let each worker do more jobs"
@@ -118,6 +126,9 @@ func (a *Agents) serve(node context.Context, w *worker) {
 		_ = w.ws.Close(websocket.StatusGoingAway, "this node is shutting down: connect to another one")
 	})
 	defer stop()
+	a.mu.Lock()
+	w.refuse = func(why string) { go func() { _ = w.ws.Close(websocket.StatusPolicyViolation, why) }() } // Close waits a few seconds at most.
+	a.mu.Unlock()
 	err := w.register(ctx, a.deps.Server, &a.mu)
 	if err == nil {
 		a.log.Info("agent worker registered", "worker", w.id, "agent", w.group.agent, "type", livekit.JobType(w.group.kind).String(), "address", w.addr.String())
@@ -132,6 +143,24 @@ func (a *Agents) serve(node context.Context, w *worker) {
 		_ = w.ws.Close(refused.code, refused.text)
 	}
 	a.ended(w)
+}
+
+// dismissRefused closes the connections of workers that could not connect now. One whose key was withdrawn finishes its jobs first.
+func (a *Agents) dismissRefused() {
+	keys, projects := a.deps.Keys(), a.deps.Projects.Current()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, w := range a.workers {
+		switch {
+		case w.refuse == nil:
+		case projects.Admit(token.ProjectOf(w.apiKey)) != nil:
+			w.refuse("the worker's project is suspended or deleted")
+			w.refuse = nil
+		case keys[w.apiKey] == "" && len(w.jobs) == 0:
+			w.refuse("the worker's API key was withdrawn: connect with another one")
+			w.refuse = nil
+		}
+	}
 }
 
 func (a *Agents) setFull(w *worker, full bool) {
