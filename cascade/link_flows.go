@@ -114,7 +114,7 @@ func (l *link) openFlow(m *cascadepb.FlowOpen) bool {
 	id := m.GetFlowId()
 	path, ok := wire.ParsePath(m.GetPath(), l.peer.id)
 	if !ok || id >= wire.MaxFlowIDs || m.GetHops() == 0 ||
-		len(m.GetRoom()) > mesh.MaxNameLength || len(m.GetSource()) > mesh.MaxNameLength || !wire.ValidOrigin(m) {
+		len(m.GetRoom()) > mesh.MaxQualifiedLength || len(m.GetSource()) > mesh.MaxNameLength || !wire.ValidOrigin(m) {
 		return false
 	}
 	taken, count := l.servedFlow(id)

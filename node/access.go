@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/revocation"
@@ -16,7 +17,8 @@ import (
 )
 
 // This file decides whether a token with a valid signature still holds. Every package that verifies a token asks tokenRevoked. Then every join,
-// resume and takeover, WHIP, WHEP and every request of a participant come to allows. That refuses a token if the state of its call forbids the use,
+// resume and takeover, WHIP, WHEP and every request of a participant come to allows. That refuses a token if its project is not active, if the state of its call forbids the use,
+//
 // or if its bearer has chosen the identity of somebody else.
 
 // holderTimeout limits the wait for the participants of a room. After it a guest is let in, because rooms work without their owner.
@@ -36,17 +38,20 @@ func (n *Node) buildRevocation() (err error) {
 
 // tokenRevoked reports whether a token is revoked. Tokens without a room or an identity, such as those of applications, cannot be.
 func (n *Node) tokenRevoked(c *token.Claims) bool {
-	return c.Identity != "" && c.Grant.Room != "" && n.revocations.Revoked(mesh.RoomName(c.Grant.Room), c.Identity, c.NotBefore)
+	return c.Identity != "" && c.Grant.Room != "" && n.revocations.Revoked(c.Room(), c.Identity, c.NotBefore)
 }
 
 // allows returns why the bearer of a token may not do something in its room as an identity. resumes is true if the bearer continues the session for
 // which a node made the token.
 func (n *Node) allows(ctx context.Context, c *token.Claims, identity mesh.Identity, use token.Use, resumes bool) error {
+	if err := n.projects.Current().Admit(c.Project); err != nil {
+		return err
+	}
 	if err := n.calls.Allows(ctx, c, identity, use); err != nil || c.Guest == "" || resumes {
 		return err
 	}
 	// A join also searches for a room that has no owner yet. Asking for an edge does not wait for that.
-	if room := mesh.RoomName(c.Grant.Room); use == token.Join || use == token.Route && n.directory.Knows(room) && n.pinOf(room).Allows(n.cfg.Region) {
+	if room := c.Room(); use == token.Join || use == token.Route && n.directory.Knows(room) && n.pinOf(room).Allows(n.cfg.Region) {
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
 		if holder, err := (*roomsAPI)(n).GetParticipant(ctx, room, identity); err == nil && holder.Attributes[mesh.GuestAttribute] != c.Guest {
@@ -79,6 +84,9 @@ func (n *Node) allowRequest(ctx context.Context, c *token.Claims, use token.Use)
 
 // expels is localroom.Deps.Expels.
 func (n *Node) expels(req *signal.JoinRequest) (signal.LeaveReason, bool) {
+	if n.projects.Current().Of(req.Room.Project()).State != project.Active {
+		return signal.LeaveRoomDeleted, true
+	}
 	out, ended := n.calls.Expels(req.Claims, req.Identity)
 	if ended {
 		return signal.LeaveRoomDeleted, true

@@ -17,7 +17,7 @@ import (
 
 func (n *Node) buildAgents(reg prometheus.Registerer) {
 	n.agents = agents.New(agents.Deps{
-		Cluster: n.cluster, Rooms: agentRooms{n}, Keys: n.apiKeys, Revoked: n.tokenRevoked, ClientAddr: n.clientAddr,
+		Cluster: n.cluster, Rooms: agentRooms{n}, Keys: n.apiKeys, Projects: n.projects, Revoked: n.tokenRevoked, ClientAddr: n.clientAddr,
 		Accepts:  func() bool { return !n.drain.active.Load() },
 		RoomInfo: api.DescribeRoom, ParticipantInfo: api.DescribeParticipant, Server: n.signal.Info(),
 	}, n.log, reg)
@@ -70,7 +70,11 @@ func (n *roomsAPI) CreateDispatch(ctx context.Context, room mesh.RoomName, d dis
 				return api.ErrNoRoom
 			}
 		}
-		if _, err := n.directory.Create(ctx, mesh.Room{Name: room, CreatedAt: time.Now()}); err != nil {
+		pin, err := (*Node)(n).withProjectPin(room, "")
+		if err == nil {
+			_, err = n.directory.Create(ctx, mesh.Room{Name: room, CreatedAt: time.Now(), Regions: pin})
+		}
+		if err != nil {
 			return apiError(err)
 		}
 	}

@@ -18,7 +18,7 @@ var _ signal.Joiner = (*Node)(nil)
 
 // Check runs the checks of Join without joining.
 func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
-	if err := n.keepInside(ctx, req); err != nil {
+	if err := n.keepInside(ctx, &req); err != nil {
 		return err
 	}
 	if err := n.allowJoin(ctx, req); err != nil {
@@ -41,7 +41,7 @@ func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
 
 // Join admits a participant, or finds the session of a client that resumes.
 func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session, error) {
-	if err := n.keepInside(ctx, req); err != nil {
+	if err := n.keepInside(ctx, &req); err != nil {
 		return nil, err
 	}
 	if err := n.allowJoin(ctx, req); err != nil {

@@ -102,7 +102,11 @@ func (n *roomsAPI) MoveParticipant(ctx context.Context, room mesh.RoomName, id m
 	if err := n.mayReach(ctx, room, id, to, false); err != nil {
 		return err
 	}
-	dest, err := n.directory.Create(ctx, mesh.Room{Name: to, CreatedAt: time.Now(), Regions: (*Node)(n).pinOf(room)})
+	pin, err := (*Node)(n).withProjectPin(to, (*Node)(n).pinOf(room))
+	if err != nil {
+		return api.Fail(api.ErrConflict, err.Error())
+	}
+	dest, err := n.directory.Create(ctx, mesh.Room{Name: to, CreatedAt: time.Now(), Regions: pin})
 	if err != nil {
 		return apiError(err)
 	}
@@ -113,6 +117,10 @@ func (n *roomsAPI) MoveParticipant(ctx context.Context, room mesh.RoomName, id m
 func (n *roomsAPI) ForwardParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName) error {
 	if err := n.mayReach(ctx, room, id, to, true); err != nil {
 		return err
+	}
+	from := (*Node)(n).pinOf(room) // The other room opens with this pin.
+	if pin, err := (*Node)(n).withProjectPin(to, from); err != nil || pin != from && !n.directory.Knows(to) {
+		return api.Fail(api.ErrConflict, "the participant's room was opened outside the regions that its project has now: move the participant instead")
 	}
 	return n.perform(ctx, room, id, directory.Forward{To: to})
 }

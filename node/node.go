@@ -283,6 +283,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	if err != nil {
 		return err
 	}
+	n.onDelete("rooms", n.endRoomsOf)
 	n.buildSurvey()
 	reg.MustRegister(newOriginMetrics(n.clientOrigins))
 	n.checker = reachability.NewChecker(n.cluster, n.log)

@@ -28,14 +28,18 @@ type entrance struct{ n *Node }
 func (e entrance) Enter(ctx context.Context, r participant.Request, p participant.Participant) (seat participant.Seat, err error) {
 	req := signal.JoinRequest{
 		Room: r.Room, Identity: r.Identity, Metadata: r.Metadata, Attributes: r.Attributes, Permission: r.Permission, AutoSubscribe: r.AutoSubscribe,
-		Claims: &token.Claims{Identity: r.Identity, Name: r.Name, Kind: r.Kind, Grant: token.Grant{RoomJoin: true, Room: string(r.Room)}},
+		Claims: &token.Claims{
+			Project: r.Room.Project(), Identity: r.Identity, Name: r.Name, Kind: r.Kind, Grant: token.Grant{RoomJoin: true, Room: r.Room.Local()},
+		},
 	}
 	if e.n.drain.active.Load() {
 		return nil, errors.New("this node is draining: use another one")
 	}
-	_, badRoom := mesh.ParseQualifiedRoom(string(r.Room))
 	_, badIdentity := mesh.ParseIdentity(string(r.Identity))
-	if err := cmp.Or(badRoom, badIdentity); err != nil {
+	if err := cmp.Or(r.Room.Check(), badIdentity); err != nil {
+		return nil, err
+	}
+	if req.RoomConfig.Regions, err = e.n.withProjectPin(r.Room, ""); err != nil {
 		return nil, err
 	}
 	if err := e.n.allowJoin(ctx, req); err != nil {

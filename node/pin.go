@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/meridian-sfu/meridian/geo"
@@ -50,8 +51,36 @@ func (n *Node) pinOf(room mesh.RoomName) mesh.Pin {
 	return pin
 }
 
+// withProjectPin returns the pin that a request for a room asks for: its own if that is within the regions of the room's project, or else
+// those regions. A room that was opened before its project had them goes on where it is.
+func (n *Node) withProjectPin(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
+	regions := n.projects.Current().Of(room.Project()).Settings.Regions
+	if len(regions) == 0 {
+		return asked, nil
+	}
+	names := make([]string, len(regions))
+	for i, r := range regions {
+		names[i] = string(r)
+	}
+	allowed, err := mesh.ParsePin(strings.Join(names, ","))
+	switch pin, open := n.directory.Pin(room); {
+	case err != nil:
+		return asked, err
+	case open && !pin.Within(allowed), asked.Within(allowed):
+		return asked, nil
+	case asked == "":
+		return allowed, nil
+	default:
+		return asked, fmt.Errorf("the room cannot be pinned to %s: its project keeps rooms in %s: name some of those, or none", asked, allowed)
+	}
+}
+
 // pinFor returns the pin that a room has, or will have if it is opened with the asked one. The error says why the asked one cannot be had.
 func (n *Node) pinFor(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
+	asked, err := n.withProjectPin(room, asked)
+	if err != nil {
+		return asked, err
+	}
 	if pin, open := n.directory.Pin(room); open || asked == "" {
 		return pin, directory.CheckPin(pin, asked)
 	}
@@ -89,9 +118,14 @@ func (n *Node) edgesFor(q api.EdgeQuery, all []geo.Edge) (edges []geo.Edge, pin 
 }
 
 // keepInside returns nil if the room of a join may be on this node. Otherwise it returns the error by which the client is forwarded to a node in
-// the room's regions, or refused.
-func (n *Node) keepInside(ctx context.Context, req signal.JoinRequest) error {
-	pin, err := n.pinFor(req.Room, req.RoomConfig.Regions)
+// the room's regions, or refused. It gives the join the pin of its project.
+func (n *Node) keepInside(ctx context.Context, req *signal.JoinRequest) error {
+	var pin mesh.Pin
+	asked, err := n.withProjectPin(req.Room, req.RoomConfig.Regions)
+	if err == nil {
+		req.RoomConfig.Regions = asked
+		pin, err = n.pinFor(req.Room, asked)
+	}
 	switch {
 	case err != nil:
 		return &signal.RefusedError{Status: http.StatusForbidden, Text: "not admitted: " + err.Error()}
@@ -101,11 +135,11 @@ func (n *Node) keepInside(ctx context.Context, req signal.JoinRequest) error {
 		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("the room is pinned to %s: try again", pin)}
 	}
 	if req.Reconnect && n.cluster.Inside(pin, req.Claims.Edge) {
-		if err := n.passOnIfMoved(ctx, req); err != nil {
+		if err := n.passOnIfMoved(ctx, *req); err != nil {
 			return err
 		}
 	}
-	return n.redirect(ctx, req)
+	return n.redirect(ctx, *req)
 }
 
 // targetsFor returns the other nodes that can take the client of a join, best first.

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/dispatch"
@@ -14,7 +15,10 @@ import (
 // roomsAPI implements the server API's methods for rooms. The directory forwards them to the owners of the rooms.
 type roomsAPI Node
 
-var _ api.Rooms = (*roomsAPI)(nil)
+var (
+	_ api.Rooms  = (*roomsAPI)(nil)
+	_ api.Lister = (*roomsAPI)(nil)
+)
 
 // apiError converts errors of the directory.
 func apiError(err error) error {
@@ -61,6 +65,11 @@ func (n *roomsAPI) roomNames() (names []mesh.RoomName) {
 	return names
 }
 
+// RoomNames implements api.Lister.
+func (n *roomsAPI) RoomNames(p mesh.Project) []mesh.RoomName {
+	return slices.DeleteFunc(n.roomNames(), func(room mesh.RoomName) bool { return room.Project() != p })
+}
+
 // info adds the numbers of participants to the record of a room. A room that is new has no recording yet, so its homes are not asked.
 func (n *roomsAPI) info(ctx context.Context, meta mesh.Room, isNew bool) api.RoomInfo {
 	names := []mesh.RoomName{meta.Name}
@@ -85,12 +94,15 @@ func (n *roomsAPI) figures(ctx context.Context, names, recordable []mesh.RoomNam
 
 // CreateRoom implements api.Rooms. A new room gets the node's defaults for zero fields; an open room keeps its values.
 func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomInfo, error) {
-	if _, err := (*Node)(n).pinFor(c.Name, c.Regions); err != nil && !errors.Is(err, directory.ErrPinned) { // Create asks the owner about that.
+	var err error
+	if c.Regions, err = (*Node)(n).withProjectPin(c.Name, c.Regions); err == nil {
+		_, err = (*Node)(n).pinFor(c.Name, c.Regions)
+	}
+	if err != nil && !errors.Is(err, directory.ErrPinned) { // Create asks the owner about that.
 		return api.RoomInfo{}, api.Fail(api.ErrConflict, err.Error())
 	}
 	agents, dispatches := "", []dispatch.Dispatch(nil)
 	if c.Agents != nil {
-		var err error
 		dispatches = c.Agents.Dispatches
 		if agents, err = c.Agents.Text(); err != nil {
 			return api.RoomInfo{}, errors.Join(api.ErrConflict, err)
@@ -115,6 +127,19 @@ func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomIn
 // DeleteRoom implements api.Rooms.
 func (n *roomsAPI) DeleteRoom(ctx context.Context, room mesh.RoomName) error {
 	return apiError(n.directory.EndRoom(ctx, room))
+}
+
+// endRoomsOf is the purge of a project's rooms. Each node ends those that it owns.
+func (n *Node) endRoomsOf(ctx context.Context, p mesh.Project) error {
+	var errs []error
+	for _, r := range n.directory.Rooms() {
+		if r.Room.Name.Project() == p && r.Role != directory.RoleEdge {
+			if err := n.directory.EndRoom(ctx, r.Room.Name); !errors.Is(err, directory.ErrNoRoom) {
+				errs = append(errs, err)
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // UpdateRoomMetadata implements api.Rooms.

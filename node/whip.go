@@ -33,7 +33,7 @@ var _ whip.Guest = whipGuest{}
 func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
 	req, err := n.signal.Admit(r)
 	if err == nil {
-		err = n.keepInside(r.Context(), req)
+		err = n.keepInside(r.Context(), &req)
 	}
 	if other, forwards := errors.AsType[*signal.HandoffError](err); forwards {
 		return whipGuest{node: n, req: req, inside: other.Handler}, nil

@@ -86,7 +86,7 @@ func (o *Ownership) respond(ctx context.Context, r *raft.Raft, peer mesh.NodeID,
 			break
 		}
 		span := o.deps.Trace.Continue(req.GetTraceparent(), "ownership.commit")
-		span.Set("room", string(cmd.room))
+		span.Set("room", cmd.room.LogValue().String())
 		a, err := o.submit(ctx, peer, cmd)
 		span.End(err)
 		if err != nil {

@@ -54,7 +54,7 @@ func FromProto(a interface {
 // Proto returns the dispatch as applications get it.
 func (d Dispatch) Proto(room mesh.RoomName) *livekit.AgentDispatch {
 	out := &livekit.AgentDispatch{
-		Id: d.ID, AgentName: d.Agent, Room: string(room), Metadata: d.Metadata, Deployment: d.Deployment, Attributes: d.Attributes,
+		Id: d.ID, AgentName: d.Agent, Room: room.Local(), Metadata: d.Metadata, Deployment: d.Deployment, Attributes: d.Attributes,
 		State: &livekit.AgentDispatchState{CreatedAt: d.Created.UnixNano()},
 	}
 	if d.Once {
@@ -73,7 +73,7 @@ func (d Dispatch) Proto(room mesh.RoomName) *livekit.AgentDispatch {
 		}
 		job := &livekit.Job{
 			Id: j.ID, DispatchId: d.ID, Type: livekit.JobType(j.Kind), AgentName: d.Agent, Metadata: d.Metadata,
-			Deployment: d.Deployment, Attributes: d.Attributes, Room: &livekit.Room{Name: string(room)}, State: s,
+			Deployment: d.Deployment, Attributes: d.Attributes, Room: &livekit.Room{Name: room.Local()}, State: s,
 		}
 		if j.For != "" {
 			job.Participant = &livekit.ParticipantInfo{Sid: string(j.For)}

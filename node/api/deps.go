@@ -162,6 +162,12 @@ type Rooms interface {
 	SendData(ctx context.Context, room mesh.RoomName, m mesh.DataMessage) error
 }
 
+// Lister is an optional extension of Rooms. With it, a project's list of rooms asks no owner of another project's.
+type Lister interface {
+	// RoomNames returns the rooms of a project that may be open.
+	RoomNames(mesh.Project) []mesh.RoomName
+}
+
 // Controls is an optional extension of Rooms, for the rest of the server API. Without it, these methods are unimplemented.
 type Controls interface {
 	// UpdateSubscriptions subscribes a participant to sources, or ends its subscriptions. Sources that are not in the room are reported to the

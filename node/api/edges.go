@@ -76,15 +76,18 @@ func (a *API) addRoom(r *http.Request, q *EdgeQuery) error {
 		}
 	}
 	name := r.URL.Query().Get("room")
-	if name == "" || name == string(q.Room) {
+	if name == "" || name == q.Room.Local() && !r.URL.Query().Has("project") {
 		return nil
 	}
 	if !a.MayReadStatus(r) {
 		return &refusal{http.StatusForbidden, "only an operator may name a room", "send http.admin_token as 'Authorization: Bearer …', or a token for the room as access_token"}
 	}
-	var err error
+	in, err := mesh.ParseProject(cmp.Or(r.URL.Query().Get("project"), mesh.DefaultProject.String()))
+	if err != nil {
+		return &refusal{http.StatusBadRequest, err.Error(), "name a project that GET /v1/projects lists"}
+	}
 	q.Pin = ""
-	if q.Room, err = mesh.ParseQualifiedRoom(name); err != nil {
+	if q.Room, err = in.ParseRoom(name); err != nil {
 		return &refusal{http.StatusBadRequest, err.Error(), "name a room that GET /v1/mesh lists"}
 	}
 	return nil
@@ -92,7 +95,7 @@ func (a *API) addRoom(r *http.Request, q *EdgeQuery) error {
 
 // setRoom adds the room of a token to a query, with the token's pin.
 func (q *EdgeQuery) setRoom(c *token.Claims) (err error) {
-	q.Room = mesh.RoomName(c.Grant.Room)
+	q.Room = c.Room()
 	if q.Pin, err = c.Pin(); err != nil {
 		return &refusal{http.StatusBadRequest, "the token's roomConfig: " + err.Error(), "create another token"}
 	}
@@ -221,6 +224,10 @@ func (a *API) regions(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		writeUnauthorized(w, err.Error(), "create a new token with a key of this mesh, as 'meridian token' does")
+		return
+	}
+	if err := a.admit(w, claims.Project); err != nil {
+		writeRefusal(w, err)
 		return
 	}
 	q, ok := a.edgeQuery(w, r)

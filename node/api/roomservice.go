@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
@@ -121,7 +122,7 @@ func listRooms(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Lis
 	if len(m.Names) > 0 && len(names) == 0 {
 		return out, nil
 	}
-	infos, err := rooms.ListRooms(ctx, names)
+	infos, err := roomsOf(ctx, rooms, in, names)
 	if err != nil {
 		return nil, err
 	}
@@ -129,6 +130,17 @@ func listRooms(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Lis
 		out.Rooms = append(out.Rooms, roomProto(info))
 	}
 	return out, nil
+}
+
+// roomsOf returns those of some rooms of a project that are open, or all of them if there are no names.
+func roomsOf(ctx context.Context, rooms Rooms, in mesh.Project, names []mesh.RoomName) ([]RoomInfo, error) {
+	if lister, ok := rooms.(Lister); ok && len(names) == 0 {
+		if names = lister.RoomNames(in); len(names) == 0 {
+			return nil, nil
+		}
+	}
+	infos, err := rooms.ListRooms(ctx, names)
+	return slices.DeleteFunc(infos, func(r RoomInfo) bool { return r.Name.Project() != in }), err
 }
 
 func deleteRoom(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.DeleteRoomRequest) (*livekit.DeleteRoomResponse, error) {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -81,8 +82,11 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	if a.cfg.TokenPolicy == TokensOpen {
 		claims, use = openClaims(req), token.Obtain
 		if given, err := a.verify(raw); err == nil { // a valid token has the same effect as with TokensClosed
-			if permitted, err := closedClaims(req, given); err == nil {
+			if permitted, bad := closedClaims(req, given); bad == nil {
 				claims, use = permitted, token.Route
+			} else if given.Project != mesh.DefaultProject { // Its bearer does not want a room of the default project.
+				a.refuse(w, bad)
+				return
 			}
 		}
 	} else {
@@ -99,6 +103,9 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 		} else {
 			claims, err = closedClaims(req, claims)
 		}
+	}
+	if err == nil {
+		err = a.admit(w, claims.Project)
 	}
 	if err == nil {
 		err = q.setRoom(claims)
@@ -131,7 +138,7 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	signed, err := token.MintUntil(key, secret, *claims, end, now)
 	if err != nil {
 		a.metrics.tokens.WithLabelValues("failed").Inc()
-		a.log.Warn("token cannot be signed", "room", claims.Grant.Room, "participant", claims.Identity, "err", err)
+		a.log.Warn("token cannot be signed", "room", claims.Room(), "participant", claims.Identity, "err", err)
 		writeError(w, http.StatusBadRequest, "the token cannot be signed", "send less metadata, attributes and room configuration")
 		return
 	}
@@ -139,6 +146,19 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusCreated, TokenResponse{
 		ServerURL: edges[0].URL, ParticipantToken: signed, Edges: edges, Why: list.Why, Client: ClientNetwork{list.Client.Network},
 	})
+}
+
+// admit returns the refusal of a request whose project is not served now.
+func (a *API) admit(w http.ResponseWriter, p mesh.Project) error {
+	err := a.deps.Admit(p)
+	no, refused := errors.AsType[*project.Refusal](err)
+	if !refused {
+		return err
+	}
+	if no.Status == http.StatusTooManyRequests {
+		w.Header().Set("Retry-After", "1")
+	}
+	return &refusal{no.Status, no.Text, no.Hint}
 }
 
 // mayRoute refuses a token with which nobody could join now.
@@ -173,7 +193,7 @@ func (a *API) refuse(w http.ResponseWriter, err error) {
 
 // tokenRequest is a validated TokenSourceRequest. Fields that the request does not have are empty.
 type tokenRequest struct {
-	room       mesh.RoomName
+	room       string // in the project of the token
 	identity   mesh.Identity
 	name       string
 	metadata   string
@@ -192,8 +212,8 @@ func parseTokenRequest(body []byte) (*tokenRequest, error) {
 	req := &tokenRequest{name: m.GetParticipantName(), metadata: m.GetParticipantMetadata(), attributes: m.GetParticipantAttributes()}
 	maps.DeleteFunc(req.attributes, func(_, value string) bool { return value == "" }) // an empty value means no attribute
 	var err error
-	if s := m.GetRoomName(); s != "" {
-		if req.room, err = mesh.ParseQualifiedRoom(s); err != nil {
+	if req.room = m.GetRoomName(); req.room != "" {
+		if _, err = mesh.DefaultProject.ParseRoom(req.room); err != nil { // All projects have the same rules.
 			return nil, &refusal{http.StatusBadRequest, err.Error(), "choose another room_name"}
 		}
 	}
@@ -257,7 +277,7 @@ func openClaims(req *tokenRequest) *token.Claims {
 	yes := true
 	c := &token.Claims{
 		Identity: req.identity, Name: req.name, Metadata: req.metadata, Attributes: req.attributes, RoomConfig: roomConfigJSON(req.roomConfig),
-		Grant: token.Grant{RoomJoin: true, Room: string(req.room), CanUpdateOwnMetadata: &yes},
+		Grant: token.Grant{RoomJoin: true, Room: req.room, CanUpdateOwnMetadata: &yes},
 	}
 	if c.Identity == "" {
 		c.Identity = mesh.Identity(mesh.NewID("guest-"))
@@ -277,10 +297,10 @@ func closedClaims(req *tokenRequest, given *token.Claims) (*token.Claims, error)
 	if !c.Grant.RoomJoin {
 		return forbid("the token does not allow joining a room", "create one with roomJoin and the room's name")
 	}
-	if _, err := mesh.ParseQualifiedRoom(c.Grant.Room); err != nil {
+	if _, err := c.Project.ParseRoom(c.Grant.Room); err != nil {
 		return forbid("the token has no valid room name", "create one with roomJoin and the room's name")
 	}
-	if req.room != "" && string(req.room) != c.Grant.Room {
+	if req.room != "" && req.room != c.Grant.Room {
 		return forbid(fmt.Sprintf("the token is for room %.64q, not %.64q", c.Grant.Room, req.room), "request the token's room, or create a token for this one")
 	}
 	switch {

@@ -14,7 +14,7 @@ import (
 
 // parameters has the query parameters of the routes that take some, by their pattern.
 var parameters = map[string][]string{
-	"/v1/edges":                 {"region", fakeAddressQuery, "explain", "room", "access_token"},
+	"/v1/edges":                 {"region", fakeAddressQuery, "explain", "room", "project", "access_token"},
 	"/v1/edge":                  {"region", fakeAddressQuery, "explain"},
 	"/settings/regions":         {"region", fakeAddressQuery, "access_token"},
 	"/v1/mesh":                  {"room"},

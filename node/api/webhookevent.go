@@ -32,7 +32,7 @@ func (e *RoomEvent) Webhook() (id string, body []byte, err error) {
 		about += " " + string(e.Participant.ID) + " " + string(e.Participant.Node) // who left a failed node may return on another with the same ID
 	}
 	if e.Source != nil {
-		out.Room = &livekit.Room{Sid: string(e.Room.ID), Name: string(e.Room.Name)}
+		out.Room = &livekit.Room{Sid: string(e.Room.ID), Name: e.Room.Name.Local()}
 		out.Participant = &livekit.ParticipantInfo{Sid: out.Participant.GetSid(), Identity: out.Participant.GetIdentity(), Name: out.Participant.GetName()}
 		out.Track = trackProto(e.Source)
 		about += " " + string(e.Source.ID)

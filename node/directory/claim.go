@@ -67,7 +67,7 @@ func (c *claim) ask(now time.Time, call func(context.Context) (Ownership, error)
 				if o, ok := c.room.d.deps.Owners.Lookup(c.room.name); ok { // the entry may have changed meanwhile
 					c.room.follow(o)
 				}
-				c.room.d.log.Debug("call to the ownership table failed", "room", string(c.room.name), "err", err)
+				c.room.d.log.Debug("call to the ownership table failed", "room", c.room.name, "err", err)
 				return
 			}
 			c.failures, c.nextCallAt = 0, time.Now().Add(jitter(c.room.d.cfg.Retry)) // reset by follow if the entry is new

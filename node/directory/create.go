@@ -28,7 +28,7 @@ func (d *Directory) Create(ctx context.Context, meta mesh.Room) (mesh.Room, erro
 }
 
 func (d *Directory) create(ctx context.Context, meta mesh.Room) (mesh.Room, error) {
-	if _, err := mesh.ParseQualifiedRoom(string(meta.Name)); err != nil {
+	if err := meta.Name.Check(); err != nil {
 		return mesh.Room{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if err := wire.CheckRoom(wire.EncodeRoom(meta)); err != nil {

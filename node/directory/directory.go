@@ -107,7 +107,7 @@ func (d *Directory) Run(ctx context.Context) error {
 func (d *Directory) Open(ctx context.Context, name mesh.RoomName, meta mesh.Room) (*Handle, mesh.Room) {
 	r, record := d.enterRoomFor(trace.FromContext(ctx), name, meta, toJoin)
 	if r == nil {
-		d.log.Warn("too many rooms, this one is not connected with other nodes", "room", string(name))
+		d.log.Warn("too many rooms, this one is not connected with other nodes", "room", name)
 		meta.Name = name
 		return &Handle{room: newRoom(d, name, meta)}, meta
 	}

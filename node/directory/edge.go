@@ -274,7 +274,7 @@ func (a *attachment) goDirect(now time.Time) {
 				a.room.report(node, a.room.claim.owner.Epoch, true, a.room.roster.At(a.room.d.self))
 			}
 		}
-		a.room.d.log.Info("owner of the room failed", "room", string(a.room.name), "node", string(a.room.claim.owner.Node))
+		a.room.d.log.Info("owner of the room failed", "room", a.room.name, "node", string(a.room.claim.owner.Node))
 	}
 	a.room.searchNodes(now)
 	d, name, epoch := a.room.d, a.room.name, a.room.claim.owner.Epoch

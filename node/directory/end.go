@@ -130,7 +130,7 @@ func (s *sequencer) release(done func()) {
 				}
 			}
 			if err != nil { // without quorum the room stays open, so that people can still join
-				r.d.log.Warn("ownership of the room not released", "room", string(r.name), "err", err)
+				r.d.log.Warn("ownership of the room not released", "room", r.name, "err", err)
 				s.proposal, s.emptySince = nil, time.Now()
 				if r.over() {
 					r.finish(true)

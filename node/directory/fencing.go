@@ -83,7 +83,7 @@ func (c *claim) settleEarly(now time.Time) {
 func (c *claim) refuseStale(peer mesh.NodeID, epoch uint64) {
 	d := c.room.d
 	if d.metrics.stale.Inc(); d.problems.IsNew("stale", string(peer)) {
-		d.log.Info("frame of an earlier epoch refused", "node", string(peer), "room", string(c.room.name), "epoch", epoch, "current", c.owner.Epoch)
+		d.log.Info("frame of an earlier epoch refused", "node", string(peer), "room", c.room.name, "epoch", epoch, "current", c.owner.Epoch)
 	}
 }
 
@@ -91,6 +91,6 @@ func (c *claim) refuseForged(peer mesh.NodeID, epoch uint64) {
 	d := c.room.d
 	if d.metrics.forged.Inc(); d.problems.IsNew("forged", string(peer)) {
 		d.log.Warn("decision refused: the ownership table does not name its sender as the owner of that epoch",
-			"node", string(peer), "room", string(c.room.name), "epoch", epoch, "owner", string(c.owner.Node), "current", c.owner.Epoch)
+			"node", string(peer), "room", c.room.name, "epoch", epoch, "owner", string(c.owner.Node), "current", c.owner.Epoch)
 	}
 }

@@ -21,7 +21,7 @@ func (h *Handle) Put(p mesh.Participant) {
 	r := h.room
 	if err := wire.CheckOwn(p, r.d.self); err != nil {
 		r.d.metrics.dropped.WithLabelValues(dropInvalid).Inc()
-		r.d.log.Warn("invalid record of a local participant dropped", "room", string(r.name), "participant", string(p.ID), "err", err)
+		r.d.log.Warn("invalid record of a local participant dropped", "room", r.name, "participant", string(p.ID), "err", err)
 		return
 	}
 	if p.State == mesh.StateDisconnected {

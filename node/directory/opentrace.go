@@ -22,7 +22,7 @@ type openTrace struct {
 // traceOpening begins the trace. It is called before the room's goroutine starts.
 func (r *room) traceOpening(join *trace.Span) {
 	if r.openTrace.span = join.Child("directory.open"); r.openTrace.span != nil {
-		r.openTrace.span.Set("room", string(r.name))
+		r.openTrace.span.Set("room", r.name.LogValue().String())
 		r.openTrace.since = time.Now()
 	}
 }

@@ -114,7 +114,7 @@ func (d *Directory) takeOver(ctx context.Context, name mesh.RoomName, o Ownershi
 	defer cancel()
 	now, err := d.deps.Owners.Reassign(ctx, name, o.Epoch, d.self)
 	if err != nil { // another node was faster, or there is no quorum
-		d.log.Debug("room not taken over", "room", string(name), "err", err)
+		d.log.Debug("room not taken over", "room", name, "err", err)
 		return o
 	}
 	return now

@@ -63,7 +63,7 @@ func (s *sequencer) begin() {
 	}
 	s.room.announcer.reconcile()
 	s.room.endOpenTrace(nil)
-	s.room.d.log.Info("this node owns the room", "room", string(s.room.name), "epoch", s.room.claim.owner.Epoch)
+	s.room.d.log.Info("this node owns the room", "room", s.room.name, "epoch", s.room.claim.owner.Epoch)
 }
 
 // admit decides whether a participant may be in the room, and evicts participants who have to leave: earlier joins with the same identity, and
@@ -274,7 +274,7 @@ func (s *sequencer) tick(now time.Time) {
 		case e.deadSince.IsZero():
 			e.deadSince = now
 		case now.Sub(e.deadSince) >= s.room.d.cfg.EdgeGrace:
-			s.room.d.log.Info("edge of the room failed", "room", string(s.room.name), "node", string(node))
+			s.room.d.log.Info("edge of the room failed", "room", s.room.name, "node", string(node))
 			s.room.d.metrics.expired.Add(float64(len(s.room.roster.Records[node])))
 			s.room.dropNode(node)
 			delete(s.room.edges, node)

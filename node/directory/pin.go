@@ -152,7 +152,7 @@ func (r *room) leaveMisplaced(pin mesh.Pin) {
 	r.mu.Lock()
 	r.ended, r.turnedAway = true, true
 	r.mu.Unlock()
-	r.d.log.Info("room ended on this node, because of the regions to which it is pinned", "room", string(r.name), "regions", string(pin))
+	r.d.log.Info("room ended on this node, because of the regions to which it is pinned", "room", r.name, "regions", string(pin))
 	r.d.deps.Handler.Ended(r.name, ReasonMisplaced)
 }
 

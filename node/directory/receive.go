@@ -62,7 +62,7 @@ func (r *room) receive(peer mesh.NodeID, f *pb.Frame) {
 	switch b := f.GetBody().(type) {
 	case *pb.Frame_Report:
 		span := r.d.deps.Trace.Continue(f.GetTraceparent(), "directory.attach")
-		span.Set("room", string(r.name))
+		span.Set("room", r.name.LogValue().String())
 		r.receiveReport(peer, f.GetEpoch(), b.Report)
 		span.End(nil)
 	case *pb.Frame_Update:

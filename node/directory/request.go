@@ -32,7 +32,7 @@ var notOwner = answer{status: pb.Status_STATUS_NOT_OWNER}
 
 // call sends a request to the room's owner, wherever it is, and repeats it until there is an answer or ctx ends.
 func (d *Directory) call(ctx context.Context, name mesh.RoomName, req *pb.Request) (answer, error) {
-	if _, err := mesh.ParseQualifiedRoom(string(name)); err != nil {
+	if err := name.Check(); err != nil {
 		return answer{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if err := wire.Check(frameOf(name, req), d.self); err != nil {

@@ -73,7 +73,7 @@ func (d *Directory) candidates(ctx context.Context, name mesh.RoomName) []mesh.N
 	}
 	nodes, err := d.ownerless.Find(ctx, string(name))
 	if err != nil { // The homes have just failed, and the next attempt has others.
-		d.log.Debug("nodes of a room not found", "room", string(name), "err", err)
+		d.log.Debug("nodes of a room not found", "room", name, "err", err)
 	}
 	return slices.DeleteFunc(nodes, func(id mesh.NodeID) bool { return id == d.self })
 }

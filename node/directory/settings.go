@@ -127,7 +127,7 @@ func (r *room) saveSettings(now time.Time) {
 			switch {
 			case err != nil:
 				r.saved.saveAt = time.Now().Add(jitter(saveRetry))
-				r.d.log.Debug("settings of the room not saved", "room", string(r.name), "err", err)
+				r.d.log.Debug("settings of the room not saved", "room", r.name, "err", err)
 			case r.claim.owner.Epoch == epoch:
 				r.saved.kept = asked
 			}

@@ -30,7 +30,7 @@ func (r *Room) forward(ctx context.Context, id mesh.ParticipantID, dest mesh.Roo
 		s := r.seats[id]
 		req.RoomConfig.Regions = r.state.Meta().Regions
 		if here = s != nil; here && s.shownIn[dest] == nil {
-			f.original, req.Identity, req.Permission, req.Claims = s, s.record.Identity, s.record.Permission, &token.Claims{Kind: s.record.Kind}
+			f.original, req.Identity, req.Permission, req.Claims = s, s.record.Identity, s.record.Permission, &token.Claims{Project: dest.Project(), Kind: s.record.Kind}
 		}
 	})
 	if f.original == nil {

@@ -52,7 +52,7 @@ func (g *Registry) Check(ctx context.Context, req signal.JoinRequest) error {
 // Join admits a participant. The errors are those of signal.Joiner.
 func (g *Registry) Join(ctx context.Context, req signal.JoinRequest) (*Session, error) {
 	entering := trace.FromContext(ctx).Child("room.join")
-	entering.Set("room", string(req.Room))
+	entering.Set("room", req.Room.LogValue().String())
 	entering.Set("participant", string(req.Identity))
 	place, err := g.reserve(trace.NewContext(ctx, entering), req, nil)
 	if err != nil {

@@ -156,6 +156,18 @@ func (s *Session) nextClaims() token.Claims {
 	return claims
 }
 
+// keylessRetry is how often a participant whose project has no API key looks for a new one.
+const keylessRetry = 10 * time.Second
+
+// needsToken reports whether the client's token is old, or the key that has signed it was removed.
+func (s *Session) needsToken(now time.Time) bool {
+	age := now.Sub(s.token.issued)
+	if s.token.key == "" {
+		return age > keylessRetry
+	}
+	return age > tokenRefresh || s.room.rooms.deps.Keys()[s.token.key] == ""
+}
+
 // refreshToken sends the client a token for its next connection.
 func (s *Session) refreshToken() {
 	s.token.issued = time.Now()
@@ -166,7 +178,9 @@ func (s *Session) refreshToken() {
 		claims.Version = s.req.Claims.Version
 	}
 	key, secret := s.room.rooms.deps.Keys().Signer(claims.Project, claims.APIKey)
-	s.token.key = key
+	if s.token.key = key; key == "" {
+		return // Its project has no key now. The participant stays, but cannot connect again.
+	}
 	end := claims.Renew(s.token.issued)
 	jwt, err := token.MintUntil(key, secret, claims, end, s.token.issued)
 	if err != nil {

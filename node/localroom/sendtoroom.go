@@ -23,7 +23,7 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 			return
 		}
 		claims := s.nextClaims()
-		claims.Grant.Room, claims.Grant.DestinationRoom, claims.Grant.RoomAdmin = string(to.Name), "", false // the participant was an admin of this room only
+		claims.Grant.Room, claims.Grant.DestinationRoom, claims.Grant.RoomAdmin = to.Name.Local(), "", false // the participant was an admin of this room only
 		now := time.Now()
 		end := claims.Renew(now)
 		claims.RoomConfig, claims.User, claims.NotBefore = nil, "", now
@@ -37,7 +37,7 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 			return
 		}
 		s.conn.SendRoomMoved(signal.RoomMoved{Room: to, Token: jwt, Participant: s.record.Clone()}, s.req.Client.Protocol)
-		s.log.Info("participant sent to another room", "to", string(to.Name))
+		s.log.Info("participant sent to another room", "to", to.Name)
 		s.evict(signal.LeaveMigration, s.reconnectAction())
 	})
 	return out, here

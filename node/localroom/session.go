@@ -327,7 +327,7 @@ func (s *Session) tick(now time.Time) {
 		s.leave(signal.LeaveConnectionTimeout)
 	case !s.mediaFailedAt.IsZero() && now.Sub(s.mediaFailedAt) > mediaGrace:
 		s.evict(signal.LeaveMediaFailure, signal.ActionReconnect)
-	case s.conn != nil && (now.Sub(s.token.issued) > tokenRefresh || s.room.rooms.deps.Keys()[s.token.key] == ""): // also if the key that signed it was removed
+	case s.conn != nil && s.needsToken(now):
 		s.refreshToken()
 	}
 }

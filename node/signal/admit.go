@@ -92,7 +92,7 @@ func (j *JoinRequest) validate() error {
 	if j.Claims.Grant.Room == "" {
 		return badRequest("no room name: the token lacks room")
 	}
-	if j.Room, err = mesh.ParseQualifiedRoom(j.Claims.Grant.Room); err != nil {
+	if j.Room, err = j.Claims.Project.ParseRoom(j.Claims.Grant.Room); err != nil {
 		return badRequest(err.Error())
 	}
 	if raw := j.Claims.RoomConfig; len(raw) > 0 {

@@ -117,7 +117,7 @@ func trackType(k mesh.MediaKind) livekit.TrackType {
 // room converts a room for clients.
 func (c *Config) room(r *mesh.Room, counts RoomCounts) *livekit.Room {
 	out := &livekit.Room{
-		Sid: string(r.ID), Name: string(r.Name), Metadata: r.Metadata,
+		Sid: string(r.ID), Name: r.Name.Local(), Metadata: r.Metadata,
 		EmptyTimeout: seconds(r.EmptyTimeout), DepartureTimeout: seconds(r.DepartureTimeout), MaxParticipants: r.MaxParticipants,
 		NumParticipants: counts.Participants, NumPublishers: counts.Publishers, ActiveRecording: counts.Recording,
 		EnabledCodecs: c.codecs(),

@@ -26,7 +26,7 @@ func readRoomConfig(raw []byte, room mesh.RoomName) (mesh.Room, error) {
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, &c); err != nil { // newer SDKs send more fields
 		return mesh.Room{}, errors.New("cannot be decoded: " + err.Error())
 	}
-	if c.GetName() != "" && c.GetName() != string(room) {
+	if c.GetName() != "" && c.GetName() != room.Local() {
 		return mesh.Room{}, errors.New("name: this server has no named configurations; leave it out")
 	}
 	if len(c.GetMetadata()) > mesh.MaxMetadataBytes {

@@ -157,7 +157,8 @@ func checkSource(s *pb.Source) error {
 		return fmt.Errorf("%w: source %.64q", ErrFrame, s.GetId())
 	}
 	errs := []error{
-		shorts("source", []string{s.GetId(), s.GetClientId(), s.GetName(), s.GetMimeType(), s.GetMid(), s.GetStreamName(), s.GetBackup(), s.GetForwardedFrom()}),
+		shorts("source", []string{s.GetId(), s.GetClientId(), s.GetName(), s.GetMimeType(), s.GetMid(), s.GetStreamName(), s.GetBackup()}),
+		shortRoom(s.GetForwardedFrom()),
 		atMost("format parameters", len(s.GetFmtp()), maxLong),
 		atMost("encodings", len(s.GetEncodings()), maxList), atMost("extensions", len(s.GetExtensions()), maxList),
 	}
@@ -181,7 +182,7 @@ func CheckRoom(r *pb.Room) error {
 	if low, high := r.GetMinPlayoutDelay(), r.GetMaxPlayoutDelay(); low < 0 || high < 0 {
 		return fmt.Errorf("%w: negative playout delay", ErrFrame)
 	}
-	return errors.Join(short("room ID", r.GetId()), short("owner", r.GetOwner()), short("room", r.GetName()), checkPin(r.GetRegions()),
+	return errors.Join(short("room ID", r.GetId()), short("owner", r.GetOwner()), shortRoom(r.GetName()), checkPin(r.GetRegions()),
 		atMost("metadata", len(r.GetMetadata()), mesh.MaxMetadataBytes), atMost("agents", len(r.GetAgents()), mesh.MaxMetadataBytes))
 }
 
@@ -210,7 +211,7 @@ func checkOrder(o *pb.Order) error {
 
 func checkTask(w *pb.Perform) error {
 	c := w.GetCall()
-	return errors.Join(short("method", c.GetMethod()), atMost("payload", len(c.GetPayload()), maxPayload), CheckRoom(w.GetMove().GetTo()), short("room", w.GetForward().GetTo()))
+	return errors.Join(short("method", c.GetMethod()), atMost("payload", len(c.GetPayload()), maxPayload), CheckRoom(w.GetMove().GetTo()), shortRoom(w.GetForward().GetTo()))
 }
 
 // CheckData validates a data message.
@@ -247,6 +248,8 @@ func CheckOwn(p mesh.Participant, self mesh.NodeID) error {
 }
 
 func short(what, s string) error { return atMost(what, len(s), maxShort) }
+
+func shortRoom(name string) error { return atMost("room", len(name), mesh.MaxQualifiedLength) }
 
 func shorts(what string, list []string) error {
 	for _, s := range list {
