@@ -97,11 +97,11 @@ type fileConfig struct {
 		URL string `yaml:"url"`
 		// The addresses or networks of proxies whose `X-Forwarded-For` header the node believes, such as `10.0.0.0/8`.
 		TrustedProxies []string `yaml:"trusted_proxies"`
-		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/drain`, `/v1/examine` and `/debug`, with at least 16 characters. Without
-		// it they are closed.
+		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/examine` and `/debug`, with at
+		// least 16 characters. Without it they are closed.
 		AdminToken string `yaml:"admin_token"`
 		// Lets anyone read `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/statistics` and `/debug`, and together with `http.open_tokens` also
-		// `/v1/sessions`. For development only.
+		// `/v1/sessions` of the default project. A node with both and no admin token lets programs on its own machine manage projects. For development only.
 		OpenStatus bool `yaml:"open_status"`
 		// Lets anyone get an access token for any room from `/v1/edge`. For development only.
 		OpenTokens bool `yaml:"open_tokens"`

@@ -238,16 +238,21 @@ func (a *API) requireStatusAccess(h http.HandlerFunc) http.HandlerFunc {
 // requireAdmin restricts a handler to requests with the admin token.
 func (a *API) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if a.cfg.AdminToken == "" {
-			writeUnauthorized(w, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'")
-			return
-		}
 		if !a.hasAdminToken(r) {
-			writeUnauthorized(w, "the admin token is missing or wrong", "send the admin token of the node's configuration as 'Authorization: Bearer …'")
+			a.refuseStranger(w)
 			return
 		}
 		h(w, r)
 	}
+}
+
+// refuseStranger answers a request that lacks the admin token.
+func (a *API) refuseStranger(w http.ResponseWriter) {
+	if a.cfg.AdminToken == "" {
+		writeUnauthorized(w, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'")
+		return
+	}
+	writeUnauthorized(w, "the admin token is missing or wrong", "send the admin token of the node's configuration as 'Authorization: Bearer …'")
 }
 
 // MayReadStatus reports whether a request would get /v1/status.

@@ -37,10 +37,10 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// AllowFakeAddress lets clients choose the address by which they are located: client_ip= or X-Meridian-Client-IP. For development.
 	AllowFakeAddress bool
-	// OpenStatus serves /v1/status, /v1/mesh and /debug to anyone, and together with TokensOpen also /v1/sessions. For development.
+	// OpenStatus serves /v1/status, /v1/mesh and /debug to anyone, and together with TokensOpen also the sessions of the default project. For development.
 	OpenStatus bool
-	// AdminToken is required for /v1/status, /v1/mesh, /debug, /v1/sessions, /v1/examine and /v1/drain. Empty: they are disabled, except those
-	// that OpenStatus opens.
+	// AdminToken is required for /v1/status, /v1/mesh, /debug, /v1/sessions, /v1/projects, /v1/examine and /v1/drain. Empty: they are disabled,
+	// except those that OpenStatus opens.
 	AdminToken string
 	// AnyoneRecords lets every participant use /v1/recordings for its room, without the grant roomRecord.
 	AnyoneRecords bool

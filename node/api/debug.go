@@ -2,8 +2,6 @@ package api
 
 import (
 	"net/http"
-
-	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 func (a *API) healthz(w http.ResponseWriter, _ *http.Request) {
@@ -33,9 +31,13 @@ func (a *API) readyz(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (a *API) status(w http.ResponseWriter, r *http.Request) {
-	s := a.deps.Status(r.Context())
+	id, ok := a.viewedProject(w, r)
+	if !ok {
+		return
+	}
+	s, filter := a.deps.Status(r.Context()), roomFilter{r.URL.Query().Get("project") != "", id}
 	// Scripts iterate over these lists, so they must not be null in JSON.
-	s.Nodes, s.Links, s.Rooms = orEmpty(s.Nodes), orEmpty(s.Links), orEmpty(s.Rooms)
+	s.Nodes, s.Links, s.Rooms = orEmpty(s.Nodes), localizeLinks(s.Links, filter), localize(s.Rooms, filter)
 	s.Ownership.Voters = orEmpty(s.Ownership.Voters)
 	for _, room := range s.Rooms {
 		for i := range room.Participants {
@@ -46,21 +48,26 @@ func (a *API) status(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) room(w http.ResponseWriter, r *http.Request) {
-	name, err := mesh.ParseQualifiedRoom(r.PathValue("name"))
+	id, ok := a.viewedProject(w, r)
+	if !ok {
+		return
+	}
+	name, err := id.ParseRoom(r.PathValue("name"))
 	if err != nil {
 		writeError(w, http.StatusBadRequest, err.Error(), "request /debug/rooms/{name}; GET /v1/status lists the rooms")
 		return
 	}
 	s := a.deps.Status(r.Context())
-	for _, room := range s.Rooms {
-		if room.Name != name {
+	s.Links = localizeLinks(s.Links, roomFilter{true, id})
+	for _, room := range localize(s.Rooms, roomFilter{true, id}) {
+		if string(room.Name) != name.Local() {
 			continue
 		}
 		detail := RoomDetail{Node: s.Node, Room: room, Links: []LinkStatus{}}
 		for _, l := range s.Links {
 			var flows []FlowStatus
 			for _, f := range l.Flows {
-				if f.Room == name {
+				if f.Room == room.Name {
 					flows = append(flows, f)
 				}
 			}

@@ -7,7 +7,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Mesh is the answer of GET /v1/mesh: every node's view of itself. With ?room= it includes that room's participants and flows.
+// Mesh is the answer of GET /v1/mesh: every node's view of itself. With ?room= it includes that room's participants and flows. ?project= says whose
+// room that is; without a room, it leaves out the rooms of other projects.
 type Mesh struct {
 	Node      mesh.NodeID     `json:"node"` // the node that answers
 	Time      time.Time       `json:"time"`
@@ -100,7 +101,8 @@ type RoomHere = NodeRoom
 // NodeRoom describes a room that has participants on a node, as seen by that node.
 type NodeRoom struct {
 	Name         mesh.RoomName `json:"name"`
-	Owner        mesh.NodeID   `json:"owner"` // empty while provisional
+	Project      mesh.Project  `json:"project,omitempty"` // absent for the default project
+	Owner        mesh.NodeID   `json:"owner"`             // empty while provisional
 	Epoch        uint64        `json:"epoch"`
 	CreatedAt    time.Time     `json:"created_at"`
 	Regions      mesh.Pin      `json:"regions,omitempty"` // to which it is pinned, with commas between them
@@ -117,15 +119,20 @@ type RoomView struct {
 }
 
 func (a *API) mesh(w http.ResponseWriter, r *http.Request) {
+	id, ok := a.viewedProject(w, r)
+	if !ok {
+		return
+	}
 	var room mesh.RoomName
 	if s := r.URL.Query().Get("room"); s != "" {
 		var err error
-		if room, err = mesh.ParseQualifiedRoom(s); err != nil {
+		if room, err = id.ParseRoom(s); err != nil {
 			writeError(w, http.StatusBadRequest, err.Error(), "use a room that GET /v1/mesh lists")
 			return
 		}
 	}
 	m, err := a.deps.Mesh(r.Context(), room)
+	m.Views = localizeViews(m.Views, roomFilter{room == "" && r.URL.Query().Get("project") != "", id})
 	writeSurvey(w, m, err)
 }
 

@@ -64,21 +64,26 @@ func (a *API) callerOf(r *http.Request) caller {
 	if a.hasAdminToken(r) {
 		return caller{role: operator, actor: actorAdmin}
 	}
-	raw, _ := token.Bearer(r)
-	rest, ok := strings.CutPrefix(raw, adminTokenPrefix)
-	if !ok {
+	if !hasProjectToken(r) {
 		if a.isDeveloper(r) {
 			return caller{role: operator}
 		}
 		return caller{}
 	}
-	name, _, _ := strings.Cut(rest, "_")
+	raw, _ := token.Bearer(r)
+	name, _, _ := strings.Cut(strings.TrimPrefix(raw, adminTokenPrefix), "_")
 	id, err := mesh.ParseProject(name)
 	p := a.deps.Projects.Current().Of(id)
 	if subtle.ConstantTimeCompare([]byte(project.HashToken(raw)), []byte(p.AdminToken)) != 1 || err != nil || p.State.Gone() {
 		return caller{}
 	}
 	return caller{role: administrator, project: id, actor: actorProjectAdmin}
+}
+
+// hasProjectToken reports whether a request's token has the form of an administrator's. It need not be valid.
+func hasProjectToken(r *http.Request) bool {
+	raw, ok := token.Bearer(r)
+	return ok && strings.HasPrefix(raw, adminTokenPrefix)
 }
 
 // isDeveloper reports whether a request needs no token to be the operator's. The node must be open to anybody, and have no admin token but the public
@@ -103,9 +108,10 @@ func (a *API) authorize(w http.ResponseWriter, r *http.Request, c caller, needed
 		cost = 1
 	}
 	switch {
+	case c.role == stranger && hasProjectToken(r):
+		writeUnauthorized(w, "the token is not that of a project's administrators", "it may have been replaced: ask the operator of this mesh for a new one")
 	case c.role == stranger:
-		writeUnauthorized(w, "the admin token is missing or wrong",
-			"send http.admin_token of the node's configuration, or the token of a project's administrators, as 'Authorization: Bearer …'")
+		a.refuseStranger(w)
 	case c.role == administrator && !a.adminRequests.Allow(c.project, cost, time.Now()):
 		w.Header().Set("Retry-After", "1")
 		writeError(w, http.StatusTooManyRequests, "the administrators of this project send too many requests", "try again in a second")
@@ -140,9 +146,12 @@ func (a *API) forOperator(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
+// projectHandler serves a request about one project.
+type projectHandler func(w http.ResponseWriter, r *http.Request, id mesh.Project)
+
 // forProject restricts a handler that reads to the operator and to the administrators of the project in the path. That project may be suspended, and
 // for the operator deleted.
-func (a *API) forProject(h func(w http.ResponseWriter, r *http.Request, id mesh.Project)) http.HandlerFunc {
+func (a *API) forProject(h projectHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c := a.callerOf(r)
 		if !a.authorize(w, r, c, administrator) {

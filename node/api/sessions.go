@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -22,18 +23,31 @@ const (
 	sessionRoute  = sessionsRoute + "/{id}"
 )
 
-// requireSessionAccess restricts a handler to requests with the admin token, because timelines say who talked with whom. The exception is a node for
-// development, which shows anybody its rooms and also lets anybody into them.
-func (a *API) requireSessionAccess(h http.HandlerFunc) http.HandlerFunc {
-	if a.cfg.OpenStatus && a.cfg.TokenPolicy == TokensOpen {
-		return h
+// requireSessionAccess restricts a handler to the operator and to the administrators of the project, because timelines say who talked with whom. The
+// exception is the default project of a node for development, which shows anybody its rooms and also lets anybody into them.
+func (a *API) requireSessionAccess(h projectHandler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		c, name := a.sessionReader(r)
+		if c.role == stranger && a.isOpen() && name == mesh.DefaultProject.String() && !hasProjectToken(r) {
+			h(w, r, mesh.DefaultProject)
+		} else if a.authorize(w, r, c, administrator) {
+			if id, ok := a.findProject(w, c, name); ok {
+				h(w, r, id)
+			}
+		}
 	}
-	return a.requireAdmin(h)
 }
 
-func (a *API) listSessions(w http.ResponseWriter, r *http.Request) {
+// sessionReader returns who asks for sessions, and the ID of the project as the request has it. Without ?project= that is an administrator's own, or
+// else the default one.
+func (a *API) sessionReader(r *http.Request) (c caller, name string) {
+	c = a.callerOf(r)
+	return c, cmp.Or(r.URL.Query().Get("project"), c.project.String())
+}
+
+func (a *API) listSessions(w http.ResponseWriter, r *http.Request, in mesh.Project) {
 	params := r.URL.Query()
-	q, ok := parseSessionQuery(w, params, "room", "user", "call")
+	q, ok := parseSessionQuery(w, in, params, "room", "user", "call")
 	if !ok {
 		return
 	}
@@ -48,12 +62,12 @@ func (a *API) listSessions(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	list, err := a.sessions.List(r.Context(), mesh.DefaultProject, q)
+	list, err := a.sessions.List(r.Context(), in, q)
 	a.writeSessions(w, list, err)
 }
 
-func (a *API) reportRoom(w http.ResponseWriter, r *http.Request) {
-	q, ok := parseSessionQuery(w, r.URL.Query(), "room", "call")
+func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project) {
+	q, ok := parseSessionQuery(w, in, r.URL.Query(), "room", "call")
 	if !ok {
 		return
 	}
@@ -69,12 +83,12 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, "at cannot be given with from or to", "give at for a whole meeting, or from and to for a part of it")
 		return
 	}
-	room, err := a.sessions.Room(r.Context(), mesh.DefaultProject, q, at, time.Now().UTC().Truncate(time.Millisecond))
+	room, err := a.sessions.Room(r.Context(), in, q, at, time.Now().UTC().Truncate(time.Millisecond))
 	a.writeSessions(w, room, err)
 }
 
-func (a *API) showSession(w http.ResponseWriter, r *http.Request) {
-	q, ok := parseSessionQuery(w, r.URL.Query())
+func (a *API) showSession(w http.ResponseWriter, r *http.Request, in mesh.Project) {
+	q, ok := parseSessionQuery(w, in, r.URL.Query())
 	if !ok {
 		return
 	}
@@ -83,17 +97,17 @@ func (a *API) showSession(w http.ResponseWriter, r *http.Request) {
 		a.writeSessions(w, nil, report.ErrNoSession)
 		return
 	}
-	detail, err := a.sessions.Session(r.Context(), mesh.DefaultProject, mesh.ParticipantID(id), q.Period)
+	detail, err := a.sessions.Session(r.Context(), in, mesh.ParticipantID(id), q.Period)
 	a.writeSessions(w, detail, err)
 }
 
-func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request) {
+func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request, in mesh.Project) {
 	hours, ok := parseCount(r.URL.Query().Get("hours"), 24, report.MaxHours)
 	if !ok {
 		writeError(w, http.StatusBadRequest, "hours is not a number from 1 to 2160", "write hours=24 for a day, or hours=168 for a week")
 		return
 	}
-	overview, err := a.sessions.Overview(r.Context(), mesh.DefaultProject, time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
+	overview, err := a.sessions.Overview(r.Context(), in, time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
 	a.writeSessions(w, overview, err)
 }
 
@@ -119,14 +133,16 @@ func (a *API) writeSessions(w http.ResponseWriter, answer any, err error) {
 }
 
 // parseSessionQuery reads from, to, and those of room, user and call that the route takes. If one is invalid, it sends the error and returns false.
-func parseSessionQuery(w http.ResponseWriter, params url.Values, filters ...string) (q session.Query, ok bool) {
-	into := map[string]*string{"room": (*string)(&q.Room), "user": &q.Person, "call": &q.Call}
+func parseSessionQuery(w http.ResponseWriter, in mesh.Project, params url.Values, filters ...string) (q session.Query, ok bool) {
+	var room string
+	into := map[string]*string{"room": &room, "user": &q.Person, "call": &q.Call}
 	for _, name := range filters {
 		if *into[name] = params.Get(name); *into[name] != "" && !isName(*into[name]) {
 			writeError(w, http.StatusBadRequest, name+" is not a name", "a name has at most 256 bytes of UTF-8")
 			return q, false
 		}
 	}
+	q.Room = in.Room(room)
 	if q.From, ok = parseTime(w, params, "from"); !ok {
 		return q, false
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
@@ -24,13 +25,15 @@ func newSessionReads() *ratelimit.Keyed[sessionRead] {
 }
 
 // auditedSessions guards a route that shows people's sessions, and logs its requests.
-func (a *API) auditedSessions(h http.HandlerFunc) http.HandlerFunc {
+func (a *API) auditedSessions(h projectHandler) http.HandlerFunc {
 	return a.auditedTo(func(r *http.Request, e audit.Entry) {
-		if !a.hasAdminToken(r) {
-			e.Actor = ""
+		c, name := a.sessionReader(r)
+		e.Actor, e.Project = c.actor, c.project
+		if id, err := mesh.ParseProject(name); err == nil && c.sees(id) {
+			e.Project = id
 		}
 		params := r.URL.Query()
-		key := sha256.Sum256(fmt.Appendf(nil, "%q", []string{e.Actor, e.Address, e.Outcome, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user")}))
+		key := sha256.Sum256(fmt.Appendf(nil, "%q", []string{e.Actor, e.Project.String(), name, e.Address, e.Outcome, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user")}))
 		if a.sessionReads.Allow(key, 1, time.Now()) {
 			a.deps.Audit(e)
 		}

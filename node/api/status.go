@@ -6,7 +6,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Status is the answer of GET /v1/status: the mesh as one node sees it.
+// Status is the answer of GET /v1/status: the mesh as one node sees it. With ?project= it has only the rooms and flows of that project.
 type Status struct {
 	Node      mesh.NodeID     `json:"node"`
 	Region    mesh.Region     `json:"region"`
@@ -87,6 +87,7 @@ type LinkStatus struct {
 // FlowStatus is a source that is sent over a link.
 type FlowStatus struct {
 	Room      mesh.RoomName `json:"room"`
+	Project   mesh.Project  `json:"project,omitempty"` // absent for the default project
 	Source    mesh.SourceID `json:"source"`
 	Direction string        `json:"direction"`           // "send" or "receive"
 	Kind      string        `json:"kind"`                // "audio" or "video"
@@ -97,6 +98,7 @@ type FlowStatus struct {
 // RoomStatus is a room as the answering node knows it.
 type RoomStatus struct {
 	Name         mesh.RoomName       `json:"name"`
+	Project      mesh.Project        `json:"project,omitempty"` // absent for the default project
 	ID           mesh.RoomID         `json:"id"`
 	Owner        mesh.NodeID         `json:"owner"` // empty while provisional
 	Epoch        uint64              `json:"epoch"`
