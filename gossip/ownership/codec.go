@@ -51,6 +51,8 @@ func commandToProto(c command) *ownershippb.Command {
 		}}
 	case opDescribe:
 		m.Op = &ownershippb.Command_Describe{Describe: &ownershippb.Describe{Room: string(c.room), Epoch: c.epoch, Settings: []byte(c.settings)}}
+	case opPut:
+		m.Op = &ownershippb.Command_Put{Put: c.record.toProto()}
 	}
 	return m
 }
@@ -84,6 +86,8 @@ func commandFromProto(m *ownershippb.Command) (command, error) {
 		c = command{
 			kind: opDescribe, room: mesh.RoomName(op.Describe.GetRoom()), epoch: op.Describe.GetEpoch(), settings: string(op.Describe.GetSettings()),
 		}
+	case *ownershippb.Command_Put:
+		c = command{kind: opPut, record: recordFromProto(op.Put)}
 	}
 	return c, c.validate()
 }

@@ -12,6 +12,9 @@
 // The group also counts uses of join tokens (tokens.go), so that a token for one node admits one node, whichever member receives
 // it.
 //
+// And it keeps records (records.go): a key, a version and opaque bytes, which all nodes know. Release d655461 has none. So no record
+// is put while such a node is a member, and in a group with records such a node gets no vote.
+//
 // # Voters
 //
 // At most five nodes vote. The leader chooses them among the live members (voters.go). All other nodes watch one of the voters. The
@@ -30,12 +33,12 @@
 // and an operator must decide about its state.
 //
 // If no voter has the group's log any more (the only voter of a mesh of two lost its disk), the node with the newest view founds a
-// new group with the same rooms.
+// new group with the same rooms and records.
 //
 // # Entry points
 //
-// New, Run. Claim, ClaimFor, Describe, Release, Reassign and Spend go to the leader and retry until their context ends. Lookup,
-// Entries, Watch and Status read what this node knows and never block. Deps.Net is the mesh network (OverMeshnet).
+// New, Run. Claim, ClaimFor, Describe, Release, Reassign, Spend and Put go to the leader and retry until their context ends. Lookup,
+// Entries, Records, Watch and Status read what this node knows and never block. Deps.Net is the mesh network (OverMeshnet).
 //
 // # Goroutines
 //
@@ -57,6 +60,7 @@
 // # Units and limits
 //
 //   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room, 256 MiB in total.
+//   - 4096 records of 64 KiB each.
 //   - 20,000 uses of join tokens, forgotten a day after the token expired.
 //   - Requests and frames are little larger than the settings of one room. A watcher that is 1024 changes behind receives the whole
 //     table again.

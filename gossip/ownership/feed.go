@@ -1,6 +1,8 @@
 package ownership
 
 import (
+	"maps"
+
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -12,13 +14,15 @@ type change struct {
 	room    mesh.RoomName
 	entry   Entry // zero if removed
 	removed bool
+	record  Record // if it has a version, the change is of this record and not of a room
 	index   uint64 // Raft index of the command
 }
 
 // batch is a sequence of changes, or the whole table.
 type batch struct {
-	reset   bool     // entries are the whole table at index
+	reset   bool     // entries and records are the whole table at index
 	entries []Entry  // if reset
+	records records  // if reset
 	changes []change // if not reset, in log order
 	index   uint64
 }
@@ -78,7 +82,7 @@ func (s *subscription) take() (b batch, ok bool) {
 	switch {
 	case s.lost:
 		s.lost = false
-		return batch{reset: true, entries: sortedEntries(t), index: t.index}, true
+		return batch{reset: true, entries: sortedEntries(t), records: maps.Clone(t.records), index: t.index}, true
 	case len(s.queue) == 0:
 		return batch{}, false
 	}

@@ -243,8 +243,8 @@ func (f recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
 	return &fsmSnapshot{table: t}, nil
 }
 
-// refound founds a group in place of one whose log is lost, with the rooms as last seen by this node. Uses of join tokens are known
-// to voters only and are counted from zero.
+// refound founds a group in place of one whose log is lost, with the rooms and records as last seen by this node. Uses of join tokens
+// are known to voters only and are counted from zero.
 func (o *Ownership) refound(ctx context.Context) error {
 	o.log.Warn("no voter has the group's log any more: starting another group in its place", "cluster", o.clusterID())
 	return o.found(ctx, newClusterID(refoundedPrefix, time.Now()), o.view.table())
@@ -265,7 +265,7 @@ func (v *view) newest() uint64 {
 func (v *view) table() *table {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	t := &table{epoch: v.epoch + refoundEpochs, index: v.index, entries: maps.Clone(v.entries), tokens: make(tokens)}
+	t := &table{epoch: v.epoch + refoundEpochs, index: v.index, entries: maps.Clone(v.entries), tokens: make(tokens), records: maps.Clone(v.records)}
 	for room, c := range v.claimed {
 		t.entries[room] = c.entry
 		t.epoch, t.index = max(t.epoch, c.entry.Epoch+refoundEpochs), max(t.index, c.index)

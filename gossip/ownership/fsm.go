@@ -34,7 +34,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	r := f.table.apply(l.Index, c) // an unreadable command is the zero command, which is invalid and changes nothing
 	if r.changed {
 		for s := range f.subs {
-			s.pushLocked(change{entry: r.entry, room: c.room, removed: r.removed, index: r.index})
+			s.pushLocked(change{entry: r.entry, room: c.room, removed: r.removed, record: c.record, index: r.index})
 		}
 	}
 	return r

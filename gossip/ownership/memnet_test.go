@@ -80,7 +80,7 @@ func (m *memMesh) join(id mesh.NodeID, region mesh.Region) *memNet {
 	defer m.mu.Unlock()
 	n := &memNet{mesh: m, id: id, services: make(map[string]func(mesh.NodeID, net.Conn))}
 	m.nets[id] = n
-	m.members[id] = mesh.NodeInfo{ID: id, Region: region, MeshAddr: netip.MustParseAddrPort("127.0.0.1:7000")}
+	m.members[id] = mesh.NodeInfo{ID: id, Region: region, Incarnation: 1, MeshAddr: netip.MustParseAddrPort("127.0.0.1:7000")}
 	m.side[id] = m.joinSide
 	return n
 }

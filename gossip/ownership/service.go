@@ -159,11 +159,20 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 func (o *Ownership) sendBatch(s net.Conn, b batch) error {
 	for _, c := range b.changes {
 		f := &ownershippb.WatchFrame{Version: wireVersion, Index: c.index}
-		if c.removed {
+		switch {
+		case c.record.Version != 0:
+			f.Record = c.record.toProto()
+		case c.removed:
 			f.Removed = []string{string(c.room)}
-		} else {
+		default:
 			f.Set = []*ownershippb.Entry{entryToProto(c.entry)}
 		}
+		if err := o.writeFrame(s, f); err != nil {
+			return err
+		}
+	}
+	for _, r := range b.records {
+		f := &ownershippb.WatchFrame{Version: wireVersion, Reset_: true, Index: b.index, More: true, Record: r.toProto()}
 		if err := o.writeFrame(s, f); err != nil {
 			return err
 		}

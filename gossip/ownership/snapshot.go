@@ -14,12 +14,13 @@ import (
 )
 
 // A snapshot consists of a SnapshotHeader, the number of Entry messages given there, sorted by room, then Spent messages sorted by
-// token, then Settings messages. Each is preceded by its length as a varint. Releases that do not know Spent or Settings can read
-// snapshots without them. Settings messages exist only for rooms with long metadata; short settings are part of the Entry.
+// token, then Settings messages, then Record messages sorted by key. Each is preceded by its length as a varint. Releases that do not
+// know Spent, Settings or Record can read snapshots without them. Settings messages exist only for rooms with long metadata; short
+// settings are part of the Entry.
 //
-//	┌────────┬────────────────┬────────┬───────┬─┄┄┄─┬────────┬───────┬─┄┄┄─┬────────┬──────────┬─┄
-//	│ varint │ SnapshotHeader │ varint │ Entry │     │ varint │ Spent │     │ varint │ Settings │
-//	└────────┴────────────────┴────────┴───────┴─┄┄┄─┴────────┴───────┴─┄┄┄─┴────────┴──────────┴─┄
+//	┌────────┬────────────────┬────────┬───────┬─┄┄┄─┬────────┬───────┬─┄┄┄─┬────────┬──────────┬─┄┄┄─┬────────┬────────┬─┄
+//	│ varint │ SnapshotHeader │ varint │ Entry │     │ varint │ Spent │     │ varint │ Settings │     │ varint │ Record │
+//	└────────┴────────────────┴────────┴───────┴─┄┄┄─┴────────┴───────┴─┄┄┄─┴────────┴──────────┴─┄┄┄─┴────────┴────────┴─┄
 const maxSnapshotMessageBytes = 4 << 10
 
 // writeSnapshot writes t to w.
@@ -29,7 +30,7 @@ func writeSnapshot(w io.Writer, t *table) error {
 	long := longSettings(entries)
 	head := &ownershippb.SnapshotHeader{
 		Version: wireVersion, Epoch: t.epoch, Index: t.index, Entries: uint64(len(t.entries)),
-		Spent: uint64(t.tokens.uses()), Settings: uint64(len(long)),
+		Spent: uint64(t.tokens.uses()), Settings: uint64(len(long)), Records: uint64(len(t.records)),
 	}
 	if _, err := protodelim.MarshalTo(bw, head); err != nil {
 		return fmt.Errorf("ownership: write snapshot: %w", err)
@@ -49,6 +50,11 @@ func writeSnapshot(w io.Writer, t *table) error {
 	}
 	for _, m := range long {
 		if _, err := protodelim.MarshalTo(bw, m); err != nil {
+			return fmt.Errorf("ownership: write snapshot: %w", err)
+		}
+	}
+	for _, r := range t.records.sorted() {
+		if _, err := protodelim.MarshalTo(bw, r.toProto()); err != nil {
 			return fmt.Errorf("ownership: write snapshot: %w", err)
 		}
 	}
@@ -111,6 +117,15 @@ func readSnapshot(r io.Reader) (*table, error) {
 		}
 		if err := t.restoreSettings(m); err != nil {
 			return nil, fmt.Errorf("ownership: read snapshot of settings: %w", err)
+		}
+	}
+	for range head.GetRecords() {
+		m := &ownershippb.Record{}
+		if err := opt.UnmarshalFrom(br, m); err != nil {
+			return nil, fmt.Errorf("ownership: read snapshot of records: %w", err)
+		}
+		if err := t.records.restore(m); err != nil {
+			return nil, fmt.Errorf("ownership: read snapshot of records: %w", err)
 		}
 	}
 	if _, err := br.ReadByte(); !errors.Is(err, io.EOF) {

@@ -157,7 +157,7 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 	defer func() { _ = s.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	patience := max(o.silence(), o.cfg.RequestTimeout) // the first frame takes more than one round trip
-	var whole []Entry
+	whole := newWhole()
 	for ctx.Err() == nil && !o.usable(r) && o.clusterID() == cluster {
 		f := &ownershippb.WatchFrame{}
 		err := errors.Join(s.SetReadDeadline(time.Now().Add(patience)), meshnet.ReadMessage(s, maxFrameBytes, f))
@@ -172,7 +172,7 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 		if g := f.GetGroup(); g != nil {
 			o.setRemote(g)
 		}
-		b, err := batchFromFrame(f, &whole)
+		b, err := batchFromFrame(f, whole)
 		if err != nil {
 			return err
 		}
@@ -194,9 +194,12 @@ func (o *Ownership) setRemote(m *ownershippb.Group) {
 	}
 }
 
+// newWhole returns a batch in which the frames of a whole table are collected.
+func newWhole() *batch { return &batch{records: make(records)} }
+
 // batchFromFrame validates a frame and converts it to a batch. The frames of a whole table are collected in whole; the batch is
 // empty until the last one.
-func batchFromFrame(f *ownershippb.WatchFrame, whole *[]Entry) (batch, error) {
+func batchFromFrame(f *ownershippb.WatchFrame, whole *batch) (batch, error) {
 	if f.GetVersion() == 0 {
 		return batch{}, errVersion
 	}
@@ -207,12 +210,12 @@ func batchFromFrame(f *ownershippb.WatchFrame, whole *[]Entry) (batch, error) {
 			return batch{}, err
 		}
 		if f.GetReset_() {
-			*whole = append(*whole, e)
+			whole.entries = append(whole.entries, e)
 			continue
 		}
 		b.changes = append(b.changes, change{room: e.Room, entry: e, index: f.GetIndex()})
 	}
-	if len(*whole) > MaxEntries {
+	if len(whole.entries) > MaxEntries {
 		return batch{}, fmt.Errorf("%w: table of more than %d entries", ErrInvalid, MaxEntries)
 	}
 	for _, name := range f.GetRemoved() {
@@ -222,12 +225,23 @@ func batchFromFrame(f *ownershippb.WatchFrame, whole *[]Entry) (batch, error) {
 		}
 		b.changes = append(b.changes, change{room: room, removed: true, index: f.GetIndex()})
 	}
+	if m := f.GetRecord(); m != nil && f.GetReset_() {
+		if err := whole.records.restore(m); err != nil {
+			return batch{}, err
+		}
+	} else if m != nil {
+		r := recordFromProto(m)
+		if err := r.validate(); err != nil {
+			return batch{}, err
+		}
+		b.changes = append(b.changes, change{record: r, index: f.GetIndex()})
+	}
 	if len(b.changes) > 1 {
 		return batch{}, fmt.Errorf("%w: %d changes at one index", ErrInvalid, len(b.changes))
 	}
 	if f.GetReset_() && !f.GetMore() {
-		b.reset, b.entries = true, *whole
-		*whole = nil
+		b.reset, b.entries, b.records = true, whole.entries, whole.records
+		*whole = *newWhole()
 	}
 	return b, nil
 }

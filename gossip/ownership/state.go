@@ -17,6 +17,7 @@ const (
 	opReassign
 	opSpend
 	opDescribe
+	opPut
 )
 
 func (k opKind) String() string {
@@ -31,6 +32,8 @@ func (k opKind) String() string {
 		return "spend"
 	case opDescribe:
 		return "describe"
+	case opPut:
+		return "put"
 	}
 	return "unknown"
 }
@@ -46,12 +49,16 @@ type command struct {
 	digest   string      // claim
 	settings string      // claim, describe
 	use      TokenUse    // spend; all other fields are empty then
+	record   Record      // put; likewise
 }
 
 // validate returns an error wrapping ErrInvalid if c is never acceptable.
 func (c command) validate() error {
 	if c.kind == opSpend {
 		return c.use.validate()
+	}
+	if c.kind == opPut {
+		return c.record.validate()
 	}
 	if _, err := mesh.ParseQualifiedRoom(string(c.room)); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -84,8 +91,8 @@ type outcome uint8
 const (
 	outcomeOK       outcome = iota + 1
 	outcomeExisting         // claim: the room was open
-	outcomeStale            // release, reassign: the room has another epoch, or none
-	outcomeFull             // claim: MaxEntries rooms are open
+	outcomeStale            // release, reassign: the room has another epoch, or none; put: the version is not above the stored one
+	outcomeFull             // claim: MaxEntries rooms are open; put: there are MaxRecords
 	outcomeSpent            // spend: the token has no uses left
 	outcomeInvalid          // the command is malformed, or of a version unknown to this release
 )
@@ -124,12 +131,13 @@ type table struct {
 	index   uint64 // Raft index of the last command
 	entries map[mesh.RoomName]Entry
 	tokens  tokens
+	records records
 
 	settings int // bytes of all entries' settings
 }
 
 func newTable() *table {
-	return &table{entries: make(map[mesh.RoomName]Entry), tokens: make(tokens)}
+	return &table{entries: make(map[mesh.RoomName]Entry), tokens: make(tokens), records: make(records)}
 }
 
 // apply executes the command at the given Raft index.
@@ -146,6 +154,9 @@ func (t *table) applyCommand(c command) result {
 	}
 	if c.kind == opSpend {
 		return result{outcome: t.tokens.spend(c.use)}
+	}
+	if c.kind == opPut {
+		return t.records.put(c.record)
 	}
 	current, open := t.entries[c.room]
 	switch c.kind {
@@ -198,5 +209,7 @@ func (t *table) set(e Entry) result {
 }
 
 func (t *table) clone() *table {
-	return &table{epoch: t.epoch, index: t.index, entries: maps.Clone(t.entries), tokens: maps.Clone(t.tokens), settings: t.settings}
+	return &table{
+		epoch: t.epoch, index: t.index, entries: maps.Clone(t.entries), tokens: maps.Clone(t.tokens), records: maps.Clone(t.records), settings: t.settings,
+	}
 }

@@ -248,6 +248,7 @@ func FuzzReadSnapshot(f *testing.F) {
 func FuzzWatchFrame(f *testing.F) {
 	for _, m := range []*ownershippb.WatchFrame{
 		{Version: 1, Reset_: true, Index: 4, Set: []*ownershippb.Entry{entryToProto(sample(1).entries["room-0"])}},
+		{Version: 1, Index: 5, Record: Record{"k", 1, "d"}.toProto()},
 		{Version: 1, Index: 5, Removed: []string{"r"}},
 		{Version: 1, Group: &ownershippb.Group{Leader: "a", Voters: []string{"a", "B!"}}},
 	} {
@@ -260,8 +261,7 @@ func FuzzWatchFrame(f *testing.F) {
 		if proto.Unmarshal(b, m) != nil {
 			return
 		}
-		var whole []Entry
-		batch, err := batchFromFrame(m, &whole)
+		batch, err := batchFromFrame(m, newWhole())
 		groupFromProto(m.GetGroup())
 		if err == nil {
 			newView().apply("RC_x", batch)

@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,9 @@ type view struct {
 	changed  chan struct{}             // guarded by mu; closed and replaced at every change
 	watchers []*watcher                // guarded by mu
 	claimed  map[mesh.RoomName]claimed // guarded by mu; entries claimed by this node that the view does not contain yet
+
+	records        records       // guarded by mu
+	recordsChanged chan struct{} // guarded by mu; like changed, for the records and the group
 
 	wake chan struct{} // signalled when there are events to dispatch
 }
@@ -45,6 +49,9 @@ func newView() *view {
 		claimed: make(map[mesh.RoomName]claimed),
 		changed: make(chan struct{}),
 		wake:    make(chan struct{}, 1),
+
+		records:        make(records),
+		recordsChanged: make(chan struct{}),
 	}
 }
 
@@ -58,6 +65,7 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 		}
 		v.cluster, v.index, v.epoch = cluster, 0, 0
 		clear(v.claimed)
+		v.announceRecordsLocked()
 	}
 	dirty := false
 	if b.reset {
@@ -78,15 +86,25 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 				dirty = true
 			}
 		}
+		if !maps.Equal(v.records, b.records) {
+			clear(v.records)
+			maps.Copy(v.records, b.records)
+			v.announceRecordsLocked()
+			dirty = true
+		}
 		v.index = b.index
 	}
 	for _, c := range b.changes {
 		if c.index <= v.index {
 			continue
 		}
-		if c.removed {
+		switch {
+		case c.record.Version != 0:
+			v.records[c.record.Key] = c.record
+			v.announceRecordsLocked()
+		case c.removed:
 			v.removeLocked(c.room)
-		} else {
+		default:
 			epochs += v.setLocked(c.entry)
 		}
 		v.index, dirty = c.index, true

@@ -543,6 +543,68 @@ func (x *Spend) GetNowUnix() int64 {
 	return 0
 }
 
+// Record is a value that the group keeps beside the rooms. As a command it replaces a record of the same key with a lower version.
+type Record struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Key     string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Opaque to the group.
+	Data          []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Record) Reset() {
+	*x = Record{}
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Record) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Record) ProtoMessage() {}
+
+func (x *Record) ProtoReflect() protoreflect.Message {
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Record.ProtoReflect.Descriptor instead.
+func (*Record) Descriptor() ([]byte, []int) {
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Record) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Record) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Record) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 // Command is an entry of the Raft log.
 type Command struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -554,6 +616,7 @@ type Command struct {
 	//	*Command_Reassign
 	//	*Command_Spend
 	//	*Command_Describe
+	//	*Command_Put
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -561,7 +624,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[6]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +636,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[6]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +649,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{6}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -648,6 +711,15 @@ func (x *Command) GetDescribe() *Describe {
 	return nil
 }
 
+func (x *Command) GetPut() *Record {
+	if x != nil {
+		if x, ok := x.Op.(*Command_Put); ok {
+			return x.Put
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -672,6 +744,10 @@ type Command_Describe struct {
 	Describe *Describe `protobuf:"bytes,6,opt,name=describe,proto3,oneof"`
 }
 
+type Command_Put struct {
+	Put *Record `protobuf:"bytes,7,opt,name=put,proto3,oneof"`
+}
+
 func (*Command_Claim) isCommand_Op() {}
 
 func (*Command_Release) isCommand_Op() {}
@@ -682,8 +758,10 @@ func (*Command_Spend) isCommand_Op() {}
 
 func (*Command_Describe) isCommand_Op() {}
 
-// SnapshotHeader begins a snapshot of the table. The given numbers of Entry, Spent and Settings messages follow in this order, each
-// length-delimited.
+func (*Command_Put) isCommand_Op() {}
+
+// SnapshotHeader begins a snapshot of the table. The given numbers of Entry, Spent, Settings and Record messages follow in this order,
+// each length-delimited.
 type SnapshotHeader struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -694,13 +772,14 @@ type SnapshotHeader struct {
 	Entries       uint64 `protobuf:"varint,4,opt,name=entries,proto3" json:"entries,omitempty"`
 	Spent         uint64 `protobuf:"varint,5,opt,name=spent,proto3" json:"spent,omitempty"`
 	Settings      uint64 `protobuf:"varint,6,opt,name=settings,proto3" json:"settings,omitempty"`
+	Records       uint64 `protobuf:"varint,7,opt,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +791,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[7]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +804,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{7}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -770,6 +849,13 @@ func (x *SnapshotHeader) GetSettings() uint64 {
 	return 0
 }
 
+func (x *SnapshotHeader) GetRecords() uint64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
 // Settings has a room's settings if they would make its Entry too long for older releases.
 type Settings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -781,7 +867,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +879,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[8]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +892,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{8}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Settings) GetRoom() string {
@@ -835,7 +921,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +933,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[9]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +946,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{9}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Spent) GetToken() string {
@@ -897,7 +983,7 @@ type RaftHello struct {
 
 func (x *RaftHello) Reset() {
 	*x = RaftHello{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +995,7 @@ func (x *RaftHello) String() string {
 func (*RaftHello) ProtoMessage() {}
 
 func (x *RaftHello) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[10]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +1008,7 @@ func (x *RaftHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftHello.ProtoReflect.Descriptor instead.
 func (*RaftHello) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{10}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RaftHello) GetVersion() uint32 {
@@ -958,7 +1044,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1056,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[11]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1069,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{11}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Silence) GetTerm() uint64 {
@@ -1011,7 +1097,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1109,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[12]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1122,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{12}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Watch) GetSettings() bool {
@@ -1055,7 +1141,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1153,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[13]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1166,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{13}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{14}
 }
 
 // Request is the only message that a client of the service sends on a stream.
@@ -1103,7 +1189,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1201,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[14]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1214,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{14}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Request) GetVersion() uint32 {
@@ -1232,7 +1318,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1330,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[15]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1343,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{15}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Group) GetClusterId() string {
@@ -1340,7 +1426,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1438,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[16]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1451,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{16}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Response) GetVersion() uint32 {
@@ -1425,14 +1511,16 @@ type WatchFrame struct {
 	Set     []*Entry `protobuf:"bytes,6,rep,name=set,proto3" json:"set,omitempty"`
 	Removed []string `protobuf:"bytes,7,rep,name=removed,proto3" json:"removed,omitempty"`
 	// Present in heartbeats.
-	Group         *Group `protobuf:"bytes,8,opt,name=group,proto3" json:"group,omitempty"`
+	Group *Group `protobuf:"bytes,8,opt,name=group,proto3" json:"group,omitempty"`
+	// In a frame without rooms. Older releases ignore it.
+	Record        *Record `protobuf:"bytes,9,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchFrame) Reset() {
 	*x = WatchFrame{}
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1532,7 @@ func (x *WatchFrame) String() string {
 func (*WatchFrame) ProtoMessage() {}
 
 func (x *WatchFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[17]
+	mi := &file_meridian_ownership_v1_ownership_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1545,7 @@ func (x *WatchFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchFrame.ProtoReflect.Descriptor instead.
 func (*WatchFrame) Descriptor() ([]byte, []int) {
-	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{17}
+	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WatchFrame) GetVersion() uint32 {
@@ -1516,6 +1604,13 @@ func (x *WatchFrame) GetGroup() *Group {
 	return nil
 }
 
+func (x *WatchFrame) GetRecord() *Record {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
 var File_meridian_ownership_v1_ownership_proto protoreflect.FileDescriptor
 
 const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
@@ -1553,22 +1648,28 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x04uses\x18\x02 \x01(\rR\x04uses\x12!\n" +
 	"\fexpires_unix\x18\x03 \x01(\x03R\vexpiresUnix\x12\x18\n" +
 	"\aspender\x18\x04 \x01(\tR\aspender\x12\x19\n" +
-	"\bnow_unix\x18\x05 \x01(\x03R\anowUnix\"\xcf\x02\n" +
+	"\bnow_unix\x18\x05 \x01(\x03R\anowUnix\"H\n" +
+	"\x06Record\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\x82\x03\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x124\n" +
 	"\x05claim\x18\x02 \x01(\v2\x1c.meridian.ownership.v1.ClaimH\x00R\x05claim\x12:\n" +
 	"\arelease\x18\x03 \x01(\v2\x1e.meridian.ownership.v1.ReleaseH\x00R\arelease\x12=\n" +
 	"\breassign\x18\x04 \x01(\v2\x1f.meridian.ownership.v1.ReassignH\x00R\breassign\x124\n" +
 	"\x05spend\x18\x05 \x01(\v2\x1c.meridian.ownership.v1.SpendH\x00R\x05spend\x12=\n" +
-	"\bdescribe\x18\x06 \x01(\v2\x1f.meridian.ownership.v1.DescribeH\x00R\bdescribeB\x04\n" +
-	"\x02op\"\xa2\x01\n" +
+	"\bdescribe\x18\x06 \x01(\v2\x1f.meridian.ownership.v1.DescribeH\x00R\bdescribe\x121\n" +
+	"\x03put\x18\a \x01(\v2\x1d.meridian.ownership.v1.RecordH\x00R\x03putB\x04\n" +
+	"\x02op\"\xbc\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x18\n" +
 	"\aentries\x18\x04 \x01(\x04R\aentries\x12\x14\n" +
 	"\x05spent\x18\x05 \x01(\x04R\x05spent\x12\x1a\n" +
-	"\bsettings\x18\x06 \x01(\x04R\bsettings\":\n" +
+	"\bsettings\x18\x06 \x01(\x04R\bsettings\x12\x18\n" +
+	"\arecords\x18\a \x01(\x04R\arecords\":\n" +
 	"\bSettings\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x1a\n" +
 	"\bsettings\x18\x02 \x01(\fR\bsettings\"Z\n" +
@@ -1614,7 +1715,7 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x05entry\x18\x03 \x01(\v2\x1c.meridian.ownership.v1.EntryR\x05entry\x12\x1a\n" +
 	"\bexisting\x18\x04 \x01(\bR\bexisting\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x122\n" +
-	"\x05group\x18\x06 \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\"\x9f\x02\n" +
+	"\x05group\x18\x06 \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\"\xd6\x02\n" +
 	"\n" +
 	"WatchFrame\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x129\n" +
@@ -1624,7 +1725,8 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12.\n" +
 	"\x03set\x18\x06 \x03(\v2\x1c.meridian.ownership.v1.EntryR\x03set\x12\x18\n" +
 	"\aremoved\x18\a \x03(\tR\aremoved\x122\n" +
-	"\x05group\x18\b \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group*\xeb\x01\n" +
+	"\x05group\x18\b \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\x125\n" +
+	"\x06record\x18\t \x01(\v2\x1d.meridian.ownership.v1.RecordR\x06record*\xeb\x01\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aCODE_OK\x10\x01\x12\x13\n" +
@@ -1653,7 +1755,7 @@ func file_meridian_ownership_v1_ownership_proto_rawDescGZIP() []byte {
 }
 
 var file_meridian_ownership_v1_ownership_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_meridian_ownership_v1_ownership_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_meridian_ownership_v1_ownership_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_meridian_ownership_v1_ownership_proto_goTypes = []any{
 	(Code)(0),              // 0: meridian.ownership.v1.Code
 	(*Entry)(nil),          // 1: meridian.ownership.v1.Entry
@@ -1662,18 +1764,19 @@ var file_meridian_ownership_v1_ownership_proto_goTypes = []any{
 	(*Reassign)(nil),       // 4: meridian.ownership.v1.Reassign
 	(*Describe)(nil),       // 5: meridian.ownership.v1.Describe
 	(*Spend)(nil),          // 6: meridian.ownership.v1.Spend
-	(*Command)(nil),        // 7: meridian.ownership.v1.Command
-	(*SnapshotHeader)(nil), // 8: meridian.ownership.v1.SnapshotHeader
-	(*Settings)(nil),       // 9: meridian.ownership.v1.Settings
-	(*Spent)(nil),          // 10: meridian.ownership.v1.Spent
-	(*RaftHello)(nil),      // 11: meridian.ownership.v1.RaftHello
-	(*Silence)(nil),        // 12: meridian.ownership.v1.Silence
-	(*Watch)(nil),          // 13: meridian.ownership.v1.Watch
-	(*Probe)(nil),          // 14: meridian.ownership.v1.Probe
-	(*Request)(nil),        // 15: meridian.ownership.v1.Request
-	(*Group)(nil),          // 16: meridian.ownership.v1.Group
-	(*Response)(nil),       // 17: meridian.ownership.v1.Response
-	(*WatchFrame)(nil),     // 18: meridian.ownership.v1.WatchFrame
+	(*Record)(nil),         // 7: meridian.ownership.v1.Record
+	(*Command)(nil),        // 8: meridian.ownership.v1.Command
+	(*SnapshotHeader)(nil), // 9: meridian.ownership.v1.SnapshotHeader
+	(*Settings)(nil),       // 10: meridian.ownership.v1.Settings
+	(*Spent)(nil),          // 11: meridian.ownership.v1.Spent
+	(*RaftHello)(nil),      // 12: meridian.ownership.v1.RaftHello
+	(*Silence)(nil),        // 13: meridian.ownership.v1.Silence
+	(*Watch)(nil),          // 14: meridian.ownership.v1.Watch
+	(*Probe)(nil),          // 15: meridian.ownership.v1.Probe
+	(*Request)(nil),        // 16: meridian.ownership.v1.Request
+	(*Group)(nil),          // 17: meridian.ownership.v1.Group
+	(*Response)(nil),       // 18: meridian.ownership.v1.Response
+	(*WatchFrame)(nil),     // 19: meridian.ownership.v1.WatchFrame
 }
 var file_meridian_ownership_v1_ownership_proto_depIdxs = []int32{
 	2,  // 0: meridian.ownership.v1.Command.claim:type_name -> meridian.ownership.v1.Claim
@@ -1681,21 +1784,23 @@ var file_meridian_ownership_v1_ownership_proto_depIdxs = []int32{
 	4,  // 2: meridian.ownership.v1.Command.reassign:type_name -> meridian.ownership.v1.Reassign
 	6,  // 3: meridian.ownership.v1.Command.spend:type_name -> meridian.ownership.v1.Spend
 	5,  // 4: meridian.ownership.v1.Command.describe:type_name -> meridian.ownership.v1.Describe
-	12, // 5: meridian.ownership.v1.RaftHello.silence:type_name -> meridian.ownership.v1.Silence
-	7,  // 6: meridian.ownership.v1.Request.command:type_name -> meridian.ownership.v1.Command
-	13, // 7: meridian.ownership.v1.Request.watch:type_name -> meridian.ownership.v1.Watch
-	14, // 8: meridian.ownership.v1.Request.probe:type_name -> meridian.ownership.v1.Probe
-	0,  // 9: meridian.ownership.v1.Response.code:type_name -> meridian.ownership.v1.Code
-	1,  // 10: meridian.ownership.v1.Response.entry:type_name -> meridian.ownership.v1.Entry
-	16, // 11: meridian.ownership.v1.Response.group:type_name -> meridian.ownership.v1.Group
-	17, // 12: meridian.ownership.v1.WatchFrame.refusal:type_name -> meridian.ownership.v1.Response
-	1,  // 13: meridian.ownership.v1.WatchFrame.set:type_name -> meridian.ownership.v1.Entry
-	16, // 14: meridian.ownership.v1.WatchFrame.group:type_name -> meridian.ownership.v1.Group
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	7,  // 5: meridian.ownership.v1.Command.put:type_name -> meridian.ownership.v1.Record
+	13, // 6: meridian.ownership.v1.RaftHello.silence:type_name -> meridian.ownership.v1.Silence
+	8,  // 7: meridian.ownership.v1.Request.command:type_name -> meridian.ownership.v1.Command
+	14, // 8: meridian.ownership.v1.Request.watch:type_name -> meridian.ownership.v1.Watch
+	15, // 9: meridian.ownership.v1.Request.probe:type_name -> meridian.ownership.v1.Probe
+	0,  // 10: meridian.ownership.v1.Response.code:type_name -> meridian.ownership.v1.Code
+	1,  // 11: meridian.ownership.v1.Response.entry:type_name -> meridian.ownership.v1.Entry
+	17, // 12: meridian.ownership.v1.Response.group:type_name -> meridian.ownership.v1.Group
+	18, // 13: meridian.ownership.v1.WatchFrame.refusal:type_name -> meridian.ownership.v1.Response
+	1,  // 14: meridian.ownership.v1.WatchFrame.set:type_name -> meridian.ownership.v1.Entry
+	17, // 15: meridian.ownership.v1.WatchFrame.group:type_name -> meridian.ownership.v1.Group
+	7,  // 16: meridian.ownership.v1.WatchFrame.record:type_name -> meridian.ownership.v1.Record
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_meridian_ownership_v1_ownership_proto_init() }
@@ -1703,14 +1808,15 @@ func file_meridian_ownership_v1_ownership_proto_init() {
 	if File_meridian_ownership_v1_ownership_proto != nil {
 		return
 	}
-	file_meridian_ownership_v1_ownership_proto_msgTypes[6].OneofWrappers = []any{
+	file_meridian_ownership_v1_ownership_proto_msgTypes[7].OneofWrappers = []any{
 		(*Command_Claim)(nil),
 		(*Command_Release)(nil),
 		(*Command_Reassign)(nil),
 		(*Command_Spend)(nil),
 		(*Command_Describe)(nil),
+		(*Command_Put)(nil),
 	}
-	file_meridian_ownership_v1_ownership_proto_msgTypes[14].OneofWrappers = []any{
+	file_meridian_ownership_v1_ownership_proto_msgTypes[15].OneofWrappers = []any{
 		(*Request_Command)(nil),
 		(*Request_Watch)(nil),
 		(*Request_Probe)(nil),
@@ -1721,7 +1827,7 @@ func file_meridian_ownership_v1_ownership_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meridian_ownership_v1_ownership_proto_rawDesc), len(file_meridian_ownership_v1_ownership_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
