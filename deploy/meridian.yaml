@@ -172,6 +172,10 @@ log:
 audit:                       # a JSON line for each administrative action: who, what, when, from which address (docs/security.md)
   file: ""                   # path; reopened after rotation; empty: the node's log, with "msg":"audit"
 
+projects:                    # several applications on one mesh (docs/projects.md); the same on all nodes
+  seal_key: ""               # seals their secrets: openssl rand -hex 32; empty: there is only the project "default"
+  old_seal_key: ""           # also opens them, while the key is being replaced (docs/security.md)
+
 sessions:                    # a timeline of each participant's connection (docs/sessions.md); the same on all nodes, except otlp
   store: true                # in the database of calls; false: no more are stored, and the stored ones expire
   keep: 7d

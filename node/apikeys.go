@@ -2,12 +2,17 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/logonce"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -15,8 +20,56 @@ import (
 // keysInterval is how often Config.ReadKeys is called.
 const keysInterval = 5 * time.Second
 
-// apiKeys returns the valid API keys. The caller must not change them.
-func (n *Node) apiKeys() token.Keys { return *n.keys.Load() }
+// keyRing has the valid API keys: those of the configuration, and those that the mesh has made for projects. It is safe for concurrent use.
+type keyRing struct {
+	all atomic.Pointer[token.Keys]
+
+	mu               sync.Mutex
+	configured, made token.Keys // guarded by mu
+}
+
+// setConfigured replaces the keys of the configuration, and returns the former ones.
+func (r *keyRing) setConfigured(keys token.Keys) (before token.Keys) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before, r.configured = r.configured, keys
+	r.mergeLocked()
+	return before
+}
+
+// setProjects replaces the keys of projects. One that is gone has none. Those of a suspended one stay, so that its requests learn the reason.
+func (r *keyRing) setProjects(set *project.Set) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.made = token.Keys{}
+	for _, p := range set.All() {
+		for _, key := range p.Keys {
+			r.made[key.ID] = key.Secret
+		}
+	}
+	r.mergeLocked()
+}
+
+func (r *keyRing) mergeLocked() {
+	all := token.Keys{}
+	maps.Copy(all, r.configured)
+	maps.Copy(all, r.made)
+	r.all.Store(&all)
+}
+
+// apiKeys returns the valid API keys of all projects. The caller must not change them.
+func (n *Node) apiKeys() token.Keys { return *n.keys.all.Load() }
+
+// checkKeys returns the problems of the configuration's keys. A key of the form that the mesh makes would pass for one of a project.
+func (c *Config) checkKeys(keys token.Keys) error {
+	errs := []error{keys.Check(c.AllowShortSecrets)}
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		if token.IsMade(key) {
+			errs = append(errs, fmt.Errorf("API key %q has the form of those that the mesh makes for projects, which need no configuration: remove it, or give it another name", key))
+		}
+	}
+	return errors.Join(errs...)
+}
 
 // watchKeys replaces the API keys when their files change. If the new keys are invalid, the current ones stay valid.
 func (n *Node) watchKeys(ctx context.Context) error {
@@ -35,16 +88,15 @@ func (n *Node) watchKeys(ctx context.Context) error {
 func (n *Node) rereadKeys() error {
 	next, err := n.cfg.ReadKeys()
 	if err == nil {
-		err = next.Check(n.cfg.AllowShortSecrets)
+		err = n.cfg.checkKeys(next)
 	}
 	if err != nil {
 		return err
 	}
-	before := n.apiKeys()
+	before := n.keys.setConfigured(next)
 	if next.Equal(before) {
 		return nil
 	}
-	n.keys.Store(&next)
 	n.log.Info("API keys changed", "keys", len(next), "previous", len(before))
 	n.auditKeys(before, next)
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -20,7 +21,7 @@ func TestAPIKeysReload(t *testing.T) {
 	require.NoError(t, err)
 	n := &Node{log: slog.New(slog.DiscardHandler), audit: log}
 	old := token.Keys{oldKey: secret}
-	n.keys.Store(&old)
+	n.keys.setConfigured(old)
 	next := token.Keys{oldKey: secret, "new": secret + "2"}
 	n.cfg.ReadKeys = func() (token.Keys, error) { return next, nil }
 	require.NoError(t, n.rereadKeys())
@@ -28,8 +29,13 @@ func TestAPIKeysReload(t *testing.T) {
 	next = token.Keys{"new": "short"}
 	require.Error(t, n.rereadKeys())
 	require.Len(t, n.apiKeys(), 2, "invalid keys are ignored")
+	made, madeSecret := token.NewKey("shop")
+	next = token.Keys{made: secret}
+	require.ErrorContains(t, n.rereadKeys(), "that the mesh makes")
+	n.keys.setProjects(project.NewSet(&project.Project{ID: "shop", Keys: []project.Key{{ID: made, Secret: madeSecret}}}))
 	next = token.Keys{"new": secret + "2"}
 	require.NoError(t, n.rereadKeys())
+	require.Equal(t, token.Keys{"new": secret + "2", made: madeSecret}, n.apiKeys(), "the keys of projects stay")
 	key, _ := n.apiKeys().Signer("", oldKey)
 	require.Equal(t, "new", key, "clients that joined with the old key get tokens signed with the new one")
 

@@ -63,6 +63,7 @@ type Config struct {
 
 	Limits   limits.Config
 	Sessions journal.Config
+	Projects ProjectsConfig
 
 	// Networks are the operator's rules on where addresses are. The same on all nodes.
 	Networks []NetworkRule
@@ -239,12 +240,12 @@ func (c *Config) Validate() error {
 	if c.DataDir == "" {
 		bad("data_dir: say in which folder the node keeps its data")
 	}
-	if err := c.Keys.Check(c.AllowShortSecrets); err != nil {
+	if err := c.checkKeys(c.Keys); err != nil {
 		bad("keys: %w", err)
 	}
 	errs = append(errs, c.Mesh.validate(), c.HTTP.validate(), c.validateTLS(), c.Media.validate(), c.DNS.validate(), c.portConflicts(), c.Trace.Validate(), c.validateWebhooks())
 	errs = append(errs, c.TURN.validate(), c.Limits.Validate(), c.Calls.Validate(), c.Auth.Validate(), c.Media.Recording.Validate(), c.validateRoomRules())
-	errs = append(errs, nearest.CheckRules(c.Networks), c.validatePublicAddress(), c.validateSessions())
+	errs = append(errs, nearest.CheckRules(c.Networks), c.validatePublicAddress(), c.validateSessions(), c.Projects.validate())
 	if c.Rooms.EmptyTimeout <= 0 || c.Rooms.DepartureTimeout <= 0 {
 		bad("rooms: empty_timeout and departure_timeout must be positive")
 	}

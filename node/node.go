@@ -29,9 +29,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/nearest"
 	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/project/registry"
 	"github.com/meridian-sfu/meridian/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/internal/session/journal"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/internal/usage"
 	"github.com/meridian-sfu/meridian/node/agents"
@@ -64,10 +64,11 @@ type Node struct {
 	audit   *audit.Log
 	trace   *trace.Tracer // nil unless joins are traced
 	started time.Time
-	keys    atomic.Pointer[token.Keys]
+	keys    keyRing
 
 	// These fields have the applications that share the mesh.
 	projects *project.Table
+	registry *registry.Registry
 	purges   []purge
 
 	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
@@ -147,7 +148,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	}
 	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable()}
 	n.proxies.Trusted = cfg.HTTP.TrustedProxies
-	n.keys.Store(&cfg.Keys)
+	n.keys.setConfigured(cfg.Keys)
 	n.reachable = n.registerMetrics(reg)
 	n.warnings = warnings.New(log, reg)
 	if cfg.Audit == nil {
@@ -163,7 +164,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
 	}
-	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildBackups, n.buildUsage, n.buildServers} {
+	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildBackups, n.buildUsage, n.buildServers} {
 		if err := build(reg); err != nil {
 			n.unbind()
 			return nil, err
@@ -328,7 +329,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
+	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
 		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
 	}}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -375,6 +376,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"turn", n.turn.Run},
 		{"calls", n.calls.Run},
 		{"sessions", n.sessions.Run}, // It stops while calls still reaches the database.
+		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
 		{"backups", n.backups.Run},
 		{"load", n.runLoad},
 		{"usage", n.usage.Run},

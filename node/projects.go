@@ -2,11 +2,80 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/project/registry"
+	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
-// purge deletes what one part of this node has of a project. It is called on every node, until it succeeds, and again after a restart.
+// minSealKey is the number of characters of the shortest seal key.
+const minSealKey = 32
+
+// ProjectsConfig configures how the secrets of projects are kept. It is the same on all nodes.
+type ProjectsConfig struct {
+	// SealKey seals the projects in Raft, on disk and in backups. It is random text of at least 32 characters. Empty: there is only the default project.
+	SealKey string
+	// OldSealKey also opens them, while the key is being replaced. Optional.
+	OldSealKey string
+}
+
+func (c *ProjectsConfig) validate() error {
+	var errs []error
+	for _, f := range []struct{ key, value string }{{"seal_key", c.SealKey}, {"old_seal_key", c.OldSealKey}} {
+		if f.value != "" && len(f.value) < minSealKey {
+			errs = append(errs, fmt.Errorf("projects.%s: has %d characters, but needs at least %d: 'openssl rand -hex 32' creates one", f.key, len(f.value), minSealKey))
+		}
+	}
+	if c.SealKey == "" && c.OldSealKey != "" {
+		errs = append(errs, errors.New("projects.old_seal_key: it only opens projects: set projects.seal_key too"))
+	}
+	return errors.Join(errs...)
+}
+
+// buildRegistry comes before the parts that watch the projects, so that they find those of the node's file, and the API keys change first.
+func (n *Node) buildRegistry(reg prometheus.Registerer) (err error) {
+	n.projects.Watch(n.keys.setProjects)
+	n.registry, err = registry.New(registry.Config{
+		SealKey: n.cfg.Projects.SealKey, OldSealKey: n.cfg.Projects.OldSealKey, File: filepath.Join(n.cfg.DataDir, "projects.json"),
+	}, registry.Deps{Store: n.ownership, Cluster: n.cluster, Table: n.projects, Check: n.cfg.checkSettings, Purge: n.purgeProject}, n.log, reg)
+	return err
+}
+
+// checkSettings asks the parts that will use a project's settings for their problems.
+func (c *Config) checkSettings(s *project.Settings) error {
+	var errs []error
+	fail := func(field string, err error) {
+		if err != nil {
+			errs = append(errs, fmt.Errorf("settings.%s: %w", field, err))
+		}
+	}
+	for i, w := range s.Webhooks {
+		fail(fmt.Sprintf("webhooks[%d].url", i), Webhook{URL: w.URL}.Check())
+	}
+	if err := description.Enabled(s.Codecs).Validate(); err != nil {
+		fail("codecs", err)
+	} else if len(c.Media.Codecs) > 0 {
+		for _, mime := range s.Codecs {
+			if !slices.ContainsFunc(c.Media.Codecs, func(allowed string) bool { return strings.EqualFold(allowed, mime) }) {
+				fail("codecs", fmt.Errorf("%s is not among the nodes' rooms.enabled_codecs: %s", mime, strings.Join(c.Media.Codecs, ", ")))
+			}
+		}
+	}
+	if own := c.Auth.OIDC; s.OIDC.Issuer != "" && s.OIDC.Issuer == own.Issuer && s.OIDC.ClientID == own.ClientID {
+		fail("oidc", errors.New("the default project has this issuer and client: register another client with the provider"))
+	}
+	return errors.Join(errs...)
+}
+
+// purge deletes what one part of this node has of a project. It is called on every node, until it has succeeded three times.
 type purge struct {
 	part string // It names the part to the operator.
 	run  func(context.Context, mesh.Project) error
@@ -15,4 +84,15 @@ type purge struct {
 // onDelete adds a purge. Purges run in the order in which the parts are built.
 func (n *Node) onDelete(part string, run func(context.Context, mesh.Project) error) {
 	n.purges = append(n.purges, purge{part, run})
+}
+
+// purgeProject runs all purges. One that fails does not hold up the others.
+func (n *Node) purgeProject(ctx context.Context, id mesh.Project) error {
+	var errs []error
+	for _, p := range n.purges {
+		if err := p.run(ctx, id); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", p.part, err))
+		}
+	}
+	return errors.Join(errs...)
 }

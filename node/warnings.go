@@ -48,5 +48,8 @@ func (n *Node) findWarnings(now time.Time) (list []warnings.Warning) {
 	if text := n.sessions.Problem(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Timelines, Text: text})
 	}
+	for _, p := range n.registry.Problems() {
+		list = append(list, warnings.Warning{About: warnings.Projects, Text: p.Text, Urgent: p.Urgent})
+	}
 	return list
 }

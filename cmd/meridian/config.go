@@ -201,6 +201,14 @@ type fileConfig struct {
 	Auth authSection `yaml:"auth"`
 	// Where and how rooms are recorded, which [Recording](../recording.md) describes. These keys are the same on all nodes.
 	Recording recordingSection `yaml:"recording"`
+	// How the secrets of [projects](../projects.md) are kept. These keys are the same on all nodes.
+	Projects struct {
+		// The key that seals projects in Raft, on disk and in backups, with at least 32 characters. `openssl rand -hex 32` makes one. Without it
+		// there is only the project `default`. If it is lost, so are the API keys and credentials of all projects.
+		SealKey string `yaml:"seal_key"`
+		// A further key that opens projects, while you [replace the seal key](../security.md#replace-the-seal-key).
+		OldSealKey string `yaml:"old_seal_key"`
+	} `yaml:"projects"`
 	// Where the [timeline of each session](../sessions.md) goes. These keys are the same on all nodes, except `sessions.otlp`.
 	Sessions struct {
 		// Stores timelines in the database of `calls`. With `false` no more are stored or shown, and the stored ones expire.
@@ -408,6 +416,7 @@ func (f *fileConfig) node() (node.Config, error) {
 	for _, hook := range f.Webhooks {
 		cfg.Webhooks = append(cfg.Webhooks, node.Webhook{URL: hook.URL, Key: hook.Key})
 	}
+	cfg.Projects = node.ProjectsConfig(f.Projects)
 	set(&cfg.Sessions.Store, f.Sessions.Store)
 	set((*duration)(&cfg.Sessions.Keep), f.Sessions.Keep)
 	cfg.Sessions.DatabaseRegion = mesh.Region(f.Sessions.DatabaseRegion)

@@ -85,7 +85,7 @@ func writeDevNode(dir string, ca *meshnet.CA, n *devNode, all []*devNode, delay 
 	f.HTTP.Listen, f.HTTP.URL = n.listen(n.port), "ws://"+n.listen(n.port)
 	f.HTTP.TLS.Mode = node.TLSPlain
 	f.HTTP.OpenStatus, f.HTTP.OpenTokens, f.HTTP.AllowFakeAddress = !n.locked, true, true
-	f.HTTP.AdminToken = devSecret
+	f.HTTP.AdminToken, f.Projects.SealKey = devSecret, devSecret
 	relay := true // as on a node with a certificate
 	f.TURN.Enabled = &relay
 	udp, tcp := n.port+2, n.port+3

@@ -25,9 +25,10 @@ const (
 	Release           = "release"
 	PublicAddress     = "public_address"
 	Timelines         = "timelines"
+	Projects          = "projects"
 )
 
-var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines}
+var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects}
 
 const (
 	interval  = 20 * time.Second

@@ -1,0 +1,65 @@
+package registry
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/disk"
+)
+
+// file is the content of Config.File. A node that has never known a project has none.
+type file struct {
+	Format  int          `json:"format"`
+	Records []keptRecord `json:"records"`
+}
+
+type keptRecord struct {
+	Key     string `json:"key"`
+	Version uint64 `json:"version"`
+	Data    string `json:"data"`
+	Purges  int    `json:"purges,omitempty"` // It counts the purges that this node has behind it.
+}
+
+// load reads the file. Errors leave the registry empty.
+func (r *Registry) load() error {
+	text, err := os.ReadFile(r.cfg.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var f file
+	if json.Unmarshal(text, &f) != nil || f.Format != format {
+		return fmt.Errorf("%s is damaged, or of a later release", r.cfg.File)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, kept := range f.Records {
+		record := ownership.Record{Key: kept.Key, Version: kept.Version, Data: kept.Data}
+		if id, ok := idOf(record); ok {
+			r.entries[id], r.purges[id] = r.keys.open(id, record), kept.Purges
+		}
+	}
+	r.publishLocked()
+	return nil
+}
+
+// saveLocked writes the file. If that fails, the node goes on with what it has in memory, and follow tries again.
+func (r *Registry) saveLocked() {
+	f := file{Format: format}
+	for id, e := range r.entries {
+		f.Records = append(f.Records, keptRecord{e.record.Key, e.record.Version, e.record.Data, r.purges[id]})
+	}
+	slices.SortFunc(f.Records, func(a, b keptRecord) int { return cmp.Compare(a.Key, b.Key) })
+	text, err := json.Marshal(f)
+	if err == nil {
+		err = disk.Replace(r.cfg.File, text, 0o600)
+	}
+	r.unsaved = err
+}

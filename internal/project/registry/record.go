@@ -1,0 +1,129 @@
+package registry
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
+)
+
+const (
+	// format is that of a record's data, and of the file.
+	format = 1
+	// keyPrefix begins the key of a project's record. The ID follows.
+	keyPrefix = "project/"
+)
+
+// The reasons why a node cannot open a record. Each completes "this node cannot open the project".
+var (
+	errNoKey    = errors.New("it has no projects.seal_key: set the one that the other nodes have")
+	errOtherKey = errors.New("neither its projects.seal_key nor its projects.old_seal_key is the key that sealed it: set that key as one of them")
+	errDamaged  = errors.New("the record is damaged, or of a later release")
+)
+
+// envelope is the data of a record, as JSON.
+type envelope struct {
+	Format  int             `json:"format"`
+	Outline project.Project `json:"outline"`
+	Key     string          `json:"key,omitempty"`    // It is the sealKey.id.
+	Sealed  []byte          `json:"sealed,omitempty"` // It is the whole project as JSON. One that is gone has only its outline.
+}
+
+// outline returns what a node has to obey even if it cannot open the record. It has no secret.
+func outline(p *project.Project) project.Project {
+	o := project.Project{ID: p.ID, State: p.State, Created: p.Created, Version: p.Version}
+	if !p.State.Gone() {
+		o.Limits, o.Settings = p.Limits, project.Settings{Regions: p.Settings.Regions, Codecs: p.Settings.Codecs, Keep: p.Settings.Keep}
+	}
+	return o
+}
+
+type sealKey struct {
+	id   string // It tells keys apart.
+	aead cipher.AEAD
+}
+
+func newSealKey(secret string) (sealKey, error) {
+	const keyBytes, idBytes = 32, 8
+	derived, err := hkdf.Key(sha256.New, []byte(secret), nil, "meridian projects 1", keyBytes+idBytes)
+	if err != nil {
+		return sealKey{}, err
+	}
+	block, err := aes.NewCipher(derived[:keyBytes])
+	if err != nil {
+		return sealKey{}, err
+	}
+	aead, err := cipher.NewGCMWithRandomNonce(block)
+	return sealKey{hex.EncodeToString(derived[keyBytes:]), aead}, err
+}
+
+// keyring has the keys of a node. The first seals, and all open.
+type keyring []sealKey
+
+// boundTo returns the associated data, with which a sealed project cannot pass for another one, or for another version.
+func boundTo(r ownership.Record) []byte { return fmt.Appendf(nil, "%s/%d", r.Key, r.Version) }
+
+// seal returns the record of a project. Only one that is gone needs no key.
+func (keys keyring) seal(p *project.Project) (ownership.Record, error) {
+	r, e := ownership.Record{Key: keyPrefix + p.ID.String(), Version: p.Version}, envelope{Format: format, Outline: outline(p)}
+	if !p.State.Gone() {
+		whole, err := json.Marshal(p)
+		if err != nil {
+			return r, err
+		}
+		e.Key, e.Sealed = keys[0].id, keys[0].aead.Seal(nil, nil, whole, boundTo(r))
+	}
+	data, err := json.Marshal(e)
+	r.Data = string(data)
+	return r, err
+}
+
+// entry is a record, with what this node makes of it.
+type entry struct {
+	record   ownership.Record
+	project  *project.Project // It is only the outline if problem is set.
+	sealedBy string           // It is a sealKey.id.
+	problem  error
+}
+
+// idOf returns the project of a record, and false if the record is of another kind.
+func idOf(r ownership.Record) (mesh.Project, bool) {
+	text, ok := strings.CutPrefix(r.Key, keyPrefix)
+	id, err := mesh.ParseProject(text)
+	return id, ok && err == nil
+}
+
+func (keys keyring) open(id mesh.Project, r ownership.Record) entry {
+	var e envelope
+	if json.Unmarshal([]byte(r.Data), &e) != nil || e.Format != format || e.Outline.ID != id || e.Outline.Version != r.Version {
+		return entry{record: r, project: &project.Project{ID: id, State: project.Active, Version: r.Version}, problem: errDamaged}
+	}
+	opened := entry{record: r, project: new(outline(&e.Outline)), sealedBy: e.Key}
+	if e.Outline.State.Gone() {
+		return opened
+	}
+	if opened.problem = errOtherKey; len(keys) == 0 {
+		opened.problem = errNoKey
+	}
+	for _, key := range keys {
+		if key.id != e.Key {
+			continue
+		}
+		p := new(project.Project)
+		if whole, err := key.aead.Open(nil, nil, e.Sealed, boundTo(r)); err != nil || json.Unmarshal(whole, p) != nil {
+			opened.problem = errDamaged
+		} else {
+			opened.project, opened.problem = p, nil
+		}
+	}
+	return opened
+}
