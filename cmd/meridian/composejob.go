@@ -66,8 +66,8 @@ func readStorageConfig(name string, logTo io.Writer) (store storage.Config, log 
 	return store, log, nil
 }
 
-// readSecretFile returns the one line of a file.
-func readSecretFile(flag, name string) (string, error) {
+// readFlagFile returns the first 64 KiB of the text file that a flag names.
+func readFlagFile(flag, name string) (string, error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return "", usageError("%s: %w", flag, err)
@@ -77,7 +77,16 @@ func readSecretFile(flag, name string) (string, error) {
 	if err != nil {
 		return "", usageError("%s: %w", flag, err)
 	}
-	line := strings.TrimRight(string(userinput.Text(data)), "\r\n")
+	return string(userinput.Text(data)), nil
+}
+
+// readSecretFile returns the one line of a file.
+func readSecretFile(flag, name string) (string, error) {
+	text, err := readFlagFile(flag, name)
+	if err != nil {
+		return "", err
+	}
+	line := strings.TrimRight(text, "\r\n")
 	if line == "" || strings.Contains(line, "\n") {
 		return "", usageError("%s: %s must hold one line", flag, name)
 	}

@@ -41,8 +41,8 @@ func knownRegion(region string, edges []api.Edge) error {
 // edgeFlags are the flags of 'meridian edge'.
 type edgeFlags struct {
 	nodeFlags
-	region, clientIP, room string
-	probe, refresh, json   bool
+	region, clientIP, room, project string
+	probe, refresh, json            bool
 }
 
 func newEdgeCommand() *cobra.Command {
@@ -65,6 +65,7 @@ within 3s, or is not ready, comes last and has no rtt_ms. The results are kept f
 	fl.StringVar(&f.region, "region", "", "put this region first")
 	fl.StringVar(&f.clientIP, "client-ip", "", "rank for a client with this address (needs the admin token, or http.allow_fake_address as in 'meridian dev')")
 	fl.StringVar(&f.room, "room", "", "rank for a client of this room (needs the admin token, or http.open_status as in 'meridian dev')")
+	fl.StringVar(&f.project, "project", "", "the project of --room (default: default)")
 	fl.BoolVar(&f.probe, "probe", false, "measure the round trips from this machine, and order the edges by them")
 	fl.BoolVar(&f.refresh, "refresh", false, "as --probe, but without remembered results")
 	fl.BoolVar(&f.json, "json", false, "print JSON")
@@ -111,6 +112,9 @@ func (f *edgeFlags) list(ctx context.Context) (*api.Edges, error) {
 	if _, err := netip.ParseAddr(f.clientIP); f.clientIP != "" && err != nil {
 		return nil, usageError("--client-ip: %q is not an IP address: use one like 203.0.113.7 or 2001:db8::7", f.clientIP)
 	}
+	if f.project != "" && f.room == "" {
+		return nil, usageError("--project needs --room: without a room, all projects have the same edges")
+	}
 	client, err := f.client()
 	if err != nil {
 		return nil, err
@@ -119,7 +123,7 @@ func (f *edgeFlags) list(ctx context.Context) (*api.Edges, error) {
 		client.token = "" // the list is public
 	}
 	query := url.Values{"explain": {"1"}}
-	for name, value := range map[string]string{"region": f.region, "client_ip": f.clientIP, "room": f.room} {
+	for name, value := range map[string]string{"region": f.region, "client_ip": f.clientIP, "room": f.room, "project": f.project} {
 		if value != "" {
 			query.Set(name, value)
 		}

@@ -110,6 +110,7 @@ type nodeClient struct {
 	base   string
 	token  string
 	header http.Header    // further headers of each request
+	body   []byte         // JSON for each request; may be empty
 	local  netip.AddrPort // valid for a node on this machine, which may turn out to have no TLS
 }
 
@@ -150,6 +151,9 @@ func (c *nodeClient) do(ctx context.Context, method, path string, timeout time.D
 		c.base = strings.Replace(c.base, "https", "http", 1)
 		err = c.send(ctx, method, path, timeout, into)
 	}
+	if refused := new(answerError); errors.As(err, &refused) && refused.text == "no such project" {
+		return usageError("no such project: 'meridian projects list' shows the projects")
+	}
 	if err != nil {
 		return &exitError{exitUnreachable, c.explain(err)}
 	}
@@ -163,11 +167,14 @@ var errNeedsTLS = errors.New("the port speaks TLS")
 func (c *nodeClient) send(ctx context.Context, method, path string, timeout time.Duration, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(c.body))
 	if err != nil {
 		return err
 	}
 	maps.Copy(req.Header, c.header)
+	if len(c.body) > 0 {
+		req.Header.Set("Content-Type", "application/json")
+	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
@@ -184,7 +191,7 @@ func (c *nodeClient) send(ctx context.Context, method, path string, timeout time
 	switch {
 	case res.StatusCode == http.StatusBadRequest && res.TLS == nil && bytes.Contains(body, []byte("HTTPS")): // so say net/http and nginx
 		return errNeedsTLS
-	case res.StatusCode != http.StatusOK:
+	case res.StatusCode/100 != 2:
 		return newAnswerError(res, body)
 	case err != nil || into == nil:
 		return err

@@ -44,6 +44,9 @@ func nodeURL(text string) (string, error) {
 func explainRefusal(base string, r *answerError) error {
 	switch r.status {
 	case http.StatusUnauthorized, http.StatusForbidden:
+		if strings.Contains(r.text, "project") || strings.Contains(r.text, "operator of") {
+			return fmt.Errorf("%s: %w", base, r)
+		}
 		if strings.Contains(r.text, "disabled") {
 			return fmt.Errorf("%s has no admin token: %s with --admin-token or MERIDIAN_ADMIN_TOKEN", base, setAdminToken)
 		}
@@ -57,7 +60,7 @@ func explainRefusal(base string, r *answerError) error {
 	return fmt.Errorf("%s: %w", base, r)
 }
 
-// answerError is an HTTP response with a status other than 200.
+// answerError is an HTTP response with a status other than 2xx.
 type answerError struct {
 	status     int
 	text, hint string // from the response, or else the text of the HTTP status

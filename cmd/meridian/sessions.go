@@ -1,20 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/userinput"
@@ -29,15 +27,13 @@ const (
 
 // sessionFlags are the flags that all commands about sessions have.
 type sessionFlags struct {
-	nodeFlags
-	asJSON bool
+	answerFlags
+	project string
 }
 
 func (f *sessionFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
-	f.nodeFlags.add(cmd, "URL of any node of the mesh")
-	f.addAdminToken(cmd)
-	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
-	cmd.Args = args
+	f.answerFlags.add(cmd, args)
+	cmd.Flags().StringVar(&f.project, "project", "", "the project (default: that of an administrator's token, else default)")
 }
 
 // ask requests a route at or below /v1/sessions. It leaves out the parameters that are empty.
@@ -47,7 +43,7 @@ func (f *sessionFlags) ask(ctx context.Context, path string, params map[string]s
 		return err
 	}
 	query := url.Values{}
-	for _, some := range [...]map[string]string{params, {"from": timeParameter(p.From), "to": timeParameter(p.To)}} {
+	for _, some := range [...]map[string]string{params, {"project": f.project, "from": timeParameter(p.From), "to": timeParameter(p.To)}} {
 		for name, value := range some {
 			if value != "" {
 				query.Set(name, value)
@@ -74,15 +70,7 @@ func timeParameter(t time.Time) string {
 }
 
 // print writes an answer as JSON, or else with the function text.
-func (f *sessionFlags) print(out io.Writer, answer any, text func(*sessionText)) error {
-	if f.asJSON {
-		var b bytes.Buffer
-		if err := printJSON(&b, answer); err != nil {
-			return err
-		}
-		_, err := out.Write(audit.Visible(b.Bytes()))
-		return err
-	}
+func (f *sessionFlags) print(cmd *cobra.Command, answer any, text func(*sessionText)) error {
 	t := sessionText{zone: time.Local}
 	switch {
 	case f.config != "":
@@ -90,9 +78,11 @@ func (f *sessionFlags) print(out io.Writer, answer any, text func(*sessionText))
 	case f.url != defaultURL:
 		t.node = shellFlag("url", f.url)
 	}
-	text(&t)
-	_, err := io.WriteString(out, t.text.String())
-	return err
+	t.node = strings.TrimSpace(shellFlag("project", f.project) + " " + t.node)
+	return f.answerFlags.print(cmd, answer, func(out *terminalText) {
+		text(&t)
+		out.text.WriteString(t.text.String())
+	})
 }
 
 // sessionSearch is the result of 'meridian sessions'.
@@ -123,10 +113,11 @@ those rooms at that time, and names the cause of each bad stretch. Each output e
 Times are in this machine's zone, unless they name one: 14:02, 2:02pm, "yesterday 14:02", "2026-03-01 14:02", "14:02 UTC", "20m ago", or RFC 3339. A time
 without a day is the latest such time.
 
-Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
+Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine. The token of a
+project's administrators opens the sessions of that project.`,
 		Example: `  meridian sessions --user alice --at 14:02
   meridian sessions --room standup --since 7d
-  meridian sessions report --room standup
+  meridian sessions report --room standup --project shop
   meridian sessions show PA_7hQk2mXw9TzB --from 14:00 --to 14:05
   meridian sessions overview`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -145,7 +136,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 					return err
 				}
 			}
-			return flags.print(cmd.OutOrStdout(), &s, func(t *sessionText) { t.search(&s) })
+			return flags.print(cmd, &s, func(t *sessionText) { t.search(&s) })
 		},
 	}
 	flags.add(cmd, func(cmd *cobra.Command, args []string) error {
@@ -218,7 +209,7 @@ if it leaves something out. 'meridian sessions --help' says how times are writte
 			if err := flags.ask(cmd.Context(), "/report", map[string]string{"room": room, "call": call, "at": timeParameter(at)}, period, &r); err != nil {
 				return err
 			}
-			return flags.print(cmd.OutOrStdout(), &r, func(t *sessionText) { t.report(&r, call) })
+			return flags.print(cmd, &r, func(t *sessionText) { t.report(&r, call) })
 		},
 	}
 	flags.add(cmd, takes("room"))
@@ -250,7 +241,7 @@ counted before repair. 'meridian sessions' lists the IDs, and its help says how 
 			if err := flags.ask(cmd.Context(), "/"+url.PathEscape(args[0]), nil, period, &d); err != nil {
 				return err
 			}
-			return flags.print(cmd.OutOrStdout(), &d, func(t *sessionText) { t.detail(&d) })
+			return flags.print(cmd, &d, func(t *sessionText) { t.detail(&d) })
 		},
 	}
 	flags.add(cmd, func(cmd *cobra.Command, args []string) error {
@@ -283,7 +274,7 @@ fallen by 0.2 or its bad share has risen by 2 points, and by more than chance ex
 			if err := flags.ask(cmd.Context(), "/overview", map[string]string{"hours": strconv.Itoa(int(since.Hours()))}, session.Period{}, &o); err != nil {
 				return err
 			}
-			return flags.print(cmd.OutOrStdout(), &o, func(t *sessionText) { t.overview(&o) })
+			return flags.print(cmd, &o, func(t *sessionText) { t.overview(&o) })
 		},
 	}
 	flags.add(cmd, cobra.NoArgs)

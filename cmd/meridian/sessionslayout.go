@@ -3,82 +3,20 @@ package main
 import (
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
-
-	"golang.org/x/text/width"
 
 	"github.com/meridian-sfu/meridian/internal/session"
 )
 
 // This file lays out the text of 'meridian sessions', in which users have chosen many of the words.
 
-// maxNameRunes is where a name in a table is cut.
-const maxNameRunes = 48
-
 // sessionText gathers the output of a command.
 type sessionText struct {
-	text strings.Builder
+	terminalText
 	zone *time.Location
-	node string // the flag that selects the node, for further commands
-}
-
-// line adds a line. Whatever a terminal would interpret or hide in it is escaped.
-func (t *sessionText) line(format string, args ...any) {
-	for _, r := range strings.TrimRight(fmt.Sprintf(format, args...), " ") {
-		if unicode.IsGraphic(r) {
-			t.text.WriteRune(r)
-		} else {
-			t.text.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	t.text.WriteByte('\n')
-}
-
-// table adds rows in columns. The last cell of a row may run over the following columns. Unlike text/tabwriter it knows that letters such as those of
-// Chinese take two cells of a terminal.
-func (t *sessionText) table(rows [][]string) {
-	var widths []int
-	for _, row := range rows {
-		for i, cell := range row[:max(len(row)-1, 0)] {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			widths[i] = max(widths[i], textWidth(cell))
-		}
-	}
-	for _, row := range rows {
-		var b strings.Builder
-		for i, cell := range row {
-			if b.WriteString(cell); i < len(row)-1 {
-				b.WriteString(strings.Repeat(" ", widths[i]-textWidth(cell)+2))
-			}
-		}
-		t.line("%s", b.String())
-	}
-}
-
-func textWidth(text string) (cells int) {
-	for _, r := range text {
-		switch kind := width.LookupRune(r).Kind(); {
-		case unicode.In(r, unicode.Mn, unicode.Me):
-		case kind == width.EastAsianWide || kind == width.EastAsianFullwidth:
-			cells += 2
-		default:
-			cells++
-		}
-	}
-	return cells
-}
-
-// nameCell formats a name that users chose for a table.
-func nameCell[T ~string](name T) string {
-	if runes := []rune(string(name)); len(runes) > maxNameRunes {
-		return chosenName(string(runes[:maxNameRunes-1]) + "…")
-	}
-	return chosenName(string(name))
+	node string // the flags that select the project and the node, for further commands
 }
 
 func (t *sessionText) clock(at time.Time) string { return at.In(t.zone).Format(time.TimeOnly) }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 func newStatusCommand() *cobra.Command {
 	var flags nodeFlags
 	var asJSON bool
+	var project string
 	cmd := &cobra.Command{
 		Use:        "status",
 		SuggestFor: []string{"nodes", "list", "ls", "ps", "info"},
@@ -19,7 +21,11 @@ func newStatusCommand() *cobra.Command {
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s api.Status
-			if err := flags.get(cmd.Context(), "/v1/status", &s); err != nil {
+			path := "/v1/status"
+			if project != "" {
+				path += "?project=" + url.QueryEscape(project)
+			}
+			if err := flags.get(cmd.Context(), path, &s); err != nil {
 				return err
 			}
 			return printAs(cmd.OutOrStdout(), asJSON, &s, printStatus)
@@ -27,6 +33,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 	}
 	flags.add(cmd, "URL of any node of the mesh")
 	flags.addAdminToken(cmd)
+	cmd.Flags().StringVar(&project, "project", "", "only the rooms and flows of this project")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -74,7 +74,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 				if f.Direction == "receive" {
 					way = "from"
 				}
-				p("%s\t%s\t%s\t%s\t%s %s\t%s\n", chosenName(string(f.Source)), f.Kind, chosenName(string(f.Room)), f.Origin, way, l.Peer, chosenNames(f.Encodings))
+				p("%s\t%s\t%s\t%s\t%s %s\t%s\n", chosenName(string(f.Source)), f.Kind, roomCell(f.Room, f.Project), f.Origin, way, l.Peer, chosenNames(f.Encodings))
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 			people[i] = fmt.Sprintf("%s@%s", chosenName(string(m.Identity)), m.Node)
 		}
 		slices.Sort(people)
-		p("%s\t%s\t%d\t%s\n", chosenName(string(r.Name)), owner, r.Epoch, strings.Join(people, " "))
+		p("%s\t%s\t%d\t%s\n", roomCell(r.Name, r.Project), owner, r.Epoch, strings.Join(people, " "))
 	}
 	return w.Flush()
 }
@@ -155,6 +155,14 @@ func chosenName(s string) string {
 		return `""`
 	}
 	return s
+}
+
+// roomCell formats the name that a room has in its project, followed by the project unless that is the default one.
+func roomCell(name mesh.RoomName, of mesh.Project) string {
+	if of == mesh.DefaultProject {
+		return chosenName(string(name))
+	}
+	return chosenName(string(name)) + " (" + of.String() + ")"
 }
 
 func chosenNames(list []string) string {

@@ -21,9 +21,10 @@ func newTokenCommand() *cobra.Command {
 		SuggestFor: []string{"jwt", "create-token"},
 		Short:      "Create an access token for a participant, a user of calls or a server",
 		Long: `Creates a LiveKit-compatible access token (JWT, HS256) signed with one of the mesh's API keys. The key comes from --key and
---secret, or is the first one in --config; the default is the key of 'meridian dev'.`,
+--secret, or is the first one in --config; the default is the key of 'meridian dev'. The token is for the project of its key.`,
 		Example: `  meridian token --room standup --identity alice
   meridian token --user alice --name Alice
+  meridian token --room standup --identity alice --key mpk_shop_7hQk2mXw9TzB --secret "$SHOP_SECRET"
   meridian token --admin --room standup --config meridian.yaml --ttl 10m`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -49,9 +50,9 @@ func newTokenCommand() *cobra.Command {
 			if ttl <= 0 {
 				return usageError("--ttl must be positive, not %s", ttl)
 			}
-			claims := token.Claims{Name: name, Metadata: metadata}
+			claims := token.Claims{Project: token.ProjectOf(key), Name: name, Metadata: metadata}
 			if room != "" {
-				if _, err := mesh.DefaultProject.ParseRoom(room); err != nil {
+				if _, err := claims.Project.ParseRoom(room); err != nil {
 					return usageError("--room: %w", err)
 				}
 				claims.Grant.Room = room
