@@ -48,7 +48,8 @@ var tokenKinds = []tokenKind{
 	{"none", func(*accessProbe) []string { return []string{""} }},
 	{"void", (*accessProbe).voidTokens},
 	{"admin", func(*accessProbe) []string { return []string{accessAdminToken} }},
-	signedKind("backend", "", token.Grant{RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, Room: "r"}),
+	{"project", func(p *accessProbe) []string { return []string{p.administrator} }},
+	signedKind("backend", "", backendGrant),
 	signedKind("moderator", "", token.Grant{RoomAdmin: true, Room: "r", DestinationRoom: "other"}),
 	signedKind("worker", "", token.Grant{Agent: true}),
 	signedKind("user", "carol", token.Grant{}),
@@ -73,12 +74,14 @@ var tokenKinds = []tokenKind{
 // accessProbe finds out which routes of a node accept a token.
 type accessProbe struct {
 	*routeProbe
-	calls int
+	calls         int
+	administrator string // the token of its project's administrators
 }
 
 func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 	s := newSpecimen(t, specimenCA(t), "us-east", func(c *node.Config) {
 		c.HTTP.AdminToken, c.Media.Recording.Anyone, c.Calls.RingFor = accessAdminToken, anyoneRecords, 5*time.Minute
+		c.Projects.SealKey, c.Calls.Directory = strings.Repeat("seal", 8), true
 		l := &c.Limits
 		l.Joins, l.JoinsPerAddress, l.JoinsPerRoom, l.JoinsPerParticipant, l.RequestsPerAddress = 0, 0, 0, 0, 0
 	})
@@ -91,7 +94,7 @@ func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 }
 
 func (p *accessProbe) sign(c token.Claims) string {
-	jwt, err := token.Mint(devKey, devSecret, c, time.Hour, time.Now().Add(-time.Minute))
+	jwt, err := token.Mint(cmp.Or(p.key, devKey), cmp.Or(p.secret, devSecret), c, time.Hour, time.Now().Add(-time.Minute))
 	require.NoError(p.t, err)
 	return jwt
 }
@@ -181,6 +184,11 @@ func (p *accessProbe) accepts(route, jwt string) bool {
 		body = p.twirpBody(pattern, room)
 	case route == joinByLink && jwt == "": // A guest acts for no user.
 		query.Del("user")
+	case strings.HasPrefix(pattern, "/v1/projects/"):
+		path, query = wildcard.ReplaceAllString(pattern, "default"), nil
+		if strings.HasSuffix(pattern, "/keys") || strings.HasSuffix(pattern, "/admin-token") {
+			body = "[]"
+		}
 	case pattern == "/v1/drain":
 		query.Set("within", "never")
 	case pattern == "/v1/recordings":
@@ -233,7 +241,7 @@ func (p *accessProbe) table(routes []string) map[string][]bool {
 }
 
 func TestReferenceAccess(t *testing.T) {
-	strict, open := newAccessProbe(t, false), newAccessProbe(t, true)
+	strict, open := newAccessProbe(t, false).of(mesh.DefaultProject), newAccessProbe(t, true).of(mesh.DefaultProject)
 	routes := slices.Compact(slices.Sorted(slices.Values(possibleRoutes(t))))
 	possible := slices.Clone(routes)
 	routes = slices.DeleteFunc(routes, func(route string) bool { return !strict.has(route) })

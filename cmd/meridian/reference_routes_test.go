@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"os"
@@ -67,14 +68,15 @@ func possibleRoutes(t *testing.T) []string {
 
 // routeProbe sends requests to a running node.
 type routeProbe struct {
-	t        *testing.T
-	base     string
-	client   *http.Client
-	sessions map[string]string // the paths of a session of WHIP and one of WHEP, by their patterns
+	t           *testing.T
+	base        string
+	client      *http.Client
+	key, secret string            // sign its tokens; empty for the key of the configuration
+	sessions    map[string]string // the paths of a session of WHIP and one of WHEP, by their patterns
 }
 
 func (p *routeProbe) send(method, path string, claims token.Claims, contentType, body string) (*http.Response, string) {
-	jwt, err := token.Mint(devKey, devSecret, claims, time.Hour, time.Now())
+	jwt, err := token.Mint(cmp.Or(p.key, devKey), cmp.Or(p.secret, devSecret), claims, time.Hour, time.Now())
 	require.NoError(p.t, err)
 	return p.sendWith(jwt, method, path, contentType, body)
 }
