@@ -17,7 +17,7 @@
 //
 // # Entry points
 //
-// [Load], then [API.Listing] or [API.Breaks].
+// [Load], then [API.Listing] or [API.Breaks]. [LoadSource] is for tests that look at the code itself.
 //
 // # Limits
 //

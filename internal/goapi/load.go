@@ -5,10 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"go/importer"
-	"go/token"
 	"go/types"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,15 +45,10 @@ func Load(ctx context.Context, dir string) (*API, error) {
 		return nil, fmt.Errorf("goapi: %w", err)
 	}
 
-	compiled, err := goList(ctx, dir, append([]string{"-export"}, public...)...)
+	reader, err := importerOf(ctx, dir, public)
 	if err != nil {
 		return nil, err
 	}
-	files := map[string]string{}
-	for _, p := range compiled {
-		files[p.ImportPath] = p.Export
-	}
-	reader := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
 	var packages []*types.Package
 	for _, path := range public {
 		p, err := reader.Import(path)

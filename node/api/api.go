@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/logonce"
@@ -151,8 +150,7 @@ func (a *API) routes() http.Handler {
 	handle("/twirp/{service}/{method}", "twirp", nil, true, a.twirp)
 	handle("/twirp/", "twirp", nil, true, a.twirp)
 	if a.cfg.ServeMetrics && a.deps.Gatherer != nil {
-		h := promhttp.HandlerFor(a.deps.Gatherer, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
-		handle("/metrics", "metrics", get, false, h.ServeHTTP)
+		handle("/metrics", "metrics", get, false, a.metricsPage())
 	}
 	handle("/", "other", nil, true, func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, http.StatusNotFound, "no such path", "use GET /v1/edges, POST /v1/edge, GET /v1/status or GET /healthz")

@@ -98,7 +98,7 @@ func (a *API) showProject(w http.ResponseWriter, r *http.Request, id mesh.Projec
 }
 
 func (a *API) listProjectRooms(w http.ResponseWriter, r *http.Request, id mesh.Project) {
-	all, err := a.deps.Rooms.ListRooms(r.Context(), nil)
+	all, err := roomsOf(r.Context(), a.deps.Rooms, id, nil)
 	if err != nil {
 		w.Header().Set("Retry-After", "1")
 		writeError(w, http.StatusServiceUnavailable, "the owners of the rooms did not answer in time", "try again in a moment")
@@ -106,12 +106,10 @@ func (a *API) listProjectRooms(w http.ResponseWriter, r *http.Request, id mesh.P
 	}
 	rooms := []projectRoom{}
 	for _, info := range all {
-		if info.Name.Project() == id {
-			rooms = append(rooms, projectRoom{
-				Name: info.Name.Local(), Participants: info.Participants, Publishers: info.Publishers, Created: info.CreatedAt.UTC(),
-				Regions: orEmpty(info.Regions.Regions()), Recording: info.Recording,
-			})
-		}
+		rooms = append(rooms, projectRoom{
+			Name: info.Name.Local(), Participants: info.Participants, Publishers: info.Publishers, Created: info.CreatedAt.UTC(),
+			Regions: orEmpty(info.Regions.Regions()), Recording: info.Recording,
+		})
 	}
 	slices.SortFunc(rooms, func(a, b projectRoom) int { return cmp.Compare(a.Name, b.Name) })
 	writeJSON(w, http.StatusOK, map[string][]projectRoom{"rooms": rooms})

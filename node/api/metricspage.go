@@ -1,0 +1,37 @@
+package api
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
+)
+
+// metricsPage serves /metrics. Anybody may read it, so only who may read the status gets the series that name a project besides the default one.
+func (a *API) metricsPage() http.HandlerFunc {
+	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError}
+	whole := promhttp.HandlerFor(a.deps.Gatherer, options)
+	public := promhttp.HandlerFor(prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := a.deps.Gatherer.Gather()
+		return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
+			f.Metric = slices.DeleteFunc(f.Metric, func(m *dto.Metric) bool { return slices.ContainsFunc(m.GetLabel(), namesProject) })
+			return len(f.Metric) == 0
+		}), err
+	}), options)
+	return func(w http.ResponseWriter, r *http.Request) {
+		if a.MayReadStatus(r) {
+			whole.ServeHTTP(w, r)
+		} else {
+			public.ServeHTTP(w, r)
+		}
+	}
+}
+
+func namesProject(label *dto.LabelPair) bool {
+	return label.GetName() == "project" && label.GetValue() != mesh.DefaultProject.String() || token.ProjectOf(label.GetValue()) != mesh.DefaultProject
+}
