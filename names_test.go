@@ -12,7 +12,7 @@ import (
 )
 
 // facing are the packages that read what applications send, and write what they get.
-var facing = []string{"./node", "./node/api", "./node/signal", "./node/whip", "./node/localroom", "./calls/...", "./internal/dispatch"}
+var facing = []string{"./node", "./node/api", "./node/signal", "./node/whip", "./node/localroom", "./calls", "./calls/api", "./internal/dispatch"}
 
 // qualifiedIn lists the functions there that may turn a room's name into a string or back, because it stays in the mesh.
 var qualifiedIn = []string{}

@@ -85,7 +85,6 @@ func (n *Node) webhookStatus() (all []api.WebhookStatus) {
 	for _, s := range n.webhooks.Status() {
 		out := api.WebhookStatus{Project: s.Project, URL: s.URL, Waiting: s.Waiting, Bytes: s.Bytes, Copies: s.Copies, Oldest: s.Oldest, Problem: s.Problem}
 		for _, r := range s.Rooms {
-			r.Room = mesh.RoomName(r.Room.Local())
 			out.Rooms = append(out.Rooms, api.WebhookRoom(r))
 		}
 		all = append(all, out)
