@@ -3,6 +3,7 @@ package push
 import (
 	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -47,11 +48,15 @@ func newAPNs(cfg APNsConfig, client *http.Client) (*apns, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key_file must be the .p8 file of Apple's signing key: %w", err)
 	}
+	return apnsWith(key, cfg, client), nil
+}
+
+func apnsWith(key *ecdsa.PrivateKey, cfg APNsConfig, client *http.Client) *apns {
 	origin, _ := parseOrigin(cfg.URL) // empty if there is none
 	a := &apns{topic: cfg.Topic, token: &token.Token{AuthKey: key, KeyID: cfg.KeyID, TeamID: cfg.TeamID}}
 	a.production = &apns2.Client{Host: cmp.Or(origin, apns2.HostProduction), Token: a.token, HTTPClient: client}
 	a.sandbox = &apns2.Client{Host: cmp.Or(origin, apns2.HostDevelopment), Token: a.token, HTTPClient: client}
-	return a, nil
+	return a
 }
 
 func (*apns) check(a *user.Address) error {

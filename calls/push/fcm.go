@@ -43,6 +43,11 @@ func newFCM(cfg FCMConfig, client *http.Client) (*fcm, error) {
 	if err != nil {
 		return nil, err
 	}
+	return fcmWith(text, cfg.CredentialsFile, cfg.URL, client)
+}
+
+// fcmWith takes the key of a service account, which errors call source. server may be empty.
+func fcmWith(text []byte, source, server string, client *http.Client) (*fcm, error) {
 	var account struct {
 		Project  string `json:"project_id"`
 		Email    string `json:"client_email"`
@@ -51,13 +56,13 @@ func newFCM(cfg FCMConfig, client *http.Client) (*fcm, error) {
 		TokenURL string `json:"token_uri"`
 	}
 	if json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &account) != nil || account.Project == "" || account.Email == "" || account.Key == "" || account.TokenURL == "" {
-		return nil, fmt.Errorf("%s is not the key of a service account: Firebase's console makes one under Project settings, Service accounts", cfg.CredentialsFile)
+		return nil, fmt.Errorf("%s is not the key of a service account: Firebase's console makes one under Project settings, Service accounts", source)
 	}
 	signer := jwt.Config{
 		Email: account.Email, PrivateKeyID: account.KeyID, PrivateKey: []byte(account.Key), TokenURL: account.TokenURL,
 		Scopes: []string{"https://www.googleapis.com/auth/firebase.messaging"},
 	}
-	origin, _ := parseOrigin(cfg.URL) // empty if there is none
+	origin, _ := parseOrigin(server) // empty if there is none
 	return &fcm{
 		url:    cmp.Or(origin, "https://fcm.googleapis.com") + "/v1/projects/" + url.PathEscape(account.Project) + "/messages:send",
 		tokens: signer.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, client)),

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -60,9 +61,8 @@ type Deps struct {
 
 // Pusher sends messages.
 type Pusher struct {
-	apns *apns // nil unless configured
-	fcm  *fcm  // nil unless configured
-	web  *webPush
+	credentials atomic.Pointer[credentials]
+	web         *webPush
 
 	clients []*http.Client
 }
@@ -72,15 +72,20 @@ func New(cfg Config, deps Deps) (*Pusher, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	p, c := newPusher(cfg, deps), &credentials{owner: "mesh", section: "calls.push"}
+	var err, err2 error
+	c.apns, err = newAPNs(cfg.APNs, p.web.trusted)
+	c.fcm, err2 = newFCM(cfg.FCM, p.web.trusted)
+	p.credentials.Store(c)
+	return p, errors.Join(err, err2)
+}
+
+func newPusher(cfg Config, deps Deps) *Pusher {
 	trusted, public := newClient(deps.TLS, false), newClient(deps.TLS, true)
 	if deps.Dial != nil {
 		trusted.Transport.(*http.Transport).DialContext = deps.Dial
 	}
-	p := &Pusher{clients: []*http.Client{trusted, public}, web: newWebPush(cfg, deps, trusted, public)}
-	var err, err2 error
-	p.apns, err = newAPNs(cfg.APNs, trusted)
-	p.fcm, err2 = newFCM(cfg.FCM, trusted)
-	return p, errors.Join(err, err2)
+	return &Pusher{clients: []*http.Client{trusted, public}, web: newWebPush(cfg, deps, trusted, public)}
 }
 
 // Close closes idle connections.
@@ -100,15 +105,15 @@ type service interface {
 }
 
 func (p *Pusher) service(a *user.Address) (service, error) {
-	switch {
+	switch c := p.credentials.Load(); {
 	case a.Service == "webpush" || a.Service == "unifiedpush":
 		return p.web, nil
-	case a.Service == "apns" && p.apns != nil:
-		return p.apns, nil
-	case a.Service == "fcm" && p.fcm != nil:
-		return p.fcm, nil
+	case a.Service == "apns" && c.apns != nil:
+		return c.apns, nil
+	case a.Service == "fcm" && c.fcm != nil:
+		return c.fcm, nil
 	case a.Service == "apns" || a.Service == "fcm":
-		return nil, fmt.Errorf("this mesh has no key for %s: its operator sets calls.push.%[1]s", a.Service)
+		return nil, fmt.Errorf("this %s has no key for %s: its operator sets %s.%[2]s", c.owner, a.Service, c.section)
 	}
 	return nil, fmt.Errorf("service is %.32q, but must be one of %v", a.Service, Services)
 }

@@ -197,7 +197,7 @@ func TestAPNs(t *testing.T) {
 			require.ErrorContains(t, err, "apns: ")
 			require.Len(t, attempts, 1)
 		}
-		p.apns.token.IssuedAt -= 30 * 60
+		p.credentials.Load().apns.token.IssuedAt -= 30 * 60
 		_, err = s.deliver(p, a, reason(403, "ExpiredProviderToken"))
 		require.NoError(t, err)
 		require.Len(t, bearers, 2, "an old token is renewed")
