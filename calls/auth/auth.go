@@ -1,4 +1,5 @@
 // Package auth finds out who sends a request to the calls API: a user with a token of the application or of an OpenID Connect provider, or a backend.
+// A token names its project: by its API key, or by its issuer and audience.
 //
 // The provider is asked for its keys when the first of its tokens arrives, and again when they have expired or a token has an unknown one.
 // coreos/go-oidc, the library that Kubernetes uses, checks the claims of its tokens.
@@ -13,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -20,6 +22,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -32,7 +35,7 @@ type Config struct {
 
 // Validate returns all problems, each with its key.
 func (c *Config) Validate() error {
-	errs := []error{c.OIDC.validate()}
+	errs := []error{c.OIDC.validate("auth.oidc")}
 	for id := range c.DemoUsers {
 		errs = append(errs, user.CheckID("auth.demo_users: a user", id))
 	}
@@ -41,6 +44,7 @@ func (c *Config) Validate() error {
 
 // Identity is who has sent a request.
 type Identity struct {
+	Project mesh.Project
 	User    string // may be empty for a backend
 	Name    string
 	Backend bool
@@ -55,9 +59,9 @@ var ErrUnavailable = errors.New("the identity provider does not answer")
 
 // Authenticator checks tokens.
 type Authenticator struct {
-	keys     func() token.Keys
-	provider *provider // nil unless configured
-	verified *lru.Cache[[sha256.Size]byte, verifiedToken]
+	keys      func() token.Keys
+	providers atomic.Pointer[providers]
+	verified  *lru.Cache[[sha256.Size]byte, verifiedToken]
 }
 
 // maxVerified is the number of tokens of the application that are remembered. A device sends the same one with each request.
@@ -70,12 +74,14 @@ type verifiedToken struct {
 }
 
 // New returns an Authenticator. keys returns the API keys in force.
-func New(cfg Config, keys func() token.Keys) *Authenticator {
+func New(cfg Config, keys func() token.Keys) *Authenticator { return NewForProjects(cfg, keys, nil) }
+
+// NewForProjects is New for a mesh with projects. cfg is for the default one, and the others have their providers in their settings.
+func NewForProjects(cfg Config, keys func() token.Keys, projects *project.Table) *Authenticator {
 	a := &Authenticator{keys: keys}
 	a.verified, _ = lru.New[[sha256.Size]byte, verifiedToken](maxVerified) // fails only for a size below 1
-	if cfg.OIDC.Issuer != "" {
-		a.provider = newProvider(cfg.OIDC)
-	}
+	a.providers.Store(new(providers))
+	projects.Watch(func(set *project.Set) { a.follow(cfg.OIDC, set) })
 	return a
 }
 
@@ -85,13 +91,10 @@ func (a *Authenticator) Identify(ctx context.Context, raw string) (id Identity, 
 	if t, ok := a.verified.Get(sum); ok && keys[t.Key] == t.secret && time.Now().Before(t.Expires) {
 		return t.Identity, nil
 	}
-	switch alg := algorithm(raw); {
-	case alg == "" || alg == "HS256":
+	if alg := algorithm(raw); alg == "" || alg == "HS256" {
 		id, err = ofApplication(keys, raw)
-	case a.provider == nil:
-		err = fmt.Errorf("the token is signed with %.16q, not with an API key, and this mesh has no auth.oidc", alg)
-	default:
-		id, err = a.provider.identify(ctx, raw)
+	} else {
+		id, err = a.ofProvider(ctx, alg, raw)
 	}
 	if err == nil && (!id.Backend || id.User != "") {
 		err = user.CheckID("the token's user", id.User)
@@ -102,6 +105,18 @@ func (a *Authenticator) Identify(ctx context.Context, raw string) (id Identity, 
 	return id, err
 }
 
+// ofProvider checks a token anew each time, so a provider that was changed or removed no longer counts.
+func (a *Authenticator) ofProvider(ctx context.Context, alg, raw string) (Identity, error) {
+	switch p, err := a.providers.Load().of(raw); {
+	case err != nil:
+		return Identity{}, err
+	case p == nil:
+		return Identity{}, fmt.Errorf("the token is signed with %.16q, not with an API key, and this mesh has no auth.oidc", alg)
+	default:
+		return p.identify(ctx, raw)
+	}
+}
+
 // ofApplication takes a token without grants as a user's. A token that joins a room is none, because its bearer may have chosen the
 // identity. One that names the room of a call without joining it is of a guest who came by a link.
 func ofApplication(keys token.Keys, raw string) (Identity, error) {
@@ -110,7 +125,7 @@ func ofApplication(keys token.Keys, raw string) (Identity, error) {
 		return Identity{}, err
 	}
 	g := &c.Grant
-	id := Identity{User: string(c.Identity), Name: c.Name, Key: c.APIKey, Issued: issued(c), Expires: c.Expires.Add(token.Leeway)}
+	id := Identity{Project: c.Project, User: string(c.Identity), Name: c.Name, Key: c.APIKey, Issued: issued(c), Expires: c.Expires.Add(token.Leeway)}
 	switch {
 	case g.RoomCreate && !g.RoomJoin:
 		id.Backend, id.Name = true, ""

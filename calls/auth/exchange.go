@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // maxExchanges bounds the requests to the provider's token endpoint that are in progress.
@@ -30,9 +32,14 @@ type Tokens struct {
 
 // Exchange passes a request for tokens on to the provider, with the client's secret. Errors never contain the secret; ErrUnavailable is one of them.
 func (a *Authenticator) Exchange(ctx context.Context, asked url.Values) (Tokens, error) {
-	p := a.provider
+	return a.ExchangeFor(ctx, mesh.DefaultProject, asked)
+}
+
+// ExchangeFor is Exchange with the provider of a project.
+func (a *Authenticator) ExchangeFor(ctx context.Context, id mesh.Project, asked url.Values) (Tokens, error) {
+	p := a.providers.Load().byProject[id]
 	if p == nil || p.cfg.ClientSecret == "" {
-		return Tokens{}, errors.New("this mesh has no auth.oidc.client_secret: ask the provider's token endpoint")
+		return Tokens{}, fmt.Errorf("this mesh has no %s.client_secret: ask the provider's token endpoint", sectionOf(id))
 	}
 	grant := asked.Get("grant_type")
 	form := url.Values{"grant_type": {grant}}
@@ -89,7 +96,7 @@ func (p *provider) exchange(ctx context.Context, found *discovery, form url.Valu
 	case res.StatusCode == http.StatusOK:
 		return Tokens{}, errors.New("the provider's answer has no id_token: ask for the scope openid")
 	case answer.Error == "invalid_client" || answer.Error == "unauthorized_client":
-		return Tokens{}, errors.New("the provider refuses this mesh: its operator checks auth.oidc.client_id and client_secret")
+		return Tokens{}, fmt.Errorf("the provider refuses this mesh: its operator checks %s.client_id and client_secret", sectionOf(p.project))
 	case answer.Error != "" && res.StatusCode/100 == 4 && res.StatusCode != http.StatusTooManyRequests:
 		return Tokens{}, fmt.Errorf("the provider refuses with %.64q: sign in again", answer.Error)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -36,17 +37,17 @@ type OIDCConfig struct {
 	ClientSecret string
 }
 
-func (c *OIDCConfig) validate() error {
+func (c *OIDCConfig) validate(section string) error {
 	if c.Issuer == "" && c.ClientID == "" && c.ClientSecret == "" {
 		return nil
 	}
 	var errs []error
 	u, err := url.Parse(c.Issuer)
 	if err != nil || !isSecure(u) {
-		errs = append(errs, fmt.Errorf("auth.oidc.issuer: %q is not the https URL of a provider, such as https://accounts.example.org", c.Issuer))
+		errs = append(errs, fmt.Errorf("%s.issuer: %q is not the https URL of a provider, such as https://accounts.example.org", section, c.Issuer))
 	}
 	if c.ClientID == "" {
-		errs = append(errs, errors.New("auth.oidc.client_id: name the client that the provider has for this mesh"))
+		errs = append(errs, fmt.Errorf("%s.client_id: name the client that the provider has for this mesh", section))
 	}
 	return errors.Join(errs...)
 }
@@ -58,6 +59,7 @@ func isSecure(u *url.URL) bool {
 }
 
 type provider struct {
+	project   mesh.Project
 	cfg       OIDCConfig
 	client    *http.Client
 	exchanges chan struct{} // has an element for each in progress
@@ -78,8 +80,8 @@ type discovery struct {
 	keys *keySet
 }
 
-func newProvider(cfg OIDCConfig) *provider {
-	return &provider{cfg: cfg, client: &http.Client{Timeout: providerTimeout}, exchanges: make(chan struct{}, maxExchanges)}
+func newProvider(id mesh.Project, cfg OIDCConfig) *provider {
+	return &provider{project: id, cfg: cfg, client: &http.Client{Timeout: providerTimeout}, exchanges: make(chan struct{}, maxExchanges)}
 }
 
 func (p *provider) discovered(ctx context.Context) (*discovery, error) {
@@ -151,13 +153,13 @@ func (p *provider) identify(ctx context.Context, raw string) (Identity, error) {
 		return Identity{}, fmt.Errorf("invalid token: %w", err)
 	}
 	claim := cmp.Or(p.cfg.UserClaim, "sub")
-	id := Identity{Expires: t.Expiry, Issued: t.IssuedAt}
+	id := Identity{Project: p.project, Expires: t.Expiry, Issued: t.IssuedAt}
 	id.Name, _ = claims["name"].(string)
 	if id.User, _ = claims[claim].(string); id.User == "" {
-		return Identity{}, fmt.Errorf("the token has no claim %q, which auth.oidc.user_claim names", claim)
+		return Identity{}, fmt.Errorf("the token has no claim %q, which %s.user_claim names", claim, sectionOf(p.project))
 	}
 	if claim == "email" && !vouchesForAddress(claims) {
-		return Identity{}, errors.New("the provider has not verified the user's e-mail address (email_verified, or xms_edov of Microsoft Entra): sub or oid as auth.oidc.user_claim needs no such claim")
+		return Identity{}, fmt.Errorf("the provider has not verified the user's e-mail address (email_verified, or xms_edov of Microsoft Entra): sub or oid as %s.user_claim needs no such claim", sectionOf(p.project))
 	}
 	return id, nil
 }

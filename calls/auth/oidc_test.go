@@ -102,7 +102,7 @@ func (p *testProvider) check(a *Authenticator, key string) error {
 func (p *testProvider) authenticator(cfg OIDCConfig) *Authenticator {
 	cfg.Issuer, cfg.ClientID = p.url, "meridian"
 	a := New(Config{OIDC: cfg}, keys)
-	a.provider.client.Transport = p.client.Transport
+	a.providers.Load().byProject[""].client.Transport = p.client.Transport
 	return a
 }
 
