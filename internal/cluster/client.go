@@ -142,7 +142,7 @@ func (r Route) path() string { return "/" + r.Service + "/" + r.Method }
 func (s *Service) use(peer mesh.NodeID) (*client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cluster.ctx.Err() != nil {
+	if s.ctx.Err() != nil {
 		return nil, errStopping
 	}
 	c := s.clients[peer]

@@ -74,8 +74,8 @@ type Cluster struct {
 	watched     map[*peer]bool        // guarded by mu
 	ring        ring                  // guarded by mu
 	services    []*Service            // guarded by mu
-	subscribers []func(Change)        // guarded by mu
-	tickers     []func(now time.Time) // guarded by mu
+	subscribers []hook[Change]        // guarded by mu
+	tickers     []hook[time.Time]     // guarded by mu
 }
 
 // NewIncarnation draws the number by which other nodes tell this process from earlier ones of the same node.
@@ -147,8 +147,8 @@ func (c *Cluster) Run(ctx context.Context) error {
 			c.mu.Lock()
 			tickers := c.tickers
 			c.mu.Unlock()
-			for _, f := range tickers {
-				f(now)
+			for _, h := range tickers {
+				h.call(now)
 			}
 		}
 	}
@@ -167,13 +167,6 @@ func (c *Cluster) Run(ctx context.Context) error {
 func (c *Cluster) Refresh() {
 	c.relist.Store(true)
 	poke(c.wake)
-}
-
-// everyTick has f called four times a second by Run, without a lock.
-func (c *Cluster) everyTick(f func(now time.Time)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.tickers = append(c.tickers, f)
 }
 
 // spawn runs f in a goroutine that Run waits for. It returns false if the cluster has stopped.

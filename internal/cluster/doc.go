@@ -29,7 +29,8 @@
 // # Using it
 //
 // A feature makes a [Service] before the network runs, and gives it methods, streams, feeds and records. Messages are Go types: protobuf messages
-// are sent as such, all others as JSON. Fields are only added, so that two releases in a row understand each other.
+// are sent as such, all others as JSON. Fields are only added, so that two releases in a row understand each other. A feature that exists many times,
+// such as calls in each project, takes a [Service.Part] for each, and removes it again.
 //
 // # Goroutines
 //

@@ -89,7 +89,7 @@ func Encode[M any](m *M) Encoded[M] {
 // NewFeed adds a feed to a service. A message may have up to 64 bytes less than the service's RequestBytes.
 func NewFeed[M any](s *Service, name string, cfg FeedConfig[M]) *Feed[M] {
 	f := &Feed[M]{
-		cluster: s.cluster, service: s, cfg: cfg, name: s.name + "/" + name, limit: s.limits.RequestBytes - 64,
+		cluster: s.cluster, service: s, cfg: cfg, name: s.name + "/" + s.prefix + name, limit: s.limits.RequestBytes - 64,
 		out: map[mesh.NodeID]*outFeed[M]{}, in: map[mesh.NodeID]*inFeed{}, owing: map[mesh.NodeID]*inFeed{}, goneAt: map[mesh.NodeID]time.Time{},
 	}
 	f.sessions.Store(rand.Uint64() >> 1) // #nosec G404 -- it is no secret
@@ -100,8 +100,8 @@ func NewFeed[M any](s *Service, name string, cfg FeedConfig[M]) *Feed[M] {
 		return &pb.Again{}, nil
 	})
 	f.carrier = f.newCarrier()
-	s.cluster.Subscribe(f.follow)
-	s.cluster.everyTick(f.tick)
+	s.subscribe(f.follow)
+	s.everyTick(f.tick)
 	return f
 }
 
@@ -276,13 +276,13 @@ func (f *Feed[M]) tick(now time.Time) {
 	for peer, in := range f.owing {
 		if f.isLive(peer) {
 			delete(f.owing, peer)
-			f.cluster.spawn(func() { f.askAgain(peer, in) })
+			f.service.spawn(func() { f.askAgain(peer, in) })
 		}
 	}
 	for peer, at := range f.goneAt {
 		if now.Sub(at) > forgetAfter {
 			if f.in[peer] != nil && f.cfg.Restarted != nil {
-				f.cluster.spawn(func() { f.cfg.Restarted(peer) })
+				f.service.spawn(func() { f.cfg.Restarted(peer) })
 			}
 			delete(f.goneAt, peer)
 			delete(f.owing, peer)

@@ -156,7 +156,7 @@ func (f *Feed[M]) abandon(peer mesh.NodeID, in *inFeed) {
 		giveUp()
 		<-in.turn
 	default: // FeedConfig.Receive is running, and must not hold up the cluster.
-		f.cluster.spawn(func() { in.inTurn(f.cluster.ctx, giveUp) })
+		f.service.spawn(func() { in.inTurn(f.service.ctx, giveUp) })
 	}
 }
 
@@ -168,7 +168,7 @@ func (f *Feed[M]) owe(peer mesh.NodeID, in *inFeed) {
 
 // askAgain asks a peer that has returned for a new session. It may not have noticed that it was given up.
 func (f *Feed[M]) askAgain(peer mesh.NodeID, in *inFeed) {
-	if _, err := f.again.Call(f.cluster.ctx, peer, &pb.Again{}); err != nil && !errors.Is(err, ErrUnknown) {
+	if _, err := f.again.Call(f.service.ctx, peer, &pb.Again{}); err != nil && !errors.Is(err, ErrUnknown) {
 		f.owe(peer, in)
 	}
 }

@@ -84,7 +84,7 @@ func (o *outFeed[M]) add(m queued) bool {
 
 func (o *outFeed[M]) startLocked() {
 	if !o.running {
-		o.running = o.feed.cluster.spawn(o.run)
+		o.running = o.feed.service.spawn(o.run)
 	}
 	poke(o.wake)
 }
@@ -192,7 +192,7 @@ func (o *outFeed[M]) abortLocked() {
 
 // run keeps a stream to the peer until the feed is idle.
 func (o *outFeed[M]) run() {
-	c := o.feed.cluster
+	c, s := o.feed.cluster, o.feed.service
 	for pause, failing := firstRetry, time.Now(); ; pause = min(2*pause, maxRetry) {
 		answered, err := o.connect()
 		if answered {
@@ -203,7 +203,7 @@ func (o *outFeed[M]) run() {
 		o.queue.rewind()
 		o.up, o.abort = false, nil
 		switch {
-		case c.ctx.Err() != nil || errors.Is(err, ErrUnknown) || time.Since(failing) > giveUpAfter && gone:
+		case s.ctx.Err() != nil || errors.Is(err, ErrUnknown) && (!s.isPart() || c.IsPrevious(o.peer)) || time.Since(failing) > giveUpAfter && gone:
 			o.dropLocked()
 			o.resync, gone = false, true // Resync follows when the peer is live.
 		case errors.Is(err, errGap):
@@ -240,13 +240,13 @@ func (o *outFeed[M]) pause(d time.Duration) {
 	select {
 	case <-t.C:
 	case <-o.retry:
-	case <-o.feed.cluster.ctx.Done():
+	case <-o.feed.service.ctx.Done():
 	}
 }
 
 // connect opens a stream, and writes to it until it fails or is idle. It reports whether the peer has acknowledged anything.
 func (o *outFeed[M]) connect() (answered bool, err error) {
-	ctx, fail := context.WithCancelCause(o.feed.cluster.ctx)
+	ctx, fail := context.WithCancelCause(o.feed.service.ctx)
 	defer fail(nil)
 	o.mu.Lock()
 	session, due := o.session, o.resync

@@ -70,7 +70,7 @@ func (c *Cluster) Gone(id mesh.NodeID) bool {
 func (c *Cluster) Subscribe(f func(Change)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.subscribers = append(c.subscribers, f)
+	c.subscribers = append(c.subscribers, hook[Change]{call: f})
 }
 
 // incarnationOf returns the incarnation of a node, or 0 if it is unknown.
@@ -142,8 +142,8 @@ func (c *Cluster) review(now time.Time, stood time.Duration, relist bool) {
 		c.distrust(id, services)
 	}
 	for _, change := range o.changes {
-		for _, f := range subscribers {
-			f(change)
+		for _, h := range subscribers {
+			h.call(change)
 		}
 	}
 }

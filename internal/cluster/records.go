@@ -110,7 +110,10 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 	})
 	r.find = NewMethod(s, name+".find", findTimeout, r.answerFind)
 	r.search = NewMethod(s, name+".search", findTimeout, r.answerSearch)
-	s.cluster.everyTick(r.tick)
+	s.everyTick(r.tick)
+	if s.isPart() {
+		context.AfterFunc(s.ctx, r.releaseWatches)
+	}
 	return r
 }
 

@@ -228,9 +228,19 @@ func (r *Records[V]) reported(node mesh.NodeID) bool {
 }
 
 func (r *Records[V]) watch(node mesh.NodeID) {
-	if r.watching[node] == nil && !r.reported(node) {
+	if r.watching[node] == nil && !r.reported(node) && r.feed.service.ctx.Err() == nil {
 		r.watching[node] = r.cluster.Watch(node)
 	}
+}
+
+// releaseWatches is called when the part that has the records is removed.
+func (r *Records[V]) releaseWatches() {
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	for _, release := range r.watching {
+		release()
+	}
+	clear(r.watching)
 }
 
 // reviewWatches watches the writers of the records that are not final, and the holders of the own ones. So a copy that fails is replaced as fast as
@@ -281,11 +291,21 @@ func (r *Records[V]) place() {
 	}
 }
 
+// idle reports whether tick has nothing to do. It keeps the many parts that have no records cheap.
+func (r *Records[V]) idle() bool {
+	r.cfg.Lock.Lock()
+	defer r.cfg.Lock.Unlock()
+	return len(r.byKey)+len(r.watching) == 0 && r.holdBack == 0
+}
+
 // tick hands copies over to new homes, and finds successors for the writers that are gone.
 //
 // A node without a quorum may be the one that is cut off, so it succeeds nobody. After a split the quorum can return before the other nodes are heard,
 // and its old versions would undo what they have decided. So it then waits for as long as it had no quorum, up to maxHoldBack.
 func (r *Records[V]) tick(now time.Time) {
+	if r.idle() {
+		return
+	}
 	quorum := r.cluster.Quorum()
 	r.cfg.Lock.Lock()
 	defer r.cfg.Lock.Unlock()

@@ -32,6 +32,15 @@ type Limits struct {
 
 // Service has the methods of one feature. Each has a connection of its own to a peer, so a service that sends much does not delay the others.
 type Service struct {
+	*transport
+	prefix  string              // It precedes the names of a part's methods.
+	ctx     context.Context     //nolint:containedctx // It ends with the cluster, or when a part is removed.
+	stop    func()              // It is nil unless the service is a part.
+	serving map[mesh.NodeID]int // guarded by mu
+}
+
+// transport is what a service shares with its parts.
+type transport struct {
 	cluster *Cluster
 	name    string
 	limits  Limits
@@ -42,13 +51,13 @@ type Service struct {
 	methods  map[string]*endpoint        // guarded by mu; by path
 	server   *grpc.Server                // guarded by mu; nil until a peer connects
 	incoming map[mesh.NodeID][]*peerConn // guarded by mu; oldest first
-	serving  map[mesh.NodeID]int         // guarded by mu
 	clients  map[mesh.NodeID]*client     // guarded by mu
 	retired  map[*client]struct{}        // guarded by mu; still in use
 }
 
 // endpoint is the serving side of a method.
 type endpoint struct {
+	owner  *Service
 	route  Route
 	handle Handler
 }
@@ -85,13 +94,13 @@ type Bridge interface {
 
 // Service registers a service. Call it, and add the methods, before the network runs.
 func (c *Cluster) Service(name string, limits Limits) *Service {
-	s := &Service{
+	s := &Service{ctx: c.ctx, serving: map[mesh.NodeID]int{}, transport: &transport{
 		cluster: c, name: name, limits: limits, methods: map[string]*endpoint{},
 		sent: c.messages.of(name), in: c.requests.of(name, "in"), out: c.requests.of(name, "out"),
-		incoming: map[mesh.NodeID][]*peerConn{}, serving: map[mesh.NodeID]int{}, clients: map[mesh.NodeID]*client{}, retired: map[*client]struct{}{},
-	}
+		incoming: map[mesh.NodeID][]*peerConn{}, clients: map[mesh.NodeID]*client{}, retired: map[*client]struct{}{},
+	}}
 	c.deps.Net.HandleService(streamPrefix+name, s.accept)
-	c.everyTick(s.closeIdle)
+	s.everyTick(s.closeIdle)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.services = append(c.services, s)
@@ -102,7 +111,7 @@ func (c *Cluster) Service(name string, limits Limits) *Service {
 func (s *Service) Cluster() *Cluster { return s.cluster }
 
 func (s *Service) handle(method string, unary bool, timeout time.Duration, h Handler) Route {
-	route := Route{Service: s.name, Method: method, Limits: s.limits, Unary: unary, Timeout: timeout}
+	route := Route{Service: s.name, Method: s.prefix + method, Limits: s.limits, Unary: unary, Timeout: timeout}
 	guarded := func(ctx context.Context, peer mesh.NodeID, p Pipe) (err error) {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -126,8 +135,8 @@ func (s *Service) handle(method string, unary bool, timeout time.Duration, h Han
 	if s.methods[route.path()] != nil {
 		panic("cluster: second handler for " + route.path())
 	}
-	s.methods[route.path()] = &endpoint{route, guarded}
-	if b := s.cluster.deps.Previous; b != nil {
+	s.methods[route.path()] = &endpoint{s, route, guarded}
+	if b := s.cluster.deps.Previous; b != nil && !s.isPart() {
 		b.Handle(s.cluster.ctx, route, guarded)
 	}
 	return route
@@ -137,7 +146,7 @@ func (s *Service) admit(peer mesh.NodeID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.cluster.ctx.Err() != nil:
+	case s.ctx.Err() != nil:
 		return errStopping
 	case s.serving[peer] >= s.limits.Parallel:
 		return fmt.Errorf("%w: node %s serves %d requests to %s of each node at once", ErrLimit, s.cluster.self, s.limits.Parallel, s.name)
@@ -220,6 +229,8 @@ func (s *Service) begin(ctx context.Context, info *tap.Info) (context.Context, e
 	}
 	if r.route.Timeout > 0 {
 		ctx, r.cancel = context.WithTimeout(ctx, r.route.Timeout)
+	} else if r.owner.isPart() {
+		ctx, r.cancel = context.WithCancel(ctx)
 	}
 	return context.WithValue(ctx, requestKey{}, r), nil
 }
@@ -228,6 +239,9 @@ func (s *Service) serve(_ any, stream grpc.ServerStream) error {
 	ctx := stream.Context()
 	r := ctx.Value(requestKey{}).(request)
 	defer r.cancel()
+	if r.owner.isPart() {
+		defer context.AfterFunc(r.owner.ctx, r.cancel)()
+	}
 	from, _ := grpcpeer.FromContext(ctx)
 	conn := from.Addr.(*peerConn)
 	conn.requests.Add(1)
