@@ -16,7 +16,7 @@ import (
 
 // Export copies the files of a job's recording to the root of another storage, decrypted if they were encrypted at rest, and calls
 // copied for each. The copy is a recording too. Frames that are encrypted end to end are decrypted if the job has a Key, and otherwise
-// stay as they are. Of the job it reads ID, Store and Key.
+// stay as they are. Of the job it reads ID, Store, Within and Key.
 func Export(ctx context.Context, job Job, to storage.Config, copied func(name string)) error {
 	job.Live = false
 	r := &run{job: job.withDefaults(), warnings: map[string]string{}}
@@ -24,7 +24,7 @@ func Export(ctx context.Context, job Job, to storage.Config, copied func(name st
 	if err != nil {
 		return err
 	}
-	if r.store, err = storage.Open(job.Store); err != nil {
+	if r.store, err = storage.Open(r.job.Store); err != nil {
 		return err
 	}
 	if job.Key != "" {

@@ -45,6 +45,8 @@ var sampleRates = []int{8000, 11025, 12000, 16000, 22050, 24000, 32000, 44100, 4
 type Job struct {
 	ID    string         `json:"id"` // the recording's folder in Store
 	Store storage.Config `json:"store"`
+	// Within is a folder of Store that takes its place for the recording and the outputs. The queue of workers stays in Store itself.
+	Within string `json:"within,omitempty"`
 
 	// Layout is the layout at the start; "" means that of the recording, or else grid. Layout events of the timeline change it, unless
 	// FixedLayout is set.
@@ -199,6 +201,7 @@ func (j Job) Validate() error {
 		check(value == 0 || value >= least && value <= most, "%s: %d is not between %d and %d", name, value, least, most)
 	}
 	check(validPath(j.ID), "id: %q is not the name of a recording", j.ID)
+	check(j.Within == "" || validPath(j.Within), "within: %q is not the name of a folder", j.Within)
 	check(!j.AudioOnly || !j.VideoOnly, "audio_only and video_only exclude each other")
 	within("width", j.Width, 160, 3840)
 	within("height", j.Height, 90, 3840)
@@ -232,6 +235,7 @@ func (j Job) Validate() error {
 }
 
 func (j Job) withDefaults() Job {
+	j.Store, j.Within = j.Store.Below(j.Within), ""
 	j.Width, j.Height = cmp.Or(j.Width, DefaultWidth), cmp.Or(j.Height, DefaultHeight)
 	j.AudioKbps, j.SampleRate = cmp.Or(j.AudioKbps, DefaultAudioKbps), cmp.Or(j.SampleRate, ffmpeg.SampleRate)
 	j.VideoKbps = cmp.Or(j.VideoKbps, max(300, 3000*j.Width*j.Height/(DefaultWidth*DefaultHeight)))

@@ -142,6 +142,36 @@ func Withdraw(ctx context.Context, c storage.Config, id string) error {
 	return store.Delete(ctx, queueFolder(id))
 }
 
+// WithdrawWithin withdraws all jobs that are Within a folder. If there were any, it gives their workers the time to stop.
+func WithdrawWithin(ctx context.Context, c storage.Config, folder string) error {
+	store, err := storage.Open(c)
+	if err != nil {
+		return err
+	}
+	jobs, err := listQueue(ctx, store, QueueFolder)
+	if err != nil {
+		return err
+	}
+	withdrawn := false
+	for _, q := range jobs {
+		var job Job
+		if err := getJSON(ctx, store, path.Join(q.folder, jobFile), &job); errors.Is(err, storage.ErrUnavailable) {
+			return err
+		}
+		if job.ID == "" || job.Within != folder { // No worker runs a job that cannot be read.
+			continue
+		}
+		if err := store.Delete(ctx, q.folder); err != nil {
+			return err
+		}
+		withdrawn = true
+	}
+	if !withdrawn {
+		return ctx.Err()
+	}
+	return wait.Sleep(ctx, 2*queuePoll)
+}
+
 func putJSON(ctx context.Context, store *storage.Store, name string, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {

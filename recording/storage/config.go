@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -82,6 +83,18 @@ func (c Config) Validate() error {
 		problems = append(problems, fmt.Errorf("upload_interval is %v: choose between %v and %v", d, minInterval, maxInterval))
 	}
 	return errors.Join(problems...)
+}
+
+// Below returns the configuration of a storage that is a folder of this one. The folder has a valid name, or is "".
+func (c Config) Below(folder string) Config {
+	switch {
+	case folder == "":
+	case c.S3.Bucket != "":
+		c.S3.Prefix = path.Join(c.S3.Prefix, folder)
+	default:
+		c.Folder = filepath.Join(c.Folder, filepath.FromSlash(folder))
+	}
+	return c
 }
 
 // String names the storage.

@@ -26,6 +26,7 @@ type Spool struct {
 	log     *slog.Logger
 	reserve *reserve
 	wake    chan struct{} // an upload has begun
+	resumed chan struct{}
 
 	mu      sync.Mutex
 	uploads map[string]*Upload // guarded by mu; by ID, until they are done
@@ -46,7 +47,7 @@ func NewSpool(dir string, log *slog.Logger) *Spool {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Spool{dir: dir, log: log, reserve: newReserve(dir), wake: make(chan struct{}, 1), uploads: map[string]*Upload{}}
+	return &Spool{dir: dir, log: log, reserve: newReserve(dir), wake: make(chan struct{}, 1), resumed: make(chan struct{}), uploads: map[string]*Upload{}}
 }
 
 // Renew names the node's present storage, before Run. What an earlier process left for the same bucket and prefix is sent with the
@@ -63,6 +64,7 @@ func (sp *Spool) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	err := sp.resume()
+	close(sp.resumed)
 	for last := false; !last; {
 		sp.mu.Lock()
 		last = err != nil || ctx.Err() != nil
@@ -126,11 +128,14 @@ func (sp *Spool) Waiting() (bytes int64) {
 }
 
 // Uploads returns the uploads into a folder or below it that are not done; "" means all. Those of an earlier process are among them
-// soon after Run has begun.
+// once Resumed is closed.
 func (sp *Spool) Uploads(folder string) []*Upload {
 	prefix := below(strings.TrimSuffix(folder, "/"))
 	return slices.DeleteFunc(sp.all(), func(u *Upload) bool { return !strings.HasPrefix(below(u.folder), prefix) })
 }
+
+// Resumed is closed soon after Run has begun, when it has found the uploads of an earlier process.
+func (sp *Spool) Resumed() <-chan struct{} { return sp.resumed }
 
 func (sp *Spool) all() []*Upload {
 	sp.mu.Lock()

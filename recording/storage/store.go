@@ -72,6 +72,18 @@ func newStore(c Config, k keys) (_ *Store, err error) {
 	return s, nil
 }
 
+// Below returns the Store of Config.Below, which no name leads out of.
+func (s *Store) Below(folder string) *Store {
+	if folder == "" {
+		return s
+	}
+	part, err := newStore(s.config.Below(folder), s.keys)
+	if err != nil {
+		panic(err) // s was made of the same values, but for the folder or prefix
+	}
+	return part
+}
+
 // Check writes, reads and deletes a small file, within ten seconds. It returns ErrCredentials, ErrRegion, ErrNoBucket, ErrFull or
 // ErrUnavailable.
 func (s *Store) Check(ctx context.Context) error {
