@@ -37,18 +37,20 @@ func (c *Config) RecordingsFolder() string { return filepath.Join(c.DataDir, "re
 func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
 	n.recordings, err = recording.New(n.cfg.Media.Recording, recording.Deps{
 		Cluster: n.cluster, Rooms: recordedRooms{n}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
-		Pin: n.pinOf, Announce: n.announceRecording, Audit: n.audit.Add,
-		CheckWebhook: func(w recording.Webhook) error {
-			return n.webhooks.CheckRequested(webhook.Receiver{URL: w.URL, Key: w.Key})
+		Projects: n.projects, Pin: n.pinOf, Announce: n.announceRecording, Audit: n.audit.Add,
+		CheckWebhook: func(p mesh.Project, w recording.Webhook) error {
+			return n.webhooks.CheckRequestedBy(p, webhook.Receiver{URL: w.URL, Key: w.Key})
 		},
 	}, n.log, reg)
+	n.onDelete("recordings", n.recordings.DeleteProject)
 	return err
 }
 
 // announceRecording queues a webhook. A recording's events have a queue of their own, because they do not come from the room's owner.
 func (n *Node) announceRecording(r recording.Recording) {
-	if n.recordings.NeedsLinks() {
-		key, secret := n.apiKeys().Signer(r.Request.Room.Project(), "")
+	in := r.Request.Room.Project()
+	if n.recordings.In(in).NeedsLinks() {
+		key, secret := n.apiKeys().Signer(in, "")
 		r = api.WithLinks(r, (*roomsAPI)(n).ClientURL(r.Node), key, secret, time.Now().Add(webhookLinkTTL))
 	}
 	id, name, body, err := api.RecordingWebhook(&r)
@@ -56,7 +58,7 @@ func (n *Node) announceRecording(r recording.Recording) {
 		n.log.Error("webhook event not sent", "recording", r.ID, "err", err)
 		return
 	}
-	e := webhook.Event{ID: id, Name: name, Room: mesh.RoomName(r.ID), Regions: r.Regions, Epoch: uint64(r.Leg), Body: body} // #nosec G115 -- positive
+	e := webhook.Event{ID: id, Name: name, Room: in.Room(r.ID), Regions: r.Regions, Epoch: uint64(r.Leg), Body: body} // #nosec G115 -- positive
 	n.webhooks.Add(e)
 	for i, w := range r.Request.Webhooks {
 		if slices.Contains(w.Events, name) {
@@ -91,7 +93,8 @@ func (n *Node) recordingJoin(ctx context.Context, req *signal.JoinRequest, join 
 		return err
 	}
 	n.audit.Add(audit.Entry{
-		Actor: "key:" + req.Claims.APIKey, Identity: string(req.Identity), Action: audit.RecordingStart, Object: audit.Room(string(req.Room)), Change: "roomConfig", Outcome: audit.OK,
+		Project: req.Room.Project(), Actor: "key:" + req.Claims.APIKey, Identity: string(req.Identity), Action: audit.RecordingStart,
+		Object: audit.Room(req.Room.Local()), Change: "roomConfig", Outcome: audit.OK,
 	})
 	room := req.Room
 	go func() { // ends by its timeout
@@ -104,7 +107,7 @@ func (n *Node) recordingJoin(ctx context.Context, req *signal.JoinRequest, join 
 				_, err = n.recordings.StartAutomatic(ctx, q)
 			}
 			if err != nil && !errors.Is(err, recording.ErrExists) {
-				n.log.Error("the recording in a token's roomConfig did not start", "room", string(room), "err", err)
+				n.log.Error("the recording in a token's roomConfig did not start", "room", room, "err", err)
 			}
 		}
 	}()
@@ -114,7 +117,10 @@ func (n *Node) recordingJoin(ctx context.Context, req *signal.JoinRequest, join 
 var _ api.Recorder = (*roomsAPI)(nil)
 
 // Recordings implements api.Recorder.
-func (n *roomsAPI) Recordings() api.Recordings { return n.recordings }
+func (n *roomsAPI) Recordings() api.Recordings { return n.RecordingsOf(mesh.DefaultProject) }
+
+// RecordingsOf returns the recordings of a project, for package api.
+func (n *roomsAPI) RecordingsOf(p mesh.Project) api.Recordings { return n.recordings.In(p) }
 
 // ClientURL implements api.Recorder.
 func (n *roomsAPI) ClientURL(id mesh.NodeID) string {

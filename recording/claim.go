@@ -15,7 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
-// This file decides which recording a path in the operator's storage belongs to. A recording claims the path before it writes there:
+// This file decides which recording a path in its project's part of the operator's storage belongs to. A recording claims it before it writes there:
 //
 //	.claims/HA/SH-00000001     has the recording's ID; HASH is that of a fileSet, and is split so that a folder is quick to list
 //
@@ -31,15 +31,15 @@ type claim struct {
 	holder string // "" while it is being written
 }
 
-func (s *Service) claimOf(ctx context.Context, set fileSet) (c claim, err error) {
+func (s *Service) claimOf(ctx context.Context, r *Recording, set fileSet) (c claim, err error) {
 	sum := sha256.Sum256([]byte(set.prefix + "\x00" + set.extension))
 	c.prefix = fmt.Sprintf("%s%x/%x-", claimsFolder, sum[:1], sum[1:16])
-	if c.files, err = s.store.BeginningWith(ctx, c.prefix); err != nil || len(c.files) == 0 {
+	if c.files, err = s.storeOf(r).BeginningWith(ctx, c.prefix); err != nil || len(c.files) == 0 {
 		return c, err
 	}
 	name := c.files[len(c.files)-1]
 	c.number, _ = strconv.Atoi(strings.TrimPrefix(name, c.prefix))
-	f, err := s.store.Open(ctx, name)
+	f, err := s.storeOf(r).Open(ctx, name)
 	if err == nil {
 		var id []byte
 		id, err = io.ReadAll(io.LimitReader(f, 64))
@@ -52,36 +52,36 @@ func (s *Service) claimOf(ctx context.Context, set fileSet) (c claim, err error)
 }
 
 // claimedByAnother reports whether a set has a claim that is not a recording's.
-func (s *Service) claimedByAnother(ctx context.Context, id string, set fileSet) (bool, error) {
-	c, err := s.claimOf(ctx, set)
-	return len(c.files) > 0 && c.holder != id, err
+func (s *Service) claimedByAnother(ctx context.Context, r *Recording, set fileSet) (bool, error) {
+	c, err := s.claimOf(ctx, r, set)
+	return len(c.files) > 0 && c.holder != r.ID, err
 }
 
 // claimSet reports whether a recording may write a set of files. It may be repeated.
-func (s *Service) claimSet(ctx context.Context, id string, set fileSet) (bool, error) {
+func (s *Service) claimSet(ctx context.Context, r *Recording, set fileSet) (bool, error) {
 	if series, ok := seriesOf(set.prefix); ok {
-		if taken, err := s.claimedByAnother(ctx, id, series); taken || err != nil {
+		if taken, err := s.claimedByAnother(ctx, r, series); taken || err != nil {
 			return false, err
 		}
 	}
-	c, err := s.claimOf(ctx, set)
-	if err != nil || c.holder == id {
+	c, err := s.claimOf(ctx, r, set)
+	if err != nil || c.holder == r.ID {
 		return err == nil, err
 	}
 	if len(c.files) > 0 {
-		if holder, err := s.Find(ctx, c.holder); c.holder == "" || err == nil && !holder.Ended() {
+		if holder, err := s.In(r.project()).Find(ctx, c.holder); c.holder == "" || err == nil && !holder.Ended() {
 			return false, nil
 		}
 	}
-	if names, err := set.stored(ctx, s.store); err != nil || len(names) > 0 {
+	if names, err := set.stored(ctx, s.storeOf(r)); err != nil || len(names) > 0 {
 		return false, err
 	}
-	switch err = s.store.Create(ctx, fmt.Sprintf("%s%08d", c.prefix, c.number+1), []byte(id)); {
+	switch err = s.storeOf(r).Create(ctx, fmt.Sprintf("%s%08d", c.prefix, c.number+1), []byte(r.ID)); {
 	case errors.Is(err, fs.ErrExist): // also if a bucket's first answer was lost
-		c, err = s.claimOf(ctx, set)
-		return c.holder == id, err
+		c, err = s.claimOf(ctx, r, set)
+		return c.holder == r.ID, err
 	case err == nil:
-		_ = s.store.Remove(ctx, c.files...) // a lower number that stays does no harm
+		_ = s.storeOf(r).Remove(ctx, c.files...) // a lower number that stays does no harm
 	}
 	return err == nil, err
 }
@@ -90,10 +90,10 @@ func (s *Service) claimSet(ctx context.Context, id string, set fileSet) (bool, e
 func (s *Service) claimOutput(ctx context.Context, r *Recording, o *compose.Output) (bool, error) {
 	sets := r.claimable(o)
 	for i, set := range sets {
-		if ok, err := s.claimSet(ctx, r.ID, set); err != nil {
+		if ok, err := s.claimSet(ctx, r, set); err != nil {
 			return false, err
 		} else if !ok {
-			return false, s.release(ctx, r.ID, sets[:i])
+			return false, s.release(ctx, r, sets[:i])
 		}
 	}
 	return true, nil
@@ -109,11 +109,11 @@ func (r *Recording) claimable(o *compose.Output) (sets []fileSet) {
 	return sets
 }
 
-func (s *Service) release(ctx context.Context, id string, sets []fileSet) error {
+func (s *Service) release(ctx context.Context, r *Recording, sets []fileSet) error {
 	for _, set := range sets {
-		c, err := s.claimOf(ctx, set)
-		if err == nil && c.holder == id {
-			err = s.store.Remove(ctx, c.files...)
+		c, err := s.claimOf(ctx, r, set)
+		if err == nil && c.holder == r.ID {
+			err = s.storeOf(r).Remove(ctx, c.files...)
 		}
 		if err != nil {
 			return err

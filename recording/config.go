@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
@@ -31,9 +32,9 @@ type Config struct {
 	Regions []mesh.Region
 	// Consent is the policy of rooms that no entry of Rooms matches. Default: told.
 	Consent mesh.ConsentPolicy
-	// Rooms maps patterns of room names (path.Match) to policies. The strictest match applies.
+	// Rooms maps patterns (path.Match) of the names of the default project's rooms to policies. The strictest match applies.
 	Rooms map[string]mesh.ConsentPolicy
-	// Anyone lets every participant start, see and delete the recordings of their room, without the grant roomRecord. Default false.
+	// Anyone lets every participant of the default project start, see and delete the recordings of their room, without the grant roomRecord. Default false.
 	Anyone bool
 	// Compose is ComposeOnNode, the default, or ComposeOnWorker.
 	Compose string
@@ -43,7 +44,7 @@ type Config struct {
 	ComposeCommand []string
 	// MaxDuration ends a recording. Default 12 h.
 	MaxDuration time.Duration
-	// Keep is how long a recording's files in Storage are kept after its end. Default 0: for ever.
+	// Keep is how long a recording's files in Storage are kept after its end, unless its project says otherwise. Default 0: for ever.
 	Keep time.Duration
 	// WebhookNetworks are those beside the public ones in which the webhooks of requests may be. Default: none.
 	WebhookNetworks []netip.Prefix
@@ -97,7 +98,7 @@ func (c *Config) Validate() error {
 func (c *Config) Policy(room mesh.RoomName) mesh.ConsentPolicy {
 	var found mesh.ConsentPolicy
 	for pattern, policy := range c.Rooms {
-		if ok, _ := path.Match(pattern, string(room)); ok && policy.Strictness() > found.Strictness() {
+		if ok, _ := path.Match(pattern, room.Local()); ok && room.Project() == mesh.DefaultProject && policy.Strictness() > found.Strictness() {
 			found = policy
 		}
 	}
@@ -116,7 +117,8 @@ func (c *Config) storageIn(folder string) storage.Config {
 	return s
 }
 
-// Deps holds the functions of the node. All but Pin, Admit, CheckWebhook and the deprecated ones are required, and only those with a context may block.
+// Deps holds the functions of the node. All but Projects, Pin, Admit, CheckWebhook and the deprecated ones are required.
+// Only those with a context may block.
 type Deps struct {
 	Cluster *cluster.Cluster
 	// Net reaches the other nodes if Cluster is nil.
@@ -136,6 +138,9 @@ type Deps struct {
 	Folder string // the storage unless one is configured
 	Dir    string // for the spool, the composer and the list; both are created when they are needed
 
+	// Projects has the retention and the state of each project. Nil: there is only the default one.
+	Projects *project.Table
+
 	// Pin returns the regions to which an open room is confined. Nil: no room is.
 	Pin func(mesh.RoomName) mesh.Pin
 
@@ -146,8 +151,8 @@ type Deps struct {
 	// Announce gets each change of state of this node's recordings, in order. It must not use the Service.
 	Announce func(Recording)
 	Audit    func(audit.Entry)
-	// CheckWebhook returns the problem of a receiver that a request names. Nil: requests may name none.
-	CheckWebhook func(Webhook) error
+	// CheckWebhook returns the problem of a receiver that a request of a project names. Nil: requests may name none.
+	CheckWebhook func(mesh.Project, Webhook) error
 }
 
 // Rooms is the service's access to rooms.

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose"
 )
 
 // This file has the requests of applications. Any node takes them, and asks the node that decides.
+
+var errNoRoom = fail(ErrNotFound, "requested room does not exist")
 
 // CanCompose returns an error that wraps ErrState if this node's recordings could not be composed.
 func (s *Service) CanCompose() error { return s.canCompose(&compose.Job{}) }
@@ -43,7 +44,8 @@ func (s *Service) CanKeepInside(pin mesh.Pin) error {
 	return nil
 }
 
-// Start starts a recording of an open room. Errors: all kinds; with ErrExists it returns the recording that serves the request already.
+// Start starts a recording of an open room, for the room's project. Errors: all kinds; with ErrExists it returns the recording that serves the
+// request already, and ErrLimit may wrap a *project.Refusal.
 func (s *Service) Start(ctx context.Context, q Request) (Recording, error) {
 	return s.start(ctx, q, false)
 }
@@ -60,7 +62,7 @@ func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recordi
 	}
 	room, people, err := s.deps.Rooms.Find(ctx, q.Room)
 	if errors.Is(err, ErrNotFound) {
-		return Recording{}, fail(ErrNotFound, "requested room does not exist")
+		return Recording{}, errNoRoom
 	} else if err != nil {
 		return Recording{}, fail(ErrUnavailable, "%v", err)
 	}
@@ -81,7 +83,7 @@ func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recordi
 	if !q.Kind.rule() {
 		r.expand(people, q.Kind == OfSource && s.CanCompose() == nil)
 		for _, o := range r.Request.Job.Outputs {
-			if err := checkNames(o); err != nil {
+			if err := r.checkNames(o); err != nil {
 				return Recording{}, fail(ErrInvalid, "%v", err)
 			}
 		}
@@ -99,33 +101,6 @@ func (s *Service) coordinator(room mesh.RoomName, pin mesh.Pin) mesh.NodeID {
 		return s.previous.Choose(string(room), s.cluster.Live())
 	}
 	return first(s.cluster.HomesInside(pin, string(room), 1))
-}
-
-// Stop ends a recording; it is uploaded and composed afterwards. Errors: ErrNotFound, ErrState, ErrUnavailable.
-func (s *Service) Stop(ctx context.Context, id string) (Recording, error) {
-	return askItsNode(ctx, s, s.methods.stop, id, &target{id})
-}
-
-// SetLayout changes a recording's layout from now on. Errors: those of Stop, and ErrInvalid.
-func (s *Service) SetLayout(ctx context.Context, id, layout string) (Recording, error) {
-	if err := compose.CheckLayout(layout); err != nil || layout == "" {
-		return Recording{}, fail(ErrInvalid, "layout: %v", cmp.Or(err, errors.New("is missing")))
-	}
-	return askItsNode(ctx, s, s.methods.layout, id, &layoutRequest{id, layout})
-}
-
-// Delete removes a recording that has ended, with its files in the operator's storage. Those in a request's bucket stay. Errors: those of Stop.
-func (s *Service) Delete(ctx context.Context, id string) error {
-	_, err := askItsNode(ctx, s, s.methods.delete, id, &target{id})
-	return err
-}
-
-func askItsNode[Q any](ctx context.Context, s *Service, m *cluster.Method[Q, outcome], id string, q *Q) (Recording, error) {
-	r, err := s.Find(ctx, id)
-	if err != nil {
-		return r, err
-	}
-	return act(ctx, m, r.Node, q)
 }
 
 func (s *Service) stop(_ context.Context, q *target) (*Recording, *failure) {

@@ -196,6 +196,8 @@ func (s *Service) checkNewLocked(r *Recording) (known bool, _ *failure) {
 		return false, fail(ErrInvalid, "the recording is not one for node %s", s.self)
 	case s.findLocked(r.ID) != nil:
 		return true, nil
+	case s.gone(r):
+		return false, errNoRoom
 	case len(s.jobs)+len(s.paused) >= maxOpen:
 		return false, fail(ErrLimit, "node %s has %d recordings that have not ended, and no other node has room: stop some", s.self, maxOpen)
 	case s.composesLive(r) && s.freeLocked() <= 0:

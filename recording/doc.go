@@ -16,14 +16,16 @@
 //
 // The recording of a pinned room has its node, its successor and its copies in the room's regions.
 //
+// A recording belongs to the project of its room. Each project but the default one has a folder in the storage that no other can name (project.go).
+//
 // An output claims its path in the operator's storage before it is written (claim.go). Only the holder of the claim serves or deletes the files there.
 //
 // While a node of release d655461 is live, all nodes know all open recordings, and choose among each other as that release does (previous.go).
 //
 // # Entry points
 //
-// [New], [Service.Run]; [Service.Start], [Service.Stop], [Service.SetLayout], [Service.UpdateStreams], [Service.List], [Service.OpenFile],
-// [Service.Delete] on any node; [Service.Erase] for the recordings of this node. [Deps] holds the functions of the node.
+// [New], [Service.Run]; [Service.In] gives the [Scope] that serves a project's requests, on any node; [Service.EraseIn],
+// [Service.DeleteProject] and [Service.Tally] are for the recordings of this node. [Deps] holds the functions of the node.
 //
 // # Goroutines
 //
@@ -33,7 +35,8 @@
 //
 // # Units and limits
 //
-// A node has at most maxOpen recordings that have not ended. It lists maxListed that have, unless they expire; older ones stay in the storage.
+// A node has at most maxOpen recordings that have not ended, of all projects together. It lists maxListed of each project that have, unless they
+// expire; older ones stay in the storage.
 //
 // # References
 //

@@ -244,7 +244,7 @@ func TestSegmentsBelongToTheirRecording(t *testing.T) {
 		q.Job.Outputs[0].SegmentPrefix, q.Job.Outputs[0].LivePlaylist = "d/s", "d/l"
 		id := m.b.record(q)
 		for _, name := range []string{"d/p.m3u8", "d/l.m3u8", "d/s_00000.ts", "d/s_20260102030405000.ts", "d/s_x.ts", "d/s_1.mp4"} {
-			require.NoError(t, m.a.store.Put(t.Context(), name, strings.NewReader(name)))
+			require.NoError(t, m.a.root.Put(t.Context(), name, strings.NewReader(name)))
 		}
 		text, err := m.c.content(id, "d/s_00000.ts")
 		require.NoError(t, err)
@@ -265,7 +265,7 @@ func TestSegmentsBelongToTheirRecording(t *testing.T) {
 // An older release has recorded twice to one path.
 func TestFileWithoutAClaimBelongsToItsLastWriter(t *testing.T) {
 	inCluster(t, nil, func(t *testing.T, m *testMesh) {
-		require.NoError(t, m.a.store.Put(t.Context(), "x.mp4", strings.NewReader("second")))
+		require.NoError(t, m.a.root.Put(t.Context(), "x.mp4", strings.NewReader("second")))
 		m.a.stop()
 		for i, id := range []string{"EG_first", "EG_second"} {
 			r := &Recording{ID: id, Node: "a", Leg: 1, State: Complete, StartedAt: now(), EndedAt: now().Add(time.Duration(i))}
@@ -288,7 +288,7 @@ func TestEveryNodeGivesAFileThatOneHas(t *testing.T) {
 	inCluster(t, func(c *Config) { c.Storage.Folder = "" }, func(t *testing.T, m *testMesh) {
 		r := m.b.recordFor(time.Second, to("ada", "x.webm"))
 		want := strings.Repeat("0123456789", readBytes/4)
-		require.NoError(t, m.a.store.Put(t.Context(), "x.webm", strings.NewReader(want)))
+		require.NoError(t, m.a.root.Put(t.Context(), "x.webm", strings.NewReader(want)))
 		text, err := m.c.content(r.ID, "x.webm")
 		require.NoError(t, err)
 		require.True(t, want == text)
@@ -388,7 +388,7 @@ func TestSegmentsWithoutAClaimBelongToTheirLastWriter(t *testing.T) {
 	inCluster(t, nil, func(t *testing.T, m *testMesh) {
 		files := []string{"x.m3u8", "x_00000.ts", "x_00001.ts"}
 		for _, name := range files {
-			require.NoError(t, m.a.store.Put(t.Context(), name, strings.NewReader("second")))
+			require.NoError(t, m.a.root.Put(t.Context(), name, strings.NewReader("second")))
 		}
 		for n, size := range map[*node]int64{m.a: 10, m.b: 12} {
 			n.stop()
@@ -420,7 +420,7 @@ func TestImageIsNoPartOfAnotherRecordingsSeries(t *testing.T) {
 		var images []string
 		for _, prefix := range []string{"cam_00001", "cam_1"} {
 			name := record(prefix, compose.NoSuffix).Request.Job.Outputs[0].Path + ".jpeg"
-			require.NoError(t, m.a.store.Put(t.Context(), name, strings.NewReader(name)))
+			require.NoError(t, m.a.root.Put(t.Context(), name, strings.NewReader(name)))
 			_, err := m.c.content(series.ID, name)
 			require.ErrorIs(t, err, ErrNotFound, name)
 			images = append(images, name)

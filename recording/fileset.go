@@ -62,11 +62,12 @@ func (f fileSet) stored(ctx context.Context, store *storage.Store) ([]string, er
 	return slices.DeleteFunc(names, func(name string) bool { return !f.has(name) }), err
 }
 
-// bucketKeys name the files that an output is still to write to a bucket of its request. Outputs that would write the same file share a key.
+// bucketKeys name the files that an output is still to write to a bucket of its request. Outputs that would write the same file share a key,
+// but only within a project: anybody can name a bucket, also without its credentials.
 func (r *Recording) bucketKeys(output int) (keys []string) {
 	if o := &r.Request.Job.Outputs[output]; o.Store != nil && !r.Ended() && !r.Request.Kind.rule() {
 		for _, set := range fileSets(o) {
-			keys = append(keys, strings.Join([]string{o.Store.S3.Endpoint, o.Store.String(), set.prefix, set.extension}, "\x00"))
+			keys = append(keys, r.project().Qualify(strings.Join([]string{o.Store.S3.Endpoint, o.Store.String(), set.prefix, set.extension}, "\x00")))
 		}
 	}
 	return keys

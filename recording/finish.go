@@ -132,11 +132,11 @@ func (j *job) awaitUpload(ctx context.Context, upload *storage.Upload) {
 
 // compose makes the outputs of a recording that has been uploaded, or waits for the live composer.
 func (j *job) compose(ctx context.Context, r *Recording) ([]compose.Result, error) {
-	for _, upload := range j.s.spool.Uploads(r.ID) { // of this node's legs before a restart
+	for _, upload := range j.s.spool.Uploads(r.Folder()) { // of this node's legs before a restart
 		j.awaitUpload(ctx, upload)
 	}
 	for r.Leg > 1 && ctx.Err() == nil {
-		err := j.s.store.Salvage(ctx, r.ID)
+		err := j.share.store.Salvage(ctx, r.ID)
 		if !errors.Is(err, storage.ErrUnavailable) {
 			break // the composer also reads what was not salvaged
 		}
@@ -148,12 +148,11 @@ func (j *job) compose(ctx context.Context, r *Recording) ([]compose.Result, erro
 		return j.composer.results, j.composer.err
 	}
 	if j.s.cfg.Compose == ComposeOnNode {
-		select {
-		case j.s.composers <- struct{}{}:
-			defer func() { <-j.s.composers }()
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		release, err := j.awaitComposer(ctx)
+		if err != nil {
+			return nil, err
 		}
+		defer release()
 	}
 	for {
 		j.note("")
@@ -161,7 +160,7 @@ func (j *job) compose(ctx context.Context, r *Recording) ([]compose.Result, erro
 		if _, own := j.state(); err == nil || !own || ctx.Err() != nil {
 			return results, err
 		}
-		problem := j.s.store.Check(ctx)
+		problem := j.share.store.Check(ctx)
 		if !errors.Is(problem, storage.ErrUnavailable) {
 			return results, err
 		}
@@ -170,7 +169,23 @@ func (j *job) compose(ctx context.Context, r *Recording) ([]compose.Result, erro
 	}
 }
 
-func (j *job) workDir() string { return filepath.Join(j.s.deps.Dir, "work", j.id) }
+// awaitComposer waits for the project's turn, and then for one of the node's composers.
+func (j *job) awaitComposer(ctx context.Context) (release func(), _ error) {
+	select {
+	case j.share.composers <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	select {
+	case j.s.composers <- struct{}{}:
+		return func() { <-j.s.composers; <-j.share.composers }, nil
+	case <-ctx.Done():
+		<-j.share.composers
+		return nil, ctx.Err()
+	}
+}
+
+func (s *Service) workDir(id string) string { return filepath.Join(s.deps.Dir, "work", id) }
 
 func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, error) {
 	if err := j.awaitPaths(ctx); err != nil {
@@ -178,7 +193,7 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 	}
 	r, _ := j.state()
 	task := r.Request.Job
-	task.ID, task.Store, task.Live, task.WorkDir = r.ID, j.s.storage, live, j.workDir()
+	task.ID, task.Store, task.Within, task.Live, task.WorkDir = r.ID, j.s.storage, folderOf(r.project()), live, j.s.workDir(r.ID)
 	task.Layout = "" // the timeline has the first one, and each change
 	task.Latest = j.latestOutputs
 	var reported time.Time

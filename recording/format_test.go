@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
 
@@ -27,6 +28,8 @@ func TestEveryFormatOpens(t *testing.T) {
 				require.Len(t, all, 1)
 				r := all[0]
 				require.Equal(t, []any{Complete, 2, OfSource}, []any{r.State, r.Leg, r.Request.Kind})
+				require.Equal(t, []any{mesh.DefaultProject, "r", r.ID}, []any{r.project(), r.Request.Room.Local(), r.Folder()})
+				require.Empty(t, n.listKnown(&Query{Project: shop}))
 				near(t, 10*time.Second, r.Duration())
 				require.Len(t, n.events(r.ID, timeline.Gap), 1)
 				files := n.events(r.ID, timeline.File)

@@ -18,6 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/recording/compose"
@@ -25,12 +26,13 @@ import (
 	"github.com/meridian-sfu/meridian/recording/track"
 )
 
-// testMesh has the nodes a, b, c and some more, one folder as their storage, and the room "r", in which ada speaks at node a.
+// testMesh has the nodes a, b, c and some more, one folder as their storage, and the room "r" of each project, in which ada speaks at node a.
 type testMesh struct {
-	net     *clustertest.Mesh
-	t       *testing.T
-	cfg     Config
-	a, b, c *node
+	net      *clustertest.Mesh
+	t        *testing.T
+	cfg      Config
+	a, b, c  *node
+	projects *project.Table
 
 	mu        sync.Mutex
 	nodes     map[mesh.NodeID]*node
@@ -38,7 +40,8 @@ type testMesh struct {
 	media     map[mesh.SourceID]*rtpstream.Source
 	closed    bool
 	pin       mesh.Pin
-	skew      atomic.Uint32 // added to the timestamps of all microphones
+	admit     func(mesh.RoomName) error // It is called with mu held.
+	skew      atomic.Uint32             // added to the timestamps of all microphones
 	recorders int
 	announced []Recording
 	audited   []string
@@ -63,6 +66,7 @@ func inMeshOf(t *testing.T, letters string, change func(*Config), test func(*tes
 	t.Parallel()
 	testbubble.Run(t, func(t *testing.T) {
 		m := &testMesh{net: clustertest.New(t), t: t, cfg: DefaultConfig(), nodes: map[mesh.NodeID]*node{}, media: map[mesh.SourceID]*rtpstream.Source{}}
+		m.projects, m.admit = project.NewTable(), func(mesh.RoomName) error { return nil }
 		m.cfg.Storage.Folder = t.TempDir()
 		if change != nil {
 			change(&m.cfg)
@@ -89,10 +93,14 @@ func (m *testMesh) start(id mesh.NodeID, dir string) *node {
 	m.net.Describe(id, func(info *mesh.NodeInfo) { info.Region = mesh.Region(id) })
 	var err error
 	n.Service, err = New(m.cfg, Deps{
-		Cluster: n.peer.Cluster, Rooms: m, Folder: filepath.Join(dir, "own"), Dir: dir,
+		Cluster: n.peer.Cluster, Rooms: m, Folder: filepath.Join(dir, "own"), Dir: dir, Projects: m.projects,
+		Admit: func(_ context.Context, room mesh.RoomName, _ string) (err error) {
+			m.locked(func() { err = m.admit(room) })
+			return err
+		},
 		Announce:     func(r Recording) { m.locked(func() { m.announced = append(m.announced, r) }) },
 		Pin:          func(mesh.RoomName) (pin mesh.Pin) { m.locked(func() { pin = m.pin }); return pin },
-		CheckWebhook: func(Webhook) error { return nil },
+		CheckWebhook: func(mesh.Project, Webhook) error { return nil },
 		Audit:        func(e audit.Entry) { m.locked(func() { m.audited = append(m.audited, e.Identity+" "+e.Change) }) },
 	}, slog.New(slog.NewTextHandler(m.t.Output(), nil)).With("at", id), prometheus.NewRegistry())
 	require.NoError(m.t, err)
@@ -155,7 +163,7 @@ func (m *testMesh) heirOfA() *node {
 
 func (m *testMesh) Find(_ context.Context, room mesh.RoomName) (id mesh.RoomID, people []mesh.Participant, err error) {
 	m.locked(func() {
-		if id, people = "RM_1", m.people; room != "r" || m.closed {
+		if id, people = "RM_1", m.people; room.Local() != "r" || m.closed {
 			err = ErrNotFound
 		}
 	})
@@ -247,27 +255,31 @@ func (n *node) record(q Request) string {
 	return r.ID
 }
 
-func (n *node) find(id string) Recording {
-	r, err := n.Find(n.mesh.t.Context(), id)
+func (n *node) find(id string) Recording { return n.findIn(mesh.DefaultProject, id) }
+
+func (n *node) findIn(p mesh.Project, id string) Recording {
+	r, err := n.In(p).Find(n.mesh.t.Context(), id)
 	require.NoError(n.mesh.t, err)
 	return r
 }
 
-// end stops a recording if it runs, and returns its final state.
-func (n *node) end(id string) Recording {
-	_, _ = n.Stop(n.mesh.t.Context(), id)
+func (n *node) end(id string) Recording { return n.endIn(mesh.DefaultProject, id) }
+
+// endIn stops a recording if it runs, and returns its final state.
+func (n *node) endIn(p mesh.Project, id string) Recording {
+	_, _ = n.In(p).Stop(n.mesh.t.Context(), id)
 	for range 600 {
-		if r := n.find(id); r.Ended() {
+		if r := n.findIn(p, id); r.Ended() {
 			return r
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	require.FailNow(n.mesh.t, "the recording does not end", "%+v", n.find(id))
+	require.FailNow(n.mesh.t, "the recording does not end", "%+v", n.findIn(p, id))
 	return Recording{}
 }
 
 func (n *node) events(id string, types ...timeline.Type) []timeline.Event {
-	legs, err := n.timelines(n.mesh.t.Context(), id)
+	legs, err := n.timelines(n.mesh.t.Context(), &Recording{ID: id})
 	require.NoError(n.mesh.t, err)
 	var all [][]timeline.Event
 	for _, name := range slices.Sorted(maps.Keys(legs)) {
@@ -278,7 +290,7 @@ func (n *node) events(id string, types ...timeline.Type) []timeline.Event {
 
 // sound returns how much sound a file in the storage has.
 func (n *node) sound(name string) (total time.Duration) {
-	f, err := n.store.Open(n.mesh.t.Context(), name)
+	f, err := n.root.Open(n.mesh.t.Context(), name)
 	require.NoError(n.mesh.t, err)
 	defer func() { _ = f.Close() }()
 	r, err := track.NewReader(f)

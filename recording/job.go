@@ -28,11 +28,13 @@ const (
 // job is this node's work for a recording. It ends when the recording does, or when another node goes on with it.
 type job struct {
 	s        *Service
+	share    *share
 	id       string
 	log      *slog.Logger
 	webhooks []Webhook
 	changed  chan struct{} // has an element when the recording may have changed
 	named    chan struct{} // closed when the first attempt to settle the paths is over
+	done     chan struct{} // closed after run has returned
 	wg       sync.WaitGroup
 
 	saving sync.Mutex // orders updates with their files and announcements
@@ -44,11 +46,21 @@ type job struct {
 	composer *composer
 }
 
-func newJob(s *Service, r *Recording) *job {
-	return &job{
-		s: s, id: r.ID, log: s.log.With("recording", r.ID, "room", r.Request.Room), changed: make(chan struct{}, 1), named: make(chan struct{}), last: r,
-		webhooks: r.Request.Webhooks, counted: now(),
+func (s *Service) startJobLocked(ctx context.Context, r *Recording) {
+	j := &job{
+		s: s, share: s.shareLocked(r.project()), id: r.ID, log: s.log.With("recording", r.ID, "room", r.Request.Room), webhooks: r.Request.Webhooks,
+		changed: make(chan struct{}, 1), named: make(chan struct{}), done: make(chan struct{}), last: r, counted: now(),
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	s.jobs[r.ID], j.share.jobs[j] = j, cancel
+	s.wg.Go(func() {
+		defer close(j.done)
+		defer cancel()
+		j.run(ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(j.share.jobs, j)
+	})
 }
 
 func (j *job) wake() { wait.Wake(j.changed) }
@@ -122,7 +134,7 @@ func (j *job) run(ctx context.Context) {
 	defer func() {
 		j.wg.Wait()
 		if r, own := j.state(); !own && !r.Request.Kind.rule() { // otherwise the next start goes on from it
-			_ = os.RemoveAll(j.workDir())
+			_ = os.RemoveAll(j.s.workDir(j.id))
 		}
 	}()
 	defer cancel()
@@ -166,7 +178,7 @@ func (j *job) prepare(ctx context.Context, r *Recording) error {
 	var wg sync.WaitGroup // at once, so that a storage that hangs leaves the others their time
 	errs := make([]error, len(r.Request.Job.Outputs)+1)
 	wg.Go(func() {
-		err := j.s.store.Check(ctx)
+		err := j.share.store.Check(ctx)
 		if err == nil {
 			err = j.claimPaths(ctx)
 		}

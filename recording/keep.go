@@ -78,19 +78,28 @@ func (s *Service) purge(ctx context.Context, p *purge) error {
 	if p.User != "" {
 		return s.deleteSources(ctx, r, p.User)
 	}
-	for _, upload := range s.spool.Uploads(r.ID) { // of a leg before a restart, which would bring its files back
-		upload.Discard()
-		select {
-		case <-upload.Done():
-		case <-ctx.Done():
-		}
+	if err := s.discardUploads(ctx, r.Folder()); err != nil {
+		return err
 	}
 	for i := range r.Request.Job.Outputs {
 		if err := s.deleteOutput(ctx, r, i); err != nil {
 			return err
 		}
 	}
-	return s.store.Delete(ctx, r.ID)
+	return s.storeOf(r).Delete(ctx, r.ID)
+}
+
+// discardUploads ends the uploads to a folder, such as that of a leg before a restart, which would bring its files back.
+func (s *Service) discardUploads(ctx context.Context, folder string) error {
+	for _, upload := range s.spool.Uploads(folder) {
+		upload.Discard()
+		select {
+		case <-upload.Done():
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // deleteOutput deletes the files of an output that are outside the recording's folder and still its own. The claims go last.
@@ -105,27 +114,27 @@ func (s *Service) deleteOutput(ctx context.Context, r *Recording, output int) er
 		if !own {
 			continue
 		}
-		names, err := set.stored(ctx, s.store)
+		names, err := set.stored(ctx, s.storeOf(r))
 		further, problem := s.furtherFiles(ctx, r, output)
 		if err = cmp.Or(err, problem); err != nil {
 			return err
 		}
 		all = slices.Concat(all, names, further)
 	}
-	if err := s.store.Remove(ctx, all...); err != nil {
+	if err := s.storeOf(r).Remove(ctx, all...); err != nil {
 		return err
 	}
-	return s.release(ctx, r.ID, sets)
+	return s.release(ctx, r, sets)
 }
 
 func (s *Service) deleteSources(ctx context.Context, r *Recording, user string) error {
-	legs, err := s.timelines(ctx, r.ID)
+	legs, err := s.timelines(ctx, r)
 	if err != nil {
 		return err
 	}
 	for _, e := range timeline.Merge(slices.Collect(maps.Values(legs))...) {
 		if e.Type == timeline.File && r.Users[mesh.Identity(e.Identity)] == user {
-			if err := s.store.Delete(ctx, path.Join(r.ID, e.File)); err != nil {
+			if err := s.storeOf(r).Delete(ctx, path.Join(r.ID, e.File)); err != nil {
 				return err
 			}
 		}
@@ -143,7 +152,7 @@ func (s *Service) forget(id string) {
 	s.previous.TellDeleted(id)
 }
 
-// expire deletes recordings after Config.Keep, and shortens the list.
+// expire deletes recordings after the retention of their project, and shortens each project's list.
 func (s *Service) expire(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
@@ -155,22 +164,20 @@ func (s *Service) expire(ctx context.Context) {
 		}
 		s.mu.Unlock()
 		slices.SortFunc(own, func(a, b *Recording) int { return b.EndedAt.Compare(a.EndedAt) })
-		for i, r := range own {
+		listed := map[mesh.Project]int{}
+		for _, r := range own {
+			keep, known := s.keepOf(r.project())
+			listed[r.project()]++
 			switch age := time.Since(r.EndedAt); {
-			case ctx.Err() != nil:
-			case r.Request.Kind.rule() && age > remembered, s.cfg.Keep == 0 && i >= maxListed:
+			case ctx.Err() != nil || !known:
+			case r.Request.Kind.rule() && age > remembered, keep == 0 && listed[r.project()] > maxListed:
 				s.forget(r.ID)
-			case s.cfg.Keep > 0 && age > s.cfg.Keep:
+			case keep > 0 && age > keep:
 				_ = s.delete(ctx, r.ID) // it is logged, and tried again
 			}
 		}
 		wait.For(ctx, expireInterval)
 	}
-}
-
-// Erase is EraseIn for the default project.
-func (s *Service) Erase(ctx context.Context, user string) (ids []string, err error) {
-	return s.EraseIn(ctx, mesh.DefaultProject, user)
 }
 
 // EraseIn removes a project's user from this node's recordings that have ended. One of that user alone is deleted. Of the others it deletes the user's own

@@ -52,7 +52,7 @@ type person struct {
 func (r *Recording) legName() string { return timeline.Leg(r.Leg, string(r.Node)) }
 
 func (j *job) beginLeg(ctx context.Context, r *Recording) error {
-	upload, err := j.s.spool.Begin(j.s.storage, path.Join(r.ID, r.legName()))
+	upload, err := j.s.spool.Begin(j.s.storage, path.Join(r.Folder(), r.legName()))
 	if err != nil {
 		return err
 	}
@@ -70,8 +70,8 @@ func (j *job) beginLeg(ctx context.Context, r *Recording) error {
 		began = r.Duration()
 	}
 	l.addAt(began, timeline.Event{
-		Type: timeline.Began, Format: timeline.Format, Recording: r.ID, Room: string(r.Request.Room), Node: string(r.Node), Start: r.StartedAt,
-		Policy: string(r.Policy), Layout: l.layout,
+		Type: timeline.Began, Format: timeline.Format, Recording: r.ID, Project: string(r.project()), Room: r.Request.Room.Local(), Node: string(r.Node),
+		Start: r.StartedAt, Policy: string(r.Policy), Layout: l.layout,
 	})
 	if r.SeenAt.After(r.StartedAt) && !r.Handover && r.Records() {
 		j.wg.Go(func() { l.gap <- j.s.gapBefore(ctx, r, began) })
@@ -152,8 +152,8 @@ func (l *leg) applyPerson(r *Recording, p *mesh.Participant) *person {
 		who.answer = answer
 		l.add(timeline.Event{Type: timeline.Consent, Identity: string(p.Identity), Answer: answer, Policy: string(r.Policy)})
 		l.s.deps.Audit(audit.Entry{
-			Actor: "user", Identity: string(p.Identity), Action: audit.RecordingConsent, Object: audit.Recording(string(r.Request.Room), r.ID),
-			Change: "policy=" + string(r.Policy) + " answer=" + answer, Outcome: audit.OK,
+			Project: r.project(), Actor: "user", Identity: string(p.Identity), Action: audit.RecordingConsent,
+			Object: audit.Recording(r.Request.Room.Local(), r.ID), Change: "policy=" + string(r.Policy) + " answer=" + answer, Outcome: audit.OK,
 		})
 	}
 	return who

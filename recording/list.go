@@ -8,10 +8,23 @@ import (
 	"path/filepath"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// listFormat is the version of the files in which a node lists its recordings.
-const listFormat = 1
+// The versions of the files in which a node lists its recordings.
+const (
+	listFormat = 1
+	// projectListFormat is that of the recordings of other projects than the default one, whose room has its project in its name. A release
+	// without projects does not open it, and so shows the recording to nobody.
+	projectListFormat = 2
+)
+
+func formatOf(r *Recording) int {
+	if r.project() == mesh.DefaultProject {
+		return listFormat
+	}
+	return projectListFormat
+}
 
 // listFiles keeps a JSON file for each recording of this node. Those of open recordings have the credentials of their outputs.
 type listFiles struct{ dir string }
@@ -24,7 +37,7 @@ type listEntry struct {
 func (l listFiles) name(id string) string { return filepath.Join(l.dir, id+".json") }
 
 func (l listFiles) save(r *Recording) error {
-	text, err := json.Marshal(listEntry{listFormat, r})
+	text, err := json.Marshal(listEntry{formatOf(r), r})
 	if err != nil {
 		return err
 	}
@@ -47,8 +60,8 @@ func (l listFiles) load(log *slog.Logger) (all []*Recording) {
 		if err == nil {
 			err = json.Unmarshal(text, &e)
 		}
-		if err == nil && (e.Format != listFormat || e.Recording == nil || !valid(e.Recording)) {
-			err = fmt.Errorf("it is no recording of format %d", listFormat)
+		if err == nil && (e.Recording == nil || e.Format != formatOf(e.Recording) || !valid(e.Recording)) {
+			err = fmt.Errorf("it is no recording of format %d or %d", listFormat, projectListFormat)
 		}
 		if err != nil {
 			log.Warn("a recording is not listed", "file", name, "err", err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path"
 	"slices"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -57,40 +56,10 @@ func (r *Recording) serves(o *compose.Output) bool {
 	return o.Store == nil && (r.Claims || o.Format != compose.HLS || len(r.claimable(o)) == 0)
 }
 
-// NeedsLinks reports whether only nodes can read the storage, because it is each node's own disk or is encrypted.
-func (s *Service) NeedsLinks() bool { return !s.cfg.shared() || s.cfg.Storage.Key != "" }
-
-// Open opens the Playable output of a recording. Errors: ErrNotFound, ErrUnavailable.
-func (s *Service) Open(ctx context.Context, id string) (f storage.File, name string, err error) {
-	r, err := s.findNear(ctx, id)
-	if err != nil {
-		return nil, "", err
-	}
-	f, err = s.openOf(ctx, &r, r.Playable())
-	return f, path.Base(r.Playable()), err
-}
-
-// OpenFile opens a file of an output in the operator's storage by its path. Errors: ErrNotFound, ErrUnavailable.
-func (s *Service) OpenFile(ctx context.Context, id, name string) (storage.File, error) {
-	r, err := s.findNear(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	return s.openOf(ctx, &r, name)
-}
-
-// findNear is Find, without asking other nodes about a recording that this one knows.
-func (s *Service) findNear(ctx context.Context, id string) (Recording, error) {
-	if known := s.listKnown(&Query{ID: id}); id != "" && len(known) > 0 {
-		return known[0], nil
-	}
-	return s.Find(ctx, id)
-}
-
 func (s *Service) openOf(ctx context.Context, r *Recording, name string) (storage.File, error) {
 	if r.Node != s.self && !s.cfg.shared() {
 		f := &remoteFile{fetch: func(offset int64) (*piece, error) {
-			return s.fetch(ctx, r.Node, &readRequest{r.ID, position{name, offset}})
+			return s.fetch(ctx, r.Node, &readRequest{r.project(), r.ID, position{name, offset}})
 		}}
 		a, err := f.fetch(0)
 		if err != nil {
@@ -119,7 +88,7 @@ func (s *Service) openStored(ctx context.Context, r *Recording, name string) (f 
 				continue
 			}
 			if own, problem := s.owns(ctx, r, i, set); own {
-				f, err = s.store.Open(ctx, name)
+				f, err = s.storeOf(r).Open(ctx, name)
 			} else if problem != nil {
 				err = problem
 			}
@@ -146,7 +115,7 @@ func (s *Service) furtherFiles(ctx context.Context, r *Recording, output int) (n
 		if name == "" || name == o.Path {
 			continue
 		}
-		if taken, err := s.claimedByAnother(ctx, r.ID, fileSet{prefix: name}); err != nil {
+		if taken, err := s.claimedByAnother(ctx, r, fileSet{prefix: name}); err != nil {
 			return nil, err
 		} else if !taken {
 			names = append(names, name)
@@ -160,7 +129,7 @@ func (s *Service) owns(ctx context.Context, r *Recording, output int, set fileSe
 	if r.inFolder(set.prefix) {
 		return true, nil
 	}
-	if c, err := s.claimOf(ctx, set); err != nil || len(c.files) > 0 || r.Claims {
+	if c, err := s.claimOf(ctx, r, set); err != nil || len(c.files) > 0 || r.Claims {
 		return err == nil && c.holder == r.ID, err
 	}
 	// Older releases claimed nothing, and a later recording may have overwritten the files.
@@ -175,13 +144,13 @@ func (s *Service) owns(ctx context.Context, r *Recording, output int, set fileSe
 			names = append(names, fmt.Sprintf("%s%05d.ts", fileSets(o)[0].prefix, i))
 		}
 	}
-	return s.haveSize(ctx, names, result.Size)
+	return haveSize(ctx, s.storeOf(r), names, result.Size)
 }
 
 // haveSize reports whether some files all exist, and have a size together.
-func (s *Service) haveSize(ctx context.Context, names []string, size int64) (bool, error) {
+func haveSize(ctx context.Context, store *storage.Store, names []string, size int64) (bool, error) {
 	for _, name := range names {
-		f, err := s.store.Open(ctx, name)
+		f, err := store.Open(ctx, name)
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrKey) || errors.Is(err, storage.ErrDamaged) {
 			return false, nil
 		} else if err != nil {
@@ -212,8 +181,9 @@ func (s *Service) askedForLater(r *Recording, set fileSet) bool {
 
 // readRequest asks for readBytes of a file of a recording, or as many as there are.
 type readRequest struct {
-	ID   string
-	Read position
+	Project mesh.Project `json:",omitempty"`
+	ID      string
+	Read    position
 }
 
 type position struct {
@@ -245,7 +215,7 @@ func (s *Service) fetch(ctx context.Context, node mesh.NodeID, q *readRequest) (
 }
 
 func (s *Service) read(ctx context.Context, q *readRequest) *piece {
-	known := s.listKnown(&Query{ID: q.ID})
+	known := s.listKnown(&Query{Project: q.Project, ID: q.ID})
 	if q.ID == "" || len(known) == 0 {
 		return &piece{Problem: fail(ErrNotFound, "egress %.80q does not exist", q.ID)}
 	}

@@ -92,7 +92,7 @@ func (r *Recording) expand(people []mesh.Participant, remux bool) {
 				break
 			}
 			o := r.placed(asked[i], r.placeholders(publisher.Identity, &source, limit))
-			if q.Job.Outputs[i] = withExtension(o, &source, remux); checkNames(renamed(q.Job.Outputs[i], r.ID)) == nil {
+			if q.Job.Outputs[i] = withExtension(o, &source, remux); r.checkNames(renamed(q.Job.Outputs[i], r.ID)) == nil {
 				break
 			}
 		}
@@ -103,7 +103,7 @@ func (r *Recording) expand(people []mesh.Participant, remux bool) {
 func (r *Recording) placeholders(publisher mesh.Identity, source *mesh.Source, limit int) *strings.Replacer {
 	q, at := &r.Request, r.CreatedAt.UTC()
 	pairs := []string{
-		"{room_name}", fileText(q.Room, limit), "{room_id}", pathElement(r.RoomID),
+		"{room_name}", fileText(q.Room.Local(), limit), "{room_id}", pathElement(r.RoomID),
 		"{time}", at.Format("2006-01-02T150405"), "{utc}", strings.Replace(at.Format("20060102150405.000"), ".", "", 1),
 	}
 	if publisher != "" {
@@ -198,10 +198,16 @@ func renamed(o compose.Output, id string) compose.Output {
 }
 
 // checkNames returns an error if a storage would not take the files of an output.
-func checkNames(o compose.Output) error {
+func (r *Recording) checkNames(o compose.Output) error {
 	const longestSuffix = "_20060102150405000.jpeg"
+	folder := folderOf(r.project()) // A backup reads the names from the storage's root.
+	if o.Store != nil {
+		folder = ""
+	} else if folder != "" {
+		folder += "/"
+	}
 	for _, name := range []string{o.Path, o.LivePlaylist, o.SegmentPrefix} {
-		if err := storage.CheckName(name + longestSuffix); name != "" && err != nil {
+		if err := storage.CheckName(folder + name + longestSuffix); name != "" && err != nil {
 			return err
 		}
 	}

@@ -15,8 +15,10 @@ import (
 // MaxPage is the largest number of recordings that List returns.
 const MaxPage = 500
 
-// Query selects recordings. Zero fields select all.
+// Query selects recordings. Other zero fields than Project select all.
 type Query struct {
+	Project mesh.Project `json:",omitempty"` // only this one's; zero is the default project
+
 	ID    string        `json:",omitempty"`
 	Room  mesh.RoomName `json:",omitempty"`
 	Open  bool          `json:",omitempty"` // not ended
@@ -29,17 +31,7 @@ func (r *Recording) Position() string {
 	return r.CreatedAt.UTC().Format("20060102150405.000000") + r.ID
 }
 
-// Find returns a recording. Errors: ErrNotFound.
-func (s *Service) Find(ctx context.Context, id string) (Recording, error) {
-	if id != "" {
-		if found := s.List(ctx, Query{ID: id}); len(found) > 0 {
-			return found[0], nil
-		}
-	}
-	return Recording{}, fail(ErrNotFound, "egress %.80q does not exist", id)
-}
-
-// List returns at most MaxPage recordings, newest first, without secrets. Ended ones of nodes that do not answer are missing.
+// List returns at most MaxPage recordings of one project, newest first, without secrets. Ended ones of nodes that do not answer are missing.
 //
 // It asks all nodes only if the query names neither an ID nor a room, or an ID that no live node has.
 func (s *Service) List(ctx context.Context, q Query) []Recording {
@@ -100,7 +92,7 @@ func (s *Service) listKnown(q *Query) []Recording {
 	}
 	var found []entry
 	add := func(r *Recording) {
-		if r == nil || q.Room != "" && r.Request.Room != q.Room || q.Open && r.Ended() || r.Request.Kind.rule() && !q.Rules {
+		if r == nil || r.project() != q.Project || q.Room != "" && r.Request.Room != q.Room || q.Open && r.Ended() || r.Request.Kind.rule() && !q.Rules {
 			return
 		}
 		if p := r.Position(); q.After == "" || p < q.After {

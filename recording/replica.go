@@ -35,6 +35,9 @@ func (s *Service) newRecords(service *cluster.Service) *cluster.Records[Recordin
 // valid reports whether a recording from outside has names that are safe in paths.
 func valid(r *Recording) bool {
 	_, err := mesh.ParseNodeID(string(r.Node))
+	if err == nil && r.project() != mesh.DefaultProject {
+		err = r.Request.Room.Check()
+	}
 	return err == nil && r.Leg > 0 && len(r.ID) > len(idPrefix) && r.ID[:len(idPrefix)] == idPrefix && pathElement(r.ID) == r.ID
 }
 
@@ -104,18 +107,16 @@ func (s *Service) changedLocked(from mesh.NodeID, r, _ *Recording) {
 	switch ctx := s.ctx; {
 	case r.Node != s.self:
 		if own != nil && !own.Records() && r.Records() && ctx != nil {
-			s.wg.Go(func() { s.repeatStop(ctx, r.ID) })
+			s.wg.Go(func() { s.repeatStop(ctx, r) })
 		}
-	case r.Ended() && own == nil: // It was deleted.
+	case own == nil && (r.Ended() || s.gone(r)): // It was deleted.
 		s.records.Withdraw(r.ID)
 	case r.Ended():
 		s.ended[r.ID] = r
 	case ctx == nil || time.Since(r.UpdatedAt) > staleAfter || own != nil && own.Leg == r.Leg:
 		s.paused[r.ID] = r
 	default:
-		j := newJob(s, r)
-		s.jobs[r.ID] = j
-		s.wg.Go(func() { j.run(ctx) })
+		s.startJobLocked(ctx, r)
 	}
 }
 
@@ -145,9 +146,9 @@ func (s *Service) indexLocked(id string) {
 }
 
 // repeatStop stops a recording that was stopped on this node while its successor could not be reached.
-func (s *Service) repeatStop(ctx context.Context, id string) {
+func (s *Service) repeatStop(ctx context.Context, r *Recording) {
 	for ctx.Err() == nil {
-		if _, err := s.Stop(ctx, id); !errors.Is(err, ErrUnavailable) {
+		if _, err := s.In(r.project()).Stop(ctx, r.ID); !errors.Is(err, ErrUnavailable) {
 			return
 		}
 		wait.For(ctx, time.Second)

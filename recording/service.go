@@ -37,7 +37,7 @@ type Service struct {
 	wake     chan struct{} // has an element when there may be orphans
 
 	storage   storage.Config
-	store     *storage.Store
+	root      *storage.Store // the whole of it; a recording uses storeOf
 	spool     *storage.Spool
 	files     listFiles
 	composers chan struct{} // has an element for each recording that is composed after its end
@@ -52,7 +52,7 @@ type Service struct {
 	ended    map[string]*Recording       // guarded by mu; of this node
 	creating map[string]*Recording       // guarded by mu; those that this node coordinates, and no node has accepted yet
 	orphans  map[string]*Recording       // guarded by mu; those that this node is about to take over
-	tallies  map[mesh.Project]Tally      // guarded by mu; without Running
+	shares   map[mesh.Project]*share     // guarded by mu
 }
 
 // New reads the list of this node's recordings. cfg has been validated.
@@ -66,10 +66,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
 		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
-		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, tallies: map[mesh.Project]Tally{},
+		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},
 	}
 	var err error
-	if s.store, err = storage.Open(s.storage); err != nil {
+	if s.root, err = storage.Open(s.storage); err != nil {
 		return nil, fmt.Errorf("recording.storage: %w", err)
 	}
 	s.spool.Renew(s.storage)

@@ -15,15 +15,6 @@ type streamChange struct {
 	Remove []string         `json:",omitempty"` // URLs
 }
 
-// UpdateStreams removes the streams to some URLs from a recording that was started with a stream output, and adds others. The recording
-// stops if that leaves it no output. Errors: those of Stop, ErrInvalid and ErrExists.
-func (s *Service) UpdateStreams(ctx context.Context, id string, add []compose.Output, remove []string) (Recording, error) {
-	if len(add)+len(remove) == 0 || len(add) > compose.MaxOutputs || len(remove) > compose.MaxOutputs {
-		return Recording{}, fail(ErrInvalid, "name 1 to %d streams to add or to remove", compose.MaxOutputs)
-	}
-	return askItsNode(ctx, s, s.methods.streams, id, &streamsRequest{id, streamChange{add, remove}})
-}
-
 func (s *Service) updateStreams(_ context.Context, q *streamsRequest) (*Recording, *failure) {
 	return s.control(q.ID, func(j *job, _ *Recording) (*Recording, *failure) { return j.changeStreams(&q.Streams) })
 }

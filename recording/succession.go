@@ -132,11 +132,15 @@ func (r Recording) nextLeg(node mesh.NodeID, handover bool) *Recording {
 func (s *Service) goOn(ctx context.Context, r *Recording, nodes []mesh.NodeID, timeout time.Duration) {
 	asking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	latest := first(s.listAt(asking, nodes, &Query{ID: r.ID, Rules: true}))
+	latest := first(s.listAt(asking, nodes, &Query{Project: r.project(), ID: r.ID, Rules: true}))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.findLocked(r.ID) != r || ctx.Err() != nil:
+	case s.gone(r):
+		s.records.Forget(r.ID)
+		s.releaseLocked(r.ID, "")
+		s.indexLocked(r.ID)
 	case latest.Ended() && latest.supersedes(r):
 		s.records.Forget(r.ID)
 		s.records.Take(latest.Node, &latest)

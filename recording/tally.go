@@ -1,7 +1,6 @@
 package recording
 
 import (
-	"maps"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -20,7 +19,12 @@ type Tally struct {
 func (s *Service) Tally() map[mesh.Project]Tally {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := maps.Clone(s.tallies)
+	all := make(map[mesh.Project]Tally, len(s.shares))
+	for p, share := range s.shares {
+		if share.tally != (Tally{}) {
+			all[p] = share.tally
+		}
+	}
 	count := func(r *Recording) {
 		if r.counts() {
 			t := all[r.project()]
@@ -42,9 +46,7 @@ func (r *Recording) counts() bool { return r.Records() && !r.Request.Kind.rule()
 
 func (s *Service) countStartLocked(r *Recording) {
 	if r.counts() {
-		t := s.tallies[r.project()]
-		t.Started++
-		s.tallies[r.project()] = t
+		s.shareLocked(r.project()).tally.Started++
 	}
 }
 
@@ -62,8 +64,7 @@ func (j *job) countUntilLocked(at time.Time) {
 		return
 	}
 	if more := min(at.Sub(j.counted), at.Sub(r.StartedAt)); more > 0 {
-		t := j.s.tallies[r.project()]
-		t.Recorded += more
-		j.s.tallies[r.project()], j.counted = t, at
+		j.share.tally.Recorded += more
+		j.counted = at
 	}
 }

@@ -37,9 +37,10 @@ type recordingSection struct {
 	// Who is recorded: with `told` everybody who does not decline, with `asked` everybody who agrees. `required` also removes those who do not
 	// agree.
 	Consent string `yaml:"consent"`
-	// Other values of `recording.consent` by patterns of room names: `{"clinic-*": required}`. The strictest match applies.
+	// Other values of `recording.consent` by patterns of room names: `{"clinic-*": required}`. The strictest match applies. They hold
+	// only in the project `default`.
 	Rooms map[string]string `yaml:"rooms"`
-	// Lets every participant start, see and delete the recordings of their room, without the grant `roomRecord`.
+	// Lets every participant of the project `default` start, see and delete the recordings of their room, without the grant `roomRecord`.
 	Anyone bool `yaml:"anyone"`
 	// Who makes the video of a recording: `node` for the node that recorded it, which needs ffmpeg, or `worker` for `meridian compose
 	// --worker`.

@@ -42,7 +42,7 @@ type Config struct {
 	// AdminToken is required for /v1/status, /v1/mesh, /debug, /v1/sessions, /v1/projects, /v1/examine and /v1/drain. Empty: they are disabled,
 	// except those that OpenStatus opens.
 	AdminToken string
-	// AnyoneRecords lets every participant use /v1/recordings for its room, without the grant roomRecord.
+	// AnyoneRecords lets every participant of the default project use /v1/recordings for its room, without the grant roomRecord.
 	AnyoneRecords bool
 	// ServeMetrics serves /metrics.
 	ServeMetrics bool

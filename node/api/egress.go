@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/recording"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -21,7 +22,12 @@ type Recorder interface {
 	ClientURL(node mesh.NodeID) string
 }
 
-// Recordings has the methods of a recording.Service that requests use.
+// projectRecorder is an optional part of Recorder, whose own Recordings are those of the default project. Without it, no other project records.
+type projectRecorder interface {
+	RecordingsOf(p mesh.Project) Recordings
+}
+
+// Recordings has the methods of a recording.Scope that requests use.
 type Recordings interface {
 	Start(ctx context.Context, q recording.Request) (recording.Recording, error)
 	Stop(ctx context.Context, id string) (recording.Recording, error)
@@ -59,12 +65,21 @@ func auditEgress[M interface{ GetEgressId() string }](m M) (object, change strin
 	return audit.Recording("", m.GetEgressId()), ""
 }
 
-func recordingsOf(rooms Rooms) (Recordings, error) {
-	r, ok := rooms.(Recorder)
-	if !ok {
-		return nil, &twirpError{"unimplemented", "this server does not record rooms"}
+// projectRecordings is all that a handler has of a Recorder. The recordings of other projects do not exist in it.
+type projectRecordings struct {
+	Recordings
+	clientURL func(mesh.NodeID) string
+}
+
+func recordingsOf(rooms Rooms, in mesh.Project) (projectRecordings, error) {
+	recorder, records := rooms.(Recorder)
+	switch projects, knowsProjects := rooms.(projectRecorder); {
+	case records && knowsProjects:
+		return projectRecordings{projects.RecordingsOf(in), recorder.ClientURL}, nil
+	case records && in == mesh.DefaultProject:
+		return projectRecordings{recorder.Recordings(), recorder.ClientURL}, nil
 	}
-	return r.Recordings(), nil
+	return projectRecordings{}, &twirpError{"unimplemented", "this server does not record rooms"}
 }
 
 // recordingCodes are the Twirp codes of the errors of package recording.
@@ -74,6 +89,9 @@ var recordingCodes = map[error]string{
 }
 
 func recordingError(err error) error {
+	if refusal, ok := errors.AsType[*project.Refusal](err); ok {
+		return refusal
+	}
 	for kind, code := range recordingCodes {
 		if errors.Is(err, kind) {
 			return &twirpError{code, err.Error()}
@@ -83,12 +101,12 @@ func recordingError(err error) error {
 }
 
 // withRecordings returns the recording that do returns.
-func withRecordings(rooms Rooms, do func(Recordings) (recording.Recording, error)) (*livekit.EgressInfo, error) {
-	all, err := recordingsOf(rooms)
+func withRecordings(rooms Rooms, in mesh.Project, do func(Recordings) (recording.Recording, error)) (*livekit.EgressInfo, error) {
+	all, err := recordingsOf(rooms, in)
 	if err != nil {
 		return nil, err
 	}
-	r, err := do(all)
+	r, err := do(all.Recordings)
 	if err != nil {
 		return nil, recordingError(err)
 	}
@@ -105,7 +123,7 @@ func startEgress[T any, In interface {
 		return audit.Room(m.GetRoomName()), string(m.ProtoReflect().Descriptor().Name())
 	}
 	return auditedRPC(audit.RecordingStart, describe, mayRecord[In], func(ctx context.Context, rooms Rooms, in mesh.Project, m In) (*livekit.EgressInfo, error) {
-		return withRecordings(rooms, func(all Recordings) (r recording.Recording, err error) {
+		return withRecordings(rooms, in, func(all Recordings) (r recording.Recording, err error) {
 			room, err := in.ParseRoom(m.GetRoomName())
 			if err != nil {
 				return r, invalidField("room_name", err)
@@ -124,23 +142,22 @@ func startEgress[T any, In interface {
 }
 
 func updateLayout(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateLayoutRequest) (*livekit.EgressInfo, error) {
-	return withRecordings(rooms, func(all Recordings) (recording.Recording, error) { return all.SetLayout(ctx, m.EgressId, m.Layout) })
+	return withRecordings(rooms, in, func(all Recordings) (recording.Recording, error) { return all.SetLayout(ctx, m.EgressId, m.Layout) })
 }
 
 func stopEgress(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.StopEgressRequest) (*livekit.EgressInfo, error) {
-	return withRecordings(rooms, func(all Recordings) (recording.Recording, error) { return all.Stop(ctx, m.EgressId) })
+	return withRecordings(rooms, in, func(all Recordings) (recording.Recording, error) { return all.Stop(ctx, m.EgressId) })
 }
 
 func listEgress(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ListEgressRequest) (*livekit.ListEgressResponse, error) {
-	all, err := recordingsOf(rooms)
+	all, err := recordingsOf(rooms, in)
 	if err != nil {
 		return nil, err
 	}
 	list := all.List(ctx, recording.Query{ID: m.EgressId, Room: in.Room(m.RoomName), Open: m.Active, After: m.GetPageToken().GetToken()})
 	out := new(livekit.ListEgressResponse)
-	recorder, _ := rooms.(Recorder) // recordingsOf has checked it
 	for _, r := range list {
-		out.Items = append(out.Items, egressProto(new(linkedResults(ctx, recorder, r))))
+		out.Items = append(out.Items, egressProto(new(linkedResults(ctx, all, r))))
 	}
 	if len(list) == recording.MaxPage {
 		out.NextPageToken = &livekit.TokenPagination{Token: list[len(list)-1].Position()}

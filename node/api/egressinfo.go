@@ -29,7 +29,7 @@ func unixNano(t time.Time) int64 {
 
 // egressProto describes a recording without secrets. Its request names what is recorded; the outputs are in the results.
 func egressProto(r *recording.Recording) *livekit.EgressInfo {
-	q, room := &r.Request, string(r.Request.Room)
+	q, room := &r.Request, r.Request.Room.Local()
 	out := &livekit.EgressInfo{
 		EgressId: r.ID, RoomId: string(r.RoomID), RoomName: room, SourceType: livekit.EgressSourceType_EGRESS_SOURCE_TYPE_SDK, Status: egressStatus[r.State],
 		StartedAt: unixNano(cmp.Or(r.StartedAt, r.CreatedAt)), EndedAt: unixNano(r.EndedAt), UpdatedAt: unixNano(r.UpdatedAt),

@@ -142,10 +142,10 @@ type streamUpdater interface {
 	UpdateStreams(ctx context.Context, id string, add []compose.Output, remove []string) (recording.Recording, error)
 }
 
-var _ streamUpdater = (*recording.Service)(nil)
+var _ streamUpdater = recording.Scope{}
 
 func updateStream(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateStreamRequest) (*livekit.EgressInfo, error) {
-	return withRecordings(rooms, func(all Recordings) (r recording.Recording, err error) {
+	return withRecordings(rooms, in, func(all Recordings) (r recording.Recording, err error) {
 		updater, ok := all.(streamUpdater)
 		if !ok {
 			return r, &twirpError{"unimplemented", "this server does not change the streams of a recording"}

@@ -182,7 +182,7 @@ func passthroughRequest(media recording.Request, m *livekit.StartEgressRequest) 
 
 // unifiedProto names what a request of StartEgress records.
 func unifiedProto(q *recording.Request) *livekit.StartEgressRequest {
-	out, media := &livekit.StartEgressRequest{RoomName: string(q.Room)}, &livekit.MediaSource{}
+	out, media := &livekit.StartEgressRequest{RoomName: q.Room.Local()}, &livekit.MediaSource{}
 	if q.Kind == recording.OfRoom {
 		out.Source = &livekit.StartEgressRequest_Template{Template: &livekit.TemplateSource{Layout: q.Job.Layout, AudioOnly: q.Job.AudioOnly, VideoOnly: q.Job.VideoOnly}}
 		return out

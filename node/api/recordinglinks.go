@@ -24,6 +24,8 @@ import (
 //
 //	/v1/recordings/ID/file?key=KEY&expires=TIME&signature=…      the video; older releases serve it too
 //	/v1/recordings/ID/files/KEY.TIME.SIGNATURE/PATH              any output, so that a playlist's relative links lead to its segments
+//
+// A link opens only recordings of its key's project, and ends when that key is withdrawn.
 
 const (
 	videoRoute = recordingsPath + "/{id}/file"
@@ -39,9 +41,9 @@ type recordingFiles interface {
 	NeedsLinks() bool
 }
 
-var _ recordingFiles = (*recording.Service)(nil)
+var _ recordingFiles = recording.Scope{}
 
-// links makes links that lead to a node. Without its URL there are none.
+// links makes links that lead to a node. Without its URL, or without a key, there are none.
 type links struct {
 	node, key, secret string
 	expires           time.Time
@@ -51,7 +53,7 @@ func linkExpiry() time.Time { return time.Now().Truncate(fileLinkPeriod).Add(2 *
 
 // to returns the link to a file of a recording.
 func (l links) to(r *recording.Recording, name string) string {
-	if l.node == "" {
+	if l.node == "" || l.secret == "" {
 		return ""
 	}
 	base, expires := "http"+strings.TrimPrefix(l.node, "ws")+recordingsPath+"/"+r.ID, strconv.FormatInt(l.expires.Unix(), 10)
@@ -87,14 +89,14 @@ func (a *API) withSigner(ctx context.Context, claims *token.Claims) context.Cont
 	return context.WithValue(ctx, signerKey{}, func() (key, secret string) { return a.deps.Keys().Signer(claims.Project, claims.APIKey) })
 }
 
-// linkedResults is WithLinks for an answer of the server API, if only nodes can read the storage.
-func linkedResults(ctx context.Context, recorder Recorder, r recording.Recording) recording.Recording {
+// linkedResults is WithLinks for an answer of the server API, if the application gets files only from nodes.
+func linkedResults(ctx context.Context, all projectRecordings, r recording.Recording) recording.Recording {
 	signer, signs := ctx.Value(signerKey{}).(func() (key, secret string))
-	if files, ok := recorder.Recordings().(recordingFiles); !ok || !signs || !files.NeedsLinks() {
+	if files, ok := all.Recordings.(recordingFiles); !ok || !signs || !files.NeedsLinks() {
 		return r
 	}
 	key, secret := signer()
-	return WithLinks(r, recorder.ClientURL(r.Node), key, secret, linkExpiry())
+	return WithLinks(r, all.clientURL(r.Node), key, secret, linkExpiry())
 }
 
 // recordingFile serves a file of a recording to the bearer of a link.
@@ -105,23 +107,26 @@ func (a *API) recordingFile(w http.ResponseWriter, r *http.Request) {
 		text, _ := base64.RawURLEncoding.DecodeString(pass[0]) // a wrong key fails below
 		signed, key, expires, signature = id+"/", string(text), pass[1], pass[2]
 	}
-	_, secret := a.deps.Keys().Signer(token.ProjectOf(key), key)
+	in := token.ProjectOf(key)
+	_, secret := a.deps.Keys().Signer(in, key)
 	until, _ := strconv.ParseInt(expires, 10, 64)
-	recorder, records := a.deps.Rooms.(Recorder)
-	if secret == "" || !records || time.Now().Unix() > until || !hmac.Equal([]byte(signature), []byte(signFile(secret, signed, expires))) {
+	all, err := recordingsOf(a.deps.Rooms, in)
+	if secret == "" || err != nil || time.Now().Unix() > until || !hmac.Equal([]byte(signature), []byte(signFile(secret, signed, expires))) {
 		writeError(w, http.StatusForbidden, "the link is wrong or has expired", "GET "+recordingsPath+" has a new one")
 		return
 	}
+	if err := a.deps.Admit(in); err != nil {
+		refuseRecordings(w, err)
+		return
+	}
 	var f storage.File
-	var err error
-	if files, ok := recorder.Recordings().(recordingFiles); ok && signed != id {
+	if files, ok := all.Recordings.(recordingFiles); ok && signed != id {
 		f, err = files.OpenFile(r.Context(), id, name)
 	} else {
-		f, name, err = recorder.Recordings().Open(r.Context(), id)
+		f, name, err = all.Open(r.Context(), id)
 	}
 	if err != nil {
-		e := asTwirpError(recordingError(err))
-		writeError(w, twirpStatus[e.Code], e.Msg, cmp.Or(recordingHints[e.Code], "try again in a moment"))
+		refuseRecordings(w, err)
 		return
 	}
 	defer func() { _ = f.Close() }()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/recording"
@@ -17,14 +18,14 @@ import (
 )
 
 // This file serves the recordings of a room to its participants, who have nothing but their token for that room, and those of all rooms
-// to backends.
+// of a project to its backends.
 
 const recordingsPath = "/v1/recordings"
 
 // recordingJSON is a recording for a participant or a backend.
 type recordingJSON struct {
 	ID         string          `json:"id"`
-	Room       mesh.RoomName   `json:"room"`
+	Room       string          `json:"room"`
 	State      recording.State `json:"state"`
 	StartedAt  time.Time       `json:"started_at"`
 	DurationMs int64           `json:"duration_ms"`
@@ -44,10 +45,10 @@ type fileJSON struct {
 // participantCall is a request of a participant, or of a backend if room is empty.
 type participantCall struct {
 	*http.Request
-	claims   *token.Claims
-	room     mesh.RoomName
-	recorder Recorder
-	response http.Header
+	claims     *token.Claims
+	room       mesh.RoomName
+	recordings projectRecordings
+	response   http.Header
 }
 
 // forParticipant creates the handler of a route. action is its name in the audit log, or "". do returns the status and body of a success.
@@ -59,10 +60,13 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 		var body any
 		c, err := a.participantCall(w, r, use)
 		if err == nil {
-			entry.Actor, entry.Identity = "key:"+c.claims.APIKey, string(c.claims.Identity)
-			if entry.Object = audit.Room(string(c.room)); r.PathValue("id") != "" {
-				entry.Object = audit.Recording(string(c.room), r.PathValue("id"))
+			entry.Project, entry.Actor, entry.Identity = c.claims.Project, "key:"+c.claims.APIKey, string(c.claims.Identity)
+			if entry.Object = audit.Room(c.room.Local()); r.PathValue("id") != "" {
+				entry.Object = audit.Recording(c.room.Local(), r.PathValue("id"))
 			}
+			err = a.deps.Admit(c.claims.Project)
+		}
+		if err == nil {
 			err = a.allows(c, use)
 		}
 		if err == nil {
@@ -70,9 +74,7 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 		}
 		switch {
 		case err != nil:
-			e := asTwirpError(recordingError(err))
-			entry.Outcome = e.Code
-			writeError(w, twirpStatus[e.Code], e.Msg, cmp.Or(recordingHints[e.Code], "try again in a moment"))
+			entry.Outcome = refuseRecordings(w, err)
 		case body == nil:
 			w.WriteHeader(status)
 		default:
@@ -82,6 +84,17 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 			a.deps.Audit(entry)
 		}
 	}
+}
+
+// refuseRecordings answers a request with an error, and returns its Twirp code.
+func refuseRecordings(w http.ResponseWriter, err error) (code string) {
+	e := asTwirpError(recordingError(err))
+	if refusal, ok := errors.AsType[*project.Refusal](err); ok {
+		writeError(w, refusal.Status, refusal.Text, refusal.Hint)
+	} else {
+		writeError(w, twirpStatus[e.Code], e.Msg, cmp.Or(recordingHints[e.Code], "try again in a moment"))
+	}
+	return e.Code
 }
 
 var recordingHints = map[string]string{
@@ -106,11 +119,11 @@ func (a *API) participantCall(w http.ResponseWriter, r *http.Request, use token.
 	} else if err != nil || !claims.Grant.RoomJoin && !afterCall || claims.Identity == "" {
 		return nil, &twirpError{"unauthenticated", "the token is no participant's: it lacks roomJoin, room or an identity"}
 	}
-	recorder, ok := a.deps.Rooms.(Recorder)
-	if !ok {
-		return nil, &twirpError{"unimplemented", "this server does not record rooms"}
+	recordings, err := recordingsOf(a.deps.Rooms, claims.Project)
+	if err != nil {
+		return nil, err
 	}
-	return &participantCall{r, claims, room, recorder, w.Header()}, nil
+	return &participantCall{r, claims, room, recordings, w.Header()}, nil
 }
 
 // allows refuses a token that does not hold for a use.
@@ -141,7 +154,7 @@ func (c *participantCall) decode(into any) error {
 }
 
 func (a *API) mayRecord(c *participantCall) error {
-	if !c.claims.Grant.RoomRecord && !a.cfg.AnyoneRecords {
+	if anyone := a.cfg.AnyoneRecords && c.claims.Project == mesh.DefaultProject; !anyone && !c.claims.Grant.RoomRecord {
 		return &twirpError{"permission_denied", "the token does not allow recording"}
 	}
 	return nil
@@ -153,7 +166,7 @@ func (a *API) ownRecording(c *participantCall) (string, error) {
 		return "", err
 	}
 	id := c.PathValue("id")
-	if r, err := c.recorder.Recordings().Find(c.Context(), id); err != nil || c.room != "" && r.Request.Room != c.room {
+	if r, err := c.recordings.Find(c.Context(), id); err != nil || c.room != "" && r.Request.Room != c.room {
 		return "", &twirpError{"not_found", "the room has no such recording"}
 	}
 	return id, nil
@@ -174,7 +187,7 @@ func (a *API) listForBackend(c *participantCall) (int, any, error) {
 		Recordings []recordingJSON `json:"recordings"`
 		Next       string          `json:"next,omitempty"` // the parameter after for the next page
 	}{Recordings: []recordingJSON{}}
-	list := c.recorder.Recordings().List(c.Context(), recording.Query{ID: query.Get("id"), Room: mesh.RoomName(query.Get("room")), After: query.Get("after")})
+	list := c.recordings.List(c.Context(), recording.Query{ID: query.Get("id"), Room: c.claims.Project.Room(query.Get("room")), After: query.Get("after")})
 	for i := range list {
 		out.Recordings = append(out.Recordings, a.describeRecording(c, &list[i]))
 	}
@@ -188,7 +201,7 @@ func (a *API) listRecordings(c *participantCall) (int, any, error) {
 	if c.room == "" {
 		return a.listForBackend(c)
 	}
-	all := c.recorder.Recordings()
+	all := c.recordings
 	out := struct {
 		Policy     mesh.ConsentPolicy `json:"policy"`
 		MayRecord  bool               `json:"may_record"`
@@ -213,7 +226,7 @@ func (a *API) startRecording(c *participantCall) (int, any, error) {
 		return 0, nil, err
 	}
 	job := compose.Job{Layout: cmp.Or(in.Layout, "grid"), Outputs: []compose.Output{{Format: compose.MP4}}}
-	r, err := c.recorder.Recordings().Start(c.Context(), recording.Request{Kind: recording.OfRoom, Room: c.room, Job: job})
+	r, err := c.recordings.Start(c.Context(), recording.Request{Kind: recording.OfRoom, Room: c.room, Job: job})
 	return http.StatusCreated, a.describeRecording(c, &r), err
 }
 
@@ -222,14 +235,14 @@ func (a *API) stopRecording(c *participantCall) (int, any, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	r, err := c.recorder.Recordings().Stop(c.Context(), id)
+	r, err := c.recordings.Stop(c.Context(), id)
 	return http.StatusOK, a.describeRecording(c, &r), err
 }
 
 func (a *API) deleteRecording(c *participantCall) (int, any, error) {
 	id, err := a.ownRecording(c)
 	if err == nil {
-		err = c.recorder.Recordings().Delete(c.Context(), id)
+		err = c.recordings.Delete(c.Context(), id)
 	}
 	return http.StatusNoContent, nil, err
 }
@@ -257,14 +270,14 @@ func (a *API) consent(c *participantCall) (int, any, error) {
 
 func (a *API) describeRecording(c *participantCall, r *recording.Recording) recordingJSON {
 	out := recordingJSON{
-		ID: r.ID, Room: r.Request.Room, State: r.State, StartedAt: cmp.Or(r.StartedAt, r.CreatedAt), DurationMs: r.Duration().Milliseconds(),
+		ID: r.ID, Room: r.Request.Room.Local(), State: r.State, StartedAt: cmp.Or(r.StartedAt, r.CreatedAt), DurationMs: r.Duration().Milliseconds(),
 		Progress: r.Progress, Error: r.Error,
 	}
 	for _, result := range r.Results {
 		out.Size += result.Size
 	}
 	key, secret := a.deps.Keys().Signer(c.claims.Project, c.claims.APIKey)
-	l := links{c.recorder.ClientURL(r.Node), key, secret, linkExpiry()}
+	l := links{c.recordings.clientURL(r.Node), key, secret, linkExpiry()}
 	if r.Playable() != "" {
 		out.URL = l.to(r, r.Playable())
 	}

@@ -83,7 +83,7 @@ func createRoom(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Cr
 	if err != nil {
 		return nil, err
 	}
-	recordings, err := recordingsOf(rooms)
+	recordings, err := recordingsOf(rooms, in)
 	if err != nil && len(requests) > 0 {
 		return nil, unsupportedField("egress", "this server does not record rooms")
 	}

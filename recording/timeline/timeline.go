@@ -40,7 +40,7 @@ type Type string
 
 // The types of events, with the fields that they set besides At.
 const (
-	Began     Type = "began"      // first in each leg: Format, Recording, Room, Node, Start, Policy, Layout
+	Began     Type = "began"      // first in each leg: Format, Recording, Project, Room, Node, Start, Policy, Layout
 	Gap       Type = "gap"        // nothing was recorded from At to Until: Reason
 	Joined    Type = "joined"     // Identity, Name, Audience; repeated in each leg, and when they change
 	Left      Type = "left"       // Identity
@@ -86,6 +86,7 @@ type Event struct {
 
 	Format    int       `json:"format,omitempty"`
 	Recording string    `json:"recording,omitempty"`
+	Project   string    `json:"project,omitempty"` // missing for the default project
 	Room      string    `json:"room,omitempty"`
 	Node      string    `json:"node,omitempty"`
 	Start     time.Time `json:"start,omitzero"` // of the recording, the same in all legs
