@@ -54,7 +54,7 @@ type NodeInfo struct {
 
 	Keeper     mesh.NodeID `json:"keeper,omitempty"`    // the node that the mesh has chosen for SQLite
 	Recordings int         `json:"recordings"`          // that have ended there
-	Running    []string    `json:"running,omitempty"`   // the IDs of those that have not
+	Running    []string    `json:"running,omitempty"`   // the folders of those that have not
 	Storage    string      `json:"storage,omitempty"`   // the location of recording.storage
 	Sample     string      `json:"sample,omitempty"`    // a recording of which the node sees files there
 	Encrypted  bool        `json:"encrypted,omitempty"` // it has recording.storage.key

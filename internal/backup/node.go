@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -141,12 +142,12 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, withoutRec
 			var listed struct{ Recording recording.Recording }
 			content, _ = bytes.NewReader(text), json.Unmarshal(text, &listed) // An entry that cannot be read is kept as it is.
 			if r := &listed.Recording; r.ID != "" && !r.Ended() {
-				info.Running = append(info.Running, r.ID) // Its entry has the credentials of its outputs, and a node would go on with it.
+				info.Running = append(info.Running, r.Folder()) // Its entry has the credentials of its outputs, and a node would go on with it.
 				return nil
 			} else if info.Recordings++; !expected && r.Node == n.ID && r.State == recording.Complete && !r.StartedAt.IsZero() {
-				samples, expected = append(samples, r.ID), true
+				samples, expected = append(samples, r.Folder()), true
 			} else if len(samples) < maxSamples && !r.StartedAt.IsZero() {
-				samples = append(samples, r.ID)
+				samples = append(samples, r.Folder())
 			}
 		}
 		info.add(size)
@@ -196,13 +197,13 @@ func (n *Node) writeData(ctx context.Context, w *writer, m *Manifest, withoutRec
 	return nil
 }
 
-// firstStored returns the first of some recordings of which a storage has files, or "". A folder that is missing has none.
-func firstStored(ctx context.Context, s *storage.Store, ids []string) (string, error) {
-	for _, id := range ids {
-		if files, err := s.List(ctx, id); err != nil {
+// firstStored returns the first of some folders of recordings of which a storage has files, or "". A folder that is missing has none.
+func firstStored(ctx context.Context, s *storage.Store, folders []string) (string, error) {
+	for _, folder := range folders {
+		if files, err := s.List(ctx, folder); err != nil {
 			return "", err
 		} else if len(files) > 0 {
-			return id, nil
+			return folder, nil
 		}
 	}
 	return "", nil
@@ -247,7 +248,7 @@ func (c *storageCopy) write(ctx context.Context, files []storage.Entry, running 
 	var growing, unread []string
 	var cause error
 	for _, file := range files {
-		if top, _, _ := strings.Cut(file.Name, "/"); skipped[top] {
+		if isIn(skipped, file.Name) {
 			continue
 		} else if file.Growing {
 			growing = append(growing, file.Name)
@@ -275,6 +276,16 @@ func (c *storageCopy) write(ctx context.Context, files []storage.Entry, running 
 		c.manifest.fail(some(unread)+" in "+c.from.Location(""), cause)
 	}
 	return nil
+}
+
+// isIn reports whether a set has a file, or a folder above it.
+func isIn(set map[string]bool, name string) bool {
+	for ; name != "." && name != "/"; name = path.Dir(name) {
+		if set[name] {
+			return true
+		}
+	}
+	return false
 }
 
 // writeDatabase writes a dump.
