@@ -10,6 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/project/registry"
@@ -51,7 +53,7 @@ func (n *Node) buildRegistry(reg prometheus.Registerer) (err error) {
 
 // checkSettings asks the parts that will use a project's settings for their problems.
 func (c *Config) checkSettings(s *project.Settings) error {
-	var errs []error
+	errs := []error{push.Check(s.Push), auth.CheckOIDC(s.OIDC)}
 	fail := func(field string, err error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("settings.%s: %w", field, err))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // file is the content of Config.File. A node that has never known a project has none.
@@ -61,5 +62,7 @@ func (r *Registry) saveLocked() {
 	if err == nil {
 		err = disk.Replace(r.cfg.File, text, 0o600)
 	}
-	r.unsaved = err
+	if r.unsaved = err; err != nil {
+		wait.Wake(r.toMend)
+	}
 }
