@@ -15,7 +15,7 @@ func (c *Config) Stores() backup.Node {
 	a := c.Admission()
 	return backup.Node{
 		ID: c.ID, Region: c.Region, Release: c.Version, DataDir: c.DataDir, Renews: a.IssuerFile != "" || a.TokenFile != "",
-		Postgres: c.Calls.Database, DatabaseNode: c.Calls.DatabaseNode, Storage: c.Media.Recording.Storage,
+		Postgres: c.Calls.Database, DatabaseNode: c.Calls.DatabaseNode, Storage: c.Media.Recording.Storage, Seals: c.Projects.SealKey != "",
 	}
 }
 
@@ -51,7 +51,7 @@ func (n *Node) openRooms(ctx context.Context) (rooms []mesh.Room, unanswered map
 }
 
 func (n *Node) reopenRoom(ctx context.Context, room mesh.Room) error {
-	if _, open := n.ownership.Lookup(room.Name); open {
+	if _, open := n.ownership.Lookup(room.Name); open || n.projects.Current().Of(room.Name.Project()).State.Gone() {
 		return nil
 	}
 	_, err := n.directory.Create(ctx, room)

@@ -32,6 +32,7 @@ const (
 	databaseFile     = "calls/calls.db"
 	interimFile      = "calls/interim.db"
 	interimKeeper    = "calls/interim.json"
+	projectsFile     = "projects.json"
 	roomsFile        = "restored-rooms.json"
 	// markerFile is in a data folder, and in a storage, from the first change of a restore until its end.
 	markerFile = ".restoring"
@@ -40,8 +41,8 @@ const (
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
 	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied,
-	"projects.json": copied,                                 // It is sealed. The node puts its records into Raft again.
-	"webhooks":      parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
+	projectsFile: copied,                                 // It is sealed. The node puts its records into Raft again.
+	"webhooks":   parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,
 	"mesh-ca": secret, "acme": secret,

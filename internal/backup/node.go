@@ -34,6 +34,8 @@ type Node struct {
 	DataDir string
 	// Renews is true if the node gets a certificate by itself, from an issuer or with a join token.
 	Renews bool
+	// Seals is true if the node has projects.seal_key.
+	Seals bool
 
 	Postgres     string         // calls.database
 	DatabaseNode mesh.NodeID    // calls.database_node

@@ -347,5 +347,8 @@ func (r *restore) endData() error {
 	if slices.Contains(r.info.Keys, "mesh-ca") && !hasFiles(n.path("mesh-ca")) {
 		r.say("warning: the backup lacks the mesh's CA. Put the folder mesh-ca back, or the node creates a new one, which no other node trusts")
 	}
+	if hasFiles(n.path(projectsFile)) && !n.Seals {
+		r.say("warning: the backup has projects, which are sealed. Set projects.seal_key as it was, or the node refuses their API keys")
+	}
 	return os.Remove(n.path(markerFile))
 }

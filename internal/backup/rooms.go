@@ -27,7 +27,7 @@ const (
 
 // Room is an open room, without its participants.
 type Room struct {
-	Name             mesh.RoomName `json:"name"`
+	Name             mesh.RoomName `json:"name"` // It is qualified by its project.
 	Owner            mesh.NodeID   `json:"owner"`
 	Metadata         string        `json:"metadata,omitempty"`
 	Regions          mesh.Pin      `json:"regions,omitempty"`
@@ -77,7 +77,7 @@ func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error 
 	var bare []string // Only the nodes of a pinned room know its content.
 	err = w.addStream(inRooms, func(out io.Writer) error {
 		for _, r := range rooms {
-			if _, ofCall := call.OfRoom(string(r.Name)); ofCall {
+			if _, ofCall := call.OfRoom(r.Name.Local()); ofCall {
 				continue
 			}
 			kept, err := roomOf(r)
@@ -88,7 +88,7 @@ func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error 
 				return err
 			}
 			if m.Rooms++; r.Regions != "" && unanswered[r.Name] {
-				bare = append(bare, string(r.Name))
+				bare = append(bare, r.Name.LogValue().String())
 			}
 		}
 		return nil
@@ -169,7 +169,7 @@ func (s *Service) reopen(ctx context.Context, r Room) error {
 		if err := s.deps.Reopen(ctx, r.record()); err == nil {
 			return nil
 		} else if attempt == reopenAttempts || !wait.For(ctx, reopenRetry) {
-			return fmt.Errorf("room %q: %w", r.Name, err)
+			return fmt.Errorf("room %q: %w", r.Name.LogValue(), err)
 		}
 	}
 }

@@ -37,7 +37,7 @@ type Deps struct {
 	Mesh func() string
 	// Rooms returns the open rooms of the mesh, and the names of those among them whose owner has not answered.
 	Rooms func(context.Context) ([]mesh.Room, map[mesh.RoomName]bool, error)
-	// Reopen creates a room, unless one of its name is open.
+	// Reopen creates a room, unless one of its name is open, or its project is gone.
 	Reopen func(context.Context, mesh.Room) error
 }
 
