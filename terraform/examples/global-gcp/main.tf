@@ -63,6 +63,12 @@ output "admin_token" {
   sensitive   = true
 }
 
+output "seal_key" {
+  description = "Key that seals the secrets of projects. Keep it with your backups."
+  value       = module.meridian.seal_key
+  sensitive   = true
+}
+
 output "ca" {
   description = "The CA's files, for 'meridian ca revoke'."
   value       = module.meridian.ca

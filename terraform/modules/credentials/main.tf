@@ -85,3 +85,9 @@ resource "random_password" "admin_token" {
   length  = 48
   special = false
 }
+
+# Projects that this key has sealed cannot be opened with another.
+resource "random_password" "seal_key" {
+  length  = 48
+  special = false
+}

@@ -25,6 +25,12 @@ output "admin_token" {
   sensitive   = true
 }
 
+output "seal_key" {
+  description = "Key that seals the secrets of projects. A backup needs it."
+  value       = random_password.seal_key.result
+  sensitive   = true
+}
+
 output "ca" {
   description = "The files of the CA's folder by name, for `meridian ca revoke --dir`."
   value       = { "ca.crt" = tls_self_signed_cert.ca.cert_pem, "ca.key" = tls_private_key.ca.private_key_pem_pkcs8 }

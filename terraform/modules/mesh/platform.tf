@@ -119,6 +119,7 @@ locals {
     "auth.oidc.client_id"             = try(var.oidc.client_id, null)
     "auth.oidc.client_secret"         = try(var.oidc.client_secret, null)
     "auth.oidc.user_claim"            = try(var.oidc.user_claim, null)
+    "projects.seal_key"               = can(var.settings.projects.seal_key) ? null : try(var.credentials.seal_key, null)
     "webhooks"                        = length(var.webhooks) == 0 ? null : jsonencode([for w in var.webhooks : { for k, v in w : k => v if v != null }])
   }, var.secret_settings)
 

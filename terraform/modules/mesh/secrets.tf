@@ -1,12 +1,13 @@
 # Secrets. Terraform's state contains them, too: keep it encrypted.
 
 variable "credentials" {
-  description = "Issuer, join tokens, API key and admin token that Terraform makes: `module.credentials`. `api_keys` and `admin_token` take the place of its own."
+  description = "Issuer, join tokens, API key, admin token and seal key that Terraform makes: `module.credentials`. `api_keys` and `admin_token` take the place of its own."
   type = object({
     issuer      = string
     join_tokens = map(string)
     api_keys    = map(string)
     admin_token = string
+    seal_key    = optional(string)
   })
   default   = null
   sensitive = true

@@ -187,6 +187,12 @@ output "admin_token" {
   sensitive   = true
 }
 
+output "seal_key" {
+  description = "Key that seals the secrets of projects, unless `secret_settings` has another. A backup needs it."
+  value       = module.credentials.seal_key
+  sensitive   = true
+}
+
 output "ca" {
   description = "The files of the CA's folder by name, for `meridian ca revoke --dir`."
   value       = module.credentials.ca

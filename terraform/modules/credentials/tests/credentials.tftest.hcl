@@ -21,6 +21,10 @@ run "first" {
     condition     = length(output.api_keys.app) >= 32 && output.admin_token != output.api_keys.app
     error_message = "the secrets are long, and differ"
   }
+  assert {
+    condition     = length(output.seal_key) >= 32 && output.seal_key != output.admin_token
+    error_message = "the seal key is long, and no other secret"
+  }
 }
 
 run "another_region" {

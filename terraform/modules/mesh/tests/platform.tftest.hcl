@@ -4,7 +4,7 @@ variables {
   domain      = "mesh.example.org"
   binary      = { amd64 = { url = "https://example.org/meridian", sha256 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" } }
   regions     = [{ name = "eu-west", cloud = "aws", location = "eu-west-1", nodes = 2 }, { name = "us-east", cloud = "gcp", location = "us-east4" }]
-  credentials = { issuer = "hidden-issuer", join_tokens = { eu-west = "hidden-token-1", us-east = "hidden-token-2" }, api_keys = { app = "hidden-api" }, admin_token = "hidden-admin" }
+  credentials = { issuer = "hidden-issuer", join_tokens = { eu-west = "hidden-token-1", us-east = "hidden-token-2" }, api_keys = { app = "hidden-api" }, admin_token = "hidden-admin", seal_key = "hidden-seal" }
   database    = { url = "postgres://meridian:hidden-password@db.example.org/meridian" }
   push = {
     hosts = ["https://a.example.org", "https://b.example.org"]
@@ -48,6 +48,7 @@ run "secrets_are_in_the_store" {
       MERIDIAN_CALLS_PUSH_APNS_TOPIC="org.example.app"
       MERIDIAN_CALLS_PUSH_FCM_CREDENTIALS_FILE="/etc/meridian/fcm.json"
       MERIDIAN_CALLS_PUSH_HOSTS="https://a.example.org,https://b.example.org"
+      MERIDIAN_PROJECTS_SEAL_KEY="hidden-seal"
       MERIDIAN_RECORDING_STORAGE_KEY="hidden-storage"
       MERIDIAN_WEBHOOKS="[{\"url\":\"https://app.example.org/hidden-hook\"},{\"key\":\"app\",\"url\":\"https://b.example.org\"}]"
     EOT
