@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -44,10 +45,12 @@ func (s *session) save(j *Journal) {
 			answered, talked = 1, max(0, millis(r.EndedAt)-millis(r.AnsweredAt))
 		}
 		record = (&call.Record{Call: *r.WithoutKeys(), Node: r.Node, Epoch: r.Epoch}).AppendRecord(record[:0])
-		calls = append(calls, []any{r.ID, r.Revision(), millis(r.ChangedAt), string(r.Outcome), string(r.Cause), answered, talked, string(record)})
+		calls = append(calls, []any{
+			s.projectColumn(), s.stored(r.ID), r.Revision(), millis(r.ChangedAt), string(r.Outcome), string(r.Cause), answered, talked, string(record),
+		})
 		for _, i := range r.Invitations {
 			if i.User != "" && !i.Guest {
-				users = append(users, []any{i.User, r.ID})
+				users = append(users, []any{s.projectColumn(), s.stored(i.User), s.stored(r.ID)})
 			}
 		}
 	}
@@ -55,10 +58,10 @@ func (s *session) save(j *Journal) {
 		rows      [][]any
 		statement string
 	}{
-		{calls, `INSERT INTO calls (id, revision, changed_at, outcome, cause, answered, talked_ms, record) VALUES %s ON CONFLICT (id) DO UPDATE SET
+		{calls, `INSERT INTO calls (project, id, revision, changed_at, outcome, cause, answered, talked_ms, record) VALUES %s ON CONFLICT (id) DO UPDATE SET
 			revision = excluded.revision, changed_at = excluded.changed_at, outcome = excluded.outcome, cause = excluded.cause, answered = excluded.answered,
 			talked_ms = excluded.talked_ms, record = excluded.record WHERE excluded.revision > calls.revision`},
-		{users, `INSERT INTO call_users (user_id, call_id) VALUES %s ON CONFLICT DO NOTHING`},
+		{users, `INSERT INTO call_users (project, user_id, call_id) VALUES %s ON CONFLICT DO NOTHING`},
 	} {
 		s.insert(table.statement, table.rows)
 	}
@@ -68,24 +71,22 @@ func (s *session) save(j *Journal) {
 	}
 	for _, v := range j.Visits {
 		seen, read := millis(v.Seen), millis(v.ReadUntil)
-		s.exec(`UPDATE users SET seen_at = ?, used_at = ? WHERE id = ? AND seen_at < ?`, seen, seen, v.User, seen)
+		s.exec(`UPDATE users SET seen_at = ?, used_at = ? WHERE id = ? AND seen_at < ?`, seen, seen, s.stored(v.User), seen)
 		s.exec(`UPDATE devices SET used_at = ?, read_until = CASE WHEN read_until < ? THEN ? ELSE read_until END WHERE user_id = ? AND id = ?`,
-			seen, read, read, v.User, v.Device)
+			seen, read, read, s.stored(v.User), v.Device)
 	}
 }
 
 // calls appends the calls that a query selects, and their qualities if it asks for them.
 func (s *session) calls(q *Query, out *Response) {
-	query, args := `SELECT record FROM calls WHERE id = ?`, []any{q.ID}
-	ids, idArgs := `?`, []any{q.ID}
+	query, args := `SELECT record FROM calls WHERE id = ?`, []any{s.stored(q.ID)}
+	ids, idArgs := `?`, []any{s.stored(q.ID)}
 	if q.ID == "" {
-		before := q.Before
-		if before == "" {
-			before = "g" // after all hexadecimal digits
-		}
+		owner, before := s.stored(q.User), s.stored(cmp.Or(q.Before, afterAllCalls))
 		from := ` FROM (SELECT call_id FROM call_users WHERE user_id = ? AND call_id < ? AND call_id > ? ORDER BY call_id DESC LIMIT ?) u
-			JOIN calls c ON c.id = u.call_id WHERE c.changed_at > COALESCE((SELECT read_until FROM devices WHERE user_id = ? AND id = ?), 0)`
-		if args = []any{q.User, before, firstID(q.Since), q.Limit, q.User, q.UnreadBy}; q.Key != "" {
+			JOIN calls c ON c.id = u.call_id WHERE c.project = ?
+			AND c.changed_at > COALESCE((SELECT read_until FROM devices WHERE user_id = ? AND id = ?), 0)`
+		if args = []any{owner, before, s.stored(firstID(q.Since)), q.Limit, s.projectColumn(), owner, q.UnreadBy}; q.Key != "" {
 			from, args = from+` AND c.record LIKE ?`, append(args, `%"`+q.Key+`.%`)
 		}
 		query = `SELECT c.record` + from + ` ORDER BY c.id DESC`

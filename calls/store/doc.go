@@ -9,6 +9,11 @@
 // [Store.Dump] and [Dump] write all rows as text, and [Load] puts them into a database of either engine. Backups, restores and copies all use these.
 // They take the tables and columns from the migrations, and refuse a type that they cannot carry.
 //
+// # Projects
+//
+// A request reads and changes one project, and its names are those within that. Its sessions know the project: project.go has what their statements
+// use. Every table has the column project, except that a block of a timeline belongs to its leg.
+//
 // # PostgreSQL
 //
 // The database may be on another continent, so round trips count. Statements wait in a session until a result is needed, and travel together.

@@ -99,7 +99,7 @@ func eachTarget(t *testing.T, test func(t *testing.T, target func() Config)) {
 func TestEveryColumnTravelsThereAndBack(t *testing.T) {
 	source := oddFile(t)
 	want := dumpOf(t, source)
-	require.Contains(t, want, `["a","a","a",null,9223372036854775807,9223372036854775807]`)
+	require.Contains(t, want, `["a","a","a",null,9223372036854775807,9223372036854775807,"a"]`)
 	require.Contains(t, want, `"+Inf"`)
 	eachTarget(t, func(t *testing.T, target func() Config) {
 		for _, there := range []Config{target(), create(t, target())} {
@@ -125,7 +125,7 @@ func TestDumpRefusesWhatItWouldLose(t *testing.T) {
 	for change, want := range map[string]string{
 		`CREATE TABLE notes (id TEXT)`:                                        "the table notes is not Meridian's",
 		`ALTER TABLE users ADD COLUMN age BIGINT`:                             "the column users.age is not Meridian's",
-		`INSERT INTO users VALUES ('a', '', '', 'one', 0, 0, '', '')`:         `the row of users with id "a" has a value of the type string in the column version`,
+		`INSERT INTO users VALUES ('a', '', '', 'one', 0, 0, '', '', '')`:     `the row of users with id "a" has a value of the type string in the column version`,
 		`INSERT INTO calls_additions (version_id, is_applied) VALUES (99, 1)`: ErrNewer.Error(),
 	} {
 		cfg := create(t, newFile(t))
@@ -153,7 +153,7 @@ func TestSchemaThatDumpsCannotCarry(t *testing.T) {
 func TestTextThatOnlySQLiteHolds(t *testing.T) {
 	for _, name := range []string{"a\x00b", "a\xffb"} {
 		source := create(t, newFile(t))
-		run(t, source, `INSERT INTO users VALUES ('zoe', ?, '{}', 1, 0, 0, '', '')`, name)
+		run(t, source, `INSERT INTO users VALUES ('zoe', ?, '{}', 1, 0, 0, '', '', '')`, name)
 		other := newFile(t)
 		_, err := Load(t.Context(), other, from(t.Context(), source))
 		require.NoError(t, err)
@@ -238,7 +238,7 @@ func TestDumpIsOneMomentAndHoldsNoWriter(t *testing.T) {
 	eachTarget(t, func(t *testing.T, target func() Config) {
 		cfg := create(t, target())
 		run(t, cfg, fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50)
-			INSERT INTO calls SELECT 'c' || i, 0, 0, '', '', 0, 0, '%s' FROM n`, strings.Repeat("x", 100_000)))
+			INSERT INTO calls SELECT 'c' || i, 0, 0, '', '', 0, 0, '%s', '' FROM n`, strings.Repeat("x", 100_000)))
 		s, err := Open(t.Context(), cfg)
 		require.NoError(t, err)
 		defer s.Close()
@@ -249,8 +249,8 @@ func TestDumpIsOneMomentAndHoldsNoWriter(t *testing.T) {
 		wg.Go(func() {
 			defer close(written)
 			for i := 0; assert.NoError(t, s.engine.do(t.Context(), kindJournal, "", func(s *session) error {
-				s.exec(`INSERT INTO call_users VALUES (?, 'c')`, fmt.Sprint(i))
-				s.exec(`INSERT INTO users VALUES (?, '', '{}', 1, 0, 0, '', '')`, fmt.Sprint(i))
+				s.exec(`INSERT INTO call_users VALUES (?, 'c', '')`, fmt.Sprint(i))
+				s.exec(`INSERT INTO users VALUES (?, '', '{}', 1, 0, 0, '', '', '')`, fmt.Sprint(i))
 				return nil
 			})); i++ {
 				select {
@@ -307,11 +307,11 @@ func BenchmarkCopy(b *testing.B) {
 		b.Run(fmt.Sprint(calls), func(b *testing.B) {
 			source := create(b, newFile(b))
 			for statement, n := range map[string]int{
-				`users SELECT 'user-' || i, 'Some Name', hex(randomblob(100)), 1, i, i`:                                                   calls / 10,
-				`devices SELECT 'user-' || i, 'phone', hex(randomblob(100)), hex(randomblob(16)), i, i`:                                   calls / 10,
-				`calls SELECT printf('%036d', i), 5, i, 'completed', '', 1, 60000, hex(randomblob(400))`:                                  calls,
-				`call_users SELECT 'user-' || (i % 1999), printf('%036d', i / 2)`:                                                         2 * calls,
-				`qualities SELECT printf('%036d', i / 2), 'user-' || (i % 1999), 'eu-west', 'wifi', 1, .01, 3.5, 80, 0, 4.2, 60000, 0, 0`: 2 * calls,
+				`users SELECT 'user-' || i, 'Some Name', hex(randomblob(100)), 1, i, i, '', '', ''`:                                           calls / 10,
+				`devices SELECT 'user-' || i, 'phone', hex(randomblob(100)), hex(randomblob(16)), i, i, ''`:                                   calls / 10,
+				`calls SELECT printf('%036d', i), 5, i, 'completed', '', 1, 60000, hex(randomblob(400)), ''`:                                  calls,
+				`call_users SELECT 'user-' || (i % 1999), printf('%036d', i / 2), ''`:                                                         2 * calls,
+				`qualities SELECT printf('%036d', i / 2), 'user-' || (i % 1999), 'eu-west', 'wifi', 1, .01, 3.5, 80, 0, 4.2, 60000, 0, 0, ''`: 2 * calls,
 			} {
 				run(b, source, `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) INSERT INTO `+statement+` FROM n`, n)
 			}

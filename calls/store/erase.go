@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 )
 
@@ -30,11 +31,11 @@ type Retention struct {
 // rowsPerTransaction keeps transactions short, so that others need not wait for long.
 const rowsPerTransaction = 200
 
-func (s *Store) erase(ctx context.Context, id string, out *Response) error {
+func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 	var count Erased
 	for more := true; more; {
 		before := count
-		err := s.engine.do(ctx, kindSweep, "", func(s *session) (err error) {
+		err := sc.do(ctx, kindSweep, "", func(s *session) (err error) {
 			count = before // an earlier attempt may have counted
 			var legs []timeline.Part
 			s.askForLegs(&legs, &timeline.Query{Person: id, Limit: legsPerDelete}) // It shares the round trip that reads the calls.
@@ -44,7 +45,7 @@ func (s *Store) erase(ctx context.Context, id string, out *Response) error {
 			legs = inOrder(legs)
 			s.deleteLegs(legs[:legsWithin(legs, timeline.Period{}, timelineRows)], &count)
 			if more = more || len(legs) > 0; !more {
-				s.eraseUsers([]string{id}, &count)
+				s.eraseUsers([]string{s.stored(id)}, &count)
 			}
 			return nil
 		})
@@ -66,13 +67,14 @@ func (s *session) eraseFromCalls(id string, count *Erased) (more bool, err error
 		r := &found.Calls[i]
 		r.Erase(id)
 		// A call that goes on may have been written since it was read. Its node has erased the user before.
-		s.exec(`UPDATE calls SET revision = ?, record = ? WHERE id = ? AND revision < ?`, r.Revision(), encode(r), r.ID, r.Revision())
-		s.count(&count.Qualities, `DELETE FROM qualities WHERE call_id = ? AND user_id = ?`, r.ID, id)
-		s.count(&count.Calls, `DELETE FROM call_users WHERE user_id = ? AND call_id = ?`, id, r.ID)
+		s.exec(`UPDATE calls SET revision = ?, record = ? WHERE id = ? AND revision < ?`, r.Revision(), encode(r), s.stored(r.ID), r.Revision())
+		s.count(&count.Qualities, `DELETE FROM qualities WHERE call_id = ? AND user_id = ?`, s.stored(r.ID), id)
+		s.count(&count.Calls, `DELETE FROM call_users WHERE user_id = ? AND call_id = ?`, s.stored(id), s.stored(r.ID))
 	}
 	return len(found.Calls) == rowsPerTransaction, nil
 }
 
+// eraseUsers takes the IDs as they are stored.
 func (s *session) eraseUsers(ids []string, count *Erased) {
 	s.count(&count.Users, `DELETE FROM users WHERE id IN `+list(len(ids)), arguments(ids)...)
 	s.count(&count.Devices, `DELETE FROM devices WHERE user_id IN `+list(len(ids)), arguments(ids)...)
@@ -85,12 +87,16 @@ func (s *session) expire(r *Retention, out *Response) error {
 	const callsAtOnce = 10 * rowsPerTransaction
 	var calls, users []string
 	var unindexed []Named
-	s.withoutWords(&unindexed)
-	if !r.CallsBefore.IsZero() {
-		s.texts(&calls, `SELECT id FROM calls WHERE id < ? ORDER BY id LIMIT ?`, firstID(r.CallsBefore), callsAtOnce)
+	if s.project == mesh.DefaultProject {
+		s.withoutWords(&unindexed)
 	}
+	if !r.CallsBefore.IsZero() {
+		w := s.ownCalls(`id`, "", firstID(r.CallsBefore))
+		s.ids(&calls, `SELECT id FROM calls WHERE `+w.text()+` ORDER BY id LIMIT ?`, w.with(callsAtOnce)...)
+	}
+	unused := s.ownRows().and(`used_at < ?`, millis(r.UsersBefore))
 	if !r.UsersBefore.IsZero() {
-		s.texts(&users, `SELECT id FROM users WHERE used_at < ? LIMIT ?`, millis(r.UsersBefore), rowsPerTransaction)
+		s.texts(&users, `SELECT id FROM users WHERE `+unused.text()+` LIMIT ?`, unused.with(rowsPerTransaction)...)
 	}
 	if err := s.send(); err != nil {
 		return err
@@ -104,15 +110,16 @@ func (s *session) expire(r *Retention, out *Response) error {
 		if len(calls) == callsAtOnce {
 			last = calls[len(calls)-1]
 		}
-		for _, from := range []string{"calls WHERE id", "call_users WHERE call_id", "qualities WHERE call_id"} {
-			s.exec(`DELETE FROM `+from+` <= ?`, last)
+		for _, from := range []struct{ table, column string }{{"calls", "id"}, {"call_users", "call_id"}, {"qualities", "call_id"}} {
+			w := s.ownCalls(from.column, "", last)
+			s.exec(`DELETE FROM `+from.table+` WHERE `+w.text(), w.args...)
 		}
 	}
 	if len(users) > 0 {
 		s.eraseUsers(users, new(Erased))
 	}
 	if !r.UsersBefore.IsZero() && !out.More {
-		s.exec(`DELETE FROM devices WHERE used_at < ?`, millis(r.UsersBefore))
+		s.exec(`DELETE FROM devices WHERE `+unused.text(), unused.args...)
 	}
 	for _, n := range unindexed {
 		s.setWords(n)

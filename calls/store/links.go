@@ -52,9 +52,9 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 			return err
 		}
 	case r.Remove:
-		s.exec(`DELETE FROM links WHERE id = ? AND user_id = ?`, r.ID, r.User)
+		s.exec(`DELETE FROM links WHERE id = ? AND user_id = ?`, s.stored(r.ID), s.stored(r.User))
 	case r.Start != "":
-		s.exec(`UPDATE links SET started = ? WHERE id = ? AND started = ?`, r.Start, r.ID, r.After)
+		s.exec(`UPDATE links SET started = ? WHERE id = ? AND started = ?`, r.Start, s.stored(r.ID), r.After)
 	}
 	if r.ID != "" {
 		s.readLinks(`links.id`, r.ID, now, &out.Links)
@@ -66,15 +66,16 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 
 func (s *session) addLink(l *Link, now time.Time) error {
 	var has []Link
-	s.exec(`DELETE FROM links WHERE user_id = ? AND (expires_at <= ? OR `+linkEnded+`)`, l.User, millis(now))
+	s.exec(`DELETE FROM links WHERE user_id = ? AND (expires_at <= ? OR `+linkEnded+`)`, s.stored(l.User), millis(now))
 	s.readLinks(`links.user_id`, l.User, now, &has)
 	if err := s.send(); err != nil {
 		return err
 	}
 	repeated := func(o Link) bool { return o.ID == l.ID || l.Request != "" && o.Request.Key() == l.Request.Key() }
 	if len(has) < MaxLinks && !slices.ContainsFunc(has, repeated) {
-		s.exec(`INSERT INTO links (id, code, user_id, title, call_id, started, request, created_at, expires_at) VALUES (?, ?, ?, ?, ?, '', ?, ?, ?)`,
-			l.ID, l.Code, l.User, l.Title, l.Call, string(l.Request), millis(l.CreatedAt), millis(l.ExpiresAt))
+		s.exec(`INSERT INTO links (project, id, code, user_id, title, call_id, started, request, created_at, expires_at)
+			VALUES (?, ?, ?, ?, ?, ?, '', ?, ?, ?)`, s.projectColumn(), s.stored(l.ID), l.Code, s.stored(l.User), l.Title, s.stored(l.Call),
+			string(l.Request), millis(l.CreatedAt), millis(l.ExpiresAt))
 	}
 	return nil
 }
@@ -85,8 +86,10 @@ func (s *session) readLinks(column, value string, now time.Time, into *[]Link) {
 	var request string
 	var created, expires int64
 	s.each(`SELECT links.id, code, user_id, users.name, title, call_id, started, request, created_at, expires_at FROM links JOIN users ON users.id = user_id
-		WHERE `+column+` = ? AND expires_at > ? AND NOT `+linkEnded+` ORDER BY created_at DESC, links.id`, []any{value, millis(now)},
+		WHERE `+column+` = ? AND coalesce(links.project, NULL) = ? AND expires_at > ? AND NOT `+linkEnded+` ORDER BY created_at DESC, links.id`,
+		[]any{s.stored(value), s.projectColumn(), millis(now)},
 		[]any{&l.ID, &l.Code, &l.User, &l.UserName, &l.Title, &l.Call, &l.Started, &request, &created, &expires}, func() error {
+			l.ID, l.User, l.Call = s.plain(l.ID), s.plain(l.User), s.plain(l.Call)
 			l.Request, l.CreatedAt, l.ExpiresAt = call.RequestID(request), timeOf(created), timeOf(expires)
 			*into = append(*into, l)
 			return nil
@@ -95,7 +98,8 @@ func (s *session) readLinks(column, value string, now time.Time, into *[]Link) {
 
 // expireLinks deletes the links that no longer work.
 func (s *session) expireLinks(before time.Time) {
-	s.exec(`DELETE FROM links WHERE expires_at <= ? OR `+linkEnded+` OR NOT EXISTS (SELECT 1 FROM users WHERE users.id = links.user_id)`, millis(before))
+	w := s.ownRows().and(`(expires_at <= ? OR `+linkEnded+` OR NOT EXISTS (SELECT 1 FROM users WHERE users.id = links.user_id))`, millis(before))
+	s.exec(`DELETE FROM links WHERE `+w.text(), w.args...)
 }
 
 // forgetReplaced takes a call out of the history of the visitors whose invitations have gone to others.
@@ -103,9 +107,9 @@ func (s *session) forgetReplaced(r *call.Record) {
 	if len(r.Invitations) < call.KeptInvitations {
 		return
 	}
-	args := []any{r.ID, r.ID, r.Revision()}
+	args := []any{s.stored(r.ID), s.stored(r.ID), r.Revision()}
 	for n := range r.Invitations {
-		args = append(args, r.Invitations[n].User)
+		args = append(args, s.stored(r.Invitations[n].User))
 	}
 	s.exec(`DELETE FROM call_users WHERE call_id = ? AND (SELECT revision FROM calls WHERE id = ?) = ? AND user_id NOT IN `+list(len(r.Invitations)), args...)
 }

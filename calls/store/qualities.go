@@ -3,7 +3,7 @@ package store
 import "github.com/meridian-sfu/meridian/calls/call"
 
 // A row of qualities has the MOS of the connection without outages, and all outages that nodes saw. So a device's report and the nodes' times can
-// be written in any order. They are put together when they are read.
+// be written in any order. They are put together when they are read. Its user_id is plain, since call_id already tells the project.
 
 const qualityColumns = `call_id, user_id, region, network, reported, loss, jitter_ms, delay_ms, freezes, mos, connected_ms, outage_ms, bridged_ms`
 
@@ -18,10 +18,11 @@ func (s *session) saveQualities(qualities []call.Quality) {
 	var rows [][]any
 	for _, q := range qualities {
 		rows = append(rows, []any{
-			q.Call, q.User, q.Region, q.Network, q.Reported, q.Loss, q.JitterMs, q.DelayMs, q.Freezes, q.MOS, q.ConnectedMs, q.OutageMs, q.BridgedMs,
+			s.projectColumn(), s.stored(q.Call), q.User, q.Region, q.Network, q.Reported, q.Loss, q.JitterMs, q.DelayMs, q.Freezes, q.MOS,
+			q.ConnectedMs, q.OutageMs, q.BridgedMs,
 		})
 	}
-	const upsert = `INSERT INTO qualities (` + qualityColumns + `) VALUES %s ON CONFLICT (call_id, user_id) DO UPDATE SET `
+	const upsert = `INSERT INTO qualities (project, ` + qualityColumns + `) VALUES %s ON CONFLICT (call_id, user_id) DO UPDATE SET `
 	s.insert(upsert+`region = excluded.region, network = excluded.network, reported = excluded.reported, loss = excluded.loss,
 		jitter_ms = excluded.jitter_ms, delay_ms = excluded.delay_ms, freezes = excluded.freezes, mos = excluded.mos, bridged_ms = excluded.bridged_ms
 		WHERE excluded.reported OR NOT qualities.reported AND excluded.connected_ms >= qualities.connected_ms`, rows)
@@ -36,6 +37,7 @@ func (s *session) qualities(ids string, args []any, out *Response) {
 		&q.Call, &q.User, &q.Region, &q.Network, &q.Reported, &q.Loss, &q.JitterMs, &q.DelayMs, &q.Freezes, &q.MOS, &q.ConnectedMs, &q.OutageMs, &q.BridgedMs,
 	}
 	s.each(`SELECT `+qualityColumns+` FROM qualities WHERE call_id IN (`+ids+`) ORDER BY call_id, user_id`, args, into, func() error {
+		q.Call = s.plain(q.Call)
 		out.Qualities = append(out.Qualities, q.WithOutages())
 		return nil
 	})

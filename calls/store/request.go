@@ -59,37 +59,46 @@ type Response struct {
 //
 // With PostgreSQL, Users, Calls, Consents, Statistics and a Journal take one round trip, and an Update takes two, with all that the request reads.
 func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
-	out := new(Response)
+	if r.Sessions != nil && r.Sessions.Project != r.Project {
+		return nil, errTwoProjects
+	}
+	out, sc := new(Response), scope{s.engine, r.Project}
 	k, user := r.kind()
-	sweeps := r.Search != nil || r.Erase != "" || r.Expire != nil || !r.Statistics.IsZero() || r.Sessions != nil
+	sweeps := r.Search != nil || r.Erase != "" || r.Expire != nil || !r.Statistics.IsZero() || r.Sessions != nil || r.DeleteProject
 	if k != kindLookUp || len(r.Users) > 0 || r.Calls != nil || !sweeps {
-		if err := s.engine.do(ctx, k, user, func(s *session) error { return s.request(r, out) }); err != nil {
+		if err := sc.do(ctx, k, user, func(s *session) error { return s.request(r, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if r.Search != nil {
-		if err := s.engine.do(ctx, kindScan, "", func(s *session) error { return s.search(r.Search, out) }); err != nil {
+		if err := sc.do(ctx, kindScan, "", func(s *session) error { return s.search(r.Search, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if r.Erase != "" {
-		if err := s.erase(ctx, r.Erase, out); err != nil {
+		if err := sc.erase(ctx, r.Erase, out); err != nil {
 			return nil, err
 		}
 	}
 	if r.Expire != nil {
-		if err := s.engine.do(ctx, kindSweep, "", func(s *session) error { return s.expire(r.Expire, out) }); err != nil {
+		if err := sc.do(ctx, kindSweep, "", func(s *session) error { return s.expire(r.Expire, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if !r.Statistics.IsZero() {
-		if err := s.engine.do(ctx, kindScan, "", func(s *session) error { return s.statistics(r.Statistics, out) }); err != nil {
+		if err := sc.do(ctx, kindScan, "", func(s *session) error { return s.statistics(r.Statistics, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if r.Sessions != nil {
 		var err error
-		if out.Sessions, err = s.timelines(ctx, r.Sessions); err != nil {
+		if out.Sessions, err = sc.timelines(ctx, r.Sessions); err != nil {
+			return nil, err
+		}
+	}
+	if r.DeleteProject {
+		var err error
+		if out.More, err = sc.delete(ctx); err != nil {
 			return nil, err
 		}
 	}

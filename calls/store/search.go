@@ -8,6 +8,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // Search asks for the people whom a user may find by a name.
@@ -54,7 +55,7 @@ func (s *session) search(q *Search, out *Response) error {
 	slices.Sort(known)
 	known = slices.Compact(known)
 
-	named, args := `words_of = name`, []any{}
+	named, args := `words_of = name`, []any{s.projectColumn()}
 	for _, w := range q.Words {
 		named, args = named+` AND name_words LIKE ? ESCAPE '\'`, append(args, "% "+likeText.Replace(w)+"%")
 	}
@@ -62,26 +63,29 @@ func (s *session) search(q *Search, out *Response) error {
 	consider := func(limit int, condition string, args ...any) {
 		var id, name, settings string
 		s.each(`SELECT id, name, settings FROM users WHERE `+condition+` LIMIT ?`, slices.Concat(args, []any{limit}), []any{&id, &name, &settings}, func() error {
-			u := user.New(id, name)
+			u := user.New(s.plain(id), name)
 			if !u.HasName(q.Words) {
 				return nil
 			}
 			err := json.Unmarshal([]byte(settings), &u.Settings)
 			if rank, ok := q.rank(&u, known); ok {
-				ranks[Named{id, name}] = rank
+				ranks[Named{u.ID, name}] = rank
 			}
 			return err
 		})
 	}
 	if len(known) > 0 {
-		consider(maxCandidates, named+` AND id IN `+list(len(known)), slices.Concat(args, arguments(known))...)
+		consider(maxCandidates, projectFilter+` AND `+named+` AND id IN `+list(len(known)), slices.Concat(args, s.allStored(known))...)
 	}
 	open := `settings LIKE '%"visible_to":"everyone"%'`
 	if q.Directory {
 		open = `settings NOT LIKE '%"visible_to":"nobody"%'`
 	}
-	consider(maxCandidates, named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`, append(args, `%"contacts":[%`+likeText.Replace(encode(q.User))+`%"blocked":%`)...)
-	consider(maxUnindexed, `words_of <> name`)
+	consider(maxCandidates, `project = ? AND `+named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`,
+		append(args, `%"contacts":[%`+likeText.Replace(encode(q.User))+`%"blocked":%`)...)
+	if s.project == mesh.DefaultProject { // Earlier releases write no other.
+		consider(maxUnindexed, `words_of <> name AND `+projectFilter, s.projectColumn())
+	}
 	if err := s.send(); err != nil {
 		return err
 	}
@@ -100,14 +104,14 @@ func (s *session) search(q *Search, out *Response) error {
 // met appends the people of a user's latest calls. Somebody who came by a link and was not admitted has met nobody there, and nobody has met them.
 func (s *session) met(id string, all *[]string) {
 	const (
-		latest  = `(SELECT call_id FROM call_users WHERE user_id = ? ORDER BY call_id DESC LIMIT ?) u JOIN calls c ON c.id = u.call_id`
+		latest  = `(SELECT call_id FROM call_users WHERE user_id = ? AND project = ? ORDER BY call_id DESC LIMIT ?) u JOIN calls c ON c.id = u.call_id`
 		meeting = `'%"meeting":true%'`
 	)
-	s.texts(all, `SELECT DISTINCT o.user_id FROM `+latest+` JOIN call_users o ON o.call_id = c.id WHERE c.record NOT LIKE `+meeting+` LIMIT ?`,
-		id, searchedCalls, 4*searchedCalls)
+	s.ids(all, `SELECT DISTINCT o.user_id FROM `+latest+` JOIN call_users o ON o.call_id = c.id WHERE c.record NOT LIKE `+meeting+` LIMIT ?`,
+		s.stored(id), s.projectColumn(), searchedCalls, 4*searchedCalls)
 	var record string
-	s.each(`SELECT c.record FROM `+latest+` WHERE c.record LIKE `+meeting+` ORDER BY c.id DESC LIMIT ?`, []any{id, searchedCalls, searchedMeetings},
-		[]any{&record}, func() error {
+	s.each(`SELECT c.record FROM `+latest+` WHERE c.record LIKE `+meeting+` ORDER BY c.id DESC LIMIT ?`,
+		[]any{s.stored(id), s.projectColumn(), searchedCalls, searchedMeetings}, []any{&record}, func() error {
 			var r call.Record
 			if err := json.Unmarshal([]byte(record), &r); err != nil {
 				return err
@@ -137,7 +141,7 @@ func (q *Search) rank(u *user.User, known []string) (rank int, ok bool) {
 	return 2, u.VisibleTo == user.Everyone || q.Directory && u.VisibleTo != user.Nobody
 }
 
-// withoutWords appends some of the users whose words a node of an earlier release has not written.
+// withoutWords appends some of the users whose words a node of an earlier release has not written. Their IDs are as they are stored.
 func (s *session) withoutWords(all *[]Named) {
 	var one Named
 	s.each(`SELECT id, name FROM users WHERE words_of <> name LIMIT ?`, []any{rowsPerTransaction}, []any{&one.User, &one.Name}, func() error {
@@ -146,7 +150,7 @@ func (s *session) withoutWords(all *[]Named) {
 	})
 }
 
-// setWords writes the words of a user's name, unless the name has changed meanwhile.
+// setWords writes the words of a user's name, unless the name has changed meanwhile. The ID is as it is stored.
 func (s *session) setWords(n Named) {
 	s.exec(`UPDATE users SET name_words = ?, words_of = name WHERE id = ? AND name = ?`, " "+strings.Join(user.NameWords(n.Name), " "), n.User, n.Name)
 }

@@ -87,7 +87,7 @@ func BenchmarkSearch(b *testing.B) {
 	b.Cleanup(func() { _ = s.Close() })
 	require.NoError(b, s.engine.do(b.Context(), kindSweep, "", func(s *session) error {
 		s.exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
-			INSERT INTO users SELECT 'u' || i, 'Kim ' || i, ?, 1, 0, 0, ' kim ' || i, 'Kim ' || i FROM n`, encode(user.New("", "").Settings))
+			INSERT INTO users SELECT 'u' || i, 'Kim ' || i, ?, 1, 0, 0, ' kim ' || i, 'Kim ' || i, '' FROM n`, encode(user.New("", "").Settings))
 		return nil
 	}))
 	for b.Loop() {

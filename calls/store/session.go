@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // session gathers the statements of one piece of work. Their parameters are written as "?".
@@ -13,6 +15,7 @@ import (
 // The statements are executed in their order, but only at the next send, or when the work has ended. Each send costs a round trip to PostgreSQL,
 // so work calls it only when its next statements depend on a result.
 type session struct {
+	project mesh.Project // The statements read and change no other.
 	waiting []statement
 	send    func() error
 }
@@ -88,6 +91,23 @@ func (s *session) insert(statement string, rows [][]any) {
 		s.exec(fmt.Sprintf(statement, values), slices.Concat(some...)...)
 	}
 }
+
+// where is the condition of a query.
+type where struct {
+	terms []string
+	args  []any
+}
+
+// and returns a condition with one more term.
+func (w where) and(term string, args ...any) where {
+	return where{append(slices.Clip(w.terms), term), append(slices.Clip(w.args), args...)}
+}
+
+// text returns the terms, of which there is at least one.
+func (w where) text() string { return strings.Join(w.terms, ` AND `) }
+
+// with returns the arguments of the condition, and those that follow it in the statement.
+func (w where) with(args ...any) []any { return slices.Concat(w.args, args) }
 
 // list returns "(?,?,…)" with n parameters.
 func list(n int) string { return "(" + strings.Repeat(",?", n)[1:] + ")" }

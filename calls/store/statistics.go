@@ -38,8 +38,9 @@ func (s *session) statistics(since time.Time, out *Response) error {
 	var outcome, cause string
 	var calls, answered int
 	var talked, allTalked int64
+	w := s.ownCalls(`id`, firstID(since), afterAllCalls)
 	s.each(`SELECT outcome, cause, COUNT(*), CAST(SUM(answered) AS BIGINT), CAST(SUM(talked_ms) AS BIGINT) FROM calls
-		WHERE id >= ? AND outcome <> '' GROUP BY outcome, cause`, []any{firstID(since)}, []any{&outcome, &cause, &calls, &answered, &talked}, func() error {
+		WHERE `+w.text()+` AND outcome <> '' GROUP BY outcome, cause`, w.args, []any{&outcome, &cause, &calls, &answered, &talked}, func() error {
 		sum.Calls, sum.Answered, allTalked = sum.Calls+calls, sum.Answered+answered, allTalked+talked
 		sum.Outcomes[outcome] += calls
 		if cause != "" {
@@ -48,9 +49,10 @@ func (s *session) statistics(since time.Time, out *Response) error {
 		return nil
 	})
 	var g GroupQuality
+	w = s.ownCalls(`call_id`, firstID(since), afterAllCalls)
 	s.each(`SELECT region, network, COUNT(*), AVG(loss), AVG(jitter_ms), AVG(delay_ms), AVG(CAST(freezes AS DOUBLE PRECISION)),
 		AVG(`+shownMOS+`), AVG(`+shownOutage+`)
-		FROM qualities WHERE call_id >= ? GROUP BY region, network ORDER BY region, network`, []any{firstID(since)},
+		FROM qualities WHERE `+w.text()+` GROUP BY region, network ORDER BY region, network`, w.args,
 		[]any{&g.Region, &g.Network, &g.Participants, &g.Loss, &g.JitterMs, &g.DelayMs, &g.Freezes, &g.MOS, &g.OutageMs}, func() error {
 			sum.Quality = append(sum.Quality, g)
 			return nil

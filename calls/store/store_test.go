@@ -13,6 +13,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testdb"
 )
 
@@ -22,12 +23,17 @@ type db struct {
 	*Store
 	t      *testing.T
 	reopen func() (*Store, error)
+
+	project mesh.Project // of the requests of do
 }
 
 func (d db) do(r Request) *Response {
 	d.t.Helper()
 	if r.Now.IsZero() {
 		r.Now = t0
+	}
+	if r.Project = d.project; r.Sessions != nil {
+		r.Sessions.Project = d.project
 	}
 	out, err := d.Do(d.t.Context(), &r)
 	require.NoError(d.t, err)
@@ -46,7 +52,7 @@ func open(t *testing.T, reopen func() (*Store, error)) db {
 	s, err := reopen()
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close() })
-	return db{s, t, reopen}
+	return db{Store: s, t: t, reopen: reopen}
 }
 
 func sqlite(t *testing.T, file string) db {
@@ -235,7 +241,9 @@ func TestEveryFormatOpens(t *testing.T) {
 		require.NoError(t, err)
 		file := filepath.Join(t.TempDir(), "calls.db")
 		require.NoError(t, os.WriteFile(file, old, 0o600))
-		checkFilled(t, sqlite(t, file))
+		d := sqlite(t, file)
+		checkFilled(t, d)
+		checkOnlyDefault(t, d)
 	}
 }
 

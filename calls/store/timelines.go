@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 )
 
@@ -23,22 +24,25 @@ const (
 )
 
 // timelines executes a request for the timelines of sessions.
-func (s *Store) timelines(ctx context.Context, r *timeline.Request) (*timeline.Response, error) {
+func (sc scope) timelines(ctx context.Context, r *timeline.Request) (*timeline.Response, error) {
+	before := r.Expire
+	if r.Delete {
+		if sc.project == mesh.DefaultProject {
+			return nil, errDeleteDefault
+		}
+		before = forever
+	}
 	out := new(timeline.Response)
-	err := s.writeParts(ctx, r.Write)
+	err := sc.writeParts(ctx, r.Write)
 	if err == nil && r.Find != nil {
-		err = s.findParts(ctx, r.Find, out)
+		err = sc.findParts(ctx, r.Find, out)
 	}
 	if err == nil && r.Sum != nil {
-		out.Groups, err = s.sumLegs(ctx, *r.Sum)
+		out.Groups, err = sc.sumLegs(ctx, *r.Sum)
 	}
-	if err == nil && !r.Expire.IsZero() {
+	if err == nil && !before.IsZero() {
 		var more bool
-		err = s.engine.do(ctx, kindWriteTimelines, "", func(s *session) (err error) {
-			more, err = s.expireTimelines(r.Expire)
-			return err
-		})
-		if err == nil && more {
+		if more, err = sc.expireTimelines(ctx, before); more {
 			out.More = true
 		}
 	}
@@ -50,7 +54,7 @@ func (s *Store) timelines(ctx context.Context, r *timeline.Request) (*timeline.R
 
 // writeParts sorts the parts, so that two transactions lock their rows in the same order. The copies of a leg go into separate transactions,
 // because PostgreSQL lets a statement change a row only once.
-func (s *Store) writeParts(ctx context.Context, parts []timeline.Part) error {
+func (sc scope) writeParts(ctx context.Context, parts []timeline.Part) error {
 	byKey := func(a, b timeline.Part) int {
 		return cmp.Or(bytes.Compare(key(a.Session), key(b.Session)), cmp.Compare(millis(a.Began), millis(b.Began)))
 	}
@@ -59,8 +63,8 @@ func (s *Store) writeParts(ctx context.Context, parts []timeline.Part) error {
 		for i := 0; i < len(parts) && len(legs)+len(blocks) < timelineRows && (i == 0 || byKey(parts[i-1], parts[i]) != 0); i++ {
 			legs, blocks = append(legs, legRow(&parts[i].Leg)), append(blocks, blockRows(&parts[i])...)
 		}
-		if err := s.engine.do(ctx, kindWriteTimelines, "", func(s *session) error {
-			s.insert(`INSERT INTO session_legs (`+legColumns+`, long_until) VALUES %s ON CONFLICT (session, began) DO UPDATE SET
+		if err := sc.do(ctx, kindWriteTimelines, "", func(s *session) error {
+			s.insert(`INSERT INTO session_legs (`+legColumns+`, long_until, project) VALUES %s ON CONFLICT (session, began) DO UPDATE SET
 				details = excluded.details, revision = excluded.revision, until = excluded.until, long_until = excluded.long_until,
 				measured_ms = excluded.measured_ms, bad_ms = excluded.bad_ms, outage_ms = excluded.outage_ms, score = excluded.score
 				WHERE excluded.revision > session_legs.revision`, legs)
@@ -90,11 +94,12 @@ func detailTexts(l *timeline.Leg) []any {
 // legRow returns values that both engines accept, whatever the leg has.
 func legRow(l *timeline.Leg) []any {
 	var user, call, longUntil any
+	project := l.Room.Project()
 	if l.User != "" {
-		user = key(l.User)
+		user = key(project.Qualify(l.User))
 	}
 	if l.Call != "" {
-		call = key(l.Call)
+		call = key(project.Qualify(l.Call))
 	}
 	if l.Until.Sub(l.Began) > longLeg {
 		longUntil = millis(l.Until.Truncate(time.Hour).Add(time.Hour))
@@ -104,8 +109,8 @@ func legRow(l *timeline.Leg) []any {
 		t.Score = 0
 	}
 	return []any{
-		key(l.Session), millis(l.Began), key(l.Room), key(l.Identity), user, call, encode(groupTexts(l)), encode(detailTexts(l)),
-		l.Revision, millis(l.Until), t.MeasuredMs, t.BadMs, t.OutageMs, t.Score, longUntil,
+		key(l.Session), millis(l.Began), key(l.Room), key(project.Qualify(string(l.Identity))), user, call, encode(groupTexts(l)),
+		encode(detailTexts(l)), l.Revision, millis(l.Until), t.MeasuredMs, t.BadMs, t.OutageMs, t.Score, longUntil, string(project),
 	}
 }
 
@@ -125,21 +130,40 @@ func blockRows(p *timeline.Part) (rows [][]any) {
 // key returns a name as it is stored.
 func key[T ~string](name T) []byte { return []byte(name[:min(len(name), maxKeyBytes)]) }
 
-// expireTimelines deletes some of the blocks that ended before a time, and some of the legs when no such block is left.
-func (s *session) expireTimelines(before time.Time) (more bool, err error) {
-	var blocks int
-	s.count(&blocks, `DELETE FROM session_blocks WHERE (session, began, from_ms) IN
-		(SELECT session, began, from_ms FROM session_blocks WHERE from_ms < ? ORDER BY from_ms LIMIT ?)`, millis(before.Add(-timeline.BlockSpan)), timelineRows)
-	if err := s.send(); err != nil || blocks == timelineRows {
-		return true, err
+// expireTimelines is one transaction of session.expireTimelines.
+func (sc scope) expireTimelines(ctx context.Context, before time.Time) (bool, error) {
+	var more bool
+	if err := sc.do(ctx, kindWriteTimelines, "", func(s *session) (err error) {
+		more, err = s.expireTimelines(before)
+		return err
+	}); err != nil {
+		return false, err
 	}
+	return more, nil
+}
+
+// expireTimelines takes the first legs that ended before a time, and those that began before them and have lasted longer. It deletes some of their
+// blocks that ended before that time, and the former legs when no such block is left.
+func (s *session) expireTimelines(before time.Time) (more bool, err error) {
 	var legs []timeline.Part
-	s.legs(&legs, where{}.and(`began < ? AND until < ?`, millis(before), millis(before)), `began`, legsPerDelete)
+	began := millis(before) - 1
+	s.legs(&legs, where{}.and(`project = ? AND began <= ? AND until < ?`, s.projectColumn(), began, millis(before)), `began`, legsPerDelete)
 	if err := s.send(); err != nil {
 		return false, err
 	}
+	if more = len(legs) == legsPerDelete; more {
+		began = millis(legs[len(legs)-1].Began)
+	}
+	var blocks int
+	s.count(&blocks, `DELETE FROM session_blocks WHERE (session, began, from_ms) IN (SELECT b.session, b.began, b.from_ms
+		FROM session_legs CROSS JOIN session_blocks b WHERE project = ? AND session_legs.began <= ?
+		AND b.session = session_legs.session AND b.began = session_legs.began AND b.from_ms < ? LIMIT ?)`,
+		s.projectColumn(), began, millis(before.Add(-timeline.BlockSpan)), timelineRows)
+	if err := s.send(); err != nil || blocks == timelineRows {
+		return true, err
+	}
 	s.deleteLegs(legs, new(Erased))
-	return len(legs) == legsPerDelete, nil
+	return more, nil
 }
 
 func (s *session) deleteLegs(legs []timeline.Part, count *Erased) {

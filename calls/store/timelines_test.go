@@ -169,7 +169,7 @@ func TestFindAndSumAgreeWithAScan(t *testing.T) {
 func TestSumBoundsItsGroups(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.exec(fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
-		INSERT INTO session_legs SELECT x'', i, x'', x'', NULL, NULL, '["eu","","js","' || i || '"]', '', 1, i, NULL, 1, 0, 0, 0 FROM n`, maxGroups+3))
+		INSERT INTO session_legs SELECT x'', i, x'', x'', NULL, NULL, '["eu","","js","' || i || '"]', '', 1, i, NULL, 1, 0, 0, 0, '' FROM n`, maxGroups+3))
 	groups := d.do(Request{Sessions: &timeline.Request{Sum: &timeline.Period{}}}).Sessions.Groups
 	require.Len(t, groups, maxGroups+1)
 	require.Equal(t, timeline.Group{Legs: 3, Totals: timeline.Totals{MeasuredMs: 3}}, groups[0])
@@ -265,6 +265,7 @@ func TestTimelinesAreCopied(t *testing.T) {
 // explaining notes SQLite's plan for each statement before it executes it.
 type explaining struct {
 	*sqliteEngine
+	about string // Only the steps that contain it are noted.
 	plans *[]string
 }
 
@@ -276,7 +277,7 @@ func (e explaining) do(ctx context.Context, k kind, user string, work func(*sess
 			var plan string
 			for _, st := range s.take() {
 				s.each(`EXPLAIN QUERY PLAN `+st.text, st.args, []any{&id, &id, &id, &plan}, func() error {
-					if strings.Contains(plan, " session_") {
+					if strings.Contains(plan, e.about) {
 						*e.plans = append(*e.plans, plan)
 					}
 					return nil
@@ -293,7 +294,7 @@ func TestTimelinesAreReadByIndexes(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.write(someLegs()...)
 	var plans []string
-	d.engine = explaining{d.engine.(*sqliteEngine), &plans}
+	d.engine = explaining{d.engine.(*sqliteEngine), " session_", &plans}
 	for _, q := range everyQuery("a", "b") {
 		want := []string{"session_legs_began"}
 		switch {
@@ -307,7 +308,7 @@ func TestTimelinesAreReadByIndexes(t *testing.T) {
 			want = []string{"(room=?"}
 		}
 		if q.Sessions == nil && q.Call == "" && q.Person == "" && !q.From.IsZero() {
-			want = []string{map[bool]string{true: "(began>?", false: "(room=? AND began>?"}[q.Room == ""], "session_legs_long (long_until>?)"}
+			want = []string{map[bool]string{true: "(project=? AND began>?", false: "(room=? AND began>?"}[q.Room == ""], "session_legs_long (project=? AND long_until>?)"}
 		}
 		for _, q.After = range []*timeline.Position{nil, {Began: t0.Add(13 * time.Hour), Session: "b"}} {
 			plans = nil

@@ -142,7 +142,7 @@ func BenchmarkMillionSessions(b *testing.B) {
 				rows = append(rows, legRow(new(leg(i).Leg)))
 			}
 			require.NoError(b, s.engine.do(b.Context(), kindSweep, "", func(s *session) error {
-				s.insert(`INSERT INTO session_legs (`+legColumns+`, long_until) VALUES %s`, rows)
+				s.insert(`INSERT INTO session_legs (`+legColumns+`, long_until, project) VALUES %s`, rows)
 				return nil
 			}))
 		}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -28,22 +27,11 @@ const (
 
 var errLegTooLarge = errors.New("a session has more samples in that period than one answer can carry: ask for a shorter period")
 
-// where is the condition of a query.
-type where struct {
-	terms []string
-	args  []any
-}
-
-// and returns a condition with one more term.
-func (w where) and(term string, args ...any) where {
-	return where{append(slices.Clip(w.terms), term), append(slices.Clip(w.args), args...)}
-}
-
-func (s *Store) findParts(ctx context.Context, q *timeline.Query, out *timeline.Response) error {
+func (sc scope) findParts(ctx context.Context, q *timeline.Query, out *timeline.Response) error {
 	if q.Limit < 1 || q.Limit > timeline.MaxLegs || len(q.Sessions) > timeline.MaxLegs {
 		return fmt.Errorf("a query for timelines takes a limit of 1 to %d, and at most as many sessions", timeline.MaxLegs)
 	}
-	return s.engine.do(ctx, kindReadTimelines, "", func(s *session) (err error) {
+	return sc.do(ctx, kindReadTimelines, "", func(s *session) (err error) {
 		var legs []timeline.Part
 		s.askForLegs(&legs, q)
 		if err := s.send(); err != nil {
@@ -80,7 +68,7 @@ func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
 		return `coalesce(` + name + `, NULL)`
 	}
 	began := column(`began`, first != bySession)
-	w := during(q, began)
+	w := during(q, began).and(column(`project`, first < 0)+` = ?`, s.projectColumn())
 	if len(q.Sessions) > 0 {
 		ids := make([]any, len(q.Sessions))
 		for i, id := range q.Sessions {
@@ -89,7 +77,7 @@ func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
 		w = w.and(`session IN `+list(len(ids)), ids...)
 	}
 	if q.Call != "" {
-		w = w.and(column(`call_id`, first == byCall)+` = ?`, []byte(q.Call))
+		w = w.and(column(`call_id`, first == byCall)+` = ?`, []byte(s.stored(q.Call)))
 	}
 	inRoom := func(w where, indexed bool) where {
 		if q.Room == "" {
@@ -101,9 +89,9 @@ func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
 	switch {
 	case q.Person != "":
 		w = inRoom(w, false)
-		identity, device := column(`identity`, first == byPerson), mesh.DevicePrefix(q.Person)
-		ask(w.and(column(`user_id`, first == byPerson)+` = ?`, []byte(q.Person)), began)
-		ask(w.and(identity+` = ?`, []byte(q.Person)), began)
+		identity, device := column(`identity`, first == byPerson), s.stored(mesh.DevicePrefix(q.Person))
+		ask(w.and(column(`user_id`, first == byPerson)+` = ?`, []byte(s.stored(q.Person))), began)
+		ask(w.and(identity+` = ?`, []byte(s.stored(q.Person))), began)
 		// In the room of a call, such an identity belongs to the user even if its token names none. No UTF-8 has the byte 0xff.
 		w = w.and(identity+` >= ? AND `+identity+` < ?`, []byte(device), []byte(device+"\xff"))
 		ask(w.and(`coalesce(user_id, NULL) IS NULL AND coalesce(call_id, NULL) IS NOT NULL`), column(`began`, false))
@@ -112,7 +100,8 @@ func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
 	default: // A room may have most legs of the mesh.
 		earliest := millis(q.From.Add(-longLeg))
 		ask(inRoom(w, true).and(`began >= ?`, earliest), began)
-		ask(inRoom(w, false).and(`long_until >= ? AND began < ?`, millis(q.From), earliest), column(`began`, false))
+		began = column(`began`, false)
+		ask(inRoom(during(q, began), false).and(`project = ? AND long_until >= ? AND `+began+` < ?`, s.projectColumn(), millis(q.From), earliest), began)
 	}
 }
 
@@ -148,10 +137,11 @@ func (s *session) legs(all *[]timeline.Part, w where, order string, limit int) {
 	)
 	t := &l.Totals
 	into := []any{&id, &began, &room, &identity, &user, &call, &group, &details, &l.Revision, &until, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score}
-	query := `SELECT ` + legColumns + ` FROM session_legs WHERE ` + cmp.Or(strings.Join(w.terms, ` AND `), `true`) + ` ORDER BY ` + order + ` LIMIT ?`
-	s.each(query, append(slices.Clip(w.args), limit), into, func() error {
+	query := `SELECT ` + legColumns + ` FROM session_legs WHERE ` + w.text() + ` ORDER BY ` + order + ` LIMIT ?`
+	s.each(query, w.with(limit), into, func() error {
 		p := timeline.Part{Leg: l}
-		p.Session, p.Room, p.Identity, p.User, p.Call = mesh.ParticipantID(id), mesh.RoomName(room), mesh.Identity(identity), string(user), string(call)
+		p.Session, p.Room, p.Identity = mesh.ParticipantID(id), mesh.RoomName(room), mesh.Identity(s.plain(string(identity)))
+		p.User, p.Call = s.plain(string(user)), s.plain(string(call))
 		p.Began, p.Until = timeOf(began), timeOf(until)
 		decodeTexts(group, groupTexts(&p.Leg))
 		decodeTexts(details, detailTexts(&p.Leg))

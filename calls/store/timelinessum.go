@@ -27,9 +27,9 @@ type groupSum struct {
 	totals timeline.Totals
 }
 
-func (s *Store) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Group, error) {
+func (sc scope) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Group, error) {
 	var first, last int64
-	if err := s.engine.do(ctx, kindReadTimelines, "", func(s *session) error {
+	if err := sc.do(ctx, kindReadTimelines, "", func(s *session) error {
 		s.beginnings(p, &first, &last)
 		return nil
 	}); err != nil {
@@ -39,7 +39,7 @@ func (s *Store) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Grou
 	index := map[string]int{}
 	for width := max(minSlice.Milliseconds(), (last-first)/maxSlices); first <= last; first += width * slicesPerRound {
 		var sums []groupSum
-		if err := s.engine.do(ctx, kindReadTimelines, "", func(s *session) error {
+		if err := sc.do(ctx, kindReadTimelines, "", func(s *session) error {
 			sums = nil // an earlier attempt may have left results
 			for from := first; from <= min(last, first+width*slicesPerRound-1); from += width {
 				s.sumSlice(&sums, from, min(from+width-1, last))
@@ -75,9 +75,9 @@ func (s *session) beginnings(p timeline.Period, first, last *int64) {
 	if !p.To.IsZero() {
 		to = millisUp(p.To)
 	}
-	const during = `(began) FROM session_legs WHERE began >= ? AND began < ?)`
+	const during = `(began) FROM session_legs WHERE project = ? AND began >= ? AND began < ?)`
 	s.each(`SELECT coalesce((SELECT min`+during+`, 0), coalesce((SELECT max`+during+`, -1)`,
-		[]any{millisUp(p.From), to, millisUp(p.From), to}, []any{first, last}, func() error { return nil })
+		[]any{s.projectColumn(), millisUp(p.From), to, s.projectColumn(), millisUp(p.From), to}, []any{first, last}, func() error { return nil })
 }
 
 // sumSlice appends the sums of the legs that began from first to last.
@@ -85,8 +85,8 @@ func (s *session) sumSlice(sums *[]groupSum, first, last int64) {
 	var g groupSum
 	t := &g.totals
 	s.each(`SELECT group_key, COUNT(*), CAST(SUM(measured_ms) AS BIGINT), CAST(SUM(bad_ms) AS BIGINT), CAST(SUM(outage_ms) AS BIGINT), SUM(score)
-		FROM session_legs WHERE began >= ? AND began <= ? GROUP BY group_key`,
-		[]any{first, last}, []any{&g.key, &g.legs, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score}, func() error {
+		FROM session_legs WHERE project = ? AND began >= ? AND began <= ? GROUP BY group_key`,
+		[]any{s.projectColumn(), first, last}, []any{&g.key, &g.legs, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score}, func() error {
 			*sums = append(*sums, g)
 			return nil
 		})

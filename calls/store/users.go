@@ -33,11 +33,17 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	s.lockUser(up, now)
 	s.users([]string{up.User}, &found)
 	if up.Push != nil {
-		same, args := sameInstallation(up.Push)
-		s.texts(&others, `SELECT DISTINCT user_id FROM devices WHERE (`+same+`) AND user_id <> ?`, append(args, up.User)...)
+		same, args := s.sameInstallation(up.Push)
+		s.ids(&others, `SELECT DISTINCT user_id FROM devices WHERE `+same+` AND user_id <> ?`, append(args, s.stored(up.User))...)
 	}
-	if err := s.send(); err != nil || len(found.Users) == 0 {
+	switch err := s.send(); {
+	case err != nil:
 		return err
+	case len(found.Users) > 0:
+	case up.Remove || up.Dead != "":
+		return nil
+	default:
+		return errIDTaken
 	}
 	u := &found.Users[0]
 	before, name := encode(u), u.Name
@@ -51,7 +57,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		if up.Lost {
 			u.Lose(up.Device, now)
 		}
-		s.exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, u.ID, up.Device)
+		s.exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.stored(u.ID), up.Device)
 	case up.Dead != "":
 		if d != nil && d.Push != nil {
 			s.setAddress(u.ID, d.ID, d.Push.Without(up.Dead))
@@ -64,10 +70,10 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		}
 	}
 	if encode(u) != before || up.Push != nil || up.Remove || up.Dead != "" {
-		s.exec(`UPDATE users SET name = ?, settings = ?, version = version + 1 WHERE id = ?`, u.Name, encode(u.Settings), u.ID)
+		s.exec(`UPDATE users SET name = ?, settings = ?, version = version + 1 WHERE id = ?`, u.Name, encode(u.Settings), s.stored(u.ID))
 	}
 	if u.Name != name {
-		s.setWords(Named{u.ID, u.Name})
+		s.setWords(Named{s.stored(u.ID), u.Name})
 	}
 	s.record(u.ID, consents, up.Where, now)
 	s.users(append(others, u.ID), out)
@@ -78,38 +84,39 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 // is the time, so it is higher than that of an erased user with the same ID.
 func (s *session) lockUser(up *Update, now time.Time) {
 	if up.Remove || up.Dead != "" {
-		s.exec(`UPDATE users SET version = version WHERE id = ?`, up.User)
+		s.exec(`UPDATE users SET version = version WHERE id = ?`, s.stored(up.User))
 		return
 	}
 	seen := int64(0)
 	if up.Seen {
 		seen = millis(now)
 	}
-	s.exec(`INSERT INTO users (id, name, settings, version, seen_at, used_at) VALUES (?, '', ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET
-		seen_at = CASE WHEN excluded.seen_at > users.seen_at THEN excluded.seen_at ELSE users.seen_at END, used_at = excluded.used_at`,
-		up.User, encode(user.New("", "").Settings), millis(now), seen, millis(now))
+	s.exec(`INSERT INTO users (project, id, name, settings, version, seen_at, used_at) VALUES (?, ?, '', ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET
+		seen_at = CASE WHEN excluded.seen_at > users.seen_at THEN excluded.seen_at ELSE users.seen_at END, used_at = excluded.used_at
+		WHERE users.project = excluded.project`,
+		s.projectColumn(), s.stored(up.User), encode(user.New("", "").Settings), millis(now), seen, millis(now))
 }
 
 // useDevice creates a device or notes its use. A new one has read all earlier events.
 func (s *session) useDevice(u *user.User, id string, now time.Time) {
 	if u.Device(id) == nil && len(u.Devices) >= user.MaxDevices {
-		s.exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, u.ID, u.Devices[0].ID)
+		s.exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.stored(u.ID), u.Devices[0].ID)
 		u.Devices = u.Devices[1:]
 	}
-	s.exec(`INSERT INTO devices (user_id, id, push, read_until, used_at) VALUES (?, ?, '', ?, ?)
-		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at`, u.ID, id, millis(now), millis(now))
+	s.exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at) VALUES (?, ?, ?, '', ?, ?)
+		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at`, s.projectColumn(), s.stored(u.ID), id, millis(now), millis(now))
 }
 
-// takeAddress gives an address to a device, and takes it from any other: who signs in on a phone must not get the rings of its former user.
+// takeAddress gives an address to a device, and takes it from any other of the project: who signs in on a phone must not get the rings of its former user.
 func (s *session) takeAddress(owner, device string, a *user.Address) {
-	same, args := sameInstallation(a)
-	s.exec(`UPDATE users SET version = version + 1 WHERE id <> ? AND id IN (SELECT user_id FROM devices WHERE `+same+`)`, append([]any{owner}, args...)...)
+	same, args := s.sameInstallation(a)
+	s.exec(`UPDATE users SET version = version + 1 WHERE id <> ? AND id IN (SELECT user_id FROM devices WHERE `+same+`)`, append([]any{s.stored(owner)}, args...)...)
 	s.exec(`UPDATE devices SET push = '', push_key = NULL WHERE `+same, args...)
 	s.setAddress(owner, device, a)
 }
 
-// sameInstallation returns the condition for the devices that have one of the tokens of an address, or its endpoint.
-func sameInstallation(a *user.Address) (condition string, args []any) {
+// sameInstallation returns the condition for the project's devices that have one of the tokens of an address, or its endpoint.
+func (s *session) sameInstallation(a *user.Address) (condition string, args []any) {
 	for _, key := range a.Aliases() {
 		args = append(args, pushKey(key))
 	}
@@ -118,7 +125,7 @@ func sameInstallation(a *user.Address) (condition string, args []any) {
 		condition += ` OR lower(substr(push, 28, 32)) = ? AND lower(push) LIKE ?`
 		args = append(args, token[:32], `{"service":"apns","token":"`+token+`"%`)
 	}
-	return condition, args
+	return `(` + condition + `) AND ` + projectFilter, append(args, s.projectColumn())
 }
 
 func (s *session) setAddress(owner, device string, a *user.Address) {
@@ -126,7 +133,7 @@ func (s *session) setAddress(owner, device string, a *user.Address) {
 	if a != nil {
 		text, key = encode(a), pushKey(a.Key())
 	}
-	s.exec(`UPDATE devices SET push = ?, push_key = ? WHERE user_id = ? AND id = ?`, text, key, owner, device)
+	s.exec(`UPDATE devices SET push = ?, push_key = ? WHERE user_id = ? AND id = ?`, text, key, s.stored(owner), device)
 }
 
 // pushKey is short, because PostgreSQL limits the size of an index's entries.
@@ -143,11 +150,12 @@ func (s *session) record(owner string, consents []user.Consent, where string, no
 	if len(consents) == 0 {
 		return
 	}
+	owner = s.stored(owner)
 	var rows [][]any
 	for _, c := range consents {
-		rows = append(rows, []any{owner, c.Purpose, c.Device, c.Given, where, millis(now)})
+		rows = append(rows, []any{s.projectColumn(), owner, c.Purpose, c.Device, c.Given, where, millis(now)})
 	}
-	s.insert(`INSERT INTO consents (user_id, purpose, device, given, place, given_at) VALUES %s ON CONFLICT (user_id, purpose, device)
+	s.insert(`INSERT INTO consents (project, user_id, purpose, device, given, place, given_at) VALUES %s ON CONFLICT (user_id, purpose, device)
 		DO UPDATE SET given = excluded.given, place = excluded.place, given_at = excluded.given_at WHERE consents.given <> excluded.given`, rows)
 	s.exec(`DELETE FROM consents WHERE user_id = ? AND device <> '' AND device NOT IN
 		(SELECT device FROM consents WHERE user_id = ? AND device <> '' ORDER BY given_at DESC LIMIT ?)`, owner, owner, maxConsents)
@@ -161,11 +169,12 @@ func (s *session) users(ids []string, out *Response) {
 	var read *int64
 	first := true
 	s.each(`SELECT u.id, u.name, u.settings, u.version, u.seen_at, d.id, d.push, d.read_until FROM users u LEFT JOIN devices d ON d.user_id = u.id
-		WHERE u.id IN `+list(len(ids))+` ORDER BY u.id, d.used_at`, arguments(ids), []any{&id, &name, &settings, &version, &seen, &device, &push, &read},
+		WHERE u.id IN `+list(len(ids))+` AND coalesce(u.project, NULL) = ? ORDER BY u.id, d.used_at`, append(s.allStored(ids), s.projectColumn()),
+		[]any{&id, &name, &settings, &version, &seen, &device, &push, &read},
 		func() (err error) {
 			if first || id != latest {
 				first, latest = false, id
-				u := user.New(id, name)
+				u := user.New(s.plain(id), name)
 				u.Version, u.LastSeen = version, timeOf(seen)
 				err = json.Unmarshal([]byte(settings), &u.Settings)
 				out.Users = append(out.Users, u)
@@ -185,7 +194,8 @@ func (s *session) users(ids []string, out *Response) {
 func (s *session) consents(owner string, out *Response) {
 	var c user.Consent
 	var at int64
-	s.each(`SELECT purpose, device, given, place, given_at FROM consents WHERE user_id = ? ORDER BY given_at, purpose`, []any{owner},
+	s.each(`SELECT purpose, device, given, place, given_at FROM consents WHERE user_id = ? AND project = ? ORDER BY given_at, purpose`,
+		[]any{s.stored(owner), s.projectColumn()},
 		[]any{&c.Purpose, &c.Device, &c.Given, &c.Where, &at}, func() error {
 			c.At = timeOf(at)
 			out.Consents = append(out.Consents, c)
