@@ -183,7 +183,7 @@ func (r *room) reportDownload(s stretch) {
 	case s.shows(downReduced):
 		f.text += "; video was reduced"
 	default:
-		f.text += hidden
+		f.text += mild
 	}
 	m.explain(s.span, down.explains())
 	r.reportPersonal(f)
@@ -200,13 +200,13 @@ func (r *room) reportUpload(f *finding, s stretch) {
 		r.addAudience(f, receiving, "received %s badly")
 	case slices.ContainsFunc(s.points, func(p *point) bool { return p.Up.Wanted > session.NoVideo }) && r.addAudience(f, troubled, "saw %s badly"):
 	case !s.harmful():
-		f.text += hidden
+		f.text += mild
 	}
 	r.reportPersonal(f)
 }
 
-// hidden ends the text on a loss that was not harmful.
-const hidden = "; repair hid most of it"
+// mild ends the text on a loss that was not harmful. A node does not see whether a client's picture stood still.
+const mild = "; the score stayed good, but video may have frozen"
 
 // harmful reports whether the loss of a stretch was more than repair hides.
 func (s stretch) harmful() bool {

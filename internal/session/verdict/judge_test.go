@@ -181,7 +181,7 @@ func TestClients(t *testing.T) {
 		},
 		{
 			"upload that repair hides", func(_ *scene, _, bob, _ *actor) { bob.has(60, 90, upLoses(0.05)) },
-			[]want{{60, 90, verdict.Upload, "Bob", "Bob's upload lost 5 %; repair hid most of it", ""}},
+			[]want{{60, 90, verdict.Upload, "Bob", "Bob's upload lost 5 %; the score stayed good, but video may have frozen", ""}},
 		},
 		{
 			"upload while muted", func(_ *scene, _, bob, _ *actor) { bob.event(30, session.Muted, "microphone").losesUp(60, 90, 0.12) },
