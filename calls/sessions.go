@@ -84,7 +84,7 @@ func (s *Service) HasSessions(ctx context.Context, person string) (bool, error) 
 	return err == nil && len(found.Parts) > 0, err
 }
 
-// EachSession calls f with every leg of a user or an identity and its blocks, the latest first.
+// EachSession calls f with every leg of a user or an identity and its blocks, the latest first. Its Room is the name within the project.
 func (s *Service) EachSession(ctx context.Context, person string, f func(*timeline.Part) error) error {
 	for q := (timeline.Query{Person: person, Limit: timeline.MaxLegs, Blocks: true}); ; {
 		found, err := s.sessionsOf(ctx, &q)
@@ -93,6 +93,7 @@ func (s *Service) EachSession(ctx context.Context, person string, f func(*timeli
 		}
 		for i := range found.Parts {
 			p := &found.Parts[i]
+			p.Room = mesh.RoomName(p.Room.Local())
 			if err := f(p); err != nil {
 				return err
 			}

@@ -31,7 +31,7 @@ func (n *Node) buildSessions(reg prometheus.Registerer) error {
 		Database: func(ctx context.Context, r *session.Request) (*session.Response, error) {
 			return n.calls.Sessions(ctx, r)
 		},
-		Pin: n.pinOf, Inside: n.storesInside, Expires: n.expiresSessions,
+		Projects: n.projects, Pin: n.pinOf, Inside: n.storesInside, Expires: n.expiresSessions,
 		ClockBehind: func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
 	}
 	if to := n.cfg.Sessions.URL; to != "" {
@@ -42,15 +42,14 @@ func (n *Node) buildSessions(reg prometheus.Registerer) error {
 		deps.Collector = logs.Send
 	}
 	n.sessions = journal.New(n.cfg.Sessions, deps, n.log, reg)
+	n.onDelete("timelines", n.sessions.Delete)
 	return nil
 }
 
-// openTimeline is localroom.Deps.Timeline. Only the room of a call has users.
+// openTimeline is localroom.Deps.Timeline.
 func (n *Node) openTimeline(leg session.Leg) *session.Log {
-	if id, ok := call.OfRoom(string(leg.Room)); ok {
+	if id, ok := call.OfRoom(leg.Room.Local()); ok {
 		leg.Call = id
-	} else {
-		leg.User = ""
 	}
 	return n.sessions.Open(leg)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -88,6 +89,26 @@ func TestTimelinesOutlastAnAbsentKeeperButNoErasure(t *testing.T) {
 			require.Len(t, got, 1)
 			require.Contains(t, got, mesh.Identity("carol"))
 		})
+	})
+}
+
+func TestTimelineOfAUserOutsideCallsIsExportedAndErased(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		jwt, err := token.Mint(testKey, testSecret, token.Claims{
+			Identity: "tablet", User: "alice", Grant: token.Grant{RoomJoin: true, Room: "standup"},
+		}, time.Hour, time.Now())
+		require.NoError(t, err)
+		joinWith(t, n, jwt, "tablet", personOptions{silent: true}).Disconnect()
+		time.Sleep(3 * time.Second)
+		require.Equal(t, "alice", n.storedTimelines(t, "standup")["tablet"].User)
+
+		status, export := n.askWith(t, http.MethodGet, "/v1/users/alice/export", userToken(t, "alice"))
+		require.Equal(t, http.StatusOK, status, export)
+		require.Contains(t, export, `"room":"standup","identity":"tablet"`)
+		status, receipt := n.askWith(t, http.MethodDelete, "/v1/users/alice", userToken(t, "alice"))
+		require.Equal(t, http.StatusOK, status, receipt)
+		require.Empty(t, n.storedTimelines(t, "standup"))
 	})
 }
 

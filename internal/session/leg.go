@@ -12,7 +12,7 @@ type Who struct {
 	Room     mesh.RoomName      `json:"room"`
 	Identity mesh.Identity      `json:"identity"`
 	Name     string             `json:"name,omitempty"`
-	User     string             `json:"user,omitempty"` // It is set if the participant is a user of the calls API.
+	User     string             `json:"user,omitempty"` // It is set if the token names a user.
 	Call     string             `json:"call,omitempty"` // It is set if the room is that of a call.
 	Kind     string             `json:"kind"`           // "standard", "agent", "ingress" and so on
 	Client   Client             `json:"client"`

@@ -60,11 +60,12 @@ func appendRecords(records []trace.Record, it *item) []trace.Record {
 	return records
 }
 
-// whoAttributes leaves out what is empty.
+// whoAttributes leaves out what is empty, and so the default project.
 func whoAttributes(w *session.Who) (all []trace.Attribute) {
 	for _, a := range [...][2]string{
 		{"session", string(w.Session)},
-		{"room", string(w.Room)},
+		{"project", string(w.Room.Project())},
+		{"room", w.Room.Local()},
 		{"identity", string(w.Identity)},
 		{"name", w.Name},
 		{"user", w.User},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/trace"
 )
@@ -15,7 +16,7 @@ import (
 type Config struct {
 	// Store writes them to the database. Default true.
 	Store bool
-	// Keep is how long the database keeps them, also after Store was turned off. Default 7 days.
+	// Keep is how long the database keeps them, also after Store was turned off, unless their project says otherwise. Default 7 days.
 	Keep time.Duration
 	// DatabaseRegion is where PostgreSQL stands. Empty: it is inside no room's pin.
 	DatabaseRegion mesh.Region
@@ -43,6 +44,8 @@ func (c Config) Validate() error {
 
 // Deps contains what a journal needs of its node. No function may block, except those with a context.
 type Deps struct {
+	// Projects has their retentions and states.
+	Projects *project.Table
 	// Database executes a request. It has a timeout of its own.
 	Database func(context.Context, *session.Request) (*session.Response, error)
 	// Collector is trace.Logs.Send. Nil: there is none.

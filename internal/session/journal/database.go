@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -48,15 +49,35 @@ func partsOf(items []item) (parts []session.Part) {
 	return parts
 }
 
-// expire deletes what is older than Config.Keep, until ctx ends. What it cannot delete waits for the next hour.
+// keep returns how long the database keeps the timelines of a project.
+func (j *Journal) keep(project mesh.Project) time.Duration {
+	return j.deps.Projects.Current().Of(project).Settings.Keep.Sessions.Or(j.cfg.Keep)
+}
+
+// expire deletes what is older than its project keeps, until ctx ends. What it cannot delete waits for the next hour.
+//
+// It includes deleted projects, because a write that had timed out may have arrived after their deletion.
 func (j *Journal) expire(ctx context.Context) {
 	for pause := firstExpiry; j.cfg.Keep > 0 && wait.For(ctx, pause); pause = expireInterval {
-		// A clock that is ahead must not delete anything early.
-		before := time.Now().Add(min(0, j.deps.ClockBehind()) - j.cfg.Keep)
-		for j.deps.Expires() {
-			if done, err := j.deps.Database(ctx, &session.Request{Expire: before}); err != nil || !done.More || !wait.For(ctx, expirePause) {
+		for _, p := range j.deps.Projects.Current().All() {
+			// A clock that is ahead must not delete anything early.
+			before := time.Now().Add(min(0, j.deps.ClockBehind()) - j.keep(p.ID))
+			if j.untilDone(ctx, &session.Request{Project: p.ID, Expire: before}, j.deps.Expires) != nil {
 				break
 			}
 		}
 	}
+}
+
+// untilDone repeats a request that deletes, while it is wanted and the database has more.
+func (j *Journal) untilDone(ctx context.Context, r *session.Request, wanted func() bool) error {
+	for wanted() {
+		if done, err := j.deps.Database(ctx, r); err != nil || !done.More {
+			return err
+		}
+		if err := wait.Sleep(ctx, expirePause); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -11,7 +11,7 @@
 //
 // # Entry points
 //
-// [New], [Journal.Run]; [Journal.Open] for each leg; [Journal.Erase]; [Journal.Problem] for operators.
+// [New], [Journal.Run]; [Journal.Open] for each leg; [Journal.Erase] and [Journal.Delete]; [Journal.Problem] for operators.
 //
 // # Goroutines
 //
@@ -20,8 +20,9 @@
 //
 // # Units and limits
 //
-// A queue takes about 64 MiB at most, and keeps nothing for longer than Config.Keep; it drops the oldest block first. It waits a second for more
-// before it writes, and after a failure up to 10 s. A batch has at most 500 blocks. Run ends within a second of its context.
+// A queue takes about 64 MiB at most, and keeps nothing for longer than its project would. When it is full, it drops the oldest block of the project
+// that takes the most. It waits a second for more before it writes, and after a failure up to 10 s. A batch has at most 500 blocks.
+// Run ends within a second of its context.
 //
 // # References
 //

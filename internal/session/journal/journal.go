@@ -38,8 +38,9 @@ type Journal struct {
 
 // leg is what the journal knows of a leg, from Open until its last block has left the queues.
 type leg struct {
-	log *session.Log
-	who session.Who
+	log     *session.Log
+	who     session.Who
+	project mesh.Project
 
 	// These fields are guarded by Journal.mu.
 	pin    mesh.Pin
@@ -85,16 +86,16 @@ func (j *Journal) Run(ctx context.Context) error {
 	return nil
 }
 
-// Open begins the timeline of a leg, which the caller has to end. It returns nil if timelines go nowhere.
+// Open begins the timeline of a leg, which the caller has to end. It returns nil if timelines go nowhere, or its project is gone.
 func (j *Journal) Open(began session.Leg) *session.Log {
 	if len(j.queues) == 0 {
 		return nil
 	}
-	l := &leg{log: session.NewLog(began), who: began.Who, pin: j.deps.Pin(began.Room)}
+	l := &leg{log: session.NewLog(began), who: began.Who, project: began.Room.Project(), pin: j.deps.Pin(began.Room)}
 	l.log.Ended = func() { j.collect(l) }
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.stopped {
+	if j.stopped || j.deps.Projects.Current().Of(l.project).State.Gone() {
 		return nil
 	}
 	j.open[l] = struct{}{}
@@ -105,10 +106,18 @@ func (j *Journal) Open(began session.Leg) *session.Log {
 // Erase drops the legs of a project's user or identity, also those that go on. After it has returned nil, nothing more of them is written. It waits for
 // a write to the database that has some of them, and returns an error only if ctx ends meanwhile.
 func (j *Journal) Erase(ctx context.Context, project mesh.Project, person string) error {
-	if !j.drop(ctx, func(l *leg) bool { return l.who.Room.Project() == project && l.isOf(person) }) {
+	if !j.drop(ctx, func(l *leg) bool { return l.project == project && l.isOf(person) }) {
 		return errors.New("a write of the person's timelines is still under way: erase again")
 	}
 	return nil
+}
+
+// Delete deletes the timelines of a project that is gone: those that this node has yet to write, and then those in the database.
+func (j *Journal) Delete(ctx context.Context, project mesh.Project) error {
+	if !j.drop(ctx, func(l *leg) bool { return l.project == project }) {
+		return ctx.Err()
+	}
+	return j.untilDone(ctx, &session.Request{Project: project, Delete: true}, func() bool { return true })
 }
 
 // drop drops the legs that match. It reports false if ctx has ended before a write that has some of them.

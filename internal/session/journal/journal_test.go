@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/testlog"
 	"github.com/meridian-sfu/meridian/internal/trace"
@@ -51,6 +52,7 @@ type bench struct {
 func start(t *testing.T, cfg Config) *bench {
 	b := &bench{world: world{region: "us-east", pins: map[mesh.RoomName]mesh.Pin{}, parts: map[mesh.ParticipantID]session.Part{}}}
 	deps := Deps{
+		Projects:    project.NewTable(),
 		Database:    b.database,
 		Pin:         func(room mesh.RoomName) (pin mesh.Pin) { b.with(func(w *world) { pin = w.pins[room] }); return pin },
 		Expires:     func() bool { return b.now().expires },
@@ -112,7 +114,7 @@ func (b *bench) database(ctx context.Context, r *session.Request) (*session.Resp
 			}
 			w.parts[p.Session] = stored
 		}
-		if !r.Expire.IsZero() {
+		if !r.Expire.IsZero() || r.Delete {
 			w.toExpire--
 			out.More = w.toExpire > 0
 		}

@@ -71,8 +71,9 @@ type queue struct {
 	items   list.List // of *item, the oldest first
 	index   map[itemKey]*list.Element
 	bytes   int
-	writing *batch // nil between writes
-	failure error  // of the latest write
+	shares  map[mesh.Project]int // of bytes; it has no zeros
+	writing *batch               // nil between writes
+	failure error                // of the latest write
 	lostAt  time.Time
 	lostBy  error
 }
@@ -86,26 +87,44 @@ type batch struct {
 }
 
 func newQueue(j *Journal, to destination, m *metrics) *queue {
-	return &queue{destination: to, j: j, metrics: m.of(to.name), wake: make(chan struct{}, 1), index: map[itemKey]*list.Element{}}
+	return &queue{
+		destination: to, j: j, metrics: m.of(to.name), wake: make(chan struct{}, 1), index: map[itemKey]*list.Element{}, shares: map[mesh.Project]int{},
+	}
 }
 
 // addLocked appends an item, or puts it in the place of its block's shorter copy.
 func (q *queue) addLocked(it item) {
 	if e := q.index[it.key()]; e != nil {
 		old := e.Value.(*item)
-		q.growLocked(-old.bytes())
+		q.growLocked(it.of.project, -old.bytes())
 		old.leg, old.block = it.leg, it.block
 	} else {
 		q.index[it.key()] = q.items.PushBack(&it)
 	}
-	q.growLocked(it.bytes())
+	q.growLocked(it.of.project, it.bytes())
 	for q.bytes > maxQueueBytes {
-		q.loseLocked(q.items.Front(), droppedFull, q.failure)
+		q.loseLocked(q.oldestOfLargestLocked(), droppedFull, q.failure)
 	}
 	wait.Wake(q.wake)
 }
 
-func (q *queue) growLocked(bytes int) {
+// oldestOfLargestLocked returns the oldest item of the project that takes the most, so that a project cannot crowd out smaller ones.
+func (q *queue) oldestOfLargestLocked() *list.Element {
+	largest := 0
+	for _, bytes := range q.shares {
+		largest = max(largest, bytes)
+	}
+	e := q.items.Front()
+	for q.shares[e.Value.(*item).of.project] < largest {
+		e = e.Next()
+	}
+	return e
+}
+
+func (q *queue) growLocked(project mesh.Project, bytes int) {
+	if q.shares[project] += bytes; q.shares[project] == 0 {
+		delete(q.shares, project)
+	}
 	q.bytes += bytes
 	q.metrics.waiting.Set(float64(q.bytes))
 }
@@ -113,7 +132,7 @@ func (q *queue) growLocked(bytes int) {
 func (q *queue) removeLocked(e *list.Element) {
 	it := q.items.Remove(e).(*item)
 	delete(q.index, it.key())
-	q.growLocked(-it.bytes())
+	q.growLocked(it.of.project, -it.bytes())
 }
 
 func (q *queue) dropLocked(e *list.Element, reason string) {
@@ -207,7 +226,7 @@ func (q *queue) take(cancel func()) *batch {
 	e := q.items.Front()
 	for e != nil && len(b.items) < batchItems && weight < q.batchWeight {
 		it, next := e.Value.(*item), e.Next()
-		if time.Since(it.leg.Until) > q.j.cfg.Keep {
+		if time.Since(it.leg.Until) > q.j.keep(it.of.project) {
 			q.loseLocked(e, droppedExpired, q.failure)
 		} else {
 			b.items, weight = append(b.items, *it), weight+q.weight(it)
