@@ -13,9 +13,9 @@ export class Api {
     return new Api(new Mesh(urls, new Tokens(token)))
   }
 
-  /** Returns how users sign in, and the key for Web Push. */
-  app(): Promise<AppInfo> {
-    return this.mesh.request('GET', '/v1/app', { open: true })
+  /** Returns how users sign in, and the key for Web Push. Without a project they are those of the default one. */
+  app(project?: string): Promise<AppInfo> {
+    return this.mesh.request('GET', '/v1/app', { query: { project }, open: true })
   }
 
   /** Returns the token of one of the mesh's demo users. */

@@ -25,4 +25,4 @@ export class ApiError extends MeshError {
 export const hasCode = (err: unknown, ...codes: ErrorCode[]): boolean => err instanceof ApiError && codes.includes(err.code)
 
 /** Reports whether the same request may succeed in a moment. */
-export const isTemporary = (err: unknown): boolean => hasCode(err, 'unreachable', 'unavailable', 'database_away', 'in_progress', 'too_many')
+export const isTemporary = (err: unknown): boolean => hasCode(err, 'unreachable', 'unavailable', 'database_away', 'in_progress', 'too_many', 'limit')

@@ -742,7 +742,7 @@ export interface paths {
         };
         /**
          * Outcomes and quality of all calls
-         * @description For backends, and for operators with the admin token.
+         * @description For backends, which get those of their project, and for operators with the admin token.
          */
         get: operations["getStatistics"];
         put?: never;
@@ -841,7 +841,7 @@ export interface components {
         Sealed: string;
         Link: {
             id: string;
-            /** @description Whoever has it may ask to come in. A node's page opens it at `/#join=CODE`. */
+            /** @description Whoever has it may ask to come in. It names its project. A node's page opens it at `/#join=CODE`. */
             code: string;
             title?: string;
             /** Format: uuid */
@@ -858,7 +858,7 @@ export interface components {
         Refusal: {
             status: number;
             /** @enum {string} */
-            code: "invalid" | "unauthorized" | "forbidden" | "blocked" | "not_caller" | "no_path" | "no_call" | "no_user" | "ended" | "answered" | "answered_elsewhere" | "not_ringing" | "not_in_call" | "in_call" | "not_host" | "no_link" | "not_started" | "locked" | "removed" | "stale_key" | "signed_out" | "key_reused" | "in_progress" | "too_many" | "unavailable" | "database_away" | "internal";
+            code: "invalid" | "unauthorized" | "forbidden" | "blocked" | "not_caller" | "no_path" | "no_call" | "no_user" | "ended" | "answered" | "answered_elsewhere" | "not_ringing" | "not_in_call" | "in_call" | "not_host" | "no_link" | "not_started" | "locked" | "removed" | "stale_key" | "signed_out" | "key_reused" | "in_progress" | "too_many" | "unavailable" | "database_away" | "internal" | "suspended" | "no_project" | "limit" | "no_key";
             error: string;
             /** @description The way out. */
             hint: string;
@@ -891,7 +891,7 @@ export interface components {
             /** @enum {string} */
             outcome?: "completed" | "failed" | "missed" | "declined" | "busy" | "cancelled" | "merged";
             /** @enum {string} */
-            cause?: "not_connected" | "connection_lost" | "nodes_lost";
+            cause?: "not_connected" | "connection_lost" | "nodes_lost" | "suspended";
             /** @description Grows with every change. */
             version: number;
             /** @description It has or had a link, so it goes on while a signed-in user is alone in it. */
@@ -1179,6 +1179,8 @@ export interface components {
         Subject: components["schemas"]["ID"];
         /** @description The user for whom a backend acts. */
         User: components["schemas"]["ID"];
+        /** @description The ID of a project. Default: that of the token, or `default`. */
+        Project: string;
         /** @description The region of `server_url`. Default: the nearest. */
         Region: string;
     };
@@ -2247,6 +2249,8 @@ export interface operations {
         parameters: {
             query?: {
                 last?: string;
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
             };
             header?: never;
             path?: never;
@@ -2269,7 +2273,10 @@ export interface operations {
     };
     getApp: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -2319,7 +2326,10 @@ export interface operations {
     };
     getProviderTokens: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
             header?: never;
             path?: never;
             cookie?: never;

@@ -13,7 +13,8 @@ interface Kept {
 export class ProviderTokens {
   private readonly kept: Slot<Kept>
 
-  constructor(private readonly urls: string | string[], storage: Storage = defaultStorage()) {
+  /** Without a project, users sign in at the provider of the default one. Each project needs a storage of its own. */
+  constructor(private readonly urls: string | string[], storage: Storage = defaultStorage(), private readonly project?: string) {
     this.kept = new Slot(storage, 'meridian.tokens')
   }
 
@@ -51,7 +52,7 @@ export class ProviderTokens {
 
   /** Asks the provider's token endpoint, or the nodes if they add a secret. Only a status of 400, 401 or 403 is a refusal for good (RFC 6749 §5.2). */
   private async ask(grant: Record<string, string>): Promise<Kept> {
-    const { oidc } = await Api.at(this.urls).app()
+    const { oidc } = await Api.at(this.urls).app(this.project)
     if (!oidc) throw new ApiError('invalid', 'the mesh has no identity provider', 'set auth.oidc on its nodes')
     const json = (res: Response | undefined) => res?.json().catch(() => undefined) as Promise<Partial<Kept & { token_endpoint: string; error: string }> | undefined>
     const endpoints = oidc.token_path
