@@ -17,12 +17,15 @@ import (
 
 // This file applies call.Call.Allows to the tokens for the room of a call. The first token makes this node follow the call, so later ones read only
 // memory. A token can be faster than the version that it follows from, so a node catches up with the call's node before it refuses one.
+//
+// The methods that take claims ask the service of the token's project, whichever service they are called on.
 
 // ErrUnknown is returned for a call that this node does not know, while it cannot rule out that other nodes do.
 var ErrUnknown = errors.New("this node has not heard of the call: try again, or at another node")
 
 var (
 	errBlocked   = errors.New("the call does not ring for the user") // it does not say who has blocked whom
+	errNoProject = errors.New("the token's project is deleted, or not known to this node")
 	errForgotten = errors.New("the call is not in memory")
 )
 
@@ -56,6 +59,9 @@ func (*Service) IsUser(c *token.Claims) bool {
 // Allows returns why the present state of a call forbids a use of a token for its room. It returns nil at once for other rooms, and for a bearer who
 // belongs there. Errors are for the bearer to read; ErrUnknown is the only temporary one.
 func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Identity, use token.Use) error {
+	if s = s.Of(c.Project); s == nil {
+		return errNoProject
+	}
 	id, ok := callOf(c.Grant.Room)
 	if !ok {
 		return nil
@@ -101,6 +107,9 @@ func (s *Service) Expels(c *token.Claims, identity mesh.Identity) (out, ended bo
 	id, ok := callOf(c.Grant.Room)
 	if !ok {
 		return false, false
+	}
+	if s = s.Of(c.Project); s == nil {
+		return true, true
 	}
 	b := bearerOf(c, identity)
 	b.Newcomer = false

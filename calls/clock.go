@@ -20,7 +20,7 @@ const clockStep = time.Second
 func (s *Service) Now() time.Time { return time.Now().Add(s.behind()).UTC().Truncate(time.Millisecond) }
 
 // behind returns the correction of this machine's clock.
-func (s *Service) behind() time.Duration { return time.Duration(s.correction.Load()) }
+func (s *Service) behind() time.Duration { return time.Duration(s.root.correction.Load()) }
 
 func (s *Service) correctClock() {
 	if s.deps.ClockBehind == nil {

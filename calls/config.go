@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 )
 
 const day = 24 * time.Hour
@@ -83,6 +84,14 @@ type Deps struct {
 	Push    push.Deps
 	Region  mesh.Region
 	Dir     string // for the SQLite file and the name of its node; created when it is needed
+
+	// Projects has the projects of the mesh. Nil: only the default one.
+	Projects *project.Table
+	// Of returns the dependencies of another project's service, whose rooms, webhooks and erasures are that project's. The service shares the cluster,
+	// the database and the clock, whatever the result says. Nil: only the default project has calls.
+	Of func(mesh.Project) Deps
+	// Pushed counts a push that a push service has accepted. It may be nil.
+	Pushed func(mesh.Project)
 
 	// Webhooks gets the milestones of calls. Nil: the mesh has no receivers.
 	Webhooks Webhooks

@@ -59,7 +59,7 @@ func newDatabase(s *Service) *database {
 }
 
 func writes(r *store.Request) bool {
-	return r.Update != nil || r.Journal != nil || r.Erase != "" || r.Expire != nil || r.Links.Writes()
+	return r.Update != nil || r.Journal != nil || r.Erase != "" || r.Expire != nil || r.DeleteProject || r.Links.Writes()
 }
 
 // do executes a request.
@@ -116,7 +116,7 @@ func (d *database) within(outer context.Context, timeout time.Duration, asked *s
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		err = fmt.Errorf("no answer within %s: %w", timeout, err)
 	}
-	if outer.Err() == nil {
+	if outer.Err() == nil && !errors.Is(err, errNoProjects) {
 		d.note(writes(&r), err)
 	}
 	return out, err
@@ -175,6 +175,9 @@ func (d *database) route(ctx context.Context, r *store.Request) (*store.Response
 
 // ask sends a request to another node, and learns whom that takes for the keeper.
 func (d *database) ask(ctx context.Context, node mesh.NodeID, r *store.Request) (*answer, error) {
+	if r.Project != mesh.DefaultProject && d.s.previous.has(node) { // It would take the request for one of the default project.
+		return nil, errNoProjects
+	}
 	asked := request{Database: r}
 	if deadline, ok := ctx.Deadline(); ok {
 		asked.WaitMs = max(1, time.Until(deadline).Milliseconds())
@@ -295,9 +298,12 @@ type DatabaseStatus struct {
 	Waiting int         `json:"waiting"`           // ended calls of the whole mesh that are not stored yet
 }
 
-// Database returns the state of the database.
+// Database returns the state of the database. The service of another project than the default one counts only its own calls on this node.
 func (s *Service) Database() DatabaseStatus {
-	status, published := s.databaseState(), s.unstoredInMesh()
+	status, published := s.databaseState(), 0.0
+	if s.isDefault() {
+		published = s.unstoredInMesh()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status.Waiting = max(len(s.unstored), int(published)) // This node may have calls that their nodes have not published yet.

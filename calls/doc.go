@@ -32,24 +32,30 @@
 // Two parts of a partitioned mesh can each accept the same ring. After the heal one version wins, and the other device is removed from the room. A part
 // without Raft's quorum takes calls over only for a user's request, and ends no call because of who is missing in its room.
 //
+// # Projects
+//
+// Each project has a Service of its own, in which names are plain (projects.go). They share the database, the clock, the metrics and the connections
+// between nodes. The default project's service makes and ends the others.
+//
 // # Entry points
 //
-// [New], [Service.Run]. Package calls/api calls the other methods; the node reports rooms with [Service.RoomChanged], [Service.Measured] and
+// [New], [Service.Run], [Service.Of], [Service.DeleteProject]. Package calls/api calls the other methods.
+// The node reports rooms with [Service.RoomChanged], [Service.Measured] and
 // [Service.Noted], and asks [Service.Allows] and [Service.Expels] who may be in them, and [Service.Silences] who may not be heard. It stores and
 // reads timelines with [Service.Sessions].
 //
 // # Goroutines
 //
-//   - Run: time-outs, new homes, gathered notices, and what is forgotten.
-//   - writeJournal, expire, keepWebPushKey: one each.
+//   - Run: time-outs, new homes, gathered notices, and what is forgotten, for all projects.
+//   - writeJournal, expire, keepWebPushKey: one each. Another project has one while it writes its journal, and one while it ends.
 //   - one for each push, for each look into a room, for each home that a request asks, for each caller who is being written to the database,
 //     for each call that is searched for or compared with the database, for each look into a waiting room, and for each inbox that waits for the database.
 //   - those of the streams to nodes of the previous release (previous.go).
 //
-// One mutex guards calls, people and inboxes. Nothing blocks while it is held.
+// One mutex of each project guards its calls, people and inboxes. Nothing blocks while it is held.
 //
 // # Units and limits
 //
-// A node decides 200,000 calls, and takes as many calls and a million users from each other node. It keeps 50,000 calls that are stored, and 100,000 that
-// wait for the database. An inbox holds 2048 messages.
+// The limits hold for each project. A node decides 200,000 calls, and takes as many calls and a million users from each other node.
+// It keeps 50,000 calls that are stored, and 100,000 that wait for the database. An inbox holds 2048 messages.
 package calls

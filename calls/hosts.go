@@ -152,7 +152,7 @@ func (c *command) applyToMeeting(to *call.Call, guests int, now time.Time) error
 // Silences reports whether a host keeps a participant muted. known is false for the room of no call that this node has. It does not block.
 func (s *Service) Silences(c *token.Claims, identity mesh.Identity) (silenced, known bool) {
 	id, ok := callOf(c.Grant.Room)
-	if !ok {
+	if s = s.Of(c.Project); !ok || s == nil {
 		return false, false
 	}
 	s.mu.Lock()

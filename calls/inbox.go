@@ -31,6 +31,7 @@ var (
 	ErrBehind    = errors.New("the device reads too slowly: connect again")
 	ErrErased    = errors.New("the user was erased")
 	ErrSignedOut = errors.New("the device was signed out")
+	ErrSuspended = errors.New("the project is suspended or deleted")
 	errClosed    = errors.New("closed")
 )
 
@@ -95,7 +96,7 @@ func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, 
 	switch {
 	case p.keepsOut(who, device):
 		return nil, ErrSignedOut
-	case s.ctx.Err() != nil:
+	case s.ctx.Err() != nil || s.suspended:
 		return nil, errUndecided
 	case len(p.inboxes) >= maxInboxes:
 		return nil, errManyInboxes

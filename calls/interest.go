@@ -86,11 +86,13 @@ func (s *Service) takeStandingLocked(peer mesh.NodeID, st *standing) {
 
 // noteChange makes Run deal with a node that has come or gone.
 func (s *Service) noteChange(c cluster.Change) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.changed[c.Node] = time.Now(); !c.Live {
-		delete(s.gathered, c.Node)
-	}
+	s.each(func(of *Service) {
+		of.mu.Lock()
+		defer of.mu.Unlock()
+		if of.changed[c.Node] = time.Now(); !c.Live {
+			delete(of.gathered, c.Node)
+		}
+	})
 	select {
 	case s.moved <- struct{}{}:
 	default:
@@ -109,7 +111,6 @@ func (s *Service) movesLocked(key string) bool {
 
 // move tells the new homes of the users whom this node follows, or whose home it was. The cluster moves the calls.
 func (s *Service) move() {
-	s.db.compare(false)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.people {
@@ -143,7 +144,7 @@ func (s *Service) settleLocked(now time.Time) {
 
 // resync says again what a node needs to know, as a home and as a follower.
 func (s *Service) resync(peer mesh.NodeID) {
-	if peer == s.db.home() {
+	if s.isDefault() && peer == s.db.home() {
 		s.db.compare(true)
 	}
 	s.mu.Lock()

@@ -99,6 +99,22 @@ func (s *Service) writeJournal() {
 	}
 }
 
+// flushSoonLocked writes the journal of a project other than the default one, which has no goroutine while it has nothing to write.
+func (s *Service) flushSoonLocked() {
+	if j := &s.journal; s.isDefault() || s.flushing || len(j.calls)+len(j.qualities)+len(j.visits) == 0 {
+		return
+	}
+	s.flushing = true
+	s.spawnLocked(func() {
+		for s.databaseState().Problem == "" && s.flush(s.ctx, false) {
+		}
+		wait.For(s.ctx, s.stretch(flushPause, probePause))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.flushing = false
+	})
+}
+
 // flush writes one batch, and reports whether more is waiting. all includes calls that have just started.
 func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 	s.journal.writing <- struct{}{}
@@ -188,25 +204,34 @@ func (s *Service) adoptUnstoredLocked(now time.Time) {
 	}
 }
 
-// expire deletes what is older than the configuration allows: on the node with the SQLite file, or on the first node by name.
+// expire deletes what is older than its project keeps it: on the node with the SQLite file, or on the first node by name.
 func (s *Service) expire() {
 	for pause := time.Minute; wait.For(s.ctx, pause); pause = expireInterval {
 		if s.databaseState().Node != s.self && (s.cfg.Database == "" || s.firstMember() != s.self) {
 			continue
 		}
-		var r store.Retention
-		before := time.Now().Add(min(0, s.behind())) // another node's clock must not delete anything early
-		r.LinksBefore = before
-		if s.cfg.KeepHistory > 0 {
-			r.CallsBefore = before.Add(-s.cfg.KeepHistory)
-		}
-		if s.cfg.KeepUsers > 0 {
-			r.UsersBefore = before.Add(-s.cfg.KeepUsers)
-		}
-		for {
-			if done, err := s.db.do(s.ctx, &store.Request{Expire: &r}); err != nil || !done.More || !wait.For(s.ctx, flushPause) {
-				break
-			}
+		s.each((*Service).expireRows)
+	}
+}
+
+// expireRows deletes the old rows of one project.
+func (s *Service) expireRows() {
+	history, users := s.cfg.KeepHistory, s.cfg.KeepUsers
+	if !s.isDefault() {
+		keep := s.root.deps.Projects.Current().Of(s.project).Settings.Keep
+		history, users = keep.History.Or(history), keep.Users.Or(users)
+	}
+	before := time.Now().Add(min(0, s.behind())) // another node's clock must not delete anything early
+	r := store.Retention{LinksBefore: before}
+	if history > 0 {
+		r.CallsBefore = before.Add(-history)
+	}
+	if users > 0 {
+		r.UsersBefore = before.Add(-users)
+	}
+	for {
+		if done, err := s.db.do(s.ctx, &store.Request{Expire: &r}); err != nil || !done.More || !wait.For(s.ctx, flushPause) {
+			return
 		}
 	}
 }

@@ -93,7 +93,7 @@ func (s *Service) readLink(ctx context.Context, code, user, network string) (*st
 	}
 	code = strings.ToUpper(strings.TrimSpace(code))
 	id, sender := linkID(code), "address "+network
-	if len(code) != codeLength {
+	if random, own := strings.CutPrefix(code, linkPrefix(s.project)); !own || len(random) != codeLength {
 		return nil, errNoLink
 	}
 	if user != "" {

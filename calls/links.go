@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // This file makes, lists and withdraws links. They are only in the database, so every node sees a withdrawal at once. A call lists the links that
@@ -41,13 +42,28 @@ type LinkTerms struct {
 	Key        string `json:"-"` // makes the request safe to repeat; may be empty
 }
 
+// linkPrefix precedes the random part of a code, so that a request without a token finds the project. The default project has none.
+func linkPrefix(id mesh.Project) string {
+	if id == mesh.DefaultProject {
+		return ""
+	}
+	return strings.ToUpper(string(id)) + "-"
+}
+
+// ProjectOfLink returns the project that the code of a link names. It is the default one if the code names none.
+func ProjectOfLink(code string) mesh.Project {
+	code = strings.ToLower(strings.TrimSpace(code))
+	id, _ := mesh.ParseProject(code[:max(strings.LastIndexByte(code, '-'), 0)]) // An invalid one is empty.
+	return id
+}
+
 func linkID(code string) string {
 	sum := sha256.Sum256([]byte(code))
 	return "LK_" + hex.EncodeToString(sum[:12])
 }
 
 // link checks the terms, and returns a link with a new code.
-func (t LinkTerms) link(owner string, now time.Time) (l *store.Link, err error) {
+func (t LinkTerms) link(of mesh.Project, owner string, now time.Time) (l *store.Link, err error) {
 	if err := cmp.Or(checkName("title", t.Title), user.CheckText("Idempotency-Key", t.Key, maxKeyLength)); err != nil {
 		return nil, Invalid(err)
 	}
@@ -59,7 +75,7 @@ func (t LinkTerms) link(owner string, now time.Time) (l *store.Link, err error) 
 		life = time.Duration(*n) * time.Second
 	}
 	asked, _ := json.Marshal(t) // plain data
-	code := rand.Text()[:codeLength]
+	code := linkPrefix(of) + rand.Text()[:codeLength]
 	l = &store.Link{
 		ID: linkID(code), Code: code, User: owner, Title: plain(t.Title), CreatedAt: now, ExpiresAt: now.Add(life),
 		Request: call.NewRequestID(owner, t.Key, append(asked, "link"...)),
@@ -72,7 +88,7 @@ func (t LinkTerms) link(owner string, now time.Time) (l *store.Link, err error) 
 
 // CreateLink makes a link to the meetings of a user, or into a call that the user hosts.
 func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.Link, error) {
-	l, err := t.link(who.User, s.Now())
+	l, err := t.link(s.project, who.User, s.Now())
 	if err = cmp.Or(err, s.previous.refuseMeetings()); err != nil {
 		return nil, err
 	}

@@ -75,17 +75,22 @@ type answer struct {
 
 // join adds the services of calls to the cluster. The database and the timelines in it have their own, so that a long answer delays no ring.
 func (s *Service) join() {
-	service := s.cluster.Service("calls", limits)
+	s.service = s.cluster.Service("calls", limits)
 	s.previous = newPreviousRelease(s)
-	s.records = cluster.NewRecords(service, "calls", s.recordsConfig())
-	s.notices = cluster.NewFeed(service, "notices", cluster.FeedConfig[notice]{
-		Messages: maxPeoplePerNode, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Resync: s.resync, Lost: s.lost,
-		Receive: func(_ context.Context, peer mesh.NodeID, n *notice) { s.takeNotice(peer, n) },
-	})
-	s.asking = cluster.NewMethod(service, "ask", 2*openTimeout, s.answer)
+	s.addMethods()
 	s.askingDatabase = cluster.NewMethod(s.cluster.Service("calls.database", limits), "ask", 2*openTimeout, s.answer)
 	s.askingSessions = cluster.NewMethod(s.cluster.Service("calls.sessions", limits), "ask", 2*openTimeout, s.answer)
 	s.cluster.Subscribe(s.noteChange)
+}
+
+// addMethods adds what each project has of its own.
+func (s *Service) addMethods() {
+	s.records = cluster.NewRecords(s.service, "calls", s.recordsConfig())
+	s.notices = cluster.NewFeed(s.service, "notices", cluster.FeedConfig[notice]{
+		Messages: maxPeoplePerNode, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Resync: s.resync, Lost: s.lost,
+		Receive: func(_ context.Context, peer mesh.NodeID, n *notice) { s.takeNotice(peer, n) },
+	})
+	s.asking = cluster.NewMethod(s.service, "ask", 2*openTimeout, s.answer)
 }
 
 // sendLocked sends a notice to another node, after those that were gathered for it.

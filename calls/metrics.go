@@ -56,19 +56,23 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 			2.5, 3, 3.5, 4, 4.3), []string{"network", "measured_by"}),
 	}
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), func() float64 {
-		return s.inMesh(s.live, func(l mesh.Load) uint32 { return l.Calls })
+		return s.inMesh(liveCalls, func(l mesh.Load) uint32 { return l.Calls })
 	})
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), s.unstoredInMesh)
-	kept := func(what string, count func() int) {
+	kept := func(what string, count func(*Service) int) {
 		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those whose home it is.")
 		f.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			return float64(count())
+			sum := 0
+			s.each(func(of *Service) {
+				of.mu.Lock()
+				defer of.mu.Unlock()
+				sum += count(of)
+			})
+			return float64(sum)
 		})
 	}
-	kept("calls", func() int { return len(s.calls) })
-	kept("users", func() int { return len(s.people) })
+	kept("calls", func(of *Service) int { return len(of.calls) })
+	kept("users", func(of *Service) int { return len(of.people) })
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "How far this node's clock is behind that of the other nodes; negative if it is ahead. Calls correct their times by it.")),
 		func() float64 { return s.behind().Seconds() })
 	for _, verb := range MeetingVerbs {
@@ -138,19 +142,30 @@ func (m *metrics) rate(q *call.Quality) {
 	m.mos.WithLabelValues(q.Network, by).Observe(q.WithOutages().MOS)
 }
 
-// Decides returns the numbers of calls that this node decides: those that ring or are active, and those that have ended and wait for the database.
-// The node publishes them with its load.
+// Decides returns the numbers of calls that this node decides in all projects: those that ring or are active, and those that have ended and wait for
+// the database. The node publishes them with its load.
 func (s *Service) Decides() (live, unstored int) {
-	return s.count(s.live, false), s.count(s.unstored, false)
+	return s.countAll(liveCalls, false), s.countAll(unstoredCalls, false)
+}
+
+// callSet chooses one of the sets of a board.
+type callSet func(*board) map[string]*entry
+
+func liveCalls(b *board) map[string]*entry     { return b.live }
+func unstoredCalls(b *board) map[string]*entry { return b.unstored }
+
+func (s *Service) countAll(set callSet, withPrevious bool) (n int) {
+	s.each(func(of *Service) { n += of.count(set(&of.board), withPrevious) })
+	return n
 }
 
 func (s *Service) unstoredInMesh() float64 {
-	return s.inMesh(s.unstored, func(l mesh.Load) uint32 { return l.Unstored })
+	return s.inMesh(unstoredCalls, func(l mesh.Load) uint32 { return l.Unstored })
 }
 
 // inMesh adds the calls that the other members publish to those of a set that this node decides.
-func (s *Service) inMesh(set map[string]*entry, published func(mesh.Load) uint32) float64 {
-	sum := float64(s.count(set, true))
+func (s *Service) inMesh(set callSet, published func(mesh.Load) uint32) float64 {
+	sum := float64(s.countAll(set, true))
 	for _, m := range s.cluster.Members() {
 		if m.ID != s.self && !s.cluster.Gone(m.ID) {
 			sum += float64(published(m.Load))

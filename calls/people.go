@@ -184,6 +184,9 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 	if u != nil && up.Push != nil && up.Seen && u.KeepsOut(up.Device, up.Issued) {
 		return nil, errSignedOut
 	}
+	if up.Push != nil && up.Push.Endpoint != "" { // This request may have created the database, which is to keep the key of the subscription.
+		s.needWebPushKey(visitTimeout)
+	}
 	s.awaitChanges(ctx, found.Users)
 	return u, nil
 }
@@ -245,4 +248,7 @@ func (s *Service) User(ctx context.Context, id string) (*user.User, error) {
 }
 
 // WebPushKey returns the key with which browsers subscribe.
-func (s *Service) WebPushKey() string { return s.pusher.WebPushKey() }
+func (s *Service) WebPushKey() string {
+	s.needWebPushKey(visitTimeout)
+	return s.pusher.WebPushKey()
+}

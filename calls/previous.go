@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"errors"
 	"math"
 	"net/http"
 	"slices"
@@ -18,11 +19,35 @@ import (
 
 const allNodes = math.MaxInt // It is a number of nodes to wait for.
 
+var errNoProjects = errors.New("its release knows no projects: upgrade it")
+
 // previousRelease is this node's end of the streams to those nodes.
 type previousRelease struct {
 	s     *Service
-	peers *previous.Calls
+	peers previousPeers
 }
+
+// previousPeers are the methods of previous.Calls.
+type previousPeers interface {
+	Run(ctx context.Context)
+	Has(node mesh.NodeID) bool
+	Successor(id string) mesh.NodeID
+	Send(node mesh.NodeID, m any)
+	Broadcast(m any)
+	Sync(ctx context.Context, n int)
+	Ask(ctx context.Context, node mesh.NodeID, request, answer any) error
+}
+
+// noPeers is for the projects other than the default one, of which that release must learn nothing.
+type noPeers struct{}
+
+func (noPeers) Run(context.Context)                              {}
+func (noPeers) Has(mesh.NodeID) bool                             { return false }
+func (noPeers) Successor(string) mesh.NodeID                     { return "" }
+func (noPeers) Send(mesh.NodeID, any)                            {}
+func (noPeers) Broadcast(any)                                    {}
+func (noPeers) Sync(context.Context, int)                        {}
+func (noPeers) Ask(context.Context, mesh.NodeID, any, any) error { return errNoProjects }
 
 // previousNotice is a notice with the fields that only that release has.
 type previousNotice struct {

@@ -149,11 +149,17 @@ func (s *Service) pushTo(ctx context.Context, e *entry, job *pushJob, d user.Dev
 	if m.Type == call.Ring {
 		job.rung.Store(d.ID, true)
 	}
+	if d.Push.Endpoint != "" {
+		s.needWebPushKey(ringTimeout)
+	}
 	err := s.pusher.Deliver(ctx, d.Push, m)
 	var dead *push.DeadError
 	switch {
 	case err == nil:
 		s.metrics.pushes.WithLabelValues(d.Push.Service, "sent").Inc()
+		if s.deps.Pushed != nil {
+			s.deps.Pushed(s.project)
+		}
 		s.mu.Lock()
 		s.shareReceiptLocked(pushed)
 		s.mu.Unlock()

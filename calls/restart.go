@@ -26,7 +26,9 @@ const (
 // keptCalls is the content of restartFile.
 type keptCalls struct {
 	Stopped time.Time  `json:"stopped"`
-	Calls   []keptCall `json:"calls"`
+	Calls   []keptCall `json:"calls"` // of the default project
+
+	Projects map[string][]keptCall `json:"projects,omitempty"`
 }
 
 type keptCall struct {
@@ -45,17 +47,16 @@ func (s *Service) keepForRestart() {
 	if !s.cluster.Quorum() || len(s.members()) > 1 {
 		return
 	}
-	kept := keptCalls{Stopped: time.Now()}
-	s.mu.Lock()
-	for _, e := range s.live {
-		c := keptCall{Record: *e.record, Receipts: slices.Clone(e.receipts), Safe: slices.Clone(e.safe)}
-		for _, m := range e.measured {
-			c.Measured = append(c.Measured, m.measurements)
+	kept, count := keptCalls{Stopped: time.Now(), Projects: map[string][]keptCall{}}, 0
+	s.each(func(of *Service) {
+		list := of.callsToKeep()
+		if count += len(list); of.isDefault() {
+			kept.Calls = list
+		} else if len(list) > 0 {
+			kept.Projects[string(of.project)] = list
 		}
-		kept.Calls = append(kept.Calls, c)
-	}
-	s.mu.Unlock()
-	if len(kept.Calls) == 0 {
+	})
+	if count == 0 {
 		return
 	}
 	text, err := json.Marshal(kept)
@@ -66,13 +67,24 @@ func (s *Service) keepForRestart() {
 		err = os.WriteFile(s.restartPath(), text, 0o600)
 	}
 	if err != nil {
-		s.log.Warn("calls not saved for a restart, so they end", "calls", len(kept.Calls), "err", err)
+		s.log.Warn("calls not saved for a restart, so they end", "calls", count, "err", err)
 	}
 }
 
-// takeKeptCalls puts the calls of the previous process on the board. It is called before the first request.
-func (s *Service) takeKeptCalls() {
-	var kept keptCalls
+func (s *Service) callsToKeep() (list []keptCall) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.live {
+		c := keptCall{Record: *e.record, Receipts: slices.Clone(e.receipts), Safe: slices.Clone(e.safe)}
+		for _, m := range e.measured {
+			c.Measured = append(c.Measured, m.measurements)
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+func (s *Service) readKeptCalls() (kept keptCalls) {
 	text, err := os.ReadFile(s.restartPath())
 	if err == nil {
 		err = json.Unmarshal(text, &kept)
@@ -80,13 +92,25 @@ func (s *Service) takeKeptCalls() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.log.Warn("calls from before the restart not read, so they have ended", "err", err)
 	}
-	if err != nil || time.Since(kept.Stopped).Abs() > restartWithin {
+	if err != nil {
+		return keptCalls{}
+	}
+	return kept
+}
+
+// takeKeptCalls moves the project's calls of the previous process to the board. It is called before the first request.
+func (s *Service) takeKeptCalls(kept *keptCalls) {
+	list := kept.Projects[string(s.project)]
+	if delete(kept.Projects, string(s.project)); s.isDefault() {
+		list, kept.Calls = kept.Calls, nil
+	}
+	if time.Since(kept.Stopped).Abs() > restartWithin {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range kept.Calls {
-		c := &kept.Calls[i]
+	for i := range list {
+		c := &list[i]
 		if v := (&version{c.Record, notes{Safe: c.Safe}}); v.valid() {
 			s.entry(v.ID).receipts = c.Receipts
 			s.records.Put(v)

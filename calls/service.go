@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
@@ -20,7 +21,7 @@ const (
 	sweepInterval = 2 * time.Second
 )
 
-// Service is this node's part in all calls. It is safe for concurrent use.
+// Service is this node's part in all calls of one project. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	deps    Deps
@@ -28,11 +29,18 @@ type Service struct {
 	log     *slog.Logger
 	metrics *metrics
 	pusher  *push.Pusher
-	db      *database
+	db      projectDatabase
 	journal journal
+
+	project     mesh.Project
+	root        *Service // It is that of the default project.
+	family      *family
+	credentials project.Push // guarded by family.mu; the pusher has them
+	webPushAt   atomic.Int64 // when a project's key for Web Push was last loaded, in Unix seconds; 0 if never
 
 	cluster        *cluster.Cluster
 	runCluster     func(context.Context)
+	service        *cluster.Service          // It is a part, unless the project is the default one.
 	records        *cluster.Records[version] // guarded by mu
 	notices        *cluster.Feed[notice]
 	asking         *cluster.Method[request, answer]
@@ -59,6 +67,9 @@ type Service struct {
 	looks    int                  // guarded by mu; into rooms, in progress
 	warned   map[string]time.Time // guarded by mu; when a failure of a push service was last logged
 
+	suspended bool // guarded by mu
+	flushing  bool // guarded by mu; the goroutine of flushSoonLocked runs
+
 	lastStamp uint64                 // guarded by mu; of the latest ID of a call
 	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID
 	checks    map[string]struct{}    // guarded by mu; the calls of checkLocked
@@ -79,13 +90,30 @@ type Who struct {
 	Issued time.Time // of the user's token; zero if it does not say
 }
 
-// New creates the service. It writes nothing to the disk, and does not open the database.
+// New creates the service of the default project, which has those of the others. It writes nothing to the disk, and does not open the database.
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	pusher, err := push.New(cfg.Push, deps.Push)
+	if err != nil {
+		return nil, err
+	}
+	c, runCluster := clusterOf(&deps, log)
+	s := newService(context.Background(), cfg, deps, c, log)
+	s.root, s.pusher, s.runCluster = s, pusher, runCluster
+	s.family = newFamily(s)
+	s.metrics = newMetrics(reg, s)
+	s.db = projectDatabase{newDatabase(s), s}
+	s.join()
+	s.takeKeptCalls(&s.family.kept)
+	deps.Projects.Watch(func(*project.Set) { s.followProjects() })
+	return s, nil
+}
+
+func newService(ctx context.Context, cfg Config, deps Deps, c *cluster.Cluster, log *slog.Logger) *Service {
 	s := &Service{
-		cfg: cfg, deps: deps, log: log, board: newBoard(), journal: newJournal(), moved: make(chan struct{}, 1),
+		cfg: cfg, deps: deps, log: log, cluster: c, self: c.Self(), board: newBoard(), journal: newJournal(), moved: make(chan struct{}, 1),
 		rings:    ratelimit.NewKeyed[string](ratelimit.Per(cfg.RingsPerMinute, time.Minute), maxPeoplePerNode),
 		searches: ratelimit.NewKeyed[string](ratelimit.Per(searchBurst, searchPeriod), maxPeoplePerNode),
 		requests: ratelimit.NewKeyed[string](ratelimit.Per(requestBurst, requestPeriod), maxPeoplePerNode),
@@ -93,22 +121,13 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		checks: map[string]struct{}{}, named: map[mesh.NodeID]int{}, gathered: map[mesh.NodeID]*notice{}, contacted: map[mesh.NodeID]struct{}{},
 		changed: map[mesh.NodeID]time.Time{}, settling: map[*person]time.Time{}, links: newLinkLimits(),
 	}
-	var err error
-	if s.pusher, err = push.New(cfg.Push, deps.Push); err != nil {
-		return nil, err
-	}
-	s.cluster, s.runCluster = clusterOf(&deps, log)
-	s.self = s.cluster.Self()
 	s.changed[s.self] = time.Now()
-	s.ctx, s.stop = context.WithCancel(context.Background())
-	s.metrics = newMetrics(reg, s)
-	s.db = newDatabase(s)
-	s.join()
-	s.takeKeptCalls()
-	return s, nil
+	s.ctx, s.stop = context.WithCancel(ctx)
+	return s
 }
 
-// Run serves calls until ctx ends. Then it closes the inboxes, and writes what it can to the database.
+// Run serves the calls of all projects until ctx ends. Then it closes the inboxes, and writes what it can to the database. It is for the service
+// that New has returned.
 func (s *Service) Run(ctx context.Context) error {
 	s.removeKeptCalls()
 	s.correctClock()
@@ -124,15 +143,16 @@ func (s *Service) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-tick.C:
-			s.tick(s.Now())
+			s.each(func(of *Service) { of.tick(s.Now()) })
 		case <-gather.C:
-			s.sendGathered()
+			s.each((*Service).sendGathered)
 			gather.Reset(s.stretch(gatherFor, 3*gatherFor))
 		case <-s.moved:
-			s.move()
+			s.db.compare(false)
+			s.each((*Service).move)
 		case <-sweep.C:
 			s.correctClock()
-			s.sweep(s.Now())
+			s.each(func(of *Service) { of.sweep(s.Now()) })
 		case <-ctx.Done():
 			s.shutDown(context.WithoutCancel(ctx))
 			return nil
@@ -140,7 +160,29 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
+// each calls f with the service of each project.
+func (s *Service) each(f func(*Service)) {
+	for _, of := range s.all() {
+		f(of)
+	}
+}
+
 func (s *Service) shutDown(ctx context.Context) {
+	all := s.stopFamily()
+	var leaving []func()
+	for _, of := range all {
+		leaving = append(leaving, func() { of.leave(ctx) })
+	}
+	together(leaving...)
+	for _, of := range all {
+		of.halt()
+	}
+	s.keepForRestart()
+	s.db.close()
+}
+
+// leave closes the inboxes, and gives the database and the other nodes what waits for them.
+func (s *Service) leave(ctx context.Context) {
 	s.mu.Lock()
 	for _, p := range s.people {
 		s.closeInboxesLocked(p, ErrStopping)
@@ -153,12 +195,17 @@ func (s *Service) shutDown(ctx context.Context) {
 	}
 	s.sendGathered()
 	s.takeLeave(ctx)
+}
+
+// halt ends the background work, and waits for it.
+func (s *Service) halt() {
 	s.mu.Lock()
 	s.stop()
 	s.mu.Unlock()
+	if !s.isDefault() {
+		s.service.Remove()
+	}
 	s.wg.Wait()
-	s.keepForRestart()
-	s.db.close()
 	s.pusher.Close()
 }
 
@@ -182,6 +229,10 @@ func (s *Service) spawnLocked(f func()) {
 func (s *Service) tick(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.suspended {
+		s.putOutLocked()
+	}
+	s.flushSoonLocked()
 	s.settleLocked(time.Now())
 	s.secureMilestonesLocked()
 	s.dropKeysLocked(now)

@@ -107,7 +107,7 @@ func (s *Service) EachSession(ctx context.Context, person string, f func(*timeli
 
 // sessionsOf finds nothing where the keeper knows no timelines, so that an export works during an upgrade.
 func (s *Service) sessionsOf(ctx context.Context, q *timeline.Query) (*timeline.Response, error) {
-	switch found, err := s.Sessions(ctx, &timeline.Request{Find: q}); {
+	switch found, err := s.root.Sessions(ctx, &timeline.Request{Project: s.project, Find: q}); {
 	case errors.Is(err, errNoTimelines):
 		return new(timeline.Response), nil
 	case err != nil:

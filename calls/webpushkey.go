@@ -24,7 +24,7 @@ func (s *Service) keepWebPushKey() {
 			continue
 		}
 		// An SQLite file has one writer at a time, so only its own node adds the key.
-		found, err := s.loadWebPushKey(s.cfg.Database != "" || status.Node == s.self)
+		found, err := s.loadWebPushKey(databaseTimeout, s.cfg.Database != "" || status.Node == s.self)
 		if pause = min(2*pause, webPushKeyInterval); found {
 			pause = webPushKeyInterval
 		} else if err != nil && pause == webPushKeyInterval && s.ctx.Err() == nil {
@@ -33,10 +33,31 @@ func (s *Service) keepWebPushKey() {
 	}
 }
 
+// needWebPushKey does the work of keepWebPushKey for another project than the default one, and only when the key is used. It waits for the database
+// unless this node has the key.
+func (s *Service) needWebPushKey(timeout time.Duration) {
+	if s.isDefault() {
+		return
+	}
+	if status := s.databaseState(); status.Problem != "" || s.cfg.Database == "" && status.Node == "" {
+		return
+	}
+	switch at, now := s.webPushAt.Load(), time.Now().Unix(); {
+	case at == 0:
+		if found, _ := s.loadWebPushKey(timeout, true); found { // The next use asks again.
+			s.webPushAt.Store(now)
+		}
+	case time.Since(time.Unix(at, 0)) > webPushKeyInterval && s.webPushAt.CompareAndSwap(at, now):
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.spawnLocked(func() { _, _ = s.loadWebPushKey(databaseTimeout, true) })
+	}
+}
+
 // loadWebPushKey gives the stored key to the pusher. A node of an earlier release answers as if there were none. No request waits for this, so its
 // outcome is not noted as the state of the database.
-func (s *Service) loadWebPushKey(mayAdd bool) (found bool, err error) {
-	ctx, cancel := context.WithTimeout(s.ctx, databaseTimeout)
+func (s *Service) loadWebPushKey(timeout time.Duration, mayAdd bool) (found bool, err error) {
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	out, err := s.db.route(ctx, &store.Request{WebPushKey: true})
 	if err == nil && out.WebPushKey == "" && mayAdd {

@@ -14,8 +14,8 @@ import (
 // This file mutes the participants of a call for its hosts.
 
 // muteInCall is calls.Deps.Mute. It leaves the sound of a shared screen.
-func (n *Node) muteInCall(ctx context.Context, room string, identities []string) error {
-	people, err := n.directory.Participants(ctx, mesh.RoomName(room))
+func (n *Node) muteInCall(ctx context.Context, room mesh.RoomName, identities []string) error {
+	people, err := n.directory.Participants(ctx, room)
 	if errors.Is(err, directory.ErrNoRoom) {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (n *Node) muteInCall(ctx context.Context, room string, identities []string)
 	var wg sync.WaitGroup
 	for k := range people {
 		if p := &people[k]; slices.Contains(identities, string(p.Identity)) {
-			wg.Go(func() { errs[k] = n.muteMicrophones(ctx, mesh.RoomName(room), p) })
+			wg.Go(func() { errs[k] = n.muteMicrophones(ctx, room, p) })
 		}
 	}
 	wg.Wait()

@@ -40,38 +40,42 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 }
 
 func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
-	n.calls, err = calls.New(n.cfg.Calls, calls.Deps{
-		Cluster: n.cluster, Rooms: callRooms{n.directory}, Region: n.cfg.Region, Dir: n.cfg.callsDir(),
+	n.calls, err = calls.New(n.cfg.Calls, n.callsDeps(mesh.DefaultProject), n.log, reg)
+	n.observers.Add(n.observeCalls)
+	n.onDelete("calls", func(ctx context.Context, id mesh.Project) error { return n.calls.DeleteProject(ctx, id) })
+	return err
+}
+
+// callsDeps returns what the calls of a project need. Their names are plain, and get their project here.
+func (n *Node) callsDeps(id mesh.Project) calls.Deps {
+	return calls.Deps{
+		Cluster: n.cluster, Rooms: callRooms{n.directory, id}, Region: n.cfg.Region, Dir: n.cfg.callsDir(), Projects: n.projects, Of: n.callsDeps,
 		Joined: func() bool { return n.ready.Load() || n.ownership.Status().Ready },
 		Push: push.Deps{URL: n.clientURL(), Secret: func() string {
-			_, secret := n.apiKeys().Signer(mesh.DefaultProject, "")
+			_, secret := n.apiKeys().Signer(id, "")
 			return secret
 		}},
 		RoomKnown: func(room string) bool {
-			_, owned := n.ownership.Lookup(mesh.RoomName(room))
+			_, owned := n.ownership.Lookup(id.Room(room))
 			return owned
 		},
-		Mute:        n.muteInCall,
-		Webhooks:    n.webhooksOfCalls(),
-		ClockBehind: func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
-		EraseAudit: func(ctx context.Context, user string) (int, error) {
-			return n.audit.Erase(ctx, mesh.DefaultProject, user)
+		Mute: func(ctx context.Context, room string, identities []string) error {
+			return n.muteInCall(ctx, id.Room(room), identities)
 		},
-		EraseRecordings: n.recordings.Erase,
-		EraseSessions: func(ctx context.Context, person string) error {
-			return n.sessions.Erase(ctx, mesh.DefaultProject, person)
-		},
-		EraseWebhooks: func(ctx context.Context, user string) (int, error) { return n.webhooks.Erase(ctx, user) },
-	}, n.log, reg)
-	n.observers.Add(n.observeCalls)
-	return err
+		Webhooks:        n.webhooksOfCalls(id),
+		ClockBehind:     func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
+		EraseAudit:      func(ctx context.Context, user string) (int, error) { return n.audit.Erase(ctx, id, user) },
+		EraseRecordings: func(ctx context.Context, user string) ([]string, error) { return n.recordings.EraseIn(ctx, id, user) },
+		EraseSessions:   func(ctx context.Context, person string) error { return n.sessions.Erase(ctx, id, person) },
+		EraseWebhooks:   func(ctx context.Context, user string) (int, error) { return n.webhooks.EraseIn(ctx, id, user) },
+	}
 }
 
 func (n *Node) callsAPI(reg prometheus.Registerer) *callsapi.API {
 	signIns := limits.NewRequests(n.cfg.Limits)
 	recent := &recentEdges{list: n.candidates}
 	return callsapi.New(n.cfg.Auth, callsapi.Deps{
-		Calls: n.calls, Keys: n.apiKeys, Operator: n.api.MayReadStatus, Audit: n.audit.Add, Metrics: reg,
+		Calls: n.calls, Projects: n.projects, Admit: n.admitRequest, Keys: n.apiKeys, Operator: n.api.MayReadStatus, Audit: n.audit.Add, Metrics: reg,
 		Allow:   func(r *http.Request) error { return signIns.Allow(n.clientAddr(r)) },
 		Network: func(r *http.Request) string { return limits.Network(n.clientAddr(r)) },
 		Edges:   func(r *http.Request) (func(string) string, error) { return n.edgesOfClient(r, recent) },
@@ -116,34 +120,58 @@ func (n *Node) edgesOfClient(r *http.Request, recent *recentEdges) (func(room st
 
 // observeCalls passes on who comes and goes in the rooms that this node owns.
 func (n *Node) observeCalls(e directory.Event) {
-	if e.Type == directory.ParticipantJoined || e.Type == directory.ParticipantLeft {
+	if of := n.calls.Of(e.Room.Name.Project()); of != nil && (e.Type == directory.ParticipantJoined || e.Type == directory.ParticipantLeft) {
 		came := e.Type == directory.ParticipantJoined
-		n.calls.RoomChanged(string(e.Room.Name), string(e.Participant.Identity), came, !came && e.Participant.DisconnectReason == reasonClientInitiated)
+		of.RoomChanged(e.Room.Name.Local(), string(e.Participant.Identity), came, !came && e.Participant.DisconnectReason == reasonClientInitiated)
 	}
 }
 
 // rateCall passes on what was measured of a participant who is a user.
 func (n *Node) rateCall(room mesh.RoomName, p *mesh.Participant, m localroom.Measurement) {
-	if user := p.Attributes[mesh.UserAttribute]; user != "" && !p.Permission.Hidden {
-		n.calls.Measured(string(room), user, calls.Sample{Loss: m.Loss, Jitter: m.Jitter, Delay: m.Delay, Froze: m.Froze, Network: m.Network, Session: p.ID})
+	if of, user := n.calls.Of(room.Project()), p.Attributes[mesh.UserAttribute]; of != nil && user != "" && !p.Permission.Hidden {
+		of.Measured(room.Local(), user, calls.Sample{Loss: m.Loss, Jitter: m.Jitter, Delay: m.Delay, Froze: m.Froze, Network: m.Network, Session: p.ID})
 	}
 }
 
 // noteInCall passes on an event of a participant who is a user.
 func (n *Node) noteInCall(room mesh.RoomName, p *mesh.Participant, e session.Event) {
-	if user := p.Attributes[mesh.UserAttribute]; user != "" && (!p.Permission.Hidden || e.Kind == session.Ended) {
-		n.calls.Noted(string(room), user, p.ID, e)
+	if of, user := n.calls.Of(room.Project()), p.Attributes[mesh.UserAttribute]; of != nil && user != "" && (!p.Permission.Hidden || e.Kind == session.Ended) {
+		of.Noted(room.Local(), user, p.ID, e)
 	}
 }
 
-// callRooms adapts the directory to package calls. That package looks into rooms again and again, so a command that fails is repeated.
-type callRooms struct{ *directory.Directory }
+// removeFromCall is calls.Service.Remove for a room of any project.
+func (n *Node) removeFromCall(ctx context.Context, room mesh.RoomName, id mesh.Identity) ([]mesh.Identity, error) {
+	if of := n.calls.Of(room.Project()); of != nil {
+		return of.Remove(ctx, room.Local(), id)
+	}
+	return nil, nil
+}
+
+// recorderChanged is calls.Service.RecorderChanged for a room of any project.
+func (n *Node) recorderChanged(room mesh.RoomName) {
+	if of := n.calls.Of(room.Project()); of != nil {
+		of.RecorderChanged(room.Local())
+	}
+}
+
+// callHasKeys is calls.Service.HasKeys for a room of any project.
+func (n *Node) callHasKeys(ctx context.Context, room mesh.RoomName) bool {
+	of := n.calls.Of(room.Project())
+	return of != nil && of.HasKeys(ctx, room.Local())
+}
+
+// callRooms adapts the rooms of one project to package calls. That package looks into rooms again and again, so a command that fails is repeated.
+type callRooms struct {
+	*directory.Directory
+	project mesh.Project
+}
 
 var _ calls.Rooms = callRooms{}
 
 // Participants implements calls.Rooms.
 func (r callRooms) Participants(ctx context.Context, room string) ([]calls.Participant, error) {
-	people, err := r.Directory.Participants(ctx, mesh.RoomName(room))
+	people, err := r.Directory.Participants(ctx, r.project.Room(room))
 	if errors.Is(err, directory.ErrNoRoom) {
 		return nil, nil
 	}
@@ -172,17 +200,17 @@ func outsiderOf(p *mesh.Participant) call.Outsider {
 // Admit implements calls.Rooms.
 func (r callRooms) Admit(ctx context.Context, room, identity string) {
 	may := &mesh.Permission{CanSubscribe: true, CanPublish: true, CanPublishData: true}
-	_ = r.Moderate(ctx, mesh.RoomName(room), mesh.Identity(identity), directory.Change{Permission: may})
+	_ = r.Moderate(ctx, r.project.Room(room), mesh.Identity(identity), directory.Change{Permission: may})
 }
 
 // Remove implements calls.Rooms.
 func (r callRooms) Remove(ctx context.Context, room, identity string) {
-	_ = r.Moderate(ctx, mesh.RoomName(room), mesh.Identity(identity), directory.Evict{Reason: directory.ReasonRemoved})
+	_ = r.Moderate(ctx, r.project.Room(room), mesh.Identity(identity), directory.Evict{Reason: directory.ReasonRemoved})
 }
 
 // End implements calls.Rooms. It tries again while the room changes its owner.
 func (r callRooms) End(ctx context.Context, room string) {
-	for errors.Is(r.EndRoom(ctx, mesh.RoomName(room)), directory.ErrUnavailable) {
+	for errors.Is(r.EndRoom(ctx, r.project.Room(room)), directory.ErrUnavailable) {
 		if !wait.For(ctx, time.Second/4) {
 			return
 		}

@@ -11,32 +11,38 @@ import (
 )
 
 // callWebhooks queues the milestones of calls. A call's events have a queue of their own, because they do not come from the owner of its room.
-type callWebhooks struct{ n *Node }
+type callWebhooks struct {
+	n       *Node
+	project mesh.Project
+}
 
 var _ calls.Webhooks = callWebhooks{}
 
-// webhooksOfCalls returns nil if there is no receiver.
-func (n *Node) webhooksOfCalls() calls.Webhooks {
-	if len(n.cfg.Webhooks) == 0 {
+// webhooksOfCalls returns nil if the project can have no receiver. Only the default one's are fixed while the node runs.
+func (n *Node) webhooksOfCalls(id mesh.Project) calls.Webhooks {
+	if id == mesh.DefaultProject && len(n.cfg.Webhooks) == 0 {
 		return nil
 	}
-	return callWebhooks{n}
+	return callWebhooks{n, id}
 }
 
 // Add implements calls.Webhooks.
 func (w callWebhooks) Add(c *call.Call, m call.Milestone, epoch uint32) {
+	if !w.n.webhooks.Wanted(w.project) {
+		return
+	}
 	text, _ := json.Marshal(c) // plain data
 	e := api.CallEvent{Name: m.Name, Time: m.At, Call: c.ID, Room: c.Room, JSON: text}
 	body, err := e.Webhook()
 	if err != nil {
-		w.n.log.Error("webhook event not sent", "room", c.Room, "err", err)
+		w.n.log.Error("webhook event not sent", "room", w.project.Room(c.Room), "err", err)
 		return
 	}
-	w.n.webhooks.Add(webhook.Event{ID: e.ID(), Name: m.Name, Room: mesh.RoomName(c.ID), Epoch: uint64(epoch), Body: body})
+	w.n.webhooks.Add(webhook.Event{ID: e.ID(), Name: m.Name, Room: w.project.Room(c.ID), Epoch: uint64(epoch), Body: body})
 }
 
 // Safe implements calls.Webhooks.
 func (w callWebhooks) Safe(id string, m call.Milestone) bool {
 	e := api.CallEvent{Name: m.Name, Call: id}
-	return w.n.webhooks.Safe(mesh.RoomName(id), e.ID())
+	return w.n.webhooks.Safe(w.project.Room(id), e.ID())
 }

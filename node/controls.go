@@ -53,7 +53,7 @@ func refuseForwarded(p *mesh.Participant) error {
 // RevokeTokens implements api.Controls. A user of a call leaves that first, so that the user gets no new token. Then the tokens are revoked, so
 // that the participant cannot return.
 func (n *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
-	identities, undecided := n.calls.Remove(ctx, string(room), id)
+	identities, undecided := (*Node)(n).removeFromCall(ctx, room, id)
 	identities = append(identities, id)
 	slices.Sort(identities)
 	var err error

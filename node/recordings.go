@@ -12,7 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -147,14 +146,14 @@ func (r recordedRooms) Join(ctx context.Context, room mesh.RoomName, as mesh.Ide
 	if err != nil {
 		return nil, err
 	}
-	r.n.calls.RecorderChanged(string(room))
-	return roomRecorder{rec, r.n.calls, room, r.n.calls.HasKeys(ctx, string(room))}, nil
+	r.n.recorderChanged(room)
+	return roomRecorder{rec, r.n, room, r.n.callHasKeys(ctx, room)}, nil
 }
 
 type roomRecorder struct {
 	*localroom.Recorder
-	calls *calls.Service
-	room  mesh.RoomName
+	n    *Node
+	room mesh.RoomName
 	// keyed is set in a call whose devices make its keys. Nobody could decrypt what they send until they have turned that off.
 	keyed bool
 }
@@ -162,7 +161,7 @@ type roomRecorder struct {
 // Leave implements recording.Recorder.
 func (r roomRecorder) Leave() {
 	r.Recorder.Leave()
-	r.calls.RecorderChanged(string(r.room))
+	r.n.recorderChanged(r.room)
 }
 
 // Look implements recording.Recorder.

@@ -33,6 +33,8 @@ import (
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 	"github.com/meridian-sfu/meridian/internal/workers"
@@ -48,9 +50,14 @@ var description []byte
 
 // Deps contains what the API needs of its node.
 type Deps struct {
-	Calls *calls.Service
+	// Calls is the service of the default project. The API does not keep it: each request gets that of its own project.
+	Calls    *calls.Service
+	Projects *project.Table // Nil: only the default one.
+	// Admit counts a request with a token, and returns a *project.Refusal unless it is served. Nil serves all of active projects.
+	Admit func(mesh.Project) error
 	Keys  func() token.Keys
-	// Edges returns a function that names the nearest edge of a request's client for a room. That function does not refer to the request.
+	// Edges returns a function that names the nearest edge of a request's client for a room, which it takes as a mesh.RoomName. That function
+	// does not refer to the request.
 	Edges    func(*http.Request) (func(room string) string, error)
 	Operator func(*http.Request) bool // whether the request may read the node's status
 	Audit    func(audit.Entry)
@@ -68,6 +75,8 @@ type API struct {
 	auth   *auth.Authenticator
 	mux    *http.ServeMux
 	tokens *tokenMetrics
+
+	serviceOf func(mesh.Project) *calls.Service
 
 	senders workers.Pool // write to inboxes
 }
@@ -97,6 +106,9 @@ type request struct {
 	w   http.ResponseWriter
 	id  auth.Identity
 	who calls.Who
+
+	project mesh.Project
+	calls   *calls.Service // It is that of the project, and nil until that is known.
 }
 
 // written is the result of a handler that has written the response itself.
@@ -134,7 +146,8 @@ func (a *API) routes() []route {
 
 // New creates the handler.
 func New(cfg auth.Config, deps Deps) *API {
-	a := &API{Deps: deps, cfg: cfg, auth: auth.New(cfg, deps.Keys), mux: http.NewServeMux(), tokens: newTokenMetrics(deps.Metrics, deps.Keys)}
+	a := &API{Deps: deps, cfg: cfg, auth: auth.NewForProjects(cfg, deps.Keys, deps.Projects), mux: http.NewServeMux(), tokens: newTokenMetrics(deps.Metrics, deps.Keys)}
+	a.serviceOf, a.Calls = deps.Calls.Of, nil
 	methods := map[string][]string{}
 	for _, rt := range a.routes() {
 		a.mux.HandleFunc(rt.pattern, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, rt) })
@@ -208,10 +221,17 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 	}
 }
 
-// admit finds out who has sent a request, and for which user.
+// admit finds out who has sent a request, and for which project and user. The handler of a request without a token finds its project.
 func (a *API) admit(r *request, needs access) (err error) {
-	if needs == anybody || needs == operators && a.Operator(r.Request) {
+	if needs == anybody {
 		return nil
+	}
+	if needs == operators && a.Operator(r.Request) {
+		id, err := a.namedProject(r)
+		if err != nil {
+			return err
+		}
+		return a.enter(r, id)
 	}
 	raw, ok := bearer(r.Request)
 	if needs == userOrNobody && r.Header.Get("Authorization") == "" && !r.URL.Query().Has("user") {
@@ -227,13 +247,27 @@ func (a *API) admit(r *request, needs access) (err error) {
 	case err != nil:
 		return unauthorized(err)
 	}
+	if err := a.enter(r, r.id.Project); err != nil {
+		return err
+	}
+	if err := r.chooseUser(needs); err != nil { // It comes first, so that one user cannot use up the rate of the project.
+		return err
+	}
+	return a.charge(r.project)
+}
+
+// chooseUser finds out for which user a request with a valid token is, and counts it for a user who has sent it.
+func (r *request) chooseUser(needs access) error {
+	if named := r.URL.Query().Get("project"); needs == operators && named != "" && named != r.project.String() {
+		return errOperatorsOnly
+	}
 	r.who = calls.Who{User: r.id.User, Name: r.id.Name, Backend: r.id.Backend, Issued: r.id.Issued}
 	named := r.URL.Query().Get("user")
 	switch {
 	case !r.id.Backend && (needs == operators || named != "" && named != r.id.User):
 		return errBackendsOnly
 	case !r.id.Backend:
-		return a.Calls.Allow(r.id.User)
+		return r.calls.Allow(r.id.User)
 	case named != "":
 		r.who.User = named
 	case needs != asUser && needs != userOrNobody:
@@ -255,6 +289,8 @@ func bearer(r *http.Request) (string, bool) {
 }
 
 var errBackendsOnly = &calls.Refusal{Status: http.StatusForbidden, Code: "forbidden", Text: "only a backend may do this", Hint: "send a token with the grant roomCreate"}
+
+var errOperatorsOnly = &calls.Refusal{Status: http.StatusForbidden, Code: "forbidden", Text: "only the operator may name another project", Hint: "leave out the parameter project"}
 
 func unauthorized(err error) error {
 	return &calls.Refusal{
@@ -323,6 +359,9 @@ func takeBuffer() *bytes.Buffer {
 
 func refuse(w http.ResponseWriter, err error) {
 	r := &calls.Refusal{Status: http.StatusInternalServerError, Code: "internal", Text: err.Error(), Hint: "report this"}
+	if p, ok := errors.AsType[*project.Refusal](err); ok {
+		r = &calls.Refusal{Status: p.Status, Code: p.Code, Text: p.Text, Hint: p.Hint}
+	}
 	errors.As(err, &r)
 	switch r.Status {
 	case http.StatusUnauthorized:

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -37,14 +38,25 @@ func demoName(id string) string {
 }
 
 // app tells an app how its users sign in, and how it subscribes to Web Push.
-func (a *API) app(*request) (any, error) {
+func (a *API) app(r *request) (any, error) {
+	id, err := a.namedProject(r)
+	if err == nil {
+		err = a.enterActive(r, id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	provider := a.auth.Provider(id)
 	body := struct {
 		WebPushKey string     `json:"web_push_key"`
 		OIDC       oidcClient `json:"oidc,omitzero"`
 		DemoUsers  []demoUser `json:"demo_users,omitempty"`
-	}{WebPushKey: a.Calls.WebPushKey(), OIDC: oidcClient{Issuer: a.cfg.OIDC.Issuer, ClientID: a.cfg.OIDC.ClientID}}
-	if a.cfg.OIDC.ClientSecret != "" {
-		body.OIDC.TokenPath = tokenPath
+	}{WebPushKey: r.calls.WebPushKey(), OIDC: oidcClient{Issuer: provider.Issuer, ClientID: provider.ClientID}}
+	if provider.ClientSecret != "" {
+		body.OIDC.TokenPath = tokenPathOf(id)
+	}
+	if id != mesh.DefaultProject {
+		return body, nil
 	}
 	for _, id := range a.demoUsers() {
 		body.DemoUsers = append(body.DemoUsers, demoUser{id, demoName(id), a.cfg.DemoUsers[id]})
@@ -52,27 +64,26 @@ func (a *API) app(*request) (any, error) {
 	return body, nil
 }
 
-// demo signs anybody in as a demo user. Each demo user without contacts gets the others, and is created if necessary.
+// demo signs anybody in as a demo user of the default project. Each demo user without contacts gets the others, and is created if necessary.
 func (a *API) demo(r *request) (any, error) {
 	var body struct {
 		User string `json:"user"`
 	}
-	if err := r.decode(&body); err != nil {
+	if err := cmp.Or(r.decode(&body), a.enterActive(r, mesh.DefaultProject)); err != nil {
 		return nil, err
 	}
 	if _, ok := a.cfg.DemoUsers[body.User]; !ok {
 		return nil, &calls.Refusal{Status: http.StatusNotFound, Code: "no_user", Text: "there is no such demo user", Hint: "GET /v1/app lists them; 'meridian dev' has three"}
 	}
 	for _, id := range a.demoUsers() {
-		if u, err := a.Calls.User(r.Context(), id); err == nil && len(u.Contacts) > 0 {
+		if u, err := r.calls.User(r.Context(), id); err == nil && len(u.Contacts) > 0 {
 			continue
 		}
 		others := slices.DeleteFunc(a.demoUsers(), func(other string) bool { return other == id })
-		if _, err := a.Calls.Update(r.context(), store.Update{User: id, Change: user.Change{Name: new(demoName(id)), Contacts: &others}}); err != nil {
+		if _, err := r.calls.Update(r.context(), store.Update{User: id, Change: user.Change{Name: new(demoName(id)), Contacts: &others}}); err != nil {
 			return nil, err
 		}
 	}
-	key, secret := a.Keys().Signer(mesh.DefaultProject, "")
-	signed, err := token.Mint(key, secret, token.Claims{Identity: mesh.Identity(body.User), Name: demoName(body.User)}, demoTokenTTL, time.Now())
+	signed, err := a.sign(r.signer(), token.Claims{Identity: mesh.Identity(body.User), Name: demoName(body.User)}, demoTokenTTL)
 	return map[string]string{"token": signed}, err
 }

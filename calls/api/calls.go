@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func (a *API) destinationOf(r *request) (destination, error) {
 
 // connection returns an edge and a token for a user's participant. One that waits while it rings is hidden and gets no media. It may negotiate
 // its own tracks, which nodes forward to nobody.
-func (a *API) connection(edge destination, key string, c *call.Call, i *call.Invitation, identity string) (Connection, error) {
+func (a *API) connection(edge destination, by signer, c *call.Call, i *call.Invitation, identity string) (Connection, error) {
 	claims := token.Claims{
 		Identity: mesh.Identity(identity), User: i.User, Name: i.Name, Attributes: map[string]string{mesh.UserAttribute: i.User},
 		Grant: token.Grant{RoomJoin: true, Room: c.Room}, Stays: edge.chosen,
@@ -77,15 +78,17 @@ func (a *API) connection(edge destination, key string, c *call.Call, i *call.Inv
 	if i.State == call.Ringing {
 		claims.Permit(mesh.Permission{Hidden: true, CanPublish: true})
 	}
-	key, secret := a.Keys().Signer(token.ProjectOf(key), key)
-	signed, err := token.Mint(key, secret, claims, joinTokenTTL, time.Now())
-	return Connection{edge.of(c.Room), signed}, err
+	signed, err := a.sign(by, claims, joinTokenTTL)
+	if err != nil {
+		return Connection{}, err
+	}
+	return Connection{edge.of(string(by.project.Room(c.Room))), signed}, nil
 }
 
 // joining executes a request that lets its user into a call.
 func (a *API) joining(r *request, known *userinput.Fields, do func(calls.Request) (*call.Call, error)) (any, error) {
 	body, err := r.decodeRequest(known)
-	if err != nil {
+	if err = cmp.Or(err, a.maySign(r.signer())); err != nil {
 		return nil, err
 	}
 	edge, err := a.destinationOf(r)
@@ -98,7 +101,7 @@ func (a *API) joining(r *request, known *userinput.Fields, do func(calls.Request
 	}
 	out := callBody{Call: r.view(c)}
 	if i := c.Of(r.who.User); i != nil && i.In() {
-		out.Connection, err = a.connection(edge, r.id.Key, c, i, i.Identity)
+		out.Connection, err = a.connection(edge, r.signer(), c, i, i.Identity)
 	}
 	return out, err
 }
@@ -123,12 +126,12 @@ func (r *request) decodeRequest(known *userinput.Fields) (body calls.Request, er
 }
 
 func (a *API) start(r *request) (any, error) {
-	return a.joining(r, startFields, func(body calls.Request) (*call.Call, error) { return a.Calls.Start(r.context(), r.who, body) })
+	return a.joining(r, startFields, func(body calls.Request) (*call.Call, error) { return r.calls.Start(r.context(), r.who, body) })
 }
 
 func (a *API) act(r *request, verb calls.Verb) (any, error) {
 	do := func(body calls.Request) (*call.Call, error) {
-		return a.Calls.Act(r.context(), r.who, r.PathValue("id"), verb, body)
+		return r.calls.Act(r.context(), r.who, r.PathValue("id"), verb, body)
 	}
 	if verb == calls.Accept {
 		return a.joining(r, acceptFields, do)
@@ -149,7 +152,7 @@ func (a *API) act(r *request, verb calls.Verb) (any, error) {
 }
 
 func (a *API) get(r *request) (any, error) {
-	c, quality, err := a.Calls.Get(r.Context(), r.who.User, r.PathValue("id"))
+	c, quality, err := r.calls.Get(r.Context(), r.who.User, r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -188,10 +191,10 @@ func (a *API) history(r *request) (any, error) {
 	}
 	limit = min(limit, calls.MaxPage)
 	if live {
-		page.Calls = slices.DeleteFunc(a.Calls.Live(r.who.User), func(c *call.Call) bool { return before != "" && c.ID >= before })
+		page.Calls = slices.DeleteFunc(r.calls.Live(r.who.User), func(c *call.Call) bool { return before != "" && c.ID >= before })
 	} else {
-		a.Calls.Meet(r.context(), r.who)
-		page.Calls, err = a.Calls.History(r.Context(), r.who.User, before, limit)
+		r.calls.Meet(r.context(), r.who)
+		page.Calls, err = r.calls.History(r.Context(), r.who.User, before, limit)
 	}
 	if len(page.Calls) >= limit {
 		page.Calls, page.Next = page.Calls[:limit], page.Calls[limit-1].ID
@@ -207,7 +210,7 @@ func (a *API) report(r *request) (any, error) {
 	if err := r.decodeFields(&q, qualityFields); err != nil {
 		return nil, err
 	}
-	return a.Calls.Report(r.context(), r.who.User, r.PathValue("id"), q)
+	return r.calls.Report(r.context(), r.who.User, r.PathValue("id"), q)
 }
 
 func (a *API) statistics(r *request) (any, error) {
@@ -218,9 +221,9 @@ func (a *API) statistics(r *request) (any, error) {
 			return nil, calls.Invalid(fmt.Errorf("last is %.32q: write it as 15m, 12h or 7d", text))
 		}
 	}
-	sum, err := a.Calls.Statistics(r.Context(), a.Calls.Now().Add(-last).Truncate(time.Second))
+	sum, err := r.calls.Statistics(r.Context(), r.calls.Now().Add(-last).Truncate(time.Second))
 	return struct {
 		*store.Statistics
 		Database calls.DatabaseStatus `json:"database"`
-	}{sum, a.Calls.Database()}, err
+	}{sum, r.calls.Database()}, err
 }

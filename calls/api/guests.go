@@ -25,9 +25,9 @@ var (
 
 func (a *API) connect(r *request, device string) (*calls.Inbox, error) {
 	if r.id.GuestOf != "" {
-		return a.Calls.ConnectGuest(r.context(), r.id.GuestOf, r.who, device)
+		return r.calls.ConnectGuest(r.context(), r.id.GuestOf, r.who, device)
 	}
-	return a.Calls.Connect(r.context(), r.who, device)
+	return r.calls.Connect(r.context(), r.who, device)
 }
 
 // checkGuest keeps guests to their routes, and everybody else from acting as a guest.

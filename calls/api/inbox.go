@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 const (
@@ -46,12 +47,14 @@ type message struct {
 
 // socket is the WebSocket of one device. Only its reader is a lasting goroutine, because the garbage collector scans the stacks of all devices.
 type socket struct {
-	api               *API
-	conn              *websocket.Conn
-	inbox             *calls.Inbox
-	user, device, key string
-	edge              destination
-	expires           time.Time
+	api          *API
+	conn         *websocket.Conn
+	inbox        *calls.Inbox
+	calls        *calls.Service
+	user, device string
+	signer       signer
+	edge         destination
+	expires      time.Time
 
 	wakeUps atomic.Int32 // since flush has last looked; flush runs unless it is 0
 	pings   *time.Timer  // calls ping
@@ -71,7 +74,7 @@ func (a *API) inbox(r *request) (any, error) {
 	if err != nil {
 		return nil, calls.Invalid(err)
 	}
-	s := &socket{api: a, user: r.who.User, device: strings.Clone(device), key: r.id.Key, edge: edge, expires: r.id.Expires}
+	s := &socket{api: a, calls: r.calls, user: r.who.User, device: strings.Clone(device), signer: r.signer(), edge: edge, expires: r.id.Expires}
 	anyOrigin := &websocket.AcceptOptions{InsecureSkipVerify: true} // the token decides
 	if s.inbox, err = a.connect(r, s.device); errors.Is(err, calls.ErrSignedOut) {
 		if conn, err := websocket.Accept(r.w, r.Request, anyOrigin); err == nil { // a page cannot read the status of a refused WebSocket
@@ -133,18 +136,26 @@ func (s *socket) close(why error) {
 		code, reason = closeErased, why.Error()
 	case errors.Is(why, calls.ErrSignedOut):
 		code, reason = closeSignedOut, why.Error()
-	case errors.Is(why, calls.ErrStopping), errors.Is(why, calls.ErrBehind):
+	case errors.Is(why, calls.ErrStopping), errors.Is(why, calls.ErrBehind), errors.Is(why, calls.ErrSuspended):
 		code, reason = websocket.StatusTryAgainLater, why.Error()
 	case !time.Now().Before(s.expires):
 		code, reason = closeExpired, "the token has expired: connect with a new one"
+	case s.withdrawn():
+		code, reason = closeExpired, "the token's API key was withdrawn: connect with a new token"
 	}
 	_ = s.conn.Close(code, reason) // the device may be gone
+}
+
+// withdrawn reports whether the device's token is of a key that the mesh has made, and no longer has.
+func (s *socket) withdrawn() bool {
+	key := s.signer.preferred
+	return token.IsMade(key) && s.api.Keys()[key] == ""
 }
 
 // ping checks that the device is still there, and its token still valid.
 func (s *socket) ping() {
 	left := time.Until(s.expires)
-	if left <= 0 || s.inbox.Err() != nil {
+	if left <= 0 || s.withdrawn() || s.inbox.Err() != nil {
 		s.inbox.Close()
 		return
 	}
@@ -180,9 +191,9 @@ func (s *socket) describe(m calls.Message) *message {
 	out := &message{Type: string(m.Event.Type), ID: m.Event.ID, At: m.Event.At, Call: m.Call.ForUser(s.user), User: m.Event.User}
 	switch own := m.Call.Of(s.user); {
 	case m.Event.Type == call.Ring:
-		out.RingsFor = max(1, own.RingsUntil.Sub(s.api.Calls.Now()).Milliseconds())
+		out.RingsFor = max(1, own.RingsUntil.Sub(s.calls.Now()).Milliseconds())
 		// Without it the device connects when it accepts.
-		out.Prepare, _ = s.api.connection(s.edge, s.key, m.Call, own, m.Call.PreparedIdentity(s.user, s.device))
+		out.Prepare, _ = s.api.connection(s.edge, s.signer, m.Call, own, m.Call.PreparedIdentity(s.user, s.device))
 	case m.Event.User == s.user:
 		out.Elsewhere = own.Device != m.Call.Tag(s.device)
 	}
@@ -199,7 +210,7 @@ func (s *socket) read() {
 		if m.Type == "ack" && s.inbox.Acknowledge(m.ID) {
 			continue
 		}
-		if err := s.api.Calls.Allow(s.user); err != nil {
+		if err := s.calls.Allow(s.user); err != nil {
 			_ = s.conn.Close(websocket.StatusPolicyViolation, err.Error())
 			return
 		}

@@ -7,7 +7,7 @@ func (a *API) putKey(r *request) (any, error) {
 	if err := r.decode(&key); err != nil {
 		return nil, err
 	}
-	c, err := a.Calls.PutKey(r.context(), r.who, r.PathValue("id"), &key)
+	c, err := r.calls.PutKey(r.context(), r.who, r.PathValue("id"), &key)
 	if err != nil {
 		return nil, err
 	}
@@ -21,7 +21,7 @@ func (a *API) askForKey(r *request) (any, error) {
 	if err := r.decode(&body); err != nil {
 		return nil, err
 	}
-	c, err := a.Calls.AskForKey(r.context(), r.who, r.PathValue("id"), body.PublicKey)
+	c, err := r.calls.AskForKey(r.context(), r.who, r.PathValue("id"), body.PublicKey)
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func (a *API) createLink(r *request) (any, error) {
 	if err := r.decode(&terms); err != nil {
 		return nil, err
 	}
-	l, err := a.Calls.CreateLink(r.context(), r.who, terms)
+	l, err := r.calls.CreateLink(r.context(), r.who, terms)
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +70,12 @@ func (a *API) createLink(r *request) (any, error) {
 }
 
 func (a *API) listLinks(r *request) (any, error) {
-	links, err := a.Calls.Links(r.Context(), r.who.User)
+	links, err := r.calls.Links(r.Context(), r.who.User)
 	return map[string][]store.Link{"links": describeLinks(links...)}, err
 }
 
 func (a *API) withdrawLink(r *request) (any, error) {
-	err := a.Calls.WithdrawLink(r.context(), r.who.User, r.PathValue("id"))
+	err := r.calls.WithdrawLink(r.context(), r.who.User, r.PathValue("id"))
 	if err == nil {
 		a.auditHost(r, audit.LinkWithdraw, audit.Link(r.PathValue("id")), "")
 	}
@@ -109,7 +109,10 @@ func (a *API) checkLink(r *request) (any, error) {
 	if body.Link == "" {
 		return nil, calls.Invalid(errors.New("link is empty: send the code of a link"))
 	}
-	return a.Calls.CheckLink(r.Context(), body.Link, network)
+	if err := a.enterByLink(r, body.Link); err != nil {
+		return nil, err
+	}
+	return r.calls.CheckLink(r.Context(), body.Link, network)
 }
 
 func (a *API) joinByLink(r *request) (_ any, err error) {
@@ -123,24 +126,31 @@ func (a *API) joinByLink(r *request) (_ any, err error) {
 	if err := r.decodeFields(&v, visitFields); err != nil {
 		return nil, err
 	}
+	if r.calls == nil {
+		if err := a.enterByLink(r, v.Link); err != nil {
+			return nil, err
+		}
+	}
+	if err := a.maySign(r.signer()); err != nil {
+		return nil, err
+	}
 	edge, err := a.destinationOf(r)
 	if err != nil {
 		return nil, calls.Invalid(err)
 	}
-	c, id, err := a.Calls.Join(r.context(), r.who, v)
+	c, id, err := r.calls.Join(r.context(), r.who, v)
 	if err != nil {
 		return nil, err
 	}
 	r.who.User = id
 	out, i := callBody{Call: r.view(c)}, c.Of(id)
 	if i != nil && i.In() {
-		out.Connection, err = a.connection(edge, r.id.Key, c, i, i.Identity)
+		out.Connection, err = a.connection(edge, r.signer(), c, i, i.Identity)
 	}
 	if i != nil && i.Guest && err == nil {
 		// The token names a room without a grant for it. So it joins nothing, and no release takes it for a user's.
-		key, secret := a.Keys().Signer(mesh.DefaultProject, "")
 		out.Guest = id
-		out.GuestToken, err = token.Mint(key, secret, token.Claims{Identity: mesh.Identity(id), Grant: token.Grant{Room: c.Room}}, guestTokenTTL, time.Now())
+		out.GuestToken, err = a.sign(r.signer(), token.Claims{Identity: mesh.Identity(id), Grant: token.Grant{Room: c.Room}}, guestTokenTTL)
 	}
 	return out, err
 }
@@ -150,7 +160,7 @@ func (a *API) moderate(r *request, verb calls.Verb) (any, error) {
 	if err := r.decodeFields(&m, meetingVerbs[verb].fields); err != nil {
 		return nil, err
 	}
-	c, err := a.Calls.Moderate(r.context(), r.who, r.PathValue("id"), verb, m)
+	c, err := r.calls.Moderate(r.context(), r.who, r.PathValue("id"), verb, m)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +185,7 @@ func (a *API) auditVerb(r *request, action string, c *call.Call, m calls.Moderat
 }
 
 func (a *API) auditHost(r *request, action, object, change string) {
-	e := audit.Entry{Actor: "user", Identity: r.who.User, Action: action, Object: object, Change: change, Outcome: audit.OK}
+	e := audit.Entry{Project: r.project, Actor: "user", Identity: r.who.User, Action: action, Object: object, Change: change, Outcome: audit.OK}
 	if r.who.Backend {
 		e.Actor = "key:" + r.id.Key
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -18,7 +20,7 @@ type tokenMetrics struct {
 	keys     func() token.Keys
 
 	mu     sync.Mutex
-	expiry map[string]time.Time // guarded by mu; the latest one of each API key that has been valid
+	expiry map[string]time.Time // guarded by mu; the latest one of each API key that has been valid, but not of a withdrawn one that the mesh has made
 }
 
 var neededUntil = prometheus.NewDesc("meridian_calls_key_needed_until_seconds",
@@ -54,11 +56,15 @@ func (m *tokenMetrics) count(id auth.Identity, err error) {
 		result = "unavailable"
 	}
 	m.requests.WithLabelValues(result).Inc()
-	if err != nil || id.Key == "" || id.Backend {
+	if err != nil || id.Key == "" || id.Backend || id.Project != mesh.DefaultProject {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if _, known := m.expiry[id.Key]; !known {
+		keys := m.keys()
+		maps.DeleteFunc(m.expiry, func(key string, _ time.Time) bool { return token.IsMade(key) && keys[key] == "" })
+	}
 	if id.Expires.After(m.expiry[id.Key]) {
 		m.expiry[id.Key] = id.Expires
 	}
@@ -67,9 +73,13 @@ func (m *tokenMetrics) count(id auth.Identity, err error) {
 // Describe implements prometheus.Collector.
 func (m *tokenMetrics) Describe(to chan<- *prometheus.Desc) { to <- neededUntil }
 
-// Collect implements prometheus.Collector. It reports the keys that are valid now.
+// Collect implements prometheus.Collector. It reports the default project's keys that are valid now. The others would be thousands, and would show
+// the projects to whoever reads the metrics.
 func (m *tokenMetrics) Collect(to chan<- prometheus.Metric) {
 	for key := range m.keys() {
+		if token.ProjectOf(key) != mesh.DefaultProject {
+			continue
+		}
 		m.mu.Lock()
 		until := max(0, m.expiry[key].Unix())
 		m.mu.Unlock()

@@ -26,7 +26,9 @@ var parameters = map[string][]string{
 	"DELETE /v1/devices/{id}":     {"where", "lost"},
 	"GET /v1/users":               {"name"},
 	"GET /v1/presence":            {"of"},
-	"GET /v1/statistics":          {"last"},
+	"GET /v1/statistics":          {"last", "project"},
+	"GET /v1/app":                 {"project"},
+	"POST " + tokenPath:           {"project"},
 }
 
 // The fields of the routes that take only a part of a type.

@@ -6,7 +6,7 @@ info:
     Rings users on all their devices. Every node serves it. A user sends an access token with `sub` and no grants, or an ID token of the
     provider in `auth.oidc`. A backend sends a token with the grant `roomCreate` and without `roomJoin`, and names the user it acts for
     in the parameter `user`. An unknown field or parameter is refused if it is a likely misspelling of a known one, and otherwise named in
-    a `Warning` header.
+    a `Warning` header. Each project has its own users, calls and links. A token names its project by its API key, or by its issuer and audience.
   license: { name: Apache 2.0, identifier: Apache-2.0 }
 servers:
   - url: /
@@ -457,8 +457,8 @@ paths:
     get:
       operationId: getStatistics
       summary: Outcomes and quality of all calls
-      description: For backends, and for operators with the admin token.
-      parameters: [{ name: last, in: query, schema: { type: string, default: 24h, examples: [7d] } }]
+      description: For backends, which get those of their project, and for operators with the admin token.
+      parameters: [{ name: last, in: query, schema: { type: string, default: 24h, examples: [7d] } }, { $ref: '#/components/parameters/Project' }]
       responses:
         '200': { description: The sums., content: { application/json: { schema: { $ref: '#/components/schemas/Statistics' } } } }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -468,6 +468,7 @@ paths:
       operationId: getApp
       summary: How users sign in, and the key for Web Push
       security: []
+      parameters: [{ $ref: '#/components/parameters/Project' }]
       responses:
         '200': { description: The same on all nodes., content: { application/json: { schema: { $ref: '#/components/schemas/App' } } } }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -487,6 +488,7 @@ paths:
       operationId: getProviderTokens
       summary: Get a user's tokens from the identity provider, with auth.oidc.client_secret
       security: []
+      parameters: [{ $ref: '#/components/parameters/Project' }]
       requestBody:
         required: true
         content:
@@ -526,6 +528,7 @@ components:
     Call: { name: id, in: path, required: true, description: In upper or lower case., schema: { type: string, format: uuid } }
     Subject: { name: id, in: path, required: true, description: '`me`, or any user for a backend.', schema: { $ref: '#/components/schemas/ID' } }
     User: { name: user, in: query, description: The user for whom a backend acts., schema: { $ref: '#/components/schemas/ID' } }
+    Project: { name: project, in: query, description: 'The ID of a project. Default: that of the token, or `default`.', schema: { type: string, maxLength: 40 } }
     Region: { name: region, in: query, description: 'The region of `server_url`. Default: the nearest.', schema: { type: string } }
   responses:
     Call: { description: The call., content: { application/json: { schema: { $ref: '#/components/schemas/Call' } } } }
@@ -544,7 +547,7 @@ components:
       required: [id, code, created_at, expires_at]
       properties:
         id: { type: string }
-        code: { type: string, description: "Whoever has it may ask to come in. A node's page opens it at `/#join=CODE`." }
+        code: { type: string, description: "Whoever has it may ask to come in. It names its project. A node's page opens it at `/#join=CODE`." }
         title: { type: string }
         call: { type: string, format: uuid }
         created_at: { $ref: '#/components/schemas/Time' }
@@ -564,7 +567,8 @@ components:
         code:
           type: string
           enum: [invalid, unauthorized, forbidden, blocked, not_caller, no_path, no_call, no_user, ended, answered, answered_elsewhere, not_ringing, not_in_call,
-            in_call, not_host, no_link, not_started, locked, removed, stale_key, signed_out, key_reused, in_progress, too_many, unavailable, database_away, internal]
+            in_call, not_host, no_link, not_started, locked, removed, stale_key, signed_out, key_reused, in_progress, too_many, unavailable, database_away, internal,
+            suspended, no_project, limit, no_key]
         error: { type: string }
         hint: { type: string, description: The way out. }
     Call:
@@ -586,7 +590,7 @@ components:
         ended_at: { $ref: '#/components/schemas/Time' }
         changed_at: { $ref: '#/components/schemas/Time' }
         outcome: { type: string, enum: [completed, failed, missed, declined, busy, cancelled, merged] }
-        cause: { type: string, enum: [not_connected, connection_lost, nodes_lost] }
+        cause: { type: string, enum: [not_connected, connection_lost, nodes_lost, suspended] }
         version: { type: integer, description: Grows with every change. }
         meeting: { type: boolean, description: 'It has or had a link, so it goes on while a signed-in user is alone in it.' }
         title: { type: string, description: Of a meeting. }

@@ -17,7 +17,6 @@ func (a *API) recordingsToken(r *request, c *call.Call) (string, error) {
 	if tookPart := i != nil && c.Allows(call.Bearer{Identity: i.Identity, User: i.User}, token.Review) == nil; !tookPart {
 		return "", nil
 	}
-	key, secret := a.Keys().Signer(token.ProjectOf(r.id.Key), r.id.Key)
 	claims := token.Claims{Identity: mesh.Identity(i.Identity), User: i.User, Grant: token.Grant{Room: c.Room}}
-	return token.Mint(key, secret, claims, recordingsTokenTTL, time.Now())
+	return a.sign(r.signer(), claims, recordingsTokenTTL)
 }

@@ -11,7 +11,7 @@ import (
 // exportSessions writes the timelines of the request's user, with commas between them.
 func (a *API) exportSessions(r *request) error {
 	separator := ""
-	return a.Calls.EachSession(r.Context(), r.who.User, func(p *session.Part) error {
+	return r.calls.EachSession(r.Context(), r.who.User, func(p *session.Part) error {
 		_, _ = io.WriteString(r.w, separator) // a later write returns the error
 		separator = ","
 		return writeLeg(r.w, p)

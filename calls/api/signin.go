@@ -7,10 +7,18 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // tokenPath takes the place of the provider's token endpoint, if that wants the client's secret.
 const tokenPath = "/v1/app/token" // #nosec G101 -- a path
+
+func tokenPathOf(id mesh.Project) string {
+	if id == mesh.DefaultProject {
+		return tokenPath
+	}
+	return tokenPath + "?project=" + id.String()
+}
 
 // exchange gets a user's tokens from the provider.
 func (a *API) exchange(r *request) (any, error) {
@@ -18,6 +26,13 @@ func (a *API) exchange(r *request) (any, error) {
 		if err := a.Allow(r.Request); err != nil {
 			return nil, &calls.Refusal{Status: http.StatusTooManyRequests, Code: "too_many", Text: err.Error(), Hint: "try again in a second"}
 		}
+	}
+	id, err := a.namedProject(r)
+	if err == nil {
+		err = a.Projects.Current().Admit(id)
+	}
+	if err != nil {
+		return nil, err
 	}
 	body, err := r.body()
 	if err != nil {
@@ -27,7 +42,7 @@ func (a *API) exchange(r *request) (any, error) {
 	if err != nil {
 		return nil, calls.Invalid(errors.New("the body is not a form"))
 	}
-	tokens, err := a.auth.Exchange(r.context(), form)
+	tokens, err := a.auth.ExchangeFor(r.context(), id, form)
 	if errors.Is(err, auth.ErrUnavailable) {
 		return nil, providerAway(err)
 	} else if err != nil {

@@ -64,7 +64,7 @@ func (a *API) update(r *request, up store.Update, where string) (*user.User, err
 	if r.who.Name != "" && up.Change.Name == nil {
 		up.Change.Name = &r.who.Name
 	}
-	return a.Calls.Update(r.context(), up)
+	return r.calls.Update(r.context(), up)
 }
 
 // errNotStored answers the first request of a user, who exists from then on, if the database was too slow to take the user.
@@ -75,9 +75,9 @@ func (a *API) getUser(r *request) (any, error) {
 		return nil, err
 	}
 	if !r.who.Backend {
-		a.Calls.Meet(r.context(), r.who)
+		r.calls.Meet(r.context(), r.who)
 	}
-	u, err := a.Calls.User(r.Context(), r.who.User)
+	u, err := r.calls.User(r.Context(), r.who.User)
 	if refusal := new(calls.Refusal); !r.who.Backend && errors.As(err, &refusal) && refusal.Code == "no_user" {
 		return nil, errNotStored
 	} else if err != nil {
@@ -140,7 +140,7 @@ func (a *API) deleteDevice(r *request) (any, error) {
 }
 
 func (a *API) getPresence(r *request) (any, error) {
-	own, others, err := a.Calls.Presence(r.context(), r.who, r.URL.Query()["of"])
+	own, others, err := r.calls.Presence(r.context(), r.who, r.URL.Query()["of"])
 	return struct {
 		user.Presence
 		Users []user.Presence `json:"users"`
@@ -162,13 +162,13 @@ func (a *API) putPresence(r *request) (any, error) {
 	if _, err := a.update(r, store.Update{Change: user.Change{Status: body.Status, VisibleTo: body.VisibleTo}}, body.Where); err != nil {
 		return nil, err
 	}
-	own, _, err := a.Calls.Presence(r.context(), r.who, []string{})
+	own, _, err := r.calls.Presence(r.context(), r.who, []string{})
 	return own, err
 }
 
 // audit records what was done to a user's data. It names neither the user nor an address, so that the line can stay when the user is erased.
 func (a *API) audit(r *request, action, receipt string, err error) {
-	e := audit.Entry{Actor: "user", Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
+	e := audit.Entry{Project: r.project, Actor: "user", Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
 	if r.who.Backend {
 		e.Actor = "key:" + r.id.Key
 	}
@@ -182,7 +182,7 @@ func (a *API) erase(r *request) (any, error) {
 	if err := r.subject(); err != nil {
 		return nil, err
 	}
-	receipt, err := a.Calls.Erase(r.context(), r.who.User)
+	receipt, err := r.calls.Erase(r.context(), r.who.User)
 	if err != nil {
 		a.audit(r, audit.UserErase, "", err)
 		return nil, err
@@ -196,17 +196,17 @@ func (a *API) export(r *request) (any, error) {
 	if err := r.subject(); err != nil {
 		return nil, err
 	}
-	u, consents, err := a.Calls.Profile(r.Context(), r.who.User)
+	u, consents, err := r.calls.Profile(r.Context(), r.who.User)
 	var profile any = u
 	if refusal := new(calls.Refusal); errors.As(err, &refusal) && refusal.Code == "no_user" {
 		// Somebody who has only joined rooms is no user, but may have timelines.
-		if has, failed := a.Calls.HasSessions(r.Context(), r.who.User); has || failed != nil {
+		if has, failed := r.calls.HasSessions(r.Context(), r.who.User); has || failed != nil {
 			profile, err = map[string]string{"id": r.who.User}, failed
 		}
 	}
 	var links []store.Link
 	if err == nil {
-		links, err = a.Calls.Links(r.Context(), r.who.User)
+		links, err = r.calls.Links(r.Context(), r.who.User)
 	}
 	if a.audit(r, audit.UserExport, "", err); err != nil {
 		return nil, err
@@ -221,7 +221,7 @@ func (a *API) export(r *request) (any, error) {
 	r.w.Header().Set("Content-Disposition", `attachment; filename="meridian-export.json"`)
 	_, _ = fmt.Fprintf(r.w, "%s,\"calls\":[\n", head[:len(head)-1]) // a later write returns the error
 	separator := ""
-	err = a.Calls.EachCall(r.Context(), r.who.User, func(c *call.Call, quality []call.Quality) error {
+	err = r.calls.EachCall(r.Context(), r.who.User, func(c *call.Call, quality []call.Quality) error {
 		_, _ = fmt.Fprint(r.w, separator)
 		separator = ","
 		callBody{Call: c.WithoutKeys().ForUser(r.who.User), Quality: quality}.write(r.w)

@@ -53,6 +53,7 @@ const (
 	NotConnected   Cause = "not_connected"   // a user accepted, but never came into the room
 	ConnectionLost Cause = "connection_lost" // a user vanished from the room without hanging up
 	NodesLost      Cause = "nodes_lost"      // all nodes that knew the call stopped
+	Suspended      Cause = "suspended"       // its project was suspended or deleted
 )
 
 // Call is a room with invited users. Its JSON is that of the database and between nodes, and after ForUser or ForBackend that of the API: fields
