@@ -45,6 +45,9 @@ func (r *RoomStatus) room() (*mesh.RoomName, *mesh.Project) { return &r.Name, &r
 func (r *NodeRoom) room() (*mesh.RoomName, *mesh.Project)   { return &r.Name, &r.Project }
 func (f *FlowStatus) room() (*mesh.RoomName, *mesh.Project) { return &f.Room, &f.Project }
 
+// room has no place for the project, which is that of the receiver.
+func (r *WebhookRoom) room() (*mesh.RoomName, *mesh.Project) { return &r.Room, new(mesh.Project) }
+
 func localizeLinks(links []LinkStatus, f roomFilter) []LinkStatus {
 	links = orEmpty(slices.Clone(links))
 	for i := range links {
@@ -63,6 +66,10 @@ func localizeViews(answers []NodeAnswer, f roomFilter) []NodeAnswer {
 		v.Rooms, v.Links = localize(v.Rooms, f), slices.Clone(v.Links)
 		for j := range v.Links {
 			v.Links[j].Flows = localize(v.Links[j].Flows, f)
+		}
+		v.Webhooks = slices.Clone(v.Webhooks)
+		for j := range v.Webhooks {
+			v.Webhooks[j].Rooms = localize(v.Webhooks[j].Rooms, roomFilter{})
 		}
 		answers[i].View = &v
 	}
