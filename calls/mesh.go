@@ -171,7 +171,7 @@ func (s *Service) ask(ctx context.Context, node mesh.NodeID, r *request) (*answe
 	switch {
 	case s.previous.has(node):
 		return s.previous.ask(ctx, node, r)
-	case r.Database != nil && r.Database.Sessions != nil:
+	case r.Database != nil && (r.Database.Sessions != nil || r.Database.Usage != nil):
 		return s.askingSessions.Call(ctx, node, r)
 	case r.Database != nil:
 		return s.askingDatabase.Call(ctx, node, r)

@@ -1,5 +1,5 @@
-// Package store keeps users, devices, consents, links, calls, their quality and the timelines of sessions in SQLite or PostgreSQL, with one schema
-// and one set of statements.
+// Package store keeps users, devices, consents, links, calls, their quality, the timelines of sessions and the usage of projects in SQLite or
+// PostgreSQL, with one schema and one set of statements.
 //
 // # Entry points
 //

@@ -35,6 +35,8 @@ type Request struct {
 
 	Sessions *timeline.Request `json:"sessions,omitempty"` // → Sessions. It must have the same Project.
 
+	Usage *UsageRequest `json:"usage,omitempty"` // → Usage. A request with it asks for nothing else.
+
 	// DeleteProject deletes some of the project's rows, except its usage (→ More). It is refused for the default project.
 	DeleteProject bool `json:"delete_project,omitempty"`
 }
@@ -53,6 +55,7 @@ type Response struct {
 	Statistics *Statistics    `json:"statistics,omitempty"`
 
 	Sessions *timeline.Response `json:"sessions,omitempty"`
+	Usage    *UsageResponse     `json:"usage,omitempty"`
 }
 
 // Do executes a request. An empty one tests the connection.
@@ -61,6 +64,13 @@ type Response struct {
 func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 	if r.Sessions != nil && r.Sessions.Project != r.Project {
 		return nil, errTwoProjects
+	}
+	if r.Usage != nil {
+		used, err := s.usage(ctx, r.Usage)
+		if err != nil {
+			return nil, err
+		}
+		return &Response{Usage: used}, nil
 	}
 	out, sc := new(Response), scope{s.engine, r.Project}
 	k, user := r.kind()
