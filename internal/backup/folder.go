@@ -40,7 +40,7 @@ const (
 
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
-	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied,
+	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied,
 	projectsFile: copied,                                 // It is sealed. The node puts its records into Raft again.
 	"webhooks":   parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,

@@ -1,0 +1,73 @@
+package meter
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// ErrOff means that the mesh has neither a database nor a project, so that usage is in the metrics only.
+var ErrOff = errors.New("this mesh stores no usage")
+
+// A request to the database covers so many days, so that its statement is short and its answer fits into a message.
+const (
+	daysOfOne = 31
+	daysOfAll = 7
+)
+
+// Report is what projects have used.
+type Report struct {
+	Rows []store.UsageRow // There is one for each day, project and region with any use, in that order.
+	// Complete says that every member of the mesh has stored what it had counted a second before the request.
+	Complete bool
+}
+
+// flushes lets the requests of one second share a flush of all nodes.
+type flushes struct {
+	mu       sync.Mutex // It is held during a flush.
+	began    time.Time  // guarded by mu
+	complete bool       // guarded by mu
+}
+
+// Report returns the usage of a project, or of all if that is nil, from the day of first to that of last. Errors: ErrOff, and those of the database.
+func (m *Meter) Report(ctx context.Context, p *mesh.Project, first, last time.Time) (*Report, error) {
+	if !m.stores() {
+		return nil, ErrOff
+	}
+	report, days := &Report{Complete: m.flushAll(ctx)}, daysOfOne
+	if p == nil {
+		days = daysOfAll
+	}
+	for from := first.UTC(); dayOf(from) <= dayOf(last); from = from.AddDate(0, 0, days) {
+		q := &store.UsageQuery{From: dayOf(from), To: min(dayOf(from.AddDate(0, 0, days-1)), dayOf(last)), Project: p}
+		out, err := m.deps.Database(ctx, &store.UsageRequest{Sum: q})
+		if err != nil {
+			return nil, err
+		}
+		report.Rows = append(report.Rows, out.Sums...)
+	}
+	return report, nil
+}
+
+// flushAll reports whether all members have flushed. It takes at most two flushes, which do not end with ctx, because others share them.
+func (m *Meter) flushAll(ctx context.Context) bool {
+	f, asked := &m.flushes, time.Now()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if asked.Sub(f.began) >= countInterval {
+		f.began = time.Now()
+		results := m.flushing.CallAll(context.WithoutCancel(ctx), m.deps.Cluster.MemberIDs(), new(struct{}))
+		f.complete = !slices.ContainsFunc(results, func(r cluster.Result[struct{}]) bool { return r.Err != nil })
+	}
+	return f.complete
+}
+
+func (m *Meter) answerFlush(ctx context.Context, _ mesh.NodeID, _ *struct{}) (*struct{}, error) {
+	return nil, m.flush(ctx)
+}

@@ -1,0 +1,117 @@
+package meter
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/disk"
+)
+
+const (
+	// keepDays is how long a row waits for the database. It is well below foldDays, because a row that came after the fold would count twice.
+	keepDays = 90
+	foldDays = 120
+)
+
+// writer is the state of the writes. Whoever has put an element into turn owns the other fields.
+type writer struct {
+	turn    chan struct{}
+	folded  string // This process has folded that day.
+	failing bool
+	hasFile bool
+	saved   uint64 // The file has the rows as they were after so many changes.
+}
+
+// flush stores what has been used until now.
+func (m *Meter) flush(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, hurry)
+	defer cancel()
+	m.count()
+	return m.write(ctx)
+}
+
+// write passes the unstored rows to the database. If that fails, they are in the file afterwards.
+func (m *Meter) write(ctx context.Context) error {
+	w := &m.writer
+	select {
+	case w.turn <- struct{}{}:
+		defer func() { <-w.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	rows, _ := m.unstored.since(daysAgo(keepDays))
+	err := m.store(ctx, rows)
+	switch {
+	case err != nil && !w.failing:
+		m.log.Warn("usage not stored: this node keeps it, and tries again", "err", err)
+	case err == nil && w.failing:
+		m.log.Info("usage stored again")
+	}
+	if w.failing = err != nil; w.failing {
+		m.save()
+	} else if w.hasFile {
+		w.hasFile = false
+		_ = os.Remove(m.deps.File) // If it stays, its rows are written once more.
+	}
+	return err
+}
+
+func (m *Meter) store(ctx context.Context, rows []store.UsageRow) error {
+	if len(rows) > 0 && !m.stores() { // This node may not have learned of the projects yet.
+		return ErrOff
+	}
+	for some := range slices.Chunk(rows, batchRows) {
+		r, old := &store.UsageRequest{Write: some}, daysAgo(foldDays)
+		if old != m.writer.folded {
+			r.Fold = old
+		}
+		if _, err := m.deps.Database(ctx, r); err != nil {
+			return err
+		}
+		m.writer.folded = old
+		m.unstored.stored(some)
+	}
+	return nil
+}
+
+func (m *Meter) save() {
+	w := &m.writer
+	rows, changes := m.unstored.since(daysAgo(keepDays))
+	if len(rows) == 0 || w.hasFile && changes == w.saved {
+		return
+	}
+	text, err := json.Marshal(batch{rows})
+	if err == nil {
+		err = disk.Replace(m.deps.File, text, 0o600)
+	}
+	if err != nil {
+		m.log.Warn("usage not saved", "err", err)
+		return
+	}
+	w.hasFile, w.saved = true, changes
+}
+
+func (m *Meter) load() {
+	text, err := os.ReadFile(m.deps.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	var b batch
+	if err == nil {
+		err = json.Unmarshal(text, &b)
+	}
+	if err == nil {
+		err = m.take(&b)
+	}
+	if m.writer.hasFile = err == nil; err != nil {
+		m.log.Error("saved usage not read: what no other node has of it is missing from the bills", "file", m.deps.File, "err", err)
+	}
+}
+
+func daysAgo(days int) string { return dayOf(time.Now().UTC().AddDate(0, 0, -days)) }
