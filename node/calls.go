@@ -62,6 +62,7 @@ func (n *Node) callsDeps(id mesh.Project) calls.Deps {
 		Mute: func(ctx context.Context, room string, identities []string) error {
 			return n.muteInCall(ctx, id.Room(room), identities)
 		},
+		Pushed:          n.countPush,
 		Webhooks:        n.webhooksOfCalls(id),
 		ClockBehind:     func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
 		EraseAudit:      func(ctx context.Context, user string) (int, error) { return n.audit.Erase(ctx, id, user) },

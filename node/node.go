@@ -29,6 +29,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/nearest"
 	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/project/meter"
 	"github.com/meridian-sfu/meridian/internal/project/registry"
 	"github.com/meridian-sfu/meridian/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/internal/session/journal"
@@ -70,6 +71,7 @@ type Node struct {
 	projects *project.Table
 	registry *registry.Registry
 	purges   []purge
+	meter    *meter.Meter
 
 	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
 	socket      net.PacketConn // It is the mesh port with emulated delays, or nil if package meshnet opens the port.
@@ -164,7 +166,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
 	}
-	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildBackups, n.buildUsage, n.buildServers} {
+	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers} {
 		if err := build(reg); err != nil {
 			n.unbind()
 			return nil, err
@@ -329,7 +331,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
+	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
 		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
 	}}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -377,6 +379,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"calls", n.calls.Run},
 		{"sessions", n.sessions.Run}, // It stops while calls still reaches the database.
 		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
+		{"meter", n.meter.Run},       // So does this.
 		{"backups", n.backups.Run},
 		{"load", n.runLoad},
 		{"usage", n.usage.Run},

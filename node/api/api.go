@@ -140,6 +140,10 @@ func (a *API) routes() http.Handler {
 	if a.deps.Rooms != nil {
 		handle(projectRoute+"/rooms", "projects", get, false, a.forProject(a.listProjectRooms))
 	}
+	if a.deps.ProjectUsage != nil {
+		handle(projectUsageRoute, "projects", get, false, a.forProject(a.showProjectUsage))
+		handle(allUsageRoute, "projects", get, false, a.forOperator(a.showAllUsage))
+	}
 	handle(recordingsPath, "recordings", []string{http.MethodGet, http.MethodPost}, true, a.limited(a.recordings))
 	handle(recordingsPath+"/consent", "recordings", []string{http.MethodPut}, true, a.limited(a.forParticipant("", token.Act, a.consent)))
 	handle(recordingsPath+"/{id}", "recordings", []string{http.MethodDelete}, true, a.limited(a.forParticipant(audit.RecordingDelete, token.Discard, a.deleteRecording)))

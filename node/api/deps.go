@@ -28,6 +28,9 @@ type Deps struct {
 	Manager project.Manager
 	// ProjectNow returns what a project uses in the whole mesh. Nil: answers lack it.
 	ProjectNow func(context.Context, mesh.Project) (ProjectNow, error)
+	// ProjectUsage returns what a project has used from the day of first to that of last, or with nil what all have. It fills Complete and Usage, without
+	// the names. Its error is ErrUsageOff if none is stored. Nil: the usage of projects is not served.
+	ProjectUsage func(ctx context.Context, id *mesh.Project, first, last time.Time) (ProjectUsage, error)
 	// Admit returns a *project.Refusal if a request of a project is not served. Nil: all are.
 	Admit func(mesh.Project) error
 	// Revoked reports whether a token was revoked. Nil: none was.

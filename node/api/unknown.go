@@ -25,6 +25,8 @@ var parameters = map[string][]string{
 	reportRoute:                 {"room", "call", "from", "to", "at", "project"},
 	sessionRoute:                {"from", "to", "project"},
 	overviewRoute:               {"hours", "project"},
+	projectUsageRoute:           {"from", "to", "format"},
+	allUsageRoute:               {"from", "to", "format"},
 	recordingsPath:              {"room", "id", "after"},
 	videoRoute:                  {"key", "expires", "signature"},
 	"/twirp/{service}/{method}": {"access_token"},
