@@ -86,6 +86,7 @@ project's administrators is given in the same way. It shows that project, and ad
 		projectSuspendCommand(o),
 		projectResumeCommand(o),
 		projectDeleteCommand(o),
+		projectUsageCommand(o),
 		projectKeysCommand(o),
 		projectAdminTokenCommand(o),
 		projectResealCommand(o),
