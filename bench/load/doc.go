@@ -21,7 +21,7 @@
 // # Entry points
 //
 //   - Scenario: the load; Validate returns what is wrong with it.
-//   - Run: runs a scenario, reports progress, returns a Result.
+//   - Run: runs a scenario, reports progress, returns a Result. Its Bill can be compared with the usage that a mesh has counted.
 //   - Listen: one client that only signals. ReadUsage: processor time and memory of servers.
 //   - WriteTable: Results as Markdown. Results themselves are JSON.
 //

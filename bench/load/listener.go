@@ -17,8 +17,10 @@ type ListenerConfig struct {
 type Listener struct{ sig *signalling }
 
 // Listen joins a room, and returns when the JoinResponse has arrived. Stay has to follow.
-func Listen(ctx context.Context, c ListenerConfig) (*Listener, error) {
-	sig, err := dial(ctx, credentials{url: c.URL, key: c.Key, secret: c.Secret, room: c.Room, identity: c.Identity, hidden: c.Hidden, autoSubscribe: true})
+func Listen(ctx context.Context, c ListenerConfig) (*Listener, error) { return listen(ctx, c, nil) }
+
+func listen(ctx context.Context, c ListenerConfig, b *bill) (*Listener, error) {
+	sig, err := dial(ctx, credentials{url: c.URL, key: c.Key, secret: c.Secret, room: c.Room, identity: c.Identity, hidden: c.Hidden, autoSubscribe: true, bill: b})
 	if err != nil {
 		return nil, err
 	}

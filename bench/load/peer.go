@@ -25,7 +25,7 @@ const (
 
 // newAPI creates a Pion API. Subscribers use socket s. Publishers have none, and use Pion's own sockets, retransmissions and sender
 // reports. Subscribers offer the same feedback as browsers and let the server choose, or offer only REMB.
-func newAPI(s *socket, rembAlone bool) (*webrtc.API, error) {
+func (l *load) newAPI(s *socket, rembAlone bool) (*webrtc.API, error) {
 	m := &webrtc.MediaEngine{}
 	feedback := []webrtc.RTCPFeedback{{Type: "nack"}, {Type: "nack", Parameter: "pli"}, {Type: "ccm", Parameter: "fir"}}
 	if s != nil {
@@ -90,6 +90,7 @@ func newAPI(s *socket, rembAlone bool) (*webrtc.API, error) {
 		if err != nil {
 			return nil, fmt.Errorf("load: sender reports: %w", err)
 		}
+		registry.Add(&sentBytes{bill: &l.bill})
 		registry.Add(responder)
 		registry.Add(reports)
 	}

@@ -55,18 +55,18 @@ type source struct {
 func (l *load) publish(ctx context.Context, url, room, name string, silent bool) (*publisher, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.sc.Patience)
 	defer cancel()
-	sig, err := dial(ctx, credentials{url: url, key: l.sc.Key, secret: l.sc.Secret, room: room, identity: name, publishes: true})
+	sig, err := dial(ctx, credentials{url: url, key: l.sc.Key, secret: l.sc.Secret, room: room, identity: name, publishes: true, bill: &l.bill})
 	if err != nil {
 		return nil, err
 	}
 	cfg, err := l.publisherConfig(sig.join)
 	if err != nil {
-		_ = sig.ws.CloseNow()
+		sig.close()
 		return nil, err
 	}
 	pc, err := l.publisherAPI.NewPeerConnection(cfg)
 	if err != nil {
-		_ = sig.ws.CloseNow()
+		sig.close()
 		return nil, fmt.Errorf("load: peer connection: %w", err)
 	}
 	p := &publisher{peer: newPeer(sig, pc, livekit.SignalTarget_PUBLISHER), load: l, name: name, silent: silent}
@@ -294,7 +294,7 @@ func (p *publisher) film(s *source) {
 		if !p.load.sleepUntil(due) {
 			return
 		}
-		if p.muted.Load() {
+		if p.rests() {
 			continue
 		}
 		e, now := i%n, p.load.now()
@@ -317,6 +317,9 @@ func (p *publisher) film(s *source) {
 	}
 }
 
+// rests reports whether the publisher sends nothing: it is muted, or has lost its server.
+func (p *publisher) rests() bool { return p.muted.Load() || p.sig.ended.Load() }
+
 // speak sends the microphone: speech, or the few packets of silence.
 func (p *publisher) speak(s *source) {
 	h := headersOf(s)
@@ -334,7 +337,7 @@ func (p *publisher) speak(s *source) {
 		if !p.load.sleepUntil(due) {
 			return
 		}
-		if p.muted.Load() {
+		if p.rests() {
 			continue
 		}
 		now := p.load.now()

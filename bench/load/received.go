@@ -13,6 +13,7 @@ func (s *subscriber) media(b []byte, now time.Duration) bool {
 	if !isRTP(b) {
 		return false // sender reports are not needed
 	}
+	s.load.bill.received.Add(int64(len(b)))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.feedback.take(b, now)

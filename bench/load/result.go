@@ -26,6 +26,9 @@ type Result struct {
 	// they received as much as the others; all other values exclude them.
 	SubscribersUnread int `json:"subscribers_unread"`
 
+	// Bill covers the whole run, not only the measurement.
+	Bill Bill `json:"bill"`
+
 	// Sessions is how many clients have joined that only signal, and RSSPerSession the increase of the servers' memory for each.
 	Sessions       int    `json:"sessions,omitempty"`
 	SessionsFailed int    `json:"sessions_failed,omitempty"`

@@ -33,6 +33,7 @@ type load struct {
 	wg     sync.WaitGroup  // publishers' goroutines
 	reader *reader
 	jams   bursts
+	bill   bill
 
 	publisherAPI *webrtc.API
 	certificates []webrtc.Certificate
@@ -99,6 +100,7 @@ func runUntil(ctx context.Context, sc Scenario, progress func(Progress), done en
 	l.wg.Wait()
 	stopReader()
 	reading.Wait()
+	r.Bill = l.bill.result()
 	return r, err
 }
 
@@ -119,7 +121,7 @@ func newLoad(ctx context.Context, sc Scenario, progress func(Progress)) (*load, 
 		return nil, nil, fmt.Errorf("load: certificate: %w", err)
 	}
 	l.certificates = []webrtc.Certificate{*cert}
-	if l.publisherAPI, err = newAPI(nil, false); err != nil {
+	if l.publisherAPI, err = l.newAPI(nil, false); err != nil {
 		return nil, nil, err
 	}
 	if l.reader, err = newReader(l.now); err != nil {

@@ -67,9 +67,9 @@ func (l *load) openSessions(ctx context.Context, s *sessions) {
 func (l *load) openSession(i int) (*Listener, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, l.sc.Patience)
 	defer cancel()
-	return Listen(ctx, ListenerConfig{
+	return listen(ctx, ListenerConfig{
 		URL: l.url(i), Key: l.sc.Key, Secret: l.sc.Secret, Room: fmt.Sprintf("%s-session-%d", l.room, i/sessionsPerRoom), Identity: fmt.Sprintf("session-%d", i),
-	})
+	}, &l.bill)
 }
 
 // addTo puts the figures into a result.

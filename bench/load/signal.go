@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -33,6 +34,10 @@ type signalling struct {
 	ws   *websocket.Conn
 	join *livekit.JoinResponse
 
+	bill   *bill // It gets the time from joined to the end. It may be nil.
+	joined time.Time
+	ended  atomic.Bool
+
 	mu sync.Mutex // serializes writes
 }
 
@@ -40,6 +45,7 @@ type signalling struct {
 type credentials struct {
 	url, key, secret, room, identity string
 	publishes, autoSubscribe, hidden bool
+	bill                             *bill // It may be nil.
 }
 
 // dial connects and waits for the server's first message.
@@ -81,7 +87,7 @@ func dial(ctx context.Context, c credentials) (*signalling, error) {
 		_ = ws.CloseNow()
 		return nil, err
 	}
-	s.join = first.GetJoin()
+	s.join, s.bill, s.joined = first.GetJoin(), c.bill, time.Now()
 	return s, nil
 }
 
@@ -99,6 +105,7 @@ func (s *signalling) send(ctx context.Context, m *livekit.SignalRequest) error {
 func (s *signalling) receive(ctx context.Context) (*livekit.SignalResponse, error) {
 	_, b, err := s.ws.Read(ctx)
 	if err != nil {
+		s.close()
 		return nil, fmt.Errorf("load: signalling: %w", err)
 	}
 	m := new(livekit.SignalResponse)
@@ -138,5 +145,13 @@ func (s *signalling) leave() {
 	_ = s.send(ctx, &livekit.SignalRequest{Message: &livekit.SignalRequest_Leave{Leave: &livekit.LeaveRequest{
 		Reason: livekit.DisconnectReason_CLIENT_INITIATED, Action: livekit.LeaveRequest_DISCONNECT,
 	}}})
+	s.close()
+}
+
+// close ends the connection and the client's time. It is idempotent.
+func (s *signalling) close() {
+	if !s.ended.Swap(true) && s.bill != nil {
+		s.bill.connected.Add(int64(time.Since(s.joined)))
+	}
 	_ = s.ws.CloseNow()
 }

@@ -101,7 +101,7 @@ func (l *load) subscribe(ctx context.Context, i int, name string) (*subscriber, 
 	}
 	s.ctx, s.cancel = context.WithCancel(l.ctx)
 	sig, err := dial(ctx, credentials{
-		url: url, key: l.sc.Key, secret: l.sc.Secret, room: room, identity: name, autoSubscribe: s.screen.free == nil, hidden: l.sc.Hidden,
+		url: url, key: l.sc.Key, secret: l.sc.Secret, room: room, identity: name, autoSubscribe: s.screen.free == nil, hidden: l.sc.Hidden, bill: &l.bill,
 	})
 	if err != nil {
 		s.cancel()
@@ -110,7 +110,7 @@ func (l *load) subscribe(ctx context.Context, i int, name string) (*subscriber, 
 	if err := s.start(ctx, sig, url); err != nil {
 		if s.peer == nil {
 			s.cancel()
-			_ = sig.ws.CloseNow()
+			sig.close()
 		} else {
 			s.close()
 		}
@@ -128,7 +128,7 @@ func (s *subscriber) start(ctx context.Context, sig *signalling, url string) err
 	if err != nil {
 		return err
 	}
-	api, err := newAPI(s.socket, s.unread)
+	api, err := s.load.newAPI(s.socket, s.unread)
 	if err != nil {
 		s.socket.close()
 		return err
