@@ -118,6 +118,9 @@ var boards = []board{
 		graph("Sources", "short", "Published at this node.", byNode("{{node}}", "meridian_node_sources")),
 		graph("Packets dropped", "pps", "By reason. 'slow' and 'write' mean that the node or its network is overloaded.", byNode("{{node}} {{reason}}", rate("meridian_sfm_drops_total", "reason"))),
 		graph("Open files", "percentunit", "Share of the limit.", byNode("{{node}}", "process_open_fds / process_max_fds")),
+		graph("Participants by project", "short", "", query{"{{project}}", "sum by (project) (" + ofNodes("meridian_project_participants") + ")"}),
+		graph("Traffic by project", "Bps", "Media from and to clients.", query{"{{project}} {{direction}}", "sum by (project, direction) (" + ofNodes(rate("meridian_project_bytes_total", "project, direction")) + ")"}),
+		graph("Usage that waits for the database", "short", "Rows. They keep growing while the database is away.", byNode("{{node}}", "meridian_project_usage_unstored_rows")),
 	}},
 	{"ownership.json", "ownership", "The group that decides which node owns a room. Without it, calls continue and new rooms are provisional.", []panel{
 		graph("Leader", "short", "1 at the leader of the group.", byNode("{{node}}", "meridian_ownership_leader")),
