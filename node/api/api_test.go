@@ -37,6 +37,7 @@ type stub struct {
 	meshErr  error
 	meshRoom mesh.RoomName // the last one
 	drain    *Drainer
+	manager  *fakeManager
 	audited  []audit.Entry
 	sessions func(context.Context, *session.Request) (*session.Response, error)
 }
@@ -59,7 +60,7 @@ func newTestAPI(t testing.TB, s *stub, change func(*Config)) (*API, *prometheus.
 		change(&cfg)
 	}
 	reg := prometheus.NewRegistry()
-	a, err := New(cfg, Deps{
+	deps := Deps{
 		Edges: func(_ context.Context, q EdgeQuery) EdgeList {
 			s.query = q
 			return EdgeList{
@@ -75,7 +76,11 @@ func newTestAPI(t testing.TB, s *stub, change func(*Config)) (*API, *prometheus.
 		Sessions: s.sessions,
 		Audit:    func(e audit.Entry) { s.audited = append(s.audited, e) },
 		Gatherer: reg,
-	}, slog.New(slog.DiscardHandler), reg)
+	}
+	if s.manager != nil {
+		deps.Projects, deps.Manager = s.manager.Table, s.manager
+	}
+	a, err := New(cfg, deps, slog.New(slog.DiscardHandler), reg)
 	require.NoError(t, err)
 	return a, reg
 }

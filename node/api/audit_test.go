@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -23,6 +26,24 @@ type auditCase struct {
 var audited = map[string]auditCase{
 	"POST /v1/drain":   {"/v1/drain?within=30s", "", audit.Entry{Actor: "admin", Action: audit.NodeDrain, Object: "node/us-east-1", Change: "within=30s"}},
 	"DELETE /v1/drain": {"/v1/drain", "", audit.Entry{Actor: "admin", Action: audit.NodeUndrain, Object: "node/us-east-1"}},
+
+	"POST /v1/projects": {
+		"/v1/projects", `{"id":"blog","name":"private"}`,
+		audit.Entry{Project: "blog", Actor: "admin", Action: audit.ProjectCreate, Object: "project/blog", Change: "key/mpk_blog_…"},
+	},
+	"PATCH /v1/projects/{id}": {
+		"/v1/projects/shop", `{"name":"private"}`, audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectUpdate, Object: "project/shop", Change: "name"},
+	},
+	"DELETE /v1/projects/{id}": {"/v1/projects/shop", "", audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectDelete, Object: "project/shop"}},
+	"POST /v1/projects/{id}/keys": {
+		"/v1/projects/shop/keys", `{"name":"private"}`, audit.Entry{Project: "shop", Actor: "admin", Action: audit.KeyAdd, Object: "key/mpk_shop_…"},
+	},
+	"DELETE /v1/projects/{id}/keys/{key}": {
+		"/v1/projects/shop/keys/" + shopKey, "", audit.Entry{Project: "shop", Actor: "admin", Action: audit.KeyRemove, Object: "key/mpk_shop_…"},
+	},
+	"POST /v1/projects/{id}/admin-token": {
+		"/v1/projects/shop/admin-token", "", audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectToken, Object: "project/shop"},
+	},
 
 	"livekit.RoomService/CreateRoom": {"", `{"name":"r","metadata":"private"}`, audit.Entry{Action: audit.RoomCreate, Object: "room/r"}},
 	"livekit.RoomService/DeleteRoom": {"", `{"room":"r"}`, audit.Entry{Action: audit.RoomDelete, Object: "room/r"}},
@@ -79,7 +100,7 @@ var notAudited = map[string]string{
 
 func auditedAPI(t *testing.T) (*API, *stub, *fakeRooms) {
 	s, rooms := newStub(), &fakeRooms{}
-	s.rooms = rooms
+	s.rooms, s.manager = rooms, newFakeManager()
 	s.drain = &Drainer{Start: func(time.Duration) {}, Stop: func() {}, Status: func() DrainStatus { return DrainStatus{Node: "us-east-1"} }}
 	a, _ := newTestAPI(t, s, nil)
 	return a, s, rooms
@@ -95,6 +116,8 @@ func request(a *API, method, path, body, authorization string) *httptest.Respons
 	a.Handler().ServeHTTP(w, r)
 	return w
 }
+
+var randomOfKey = regexp.MustCompile(`(mpk_[a-z]+_)\w+`)
 
 // The audit log has an entry for every change over HTTP, executed or refused, without content.
 func TestEveryChangeIsAudited(t *testing.T) {
@@ -130,6 +153,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 			want.Actor, want.Identity = "key:"+testKey, "host"
 		}
 		want.Address = "203.0.113.9"
+		s.manager.Store(newFakeManager().Current())
 		for _, refused := range []bool{false, true} {
 			s.audited = nil
 			if want.Outcome = audit.OK; refused {
@@ -138,6 +162,10 @@ func TestEveryChangeIsAudited(t *testing.T) {
 				if c.path == "" {
 					want.Object, want.Change = "", "" // the request was not decoded
 				}
+				if want.Project != mesh.DefaultProject { // Only the path was read.
+					want.Project, want.Change = mesh.DefaultProject, ""
+					want.Object = cmp.Or(map[string]string{audit.ProjectCreate: "mesh", audit.KeyAdd: "project/shop"}[want.Action], want.Object)
+				}
 			}
 			w := request(a, method, path, c.body, credentials)
 			require.Equalf(t, refused, w.Code == http.StatusUnauthorized, "%s: %d %s", route, w.Code, w.Body)
@@ -145,7 +173,9 @@ func TestEveryChangeIsAudited(t *testing.T) {
 			require.NotEmpty(t, s.audited[0].Request)
 			require.Equal(t, w.Header().Get("X-Request-Id"), s.audited[0].Request)
 			want.Request = s.audited[0].Request
-			require.Equalf(t, want, s.audited[0], "%s", route)
+			got := s.audited[0]
+			got.Object, got.Change = randomOfKey.ReplaceAllString(got.Object, "$1…"), randomOfKey.ReplaceAllString(got.Change, "$1…")
+			require.Equalf(t, want, got, "%s", route)
 		}
 	}
 	for route := range audited {

@@ -149,9 +149,6 @@ func (a *API) createProject(c *projectChange) error {
 		return &refusal{http.StatusBadRequest, err.Error(), "give the project an id such as shop or shop-staging"}
 	}
 	c.entry.Project, c.entry.Object = id, audit.Project(asked.ID)
-	if err := keepSecrets(&asked.Settings, &project.Settings{}); err != nil {
-		return err
-	}
 	key, adminToken := newKey(id, ""), newAdminToken(id)
 	p, err := a.deps.Manager.Create(c.Context(), &project.Project{
 		ID: id, Name: asked.Name, Limits: asked.Limits, Settings: asked.Settings, Keys: []project.Key{key}, AdminToken: project.HashToken(adminToken),

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -86,9 +87,7 @@ func (a *API) patchProject(c *projectChange) error {
 		if after.State != project.Active && after.State != project.Suspended {
 			return &refusal{http.StatusBadRequest, "state is neither active nor suspended", "write one of them; DELETE /v1/projects/{id} deletes a project"}
 		}
-		if err := keepSecrets(&after.Settings, &before.Settings); err != nil {
-			return err
-		}
+		keepSecrets(&after.Settings, &before.Settings)
 		c.describe(changedFields(before.object(), after.object(), ""), after.State)
 		p.Name, p.State, p.Limits, p.Settings = after.Name, after.State, after.Limits, after.Settings
 		return nil
@@ -111,17 +110,13 @@ func (c *projectChange) describe(fields []string, state project.State) {
 	c.entry.Action, c.entry.Change = action, strings.Join(fields, " ")
 }
 
-// keepSecrets replaces each secret that was sent as project.Hidden by the one that is stored.
-func keepSecrets(sent, stored *project.Settings) error {
+// keepSecrets replaces each secret that was sent as project.Hidden by the one that is stored. Where there is none, the Manager refuses the word.
+func keepSecrets(sent, stored *project.Settings) {
 	for i, secret := range sent.Secrets() {
-		if *secret != project.Hidden {
-			continue
-		}
-		if *secret = *stored.Secrets()[i]; *secret == "" {
-			return &refusal{http.StatusBadRequest, "a secret is sent as (hidden), but the project has none there", "send the secret itself, or leave the field out"}
+		if *secret == project.Hidden {
+			*secret = cmp.Or(*stored.Secrets()[i], project.Hidden)
 		}
 	}
-	return nil
 }
 
 // mergePatch is MergePatch of RFC 7396 §2, and changes target. It ignores the case of names, as encoding/json does.
