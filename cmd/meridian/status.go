@@ -21,11 +21,7 @@ func newStatusCommand() *cobra.Command {
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s api.Status
-			path := "/v1/status"
-			if project != "" {
-				path += "?project=" + url.QueryEscape(project)
-			}
-			if err := flags.get(cmd.Context(), path, &s); err != nil {
+			if err := flags.get(cmd.Context(), withProject("/v1/status", project), &s); err != nil {
 				return err
 			}
 			return printAs(cmd.OutOrStdout(), asJSON, &s, printStatus)
@@ -41,6 +37,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 func newWebhooksCommand() *cobra.Command {
 	var flags nodeFlags
 	var asJSON bool
+	var project string
 	cmd := &cobra.Command{
 		Use:        "webhooks",
 		SuggestFor: []string{"hooks", "events"},
@@ -50,7 +47,7 @@ func newWebhooksCommand() *cobra.Command {
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var m api.Mesh
-			if err := flags.get(cmd.Context(), "/v1/mesh", &m); err != nil {
+			if err := flags.get(cmd.Context(), withProject("/v1/mesh", project), &m); err != nil {
 				return err
 			}
 			all := make([]nodeWebhooks, 0, len(m.Views))
@@ -69,6 +66,15 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 	}
 	flags.add(cmd, "URL of any node of the mesh")
 	flags.addAdminToken(cmd)
+	cmd.Flags().StringVar(&project, "project", "", "only the receivers of this project")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
+}
+
+// withProject adds a project to a path that has no query, unless the ID is empty.
+func withProject(path, id string) string {
+	if id == "" {
+		return path
+	}
+	return path + "?project=" + url.QueryEscape(id)
 }

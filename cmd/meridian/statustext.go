@@ -74,7 +74,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 				if f.Direction == "receive" {
 					way = "from"
 				}
-				p("%s\t%s\t%s\t%s\t%s %s\t%s\n", chosenName(string(f.Source)), f.Kind, roomCell(f.Room, f.Project), f.Origin, way, l.Peer, chosenNames(f.Encodings))
+				p("%s\t%s\t%s\t%s\t%s %s\t%s\n", chosenName(string(f.Source)), f.Kind, projectCell(f.Room, f.Project), f.Origin, way, l.Peer, chosenNames(f.Encodings))
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 			people[i] = fmt.Sprintf("%s@%s", chosenName(string(m.Identity)), m.Node)
 		}
 		slices.Sort(people)
-		p("%s\t%s\t%d\t%s\n", roomCell(r.Name, r.Project), owner, r.Epoch, strings.Join(people, " "))
+		p("%s\t%s\t%d\t%s\n", projectCell(r.Name, r.Project), owner, r.Epoch, strings.Join(people, " "))
 	}
 	return w.Flush()
 }
@@ -116,11 +116,11 @@ func printWebhooks(out io.Writer, all []nodeWebhooks, now time.Time) error {
 		for _, h := range n.Webhooks {
 			configured++
 			rooms += len(h.Rooms)
-			p("%s\t%s\t%d\t%s\t%d\t%s\n", n.Node, h.URL, h.Waiting, ageText(h.Oldest, now), h.Copies, cmp.Or(h.Problem, "-"))
+			p("%s\t%s\t%d\t%s\t%d\t%s\n", n.Node, projectCell(h.URL, h.Project), h.Waiting, ageText(h.Oldest, now), h.Copies, cmp.Or(h.Problem, "-"))
 		}
 	}
 	if configured == 0 {
-		_, err := fmt.Fprintln(out, "No node has a receiver: set webhooks in the configuration of all nodes ("+keysAt+").")
+		_, err := fmt.Fprintln(out, "No node has a receiver: set webhooks in the configuration of all nodes ("+keysAt+"), or those of a project with 'meridian projects set'.")
 		return err
 	}
 	if rooms > 0 {
@@ -129,7 +129,7 @@ func printWebhooks(out io.Writer, all []nodeWebhooks, now time.Time) error {
 	for _, n := range all {
 		for _, h := range n.Webhooks {
 			for _, r := range h.Rooms {
-				p("%s\t%s\t%s\t%d\t%s\t%s\t%s\n", chosenName(string(r.Room)), n.Node, h.URL, r.Waiting, ageText(r.Since, now), r.Next, cmp.Or(r.Problem, "-"))
+				p("%s\t%s\t%s\t%d\t%s\t%s\t%s\n", projectCell(r.Room, h.Project), n.Node, chosenName(h.URL), r.Waiting, ageText(r.Since, now), r.Next, cmp.Or(r.Problem, "-"))
 			}
 		}
 	}
@@ -157,8 +157,8 @@ func chosenName(s string) string {
 	return s
 }
 
-// roomCell formats the name that a room has in its project, followed by the project unless that is the default one.
-func roomCell(name mesh.RoomName, of mesh.Project) string {
+// projectCell formats a name of a project's room or receiver, followed by the project unless that is the default one.
+func projectCell[T ~string](name T, of mesh.Project) string {
 	if of == mesh.DefaultProject {
 		return chosenName(string(name))
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Mesh is the answer of GET /v1/mesh: every node's view of itself. With ?room= it includes that room's participants and flows. ?project= says whose
-// room that is; without a room, it leaves out the rooms of other projects.
+// room that is; without a room, it leaves out the rooms and webhooks of other projects.
 type Mesh struct {
 	Node      mesh.NodeID     `json:"node"` // the node that answers
 	Time      time.Time       `json:"time"`

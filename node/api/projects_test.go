@@ -414,6 +414,7 @@ func TestViewsShowRoomsWithTheirProjects(t *testing.T) {
 	p.status = Status{Links: []LinkStatus{link}, Rooms: []RoomStatus{{Name: "r", Owner: "of-default"}, {Name: ours, Owner: "of-shop"}}}
 	p.mesh = Mesh{Views: []NodeAnswer{{Problem: "away"}, {View: &NodeView{
 		Links: []LinkView{{LinkStatus: link}}, Rooms: []NodeRoom{{Name: "r", Owner: "of-default"}, {Name: ours, Owner: "of-shop"}},
+		Webhooks: []WebhookStatus{{URL: "of-default"}, {Project: "shop", URL: "of-shop"}},
 	}}}}
 	for target, want := range map[string][]string{
 		"/v1/status":                   {"default", "shop"},

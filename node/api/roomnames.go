@@ -26,6 +26,8 @@ type roomFilter struct {
 	project mesh.Project
 }
 
+func (f roomFilter) selects(id mesh.Project) bool { return !f.only || id == f.project }
+
 // localize returns a copy of a list with the entries that a filter selects, in which each name is split from its project. It is never nil.
 func localize[T any, P interface {
 	*T
@@ -34,7 +36,7 @@ func localize[T any, P interface {
 	out := []T{}
 	for _, entry := range list {
 		name, of := P(&entry).room()
-		if *name, *of = mesh.RoomName(name.Local()), name.Project(); !f.only || *of == f.project {
+		if *name, *of = mesh.RoomName(name.Local()), name.Project(); f.selects(*of) {
 			out = append(out, entry)
 		}
 	}
@@ -64,6 +66,7 @@ func localizeViews(answers []NodeAnswer, f roomFilter) []NodeAnswer {
 		}
 		v := *answer.View
 		v.Rooms, v.Links = localize(v.Rooms, f), slices.Clone(v.Links)
+		v.Webhooks = slices.DeleteFunc(slices.Clone(v.Webhooks), func(w WebhookStatus) bool { return !f.selects(w.Project) })
 		for j := range v.Links {
 			v.Links[j].Flows = localize(v.Links[j].Flows, f)
 		}
