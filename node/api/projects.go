@@ -199,7 +199,7 @@ func (a *API) writeProjectError(w http.ResponseWriter, err error) {
 		writeError(w, http.StatusConflict, err.Error(), "nothing was changed")
 	case errors.Is(err, project.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, "the change is not confirmed: "+err.Error(), "it may still take effect: look at the project, and then try again")
+		writeError(w, http.StatusServiceUnavailable, err.Error(), "look at the project before you repeat the request")
 	default:
 		a.log.Error("project not changed", "err", err)
 		writeError(w, http.StatusInternalServerError, "the project could not be changed", "the node's log has the reason")
