@@ -168,7 +168,7 @@ func TestProjectsSet(t *testing.T) {
 	n.fails("projects set none --name n", "no such project: 'meridian projects list'")
 
 	n.run("projects set shop --max-rooms 0 --codecs= --keep-users 0 --remove apns,oidc --remove-webhook https://a.example --webhook https://b.example --webhook-key=")
-	want.Codecs, want.Keep.Users, want.Push.APNs, want.OIDC, want.Webhooks = []string{}, 0, project.APNs{}, project.OIDC{}, []project.Webhook{{URL: "https://b.example"}}
+	want.Codecs, want.Keep.Users, want.Push.APNs, want.OIDC, want.Webhooks = nil, 0, project.APNs{}, project.OIDC{}, []project.Webhook{{URL: "https://b.example"}}
 	require.Equal(t, want, n.Current().Get("shop").Settings)
 	require.Zero(t, n.Current().Get("shop").Limits.Rooms)
 

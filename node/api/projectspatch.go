@@ -119,7 +119,7 @@ func keepSecrets(sent, stored *project.Settings) {
 	}
 }
 
-// mergePatch is MergePatch of RFC 7396 §2, and changes target. It ignores the case of names, as encoding/json does.
+// mergePatch is MergePatch of RFC 7396 §2, and changes target. It ignores the case of names, as encoding/json does. An empty list removes its field, like null.
 func mergePatch(target, patch any) any {
 	changes, ok := patch.(jsonObject)
 	if !ok {
@@ -130,7 +130,8 @@ func mergePatch(target, patch any) any {
 		merged = jsonObject{}
 	}
 	for name, value := range changes {
-		if name = strings.ToLower(name); value == nil {
+		list, isList := value.([]any)
+		if name = strings.ToLower(name); value == nil || isList && len(list) == 0 {
 			delete(merged, name)
 		} else {
 			merged[name] = mergePatch(merged[name], value)
