@@ -5,7 +5,7 @@
 //	        ── GET /v1/edges ─► ranked edges           (node/api)
 //	        ── POST /v1/edge ─► server_url + token     (node/api)
 //	        ── /v1/recordings ► start, stop, consent   (the connected node)
-//	        ── GET /console ──► console.html, assets/* (this package), fed by GET /v1/mesh and /v1/sessions
+//	        ── GET /console ──► console.html, assets/* (this package), fed by /v1/mesh, /v1/sessions and /v1/projects
 //	        ── WebSocket ─────► signalling of an edge  (node/signal)
 //
 // # Entry points

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'react'
 import type { components } from '@meridian/client/schema'
 import { clock } from '../phone/describe'
-import { count, ms, percent } from './format'
+import { asText, count, ms, percent } from './format'
 import { Table } from './tables'
 
 type Statistics = components['schemas']['Statistics']
@@ -11,13 +11,13 @@ const everyMs = 30_000
 
 const list = (counts: Record<string, number>) => Object.entries(counts).sort((a, b) => b[1] - a[1]).map(([name, n]) => `${n} ${name.replaceAll('_', ' ')}`).join(', ')
 
-export function CallStatistics({ token }: { token: string }) {
+export function CallStatistics({ token, project }: { token: string; project?: string }) {
   const [answer, setAnswer] = useState<Statistics | { error: string }>()
   useEffect(() => {
     const unmounted = new AbortController()
     const update = () => {
       if (document.hidden) return
-      fetch('v1/statistics', { headers: token ? { Authorization: `Bearer ${token}` } : {}, signal: unmounted.signal })
+      fetch(`v1/statistics${project ? `?${new URLSearchParams({ project })}` : ''}`, { headers: token ? { Authorization: `Bearer ${token}` } : {}, signal: unmounted.signal })
         .then(async (res) => setAnswer((await res.json()) as Statistics))
         .catch(() => undefined) // the console says that the node does not answer
     }
@@ -27,11 +27,11 @@ export function CallStatistics({ token }: { token: string }) {
       unmounted.abort()
       clearInterval(timer)
     }
-  }, [token])
+  }, [token, project])
 
   return (
     <section className="console-card" aria-labelledby="calls-title" data-testid="calls">
-      <h2 id="calls-title">Calls of the last 24 hours</h2>
+      <h2 id="calls-title">Calls of the last 24 hours{project && ` in ${asText(project)}`}</h2>
       {!answer ? null : 'error' in answer ? <p className="console-hint">Not known: {answer.error}.</p> : answer.calls === 0 ? <p className="console-hint">Nobody has rung anybody.</p> : (
         <>
           <p>

@@ -1,23 +1,28 @@
-import { lazy, Suspense, useCallback, useMemo, useState } from 'react'
+import { lazy, Suspense, useCallback, useEffect, useMemo, useState } from 'react'
 import { AlertIcon } from '../ui/icons'
-import { fetchMesh } from './answer'
+import { FetchError, fetchJSON, fetchMesh } from './answer'
 import { CallStatistics } from './CallStatistics'
 import { Attribution, ClientPlaces } from './ClientPlaces'
 import { EdgeForm } from './EdgeForm'
 import { asText, count, ms } from './format'
-import { Frame, type Access } from './Frame'
+import { Frame, ProjectChoice } from './Frame'
+import { Gate, Pending, useAccess, useGated, type Access } from './gate'
 import { Login } from './Login'
 import { meshOf, type Mesh } from './model'
 import { clientPicture } from './origins'
 import { roomPicture } from './paths'
+import { isOfProject, type List } from './projects/answers'
+import { KnownProjects, type Known } from './projects/known'
+import { Reveal, Secrets, type Made } from './projects/Secrets'
 import { RoomDetail } from './RoomDetail'
-import { go, useRoute } from './route'
+import { go, useRoute, viewOf, type Route } from './route'
 import { LinkTable, NodeTable, RoomTable } from './tables'
 import { usePoll, type Load } from './usePoll'
 
 // The map is two thirds of the console's code, so the tables appear before it.
 const WorldMap = lazy(() => import('./WorldMap'))
 const Sessions = lazy(() => import('./sessions/Sessions'))
+const Projects = lazy(() => import('./projects/Projects'))
 
 const meshEveryMs = 2000
 const tokenKey = 'meridian.console'
@@ -34,41 +39,86 @@ function storedToken(set?: string): string {
 }
 
 export function Console() {
-  const [login, setLogin] = useState(() => ({ token: storedToken() }))
+  // attempt counts the tokens that were typed. Nothing that one of them has loaded is shown for the next.
+  const [login, setLogin] = useState(() => ({ token: storedToken(), attempt: 0 }))
+  const [refusal, setRefusal] = useState<{ of: typeof login; message: string }>()
+  const [made, setMade] = useState<Made>()
   const access = useMemo<Access>(() => ({
     token: login.token,
-    open: (token) => setLogin({ token }),
     keep: () => void (login.token && storedToken(login.token)),
-    lock: () => setLogin({ token: storedToken('') }),
+    refused: (message) => setRefusal({ of: login, message }),
+    replace: (token) => setLogin({ ...login, token: storedToken(token) }),
+    lock: () => setLogin({ token: storedToken(''), attempt: login.attempt + 1 }),
   }), [login])
-  const route = useRoute()
-  if (route.sessions === undefined && route.meeting === undefined) return <MeshView access={access} room={route.room ?? ''} />
-  return <Suspense fallback={<Frame view="sessions" access={access} />}><Sessions access={access} route={route} /></Suspense>
+  return (
+    <Gate value={access}>
+      <Reveal value={setMade}>
+        {refusal?.of === login
+          ? <Login refused={login.token ? refusal.message : ''} onToken={(token) => setLogin({ token, attempt: login.attempt + 1 })} />
+          : <Views key={login.attempt} />}
+        {made && <Secrets made={made} onClose={() => setMade(undefined)} />}
+      </Reveal>
+    </Gate>
+  )
 }
 
-function MeshView({ access, room }: { access: Access; room: string }) {
+function Views() {
+  const route = useRoute()
+  const { token } = useAccess()
+  // A node may show its status to anybody, and still ask for a token here. Only the view of projects cannot do without the list.
+  const optional = !token && route.projects === undefined
+  const list = useGated(useCallback(async (token: string, signal: AbortSignal) => {
+    try {
+      return await fetchJSON<List>('v1/projects', token, signal, fetch)
+    } catch (err) {
+      if (!optional || !(err instanceof FetchError && err.kind === 'token')) throw err
+    }
+  }, [optional]), Boolean)
+  const { value, reload } = list
+  const known = useMemo<Known>(() => ({ projects: value?.projects ?? [], own: value?.operator === false ? value.projects[0]?.id : undefined, reload }), [value, reload])
+  if (isOfProject(token) && !value) return <main className="splash"><Pending answer={list} waiting="Reading the project…" /></main>
+
+  const view = viewOf(route, !known.own)
+  const shown = known.own ? { ...route, project: undefined } : route
+  return (
+    <KnownProjects value={known}>
+      {view === 'mesh' ? <MeshView route={route} /> : (
+        <Frame view={view} route={shown}>
+          <Suspense>{view === 'sessions' ? <Sessions route={shown} /> : <Projects route={shown} list={list} />}</Suspense>
+        </Frame>
+      )}
+    </KnownProjects>
+  )
+}
+
+function MeshView({ route }: { route: Route }) {
+  const { room = '', project } = route
+  const access = useAccess()
   const { value: mesh, current, problem } = usePoll(useCallback<Load<Mesh>>(async (signal, previous) => {
-    const answer = await fetchMesh(access.token, room, signal)
+    const answer = await fetchMesh(access.token, { room, project }, signal)
     if (!signal.aborted) access.keep()
     return { value: meshOf(answer, previous), againMs: meshEveryMs }
-  }, [access, room]))
+  }, [access, room, project]))
+  useEffect(() => {
+    if (problem?.kind === 'token') access.refused(problem.message)
+  }, [access, problem])
 
-  if (problem?.kind === 'token') return <Login refused={access.token ? problem.message : ''} onToken={access.open} />
+  if (problem?.kind === 'token') return null
   return (
-    <Frame view="mesh" access={access} live={mesh && !problem}>
+    <Frame view="mesh" route={route} live={mesh && !problem}>
       {problem && (
         <div className="problem" role="alert">
           <AlertIcon />
           <div><strong>The node does not answer.</strong> {mesh ? 'The page shows its last answer.' : ''} The page retries automatically. ({problem.message})</div>
         </div>
       )}
-      {mesh ? <Overview mesh={mesh} token={access.token} room={room} ready={current} onRoom={(name) => go({ room: name || undefined })} /> : !problem && <p className="console-wait" role="status">Asking the mesh…</p>}
-      {mesh && <CallStatistics token={access.token} />}
+      {mesh ? <Overview mesh={mesh} token={access.token} project={project} room={room} ready={current} onRoom={(name) => go({ project, room: name || undefined })} /> : !problem && <p className="console-wait" role="status">Asking the mesh…</p>}
+      {mesh && <CallStatistics key={project} token={access.token} project={project} />}
     </Frame>
   )
 }
 
-function Overview({ mesh, token, room, ready, onRoom }: { mesh: Mesh; token: string; room: string; ready: boolean; onRoom(name: string): void }) {
+function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; token: string; project?: string; room: string; ready: boolean; onRoom(name: string): void }) {
   const picture = room && ready ? roomPicture(mesh) : undefined
   const clients = clientPicture(mesh.nodes)
   const people = mesh.nodes.reduce((sum, n) => sum + n.people, 0)
@@ -99,12 +149,15 @@ function Overview({ mesh, token, room, ready, onRoom }: { mesh: Mesh; token: str
         {clients.attributions.map((text) => <Attribution key={text} text={text} />)}
       </section>
       <section className="console-card console-rooms" aria-labelledby="rooms-title">
-        <h2 id="rooms-title">Rooms</h2>
-        <RoomTable mesh={mesh} chosen={room} onRoom={onRoom} />
+        <div className="console-title">
+          <h2 id="rooms-title">Rooms</h2>
+          <ProjectChoice project={project} then={{}} />
+        </div>
+        <RoomTable mesh={mesh} project={project} chosen={room} onRoom={onRoom} />
       </section>
-      {room && <RoomDetail key={room} name={room} mesh={mesh} picture={picture} onClose={() => onRoom('')} />}
+      {room && <RoomDetail key={room} name={room} project={project} mesh={mesh} picture={picture} onClose={() => onRoom('')} />}
       <ClientPlaces picture={clients} />
-      <EdgeForm token={token} />
+      <EdgeForm key={project} token={token} project={project} />
       <section className="console-card" aria-labelledby="nodes-title">
         <h2 id="nodes-title">Nodes</h2>
         <NodeTable nodes={mesh.nodes} leader={mesh.leader} />

@@ -16,14 +16,14 @@ interface Question {
 }
 
 /** token is empty if the console is open without one. The form then asks for it, once the node has ignored an address. */
-export function EdgeForm({ token }: { token: string }) {
+export function EdgeForm({ token, project }: { token: string; project?: string }) {
   const [question, setQuestion] = useState<Question>()
   const [result, setResult] = useState<{ question: Question; answer?: Explanation; problem?: string }>()
   const [needsToken, setNeedsToken] = useState(false)
   useEffect(() => {
     if (!question) return
     const replaced = new AbortController()
-    fetchExplanation(question.token, question.address, question.room, replaced.signal).then(
+    fetchExplanation(question.token, question.address, question.room, replaced.signal, fetch, project).then(
       (answer) => setResult({ question, answer }),
       (err: unknown) => {
         if (replaced.signal.aborted) return
@@ -32,7 +32,7 @@ export function EdgeForm({ token }: { token: string }) {
       },
     )
     return () => replaced.abort()
-  }, [question])
+  }, [question, project])
 
   const ask = (e: FormEvent<HTMLFormElement>) => {
     e.preventDefault()
@@ -43,7 +43,7 @@ export function EdgeForm({ token }: { token: string }) {
   const shown = result?.question === question ? result : undefined
   return (
     <section className="console-card" aria-labelledby="edge-title" data-testid="edge-form">
-      <h2 id="edge-title">Which edge does a client get?</h2>
+      <h2 id="edge-title">Which edge does a client{project && ` of ${asText(project)}`} get?</h2>
       <form className="edge-form" onSubmit={ask}>
         <label className="login-field">
           <span>Address</span>

@@ -1,31 +1,48 @@
 import type { ReactNode } from 'react'
 import { Logo } from '../ui/icons'
-
-/** The admin token, which is empty if none was given. Each attempt is a new object, so that the same token can be tried again. */
-export interface Access {
-  token: string
-  /** Tries another token. */
-  open(token: string): void
-  /** Keeps the token for this tab, because the node has accepted it. */
-  keep(): void
-  lock(): void
-}
+import { useAccess } from './gate'
+import { defaultId, titleOf } from './projects/answers'
+import { useKnown } from './projects/known'
+import { go, hashOf, type Route, type View } from './route'
 
 /** The header around a view. live says whether the node answers, in a view that follows it. */
-export function Frame({ view, access, live, children }: { view: 'mesh' | 'sessions'; access: Access; live?: boolean; children?: ReactNode }) {
+export function Frame({ view, route: { project }, live, children }: { view: View; route: Route; live?: boolean; children?: ReactNode }) {
+  const access = useAccess()
+  const { own } = useKnown()
+  const tabs: [View, string, Route][] = own
+    ? [['projects', 'Project', {}], ['sessions', 'Sessions', { sessions: '' }]]
+    : [['mesh', 'Mesh', { project }], ['sessions', 'Sessions', { project, sessions: '' }], ['projects', 'Projects', { projects: '' }]]
   return (
     <div className="console">
       <header className="console-head">
         <Logo size={30} />
-        <h1>Mesh console</h1>
+        <h1>{own ? 'Project console' : 'Mesh console'}</h1>
         <nav className="console-tabs" aria-label="Views">
-          <a href="#" aria-current={view === 'mesh' ? 'page' : undefined}>Mesh</a>
-          <a href="#sessions" aria-current={view === 'sessions' ? 'page' : undefined}>Sessions</a>
+          {tabs.map(([name, label, route]) => <a key={name} href={hashOf(route)} aria-current={view === name ? 'page' : undefined}>{label}</a>)}
         </nav>
-        {live !== undefined && <p className="console-live" data-live={live}>{live ? 'Live' : 'Silent'}</p>}
+        {live !== undefined && <p className="console-live" data-live={live}><span>{live ? 'Live' : 'Silent'}</span></p>}
         {access.token && <button type="button" className="button small" onClick={access.lock}>Lock</button>}
       </header>
-      <main className="console-main">{children}</main>
+      <main className="console-main">
+        {view === 'sessions' && <ProjectChoice project={project} then={{ sessions: '' }} />}
+        {children}
+      </main>
     </div>
+  )
+}
+
+/** Lets the operator choose among the projects, if there are several. then is the view that shows the chosen one. */
+export function ProjectChoice({ project = defaultId, then }: { project?: string; then: Route }) {
+  const { projects, own } = useKnown()
+  const unlisted = !projects.some((p) => p.id === project)
+  if (own || (projects.length < 2 && project === defaultId)) return null
+  return (
+    <label className="console-choice">
+      <span>Project</span>
+      <select value={project} onChange={({ target: { value } }) => go({ ...then, project: value === defaultId ? undefined : value })}>
+        {projects.map((p) => <option key={p.id} value={p.id}>{titleOf(p)}{p.name && ` (${p.id})`}</option>)}
+        {unlisted && <option value={project}>{titleOf({ id: project })}</option>}
+      </select>
+    </label>
   )
 }

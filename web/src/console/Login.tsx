@@ -18,7 +18,7 @@ export function Login({ refused, onToken }: { refused: string; onToken(token: st
       >
         <Logo size={44} />
         <h1>Mesh console</h1>
-        <p>It shows every call of the mesh, so this node asks for its admin token: <code>http.admin_token</code> in its configuration.</p>
+        <p>It shows every call of the mesh, so this node asks for its admin token: <code>http.admin_token</code> in its configuration. The token of a project’s administrator opens that project alone.</p>
         {refused && (
           <div className="problem" role="alert" id="refused">
             <AlertIcon />

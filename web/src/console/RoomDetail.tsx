@@ -8,16 +8,16 @@ import { hashOf } from './route'
 import { Table } from './tables'
 
 /** A room's media paths and participants. picture is undefined until the nodes have reported them. */
-export function RoomDetail({ name, mesh, picture, onClose }: { name: string; mesh: Mesh; picture?: RoomPicture; onClose(): void }) {
+export function RoomDetail({ name, project, mesh, picture, onClose }: { name: string; project?: string; mesh: Mesh; picture?: RoomPicture; onClose(): void }) {
   const title = useRef<HTMLHeadingElement>(null)
   useEffect(() => title.current?.focus({ preventScroll: true }), [])
-  const room = mesh.rooms.find((r) => r.name === name)
+  const room = mesh.rooms.find((r) => r.name === name && r.project === project)
   const silent = mesh.nodes.filter((n) => !n.view).length
   return (
     <section className="console-card room-detail" aria-labelledby="room-title" data-testid="room">
       <div className="console-title">
         <h2 id="room-title" ref={title} tabIndex={-1}>{asText(name)}</h2>
-        <a className="button small" href={hashOf({ meeting: name })}>Timeline</a>
+        <a className="button small" href={hashOf({ project, meeting: name })}>Timeline</a>
         <button type="button" className="icon-button" onClick={onClose} aria-label={`Close ${asText(name)}`}><CloseIcon /></button>
       </div>
       {!room ? <p className="console-hint">No node knows this room: the call has ended.</p> : !picture ? <p className="console-hint" role="status">Loading its paths…</p> : (

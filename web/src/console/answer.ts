@@ -45,6 +45,8 @@ export interface LinkView {
 
 export interface RoomHere {
   name: string
+  /** Absent for the default project. */
+  project?: string
   owner: string
   epoch: number
   created_at: string
@@ -130,21 +132,32 @@ export class FetchError extends Error {
 
 const timeoutMs = 8000
 
-export function fetchMesh(token: string, room: string, signal?: AbortSignal, fetcher: typeof fetch = fetch): Promise<Answer> {
-  return fetchJSON(`v1/mesh${room && `?${new URLSearchParams({ room })}`}`, token, signal, fetcher)
+/** The answer lists the rooms of all projects, and has the details of room. */
+export function fetchMesh(token: string, { room, project }: { room?: string; project?: string }, signal?: AbortSignal, fetcher: typeof fetch = fetch): Promise<Answer> {
+  return fetchJSON(`v1/mesh${room ? `?${new URLSearchParams({ room, ...(project && { project }) })}` : ''}`, token, signal, fetcher)
+}
+
+/** What a request has besides a GET of JSON. */
+export interface Sending {
+  method?: 'POST' | 'PATCH' | 'DELETE'
+  body?: object
+  /** The answer is returned as a Blob. */
+  asFile?: boolean
 }
 
 /** Asks the node that served the page. The token is in a header, never in the URL. Throws FetchError, or signal's reason. */
-export async function fetchJSON<T>(path: string, token: string, signal: AbortSignal | undefined, fetcher: typeof fetch, patienceMs = timeoutMs): Promise<T> {
+export async function fetchJSON<T>(path: string, token: string, signal: AbortSignal | undefined, fetcher: typeof fetch, patienceMs = timeoutMs, { method, body, asFile }: Sending = {}): Promise<T> {
   if (/[^\x21-\x7e]/.test(token)) throw new FetchError('token', 'An admin token has no spaces and no letters with accents.')
   let res: Response
   try {
     res = await fetcher(path, {
-      headers: token ? { Authorization: `Bearer ${token}` } : {},
+      method,
+      body: body && JSON.stringify(body),
+      headers: { ...(token && { Authorization: `Bearer ${token}` }), ...(body && { 'Content-Type': 'application/json' }) },
       cache: 'no-store',
       signal: signal ? AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]) : AbortSignal.timeout(patienceMs),
     })
-    if (res.ok) return (await res.json()) as T
+    if (res.ok) return (res.status === 204 ? undefined : await (asFile ? res.blob() : res.json())) as T
   } catch (err) {
     signal?.throwIfAborted()
     throw new FetchError('silent', err instanceof Error ? err.message : String(err))

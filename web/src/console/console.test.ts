@@ -18,6 +18,11 @@ const answer = (nodes: NodeStatus[], views: Record<string, NodeView | string>): 
 const flow = (source: string, direction: Flow['direction'], encodings = ['0']): Flow => ({ room: 'r', source, direction, kind: 'video', encodings })
 
 describe('the mesh', () => {
+  it('keeps rooms of the same name in two projects apart', () => {
+    const standup = (participants: number, project?: string) => ({ name: 'standup', project, owner: 'a', epoch: 1, created_at: '', participants, flows_out: 0 })
+    const { rooms } = meshOf(answer([node('a'), node('b')], { a: view([], { rooms: [standup(1), standup(2, 'shop')] }), b: view([], { rooms: [standup(3, 'shop')] }) }))
+    expect(rooms).toMatchObject([{ project: 'shop', participants: 5, nodes: ['a', 'b'] }, { project: undefined, participants: 1, nodes: ['a'] }])
+  })
   it('combines both ends of a link: loss from the receiver, queueing delay from the sender', () => {
     const mesh = meshOf(answer([node('a'), node('b')], { a: view([link('b', { queue_ms: 7, loss: 0.02 })]), b: view([link('a', { loss: 0.05, residual_loss: 0.001 })]) }))
     expect(mesh.links).toHaveLength(1)
@@ -110,7 +115,7 @@ describe('fetchMesh', () => {
   const reply = (status: number, body: unknown) => async () => new Response(JSON.stringify(body), { status })
   it('sends the token only in a header', async () => {
     let seen: [string, RequestInit] | undefined
-    await fetchMesh('sesame', 'a/b', undefined, async (url, init) => {
+    await fetchMesh('sesame', { room: 'a/b' }, undefined, async (url, init) => {
       seen = [String(url), init!]
       return new Response('{}')
     })
@@ -118,10 +123,10 @@ describe('fetchMesh', () => {
     expect(seen![1].headers).toEqual({ Authorization: 'Bearer sesame' })
   })
   it('distinguishes a wrong token from a failing node', async () => {
-    await expect(fetchMesh('x', '', undefined, reply(401, { error: 'wrong', hint: 'send the right one' }))).rejects.toMatchObject({ kind: 'token', message: 'wrong: send the right one' })
-    await expect(fetchMesh('x', '', undefined, reply(503, {}))).rejects.toMatchObject({ kind: 'silent' })
-    await expect(fetchMesh('zwölf', '')).rejects.toMatchObject({ kind: 'token' })
-    await expect(fetchMesh('x', '', undefined, () => Promise.reject(new TypeError('no route')))).rejects.toMatchObject({ kind: 'silent' })
+    await expect(fetchMesh('x', {}, undefined, reply(401, { error: 'wrong', hint: 'send the right one' }))).rejects.toMatchObject({ kind: 'token', message: 'wrong: send the right one' })
+    await expect(fetchMesh('x', {}, undefined, reply(503, {}))).rejects.toMatchObject({ kind: 'silent' })
+    await expect(fetchMesh('zwölf', {})).rejects.toMatchObject({ kind: 'token' })
+    await expect(fetchMesh('x', {}, undefined, () => Promise.reject(new TypeError('no route')))).rejects.toMatchObject({ kind: 'silent' })
   })
 })
 

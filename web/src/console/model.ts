@@ -42,6 +42,8 @@ export interface MeshLink {
 
 export interface MeshRoom {
   name: string
+  /** Absent for the default project. */
+  project?: string
   owner: string
   epoch: number
   participants: number
@@ -145,12 +147,13 @@ function judge(views: LinkView[], directions: Direction[]): { health: Health; wh
 function roomsOf(nodes: MeshNode[]): MeshRoom[] {
   const rooms = new Map<string, MeshRoom>()
   for (const n of nodes) for (const r of n.view?.rooms ?? []) {
-    const room = rooms.get(r.name) ?? { name: r.name, owner: '', epoch: 0, participants: 0, flows: 0, nodes: [] }
+    const key = `${r.project ?? ''}/${r.name}`
+    const room = rooms.get(key) ?? { name: r.name, project: r.project, owner: '', epoch: 0, participants: 0, flows: 0, nodes: [] }
     if (r.epoch >= room.epoch && r.owner) Object.assign(room, { owner: r.owner, epoch: r.epoch }) // a higher epoch is newer
     room.participants += peopleIn(r)
     room.flows += r.flows_out
     if (r.participants > 0) room.nodes.push(n.id)
-    rooms.set(r.name, room)
+    rooms.set(key, room)
   }
   return [...rooms.values()].sort((x, y) => y.participants - x.participants || x.name.localeCompare(y.name))
 }

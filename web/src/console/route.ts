@@ -2,6 +2,9 @@
 import { useMemo, useSyncExternalStore } from 'react'
 
 const keys = [
+  'projects', // the page of this project; empty for the list
+  'month', // the month of usage, such as 2026-12
+  'project', // the project whose rooms and sessions the operator sees; without it the default one
   'room', // the mesh, with this live room open
   'sessions', // the search for this person, room or call; empty for anybody
   'day', // the local day to search, such as 2026-12-29
@@ -16,8 +19,17 @@ const keys = [
 
 export type Route = Partial<Record<(typeof keys)[number], string>>
 
+export type View = 'mesh' | 'sessions' | 'projects'
+
+/** A project's administrator has no view of the mesh. */
+export function viewOf(route: Route, isOperator: boolean): View {
+  if (route.sessions !== undefined || route.meeting !== undefined) return 'sessions'
+  return isOperator && route.projects === undefined ? 'mesh' : 'projects'
+}
+
 export function routeOf(hash: string): Route {
   const params = new URLSearchParams(hash.slice(1))
+  if (['', 'default'].includes(params.get('project') ?? '')) params.delete('project')
   return Object.fromEntries(keys.filter((key) => params.has(key)).map((key) => [key, params.get(key)]))
 }
 

@@ -1,7 +1,7 @@
 // Tables of nodes, links and rooms. On a phone each row becomes a card.
 import type { ReactNode } from 'react'
 import { HealthBadge } from './Badge'
-import { asText, bits, ms, percent } from './format'
+import { asText, bits, count, ms, percent } from './format'
 import type { Mesh, MeshLink, MeshNode } from './model'
 
 export function Table({ label, head, rows, empty }: { label: string; head: string[]; rows: { key: string; cells: ReactNode[]; chosen?: boolean }[]; empty: string }) {
@@ -65,12 +65,14 @@ export function LinkTable({ links }: { links: MeshLink[] }) {
   )
 }
 
-export function RoomTable({ mesh, chosen, onRoom }: { mesh: Mesh; chosen: string; onRoom(name: string): void }) {
+export function RoomTable({ mesh, project, chosen, onRoom }: { mesh: Mesh; project?: string; chosen: string; onRoom(name: string): void }) {
+  const rooms = mesh.rooms.filter((r) => r.project === project)
+  const others = mesh.rooms.length - rooms.length
   return (
     <>
       <Table
-        label="Rooms" empty="Nobody is in a call." head={['Room', 'Participants', 'Nodes', 'Owner', 'Epoch', 'Flows between nodes']}
-        rows={mesh.rooms.map((r) => ({
+        label="Rooms" empty={others > 0 ? 'Nobody is in a call of this project.' : 'Nobody is in a call.'} head={['Room', 'Participants', 'Nodes', 'Owner', 'Epoch', 'Flows between nodes']}
+        rows={rooms.map((r) => ({
           key: r.name,
           chosen: r.name === chosen,
           cells: [
@@ -79,6 +81,7 @@ export function RoomTable({ mesh, chosen, onRoom }: { mesh: Mesh; chosen: string
           ],
         }))}
       />
+      {others > 0 && <p className="console-hint">Other projects have {count(others, 'room')}.</p>}
       {mesh.roomsLeftOut > 0 && <p className="console-hint">The largest rooms only: one node has {mesh.roomsLeftOut} more.</p>}
     </>
   )

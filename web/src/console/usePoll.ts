@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'react'
+import { useCallback, useEffect, useRef, useState } from 'react'
 import { FetchError } from './answer'
 
 const retryMs = 2000
@@ -15,9 +15,16 @@ export interface Polled<T> {
   problem?: FetchError
 }
 
+export interface Reloadable<T> extends Polled<T> {
+  /** Calls load at once. */
+  reload(): void
+}
+
 /** Calls load whenever it changes or asks for it. It slows down while the node does not answer, and pauses while the page is hidden. */
-export function usePoll<T>(load: Load<T>): Polled<T> {
+export function usePoll<T>(load: Load<T>): Reloadable<T> {
   const [state, setState] = useState<{ value?: T; of?: Load<T>; problem?: FetchError }>({})
+  const [round, setRound] = useState(0)
+  const reload = useCallback(() => setRound((n) => n + 1), [])
   const previous = useRef<T>(undefined)
   useEffect(() => {
     const replaced = new AbortController()
@@ -54,6 +61,6 @@ export function usePoll<T>(load: Load<T>): Polled<T> {
       clearTimeout(timer)
       document.removeEventListener('visibilitychange', onVisibility)
     }
-  }, [load])
-  return { value: state.value, current: state.of === load, problem: state.problem }
+  }, [load, round])
+  return { value: state.value, current: state.of === load, problem: state.problem, reload }
 }

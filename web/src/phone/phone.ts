@@ -1,6 +1,7 @@
 // The app of one signed-in user: people, history and what to tell the user, as immutable snapshots for the components. Calls are the library's.
 import { type Call, type InboxMessage, Phone as Client, type Presence, type Settings, type User } from '@meridian/client'
 import { t } from '../i18n'
+import { download } from '../ui/download'
 import { type Account, forgetAccount } from './accounts'
 import { callerOf, endText, messageOf, nameOf } from './describe'
 import { Line, type LineState, type MediaOptions, phoneOptions, type Wanted } from './line'
@@ -123,9 +124,7 @@ export class Phone {
 
   download(): Promise<boolean> {
     return this.attempt(async () => {
-      const href = URL.createObjectURL(new Blob([JSON.stringify(await this.client.api.exportData(), null, 2)], { type: 'application/json' }))
-      Object.assign(document.createElement('a'), { href, download: 'meridian-export.json' }).click()
-      setTimeout(() => URL.revokeObjectURL(href), 60_000)
+      download(new Blob([JSON.stringify(await this.client.api.exportData(), null, 2)], { type: 'application/json' }), 'meridian-export.json')
     })
   }
 

@@ -1,11 +1,10 @@
 // The charts of a session. uPlot draws their lines and scales; the cursor, the zoom and the bad stretches are those of the time axis.
 import { useLayoutEffect, useMemo, useRef } from 'react'
-import uPlot from 'uplot'
+import { draw, looksIn } from '../plot'
 import { Bands, Track, useCursor } from './Axis'
 import type { Band } from './lanes'
 import { charts, columnsOf, rangeText, spanAt, valueText, type Chart, type Span } from './series'
 import { overlap, ticks, timeText, type Stretch } from './time'
-import 'uplot/dist/uPlot.min.css'
 
 /** Lines differ in their dashes too, so that they do not depend on colour alone. */
 const dashes = [[], [5, 3], [1.5, 3]]
@@ -73,16 +72,10 @@ function Plot({ chart, spans, view }: Shown & { chart: Chart }) {
   const frame = useRef<HTMLDivElement>(null)
   const columns = useMemo(() => columnsOf(chart, spans), [chart, spans])
   useLayoutEffect(() => {
-    const element = frame.current!
-    const colour = (name: string) => () => getComputedStyle(element).getPropertyValue(name)
-    const size = () => ({ width: element.clientWidth, height: element.clientHeight })
-    const grid = { stroke: colour('--grid'), width: 1 }
+    const { colour, grid, axis } = looksIn(frame.current!)
     const { levels } = chart
-    const plot = new uPlot({
-      ...size(),
+    return draw(frame.current!, {
       padding: [10, 0, 10, 0],
-      legend: { show: false },
-      cursor: { show: false },
       scales: {
         x: { time: false, range: [view.from, view.to] },
         y: { range: (_, __, max) => [chart.bottom ?? 0, (max ?? 0) > chart.top ? max * 1.05 : chart.top] },
@@ -90,22 +83,12 @@ function Plot({ chart, spans, view }: Shown & { chart: Chart }) {
       axes: [
         { size: 0, grid, ticks: { show: false }, splits: () => ticks(view).map((t) => t.at), values: (_, splits) => splits.map(() => '') },
         {
-          size: scalePx, gap: 6, space: 20, grid, ticks: { show: false }, stroke: colour('--text-2'), font: `11px ${getComputedStyle(element).fontFamily}`,
+          ...axis, size: scalePx, gap: 6, space: 20,
           splits: levels && (() => [...levels.keys()]), values: (_, splits) => splits.map((value) => valueText(chart, value)),
         },
       ],
       series: [{}, ...chart.lines.map((_, i) => ({ stroke: colour(`--line-${i}`), width: 1.5, dash: dashes[i]!.map((n) => n * devicePixelRatio), points: { show: false } }))],
-    }, columns, element)
-    const resized = new ResizeObserver(() => plot.setSize(size()))
-    const scheme = matchMedia('(prefers-color-scheme: dark)')
-    const repaint = () => plot.redraw()
-    resized.observe(element)
-    scheme.addEventListener('change', repaint)
-    return () => {
-      resized.disconnect()
-      scheme.removeEventListener('change', repaint)
-      plot.destroy()
-    }
+    }, columns)
   }, [chart, columns, view])
   return <div ref={frame} className="plot" aria-hidden="true" />
 }

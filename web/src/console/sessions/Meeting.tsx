@@ -2,6 +2,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react'
 import { CheckIcon } from '../../ui/icons'
 import { asText, count, visible } from '../format'
+import { useKnown } from '../projects/known'
 import { go, hashOf, type Route } from '../route'
 import type { Ask, Report, Verdict } from './answers'
 import { Axis } from './Axis'
@@ -17,7 +18,8 @@ type Loaded = Report & { live: boolean }
 const changes = (r: Loaded) => r.live || r.sessions.length === 0
 
 export function Meeting({ route }: { route: Route }) {
-  const { meeting: room = '', at, from, to } = route
+  const { project, meeting: room = '', at, from, to } = route
+  const { own } = useKnown()
   const answer = useAnswer(useCallback(async (ask: Ask): Promise<Loaded> => {
     const report = await ask<Report>('/report', from || to ? { room, from, to } : { room, at })
     return { ...report, live: !to && report.sessions.some((s) => goesOn(s, Date.now())) }
@@ -37,8 +39,8 @@ export function Meeting({ route }: { route: Route }) {
       <section className="console-card" aria-labelledby="meeting-title">
         <div className="console-title meeting-title">
           <h2 id="meeting-title" ref={title} tabIndex={-1}><bdi>{asText(room)}</bdi></h2>
-          {report?.live && <a className="console-live" href={hashOf({ room })}>Going on: see its paths</a>}
-          <a className="button small" href={hashOf({ sessions: room })}>All sessions of this room</a>
+          {report?.live && (own ? <p className="console-live">Going on</p> : <a className="console-live" href={hashOf({ project, room })}>Going on: see its paths</a>)}
+          <a className="button small" href={hashOf({ project, sessions: room })}>All sessions of this room</a>
         </div>
         {whole && <p className="meeting-sum">{dayText(whole.from)}, {stretchText(whole)} {zoneText(whole.from)} · {lengthText(whole.to - whole.from)} · {count(lanes.length, 'participant')}</p>}
         <Pending answer={answer} waiting="Reading the timelines…" />
@@ -95,7 +97,7 @@ function Verdicts({ report: { verdicts, sessions, live }, whole, route }: { repo
         })}
       </ul>
       {verdicts.length > firstVerdicts && (
-        <button type="button" className="button small sessions-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${verdicts.length} verdicts`}</button>
+        <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${verdicts.length} verdicts`}</button>
       )}
     </>
   )

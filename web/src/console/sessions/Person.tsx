@@ -45,12 +45,12 @@ export function Person({ id, report, view, route }: { id: string; report: Report
         <a className="icon-button" href={hashOf({ ...route, session: undefined })} aria-label="Close the charts"><CloseIcon /></a>
       </div>
       <Pending answer={{ ...answer, current: Boolean(detail) }} waiting="Reading the samples…" />
-      {detail && <Measurements detail={detail} view={view} saidIncomplete={report.incomplete} />}
+      {detail && <Measurements project={route.project} detail={detail} view={view} saidIncomplete={report.incomplete} />}
     </section>
   )
 }
 
-function Measurements({ detail, view, saidIncomplete }: { detail: Loaded; view: Stretch; saidIncomplete: boolean }) {
+function Measurements({ project, detail, view, saidIncomplete }: { project?: string; detail: Loaded; view: Stretch; saidIncomplete: boolean }) {
   const { session: s, verdicts } = detail
   const spans = useMemo(() => spansOf(s.samples), [s])
   const bands = useMemo(() => bandsOf([s], verdicts), [s, verdicts])
@@ -63,13 +63,13 @@ function Measurements({ detail, view, saidIncomplete }: { detail: Loaded; view: 
         <div><dt>End</dt><dd>{endText(s, detail.now)}</dd></div>
         <div><dt>Node</dt><dd>{s.stays.map((stay) => stay.node).join(', then ')}</dd></div>
         <div><dt>Client</dt><dd>{clientText(s) || 'Unknown'}{s.kind !== 'standard' && ` (${asText(s.kind)})`}</dd></div>
-        <div><dt>{s.user ? 'User' : 'Identity'}</dt><dd><a className="sessions-link" href={hashOf({ sessions: person })}><bdi>{asText(person)}</bdi></a></dd></div>
+        <div><dt>{s.user ? 'User' : 'Identity'}</dt><dd><a className="console-link" href={hashOf({ project, sessions: person })}><bdi>{asText(person)}</bdi></a></dd></div>
         <div><dt>Session</dt><dd>{asText(s.session)}</dd></div>
       </dl>
       {s.damaged && <Incomplete hint="A part of this timeline is damaged, and could not be read." />}
       {detail.incomplete && !saidIncomplete && <Incomplete hint={detail.hint} />}
       {spans.length === 0 ? <p className="console-hint">This session has no samples{detail.live ? ' yet' : ' in this time'}.</p> : (
-        <Suspense fallback={<p className="sessions-wait" role="status"><span className="spinner" />Loading the charts…</p>}>
+        <Suspense fallback={<p className="console-pending" role="status"><span className="spinner" />Loading the charts…</p>}>
           <Charts spans={spans} bands={bands} view={view} />
         </Suspense>
       )}
@@ -94,7 +94,7 @@ function Events({ events, view }: { events: SessionEvent[]; view: Stretch }) {
       </ul>
       {!all && first.length === 0 && <p className="console-hint">None in the time in view.</p>}
       {first.length < events.length && (
-        <button type="button" className="button small sessions-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${events.length} events`}</button>
+        <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${events.length} events`}</button>
       )}
     </>
   )

@@ -24,7 +24,7 @@ export function SearchForm({ route }: { route: Route }) {
   const submit = (e: FormEvent) => {
     e.preventDefault()
     const at = momentAt(field('day').value, field('time').value, Date.now())
-    go({ sessions: field('text').value.trim(), ...(at === undefined ? { day: field('day').value || undefined } : { near: iso(at) }) })
+    go({ project: route.project, sessions: field('text').value.trim(), ...(at === undefined ? { day: field('day').value || undefined } : { near: iso(at) }) })
   }
   return (
     <section className="console-card" aria-labelledby="search-title">
@@ -79,7 +79,7 @@ export function Results({ route }: { route: Route }) {
           rows={found.sessions.slice(0, all ? undefined : firstRows).map((s) => ({
             key: s.session,
             cells: [
-              <a key="p" className="sessions-link" href={hashOf(routeTo(s, near))}><bdi>{nameOf(s)}</bdi></a>,
+              <a key="p" className="console-link" href={hashOf({ project: route.project, ...routeTo(s, near) })}><bdi>{nameOf(s)}</bdi></a>,
               <bdi key="r">{asText(s.room)}</bdi>,
               `${dayOf(Date.parse(s.began)) === dayOf(period?.from ?? found.now) ? '' : `${dayText(Date.parse(s.began))}, `}${timeText(Date.parse(s.began))}`,
               lengthText(Date.parse(s.until) - Date.parse(s.began)),
@@ -90,7 +90,7 @@ export function Results({ route }: { route: Route }) {
         />
       )}
       {found && found.sessions.length > firstRows && (
-        <button type="button" className="button small sessions-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${found.sessions.length}`}</button>
+        <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${found.sessions.length}`}</button>
       )}
     </section>
   )

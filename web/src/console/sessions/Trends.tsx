@@ -11,7 +11,7 @@ import { mosText } from './words'
 const periods = [['1', '1 hour'], ['24', '24 hours'], ['168', '7 days']] as const
 const groups = [['regions', 'Region'], ['networks', 'Network'], ['sdks', 'SDK'], ['versions', 'Version']] as const
 
-export function Trends({ route: { hours = '24' } }: { route: Route }) {
+export function Trends({ route: { project, hours = '24' } }: { route: Route }) {
   const answer = useAnswer(useCallback((ask: Ask) => ask<Overview>('/overview', { hours }), [hours]))
   return (
     <>
@@ -19,13 +19,13 @@ export function Trends({ route: { hours = '24' } }: { route: Route }) {
         <div className="console-title">
           <h2 id="trends-title">What got worse?</h2>
           <nav className="console-tabs" aria-label="Period">
-            {periods.map(([h, label]) => <a key={h} href={hashOf({ sessions: '', hours: h })} aria-current={h === hours}>{label}</a>)}
+            {periods.map(([h, label]) => <a key={h} href={hashOf({ project, sessions: '', hours: h })} aria-current={h === hours}>{label}</a>)}
           </nav>
         </div>
         <Pending answer={answer} waiting="Comparing…" />
         {answer.current && <Comparison overview={answer.value!} period={periods.find(([h]) => h === hours)?.[1] ?? `${hours} hours`} />}
       </section>
-      {answer.value && <Results route={{}} />}
+      {answer.value && <Results route={{ project }} />}
     </>
   )
 }

@@ -121,9 +121,9 @@ export type Ask = <T>(path: string, params: Record<string, string | undefined>) 
 /** A node gives up after ten seconds, and says why. */
 const patienceMs = 15_000
 
-export function asker(token: string, signal: AbortSignal, fetcher: typeof fetch = fetch): Ask {
+export function asker(token: string, signal: AbortSignal, fetcher: typeof fetch = fetch, project?: string): Ask {
   return (path, params) => {
-    const query = new URLSearchParams(Object.entries(params).flatMap(([key, value]) => (value ? [[key, value]] : [])))
+    const query = new URLSearchParams(Object.entries({ ...params, project }).flatMap(([key, value]) => (value ? [[key, value]] : [])))
     return fetchJSON(`v1/sessions${path}?${query}`, token, signal, fetcher, patienceMs)
   }
 }

@@ -1,0 +1,131 @@
+// The fields of a project that the operator may change, and the merge patch (RFC 7396) that changes them.
+import type { Webhook } from './answers'
+
+export interface Field {
+  /** The place in the project's JSON, with dots. */
+  path: string
+  label: string
+  /** A list is typed with commas. The node never returns a secret, or the text of a file. */
+  kind: 'text' | 'whole' | 'number' | 'list' | 'secret' | 'file' | 'webhooks'
+  placeholder?: string
+  accept?: string
+}
+
+export interface Group {
+  title: string
+  hint: string
+  fields: Field[]
+  /** The default project has these settings in the configuration files. */
+  configured?: boolean
+}
+
+export const limitGroups: Group[] = [{
+  title: 'Over the whole mesh',
+  hint: 'An empty field is no limit.',
+  fields: [
+    { path: 'limits.participants', label: 'Participants', kind: 'whole' },
+    { path: 'limits.rooms', label: 'Open rooms', kind: 'whole' },
+    { path: 'limits.recordings', label: 'Running recordings', kind: 'whole' },
+    { path: 'limits.mbit', label: 'Mbit/s', kind: 'number' },
+    { path: 'limits.requests', label: 'Requests a second', kind: 'whole' },
+  ],
+}]
+
+export const settingGroups: Group[] = [
+  {
+    title: 'Name and media',
+    hint: 'Separate codecs and regions by commas. An empty field allows all that the nodes have.',
+    fields: [
+      { path: 'name', label: 'Name', kind: 'text' },
+      { path: 'settings.codecs', label: 'Codecs', kind: 'list', placeholder: 'audio/opus, video/VP8' },
+      { path: 'settings.regions', label: 'Regions', kind: 'list' },
+    ],
+  },
+  {
+    title: 'Days to keep',
+    hint: 'An empty field means the time in the configuration files. Older data is deleted.',
+    configured: true,
+    fields: [
+      { path: 'settings.keep.history_days', label: 'Calls', kind: 'whole' },
+      { path: 'settings.keep.users_days', label: 'Idle users', kind: 'whole' },
+      { path: 'settings.keep.recordings_days', label: 'Recordings', kind: 'whole' },
+      { path: 'settings.keep.sessions_days', label: 'Sessions', kind: 'whole' },
+    ],
+  },
+  {
+    title: 'Webhooks',
+    hint: 'Each receiver gets every event of the project.',
+    configured: true,
+    fields: [{ path: 'settings.webhooks', label: 'Receivers', kind: 'webhooks' }],
+  },
+  {
+    title: 'Identity provider',
+    hint: 'Users sign in with OpenID Connect.',
+    configured: true,
+    fields: [
+      { path: 'settings.oidc.issuer', label: 'Issuer', kind: 'text', placeholder: 'https://id.example.org' },
+      { path: 'settings.oidc.client_id', label: 'Client ID', kind: 'text' },
+      { path: 'settings.oidc.client_secret', label: 'Client secret', kind: 'secret' },
+      { path: 'settings.oidc.user_claim', label: 'User claim', kind: 'text', placeholder: 'sub' },
+    ],
+  },
+  {
+    title: 'Push by APNs',
+    hint: 'The signing key of an Apple developer account lets iPhones ring.',
+    configured: true,
+    fields: [
+      { path: 'settings.push.apns.key', label: 'Signing key (.p8)', kind: 'file', accept: '.p8,.pem' },
+      { path: 'settings.push.apns.key_id', label: 'Key ID', kind: 'text' },
+      { path: 'settings.push.apns.team_id', label: 'Team ID', kind: 'text' },
+      { path: 'settings.push.apns.topic', label: 'Topic', kind: 'text', placeholder: 'org.example.app' },
+      { path: 'settings.push.apns.url', label: 'URL in place of Apple’s', kind: 'text' },
+    ],
+  },
+  {
+    title: 'Push by FCM',
+    hint: 'The service account of a Firebase project lets Android phones ring.',
+    configured: true,
+    fields: [
+      { path: 'settings.push.fcm.credentials', label: 'Service account (.json)', kind: 'file', accept: '.json' },
+      { path: 'settings.push.fcm.url', label: 'URL in place of Google’s', kind: 'text' },
+    ],
+  },
+]
+
+/** Stands in a project for a secret that is set. */
+export const hidden = '(hidden)'
+
+/** What a form holds of a field. */
+export type Entry = string | Webhook[]
+
+/** The entries that the operator has changed, by their paths. Only these are sent, so that a form does not undo what somebody else has changed. */
+export type Edits = Partial<Record<string, Entry>>
+
+type Tree = Record<string, unknown>
+
+export function entryOf(project: object, { path, kind }: Field): Entry {
+  const value = path.split('.').reduce<unknown>((tree, name) => (tree as Tree | undefined)?.[name], project)
+  if (kind === 'webhooks') return (value ?? []) as Webhook[]
+  return Array.isArray(value) ? value.join(', ') : String(value ?? '')
+}
+
+/** Returns null for an empty entry, which removes the field. */
+function valueOf({ kind }: Field, entry: Entry): unknown {
+  const filled = <T extends { length: number }>(value: T) => (value.length > 0 ? value : null)
+  if (typeof entry !== 'string') return filled(entry.map(({ url, key }) => ({ url: url.trim(), key: key || undefined })))
+  if (kind === 'whole' || kind === 'number') return Number(entry) || null
+  if (kind === 'list') return filled(entry.split(/[\s,]+/).filter(Boolean))
+  return filled(kind === 'text' ? entry.trim() : entry)
+}
+
+export function patchOf(groups: Group[], edits: Edits): object {
+  const patch: Tree = {}
+  for (const field of groups.flatMap((g) => g.fields)) {
+    const entry = edits[field.path]
+    if (entry === undefined) continue
+    const names = field.path.split('.')
+    const last = names.pop()!
+    names.reduce((tree, name) => (tree[name] ??= {}) as Tree, patch)[last] = valueOf(field, entry)
+  }
+  return patch
+}
