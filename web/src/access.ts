@@ -41,7 +41,8 @@ export function nameOf(access: Access | undefined, typed: string): string {
   return typed.trim() || access?.name || access?.identity || 'Guest'
 }
 
-function payload(token: string): Record<string, unknown> | undefined {
+/** Returns the claims of a JWT, or undefined if it is malformed. */
+export function payload(token: string): Record<string, unknown> | undefined {
   try {
     const part = token.split('.')[1]!.replace(/-/g, '+').replace(/_/g, '/')
     const claims: unknown = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(part), (c) => c.charCodeAt(0))))

@@ -11,6 +11,7 @@ import { findAccount } from './phone/accounts'
 import { nameOf, readAccess } from './access'
 import { loadPrefs, savePrefs } from './prefs'
 import type { Problem } from './problems'
+import { project } from './project'
 import { KeptRecordings, type Recorded } from './recording/kept'
 import { Splash } from './ui/Splash'
 
@@ -27,7 +28,9 @@ export function App() {
   const [{ params, forUser }] = useState(() => {
     const params = parseParams(location.search, location.hash)
     const forGuest = params.guest || params.room || params.token || params.autojoin
-    return { params, forUser: !forGuest && Boolean(params.app !== undefined || params.userToken || params.fromProvider || findAccount(undefined)) }
+    const onlyApp = project && !params.join // The lobby lets nobody into a project without a token.
+    if (project && !params.token) params.autojoin = false
+    return { params, forUser: !forGuest && Boolean(params.app !== undefined || onlyApp || params.userToken || params.fromProvider || findAccount(undefined)) }
   })
   useEffect(() => {
     // A browser does not load the page again for a link that differs only in its fragment.

@@ -1,10 +1,12 @@
 // Whether the node lets in guests who have no token, so that the page offers no link that would be refused.
 import { useEffect, useState } from 'react'
 import { hasOpenTokens } from './edges'
+import { project } from './project'
 
 const askAgainMs = 5000
 
-let known: boolean | undefined
+/** The tokens that a node gives to anybody are of the default project. */
+let known: boolean | undefined = project ? false : undefined
 
 /** Undefined until the node has answered. */
 export function useOpenTokens(): boolean | undefined {

@@ -9,6 +9,7 @@ import type { Params } from '../params'
 import { nameOf, type Access } from '../access'
 import type { Prefs } from '../prefs'
 import { accessProblem, invitationProblem } from '../problems'
+import { project, withProject } from '../project'
 import { KeptRecordings } from '../recording/kept'
 import { RecordingsCard } from '../recording/RecordingList'
 import { LockIcon, Logo } from '../ui/icons'
@@ -74,7 +75,7 @@ export function Lobby({ params, access, room: initialRoom, prefs, loadFailed, on
       <header className="lobby-head">
         <Logo />
         <span className="wordmark">Meridian</span>
-        {(!invited || problem === invitationProblem) && <a className="button small" href="?app">{t('Sign in to call people')}</a>}
+        {(!invited || problem === invitationProblem) && <a className="button small" href={withProject(new URL('?app', location.href).href, project)}>{t('Sign in to call people')}</a>}
       </header>
       <main className="lobby-main">
         <PreviewCard name={name} camera={camera} microphone={microphone} />

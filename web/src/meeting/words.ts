@@ -17,6 +17,9 @@ export function refusalOf(err: unknown): Problem {
     case 'ended':
     case 'no_call':
       return { title: t('The meeting has ended'), text: t('You can close this page.') }
+    case 'suspended':
+      return { title: t('That did not work'), text: t('This service is suspended. Ask whoever runs it.') }
+    case 'limit':
     case 'too_many':
       return { title: t('Too much at once'), text: t('There are too many people, links or requests right now. Try again in a minute.'), retry: true }
     case 'not_host':

@@ -1,6 +1,7 @@
 // The screens between calls. A phone shows one at a time; a wide window shows the recent calls beside the others.
 import { useEffect, useState } from 'react'
 import { plural, t } from '../i18n'
+import { scoped } from '../project'
 import { Avatar } from '../ui/Avatar'
 import { Count } from '../ui/Count'
 import { useBack } from '../ui/back'
@@ -44,8 +45,8 @@ function useStored(key: string): [string, (value: string) => void] {
 export function Home({ phone, state: s, hidden }: { phone: Phone; state: PhoneState; hidden: boolean }) {
   const { user } = phone.account
   const [tab, setTab] = useState<Tab>('people')
-  const [seenUntil, setSeenUntil] = useStored(`meridian.seen.${user}`) // the ID of a call
-  const [askedForPush, setAskedForPush] = useStored(`meridian.asked.${user}`)
+  const [seenUntil, setSeenUntil] = useStored(scoped(`meridian.seen.${user}`)) // the ID of a call
+  const [askedForPush, setAskedForPush] = useStored(scoped(`meridian.asked.${user}`))
   const missed = tab === 'recent' ? 0 : (s.history ?? []).filter((c) => c.id > seenUntil && isMissed(c, user)).length
   const name = s.me?.name || user
   const status = s.connected ? (s.me?.status ?? 'online') : 'offline'

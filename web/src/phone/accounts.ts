@@ -1,4 +1,5 @@
-// Who is signed in. The browser keeps all accounts; the parameter 'app' says which one a window uses.
+// Who is signed in. The browser keeps all accounts of each project; the parameter 'app' says which one a window uses.
+import { scoped } from '../project'
 
 export interface Account {
   user: string
@@ -10,7 +11,7 @@ export interface Account {
   demo?: boolean
 }
 
-const key = 'meridian.accounts'
+const key = scoped('meridian.accounts')
 
 /** For a browser that blocks its storage. */
 let remembered: Account[] = []
@@ -50,7 +51,7 @@ export function saveAccount(fields: Omit<Account, 'device'>): Account {
 export function forgetAccount(user: string): void {
   store(load().filter((a) => a.user !== user))
   try {
-    localStorage.removeItem(`meridian.recorded.${user}`) // The page of release d655461 kept a call's token there.
+    localStorage.removeItem(scoped(`meridian.recorded.${user}`)) // The page of release d655461 kept a call's token there.
   } catch {
     // blocked
   }

@@ -91,6 +91,9 @@ const refusals: Partial<Record<ErrorCode, string>> = {
   ended: t('The call has ended.'),
   not_ringing: t('The call has ended.'),
   blocked: t('You have blocked this person.'),
+  suspended: t('This service is suspended. Ask whoever runs it.'),
+  no_project: t('This service does not exist. Check the link.'),
+  limit: t('There are too many people, links or requests right now. Try again in a minute.'),
   too_many: t('That was too much at once. Try again in a moment.'),
 }
 

@@ -5,6 +5,7 @@ import type { Edge, Grant } from '../edges'
 import { t } from '../i18n'
 import { loadPrefs } from '../prefs'
 import type { Problem } from '../problems'
+import { libraryStorage } from '../project'
 import { tabStorage } from './tab'
 
 export type MediaOptions = Pick<JoinRequest, 'video' | 'codec' | 'key' | 'singlePeerConnection'>
@@ -26,7 +27,7 @@ export const home = () => new URL('.', location.href).href
 /** Returns the options that every Phone of this page has. */
 export function phoneOptions({ key }: MediaOptions): PhoneOptions {
   const encryptsFrames = 'RTCRtpScriptTransform' in globalThis || 'createEncodedStreams' in (globalThis.RTCRtpSender?.prototype ?? {})
-  return { urls: home(), callStorage: tabStorage, encryption: key || !encryptsFrames ? 'off' : 'auto' }
+  return { urls: home(), storage: libraryStorage(), callStorage: tabStorage, encryption: key || !encryptsFrames ? 'off' : 'auto' }
 }
 
 /** A room closes a moment before or after the inbox says why. */

@@ -1,18 +1,24 @@
 // Web Push and notifications, through the service worker (worker/sw.ts).
 import type { Call, Phone } from '@meridian/client'
 import { catalog, t } from '../i18n'
+import { project, scoped } from '../project'
 import { appInfo } from './signin'
 
 /** 'unavailable': the browser cannot, or on an iPhone the app is not on the home screen. */
 export type PushState = 'unavailable' | 'blocked' | 'off' | 'on'
 
 const available = () => 'serviceWorker' in navigator && 'PushManager' in window && 'Notification' in window
-const shared = () => caches.open('meridian')
+const shared = () => caches.open(scoped('meridian'))
 
+/** Each project has a worker of its own, and so a subscription of its own. No page is in the scope of such a worker. */
 async function worker(): Promise<ServiceWorkerRegistration> {
-  await navigator.serviceWorker.register('sw.js')
-  return navigator.serviceWorker.ready
+  if (!project) return navigator.serviceWorker.register('sw.js').then(() => navigator.serviceWorker.ready)
+  const registration = await navigator.serviceWorker.register(`sw.js?${new URLSearchParams({ project })}`, { scope: scoped('worker/') })
+  for (let next; !registration.active && (next = registration.installing ?? registration.waiting); ) await stateChange(next)
+  return registration
 }
+
+const stateChange = (of: ServiceWorker) => new Promise((resolve) => of.addEventListener('statechange', resolve, { once: true }))
 
 export function pushState(registered: boolean): PushState {
   if (!available()) return 'unavailable'

@@ -2,6 +2,7 @@
 import { Api, type AppInfo, ProviderTokens, type TokenSource } from '@meridian/client'
 import type { UserManager } from 'oidc-client-ts'
 import { t } from '../i18n'
+import { libraryStorage, project, projectOfToken, scoped, withProject } from '../project'
 import { type Account, saveAccount } from './accounts'
 import { home } from './line'
 
@@ -9,7 +10,7 @@ let info: Promise<AppInfo> | undefined
 
 /** What the mesh offers. A failure is not remembered. */
 export function appInfo(): Promise<AppInfo> {
-  info ??= Api.at(home()).app().catch((err: unknown) => {
+  info ??= Api.at(home()).app(project).catch((err: unknown) => {
     info = undefined
     throw err
   })
@@ -22,23 +23,27 @@ export async function signInAsDemo(user: string, region: string | undefined): Pr
   return saveAccount({ user, token: await Api.at(home()).demoToken(user), region, demo: true })
 }
 
-export async function signInWithToken(token: string): Promise<Account> {
-  return saveAccount({ user: await whoIs(token), token })
+/** For a token of another project it leaves for that project's page, and returns undefined. */
+export async function signInWithToken(token: string): Promise<Account | undefined> {
+  const other = projectOfToken(token, project)
+  if (other === project) return saveAccount({ user: await whoIs(token), token })
+  location.assign(withProject(`${home()}?app#${new URLSearchParams({ user: token })}`, other))
 }
 
 async function provider(): Promise<UserManager> {
   const [{ oidc }, library] = await Promise.all([appInfo(), import('oidc-client-ts')])
   if (!oidc) throw new Error(t('This server has no identity provider.'))
   return new library.UserManager({
-    authority: oidc.issuer, client_id: oidc.client_id, redirect_uri: home(), automaticSilentRenew: false,
+    authority: oidc.issuer, client_id: oidc.client_id, redirect_uri: withProject(home(), project), automaticSilentRenew: false,
     metadataSeed: oidc.token_path ? { token_endpoint: new URL(`.${oidc.token_path}`, home()).href } : undefined, // the node adds the client's secret
+    stateStore: project ? new library.WebStorageStateStore({ prefix: scoped('oidc.') }) : undefined,
     userStore: new library.WebStorageStateStore({ store: new library.InMemoryWebStorage() }),
   })
 }
 
 let tokens: ProviderTokens | undefined
 
-const providerTokens = () => (tokens ??= new ProviderTokens(home()))
+const providerTokens = () => (tokens ??= new ProviderTokens(home(), libraryStorage(), project))
 
 /** Leaves the page. The provider returns to it with a code, for finishSignIn. */
 export async function signInAtProvider(): Promise<void> {
@@ -58,7 +63,7 @@ export async function finishSignIn(url: string): Promise<Account> {
 /** Returns the token of an account. renew says that the mesh has refused the last one. Throws ApiError if the provider does not answer. */
 export async function tokenOf(account: Account, renew: boolean): Promise<string | undefined> {
   if (account.token) return account.token
-  if (!(await providerTokens().token(false))) await takeEarlierTokens()
+  if (!project && !(await providerTokens().token(false))) await takeEarlierTokens()
   return providerTokens().token(renew)
 }
 

@@ -1,7 +1,8 @@
 // What a page hands to the next one in its tab, so that a reload returns to the call.
 import type { Storage } from '@meridian/client'
+import { scoped } from '../project'
 
-const key = 'meridian.tab'
+const key = scoped('meridian.tab')
 
 let items: Map<string, string> | undefined
 

@@ -30,6 +30,7 @@ describe.each([
   beforeEach(async () => {
     ;[shown, listeners] = [[], {}]
     vi.stubGlobal('self', {
+      location: { search: '' },
       addEventListener: (type: string, listener: (event: unknown) => void) => (listeners[type] = listener),
       registration: {
         getNotifications: async ({ tag }: { tag?: string } = {}) => shown.filter((n) => !tag || n.tag === tag),
@@ -88,6 +89,17 @@ describe.each([
     vi.stubGlobal('fetch', async () => answer())
     await push('ring', { expires_at: `${year}-01-01T00:00:00Z` })
     expect(bodies()).toEqual([body])
+  })
+
+  it('opens the app of its own project, and not a window in which another has the same user', async () => {
+    const [caches, opened] = [new Set<string>(), [] as string[]]
+    const clients = { matchAll: async () => [{ url: 'https://h/?app=bob' }], openWindow: async (url: string) => opened.push(url) }
+    vi.stubGlobal('self', { ...self, location: { search: '?project=shop' }, clients })
+    vi.stubGlobal('caches', { open: async (name: string) => (caches.add(name), { put: async () => undefined }) })
+    vi.resetModules()
+    await vi.importActual('../worker/sw')
+    await new Promise((done) => listeners.notificationclick!({ action: 'answer', notification: { data: message('ring'), close: () => undefined }, waitUntil: done }))
+    expect([[...caches], opened]).toEqual([['shop/meridian'], ['./?project=shop&app=bob']])
   })
 
   it('withdraws a ring without a note when the page says that it is over', async () => {

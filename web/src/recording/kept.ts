@@ -1,4 +1,5 @@
 // The recordings of a guest's last room, which the tab keeps so that they are still listed after a reload. Users find theirs among the recent calls.
+import { scoped } from '../project'
 import { type Listing, type Pass, RecordingApi } from './api'
 import { Recordings } from './recordings'
 
@@ -29,7 +30,7 @@ export class KeptRecordings {
 
   /** A guest cannot sign out, so the list ends with the tab. */
   static ofRoom(room: string): KeptRecordings {
-    return new KeptRecordings(() => sessionStorage, `meridian.recorded.${room}`)
+    return new KeptRecordings(() => sessionStorage, scoped(`meridian.recorded.${room}`))
   }
 
   keep(title: string, pass: Pass): Recorded {

@@ -14,7 +14,11 @@ interface Message {
   expires_at: string
 }
 
-const shared = () => caches.open('meridian')
+/** The worker serves the project in its URL, or else the default one. */
+const project = new URLSearchParams(self.location.search).get('project')
+const appURL = (user: string) => `./?${new URLSearchParams({ ...(project && { project }), app: user })}`
+
+const shared = () => caches.open(project ? `${encodeURIComponent(project)}/meridian` : 'meridian')
 
 /** The translations that the page has left for its language. */
 let catalog: Partial<Record<string, string>> = {}
@@ -112,8 +116,11 @@ async function decline(m: Message): Promise<void> {
 async function open(m: Message, answer: boolean): Promise<void> {
   if (answer) await (await shared()).put(`answer/${m.call_id}`, new Response(''))
   const windows = await self.clients.matchAll({ type: 'window', includeUncontrolled: true })
-  const app = windows.find((w) => new URL(w.url).searchParams.get('app') === m.user)
-  if (!app) return void (await self.clients.openWindow(`./?${new URLSearchParams({ app: m.user })}`))
+  const app = windows.find((w) => {
+    const params = new URL(w.url).searchParams
+    return params.get('app') === m.user && params.get('project') === project
+  })
+  if (!app) return void (await self.clients.openWindow(appURL(m.user)))
   app.postMessage('opened')
   await app.focus()
 }
@@ -128,6 +135,6 @@ self.addEventListener('message', (e) => e.waitUntil(inTurn(e.data as Message, fa
 self.addEventListener('notificationclick', (e) => {
   const m = e.notification.data as Message | null
   e.notification.close()
-  if (!m) return e.waitUntil(self.clients.openWindow('./?app'))
+  if (!m) return e.waitUntil(self.clients.openWindow(appURL('')))
   e.waitUntil(e.action === 'decline' ? decline(m) : open(m, e.action === 'answer'))
 })
