@@ -177,6 +177,7 @@ func TestTimelinesAreFoundAndDeletedOnlyInTheirProject(t *testing.T) {
 		for _, project := range []mesh.Project{mesh.DefaultProject, "a"} {
 			require.Empty(t, d.in(project).find(timeline.Query{Sessions: []mesh.ParticipantID{other.Session}}))
 			require.Empty(t, d.in(project).find(timeline.Query{Room: other.Room}))
+			require.Empty(t, d.in(project).find(timeline.Query{Person: mesh.Project("b").Qualify("alice")}))
 		}
 		_, err := d.Do(t.Context(), &Request{Project: "a", Sessions: &timeline.Request{Sum: &timeline.Period{}}})
 		require.ErrorIs(t, err, errTwoProjects)
@@ -273,6 +274,9 @@ func TestProjectReadsNoOtherRows(t *testing.T) {
 	}
 	require.NotEmpty(t, plans)
 	for _, plan := range plans {
+		if strings.Contains(plan, "COVERING INDEX users_project (project>?)") { // It reads one entry.
+			continue
+		}
 		if strings.HasPrefix(plan, "SEARCH") {
 			require.Regexp(t, `\((\w+=\?|<expr>=\?|(id|call_id|identity)>\? AND \w+<\?)`, plan)
 		} else {

@@ -43,9 +43,10 @@ var likeText = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
 // search lets the database narrow the rows down, and decides about each in Go.
 func (s *session) search(q *Search, out *Response) error {
 	var own Response
-	var known []string
+	var known, projects []string
 	s.users([]string{q.User}, &own)
 	s.met(q.User, &known)
+	s.texts(&projects, `SELECT project FROM users WHERE project > '' ORDER BY project LIMIT 1`)
 	if err := s.send(); err != nil {
 		return err
 	}
@@ -81,7 +82,11 @@ func (s *session) search(q *Search, out *Response) error {
 	if q.Directory {
 		open = `settings NOT LIKE '%"visible_to":"nobody"%'`
 	}
-	consider(maxCandidates, `project = ? AND `+named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`,
+	inProject := `project = ?`
+	if len(projects) == 0 { // All users are of the default project, and reading the table is faster than going through an index.
+		inProject = projectFilter
+	}
+	consider(maxCandidates, inProject+` AND `+named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`,
 		append(args, `%"contacts":[%`+likeText.Replace(encode(q.User))+`%"blocked":%`)...)
 	if s.project == mesh.DefaultProject { // Earlier releases write no other.
 		consider(maxUnindexed, `words_of <> name AND `+projectFilter, s.projectColumn())

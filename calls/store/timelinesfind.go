@@ -31,6 +31,9 @@ func (sc scope) findParts(ctx context.Context, q *timeline.Query, out *timeline.
 	if q.Limit < 1 || q.Limit > timeline.MaxLegs || len(q.Sessions) > timeline.MaxLegs {
 		return fmt.Errorf("a query for timelines takes a limit of 1 to %d, and at most as many sessions", timeline.MaxLegs)
 	}
+	if q.Room != "" && q.Room.Project() != sc.project {
+		return nil
+	}
 	return sc.do(ctx, kindReadTimelines, "", func(s *session) (err error) {
 		var legs []timeline.Part
 		s.askForLegs(&legs, q)
@@ -68,7 +71,10 @@ func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
 		return `coalesce(` + name + `, NULL)`
 	}
 	began := column(`began`, first != bySession)
-	w := during(q, began).and(column(`project`, first < 0)+` = ?`, s.projectColumn())
+	w := during(q, began)
+	if first <= bySession { // The other filters are qualified names.
+		w = w.and(column(`project`, first != bySession)+` = ?`, s.projectColumn())
+	}
 	if len(q.Sessions) > 0 {
 		ids := make([]any, len(q.Sessions))
 		for i, id := range q.Sessions {
