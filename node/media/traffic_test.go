@@ -31,6 +31,7 @@ func TestTrafficHasWholePacketsThatAreAuthenticAndNew(t *testing.T) {
 	for _, p := range [][]byte{packet, packet, forged} {
 		b.in.Receive(p, 0)
 	}
+	b.in.ReceiveCopy(b.seal(rtp.Header{SSRC: 11, SequenceNumber: 3}, 0, "sound"), 0)
 	b.in.Close()
 	require.Equal(t, Traffic{BytesIn: uint64(len(packet))}, b.in.down.Traffic())
 }

@@ -109,13 +109,20 @@ func (in *Uplink) SetKeys(rtp, rtcp srtp.Key) {
 // Receive handles a packet from the network. It returns false if the packet is for Pion: STUN or DTLS (RFC 7983 §7). RTCP
 // is told from RTP by its type (RFC 5761 §4), and decrypted in place.
 func (in *Uplink) Receive(sealed []byte, now time.Duration) bool {
+	return in.receive(sealed, now, uint64(len(sealed)))
+}
+
+// ReceiveCopy is Receive for a packet that the client has sent to another node. It is part of that node's Traffic.
+func (in *Uplink) ReceiveCopy(sealed []byte, now time.Duration) { in.receive(sealed, now, 0) }
+
+func (in *Uplink) receive(sealed []byte, now time.Duration, traffic uint64) bool {
 	switch {
 	case len(sealed) < 2 || sealed[0]>>6 != 2:
 		return false
 	case sealed[1] >= 192 && sealed[1] <= 223:
 		in.takeRTCP(sealed, now)
 	default:
-		in.takeRTP(sealed, now)
+		in.takeRTP(sealed, now, traffic)
 	}
 	return true
 }
@@ -182,7 +189,7 @@ func (in *Uplink) Negotiated(declared []DeclaredSSRC, repairs map[uint8]uint8, e
 }
 
 // takeRTP is accept for RTP. What comes before the handshake has ended is dropped.
-func (in *Uplink) takeRTP(sealed []byte, now time.Duration) {
+func (in *Uplink) takeRTP(sealed []byte, now time.Duration, traffic uint64) {
 	o := in.rtpOpener.Load()
 	if o == nil {
 		in.forwarder.metrics.drops[dropUnwanted].Inc()
@@ -191,7 +198,7 @@ func (in *Uplink) takeRTP(sealed []byte, now time.Duration) {
 	p := in.forwarder.pool.GetFor(len(sealed))
 	in.mu.Lock()
 	if s := in.open(o, p, sealed, now); s != nil {
-		in.receivedBytes.Add(uint64(len(sealed)))
+		in.receivedBytes.Add(traffic)
 		in.forward(s, p, now)
 		in.listStream(s)
 	}

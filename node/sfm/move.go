@@ -94,7 +94,7 @@ func (e *Endpoint) depart(c *connection) (*handover.Departure, error) {
 			d.Outgoing, senders = append(d.Outgoing, o), append(senders, s.sender)
 		}
 	}
-	d.Receive = func(packet []byte) { c.up.Receive(packet, e.sfm.now()) }
+	d.Receive = func(packet []byte) { c.up.ReceiveCopy(packet, e.sfm.now()) }
 	d.Release = func() (media.Release, error) {
 		return inLoop(e.ctx, e, func() (media.Release, error) {
 			e.handedOver.Store(true)
