@@ -43,14 +43,14 @@ export function EdgeForm({ token, project }: { token: string; project?: string }
   const shown = result?.question === question ? result : undefined
   return (
     <section className="console-card" aria-labelledby="edge-title" data-testid="edge-form">
-      <h2 id="edge-title">Which edge does a client{project && ` of ${asText(project)}`} get?</h2>
+      <h2 id="edge-title">Which edge does a client get?</h2>
       <form className="edge-form" onSubmit={ask}>
         <label className="login-field">
           <span>Address</span>
           <input name="address" required pattern=".*\S.*" placeholder="203.0.113.7" autoComplete="off" autoCapitalize="none" spellCheck={false} />
         </label>
         <label className="login-field">
-          <span>Room (optional)</span>
+          <span>Room{project && ` of ${asText(project)}`} (optional)</span>
           <input name="room" autoComplete="off" autoCapitalize="none" spellCheck={false} />
         </label>
         {needsToken && (

@@ -28,7 +28,7 @@ export interface Explanation {
 
 /** Throws FetchError, or signal's reason. The error is of the kind 'token' if the node has answered for the browser's own address. */
 export async function fetchExplanation(token: string, address: string, room: string, signal?: AbortSignal, fetcher: typeof fetch = fetch, project?: string): Promise<Explanation> {
-  const query = new URLSearchParams({ explain: '1', client_ip: address, ...(room ? { room } : {}), ...(project && { project }) })
+  const query = new URLSearchParams({ explain: '1', client_ip: address, ...(room ? { room, ...(project && { project }) } : {}) })
   const answer = await fetchJSON<Explanation>(`v1/edges?${query}`, token, signal, fetcher)
   if (answer.edges.length === 0) throw new FetchError('silent', 'no edge is healthy, so the client gets none')
   if (!answer.why) throw new FetchError('silent', 'the node that answered has a release that does not explain its choice')
