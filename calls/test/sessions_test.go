@@ -87,6 +87,21 @@ func TestTimelinesOutlastRestartsWithoutADatabase(t *testing.T) {
 	})
 }
 
+func TestProjectsTimelinesAreDeletedWithoutADatabase(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m, eve := roomsOnly(t), timelineOf("eve")
+		eve.Room = mesh.Project("shop").Room("standup")
+		require.NoError(t, m.c.write(eve))
+		for _, want := range []int{1, 0} {
+			got, err := m.c.Sessions(t.Context(), &session.Request{Project: "shop", Find: &session.Query{Limit: 9}, Delete: true})
+			require.NoError(t, err)
+			require.Len(t, got.Parts, want)
+		}
+		require.Equal(t, []string{"bob"}, m.c.visitors())
+		m.requireNoDatabase()
+	})
+}
+
 func TestLossOfTheInterimKeeperCostsOnlyTimelines(t *testing.T) {
 	t.Run("it is replaced", func(t *testing.T) {
 		testbubble.Run(t, func(t *testing.T) {
