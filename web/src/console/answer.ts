@@ -141,8 +141,13 @@ export function fetchMesh(token: string, { room, project }: { room?: string; pro
 export interface Sending {
   method?: 'POST' | 'PATCH' | 'DELETE'
   body?: object
-  /** The answer is returned as a Blob. */
+  /** The answer is returned as a FileAnswer. */
   asFile?: boolean
+}
+
+export interface FileAnswer {
+  content: Blob
+  headers: Headers
 }
 
 /** Asks the node that served the page. The token is in a header, never in the URL. Throws FetchError, or signal's reason. */
@@ -157,7 +162,7 @@ export async function fetchJSON<T>(path: string, token: string, signal: AbortSig
       cache: 'no-store',
       signal: signal ? AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]) : AbortSignal.timeout(patienceMs),
     })
-    if (res.ok) return (res.status === 204 ? undefined : await (asFile ? res.blob() : res.json())) as T
+    if (res.ok) return (res.status === 204 ? undefined : asFile ? { content: await res.blob(), headers: res.headers } : await res.json()) as T
   } catch (err) {
     signal?.throwIfAborted()
     throw new FetchError('silent', err instanceof Error ? err.message : String(err))

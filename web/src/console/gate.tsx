@@ -1,5 +1,5 @@
 // How views ask the node with the admin token, and what they show while there is no answer.
-import { createContext, useCallback, useContext } from 'react'
+import { createContext, useCallback, useContext, type ReactNode } from 'react'
 import { sentence } from '../edges'
 import { AlertIcon } from '../ui/icons'
 import { FetchError } from './answer'
@@ -63,6 +63,16 @@ export function Problem({ title, children }: { title: string; children: string }
     <div className="problem" role="alert">
       <AlertIcon />
       <div><strong>{title}</strong> {visible(children)}</div>
+    </div>
+  )
+}
+
+export function Incomplete({ hint, children }: { hint?: string; children?: ReactNode }) {
+  return (
+    <div className="problem mild" role="note">
+      <AlertIcon />
+      <div><strong>This is incomplete.</strong> {sentence(hint ?? '')}</div>
+      {children}
     </div>
   )
 }

@@ -2,12 +2,12 @@
 import { useCallback, useLayoutEffect, useMemo, useRef, useState } from 'react'
 import uPlot from 'uplot'
 import { download } from '../../ui/download'
-import { fetchJSON } from '../answer'
-import { Pending, useGated } from '../gate'
+import { fetchJSON, type FileAnswer } from '../answer'
+import { Incomplete, Pending, useGated } from '../gate'
 import { draw, looksIn } from '../plot'
 import { go, type Route } from '../route'
 import { Table } from '../tables'
-import { allId, pathOf, titleOf, type UsageRow } from './answers'
+import { allId, pathOf, titleOf, type UsageRow, type Used } from './answers'
 import { byDay, daysOf, figures, grouped, monthAfter, monthOf, monthText, sum } from './months'
 import { Card } from './parts'
 import { patienceMs, useChange } from './useChange'
@@ -17,15 +17,20 @@ function usagePath(id: string, month: string): string {
   return `${pathOf(id, 'usage')}?from=${days[0]}&to=${days.at(-1)}`
 }
 
+const mayGrow = (used: Used) => !used.complete
+
 export function Usage({ id, route }: { id: string; route: Route }) {
   const [opened] = useState(Date.now)
   const month = monthOf(route.month, opened)
   const answer = useGated(useCallback(async (token: string, signal: AbortSignal) => {
-    return { month, rows: (await fetchJSON<{ usage: UsageRow[] }>(usagePath(id, month), token, signal, fetch, patienceMs)).usage }
-  }, [id, month]))
-  const rows = answer.value?.month === month ? answer.value.rows : undefined
+    return { month, ...(await fetchJSON<Used>(usagePath(id, month), token, signal, fetch, patienceMs)) }
+  }, [id, month]), mayGrow)
+  const rows = answer.value?.month === month ? answer.value.usage : undefined
   const { run, busy, problem } = useChange('The file was not made.')
-  const save = () => run(async (send) => download(await send<Blob>(`${usagePath(id, month)}&format=csv`, { asFile: true }), `usage-${id === allId ? '' : `${id}-`}${month}.csv`))
+  const save = () => run(async (send) => {
+    const { content, headers } = await send<FileAnswer>(`${usagePath(id, month)}&format=csv`, { asFile: true })
+    download(content, `usage-${id === allId ? '' : `${id}-`}${month}${headers.get('Meridian-Usage-Complete') === 'false' ? '-incomplete' : ''}.csv`)
+  })
   const step = (months: number) => go({ ...route, month: monthAfter(month, months) })
   return (
     <Card
@@ -38,8 +43,9 @@ export function Usage({ id, route }: { id: string; route: Route }) {
         </div>
       )}
     >
-      <Pending answer={{ ...answer, current: Boolean(rows) }} waiting="Adding up…" titles={{ 503: 'The database does not answer.' }} />
+      <Pending answer={{ ...answer, current: Boolean(rows) }} waiting="Adding up…" titles={{ 409: 'Usage is not stored.', 503: 'The database does not answer.' }} />
       {problem}
+      {rows && !answer.value?.complete && <Incomplete hint="Not every node has stored what it has counted, so the figures may still grow." />}
       {rows && (rows.length === 0 ? <p className="console-hint">Nothing was counted in this month.</p> : <Sums rows={rows} month={month} ofAll={id === allId} />)}
     </Card>
   )

@@ -72,6 +72,12 @@ export interface UsageRow extends Figures {
   region: string
 }
 
+export interface Used {
+  /** Every node has stored what it has counted. */
+  complete: boolean
+  usage: UsageRow[]
+}
+
 export const pathOf = (id: string, ...below: string[]) => `v1/projects/${[id, ...below].map(encodeURIComponent).join('/')}`
 
 export const titleOf = (p: { id: string; name?: string }) => asText(p.name || p.id)

@@ -2,6 +2,7 @@
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react'
 import { CheckIcon } from '../../ui/icons'
 import { asText, count, visible } from '../format'
+import { Incomplete } from '../gate'
 import { useKnown } from '../projects/known'
 import { go, hashOf, type Route } from '../route'
 import type { Ask, Report, Verdict } from './answers'
@@ -10,7 +11,7 @@ import { concerns, foremost, lanesOf, stretchOfVerdict } from './lanes'
 import { People } from './People'
 import { Person } from './Person'
 import { dayText, distance, iso, lengthText, middleOf, minute, minuteText, momentOf, stretchOf, stretchText, viewAround, viewOf, zoneText, zoomOf, type Stretch } from './time'
-import { Incomplete, Pending, useAnswer } from './useAnswer'
+import { Pending, useAnswer } from './useAnswer'
 import { causeText, goesOn } from './words'
 
 type Loaded = Report & { live: boolean }

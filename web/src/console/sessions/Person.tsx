@@ -2,13 +2,14 @@
 import { lazy, Suspense, useCallback, useEffect, useMemo, useRef, useState } from 'react'
 import { CloseIcon } from '../../ui/icons'
 import { asText } from '../format'
+import { Incomplete } from '../gate'
 import { hashOf, type Route } from '../route'
 import type { Ask, Detail, Report, SessionEvent } from './answers'
 import { bandsOf, foremost, stretchOfEvent } from './lanes'
 import { Quality } from './Search'
 import { spansOf } from './series'
 import { overlap, stretchOf, stretchText, timeText, type Stretch } from './time'
-import { Incomplete, Pending, useAnswer } from './useAnswer'
+import { Pending, useAnswer } from './useAnswer'
 import { clientText, endText, eventText, goesOn, isTrouble, nameOf } from './words'
 
 const Charts = lazy(() => import('./Charts'))

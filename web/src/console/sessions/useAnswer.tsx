@@ -1,7 +1,5 @@
 // How the views of sessions ask the node, and what they show while there is no answer.
-import { createContext, useCallback, useContext, type ComponentProps, type ReactNode } from 'react'
-import { sentence } from '../../edges'
-import { AlertIcon } from '../../ui/icons'
+import { createContext, useCallback, useContext, type ComponentProps } from 'react'
 import { Pending as AnyPending, useGated } from '../gate'
 import type { Polled } from '../usePoll'
 import { asker, type Ask } from './answers'
@@ -19,14 +17,4 @@ const titles = { 409: 'Timelines are off.', 429: 'The node is busy with other re
 
 export function Pending(props: ComponentProps<typeof AnyPending>) {
   return <AnyPending titles={titles} {...props} />
-}
-
-export function Incomplete({ hint, children }: { hint?: string; children?: ReactNode }) {
-  return (
-    <div className="problem mild" role="note">
-      <AlertIcon />
-      <div><strong>This is incomplete.</strong> {sentence(hint ?? '')}</div>
-      {children}
-    </div>
-  )
 }
