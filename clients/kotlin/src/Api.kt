@@ -12,8 +12,8 @@ public class Api internal constructor(private val mesh: Mesh) {
     public constructor(urls: List<String>, token: TokenSource? = null, transport: Transport = DefaultTransport()) :
         this(Mesh(urls, token, transport, confinedScope(Dispatchers.IO)))
 
-    /** Returns how users sign in, and the key for UnifiedPush. */
-    public suspend fun app(): AppInfo = mesh.request(Request("GET", "/v1/app", open = true), ::appIn)
+    /** Returns how users sign in, and the key for UnifiedPush. Without a [project] they are those of the default one. */
+    public suspend fun app(project: String? = null): AppInfo = mesh.request(Request("GET", "/v1/app", query = mapOf("project" to project), open = true), ::appIn)
 
     /** Returns the token of one of the mesh's demo users. */
     public suspend fun demoToken(user: String): String =

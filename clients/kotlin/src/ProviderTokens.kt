@@ -10,9 +10,14 @@ private const val PROVIDER_TIMEOUT_MS = 10_000L
 
 /**
  * The tokens of a user who has signed in at the mesh's OpenID Connect provider, and the `token` of that user's [Phone]. Showing the provider's page is
- * the app's job, as with AppAuth. Make one for each [storage].
+ * the app's job, as with AppAuth. Make one for each [storage]. Without a [project], users sign in at the provider of the default one.
  */
-public class ProviderTokens(private val urls: List<String>, storage: Storage, private val transport: Transport = DefaultTransport()) : TokenSource {
+public class ProviderTokens(
+    private val urls: List<String>,
+    storage: Storage,
+    private val transport: Transport = DefaultTransport(),
+    private val project: String? = null,
+) : TokenSource {
     private val api = Api(urls, transport = transport)
     private val kept = Slot(storage, "meridian.tokens")
 
@@ -42,7 +47,7 @@ public class ProviderTokens(private val urls: List<String>, storage: Storage, pr
 
     /** Asks the provider's token endpoint, or the nodes if they add a secret. Only a status of 400, 401 or 403 is a refusal for good (RFC 6749 §5.2). */
     private suspend fun ask(grant: Map<String, String>): String {
-        val provider = api.app().provider ?: throw ApiException(ErrorCode.INVALID, "the mesh has no identity provider", "set auth.oidc on its nodes")
+        val provider = api.app(project).provider ?: throw ApiException(ErrorCode.INVALID, "the mesh has no identity provider", "set auth.oidc on its nodes")
         val endpoints = provider.tokenPath?.let { path -> urls.map { urlOf(it, path) } } ?: listOfNotNull(discover(provider.issuer))
         val form = queryOf(grant + ("client_id" to provider.clientId)).drop(1)
         for (endpoint in endpoints) {

@@ -16,8 +16,9 @@ final class Api {
 
   final Mesh _mesh;
 
-  /// Returns how users sign in.
-  Future<AppInfo> app() async => AppInfo.fromJson((await _mesh.request('GET', '/v1/app', open: true)).fields);
+  /// Returns how the users of a [project] sign in, or those of the default one.
+  Future<AppInfo> app({String? project}) async =>
+      AppInfo.fromJson((await _mesh.request('GET', '/v1/app', query: {'project': project}, open: true)).fields);
 
   /// Returns the token of one of the mesh's demo users.
   Future<String> demoToken(String user) async =>

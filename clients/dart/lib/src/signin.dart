@@ -12,9 +12,12 @@ typedef _Grant = ({String idToken, String? refreshToken});
 ///
 /// Showing the provider's page is the platform's job, as with AppAuth. Give [token] to the phone.
 final class ProviderTokens {
-  ProviderTokens({required List<Uri> urls, required Storage storage})
+  ProviderTokens({required List<Uri> urls, required Storage storage, this.project})
     : _mesh = Mesh(urls, Tokens()),
       _kept = Slot(storage, 'meridian.tokens');
+
+  /// The project at whose provider users sign in, or null for the default one.
+  final String? project;
 
   final Mesh _mesh;
   final Slot _kept;
@@ -59,7 +62,7 @@ final class ProviderTokens {
   /// Asks the provider's token endpoint, or the nodes if they add a secret. Only a status of 400, 401 or 403 is a
   /// refusal for good (RFC 6749 §5.2).
   Future<_Grant> _ask(Map<String, String> grant) async {
-    final oidc = (await apiOf(_mesh).app()).oidc;
+    final oidc = (await apiOf(_mesh).app(project: project)).oidc;
     if (oidc == null)
       throw const ApiException(.invalid, 'the mesh has no identity provider', hint: 'set auth.oidc on its nodes');
     final endpoints = switch (oidc.tokenPath) {
