@@ -108,6 +108,8 @@ func (s *Service) newProject(id mesh.Project) *Service {
 	}
 	of.pusher = push.NewForProject(s.cfg.Push, deps.Push)
 	of.service = s.service.Part(string(id))
+	of.mu.Lock() // Other nodes may already be asking, and wait here until the service is complete.
+	defer of.mu.Unlock()
 	of.addMethods()
 	return of
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/testpush"
@@ -36,6 +37,8 @@ const (
 	oneWay      = 5 * time.Millisecond // between two nodes
 	gossipTakes = 5 * time.Second      // to notice a failure
 	secret      = "0123456789abcdef0123456789abcdef"
+
+	operatorToken = "of the operator"
 )
 
 func keys() token.Keys { return token.Keys{"app": secret} }
@@ -56,6 +59,7 @@ type cluster struct {
 	behind  atomic.Int64 // of the nodes' clock, as a time.Duration
 	rotated atomic.Bool  // Web Push sees another secret of the API key
 	hooks   receiver
+	tenants tenants
 	mesh    *clustertest.Mesh
 	delay   func(a, b mesh.NodeID) testnet.Link // If it is nil, all paths take oneWay.
 
@@ -72,14 +76,15 @@ func (m *cluster) audit(e audit.Entry) {
 
 type node struct {
 	*calls.Service
-	cluster *cluster
-	id      mesh.NodeID
-	dir     string
-	server  *httptest.Server
-	metrics *prometheus.Registry // of the API
-	process *clustertest.Node
-	stop    func()
-	jumped  atomic.Int64 // by how much the time of its calls is ahead of the others, as a time.Duration
+	cluster  *cluster
+	id       mesh.NodeID
+	dir      string
+	server   *httptest.Server
+	metrics  *prometheus.Registry // of the API
+	process  *clustertest.Node
+	projects *project.Table
+	stop     func()
+	jumped   atomic.Int64 // by how much the time of its calls is ahead of the others, as a time.Duration
 }
 
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
@@ -113,6 +118,7 @@ func startCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *clu
 
 func emptyCluster(t *testing.T, dial dialer, change ...func(*calls.Config)) *cluster {
 	m := &cluster{t: t, mesh: clustertest.New(t), dial: dial, cfg: calls.DefaultConfig(), nodes: map[mesh.NodeID]*node{}, pushed: make(chan testpush.Delivery, 100)}
+	m.tenants.rooms, m.tenants.pushes = map[mesh.Project]*rooms{}, map[mesh.Project]int{}
 	service := testbubble.Serve(t, &m.push)
 	m.push.Origin, m.push.Deliver = service.URL, func(d testpush.Delivery) { m.pushed <- d }
 	m.push.Refuse = func(_ string, w http.ResponseWriter) bool {
@@ -142,19 +148,20 @@ func (m *cluster) add(id mesh.NodeID, process *clustertest.Node) *clustertest.No
 }
 
 func (m *cluster) start(id mesh.NodeID, dir string) *node {
-	n := &node{cluster: m, id: id, dir: dir, metrics: prometheus.NewRegistry(), process: m.add(id, m.mesh.Add(id))}
+	n := &node{cluster: m, id: id, dir: dir, projects: project.NewTable(), metrics: prometheus.NewRegistry(), process: m.add(id, m.mesh.Add(id))}
 	var err error
-	n.Service, err = calls.New(m.cfg, calls.Deps{
+	n.Service, err = calls.New(m.cfg, n.withProjects(calls.Deps{
 		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
 		Webhooks:    hooksOf{n},
 		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) },
 		RoomKnown:   func(room string) bool { return len(m.rooms.in(room)) > 0 },
 		Joined:      func() bool { return true },
 		Push:        push.Deps{Secret: m.pushSecret, URL: "wss://example.org", Dial: testbubble.NewHost(m.t).DialContext},
-	}, slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id), n.process.Metrics)
+	}), slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id), n.process.Metrics)
 	require.NoError(m.t, err)
 	n.server = testbubble.Serve(m.t, api.New(auth.Config{}, api.Deps{
-		Calls: n.Service, Keys: keys, Metrics: n.metrics, Operator: func(*http.Request) bool { return false }, Audit: m.audit,
+		Calls: n.Service, Projects: n.projects, Admit: n.admit, Keys: n.keys, Metrics: n.metrics, Audit: m.audit,
+		Operator: func(r *http.Request) bool { return r.Header.Get("Authorization") == "Bearer "+operatorToken },
 		Edges: func(*http.Request) (func(string) string, error) {
 			return func(string) string { return "wss://" + string(id) }, nil
 		},
