@@ -299,6 +299,7 @@ func TestProjectsPushWithTheirOwnKeys(t *testing.T) {
 		alice := m.c.of(shop, "alice")
 		c := alice.call("bob")
 		require.Equal(t, "of shop ring", m.nextPush())
+		time.Sleep(time.Second) // The answer of the push service arrives before the end of the ring would cancel the request.
 		alice.act(c.ID, "cancel")
 		require.Equal(t, "of shop missed", m.nextPush())
 		require.Equal(t, key, m.a.webPushKeyOf(shop))
