@@ -72,7 +72,7 @@ func (n *roomsAPI) CreateDispatch(ctx context.Context, room mesh.RoomName, d dis
 		}
 		pin, err := (*Node)(n).withProjectPin(room, "")
 		if err == nil {
-			_, err = n.directory.Create(ctx, mesh.Room{Name: room, CreatedAt: time.Now(), Regions: pin})
+			_, err = (*Node)(n).createRoom(ctx, mesh.Room{Name: room, CreatedAt: time.Now(), Regions: pin})
 		}
 		if err != nil {
 			return apiError(err)

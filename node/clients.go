@@ -36,6 +36,11 @@ func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
 	if err := n.refuseUnmade(ctx, &req); err != nil {
 		return err
 	}
+	if !req.Reconnect {
+		if err := n.quota.Check(ctx, n.placesFor(&req)...); err != nil {
+			return joinRefusal(err)
+		}
+	}
 	return n.rooms.Check(ctx, req)
 }
 

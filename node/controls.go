@@ -106,11 +106,17 @@ func (n *roomsAPI) MoveParticipant(ctx context.Context, room mesh.RoomName, id m
 	if err != nil {
 		return api.Fail(api.ErrConflict, err.Error())
 	}
-	dest, err := n.directory.Create(ctx, mesh.Room{Name: to, CreatedAt: time.Now(), Regions: pin})
+	dest, err := (*Node)(n).createRoom(ctx, mesh.Room{Name: to, CreatedAt: time.Now(), Regions: pin})
 	if err != nil {
 		return apiError(err)
 	}
-	return n.perform(ctx, room, id, directory.Move{To: dest})
+	release := n.quota.Reserve(ctx, participantPlace(to, id))
+	if err = n.perform(ctx, room, id, directory.Move{To: dest}); err != nil {
+		release()
+		return err
+	}
+	time.AfterFunc(movesWithin, release)
+	return nil
 }
 
 // ForwardParticipant implements api.Controls.
@@ -122,7 +128,7 @@ func (n *roomsAPI) ForwardParticipant(ctx context.Context, room mesh.RoomName, i
 	if pin, err := (*Node)(n).withProjectPin(to, from); err != nil || pin != from && !n.directory.Knows(to) {
 		return api.Fail(api.ErrConflict, "the participant's room was opened outside the regions that its project has now: move the participant instead")
 	}
-	return n.perform(ctx, room, id, directory.Forward{To: to})
+	return (*Node)(n).opening(ctx, to, func() error { return n.perform(ctx, room, id, directory.Forward{To: to}) })
 }
 
 // mayReach checks that a participant can get into a second room: there is a seat, and nobody else has its identity. A participant that may have been

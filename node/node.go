@@ -30,6 +30,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/nearest"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/project/meter"
+	"github.com/meridian-sfu/meridian/internal/project/quota"
 	"github.com/meridian-sfu/meridian/internal/project/registry"
 	"github.com/meridian-sfu/meridian/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/internal/session/journal"
@@ -70,6 +71,7 @@ type Node struct {
 	// These fields have the applications that share the mesh.
 	projects *project.Table
 	registry *registry.Registry
+	quota    *quota.Quota
 	purges   []purge
 	meter    *meter.Meter
 
@@ -166,7 +168,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
 	}
-	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers} {
+	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers} {
 		if err := build(reg); err != nil {
 			n.unbind()
 			return nil, err
@@ -281,7 +283,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = n.cfg.Rooms.EmptyTimeout, n.cfg.Rooms.DepartureTimeout, n.cfg.Rooms.MaxParticipants
 	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = n.cfg.Rooms.MinPlayoutDelay, n.cfg.Rooms.MaxPlayoutDelay, n.cfg.Rooms.SyncStreams
 	n.directory, err = directory.New(dc, directory.Deps{
-		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace, Observe: n.observers.Observe,
+		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace, Observe: n.observers.Observe, Opened: n.holdRoom,
 	}, n.log, reg)
 	if err != nil {
 		return err
@@ -292,6 +294,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	n.checker = reachability.NewChecker(n.cluster, n.log)
 	n.checker.Dial = n.cfg.dialer()
 	sc := n.cfg.sfm()
+	sc.CodecsOf = n.codecsOf
 	sc.Awaits, sc.Public, sc.HideOwn = n.checker.Awaits, n.offeredPublic, n.cfg.onlySTUN()
 	if err = n.cfg.emulateMedia(&sc); err != nil {
 		return err
@@ -305,7 +308,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	n.buildHealth()
 	n.rooms.Use(localroom.Deps{
 		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.apiKeys, ICEServers: n.iceServers, Left: n.turn.Revoke,
-		Expels: n.expels, Silences: n.silences, Measured: n.rateCall, Outcome: n.health.Outcome, Learn: n.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
+		Seated: n.holdParticipant, Expels: n.expels, Silences: n.silences, Measured: n.rateCall, Outcome: n.health.Outcome, Learn: n.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
 		Way: n.way, CPUTime: n.cpuTimeEach, Timeline: n.openTimeline, Noted: n.noteInCall,
 	})
 	return nil
@@ -314,7 +317,8 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	sc := signal.DefaultConfig()
 	sc.NodeID, sc.Region, sc.SoftwareVersion = n.cfg.ID, n.cfg.Region, n.cfg.Version
-	sc.ClientAddr, sc.PublishCodecs = n.clientAddr, n.cfg.publishCodecs(sc.PublishCodecs)
+	sc.ClientAddr = n.clientAddr
+	sc.CodecsOf = func(id mesh.Project) []signal.Codec { return publishCodecs(sc.PublishCodecs, n.codecsOf(id)) }
 	sc.Revoked = n.tokenRevoked
 	sc.MessageRate, sc.MessageByteRate = n.cfg.Limits.Messages, n.cfg.Limits.MessageKB*1000
 	n.joins = limits.New(n.cfg.Limits, reg)
@@ -331,7 +335,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, Allow: limits.NewRequests(n.cfg.Limits).Allow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
+	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn, ProjectNow: n.projectNow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.Texts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
 		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
 	}}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -369,6 +373,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"cascade", n.cascade.Run},
 		{"upstreams", n.upstreams.Run},
 		{"webhooks", n.webhooks.Run},
+		{"quota", n.quota.Run},
 		{"directory", n.directory.Run},
 		{"agents", n.agents.Run},
 		{"sfm", n.sfm.Run},

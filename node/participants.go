@@ -13,6 +13,11 @@ import (
 
 // admit applies the node's rules for new participants of any kind, and calls join if they let one in.
 func (n *Node) admit(ctx context.Context, req *signal.JoinRequest, join func() error) error {
+	release, err := n.quota.Take(ctx, n.placesFor(req)...) // first, so that a refused join takes no turn from another project
+	if err != nil {
+		return joinRefusal(err)
+	}
+	defer release()
 	if err := n.awaitTurn(ctx, *req); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (c *Config) RecordingsFolder() string { return filepath.Join(c.DataDir, "re
 func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
 	n.recordings, err = recording.New(n.cfg.Media.Recording, recording.Deps{
 		Cluster: n.cluster, Rooms: recordedRooms{n}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
-		Projects: n.projects, Pin: n.pinOf, Announce: n.announceRecording, Audit: n.audit.Add,
+		Projects: n.projects, Pin: n.pinOf, Admit: n.admitRecording, Announce: n.announceRecording, Audit: n.audit.Add,
 		CheckWebhook: func(p mesh.Project, w recording.Webhook) error {
 			return n.webhooks.CheckRequestedBy(p, webhook.Receiver{URL: w.URL, Key: w.Key})
 		},

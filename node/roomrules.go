@@ -52,14 +52,19 @@ func (n *Node) openRoom(ctx context.Context, name mesh.RoomName) (mesh.Room, boo
 	return mesh.Room{}, false
 }
 
+// codecsOf returns the codecs that a project's clients may publish on this node, as a description.Enabled.
+func (n *Node) codecsOf(id mesh.Project) []string {
+	return description.Enabled(n.cfg.Media.Codecs).Narrow(n.projects.Current().Of(id).Settings.Codecs)
+}
+
 // publishCodecs returns those of the supported codecs that are enabled, video first and otherwise in the operator's order. An SDK whose codec is
 // missing takes the first one.
-func (c *Config) publishCodecs(supported []signal.Codec) (out []signal.Codec) {
-	if len(c.Media.Codecs) == 0 {
+func publishCodecs(supported []signal.Codec, enabled []string) (out []signal.Codec) {
+	if len(enabled) == 0 {
 		return supported
 	}
 	for _, kind := range []string{"video/", "audio/"} {
-		for _, mime := range c.Media.Codecs {
+		for _, mime := range enabled {
 			i := slices.IndexFunc(supported, func(s signal.Codec) bool { return strings.EqualFold(s.MIMEType, mime) })
 			if i >= 0 && strings.HasPrefix(supported[i].MIMEType, kind) && !slices.Contains(out, supported[i]) {
 				out = append(out, supported[i])
@@ -69,15 +74,19 @@ func (c *Config) publishCodecs(supported []signal.Codec) (out []signal.Codec) {
 	return out
 }
 
-// refuseDisabledCodecs refuses a client of WHIP that offers a track in no enabled codec. Such a client cannot be asked to take another.
-func (n *Node) refuseDisabledCodecs(offer string) error {
-	enabled := description.Enabled(n.cfg.Media.Codecs)
+// CheckOffer refuses a client of WHIP that offers a track in no enabled codec. Such a client cannot be asked to take another.
+func (g whipGuest) CheckOffer(offer string) error {
+	id, rule := g.req.Room.Project(), "rooms.enabled_codecs"
+	enabled := description.Enabled(g.node.codecsOf(id))
 	if enabled.Suffice(offer) {
 		return nil
 	}
+	if len(g.node.projects.Current().Of(id).Settings.Codecs) > 0 {
+		rule = "project " + id.String()
+	}
 	return &whip.Refusal{
 		Status: http.StatusUnprocessableEntity, Reason: "unsupported",
-		Text: "the offer has a track in none of the codecs that rooms.enabled_codecs allows: " + strings.Join(enabled, ", "),
+		Text: "the offer has a track in none of the codecs that " + rule + " allows: " + strings.Join(enabled, ", "),
 		Hint: "change the client's settings",
 	}
 }

@@ -109,7 +109,7 @@ func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomIn
 		}
 	}
 	now := time.Now()
-	created, err := n.directory.Create(ctx, mesh.Room{
+	created, err := (*Node)(n).createRoom(ctx, mesh.Room{
 		Agents: agents, Regions: c.Regions,
 		Name: c.Name, Metadata: c.Metadata, CreatedAt: now,
 		EmptyTimeout: c.EmptyTimeout, DepartureTimeout: c.DepartureTimeout, MaxParticipants: c.MaxParticipants,

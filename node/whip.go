@@ -17,7 +17,7 @@ import (
 
 // whipDeps returns what package whip needs of the node.
 func (n *Node) whipDeps() whip.Deps {
-	return whip.Deps{Admit: n.admitWHIP, ReadOffer: n.readWHIPOffer, Forward: n.forwardWHIP}
+	return whip.Deps{Admit: n.admitWHIP, ReadOffer: readWHIPOffer, Forward: n.forwardWHIP}
 }
 
 // whipGuest is a client of WHIP or WHEP.
@@ -28,7 +28,10 @@ type whipGuest struct {
 	inside http.Handler  // forwards the client to its room's regions; nil if this node is in them
 }
 
-var _ whip.Guest = whipGuest{}
+var (
+	_ whip.Guest        = whipGuest{}
+	_ whip.OfferChecker = whipGuest{}
+)
 
 func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
 	req, err := n.signal.Admit(r)
@@ -83,11 +86,8 @@ func whipRefusal(err error) error {
 	return out
 }
 
-func (n *Node) readWHIPOffer(sdp string) ([]whip.Media, error) {
+func readWHIPOffer(sdp string) ([]whip.Media, error) {
 	offered, err := sfm.ReadOffer(sdp)
-	if err == nil {
-		err = n.refuseDisabledCodecs(sdp)
-	}
 	out := make([]whip.Media, len(offered))
 	for i, m := range offered {
 		out[i] = whip.Media(m)

@@ -25,20 +25,34 @@ func (s *Service) Tally() map[mesh.Project]Tally {
 			all[p] = share.tally
 		}
 	}
-	count := func(r *Recording) {
-		if r.counts() {
-			t := all[r.project()]
-			t.Running++
-			all[r.project()] = t
+	s.eachRunningLocked(func(r *Recording) {
+		t := all[r.project()]
+		t.Running++
+		all[r.project()] = t
+	})
+	return all
+}
+
+// Running returns the room of each recording that Tally counts as running, by its ID.
+func (s *Service) Running() map[string]mesh.RoomName {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rooms := map[string]mesh.RoomName{}
+	s.eachRunningLocked(func(r *Recording) { rooms[r.ID] = r.Request.Room })
+	return rooms
+}
+
+func (s *Service) eachRunningLocked(f func(*Recording)) {
+	for _, j := range s.jobs {
+		if j.last.counts() {
+			f(j.last)
 		}
 	}
-	for _, j := range s.jobs {
-		count(j.last)
-	}
 	for _, r := range s.paused {
-		count(r)
+		if r.counts() {
+			f(r)
+		}
 	}
-	return all
 }
 
 // counts reports whether a recording counts for the limit of its project.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -53,6 +54,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 	}
 	if deps.Allows == nil {
 		deps.Allows = func(context.Context, *token.Claims, token.Use) error { return nil }
+	}
+	if deps.AllowIn == nil && deps.Allow != nil {
+		deps.AllowIn = func(_ mesh.Project, from netip.Addr) error { return deps.Allow(from) }
 	}
 	if deps.Admit == nil {
 		deps.Admit = func(mesh.Project) error { return nil }
@@ -214,19 +218,30 @@ func (a *API) timeoutFor(r *http.Request) time.Duration {
 	return a.cfg.RequestTimeout
 }
 
-// limited refuses requests that Deps.Allow does not allow.
+// limited refuses requests that Deps.AllowIn does not allow.
 func (a *API) limited(h http.HandlerFunc) http.HandlerFunc {
-	if a.deps.Allow == nil {
+	if a.deps.AllowIn == nil {
 		return h
 	}
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := a.deps.Allow(ClientAddr(r, a.cfg.TrustedProxies)); err != nil {
+		if err := a.deps.AllowIn(a.payer(r), ClientAddr(r, a.cfg.TrustedProxies)); err != nil {
 			w.Header().Set("Retry-After", "1")
 			writeError(w, http.StatusTooManyRequests, err.Error(), "try again in a second")
 			return
 		}
 		h(w, r)
 	}
+}
+
+// payer returns the project for whose limit a request counts.
+func (a *API) payer(r *http.Request) mesh.Project {
+	if len(a.deps.Projects.Current().All()) > 1 {
+		raw, _ := token.FromRequest(r)
+		if claims, err := token.Verify(a.deps.Keys(), raw, time.Now()); err == nil {
+			return claims.Project
+		}
+	}
+	return mesh.DefaultProject
 }
 
 // requireStatusAccess restricts a handler to requests with the admin token, unless Config.OpenStatus is set.

@@ -39,6 +39,8 @@ type Deps struct {
 	Allows func(context.Context, *token.Claims, token.Use) error
 	// Allow returns an error for the client if its address has asked for edges or tokens too often. Nil: there is no limit.
 	Allow func(netip.Addr) error
+	// AllowIn takes the place of Allow, and counts for each project apart. A request without a valid token is of the default one.
+	AllowIn func(mesh.Project, netip.Addr) error
 	// Edges ranks the nodes for a client. Required.
 	Edges func(context.Context, EdgeQuery) EdgeList
 	// Ready returns the reasons why the node cannot accept clients, or nothing if it can. Required.

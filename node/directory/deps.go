@@ -32,6 +32,9 @@ type Deps struct {
 	// departure is not announced, the end of the room is.
 	Observe func(Event)
 
+	// Opened is called when this node begins to take part in a room, and closed when it ends to. Neither may block or use the Directory. It may be nil.
+	Opened func(mesh.RoomName) (closed func())
+
 	// Deprecated: set Cluster. Without it the directory runs a cluster of its own on Net, which does not reach nodes of release d655461.
 	Net Network
 	// Deprecated: set Cluster. Members returns the nodes of the mesh for Net.

@@ -47,6 +47,7 @@ type Directory struct {
 	ctx     context.Context // guarded by mu; nil unless Run is running
 	wg      sync.WaitGroup  // Add only under mu and while ctx is set
 	rooms   map[mesh.RoomName]*room
+	closed  map[mesh.RoomName]func()   // guarded by mu; from Deps.Opened
 	entries entries                    // guarded by mu
 	heard   map[mesh.RoomName]heardPin // guarded by mu
 }
@@ -62,7 +63,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*D
 	}
 	d := &Directory{
 		cfg: cfg, deps: deps, log: log, metrics: newMetrics(reg), began: time.Now(), started: make(chan struct{}),
-		rooms: make(map[mesh.RoomName]*room), entries: newEntries(), heard: make(map[mesh.RoomName]heardPin),
+		rooms: make(map[mesh.RoomName]*room), entries: newEntries(), heard: make(map[mesh.RoomName]heardPin), closed: make(map[mesh.RoomName]func()),
 	}
 	d.cluster, d.alive = clusterOf(deps, log)
 	d.self = d.cluster.Self()
@@ -150,6 +151,9 @@ func (d *Directory) enterRoomFor(join *trace.Span, name mesh.RoomName, meta mesh
 		if len(d.rooms) >= limit {
 			return nil, mesh.Room{}
 		}
+		if r == nil && d.deps.Opened != nil {
+			d.closed[name] = d.deps.Opened(name)
+		}
 		r = newRoom(d, name, meta)
 		if ok {
 			r.meta = withEntry(r.meta, known)
@@ -181,6 +185,10 @@ func (d *Directory) forget(r *room, must bool) bool {
 		return false
 	}
 	delete(d.rooms, r.name)
+	if closed := d.closed[r.name]; closed != nil {
+		delete(d.closed, r.name)
+		closed()
+	}
 	return true
 }
 

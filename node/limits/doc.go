@@ -4,9 +4,11 @@
 //	join ─▶ participant? ─▶ room? ─▶ address? ─▶ API key? ─▶ the node's turn ─▶ admitted
 //	            │ above a limit: waits up to maxWait, otherwise refused with the name of the limit
 //
+// Each project has its own count of a participant, a room, an address and a key, and an equal share of the node's turns (shares.go).
+//
 // # Entry points
 //
-// Config and its DefaultConfig have all limits on clients, also those that other packages apply. New, Joins.Wait. NewRequests, Requests.Allow.
+// Config and its DefaultConfig have all limits on clients, also those that other packages apply. New, Joins.Wait. NewRequests, Requests.AllowIn.
 //
 // # Goroutines
 //

@@ -50,7 +50,8 @@ type Joins struct {
 	delayed prometheus.Counter
 	refused *prometheus.CounterVec
 
-	mu sync.Mutex // It is held while a join is counted, because a refused one counts for no limit.
+	mu     sync.Mutex // It is held while a join is counted, because a refused one counts for no limit.
+	shares *shares    // guarded by mu; nil without a limit of the node
 }
 
 // kind is a limit for each of many subjects: addresses, keys, rooms or participants.
@@ -78,9 +79,12 @@ func New(cfg Config, reg prometheus.Registerer) *Joins {
 	}
 	turns := ratelimit.Rate{PerSecond: float64(cfg.Joins), Burst: 1 + int(float64(cfg.Joins)*turnBurst.Seconds())}
 	add("joins", "", cfg.Joins, turns, func(Who) string { return "" })
+	if cfg.Joins > 0 {
+		j.shares = newShares(turns)
+	}
 	each("joins_per_participant", " of this participant", cfg.JoinsPerParticipant, func(w Who) string { return string(w.Room) + "\x00" + string(w.Identity) })
 	each("joins_per_room", " to this room", cfg.JoinsPerRoom, func(w Who) string { return string(w.Room) })
-	each("joins_per_address", " from your network", cfg.JoinsPerAddress, func(w Who) string { return network(w.Address) })
+	each("joins_per_address", " from your network", cfg.JoinsPerAddress, func(w Who) string { return w.Room.Project().Qualify(network(w.Address)) })
 	each("joins_per_key", " with this API key", cfg.JoinsPerKey, func(w Who) string { return w.Key })
 	reg.MustRegister(j.delayed, j.refused)
 	return j
@@ -114,14 +118,22 @@ func (j *Joins) Wait(ctx context.Context, w Who) error {
 func (j *Joins) reserve(w Who, now time.Time) (time.Duration, *ExceededError) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, k := range j.kinds {
-		if k.joins.Delay(k.subject(w), 1, now) > maxWait {
+	own := j.shares.delay(w.Room.Project(), now)
+	sooner := func(kind int, delay time.Duration) time.Duration {
+		if kind == 0 {
+			return min(delay, own)
+		}
+		return delay
+	}
+	for i, k := range j.kinds {
+		if sooner(i, k.joins.Delay(k.subject(w), 1, now)) > maxWait {
 			return 0, &ExceededError{k.limit, k.rate, k.of}
 		}
 	}
 	var delay time.Duration
-	for _, k := range j.kinds {
-		delay = max(delay, k.joins.Take(k.subject(w), 1, now))
+	for i, k := range j.kinds {
+		delay = max(delay, sooner(i, k.joins.Take(k.subject(w), 1, now)))
 	}
+	j.shares.take(w.Room.Project(), now)
 	return delay, nil
 }

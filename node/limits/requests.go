@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
@@ -22,9 +23,12 @@ func NewRequests(cfg Config) *Requests {
 // Network returns what counts as one sender: an address of IPv4, or a /64 of IPv6.
 func Network(a netip.Addr) string { return network(a) }
 
-// Allow counts a request. Above the limit it returns an error with a text for the client, and the request does not count.
-func (r *Requests) Allow(from netip.Addr) error {
-	if !r.requests.Allow(network(from), 1, time.Now()) {
+// Allow is AllowIn for the default project.
+func (r *Requests) Allow(from netip.Addr) error { return r.AllowIn(mesh.DefaultProject, from) }
+
+// AllowIn counts a request of a project. Above the limit it returns an error with a text for the client, and the request does not count.
+func (r *Requests) AllowIn(p mesh.Project, from netip.Addr) error {
+	if !r.requests.Allow(p.Qualify(network(from)), 1, time.Now()) {
 		return fmt.Errorf("too many requests from your network: this node allows %d a second (limits.requests_per_address)", r.rate)
 	}
 	return nil

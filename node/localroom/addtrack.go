@@ -63,8 +63,8 @@ func (s *Session) addTrack(a signal.AddTrack) {
 		id = mesh.SourceID(mesh.NewID(signal.SourceIDPrefix(a.Kind, a.Type)))
 	}
 	source := a.Source(id)
-	if !s.room.rooms.deps.Media.AdaptCodecs(&source) {
-		refuse(signal.RequestUnsupportedType, "no codec for this kind of track is enabled (rooms.enabled_codecs)")
+	if !s.endpoint.AdaptCodecs(&source) {
+		refuse(signal.RequestUnsupportedType, "no codec for this kind of track is enabled (rooms.enabled_codecs, and the project's codecs)")
 		return
 	}
 	s.announced.pending[a.ClientID] = source

@@ -19,6 +19,7 @@ func (g *Registry) Enter(ctx context.Context, req signal.JoinRequest, who partic
 	if err != nil {
 		return nil, err
 	}
+	s.takePlace()
 	s.room.call(func() { s.enter(nil) }) // the queue is open for as long as the room is acquired
 	return sharedSeat{s}, nil
 }

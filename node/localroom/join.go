@@ -61,6 +61,7 @@ func (g *Registry) Join(ctx context.Context, req signal.JoinRequest) (*Session, 
 	}
 	s := newSession(place)
 	if s.endTurn, err = s.room.awaitTurn(ctx); err != nil {
+		s.place.free()
 		g.release(s.room)
 		entering.End(err)
 		return nil, err
@@ -139,6 +140,7 @@ func newSession(place *seat) *Session {
 		dataTracks: dataTracks{subscriptions: map[mesh.DataTrackID]*dataSubscription{}, preferences: map[mesh.DataTrackID]dataPreference{}},
 	}
 	s.who, s.record.State = client{s}, mesh.StateJoined // it is active when its media is connected
+	s.takePlace()
 	return s
 }
 
@@ -170,6 +172,7 @@ func (s *Session) Attach(c *signal.Conn) {
 func (s *Session) connectMedia(events sfm.Handler, resumed *sfm.Resumed) error {
 	endpoint, err := s.room.rooms.deps.Media.NewEndpoint(sfm.EndpointConfig{
 		ID:             s.record.ID,
+		Project:        s.room.name.Project(),
 		Addr:           s.req.RemoteAddr,
 		SinglePC:       s.req.SinglePC,
 		CanPublish:     s.req.Permission.CanPublish,

@@ -53,6 +53,8 @@ type Deps struct {
 	ICEServers func(p mesh.ParticipantID, apiKey string) []signal.ICEServer // TURN servers for a participant who enters or resumes
 	Left       func(mesh.ParticipantID)                                     // ends the participant's access to them
 
+	// Seated is called for each participant but this node's recorders and forwarded ones, and left when its place is free. Neither may block. It may be nil.
+	Seated func(mesh.RoomName, mesh.Identity) (left func())
 	// Expels is called every second for each participant, and reports whether its token has ceased to hold. It must not block or keep req. It may be nil.
 	Expels func(req *signal.JoinRequest) (signal.LeaveReason, bool)
 	// Silences reports whether a participant may publish no sound. It is called like Expels, and for each new source. It may be nil.

@@ -34,6 +34,7 @@ type seat struct {
 	backups backups
 	profile profile
 	consent consent
+	place   place
 	shownIn map[mesh.RoomName]*forwarded
 	visit   visit // Registry.tallies guards it.
 	counted bool  // The visit has begun.
@@ -283,6 +284,7 @@ func (s *seat) leave(reason signal.LeaveReason) {
 func (s *seat) end(reason signal.LeaveReason) {
 	if client := s.room.sessions[s.record.ID]; client != nil { // while it still has its subscriptions
 		client.endTimeline(reason)
+		s.place.returns = s.place.returns || client.askedToMove
 	}
 	s.ended = true
 	if s.counted {
@@ -306,6 +308,7 @@ func (s *seat) vacate() {
 	r.reconcileBackups(s.record)
 	r.reconcileRecording(s.record)
 	r.keepLinks()
+	s.place.free()
 	r.rooms.release(r)
 }
 

@@ -38,6 +38,7 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 		}
 		s.conn.SendRoomMoved(signal.RoomMoved{Room: to, Token: jwt, Participant: s.record.Clone()}, s.req.Client.Protocol)
 		s.log.Info("participant sent to another room", "to", to.Name)
+		s.place.free() // It has one in the other room.
 		s.evict(signal.LeaveMigration, s.reconnectAction())
 	})
 	return out, here

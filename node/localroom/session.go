@@ -102,6 +102,7 @@ func (s *Session) evict(reason signal.LeaveReason, action signal.LeaveAction) {
 // dismiss tells the client to leave, and closes its signalling connection.
 func (s *Session) dismiss(reason signal.LeaveReason, action signal.LeaveAction) {
 	if s.conn != nil {
+		s.place.returns = action != signal.ActionDisconnect
 		s.conn.SendLeave(reason, action)
 		s.conn.Close(signal.CloseNormal, "")
 		s.conn = nil
@@ -280,6 +281,7 @@ func (s *Session) Closed(err error) {
 			if !s.ended {
 				s.ended = true
 				s.joinTrace.end()
+				s.place.free()
 				s.room.rooms.release(s.room)
 			}
 			return

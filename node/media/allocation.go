@@ -41,7 +41,8 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 		return
 	}
 	estimate, bound := g.bandwidth.estimate(now)
-	if !bound {
+	ceiling := bwe.Bitrate(g.ceiling.rate.Load())
+	if !bound && ceiling == 0 {
 		if g.division.limited {
 			for _, s := range *list {
 				s.setLimit(layers.Unlimited, now)
@@ -69,11 +70,14 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 	if g.pacer.isLate(now, maxPictureDelay) {
 		g.division.videoLateAt = now
 	}
-	free := bwe.Bitrate(0)
-	if g.division.videoLateAt != 0 && now-g.division.videoLateAt < catchUpFor {
-		free = estimate / catchUpReserve
+	room, narrow, free := estimate, estimate, bwe.Bitrate(0)
+	if ceiling > 0 && (!bound || ceiling <= estimate) {
+		room, narrow = ceiling, 0
 	}
-	d := bwe.Divide(estimate, free, x.claims, given)
+	if g.division.videoLateAt != 0 && now-g.division.videoLateAt < catchUpFor {
+		free = room / catchUpReserve
+	}
+	d := bwe.Divide(room, free, x.claims, given)
 	if g.bandwidth.unproven(now) {
 		x.capFirstPictures(given)
 	}
@@ -86,6 +90,12 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 		s.setLimit(l, now)
 	}
 	clear(x.senders)
+	if ceiling > 0 {
+		d.Wish = g.noteCeiling(d, ceiling, narrow)
+	}
+	if !bound {
+		return
+	}
 	g.bandwidth.noteDivision(estimate, d, now)
 	if now-g.division.observedAt >= observeEvery {
 		g.division.observedAt = now

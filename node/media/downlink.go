@@ -59,6 +59,8 @@ type Downlink struct {
 	videoFrom         time.Duration // no video is sent before; see standstill.go
 	inDelayedList     bool          // it is in the worker's delayed list
 	sending           sendMemory    // see prefetch.go
+
+	ceiling ceiling
 }
 
 // queuedPacket is a packet for the stream of one sender. It holds a reference to the packet.

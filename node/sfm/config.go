@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 
@@ -38,6 +39,8 @@ type Config struct {
 	TCPListener net.Listener
 	// Codecs are the MIME types of the codecs that clients may publish, see description.Enabled. Default empty: all.
 	Codecs []string
+	// CodecsOf returns what takes the place of Codecs for a new client of a project. It must not block. Default nil.
+	CodecsOf func(mesh.Project) []string
 	// ICEDisconnectedTimeout is the silence after which a client counts as disconnected. Default 5 s.
 	ICEDisconnectedTimeout time.Duration
 	// ICEFailedTimeout is the further silence after which it counts as failed. Default 15 s.

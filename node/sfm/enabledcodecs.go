@@ -5,13 +5,16 @@ import (
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
-// AdaptCodecs changes an announced source so that it names only codecs of Config.Codecs. It reports false if these have none of its kind.
-func (s *SFM) AdaptCodecs(src *mesh.Source) bool { return description.Enabled(s.cfg.Codecs).Adapt(src) }
+// AdaptCodecs changes an announced source so that it names only codecs that the client may publish. It reports false if none is of its kind.
+func (e *Endpoint) AdaptCodecs(src *mesh.Source) bool { return e.codecs.Adapt(src) }
 
-// enabledCodecs returns the codecs that the client may publish. The node's call to itself always uses Opus.
-func (e *Endpoint) enabledCodecs() description.Enabled {
-	if e.cfg.ID == selfCallID {
+// enabledCodecs returns the codecs that a new client may publish. The node's call to itself always uses Opus.
+func (s *SFM) enabledCodecs(client *EndpointConfig) description.Enabled {
+	switch {
+	case client.ID == selfCallID:
 		return nil
+	case s.cfg.CodecsOf != nil:
+		return s.cfg.CodecsOf(client.Project)
 	}
-	return e.sfm.cfg.Codecs
+	return s.cfg.Codecs
 }

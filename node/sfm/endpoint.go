@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/media"
+	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
 // demandTick is how often falling demand, pauses and a doubted path are checked while there are any.
@@ -23,6 +24,8 @@ type Endpoint struct {
 	cfg EndpointConfig
 	h   Handler
 	log *slog.Logger
+
+	codecs description.Enabled // The client may publish these.
 
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -64,9 +67,9 @@ func newEndpoint(s *SFM, cfg EndpointConfig, h Handler) *Endpoint {
 		sfm: s, cfg: cfg, h: h, log: s.log.With("participant", string(cfg.ID)),
 		ctx: ctx, cancel: cancel, done: make(chan struct{}), createdAt: time.Now(),
 		commands: newCommandQueue(), demand: make(chan struct{}, 1),
-		publishing: newPublishing(),
-		checks:     addressChecks{limit: ratelimit.New(ratelimit.Per(maxChecked, maxChecked*candidateCost))},
-		sdpLimit:   ratelimit.New(ratelimit.Rate{PerSecond: sdpMicrosPerSecond, Burst: sdpMicrosAtOnce}),
+		publishing: newPublishing(), codecs: s.enabledCodecs(&cfg),
+		checks:   addressChecks{limit: ratelimit.New(ratelimit.Per(maxChecked, maxChecked*candidateCost))},
+		sdpLimit: ratelimit.New(ratelimit.Rate{PerSecond: sdpMicrosPerSecond, Burst: sdpMicrosAtOnce}),
 	}
 	e.sections.resumed, e.arrivals = cfg.Resumed.bindings(), cfg.Resumed.arrivals()
 	e.down = s.media.NewDownlink(e.demandChanged)

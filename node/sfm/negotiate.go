@@ -152,7 +152,7 @@ func (e *Endpoint) outgoingAnswer(
 	if err := parsed.UnmarshalString(answer.SDP); err != nil {
 		return "", nil, fmt.Errorf("sfm: own answer: %w", err)
 	}
-	refused := e.enabledCodecs().Restrict(&parsed)
+	refused := e.codecs.Restrict(&parsed)
 	e.chooseCodecs(&parsed, sections)
 	e.chooseREDs(&parsed, sections)
 	negotiated := description.ReadAnswer(&parsed)

@@ -8,15 +8,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/pion/webrtc/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/media"
+	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 
@@ -139,6 +143,18 @@ func (s *SFM) NewEndpoint(cfg EndpointConfig, h Handler) (*Endpoint, error) {
 	s.metrics.endpoints.Inc()
 	e.run()
 	return e, nil
+}
+
+// SetCeilings calls f for each client with the bits per second that it gets and wants, and lets its video have only what fits under the ceiling that f
+// returns. 0 is none. The rates are known only for a client with a ceiling.
+func (s *SFM) SetCeilings(f func(p mesh.Project, used, wish int64) (ceiling int64)) {
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.endpoints))
+	s.mu.Unlock()
+	for _, e := range all {
+		used, wish := e.down.UnderCeiling()
+		e.down.SetCeiling(bwe.Bitrate(f(e.cfg.Project, int64(used), int64(wish))))
+	}
 }
 
 // removeEndpoint is called by an endpoint's last goroutine.

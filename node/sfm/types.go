@@ -143,6 +143,7 @@ type Paused struct {
 // EndpointConfig describes a client and its permissions.
 type EndpointConfig struct {
 	ID             mesh.ParticipantID
+	Project        mesh.Project
 	Addr           netip.Addr // of its signalling connection; may be invalid
 	SinglePC       bool       // a single peer connection, on which the client always offers
 	CanPublish     bool

@@ -22,6 +22,8 @@ type Config struct {
 
 	// PublishCodecs are the codecs that clients may publish, video first. Default: VP8, H.264, VP9, AV1, H.265, Opus, PCMU and PCMA.
 	PublishCodecs []Codec
+	// CodecsOf returns what takes their place in the rooms of a project. It must not block. Nil: nothing does.
+	CodecsOf func(mesh.Project) []Codec
 
 	// ClientAddr returns the address of a request's client. Default: the peer address of the connection.
 	ClientAddr func(*http.Request) netip.Addr

@@ -120,7 +120,7 @@ func (c *Config) room(r *mesh.Room, counts RoomCounts) *livekit.Room {
 		Sid: string(r.ID), Name: r.Name.Local(), Metadata: r.Metadata,
 		EmptyTimeout: seconds(r.EmptyTimeout), DepartureTimeout: seconds(r.DepartureTimeout), MaxParticipants: r.MaxParticipants,
 		NumParticipants: counts.Participants, NumPublishers: counts.Publishers, ActiveRecording: counts.Recording,
-		EnabledCodecs: c.codecs(),
+		EnabledCodecs: c.codecs(r.Name.Project()),
 	}
 	if !r.CreatedAt.IsZero() {
 		out.CreationTime, out.CreationTimeMs = r.CreatedAt.Unix(), r.CreatedAt.UnixMilli()
@@ -128,9 +128,13 @@ func (c *Config) room(r *mesh.Room, counts RoomCounts) *livekit.Room {
 	return out
 }
 
-func (c *Config) codecs() []*livekit.Codec {
-	out := make([]*livekit.Codec, len(c.PublishCodecs))
-	for i, codec := range c.PublishCodecs {
+func (c *Config) codecs(p mesh.Project) []*livekit.Codec {
+	enabled := c.PublishCodecs
+	if c.CodecsOf != nil {
+		enabled = c.CodecsOf(p)
+	}
+	out := make([]*livekit.Codec, len(enabled))
+	for i, codec := range enabled {
 		out[i] = &livekit.Codec{Mime: codec.MIMEType, FmtpLine: codec.FMTP}
 	}
 	return out

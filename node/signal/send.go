@@ -39,7 +39,7 @@ func (c *Conn) SendJoin(r JoinResponse) {
 		PingInterval:         int32(seconds(c.pingInterval)),
 		ServerInfo:           info,
 		SifTrailer:           r.SIFTrailer,
-		EnabledPublishCodecs: c.cfg.codecs(),
+		EnabledPublishCodecs: c.cfg.codecs(r.Room.Name.Project()),
 		FastPublish:          r.FastPublish,
 	}}}
 	o := outgoing{msg: msg, shared: roster, size: proto.Size(msg)}

@@ -42,6 +42,9 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role) error
 		return err
 	}
 	media, err := s.deps.ReadOffer(offer)
+	if checker, ok := guest.(OfferChecker); ok && err == nil {
+		err = checker.CheckOffer(offer)
+	}
 	if refused := new(*Refusal); errors.As(err, refused) {
 		return *refused
 	}

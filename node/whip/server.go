@@ -41,6 +41,12 @@ type Guest interface {
 	Join(ctx context.Context, media []Media, c Client) (Participant, error)
 }
 
+// OfferChecker is a Guest that may not make every valid offer.
+type OfferChecker interface {
+	// CheckOffer returns a *Refusal if the guest may not make the offer.
+	CheckOffer(sdp string) error
+}
+
 // Client receives the events of a participant. Its methods do not block.
 type Client interface {
 	Answered(sdp string) // with the node's candidates

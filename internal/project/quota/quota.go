@@ -163,4 +163,6 @@ func (q *Quota) accountLocked(id mesh.Project) *account {
 	return a
 }
 
-func (q *Quota) homeOf(id mesh.Project) mesh.NodeID { return q.deps.Cluster.Home("quota/" + id.String()) }
+func (q *Quota) homeOf(id mesh.Project) mesh.NodeID {
+	return q.deps.Cluster.Home("quota/" + id.String())
+}

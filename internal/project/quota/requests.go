@@ -43,7 +43,9 @@ func (s *share) cost() float64 {
 	return 1 / s.part
 }
 
-func (s *share) demandAt(now time.Time) float64 { return s.demand * math.Exp(-now.Sub(s.askedAt).Seconds()) }
+func (s *share) demandAt(now time.Time) float64 {
+	return s.demand * math.Exp(-now.Sub(s.askedAt).Seconds())
+}
 
 // set takes the home's bucket, which lacks the requests since the report.
 func (s *share) set(spent, part float64, now time.Time) {

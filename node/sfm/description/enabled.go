@@ -29,6 +29,18 @@ func (e Enabled) Validate() error {
 	return nil
 }
 
+// Narrow returns those of some codecs that are enabled, in their order. Without any codecs it returns e.
+func (e Enabled) Narrow(codecs []string) Enabled {
+	if len(codecs) == 0 {
+		return e
+	}
+	both := slices.DeleteFunc(slices.Clone(codecs), func(mime string) bool { return len(e) > 0 && !e.has(mime) })
+	if len(both) == 0 {
+		return Enabled{"none"} // An empty list would enable all.
+	}
+	return both
+}
+
 func (e Enabled) has(mime string) bool {
 	return slices.ContainsFunc(e, func(x string) bool { return strings.EqualFold(x, mime) })
 }

@@ -76,3 +76,11 @@ func TestEnabledAdaptsAnAnnouncement(t *testing.T) {
 	require.ErrorContains(t, Enabled{"vp8"}.Validate(), `"vp8" is none of video/VP8, video/VP9, video/H264, video/AV1`)
 	require.ErrorContains(t, Enabled{MimeRED}.Validate(), "add that codec")
 }
+
+func TestEnabledIsNarrowed(t *testing.T) {
+	node := Enabled{"video/VP8", "video/H264", "audio/opus"}
+	require.Equal(t, node, node.Narrow(nil))
+	require.Equal(t, Enabled{"video/AV1"}, Enabled(nil).Narrow([]string{"video/AV1"}))
+	require.Equal(t, Enabled{"video/h264"}, node.Narrow([]string{"video/AV1", "video/h264"}))
+	require.False(t, node.Narrow([]string{"video/AV1"}).Adapt(&mesh.Source{Kind: mesh.Video}))
+}

@@ -1,0 +1,253 @@
+package test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/livekit/protocol/livekit"
+	lksdk "github.com/livekit/server-sdk-go/v2"
+	"github.com/pion/webrtc/v4"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/api"
+)
+
+// usesNow asks a node what a project has in the whole mesh.
+func (a application) usesNow(t *testing.T, n *testNode) api.ProjectNow {
+	t.Helper()
+	var answer struct{ Now api.ProjectNow }
+	require.NoError(t, json.Unmarshal([]byte(n.asOperator(t, http.MethodGet, "/v1/projects/"+a.id.String(), "")), &answer))
+	return answer.Now
+}
+
+// newEncoder returns a client of WHIP with a camera.
+func (a application) newEncoder(t *testing.T, room string, who mesh.Identity) *httpPeer {
+	t.Helper()
+	p := newHTTPPeer(t, room, string(who))
+	p.jwt = a.tokenFor(t, room, who)
+	p.send(t, webrtc.MimeTypeVP8, vp8Frame, time.Second)
+	return p
+}
+
+func TestProjectLimitOfParticipants(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "us-east", "eu-west", "ap-south")
+		us, eu, ap := nodes[0], nodes[1], nodes[2]
+		shop, other := us.newApplication(t, "shop", `"limits":{"participants":2}`), us.newApplication(t, "other")
+		const refusal = "project shop has reached its limit of participants, 2 at once (limits.participants)"
+		silent := personOptions{silent: true}
+
+		step(t, "of many joins at once, two get in", func(t *testing.T) {
+			var joins sync.WaitGroup
+			var refused atomic.Int32
+			admitted := make(chan *websocket.Conn, 12)
+			for i := range cap(admitted) {
+				url := nodes[i%3].url + "/rtc?protocol=15&access_token=" + shop.tokenFor(t, fmt.Sprint("room ", i%4), mesh.Identity(fmt.Sprint(i)))
+				joins.Go(func() {
+					if ws, res, err := websocket.Dial(t.Context(), url, nil); err == nil {
+						admitted <- ws
+					} else if res != nil && res.StatusCode == http.StatusTooManyRequests {
+						refused.Add(1)
+					}
+				})
+			}
+			joins.Wait()
+			require.EqualValues(t, 10, refused.Load())
+			for range 2 {
+				_ = (<-admitted).Close(websocket.StatusNormalClosure, "")
+			}
+			time.Sleep(time.Second)
+		})
+		shop.join(t, us, "standup", "alice", silent)
+		bob := shop.join(t, eu, "retro", "bob", silent)
+		step(t, "every way in is closed, but not for another project", func(t *testing.T) {
+			require.Contains(t, ap.mayJoin(t, shop.tokenFor(t, "standup", "carol")), refusal)
+			require.Error(t, ap.connect(t, shop.tokenFor(t, "standup", "carol")))
+			status, body := shop.newEncoder(t, "standup", "encoder").offer(t, ap, "/whip/v1")
+			require.Equal(t, http.StatusTooManyRequests, status)
+			require.Contains(t, body, refusal)
+			for _, name := range []string{"alice", "bob", "carol"} {
+				other.join(t, ap, "standup", name, silent)
+			}
+			require.Equal(t, 2, shop.usesNow(t, ap).Participants)
+			now := other.usesNow(t, us)
+			require.Equal(t, api.ProjectNow{Participants: 3, Rooms: 1, Mbit: now.Mbit}, now)
+		})
+		step(t, "a place is free when somebody has left", func(t *testing.T) {
+			bob.Disconnect()
+			time.Sleep(time.Second)
+			shop.join(t, ap, "standup", "carol", silent)
+		})
+		step(t, "a lowered limit lets people join again and move", func(t *testing.T) {
+			us.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"limits":{"participants":1}}`)
+			shop.join(t, eu, "standup", "alice", silent)
+			time.Sleep(time.Second)
+			_, err := shop.roomService(us).MoveParticipant(t.Context(), &livekit.MoveParticipantRequest{Room: "standup", Identity: "carol", DestinationRoom: "breakout"})
+			require.NoError(t, err)
+			require.Eventually(t, func() bool {
+				_, err := shop.roomService(us).GetParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "breakout", Identity: "carol"})
+				return err == nil
+			}, patience(t), 500*time.Millisecond)
+			require.Equal(t, 2, shop.usesNow(t, us).Participants)
+		})
+	})
+}
+
+func TestProjectLimitsOfRoomsAndRecordings(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		shop, other := us.newApplication(t, "shop", `"limits":{"rooms":2,"recordings":1}`), us.newApplication(t, "other")
+		const refusal = "project shop has reached its limit of rooms, 2 open at once (limits.rooms)"
+		create := func(a application, n *testNode, room string) error {
+			_, err := a.roomService(n).CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: room})
+			return err
+		}
+		require.NoError(t, create(shop, us, "created"))
+		shop.join(t, eu, "joined", "alice", personOptions{})
+
+		step(t, "no way opens a third room", func(t *testing.T) {
+			err := create(shop, eu, "third")
+			require.ErrorContains(t, err, "resource_exhausted")
+			require.ErrorContains(t, err, refusal)
+			require.Contains(t, us.mayJoin(t, shop.tokenFor(t, "third", "bob")), refusal)
+			require.Error(t, us.connect(t, shop.tokenFor(t, "third", "bob")))
+			_, err = lksdk.NewAgentDispatchServiceClient(us.http(), shop.key, shop.secret).
+				CreateDispatch(t.Context(), &livekit.CreateAgentDispatchRequest{Room: "third", AgentName: "notes"})
+			require.ErrorContains(t, err, refusal)
+			_, err = shop.roomService(us).MoveParticipant(t.Context(), &livekit.MoveParticipantRequest{Room: "joined", Identity: "alice", DestinationRoom: "third"})
+			require.ErrorContains(t, err, refusal)
+			_, err = shop.roomService(us).ForwardParticipant(t.Context(), &livekit.ForwardParticipantRequest{Room: "joined", Identity: "alice", DestinationRoom: "third"})
+			require.ErrorContains(t, err, refusal)
+		})
+		step(t, "open rooms and another project are served", func(t *testing.T) {
+			require.NoError(t, create(shop, us, "joined"))
+			require.NoError(t, eu.connect(t, shop.tokenFor(t, "created", "bob")))
+			for _, room := range []string{"created", "joined", "third"} {
+				require.NoError(t, create(other, eu, room))
+			}
+		})
+		step(t, "one recording runs at a time", func(t *testing.T) {
+			record := func(a application, n *testNode) (*livekit.EgressInfo, error) {
+				return lksdk.NewEgressClient(n.http(), a.key, a.secret).StartRoomCompositeEgress(t.Context(), &livekit.RoomCompositeEgressRequest{
+					RoomName: "joined", FileOutputs: []*livekit.EncodedFileOutput{{}},
+				})
+			}
+			first, err := record(shop, us)
+			require.NoError(t, err)
+			time.Sleep(5 * time.Second)
+			_, err = record(shop, eu)
+			require.ErrorContains(t, err, "resource_exhausted")
+			require.ErrorContains(t, err, "limit of recordings, 1 at once")
+			require.Equal(t, 1, shop.usesNow(t, us).Recordings)
+			_, err = lksdk.NewEgressClient(us.http(), shop.key, shop.secret).StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: first.EgressId})
+			require.NoError(t, err)
+			time.Sleep(2 * time.Second)
+			_, err = record(shop, eu)
+			require.NoError(t, err)
+		})
+		step(t, "a room's end frees its place", func(t *testing.T) {
+			_, err := shop.roomService(us).DeleteRoom(t.Context(), &livekit.DeleteRoomRequest{Room: "created"})
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+			require.NoError(t, create(shop, eu, "third"))
+		})
+	})
+}
+
+func TestProjectLimitOfRequests(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
+		shop, other := nodes[0].newApplication(t, "shop", `"limits":{"requests":5}`), nodes[0].newApplication(t, "other")
+		served, began := 0, time.Now()
+		for i := 0; time.Since(began) < 10*time.Second; i++ {
+			if _, err := shop.roomService(nodes[i%2]).ListRooms(t.Context(), &livekit.ListRoomsRequest{}); err == nil {
+				served++
+			} else {
+				require.ErrorContains(t, err, "project shop has reached its limit of requests, 5 a second")
+			}
+			_, err := other.roomService(nodes[i%2]).ListRooms(t.Context(), &livekit.ListRoomsRequest{})
+			require.NoError(t, err)
+			time.Sleep(40 * time.Millisecond)
+		}
+		require.InDelta(t, 5*(10+2), served, 12)
+		metrics := nodes[1].asOperator(t, http.MethodGet, "/metrics", "")
+		require.Contains(t, metrics, `meridian_project_limit{limit="requests",project="shop"} 5`)
+		require.Positive(t, sumMetric(t, metrics, "meridian_project_refusals_total"))
+	})
+}
+
+func TestProjectCodecs(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startProjectMesh(t, nil, "us-east")[0]
+		shop, other := n.newApplication(t, "shop", `"settings":{"codecs":["video/h264"]}`), n.newApplication(t, "other")
+		offered := func(a application) (mimes []string) {
+			ws, _, err := websocket.Dial(t.Context(), n.url+"/rtc?protocol=15&access_token="+a.tokenFor(t, "stage", "alice"), nil)
+			require.NoError(t, err)
+			defer ws.CloseNow()
+			_, raw, err := ws.Read(t.Context())
+			require.NoError(t, err)
+			var first livekit.SignalResponse
+			require.NoError(t, proto.Unmarshal(raw, &first))
+			for _, c := range first.GetJoin().GetEnabledPublishCodecs() {
+				mimes = append(mimes, c.Mime)
+			}
+			return mimes
+		}
+		require.Equal(t, []string{webrtc.MimeTypeH264}, offered(shop))
+		require.Contains(t, offered(other), webrtc.MimeTypeVP8)
+
+		for _, a := range []application{shop, other} {
+			status, answer := a.newEncoder(t, "stage", "camera").offer(t, n, "/whip/v1")
+			require.Equal(t, http.StatusCreated, status, answer)
+			require.Contains(t, answer, "H264/90000")
+			require.Equal(t, a == other, strings.Contains(answer, "VP8"))
+		}
+		sound := newHTTPPeer(t, "stage", "sound")
+		sound.jwt = shop.tokenFor(t, "stage", "sound")
+		sound.send(t, webrtc.MimeTypeOpus, opusFrame, time.Second)
+		status, answer := sound.offer(t, n, "/whip/v1")
+		require.Equal(t, http.StatusUnprocessableEntity, status)
+		require.Contains(t, answer, "none of the codecs that project shop allows: video/h264")
+	})
+}
+
+// A camera has 300 kbit/s. The limit has room for it and one viewer, but not for two.
+func TestProjectLimitOfBitRate(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		shop, other := us.newApplication(t, "shop", `"limits":{"mbit":0.9}`), us.newApplication(t, "other")
+		silent := personOptions{silent: true}
+		alice := shop.join(t, us, "stage", "alice", personOptions{})
+		bob, carol := shop.join(t, us, "stage", "bob", silent), shop.join(t, eu, "stage", "carol", silent)
+		other.join(t, us, "stage", "alice", personOptions{})
+		dave := other.join(t, eu, "stage", "dave", silent)
+		time.Sleep(12 * time.Second)
+
+		counters := []*atomic.Int64{bob.counter("alice", "video"), carol.counter("alice", "video"), bob.counter("alice", "audio"), dave.counter("alice", "video")}
+		for _, c := range counters {
+			require.Positive(t, c.Swap(0))
+		}
+		time.Sleep(20 * time.Second)
+		require.Zero(t, counters[0].Load()+counters[1].Load(), "video stays paused")
+		require.Greater(t, counters[2].Load(), int64(900), "audio goes on")
+		require.Greater(t, counters[3].Load(), int64(900), "another project keeps its video")
+		require.Less(t, shop.usesNow(t, eu).Mbit, 0.9)
+
+		bob.Disconnect()
+		carol.gets(t, alice)
+		counters[1].Store(0)
+		time.Sleep(10 * time.Second)
+		require.Greater(t, counters[1].Load(), int64(450), "video stays")
+	})
+}
