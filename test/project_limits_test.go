@@ -38,13 +38,45 @@ func (a application) newEncoder(t *testing.T, room string, who mesh.Identity) *h
 	return p
 }
 
+// bareClient has signalling, and no media.
+type bareClient struct {
+	*websocket.Conn
+	welcome *livekit.JoinResponse
+}
+
+func (n *testNode) joinBare(t *testing.T, jwt string) bareClient {
+	t.Helper()
+	ws, _, err := websocket.Dial(t.Context(), n.url+"/rtc?protocol=16&access_token="+jwt, nil)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = ws.CloseNow() })
+	c := bareClient{Conn: ws}
+	c.welcome = c.next(t).GetJoin()
+	return c
+}
+
+func (c bareClient) next(t *testing.T) *livekit.SignalResponse {
+	t.Helper()
+	_, raw, err := c.Read(t.Context())
+	require.NoError(t, err)
+	m := new(livekit.SignalResponse)
+	require.NoError(t, proto.Unmarshal(raw, m))
+	return m
+}
+
+func (c bareClient) leave(t *testing.T) {
+	t.Helper()
+	leave, err := proto.Marshal(&livekit.SignalRequest{Message: &livekit.SignalRequest_Leave{Leave: &livekit.LeaveRequest{}}})
+	require.NoError(t, err)
+	require.NoError(t, c.Write(t.Context(), websocket.MessageBinary, leave))
+	_ = c.Close(websocket.StatusNormalClosure, "")
+}
+
 func TestProjectLimitOfParticipants(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west", "ap-south")
 		us, eu, ap := nodes[0], nodes[1], nodes[2]
 		shop, other := us.newApplication(t, "shop", `"limits":{"participants":2}`), us.newApplication(t, "other")
 		const refusal = "project shop has reached its limit of participants, 2 at once (limits.participants)"
-		silent := personOptions{silent: true}
 
 		step(t, "of many joins at once, two get in", func(t *testing.T) {
 			var joins sync.WaitGroup
@@ -63,40 +95,42 @@ func TestProjectLimitOfParticipants(t *testing.T) {
 			joins.Wait()
 			require.EqualValues(t, 10, refused.Load())
 			for range 2 {
-				_ = (<-admitted).Close(websocket.StatusNormalClosure, "")
+				bareClient{Conn: <-admitted}.leave(t)
 			}
 			time.Sleep(time.Second)
 		})
-		shop.join(t, us, "standup", "alice", silent)
-		bob := shop.join(t, eu, "retro", "bob", silent)
+		us.joinBare(t, shop.tokenFor(t, "standup", "alice"))
+		bob := eu.joinBare(t, shop.tokenFor(t, "retro", "bob"))
 		step(t, "every way in is closed, but not for another project", func(t *testing.T) {
 			require.Contains(t, ap.mayJoin(t, shop.tokenFor(t, "standup", "carol")), refusal)
 			require.Error(t, ap.connect(t, shop.tokenFor(t, "standup", "carol")))
 			status, body := shop.newEncoder(t, "standup", "encoder").offer(t, ap, "/whip/v1")
 			require.Equal(t, http.StatusTooManyRequests, status)
 			require.Contains(t, body, refusal)
-			for _, name := range []string{"alice", "bob", "carol"} {
-				other.join(t, ap, "standup", name, silent)
+			for _, name := range []mesh.Identity{"alice", "bob", "carol"} {
+				ap.joinBare(t, other.tokenFor(t, "standup", name))
 			}
 			require.Equal(t, 2, shop.usesNow(t, ap).Participants)
 			now := other.usesNow(t, us)
 			require.Equal(t, api.ProjectNow{Participants: 3, Rooms: 1, Mbit: now.Mbit}, now)
 		})
+		var carol bareClient
 		step(t, "a place is free when somebody has left", func(t *testing.T) {
-			bob.Disconnect()
+			bob.leave(t)
 			time.Sleep(time.Second)
-			shop.join(t, ap, "standup", "carol", silent)
+			carol = ap.joinBare(t, shop.tokenFor(t, "standup", "carol"))
 		})
 		step(t, "a lowered limit lets people join again and move", func(t *testing.T) {
 			us.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"limits":{"participants":1}}`)
-			shop.join(t, eu, "standup", "alice", silent)
+			eu.joinBare(t, shop.tokenFor(t, "standup", "alice"))
 			time.Sleep(time.Second)
 			_, err := shop.roomService(us).MoveParticipant(t.Context(), &livekit.MoveParticipantRequest{Room: "standup", Identity: "carol", DestinationRoom: "breakout"})
 			require.NoError(t, err)
-			require.Eventually(t, func() bool {
-				_, err := shop.roomService(us).GetParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "breakout", Identity: "carol"})
-				return err == nil
-			}, patience(t), 500*time.Millisecond)
+			var moved *livekit.RoomMovedResponse
+			for moved == nil {
+				moved = carol.next(t).GetRoomMoved()
+			}
+			require.Equal(t, "breakout", eu.joinBare(t, moved.Token).welcome.GetRoom().GetName())
 			require.Equal(t, 2, shop.usesNow(t, us).Participants)
 		})
 	})
@@ -131,28 +165,28 @@ func TestProjectLimitsOfRoomsAndRecordings(t *testing.T) {
 		})
 		step(t, "open rooms and another project are served", func(t *testing.T) {
 			require.NoError(t, create(shop, us, "joined"))
-			require.NoError(t, eu.connect(t, shop.tokenFor(t, "created", "bob")))
+			eu.joinBare(t, shop.tokenFor(t, "created", "bob"))
 			for _, room := range []string{"created", "joined", "third"} {
 				require.NoError(t, create(other, eu, room))
 			}
 		})
 		step(t, "one recording runs at a time", func(t *testing.T) {
-			record := func(a application, n *testNode) (*livekit.EgressInfo, error) {
-				return lksdk.NewEgressClient(n.http(), a.key, a.secret).StartRoomCompositeEgress(t.Context(), &livekit.RoomCompositeEgressRequest{
-					RoomName: "joined", FileOutputs: []*livekit.EncodedFileOutput{{}},
+			record := func(n *testNode, file string) (*livekit.EgressInfo, error) {
+				return lksdk.NewEgressClient(n.http(), shop.key, shop.secret).StartRoomCompositeEgress(t.Context(), &livekit.RoomCompositeEgressRequest{
+					RoomName: "joined", FileOutputs: []*livekit.EncodedFileOutput{{Filepath: file}},
 				})
 			}
-			first, err := record(shop, us)
+			first, err := record(us, "first.mp4")
 			require.NoError(t, err)
 			time.Sleep(5 * time.Second)
-			_, err = record(shop, eu)
+			_, err = record(eu, "second.mp4")
 			require.ErrorContains(t, err, "resource_exhausted")
 			require.ErrorContains(t, err, "limit of recordings, 1 at once")
 			require.Equal(t, 1, shop.usesNow(t, us).Recordings)
 			_, err = lksdk.NewEgressClient(us.http(), shop.key, shop.secret).StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: first.EgressId})
 			require.NoError(t, err)
 			time.Sleep(2 * time.Second)
-			_, err = record(shop, eu)
+			_, err = record(eu, "second.mp4")
 			require.NoError(t, err)
 		})
 		step(t, "a room's end frees its place", func(t *testing.T) {
@@ -191,14 +225,7 @@ func TestProjectCodecs(t *testing.T) {
 		n := startProjectMesh(t, nil, "us-east")[0]
 		shop, other := n.newApplication(t, "shop", `"settings":{"codecs":["video/h264"]}`), n.newApplication(t, "other")
 		offered := func(a application) (mimes []string) {
-			ws, _, err := websocket.Dial(t.Context(), n.url+"/rtc?protocol=15&access_token="+a.tokenFor(t, "stage", "alice"), nil)
-			require.NoError(t, err)
-			defer ws.CloseNow()
-			_, raw, err := ws.Read(t.Context())
-			require.NoError(t, err)
-			var first livekit.SignalResponse
-			require.NoError(t, proto.Unmarshal(raw, &first))
-			for _, c := range first.GetJoin().GetEnabledPublishCodecs() {
+			for _, c := range n.joinBare(t, a.tokenFor(t, "stage", "alice")).welcome.GetEnabledPublishCodecs() {
 				mimes = append(mimes, c.Mime)
 			}
 			return mimes
@@ -209,7 +236,7 @@ func TestProjectCodecs(t *testing.T) {
 		for _, a := range []application{shop, other} {
 			status, answer := a.newEncoder(t, "stage", "camera").offer(t, n, "/whip/v1")
 			require.Equal(t, http.StatusCreated, status, answer)
-			require.Contains(t, answer, "H264/90000")
+			require.Equal(t, a == shop, strings.Contains(answer, "H264"))
 			require.Equal(t, a == other, strings.Contains(answer, "VP8"))
 		}
 		sound := newHTTPPeer(t, "stage", "sound")
@@ -221,12 +248,12 @@ func TestProjectCodecs(t *testing.T) {
 	})
 }
 
-// A camera has 300 kbit/s. The limit has room for it and one viewer, but not for two.
+// A camera and a microphone have about 140 kbit/s. The limit has room for it and one viewer, but not for two.
 func TestProjectLimitOfBitRate(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]
-		shop, other := us.newApplication(t, "shop", `"limits":{"mbit":0.9}`), us.newApplication(t, "other")
+		shop, other := us.newApplication(t, "shop", `"limits":{"mbit":0.39}`), us.newApplication(t, "other")
 		silent := personOptions{silent: true}
 		alice := shop.join(t, us, "stage", "alice", personOptions{})
 		bob, carol := shop.join(t, us, "stage", "bob", silent), shop.join(t, eu, "stage", "carol", silent)
@@ -241,13 +268,13 @@ func TestProjectLimitOfBitRate(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		require.Zero(t, counters[0].Load()+counters[1].Load(), "video stays paused")
 		require.Greater(t, counters[2].Load(), int64(900), "audio goes on")
-		require.Greater(t, counters[3].Load(), int64(900), "another project keeps its video")
-		require.Less(t, shop.usesNow(t, eu).Mbit, 0.9)
+		require.Greater(t, counters[3].Load(), int64(360), "another project keeps its video")
+		require.Less(t, shop.usesNow(t, eu).Mbit, 0.39)
 
 		bob.Disconnect()
 		carol.gets(t, alice)
 		counters[1].Store(0)
 		time.Sleep(10 * time.Second)
-		require.Greater(t, counters[1].Load(), int64(450), "video stays")
+		require.Greater(t, counters[1].Load(), int64(180), "video stays")
 	})
 }
