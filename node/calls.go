@@ -79,7 +79,9 @@ func (n *Node) callsAPI(reg prometheus.Registerer) *callsapi.API {
 		Calls: n.calls, Projects: n.projects, Admit: n.admitRequest, Keys: n.apiKeys, Operator: n.api.MayReadStatus, Audit: n.audit.Add, Metrics: reg,
 		Allow:   func(r *http.Request) error { return signIns.Allow(n.clientAddr(r)) },
 		Network: func(r *http.Request) string { return limits.Network(n.clientAddr(r)) },
-		Edges:   func(r *http.Request) (func(string) string, error) { return n.edgesOfClient(r, recent) },
+		EdgesIn: func(r *http.Request, id mesh.Project) (func(string) string, error) {
+			return n.edgesOfClient(r, id, recent)
+		},
 	})
 }
 
@@ -104,12 +106,12 @@ func (r *recentEdges) get() []geo.Edge {
 	return r.edges
 }
 
-// edgesOfClient returns a function that names the nearest edge of a request's client for a room: this node, if none is healthy.
-func (n *Node) edgesOfClient(r *http.Request, recent *recentEdges) (func(room string) string, error) {
+// edgesOfClient returns a function that names the nearest edge of a request's client for a room of a project: this node, if none is healthy.
+func (n *Node) edgesOfClient(r *http.Request, id mesh.Project, recent *recentEdges) (func(room string) string, error) {
 	q, err := n.api.EdgeQueryOf(r)
 	return func(room string) string {
 		q := q
-		q.Room = mesh.RoomName(room)
+		q.Room = id.Room(room)
 		edges, pin, _ := n.edgesFor(q, recent.get()) // The join is refused with the reason.
 		q.Trial = pin == ""
 		if best, ok := geo.Best(n.plan(q, edges).Query, edges); ok {

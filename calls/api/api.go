@@ -56,9 +56,11 @@ type Deps struct {
 	// Admit counts a request with a token, and returns a *project.Refusal unless it is served. Nil serves all of active projects.
 	Admit func(mesh.Project) error
 	Keys  func() token.Keys
-	// Edges returns a function that names the nearest edge of a request's client for a room, which it takes as a mesh.RoomName. That function
-	// does not refer to the request.
-	Edges    func(*http.Request) (func(room string) string, error)
+	// Edges returns a function that names the nearest edge of a request's client for a room. That function does not refer to the request.
+	Edges func(*http.Request) (func(room string) string, error)
+	// EdgesIn takes the place of Edges in a mesh with projects. The room is one of the project.
+	EdgesIn func(*http.Request, mesh.Project) (func(room string) string, error)
+
 	Operator func(*http.Request) bool // whether the request may read the node's status
 	Audit    func(audit.Entry)
 	// Allow limits the requests without a token that go on to the identity provider or the database. Nil allows all.
@@ -147,6 +149,9 @@ func (a *API) routes() []route {
 // New creates the handler.
 func New(cfg auth.Config, deps Deps) *API {
 	a := &API{Deps: deps, cfg: cfg, auth: auth.NewForProjects(cfg, deps.Keys, deps.Projects), mux: http.NewServeMux(), tokens: newTokenMetrics(deps.Metrics, deps.Keys)}
+	if a.EdgesIn == nil {
+		a.EdgesIn = func(r *http.Request, _ mesh.Project) (func(string) string, error) { return a.Edges(r) }
+	}
 	a.serviceOf, a.Calls = deps.Calls.Of, nil
 	methods := map[string][]string{}
 	for _, rt := range a.routes() {

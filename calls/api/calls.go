@@ -61,7 +61,7 @@ type destination struct {
 }
 
 func (a *API) destinationOf(r *request) (destination, error) {
-	of, err := a.Edges(r.Request)
+	of, err := a.EdgesIn(r.Request, r.project)
 	return destination{of, r.URL.Query().Get("region") != ""}, err
 }
 
@@ -82,7 +82,7 @@ func (a *API) connection(edge destination, by signer, c *call.Call, i *call.Invi
 	if err != nil {
 		return Connection{}, err
 	}
-	return Connection{edge.of(string(by.project.Room(c.Room))), signed}, nil
+	return Connection{edge.of(c.Room), signed}, nil
 }
 
 // joining executes a request that lets its user into a call.
