@@ -63,11 +63,16 @@ func (c bareClient) next(t *testing.T) *livekit.SignalResponse {
 	return m
 }
 
+func (c bareClient) say(t *testing.T, m *livekit.SignalRequest) {
+	t.Helper()
+	raw, err := proto.Marshal(m)
+	require.NoError(t, err)
+	require.NoError(t, c.Write(t.Context(), websocket.MessageBinary, raw))
+}
+
 func (c bareClient) leave(t *testing.T) {
 	t.Helper()
-	leave, err := proto.Marshal(&livekit.SignalRequest{Message: &livekit.SignalRequest_Leave{Leave: &livekit.LeaveRequest{}}})
-	require.NoError(t, err)
-	require.NoError(t, c.Write(t.Context(), websocket.MessageBinary, leave))
+	c.say(t, &livekit.SignalRequest{Message: &livekit.SignalRequest_Leave{Leave: &livekit.LeaveRequest{}}})
 	_ = c.Close(websocket.StatusNormalClosure, "")
 }
 
@@ -114,7 +119,7 @@ func TestProjectLimitOfParticipants(t *testing.T) {
 			now := other.usesNow(t, us)
 			require.Equal(t, api.ProjectNow{Participants: 3, Rooms: 1, Mbit: now.Mbit}, now)
 		})
-		var carol bareClient
+		var alice, carol bareClient
 		step(t, "a place is free when somebody has left", func(t *testing.T) {
 			bob.leave(t)
 			time.Sleep(time.Second)
@@ -122,7 +127,7 @@ func TestProjectLimitOfParticipants(t *testing.T) {
 		})
 		step(t, "a lowered limit lets people join again and move", func(t *testing.T) {
 			us.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"limits":{"participants":1}}`)
-			eu.joinBare(t, shop.tokenFor(t, "standup", "alice"))
+			alice = eu.joinBare(t, shop.tokenFor(t, "standup", "alice"))
 			time.Sleep(time.Second)
 			_, err := shop.roomService(us).MoveParticipant(t.Context(), &livekit.MoveParticipantRequest{Room: "standup", Identity: "carol", DestinationRoom: "breakout"})
 			require.NoError(t, err)
@@ -132,6 +137,13 @@ func TestProjectLimitOfParticipants(t *testing.T) {
 			}
 			require.Equal(t, "breakout", eu.joinBare(t, moved.Token).welcome.GetRoom().GetName())
 			require.Equal(t, 2, shop.usesNow(t, us).Participants)
+		})
+		step(t, "and resume on another node", func(t *testing.T) {
+			resume := "&sdk=android&reconnect=1&sid=" + alice.welcome.GetParticipant().GetSid()
+			ws, _, err := websocket.Dial(t.Context(), ap.url+"/rtc?protocol=16&access_token="+shop.tokenFor(t, "standup", "alice")+resume, nil)
+			require.NoError(t, err)
+			defer ws.CloseNow()
+			require.NotNil(t, bareClient{Conn: ws}.next(t).GetReconnect())
 		})
 	})
 }
@@ -232,6 +244,16 @@ func TestProjectCodecs(t *testing.T) {
 		}
 		require.Equal(t, []string{webrtc.MimeTypeH264}, offered(shop))
 		require.Contains(t, offered(other), webrtc.MimeTypeVP8)
+
+		bob := n.joinBare(t, shop.tokenFor(t, "stage", "bob"))
+		bob.say(t, &livekit.SignalRequest{Message: &livekit.SignalRequest_AddTrack{AddTrack: &livekit.AddTrackRequest{Cid: "mic", Type: livekit.TrackType_AUDIO}}})
+		var refusal *livekit.RequestResponse
+		for refusal == nil {
+			m := bob.next(t)
+			require.Nil(t, m.GetTrackPublished())
+			refusal = m.GetRequestResponse()
+		}
+		require.Contains(t, refusal.Message, "the project's codecs")
 
 		for _, a := range []application{shop, other} {
 			status, answer := a.newEncoder(t, "stage", "camera").offer(t, n, "/whip/v1")
