@@ -14,8 +14,11 @@ import (
 // facing are the packages that read what applications send, and write what they get.
 var facing = []string{"./node", "./node/api", "./node/signal", "./node/whip", "./node/localroom", "./calls", "./calls/api", "./internal/dispatch"}
 
-// qualifiedIn lists the functions there that may turn a room's name into a string or back, because it stays in the mesh.
-var qualifiedIn = []string{}
+// qualifiedIn lists the functions there that may turn a room's name into a string or back, and why.
+var qualifiedIn = []string{
+	"api.connection", "node.edgesOfClient", // The released Deps.Edges of the calls API takes the room as a string.
+	"api.localize", "api.room", "calls.EachSession", // Released fields of this type get the local name, beside the project.
+}
 
 // A name becomes a mesh.RoomName only with its project, and the compiler sees to that. But it also lets any string be converted to that type and back,
 // which would skip the project on the way in, and show it on the way out.

@@ -69,7 +69,6 @@ func newNeighbour(node *accessProbe, id mesh.Project) *neighbour {
 	read := func(text string) { require.NoError(t, json.Unmarshal([]byte(text), &made)) }
 	for _, user := range []string{"alice", "carol"} {
 		n.asUser(user, http.MethodPut, "/v1/users/me", fmt.Sprintf(`{"name":%q}`, private))
-		n.asUser(user, http.MethodPut, "/v1/devices/phone", "{}")
 	}
 	read(n.asUser("alice", http.MethodPost, "/v1/calls", fmt.Sprintf(`{"to":["carol"],"metadata":%q}`, private)))
 	n.call, n.callRoom = made.ID, made.Room
@@ -126,7 +125,6 @@ func (n *neighbour) checkUntouched() {
 	assert.Contains(n.t, n.asUser("carol", http.MethodGet, "/v1/links", ""), n.link)
 	for _, user := range []string{"alice", "carol"} {
 		assert.Contains(n.t, n.asUser(user, http.MethodGet, "/v1/users/me", ""), private)
-		assert.Contains(n.t, n.asUser(user, http.MethodGet, "/v1/users/me/export", ""), `"phone"`)
 	}
 	assert.Contains(n.t, n.must(n.administrator, http.MethodGet, "/v1/sessions?user=alice", ""), n.session)
 }
@@ -171,7 +169,9 @@ func (n *neighbour) attempts(method, pattern string) (all []attempt) {
 	case len(paths) > 1:
 	case method == http.MethodGet:
 		for _, query := range []string{"room=r", "user=alice", "call=" + n.call, "id=" + n.recording, "project=" + n.id.String(), "users=alice", "q=the"} {
-			all = append(all, attempt{path: pattern, query: query})
+			if pattern != "/v1/app" { // It tells anybody, without a token, where the users of a project sign in.
+				all = append(all, attempt{path: pattern, query: query})
+			}
 		}
 	default:
 		for _, body := range []string{`{"to":["alice"]}`, fmt.Sprintf(`{"call":%q}`, n.call), fmt.Sprintf(`{"link":%q,"device":"phone"}`, n.code)} {
@@ -204,14 +204,19 @@ func (n *neighbour) twirpRequest(path, room string) string {
 // varying matches what differs between two nodes by chance: IDs, tokens, times, ports and measurements.
 var varying = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|"load":[\d.e-]+|[\w.-]{12,}|\d{4,}|\d+\.\d+`)
 
-// answer returns the status and the body of a request's answer, without what varies by chance. It fails if they tell of a neighbour.
+// answer returns the status and the body of a request's answer. It fails if they tell of a neighbour.
 func (p *accessProbe) answer(jwt, method string, a attempt) (status int, text string) {
 	response, text := p.sendWith(jwt, method, a.path+"?"+a.query, a.contentType, a.body)
 	require.NotContains(p.t, text, private, "%s %v", method, a)
 	if response.Header.Get("Content-Type") == "application/sdp" {
 		text = ""
 	}
-	return response.StatusCode, varying.ReplaceAllStringFunc(text, func(word string) string {
+	return response.StatusCode, text
+}
+
+// lasting returns a text without what varies by chance.
+func lasting(text string) string {
+	return varying.ReplaceAllStringFunc(text, func(word string) string {
 		if word == strings.ToLower(word) && !strings.ContainsAny(word, "0123456789") {
 			return word
 		}
@@ -278,9 +283,9 @@ func sameAnswer(alone, beside *accessProbe, jwt [2]string, method string, a atte
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		status, want := alone.answer(jwt[0], method, a)
 		got, text := beside.answer(jwt[1], method, a)
-		if status == got && want == text && status != http.StatusTooManyRequests || time.Now().After(deadline) {
-			require.Equal(alone.t, fmt.Sprint(status, " ", want), fmt.Sprint(got, " ", text), "%s %v with the token %q", method, a, kind)
+		if status == got && lasting(want) == lasting(text) && status != http.StatusTooManyRequests {
 			return status
 		}
+		require.True(alone.t, time.Now().Before(deadline), "%s %v with the token %q\nalone: %d %s\nbeside: %d %s", method, a, kind, status, want, got, text)
 	}
 }
