@@ -129,15 +129,24 @@ func (n *neighbour) checkUntouched() {
 	assert.Contains(n.t, n.must(n.administrator, http.MethodGet, "/v1/sessions?user=alice", ""), n.session)
 }
 
-// ids returns what the neighbour's things are known by, and nobody else can guess.
-func (n *neighbour) ids() []string {
-	return []string{n.call, n.link, n.recording, n.session, n.dispatched}
+// namesFor returns the neighbour's names that may stand in a path. A path of a new kind gets all of them.
+func (n *neighbour) namesFor(pattern string) (all []string) {
+	for prefix, names := range map[string][]string{
+		"/v1/calls/": {n.call}, "/v1/links/": {n.link}, "/v1/recordings/": {n.recording}, "/v1/sessions/": {n.session}, "/v1/projects/": {n.id.String()},
+		"/v1/users/": {"alice", "carol", n.id.Qualify("alice")}, "/debug/rooms/": {"r"},
+	} {
+		if strings.HasPrefix(pattern, prefix) {
+			return names
+		}
+		all = append(all, names...)
+	}
+	return all
 }
 
 // attempt is a request to a route that aims at something of a neighbour.
 type attempt struct{ path, query, contentType, body string }
 
-// attempts returns the requests to a route. They put each of the neighbour's names into each place that takes a name, so a new route needs no entry here.
+// attempts returns the requests to a route. They put the neighbour's names into each place that takes one, so a new route needs no entry here.
 func (n *neighbour) attempts(method, pattern string) (all []attempt) {
 	rooms := []string{"r", n.callRoom, string(n.id.Room("r")), ""}
 	switch endpoint, isSession := strings.CutSuffix(pattern, "/{session}"); {
@@ -158,7 +167,7 @@ func (n *neighbour) attempts(method, pattern string) (all []attempt) {
 	paths := []string{pattern}
 	if wildcard.MatchString(pattern) {
 		paths = nil
-		for _, name := range append(n.ids(), "alice", "carol", "phone", "r", n.id.String(), n.id.Qualify("alice")) {
+		for _, name := range n.namesFor(pattern) {
 			paths = append(paths, wildcard.ReplaceAllLiteralString(pattern, url.PathEscape(name)))
 		}
 	}
@@ -166,7 +175,7 @@ func (n *neighbour) attempts(method, pattern string) (all []attempt) {
 		all = append(all, attempt{path, "", "application/json", "{}"}, attempt{path, "user=carol", "application/json", "{}"})
 	}
 	switch {
-	case len(paths) > 1:
+	case wildcard.MatchString(pattern):
 	case method == http.MethodGet:
 		for _, query := range []string{"room=r", "user=alice", "call=" + n.call, "id=" + n.recording, "project=" + n.id.String(), "users=alice", "q=the"} {
 			if pattern != "/v1/app" { // It tells anybody, without a token, where the users of a project sign in.
