@@ -36,7 +36,7 @@ func TestAPIKeysReload(t *testing.T) {
 	next = token.Keys{"new": secret + "2"}
 	require.NoError(t, n.rereadKeys())
 	require.Equal(t, token.Keys{"new": secret + "2", made: madeSecret}, n.apiKeys(), "the keys of projects stay")
-	key, _ := n.apiKeys().Signer("", oldKey)
+	key, _ := n.apiKeys().SignerFor("", oldKey)
 	require.Equal(t, "new", key, "clients that joined with the old key get tokens signed with the new one")
 
 	ended, cancel := context.WithCancel(context.Background())

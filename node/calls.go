@@ -52,7 +52,7 @@ func (n *Node) callsDeps(id mesh.Project) calls.Deps {
 		Cluster: n.cluster, Rooms: callRooms{n.directory, id}, Region: n.cfg.Region, Dir: n.cfg.callsDir(), Projects: n.projects, Of: n.callsDeps,
 		Joined: func() bool { return n.ready.Load() || n.ownership.Status().Ready },
 		Push: push.Deps{URL: n.clientURL(), Secret: func() string {
-			_, secret := n.apiKeys().Signer(id, "")
+			_, secret := n.apiKeys().SignerFor(id, "")
 			return secret
 		}},
 		RoomKnown: func(room string) bool {

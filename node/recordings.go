@@ -49,7 +49,7 @@ func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
 func (n *Node) announceRecording(r recording.Recording) {
 	in := r.Request.Room.Project()
 	if n.recordings.In(in).NeedsLinks() {
-		key, secret := n.apiKeys().Signer(in, "")
+		key, secret := n.apiKeys().SignerFor(in, "")
 		r = api.WithLinks(r, (*roomsAPI)(n).ClientURL(r.Node), key, secret, time.Now().Add(webhookLinkTTL))
 	}
 	id, name, body, err := api.RecordingWebhook(&r)

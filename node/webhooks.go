@@ -49,7 +49,7 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 			if _, known := keys[key]; key != "" && !known { // removed since the start
 				return key, ""
 			}
-			return keys.Signer(mesh.DefaultProject, key)
+			return keys.SignerFor(mesh.DefaultProject, key)
 		},
 		Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
 	}, n.log, reg)

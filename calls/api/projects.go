@@ -79,14 +79,14 @@ var errNoKey = &calls.Refusal{
 
 // maySign refuses a request before it starts a call that nobody could join.
 func (a *API) maySign(by signer) error {
-	if key, _ := a.Keys().Signer(by.project, by.preferred); key == "" {
+	if key, _ := a.Keys().SignerFor(by.project, by.preferred); key == "" {
 		return errNoKey
 	}
 	return nil
 }
 
 func (a *API) sign(by signer, claims token.Claims, ttl time.Duration) (string, error) {
-	key, secret := a.Keys().Signer(by.project, by.preferred)
+	key, secret := a.Keys().SignerFor(by.project, by.preferred)
 	if key == "" {
 		return "", errNoKey
 	}

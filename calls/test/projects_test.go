@@ -68,7 +68,7 @@ func (n *node) withProjects(deps calls.Deps) calls.Deps {
 		own := deps
 		own.Rooms, own.RoomKnown, own.Webhooks = n.cluster.roomsOf(id), nil, nil
 		own.Push.Secret = func() string {
-			_, secret := n.keys().Signer(id, "")
+			_, secret := n.keys().SignerFor(id, "")
 			return secret
 		}
 		own.EraseAudit = func(_ context.Context, user string) (int, error) {
@@ -123,7 +123,7 @@ func (m *cluster) setState(id mesh.Project, state project.State) {
 
 // of returns the client of a user of a project; for an empty name that of its backend.
 func (n *node) of(id mesh.Project, name string) client {
-	key, secret := n.keys().Signer(id, "")
+	key, secret := n.keys().SignerFor(id, "")
 	raw, err := token.Mint(key, secret, token.Claims{Identity: mesh.Identity(name), Grant: token.Grant{RoomCreate: name == ""}}, 1000*time.Hour, time.Now())
 	require.NoError(n.cluster.t, err)
 	return client{n.cluster.t, n, raw}

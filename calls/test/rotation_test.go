@@ -54,7 +54,7 @@ func TestMetricsTellWhichKeysAreStillShown(t *testing.T) {
 			alice.token = raw
 			require.Equal(t, status, alice.do("GET", "/v1/users/me", "").status)
 		}
-		key, secret := keys().Signer("", "")
+		key, secret := keys().SignerFor("", "")
 		now := time.Now()
 		send(key, secret, now, http.StatusOK)
 		send(key, secret, now.Add(-time.Minute), http.StatusOK)

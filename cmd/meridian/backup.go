@@ -100,7 +100,7 @@ func (f *backupFlags) source(ctx context.Context) (func(io.Writer) (*backup.Mani
 			return nil, err
 		}
 		local = &backup.Machine{Node: c.node.Stores(), Config: c.file.filesToKeep(f.config)}
-		key, secret = c.node.Keys.Signer(mesh.DefaultProject, "")
+		key, secret = c.node.Keys.SignerFor(mesh.DefaultProject, "")
 	}
 	switch {
 	case f.fromDisk && local == nil:

@@ -43,7 +43,7 @@ func newTokenCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				key, secret = cfg.Keys.Signer(mesh.DefaultProject, "")
+				key, secret = cfg.Keys.SignerFor(mesh.DefaultProject, "")
 			} else if key == "" {
 				key, secret = devKey, devSecret
 			}

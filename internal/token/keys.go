@@ -34,10 +34,17 @@ func (k Keys) secrets(key string) []string {
 	}
 }
 
-// Signer returns the key and secret for signing new tokens of a project: the preferred key if the project has it, otherwise its alphabetically
+// Signer is SignerFor for the default project.
+//
+// Deprecated: use SignerFor, which cannot sign for the wrong project by omission.
+func (k Keys) Signer(preferred string) (key, secret string) {
+	return k.SignerFor(mesh.DefaultProject, preferred)
+}
+
+// SignerFor returns the key and secret for signing new tokens of a project: the preferred key if the project has it, otherwise its alphabetically
 // first. Keys of the configuration come before those that the mesh has made. Both are empty if the project has no keys. For the key of
 // 'meridian dev', the secret is the one that examples verify with.
-func (k Keys) Signer(p mesh.Project, preferred string) (key, secret string) {
+func (k Keys) SignerFor(p mesh.Project, preferred string) (key, secret string) {
 	if _, ok := k[preferred]; ok && ProjectOf(preferred) == p {
 		key = preferred
 	} else {

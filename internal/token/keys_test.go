@@ -21,7 +21,7 @@ func TestDevSecrets(t *testing.T) {
 		_, err = Verify(Keys{"other": DevLongSecret}, raw, now)
 		require.ErrorIs(t, err, ErrUnknownKey)
 	}
-	key, secret := dev.Signer("", "")
+	key, secret := dev.SignerFor("", "")
 	require.Equal(t, []string{DevKey, DevSecret}, []string{key, secret}, "examples verify webhooks with it")
 	require.Error(t, Keys{DevKey: DevSecret}.Validate())
 }

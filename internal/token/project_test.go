@@ -23,12 +23,12 @@ func TestTokenStaysInTheProjectOfItsKey(t *testing.T) {
 	_, err = Mint("zebra", secret, *c, time.Hour, now)
 	require.ErrorContains(t, err, "another project")
 
-	key, _ := all.Signer(mesh.DefaultProject, first)
+	key, _ := all.SignerFor(mesh.DefaultProject, first)
 	require.Equal(t, "zebra", key, "a key that is added while the mesh runs does not take over the signing of webhooks")
 	delete(all, first)
-	key, _ = all.Signer("shop", first)
+	key, _ = all.SignerFor("shop", first)
 	require.Equal(t, second, key)
 	delete(all, second)
-	key, none := all.Signer("shop", "zebra")
+	key, none := all.SignerFor("shop", "zebra")
 	require.Empty(t, key+none)
 }

@@ -86,7 +86,7 @@ type signerKey struct{}
 
 // withSigner lets a method of the server API sign links with the caller's API key.
 func (a *API) withSigner(ctx context.Context, claims *token.Claims) context.Context {
-	return context.WithValue(ctx, signerKey{}, func() (key, secret string) { return a.deps.Keys().Signer(claims.Project, claims.APIKey) })
+	return context.WithValue(ctx, signerKey{}, func() (key, secret string) { return a.deps.Keys().SignerFor(claims.Project, claims.APIKey) })
 }
 
 // linkedResults is WithLinks for an answer of the server API, if the application gets files only from nodes.
@@ -108,7 +108,7 @@ func (a *API) recordingFile(w http.ResponseWriter, r *http.Request) {
 		signed, key, expires, signature = id+"/", string(text), pass[1], pass[2]
 	}
 	in := token.ProjectOf(key)
-	_, secret := a.deps.Keys().Signer(in, key)
+	_, secret := a.deps.Keys().SignerFor(in, key)
 	until, _ := strconv.ParseInt(expires, 10, 64)
 	all, err := recordingsOf(a.deps.Rooms, in)
 	if secret == "" || err != nil || time.Now().Unix() > until || !hmac.Equal([]byte(signature), []byte(signFile(secret, signed, expires))) {

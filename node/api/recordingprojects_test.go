@@ -150,7 +150,7 @@ func TestLinkOpensOnlyTheRecordingsOfItsKeysProject(t *testing.T) {
 	require.NoError(t, json.Unmarshal(request(x.API, http.MethodGet, recordingsPath, "", x.ofShop(t, backendGrant)).Body.Bytes(), &out))
 	own := out.Recordings[0].URL
 	require.Equal(t, http.StatusOK, x.fetch(own))
-	_, ofDefault := x.keys.Signer(mesh.DefaultProject, testKey)
+	_, ofDefault := x.keys.SignerFor(mesh.DefaultProject, testKey)
 	signed := func(id, key, secret string) string {
 		r := complete
 		r.ID = id

@@ -276,7 +276,7 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 	for _, result := range r.Results {
 		out.Size += result.Size
 	}
-	key, secret := a.deps.Keys().Signer(c.claims.Project, c.claims.APIKey)
+	key, secret := a.deps.Keys().SignerFor(c.claims.Project, c.claims.APIKey)
 	l := links{c.recordings.clientURL(r.Node), key, secret, linkExpiry()}
 	if r.Playable() != "" {
 		out.URL = l.to(r, r.Playable())

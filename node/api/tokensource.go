@@ -134,7 +134,7 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	if !claims.Expires.IsZero() && claims.Expires.Before(end) {
 		end = claims.Expires // also if it has passed: tokens are accepted for token.Leeway after their end
 	}
-	key, secret := a.deps.Keys().Signer(claims.Project, cmp.Or(claims.APIKey, a.cfg.SigningKey))
+	key, secret := a.deps.Keys().SignerFor(claims.Project, cmp.Or(claims.APIKey, a.cfg.SigningKey))
 	signed, err := token.MintUntil(key, secret, *claims, end, now)
 	if err != nil {
 		a.metrics.tokens.WithLabelValues("failed").Inc()

@@ -177,7 +177,7 @@ func (s *Session) refreshToken() {
 	if s.arriving() { // no other node will get this version unless the client's media arrives here
 		claims.Version = s.req.Claims.Version
 	}
-	key, secret := s.room.rooms.deps.Keys().Signer(claims.Project, claims.APIKey)
+	key, secret := s.room.rooms.deps.Keys().SignerFor(claims.Project, claims.APIKey)
 	if s.token.key = key; key == "" {
 		return // Its project has no key now. The participant stays, but cannot connect again.
 	}

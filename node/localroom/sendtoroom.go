@@ -29,7 +29,7 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 		claims.RoomConfig, claims.User, claims.NotBefore = nil, "", now
 		claims.SetPin(to.Regions)
 		delete(claims.Attributes, mesh.ConsentAttribute) // it was given for this room
-		key, secret := r.rooms.deps.Keys().Signer(claims.Project, claims.APIKey)
+		key, secret := r.rooms.deps.Keys().SignerFor(claims.Project, claims.APIKey)
 		jwt, err := token.MintUntil(key, secret, claims, end, now)
 		if err != nil {
 			s.log.Error("no token for the other room", "err", err)

@@ -118,7 +118,7 @@ func (s *Server) Servers(p mesh.ParticipantID, apiKey string) []ICEServer {
 		}
 		s.mu.Unlock()
 		keys := s.deps.Keys()
-		key, _ := keys.Signer(token.ProjectOf(apiKey), apiKey) // another one if apiKey was removed
+		key, _ := keys.SignerFor(token.ProjectOf(apiKey), apiKey) // another one if apiKey was removed
 		user := username(expires, string(p)+":"+key)
 		urls := s.cfg.URLs
 		if s.deps.URLs != nil {

@@ -115,5 +115,5 @@ func (w *Webhooks) signer(p mesh.Project, named string) (key, secret string) {
 	if named != "" {
 		return named, keys[named]
 	}
-	return keys.Signer(p, "")
+	return keys.SignerFor(p, "")
 }
