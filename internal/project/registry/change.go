@@ -120,7 +120,7 @@ func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision)
 		if err != nil || next == nil {
 			return nil, none, err
 		}
-		next.Version = before.record.Version + 1
+		next.Version = before.record.Version%goneVersions + 1
 		record, err := r.sealForAll(ctx, next, before.sealedBy)
 		if err != nil {
 			return nil, none, err

@@ -5,7 +5,7 @@
 //
 // A project is one record with a version. A change reads it, and puts the next version; of two at once, one is repeated. A node takes each
 // version above its own, and Raft's if both are the same. So the files bring the projects back after a restore, after the loss of Raft's log, and
-// when the group that had them gives way to another.
+// when the group that had them gives way to another. A deletion counts as later than any other change.
 //
 // # Sealing
 //

@@ -21,6 +21,9 @@ const (
 	format = 1
 	// keyPrefix begins the key of a project's record. The ID follows.
 	keyPrefix = "project/"
+	// goneVersions is added to the version in the record of a project that is gone. So a deletion is later than all that another group has made of
+	// the project.
+	goneVersions = 1 << 62
 )
 
 // The reasons why a node cannot open a record. Each completes "this node cannot open the project".
@@ -45,6 +48,14 @@ func outline(p *project.Project) project.Project {
 		o.Limits, o.Settings = p.Limits, project.Settings{Regions: p.Settings.Regions, Codecs: p.Settings.Codecs, Keep: p.Settings.Keep}
 	}
 	return o
+}
+
+// versionOf returns the version of a project's record.
+func versionOf(p *project.Project) uint64 {
+	if p.State.Gone() {
+		return goneVersions + p.Version
+	}
+	return p.Version
 }
 
 type sealKey struct {
@@ -74,7 +85,7 @@ func boundTo(r ownership.Record) []byte { return fmt.Appendf(nil, "%s/%d", r.Key
 
 // seal returns the record of a project. Only one that is gone needs no key.
 func (keys keyring) seal(p *project.Project) (ownership.Record, error) {
-	r, e := ownership.Record{Key: keyPrefix + p.ID.String(), Version: p.Version}, envelope{Format: format, Outline: outline(p)}
+	r, e := ownership.Record{Key: keyPrefix + p.ID.String(), Version: versionOf(p)}, envelope{Format: format, Outline: outline(p)}
 	if !p.State.Gone() {
 		whole, err := json.Marshal(p)
 		if err != nil {
@@ -104,7 +115,7 @@ func idOf(r ownership.Record) (mesh.Project, bool) {
 
 func (keys keyring) open(id mesh.Project, r ownership.Record) entry {
 	var e envelope
-	if json.Unmarshal([]byte(r.Data), &e) != nil || e.Format != format || e.Outline.ID != id || e.Outline.Version != r.Version {
+	if json.Unmarshal([]byte(r.Data), &e) != nil || e.Format != format || e.Outline.ID != id || versionOf(&e.Outline) != r.Version {
 		return entry{record: r, project: &project.Project{ID: id, State: project.Active, Version: r.Version}, problem: errDamaged}
 	}
 	opened := entry{record: r, project: new(outline(&e.Outline)), sealedBy: e.Key}

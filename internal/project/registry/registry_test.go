@@ -314,6 +314,26 @@ func TestDeletion(t *testing.T) {
 	})
 }
 
+func TestADeletionOutlastsTheChangesOfAnotherGroup(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *testMesh) {
+		a := m.start("a", key1, "", nil)
+		p := a.create(t, "shop").Clone()
+		require.NoError(t, a.edit(t, "shop", remove))
+		time.Sleep(2 * lastPurgeAfter)
+
+		p.Version = 9
+		record, err := a.keys.seal(p)
+		require.NoError(t, err)
+		m.raft.change(func() { m.raft.records[record.Key] = record })
+		b := m.start("b", key1, "", nil)
+		time.Sleep(2 * lastPurgeAfter)
+		for _, n := range []*testNode{a, b} {
+			require.Equal(t, &project.Project{ID: "shop", State: project.Deleted, Created: p.Created, Version: 3}, n.get("shop"))
+			require.EqualValues(t, allPurges, n.purged.Load())
+		}
+	})
+}
+
 func TestTheDefaultProject(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
 		a := m.start("a", "", "", nil)
