@@ -10,7 +10,8 @@ import (
 )
 
 // A node purges a project three times. The first purge ends what the project has running. The second takes what that has written as it ended. The
-// last comes after the state Deleted, for what waited in a queue or was on its way from another node.
+// last comes after the state Deleted, for what waited in a queue or was on its way from another node. It is repeated after each start,
+// because the database or the storage may have been restored from an older backup.
 const (
 	purgesBeforeDeleted = 2
 	allPurges           = 3
@@ -55,6 +56,8 @@ func (r *Registry) advanceDeletions(ctx context.Context, notBefore map[mesh.Proj
 		case !p.State.Gone() || done >= allPurges:
 			delete(notBefore, p.ID)
 			continue
+		case done == purgesBeforeDeleted && notBefore[p.ID].IsZero(): // The node has just started, and may not reach the database yet.
+			notBefore[p.ID] = time.Now().Add(lastPurgeAfter)
 		case time.Now().Before(notBefore[p.ID]) || ctx.Err() != nil:
 		case !r.purge(ctx, p.ID):
 			notBefore[p.ID] = time.Now().Add(retryPurgeAfter)

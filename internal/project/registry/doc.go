@@ -15,7 +15,7 @@
 // # Deleting
 //
 // The record of a project that is gone has only its ID, state and time of creation. Each node purges the project's data twice. When all members
-// have, the state becomes Deleted, and each node purges a last time (deletion.go).
+// have, the state becomes Deleted, and each node purges once more, and again after each start (deletion.go).
 //
 // # Entry points
 //

@@ -44,7 +44,7 @@ func (r *Registry) load() error {
 	for _, kept := range f.Records {
 		record := ownership.Record{Key: kept.Key, Version: kept.Version, Data: kept.Data}
 		if id, ok := idOf(record); ok {
-			r.entries[id], r.purges[id] = r.keys.open(id, record), kept.Purges
+			r.entries[id], r.purges[id] = r.keys.open(id, record), min(kept.Purges, purgesBeforeDeleted)
 		}
 	}
 	r.publishLocked()

@@ -307,7 +307,10 @@ func TestDeletion(t *testing.T) {
 		require.Equal(t, project.Deleted, late.get("shop").State, "that needs no seal key")
 
 		away.stop()
-		require.Zero(t, m.start("c", key1, "", nil).purged.Load(), "a node remembers its purges")
+		away = m.start("c", key1, "", nil)
+		require.Zero(t, away.purged.Load(), "a node that starts may not reach the database yet")
+		time.Sleep(3 * lastPurgeAfter)
+		require.EqualValues(t, 1, away.purged.Load(), "a restore may have brought rows back")
 		_, err := a.Create(t.Context(), &project.Project{ID: "shop"})
 		require.ErrorIs(t, err, project.ErrConflict)
 		require.ErrorContains(t, err, "not given again")
