@@ -16,13 +16,14 @@ public class ApiException(
 ) : IOException(message, cause) {
     /** The same request may succeed in a moment. */
     public val isTemporary: Boolean
-        get() = code in setOf(ErrorCode.UNREACHABLE, ErrorCode.UNAVAILABLE, ErrorCode.DATABASE_AWAY, ErrorCode.IN_PROGRESS, ErrorCode.TOO_MANY)
+        get() = code in setOf(ErrorCode.UNREACHABLE, ErrorCode.UNAVAILABLE, ErrorCode.DATABASE_AWAY, ErrorCode.IN_PROGRESS, ErrorCode.TOO_MANY, ErrorCode.LIMIT)
 }
 
 /** The code of a node's refusal, as the OpenAPI description has it. */
 public enum class ErrorCode {
     INVALID, UNAUTHORIZED, FORBIDDEN, BLOCKED, NOT_CALLER, NO_PATH, NO_CALL, NO_USER, ENDED, ANSWERED, ANSWERED_ELSEWHERE, NOT_RINGING, NOT_IN_CALL, IN_CALL,
     NOT_HOST, NO_LINK, NOT_STARTED, LOCKED, REMOVED, STALE_KEY, SIGNED_OUT, KEY_REUSED, IN_PROGRESS, TOO_MANY, UNAVAILABLE, DATABASE_AWAY, INTERNAL,
+    SUSPENDED, NO_PROJECT, LIMIT, NO_KEY,
 
     /** No node, or no identity provider, has answered. */
     UNREACHABLE,

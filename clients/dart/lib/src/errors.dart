@@ -29,6 +29,10 @@ enum ErrorCode {
   unavailable,
   databaseAway,
   internal,
+  suspended,
+  noProject,
+  limit,
+  noKey,
 
   /// No node, or no identity provider, has answered.
   unreachable,
@@ -54,7 +58,7 @@ final class ApiException implements Exception {
 
   /// Whether the same request may succeed in a moment.
   bool get isTemporary => switch (code) {
-    .unreachable || .unavailable || .databaseAway || .inProgress || .tooMany => true,
+    .unreachable || .unavailable || .databaseAway || .inProgress || .tooMany || .limit => true,
     _ => false,
   };
 
