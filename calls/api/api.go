@@ -50,7 +50,7 @@ var description []byte
 
 // Deps contains what the API needs of its node.
 type Deps struct {
-	// Calls is the service of the default project. The API does not keep it: each request gets that of its own project.
+	// Calls is the service of the default project. Handlers do not use it: each request gets that of its own project.
 	Calls    *calls.Service
 	Projects *project.Table // Nil: only the default one.
 	// Admit counts a request with a token, and returns a *project.Refusal unless it is served. Nil serves all of active projects.
@@ -77,8 +77,6 @@ type API struct {
 	auth   *auth.Authenticator
 	mux    *http.ServeMux
 	tokens *tokenMetrics
-
-	serviceOf func(mesh.Project) *calls.Service
 
 	senders workers.Pool // write to inboxes
 }
@@ -152,7 +150,6 @@ func New(cfg auth.Config, deps Deps) *API {
 	if a.EdgesIn == nil {
 		a.EdgesIn = func(r *http.Request, _ mesh.Project) (func(string) string, error) { return a.Edges(r) }
 	}
-	a.serviceOf, a.Calls = deps.Calls.Of, nil
 	methods := map[string][]string{}
 	for _, rt := range a.routes() {
 		a.mux.HandleFunc(rt.pattern, func(w http.ResponseWriter, r *http.Request) { a.serve(w, r, rt) })

@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/calls/auth"
 )
 
 func TestDescriptionHasAllRoutes(t *testing.T) {
@@ -60,4 +63,9 @@ func TestDescribedParametersAreKnown(t *testing.T) {
 	for pattern := range parameters {
 		require.True(t, slices.ContainsFunc(new(API).routes(), func(r route) bool { return r.pattern == pattern }), pattern)
 	}
+}
+
+func TestProgramsFindTheServiceInTheAPI(t *testing.T) {
+	service := new(calls.Service)
+	require.Same(t, service, New(auth.Config{}, Deps{Calls: service}).Calls)
 }

@@ -15,7 +15,7 @@ import (
 
 // enter gives a request the service of a project that is active or suspended.
 func (a *API) enter(r *request, id mesh.Project) error {
-	if r.calls = a.serviceOf(id); r.calls == nil {
+	if r.calls = a.Calls.Of(id); r.calls == nil {
 		return project.NewSet().Admit(id) // It is the refusal for an unknown project.
 	}
 	r.project = id
@@ -33,7 +33,7 @@ func (a *API) enterActive(r *request, id mesh.Project) error {
 // enterByLink gives a request without a token the project that the code of a link names. The default project finds no link for any other code.
 func (a *API) enterByLink(r *request, code string) error {
 	id := calls.ProjectOfLink(code)
-	if a.serviceOf(id) == nil {
+	if a.Calls.Of(id) == nil {
 		id = mesh.DefaultProject
 	}
 	return a.enterActive(r, id)
