@@ -106,9 +106,13 @@ func (s *Service) flushSoonLocked() {
 	}
 	s.flushing = true
 	s.spawnLocked(func() {
-		for s.databaseState().Problem == "" && s.flush(s.ctx, false) {
+		for s.flush(s.ctx, false) {
 		}
-		wait.For(s.ctx, s.stretch(flushPause, probePause))
+		pause := s.stretch(flushPause, probePause)
+		if s.databaseState().Problem != "" { // A database that is too slow for rings may still take the journal.
+			pause = probePause
+		}
+		wait.For(s.ctx, pause)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.flushing = false

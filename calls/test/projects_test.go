@@ -30,6 +30,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -503,5 +504,27 @@ func TestOperatorChoosesTheProjectOfStatistics(t *testing.T) {
 		require.Equal(t, count(none), count(operator.ok("GET", "/v1/statistics", "").text))
 		operator.refused(404, "no_project", "GET", "/v1/statistics?project=other", "")
 		operator.refused(400, "invalid", "GET", "/v1/statistics?project=a/b", "")
+	})
+}
+
+// The database answers too late for a ring and for the probe, but in time for the journal.
+func TestProjectWritesToASlowDatabase(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		m.create(shop)
+		alice := m.c.of(shop, "alice")
+		alice.connect("phone")
+		m.c.of(shop, "bob").connect("phone")
+		c := alice.call("bob")
+		alice.act(c.ID, "cancel")
+		require.NoError(t, m.mesh.Switch.SetPair(m.a.process.Addr, m.c.process.Addr, testnet.Link{Delay: 600 * time.Millisecond}))
+		time.Sleep(10 * time.Second)
+
+		alice.do("POST", "/v1/calls", `{"to":["nobody"]}`)
+		require.NotEmpty(t, m.c.Database().Problem)
+		c = alice.call("bob")
+		alice.act(c.ID, "cancel")
+		time.Sleep(5 * time.Second) // No other node has adopted the call by then.
+		require.NotZero(t, m.rowsWith(c.ID))
 	})
 }
