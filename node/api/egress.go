@@ -101,7 +101,7 @@ func recordingError(err error) error {
 }
 
 // withRecordings returns the recording that do returns.
-func withRecordings(rooms Rooms, in mesh.Project, do func(Recordings) (recording.Recording, error)) (*livekit.EgressInfo, error) {
+func withRecordings(ctx context.Context, rooms Rooms, in mesh.Project, do func(Recordings) (recording.Recording, error)) (*livekit.EgressInfo, error) {
 	all, err := recordingsOf(rooms, in)
 	if err != nil {
 		return nil, err
@@ -109,6 +109,9 @@ func withRecordings(rooms Rooms, in mesh.Project, do func(Recordings) (recording
 	r, err := do(all.Recordings)
 	if err != nil {
 		return nil, recordingError(err)
+	}
+	if in != mesh.DefaultProject { // It cannot read the operator's storage.
+		r = linkedResults(ctx, all, r)
 	}
 	return egressProto(&r), nil
 }
@@ -123,7 +126,7 @@ func startEgress[T any, In interface {
 		return audit.Room(m.GetRoomName()), string(m.ProtoReflect().Descriptor().Name())
 	}
 	return auditedRPC(audit.RecordingStart, describe, mayRecord[In], func(ctx context.Context, rooms Rooms, in mesh.Project, m In) (*livekit.EgressInfo, error) {
-		return withRecordings(rooms, in, func(all Recordings) (r recording.Recording, err error) {
+		return withRecordings(ctx, rooms, in, func(all Recordings) (r recording.Recording, err error) {
 			room, err := in.ParseRoom(m.GetRoomName())
 			if err != nil {
 				return r, invalidField("room_name", err)
@@ -142,11 +145,11 @@ func startEgress[T any, In interface {
 }
 
 func updateLayout(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateLayoutRequest) (*livekit.EgressInfo, error) {
-	return withRecordings(rooms, in, func(all Recordings) (recording.Recording, error) { return all.SetLayout(ctx, m.EgressId, m.Layout) })
+	return withRecordings(ctx, rooms, in, func(all Recordings) (recording.Recording, error) { return all.SetLayout(ctx, m.EgressId, m.Layout) })
 }
 
 func stopEgress(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.StopEgressRequest) (*livekit.EgressInfo, error) {
-	return withRecordings(rooms, in, func(all Recordings) (recording.Recording, error) { return all.Stop(ctx, m.EgressId) })
+	return withRecordings(ctx, rooms, in, func(all Recordings) (recording.Recording, error) { return all.Stop(ctx, m.EgressId) })
 }
 
 func listEgress(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.ListEgressRequest) (*livekit.ListEgressResponse, error) {

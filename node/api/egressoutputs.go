@@ -145,7 +145,7 @@ type streamUpdater interface {
 var _ streamUpdater = recording.Scope{}
 
 func updateStream(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.UpdateStreamRequest) (*livekit.EgressInfo, error) {
-	return withRecordings(rooms, in, func(all Recordings) (r recording.Recording, err error) {
+	return withRecordings(ctx, rooms, in, func(all Recordings) (r recording.Recording, err error) {
 		updater, ok := all.(streamUpdater)
 		if !ok {
 			return r, &twirpError{"unimplemented", "this server does not change the streams of a recording"}

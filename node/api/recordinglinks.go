@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/recording"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -72,9 +73,14 @@ func signFile(secret, id, expires string) string {
 
 // WithLinks returns a recording whose results in the mesh's storage have links as their locations. They lead to the node with the given client URL,
 // and are signed with an API key. The results of older releases keep the locations that these have announced.
+// For another project than the default one, such a result has no location until it has a link.
 func WithLinks(r recording.Recording, node, key, secret string, expires time.Time) recording.Recording {
 	r.Results = slices.Clone(r.Results)
+	outputs := r.Request.Job.Outputs
 	for i := range r.Results {
+		if r.Request.Room.Project() != mesh.DefaultProject && i < len(outputs) && outputs[i].Store == nil && !outputs[i].Format.Stream() {
+			r.Results[i].Location = ""
+		}
 		if names := r.Stored(i); len(names) > 0 && r.Claims {
 			r.Results[i].Location = cmp.Or(links{node, key, secret, expires}.to(&r, names[0]), r.Results[i].Location)
 		}

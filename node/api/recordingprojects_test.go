@@ -65,6 +65,12 @@ func (f recordingsIn) Open(ctx context.Context, id string) (storage.File, string
 	return f.fakeRecordings.Open(ctx, id)
 }
 
+func (recordingsIn) OpenFile(context.Context, string, string) (storage.File, error) {
+	return nil, recording.ErrNotFound
+}
+
+func (f recordingsIn) NeedsLinks() bool { return f.project != mesh.DefaultProject }
+
 // recordingTenants is an API with the projects default and shop.
 type recordingTenants struct {
 	*API
@@ -172,6 +178,18 @@ func TestLinkOpensOnlyTheRecordingsOfItsKeysProject(t *testing.T) {
 	key, secret := token.NewKey("shop")
 	x.keys = token.Keys{testKey: testSecret, key: secret}
 	require.Equal(t, http.StatusForbidden, x.fetch(own), "its key was withdrawn")
+}
+
+func TestProjectGetsLinksInPlaceOfTheOperatorsLocations(t *testing.T) {
+	x := newRecordingTenants(t)
+	w := request(x.API, http.MethodPost, egressPath+"StopEgress", `{"egress_id":"EG_shop"}`, x.ofShop(t, backendGrant))
+	require.Contains(t, w.Body.String(), recordingsPath+"/EG_shop/file")
+
+	r := recording.Recording{Claims: true, Results: []compose.Result{{Location: "/srv/empty.mp4"}, {Location: "s3://own/x.mp4"}, {Location: "rtmp://h/a"}}}
+	r.Request.Job.Outputs = []compose.Output{{Format: compose.MP4}, {Format: compose.MP4, Store: &storage.Config{}}, {Format: compose.RTMP}}
+	require.Equal(t, r.Results, WithLinks(r, "wss://a.example.org", x.key, x.secret, linkExpiry()).Results, "the default project is the operator's")
+	r.Request.Room = mesh.Project("shop").Room("r")
+	require.Equal(t, []compose.Result{{}, r.Results[1], r.Results[2]}, WithLinks(r, "wss://a.example.org", x.key, x.secret, linkExpiry()).Results)
 }
 
 func TestProjectAtItsLimitOfRecordingsGets429(t *testing.T) {
