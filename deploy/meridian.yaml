@@ -149,7 +149,7 @@ recording:                   # docs/recording.md; the same on all nodes
   composers:                 # at once on a node, and as many with live outputs; default: half the processors
   max_duration: 12h
   keep: 0                    # a recording's files after its end, such as 30d; 0: for ever
-  webhook_networks: []       # private networks in which the webhooks of an egress request may be
+  webhook_networks: []       # private networks in which the webhooks of an egress request, and the streams and buckets of further projects, may be
 
 limits:                      # a second; 0: no limit. Joins above a limit wait up to 4 s, then they are refused. Ten seconds' worth may come at once
   joins:                     # of new participants at this node, so that running calls do not suffer; default: 100 for each processor

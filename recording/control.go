@@ -72,6 +72,9 @@ func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recordi
 	if err := cmp.Or(q.checkSources(people), s.checkUpgraded(ctx, &q)); err != nil {
 		return Recording{}, err
 	}
+	if problem := s.checkAddresses(ctx, q.Room.Project(), q.Job.Outputs); problem != nil {
+		return Recording{}, problem
+	}
 	pin := s.deps.Pin(q.Room)
 	if err := s.CanKeepInside(pin); err != nil {
 		return Recording{}, err

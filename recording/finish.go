@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -196,6 +197,9 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 	task.ID, task.Store, task.Within, task.Live, task.WorkDir = r.ID, j.s.storage, folderOf(r.project()), live, j.s.workDir(r.ID)
 	task.Layout = "" // the timeline has the first one, and each change
 	task.Latest = j.latestOutputs
+	if r.project() != mesh.DefaultProject {
+		task.OnlyPublic, task.Networks = true, j.s.cfg.WebhookNetworks
+	}
 	var reported time.Time
 	progress := func(p compose.Progress) {
 		if time.Since(reported) < time.Second {

@@ -15,8 +15,13 @@ type streamChange struct {
 	Remove []string         `json:",omitempty"` // URLs
 }
 
-func (s *Service) updateStreams(_ context.Context, q *streamsRequest) (*Recording, *failure) {
-	return s.control(q.ID, func(j *job, _ *Recording) (*Recording, *failure) { return j.changeStreams(&q.Streams) })
+func (s *Service) updateStreams(ctx context.Context, q *streamsRequest) (*Recording, *failure) {
+	return s.control(q.ID, func(j *job, r *Recording) (*Recording, *failure) {
+		if problem := s.checkAddresses(ctx, r.project(), q.Streams.Add); problem != nil {
+			return nil, problem
+		}
+		return j.changeStreams(&q.Streams)
+	})
 }
 
 // changeStreams returns nil without a problem if the recording is no longer this job's.

@@ -52,6 +52,7 @@ type recordingSection struct {
 	// How long a recording's folder and its outputs in the storage are kept after its end, at least 1h. With 0 it is kept for ever.
 	Keep *duration `yaml:"keep"`
 	// Networks in which the `webhooks` of an egress request may be, such as `10.0.0.0/8`. Public addresses and the servers in `webhooks` always may.
+	// The streams and buckets of other projects than `default` must be public, or in these networks.
 	WebhookNetworks []string `yaml:"webhook_networks"`
 }
 

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -87,6 +89,10 @@ type Job struct {
 	WorkDir string `json:"work_dir,omitempty"`
 
 	Outputs []Output `json:"outputs"`
+
+	// OnlyPublic keeps the TCP connections of streams to public addresses and to those in Networks.
+	OnlyPublic bool           `json:"only_public,omitempty"`
+	Networks   []netip.Prefix `json:"networks,omitempty"`
 
 	// AwaitsStreams lets streams be added to a job that has none, or no output at all.
 	AwaitsStreams bool `json:"awaits_streams,omitempty"`
@@ -181,6 +187,12 @@ func (j *Job) CheckFFmpeg() error {
 		return ffmpeg.AvailableWithMP3()
 	}
 	return Available()
+}
+
+// PublicOrIn reports whether an address is public, or in one of some networks. The webhooks of requests have the same rule.
+func PublicOrIn(networks []netip.Prefix, a netip.Addr) bool {
+	a = mesh.PlainAddr(a)
+	return mesh.IsPublic(a) || slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // CheckLayout returns an error that lists the layouts if name is none of them. "" is the default.

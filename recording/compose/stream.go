@@ -3,6 +3,7 @@ package compose
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"net/url"
 	"slices"
 	"sort"
@@ -101,6 +102,9 @@ func (l *latestOutputs) get() []Output {
 func (o *output) stream(ctx context.Context) error {
 	s := o.run.streamOf(o.run.codecsOf(o.Output))
 	s.URL, s.Source = o.URL, merge(o.sources)
+	if o.run.job.OnlyPublic {
+		s.MayReach = func(a netip.Addr) bool { return PublicOrIn(o.run.job.Networks, a) }
+	}
 	s.Sent = func(bytes int, at time.Duration) {
 		o.update(func(r *Result) { r.Size, r.Duration = r.Size+int64(bytes), at })
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -109,6 +110,21 @@ func TestSourceToAWebSocket(t *testing.T) {
 	require.Equal(t, map[string]time.Duration{`{"muted":true}`: time.Second, `{"muted":false}`: 2 * time.Second}, server.texts)
 	assert.InDelta(t, 0.088, server.level(2200*ms, 2900*ms), 0.005, "the loudness of the clip")
 	assert.Less(t, server.level(1200*ms, 1900*ms), 0.001)
+}
+
+func TestOnlyPublicKeepsAStreamToItsNetworks(t *testing.T) {
+	t.Parallel()
+	f, server := newFixture(t), newSoundServer(t)
+	f.events("001-a", began(0))
+	f.source("001-a", 0, "ada", timeline.Microphone, "a.webm", clipOf(t, "tone").between(0, time.Second))
+	f.events("001-a", ended(1000))
+	job := f.job(Output{Format: WebSocket, URL: server.URL})
+	job.AudioOnly, job.OnlyPublic = true, true
+	_, err := Run(t.Context(), job, nil)
+	require.ErrorContains(t, err, "an address that is not public")
+	job.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
+	require.Positive(t, mustRun(t, job)[0].Size)
+	<-server.closed
 }
 
 // A job in a child process begins without outputs. The second stream joins the pass of the first, and the third gets a new one.

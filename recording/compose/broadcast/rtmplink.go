@@ -55,10 +55,10 @@ func splitKey(u *url.URL) (app, key string) {
 	return app, key
 }
 
-func dialLink(ctx context.Context, u *url.URL) (*rtmpLink, error) {
-	dial, port := (&net.Dialer{}).DialContext, "1935"
+func dialLink(ctx context.Context, tcp *net.Dialer, u *url.URL) (*rtmpLink, error) {
+	dial, port := tcp.DialContext, "1935"
 	if u.Scheme == "rtmps" {
-		dial, port = (&tls.Dialer{}).DialContext, "443"
+		dial, port = (&tls.Dialer{NetDialer: tcp}).DialContext, "443"
 	}
 	conn, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
 	if err != nil {

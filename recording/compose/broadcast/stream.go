@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -44,6 +48,31 @@ type Stream struct {
 	Sent         func(bytes int, at time.Duration) // is called for each packet, with its time since the first
 	SampleRate   int                               // of AAC, in Hz; 0: that of AACConfig
 	Redialed     func()                            // if set, is called before each attempt to connect again
+
+	// MayReach, if set, is asked before each TCP connection, which then takes no proxy. SRT and the media of WHIP do not heed it.
+	MayReach func(netip.Addr) bool
+}
+
+var errPrivate = errors.New("it leads to an address that is not public")
+
+func (s *Stream) tcpDialer() *net.Dialer {
+	if s.MayReach == nil {
+		return &net.Dialer{}
+	}
+	return &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
+		if at, err := netip.ParseAddrPort(address); err != nil || !s.MayReach(at.Addr()) {
+			return errPrivate
+		}
+		return nil
+	}}
+}
+
+func (s *Stream) httpTransport() http.RoundTripper {
+	if s.MayReach == nil {
+		return http.DefaultTransport
+	}
+	// A connection that a refused request leaves behind is closed after IdleConnTimeout.
+	return &http.Transport{DialContext: s.tcpDialer().DialContext, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Second}
 }
 
 // connection is a session with a service.

@@ -20,11 +20,11 @@ type webSocketConnection struct {
 	muted   bool
 }
 
-func dialWebSocket(ctx context.Context, u *url.URL, _ Stream, _ Packet) (connection, error) {
+func dialWebSocket(ctx context.Context, u *url.URL, s Stream, _ Packet) (connection, error) {
 	conn, _, err := websocket.Dial(ctx, u.String(), &websocket.DialOptions{ //nolint:bodyclose // the library closes it
 		HTTPHeader: http.Header{"Content-Type": {"audio/x-raw"}},
 		// The sound goes to the address of the request, and to no other.
-		HTTPClient: &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
+		HTTPClient: &http.Client{Transport: s.httpTransport(), CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	})
 	if err != nil {
 		return nil, err

@@ -43,6 +43,7 @@ func WHIP(ctx context.Context, s Stream) error { return send(ctx, s, dialWHIP) }
 type whipConnection struct {
 	pc           *webrtc.PeerConnection
 	video, audio whipTrack
+	client       http.Client
 	endpoint     url.URL // without the token
 	token        string
 	session      *url.URL // nil until the endpoint has made one
@@ -60,6 +61,7 @@ type whipTrack struct {
 
 func dialWHIP(ctx context.Context, u *url.URL, s Stream, first Packet) (connection, error) {
 	c := &whipConnection{endpoint: *u, token: u.Fragment, connected: make(chan struct{}), lost: make(chan struct{})}
+	c.client.Transport = s.httpTransport()
 	if c.token == "" {
 		c.token, _ = u.User.Password()
 	}
@@ -201,7 +203,7 @@ func (c *whipConnection) request(ctx context.Context, method string, u *url.URL,
 	if c.token != "" && (u.Scheme == "https" || c.endpoint.Scheme == "http") {
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	return http.DefaultClient.Do(request)
+	return c.client.Do(request)
 }
 
 func (c *whipConnection) write(p Packet) error {

@@ -1,0 +1,56 @@
+package recording
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/recording/compose"
+)
+
+// This file refuses the streams and buckets of a project that are in the operator's networks. The default project is the operator's own.
+// A name may lead elsewhere later, which only the streams over TCP notice (compose.Job.OnlyPublic).
+
+// checkAddresses returns a problem of the kind ErrInvalid, or ErrUnavailable if a name cannot be looked up now.
+func (s *Service) checkAddresses(ctx context.Context, p mesh.Project, outputs []compose.Output) *failure {
+	if p == mesh.DefaultProject {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	for i := range outputs {
+		host := hostOf(&outputs[i])
+		if host == "" {
+			continue
+		}
+		all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		if unknown, ok := errors.AsType[*net.DNSError](err); err != nil && (!ok || !unknown.IsNotFound) {
+			return fail(ErrUnavailable, "host %.80q cannot be looked up now: try again", host)
+		}
+		// An unknown name gets the same words, so that they do not tell which names the operator has.
+		if err != nil || slices.ContainsFunc(all, func(a netip.Addr) bool { return !compose.PublicOrIn(s.cfg.WebhookNetworks, a) }) {
+			return fail(ErrInvalid, "host %.80q is unknown or not public: name another, or ask the operator to add its network to recording.webhook_networks", host)
+		}
+	}
+	return nil
+}
+
+// hostOf returns the host that an output names. It is "" for the operator's storage, for Amazon S3, and for a URL that is not valid.
+func hostOf(o *compose.Output) string {
+	text := o.URL
+	if o.Store != nil && !o.Format.Stream() {
+		if text = o.Store.S3.Endpoint; !strings.Contains(text, "://") {
+			text = "https://" + text
+		}
+	}
+	u, err := url.Parse(text)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
+}

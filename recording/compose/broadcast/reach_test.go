@@ -1,0 +1,36 @@
+package broadcast
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestStreamConnectsOnlyWhereItMay(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		http.Redirect(w, r, "/further", http.StatusFound)
+	}))
+	defer server.Close()
+	// The stream may make a number of connections.
+	to := func(scheme string, connections int32) Stream {
+		var made atomic.Int32
+		return Stream{
+			URL: scheme + "://" + server.Listener.Addr().String() + "/live/key", Audio: true,
+			Source:   func(context.Context) (Packet, error) { return Packet{}, nil },
+			MayReach: func(netip.Addr) bool { return made.Add(1) <= connections },
+		}
+	}
+	for scheme, send := range map[string]func(context.Context, Stream) error{"rtmp": RTMP, "rtmps": RTMP, "ws": WebSocket, "wss": WebSocket, "http": WHIP} {
+		require.ErrorContains(t, send(t.Context(), to(scheme, 0)), errPrivate.Error(), scheme)
+	}
+	require.Zero(t, requests.Load())
+	require.ErrorContains(t, WHIP(t.Context(), to("http", 1)), errPrivate.Error(), "a redirect")
+	require.EqualValues(t, 1, requests.Load())
+}
