@@ -159,6 +159,9 @@ var _ sfm.SSRCHandler = (*Session)(nil)
 // arrive adds a client that resumes to the room. It gets no media before SyncState.
 func (s *Session) arrive(c *signal.Conn) {
 	r := s.room
+	if earlier := r.seats[s.record.ID]; earlier != nil { // that attempt to resume broke off before it had an endpoint
+		earlier.leave(signal.LeaveDuplicateIdentity)
+	}
 	s.conn = c
 	r.seats[s.record.ID], r.sessions[s.record.ID] = s.seat, s
 	r.apply(r.state.TakeOver(s.record.Clone(), room.Options{}))
