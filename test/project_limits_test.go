@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/session"
+	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
@@ -298,5 +301,10 @@ func TestProjectLimitOfBitRate(t *testing.T) {
 		counters[1].Store(0)
 		time.Sleep(10 * time.Second)
 		require.Greater(t, counters[1].Load(), int64(180), "video stays")
+
+		var timeline report.Detail
+		require.NoError(t, json.Unmarshal([]byte(us.asOperator(t, http.MethodGet, "/v1/sessions/"+carol.LocalParticipant.SID()+"?project=shop", "")), &timeline))
+		require.True(t, slices.ContainsFunc(timeline.Session.Events, func(e session.Event) bool { return e.Kind == session.Paused && e.Detail == session.ProjectLimit }))
+		require.Empty(t, timeline.Verdicts, "nobody's connection is blamed for the limit")
 	})
 }

@@ -89,7 +89,7 @@ const (
 	Reconnected    EventKind = "reconnected"     // The client has resumed its signalling at the same node.
 	NetworkChanged EventKind = "network_changed" // Its media comes from another address.
 	Moved          EventKind = "moved"           // It begins each leg but the first. Detail: the former node.
-	Paused         EventKind = "paused"          // A video that it receives is paused for lack of bandwidth, and none was before.
+	Paused         EventKind = "paused"          // A video that it receives is paused for lack of bandwidth, and none was before. Detail: ProjectLimit, or none.
 	Resumed        EventKind = "resumed"         // No video is paused any more.
 	// NodeLost means that a node which had participants of the room has failed. At is when it was last heard. Detail: that node.
 	NodeLost EventKind = "node_lost"
@@ -99,3 +99,6 @@ const (
 	Ended   EventKind = "ended"   // It is the last of a leg. Detail: the Reason.
 	Dropped EventKind = "dropped" // The block has too many events, and lacks those that follow.
 )
+
+// ProjectLimit is the detail of a pause that the project's limit of the bit rate has caused.
+const ProjectLimit = "project_limit"

@@ -20,6 +20,8 @@ const (
 	fewPackets = 50
 	// smoothFrames is the frame rate from which a video has no impairment. Small sizes and dim light halve the usual one.
 	smoothFrames = 12
+	// heldBackFor is the time within which video that the limit of its project has held back gets its keyframe.
+	heldBackFor = 2 * time.Second
 )
 
 // reading has a client's counters at one moment.
@@ -43,6 +45,7 @@ func (s *Session) takeSample() {
 	}
 	t.reading = s.read()
 	x := span{before: before, now: t.reading, rtt: cmp.Or(s.endpoint.Path().Latest, s.stats.RTT), find: s.room.state.Source, mutes: s.room.mutes, frames: s.quality.frames}
+	x.heldBack = s.endpoint.HeldBack(x.length() + heldBackFor)
 	sample := x.sample()
 	sample.Path, sample.Node = s.pathSince(before.around, x.now.around, sample.Down.FrozenMs), x.now.around.loadSince(before.around)
 	if !t.outages.overlaps(sample) {
@@ -72,6 +75,7 @@ type span struct {
 	find        func(mesh.SourceID) (mesh.Source, bool)
 	mutes       mutes
 	frames      map[mesh.SourceID]float64 // It has the usual frame rate of each camera that the client sends.
+	heldBack    bool                      // The limit of the project has held back video, which therefore says nothing of the connection.
 }
 
 func (x *span) length() time.Duration { return x.now.at.Sub(x.before.at) }
@@ -172,7 +176,7 @@ func (x *span) down() direction {
 		case source.Kind == mesh.Audio && now.Packets > before.Packets:
 			missing := now.Missing - before.Missing
 			audio = append(audio, audioDelivery{rtt: x.rtt, loss: share(missing, now.Packets-before.Packets+missing), redundant: now.Redundant})
-		case source.Kind == mesh.Video:
+		case source.Kind == mesh.Video && !x.heldBack:
 			v := video{sizes: now.Sizes, size: now.Size, wanted: now.Wanted, frames: now.Frames - before.Frames, frozen: now.Frozen - before.Frozen}
 			if before.Wanted < 0 {
 				v.wanted = -1

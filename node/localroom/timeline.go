@@ -159,7 +159,11 @@ func (s *Session) tickTimeline(now time.Time) {
 		paused = paused || state.Paused
 	}
 	if paused && !t.paused {
-		s.noteNow(session.Paused, "")
+		why := ""
+		if s.endpoint != nil && s.endpoint.HeldBack(heldBackFor) {
+			why = session.ProjectLimit
+		}
+		s.noteNow(session.Paused, why)
 	} else if t.paused && !paused {
 		s.noteNow(session.Resumed, "")
 	}

@@ -91,7 +91,7 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 	}
 	clear(x.senders)
 	if ceiling > 0 {
-		d.Wish = g.noteCeiling(d, ceiling, narrow)
+		d.Wish = g.noteCeiling(d, ceiling, narrow, now)
 	}
 	if !bound {
 		return

@@ -2,6 +2,7 @@ package media
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
@@ -10,6 +11,7 @@ import (
 type ceiling struct {
 	rate       atomic.Int64 // 0 is none
 	used, wish atomic.Int64 // of the latest division under a ceiling
+	heldAt     atomic.Int64 // It has last held back video then. 0 is never.
 }
 
 // SetCeiling sets the rate from which on the client's video gives way, as on a path of that bandwidth. Audio goes on. 0 is none.
@@ -23,9 +25,18 @@ func (g *Downlink) UnderCeiling() (used, wish bwe.Bitrate) {
 	return bwe.Bitrate(g.ceiling.used.Load()), bwe.Bitrate(g.ceiling.wish.Load())
 }
 
+// HeldBack reports whether a ceiling has held back video within some time before now.
+func (g *Downlink) HeldBack(within time.Duration) bool {
+	at := time.Duration(g.ceiling.heldAt.Load())
+	return at != 0 && g.forwarder.Now()-at <= within
+}
+
 // noteCeiling records a division under a ceiling, and returns the wish that probes aim at: there are none for what the ceiling would hold back.
 // narrow is the estimate if it is below the ceiling, and otherwise 0.
-func (g *Downlink) noteCeiling(d bwe.Divided, ceiling, narrow bwe.Bitrate) bwe.Bitrate {
+func (g *Downlink) noteCeiling(d bwe.Divided, ceiling, narrow bwe.Bitrate, now time.Duration) bwe.Bitrate {
+	if d.Used < d.Wish && (narrow == 0 || ceiling < d.Wish) {
+		g.ceiling.heldAt.Store(int64(now))
+	}
 	wish := d.Wish
 	if narrow > 0 && !g.bandwidth.neverFull() {
 		wish = min(wish, max(narrow, d.Used))

@@ -183,6 +183,9 @@ func (e *Endpoint) Stats() EndpointStats {
 // Counters returns the counters of the client's media. It does not wait.
 func (e *Endpoint) Counters() Counters { return e.down.Counters() }
 
+// HeldBack reports whether the ceiling of SetCeilings has held back video within some time before now. It does not wait.
+func (e *Endpoint) HeldBack(within time.Duration) bool { return e.down.HeldBack(within) }
+
 // Traffic counts the bytes of a client's media.
 type Traffic = media.Traffic
 

@@ -92,6 +92,9 @@ func (m *member) readEvents() {
 	if len(m.paused) > 0 && m.paused[0].from == dawn { // An end or a move does not prove a pause before it.
 		m.paused = m.paused[1:]
 	}
+	m.paused = slices.DeleteFunc(m.paused, func(s span) bool {
+		return slices.ContainsFunc(m.events, func(e event) bool { return e.from == s.from && e.detail == session.ProjectLimit })
+	})
 }
 
 // switchedOn returns the times from an event of the kinds on to one of the kinds off. A detail that is not empty has to match.

@@ -44,7 +44,7 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
     case 'reconnected': return 'Reconnected'
     case 'network_changed': return 'Changed the network'
     case 'moved': return `Moved to another node${detail && `, from ${asText(detail)}`}`
-    case 'paused': return 'Video paused for lack of bandwidth'
+    case 'paused': return detail === 'project_limit' ? "Video paused at the project's limit of the bit rate" : 'Video paused for lack of bandwidth'
     case 'resumed': return 'Video resumed'
     case 'node_lost': return `The node ${asText(detail)} failed`
     case 'outage': return `Nothing came for ${lengthText(lasted_ms)}${detail && ` (${plain(detail)})`}`
