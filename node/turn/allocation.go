@@ -8,11 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // client is a participant on this node, who may be relayed.
 type client struct {
+	project  mesh.Project       // Only its API keys make credentials for the client.
 	up, down *ratelimit.Limiter // They limit the bytes from and to the client.
 
 	mu          sync.Mutex
@@ -21,9 +23,9 @@ type client struct {
 }
 
 // newClient allows a burst of one second, because a newcomer gets the packets since the latest keyframe at once.
-func newClient(bitrate int) *client {
+func newClient(in mesh.Project, bitrate int) *client {
 	rate := ratelimit.Rate{PerSecond: float64(bitrate) / 8, Burst: bitrate / 8}
-	return &client{up: ratelimit.New(rate), down: ratelimit.New(rate)}
+	return &client{project: in, up: ratelimit.New(rate), down: ratelimit.New(rate)}
 }
 
 var errTooMany = errors.New("turn: too many allocations of one participant")

@@ -114,7 +114,7 @@ func (s *Server) Servers(p mesh.ParticipantID, apiKey string) []ICEServer {
 	if len(s.cfg.URLs) > 0 {
 		s.mu.Lock()
 		if s.clients[p] == nil {
-			s.clients[p] = newClient(s.cfg.Bitrate)
+			s.clients[p] = newClient(token.ProjectOf(apiKey), s.cfg.Bitrate)
 		}
 		s.mu.Unlock()
 		keys := s.deps.Keys()
@@ -158,7 +158,7 @@ func (s *Server) client(p mesh.ParticipantID) *client {
 func (s *Server) authenticate(r *turn.RequestAttributes) (user string, key []byte, ok bool) {
 	expires, p, apiKey, ok := parseUsername(r.Username)
 	secret, known := s.deps.Keys()[apiKey]
-	if !ok || !known || s.client(p) == nil || r.Method == stun.MethodAllocate && time.Now().After(expires) {
+	if c := s.client(p); !ok || !known || c == nil || c.project != token.ProjectOf(apiKey) || r.Method == stun.MethodAllocate && time.Now().After(expires) {
 		s.metrics.refused[refusedCredentials].Inc()
 		return "", nil, false
 	}

@@ -225,7 +225,7 @@ func TestOtherDestinationsAreRefused(t *testing.T) {
 }
 
 func TestBucket(t *testing.T) {
-	b, now := newClient(8000).up, time.Unix(1e9, 0)
+	b, now := newClient(mesh.DefaultProject, 8000).up, time.Unix(1e9, 0)
 	require.True(t, b.Allow(1000, now), "a second's worth at once")
 	require.False(t, b.Allow(1, now))
 	require.True(t, b.Allow(500, now.Add(500*time.Millisecond)))
@@ -269,5 +269,22 @@ func TestExternalValidate(t *testing.T) {
 		"either a secret, or":   {URLs: []string{"turn:turn.example.org"}, Username: "a", Credential: "b", Secret: "c"},
 	} {
 		require.ErrorContains(t, e.Validate(), text)
+	}
+}
+
+// Whoever has a project's secret can compute credentials, and must not use up the relay of another project's participant with them.
+func TestCredentialsAreOfTheParticipantsProject(t *testing.T) {
+	shopKey, shopSecret := token.NewKey("shop")
+	s, err := New(Config{URLs: []string{"turn:test"}, Bitrate: limit}, Deps{
+		Keys: func() token.Keys { return token.Keys{apiKey: apiSecret, shopKey: shopSecret} },
+	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	require.NoError(t, err)
+	keyOf := map[mesh.ParticipantID]string{"PA_default": apiKey, "PA_shop": shopKey}
+	for p, own := range keyOf {
+		s.Servers(p, own)
+		for _, key := range keyOf {
+			_, _, ok := s.authenticate(&turn.RequestAttributes{Username: username(time.Now().Add(time.Hour), string(p)+":"+key), Realm: realm})
+			require.Equal(t, key == own, ok, "%s with %s", p, key)
+		}
 	}
 }
