@@ -21,7 +21,7 @@
 // # Units and limits
 //
 // A revocation takes 24 bytes, and is kept for a year after its time ([Kept]). There are at most a million ([Max]), about 60 MB of memory; then
-// Revoke fails. Names are stored as hashes.
+// Revoke fails. A project besides the default one gets at most as many as remain free, so that it cannot take all. Names are stored as hashes.
 //
 // # References
 //

@@ -16,11 +16,28 @@ import (
 //	| SHA-256 of room and identity, 16 octets  | Unix time, 8 octets, signed |
 //	+------------------------------------------+-----------------------------+
 //
-// Tokens whose validity began before the time are revoked. Numbers are big-endian.
+// Tokens whose validity began before the time are revoked. Numbers are big-endian. In any project but the default one, the project's tag replaces
+// the last 6 octets of the hash.
 const recordBytes = 24
 
 // key stands for a participant of a room.
 type key [16]byte
+
+// tag stands for a project besides the default one: tagPrefix, and 4 octets of the SHA-256 of its ID.
+type tag [6]byte
+
+// tagPrefix tells tags from the ends of hashes. One in 65,536 of those has it too, and counts for no project.
+const tagPrefix = "\xfd\xd0"
+
+func tagOf(p mesh.Project) tag {
+	sum := sha256.Sum256([]byte(p))
+	return tag(append([]byte(tagPrefix), sum[:]...))
+}
+
+func (k key) tag() (t tag, ok bool) {
+	t = tag(k[len(k)-len(t):])
+	return t, string(t[:len(tagPrefix)]) == tagPrefix
+}
 
 // record is a revocation.
 type record struct {
@@ -33,7 +50,12 @@ var errRecords = errors.New("revocation: the list does not consist of whole reco
 func keyOf(room mesh.RoomName, who mesh.Identity) key {
 	b := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(room)+len(who)), uint32(len(room))) // #nosec G115 -- names are short
 	sum := sha256.Sum256(append(append(b, room...), who...))
-	return key(sum[:16])
+	k := key(sum[:16])
+	if p := room.Project(); p != mesh.DefaultProject {
+		t := tagOf(p)
+		copy(k[len(k)-len(t):], t[:])
+	}
+	return k
 }
 
 func (r record) expired(now time.Time) bool { return now.Sub(time.Unix(r.before, 0)) > Kept }

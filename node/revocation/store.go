@@ -21,8 +21,17 @@ const (
 	Kept = 366 * 24 * time.Hour // after the time of a revocation; tokens that live longer are valid again
 )
 
-// ErrFull is returned by Revoke if there are Max revocations.
+// ErrFull is returned by Revoke if there are Max revocations, or the project has its share of them.
 var ErrFull = fmt.Errorf("revocation: %d participants have revoked tokens, and this is the limit", Max)
+
+// shareError is the ErrFull of a project that has its share.
+type shareError struct{}
+
+func (shareError) Error() string {
+	return "revocation: the project has revoked the tokens of as many participants as the mesh keeps for it: withdraw the API key that has signed them"
+}
+
+func (shareError) Unwrap() error { return ErrFull }
 
 // Config configures a Store.
 type Config struct {
@@ -79,6 +88,7 @@ type Store struct {
 	mu      sync.RWMutex
 	before  map[key]int64  // guarded by mu
 	digests [groups]uint64 // guarded by mu
+	tagged  map[tag]int    // guarded by mu; the number of keys with each tag
 
 	storing sync.Mutex // held while the list changes, and until the file has the change; taken before mu
 	file    file       // guarded by storing
@@ -87,7 +97,7 @@ type Store struct {
 
 // New reads the file and registers the service. It fails if the file cannot be read.
 func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
-	s := &Store{cfg: cfg, deps: deps, log: log, before: map[key]int64{}, file: file{name: cfg.File}}
+	s := &Store{cfg: cfg, deps: deps, log: log, before: map[key]int64{}, tagged: map[tag]int{}, file: file{name: cfg.File}}
 	list, err := s.file.read()
 	if err != nil {
 		return nil, fmt.Errorf("revocation: %w", err)
@@ -114,6 +124,9 @@ func (s *Store) Revoked(room mesh.RoomName, who mesh.Identity, notBefore time.Ti
 // *UnconfirmedError if some are silent or did not do so within Config.Timeout. Other errors: ErrFull.
 func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identity, before time.Time) error {
 	news := []record{{keyOf(room, who), before.Unix()}}
+	if room.Project() != mesh.DefaultProject && s.exceedsShare(news[0].key) {
+		return shareError{}
+	}
 	var missing []mesh.NodeID
 	if err := s.add(news); errors.Is(err, ErrFull) {
 		return err
@@ -131,6 +144,24 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 		return &UnconfirmedError{missing}
 	}
 	return nil
+}
+
+// exceedsShare reports whether a key is new, and its project has as many revocations as there are places left. So it leaves half to the others.
+func (s *Store) exceedsShare(k key) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	_, known := s.before[k]
+	t, _ := k.tag()
+	return !known && s.tagged[t] >= Max-len(s.before)
+}
+
+// count notes that a key is added (1) or removed (-1). The caller holds mu.
+func (s *Store) count(k key, change int) {
+	if t, ok := k.tag(); ok {
+		if s.tagged[t] += change; s.tagged[t] == 0 {
+			delete(s.tagged, t)
+		}
+	}
 }
 
 // add adds revocations, and returns when they are in the file.
@@ -176,6 +207,8 @@ func (s *Store) take(list []record) (news []record, err error) {
 		case len(s.before) >= Max:
 			err = ErrFull
 			continue
+		default:
+			s.count(r.key, 1)
 		}
 		s.before[r.key] = r.before
 		s.digests[r.key[0]] += r.digest()
@@ -207,6 +240,7 @@ func (s *Store) expire(now time.Time) {
 	for k, before := range s.before {
 		if r := (record{k, before}); r.expired(now) {
 			delete(s.before, k)
+			s.count(k, -1)
 			s.digests[k[0]] -= r.digest()
 		}
 	}

@@ -2,6 +2,7 @@ package revocation
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -280,5 +281,29 @@ func FuzzQuestion(f *testing.F) {
 		err := s.answer(q, func(*pb.Answer) error { return nil })
 		require.Equal(t, len(records)%recordBytes != 0, err != nil)
 		require.LessOrEqual(t, len(s.before), len(records)/recordBytes)
+	})
+}
+
+func TestOneProjectCannotTakeAllPlaces(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		a, shop, now := c.start("a"), mesh.Project("shop").Room("r"), time.Now()
+		list := make([]record, Max/2-1)
+		first := keyOf(shop, "first")
+		for i := range list {
+			list[i] = record{first, now.Unix()}
+			binary.BigEndian.PutUint32(list[i].key[:], uint32(i))
+		}
+		_, err := a.take(list)
+		require.NoError(c.t, err)
+		require.NoError(c.t, a.Revoke(c.t.Context(), shop, "last", now))
+		require.ErrorIs(c.t, a.Revoke(c.t.Context(), shop, "further", now), ErrFull)
+		require.NoError(c.t, a.Revoke(c.t.Context(), shop, "last", now.Add(time.Second)), "this takes no place")
+		for _, room := range []mesh.RoomName{"r", mesh.Project("radio").Room("r")} {
+			require.False(c.t, a.Revoked(room, "last", time.Time{}))
+			require.NoError(c.t, a.Revoke(c.t.Context(), room, "further", now))
+			require.True(c.t, a.Revoked(room, "further", time.Time{}))
+		}
+		a.expire(now.Add(Kept + time.Hour))
+		require.Empty(c.t, a.tagged)
 	})
 }
