@@ -59,7 +59,7 @@
 //
 // # Units and limits
 //
-//   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room, 256 MiB in total.
+//   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room, 256 MiB in total, 32 MiB for each project but the default one.
 //   - 4096 records of 64 KiB each.
 //   - 20,000 uses of join tokens, forgotten a day after the token expired.
 //   - Requests and frames are little larger than the settings of one room. A watcher that is 1024 changes behind receives the whole

@@ -265,13 +265,14 @@ func (v *view) newest() uint64 {
 func (v *view) table() *table {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	t := &table{epoch: v.epoch + refoundEpochs, index: v.index, entries: maps.Clone(v.entries), tokens: make(tokens), records: maps.Clone(v.records)}
+	t := newTable()
+	t.epoch, t.index, t.entries, t.records = v.epoch+refoundEpochs, v.index, maps.Clone(v.entries), maps.Clone(v.records)
 	for room, c := range v.claimed {
 		t.entries[room] = c.entry
 		t.epoch, t.index = max(t.epoch, c.entry.Epoch+refoundEpochs), max(t.index, c.index)
 	}
 	for _, e := range t.entries {
-		t.settings += counted(e.Settings)
+		t.countSettings(e.Room.Project(), counted(e.Settings))
 	}
 	return t
 }

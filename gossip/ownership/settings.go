@@ -17,6 +17,7 @@ const MaxSettingsBytes = 516 << 10
 
 const (
 	maxAllSettings = 256 << 20 // bytes of all rooms' long settings; beyond that, rooms are opened without
+	maxOfProject   = 32 << 20  // the same for each project but the default one
 	shortSettings  = 2 << 10   // A snapshot stores longer settings outside of its entries.
 )
 
@@ -47,19 +48,30 @@ func (t *table) describe(c command, current Entry) result {
 	if current.Settings == c.settings {
 		return result{outcome: outcomeOK, entry: current}
 	}
-	current.Settings = t.reserveSettings(c.settings, current.Settings)
+	current.Settings = t.reserveSettings(c.room, c.settings, current.Settings)
 	t.entries[c.room] = current
 	return result{outcome: outcomeOK, entry: current, changed: true}
 }
 
-// reserveSettings replaces a room's settings in the total size and returns them, or "" if the total would be exceeded.
-func (t *table) reserveSettings(settings, before string) string {
-	t.settings -= counted(before)
-	if t.settings+counted(settings) > maxAllSettings {
+// reserveSettings replaces a room's settings in the total size and returns them, or "" if the total or the project's part would be exceeded.
+func (t *table) reserveSettings(room mesh.RoomName, settings, before string) string {
+	in, size := room.Project(), counted(settings)
+	t.countSettings(in, -counted(before))
+	if t.settings+size > maxAllSettings || t.settingsOf[in]+size > maxOfProject {
 		return ""
 	}
-	t.settings += counted(settings)
+	t.countSettings(in, size)
 	return settings
+}
+
+func (t *table) countSettings(in mesh.Project, change int) {
+	t.settings += change
+	if in == mesh.DefaultProject {
+		return
+	}
+	if t.settingsOf[in] += change; t.settingsOf[in] == 0 {
+		delete(t.settingsOf, in)
+	}
 }
 
 // counted returns the bytes of some settings that count for the total. Short ones are always kept, because a room's pin must not get lost.
@@ -87,7 +99,7 @@ func (t *table) restoreSettings(m *ownershippb.Settings) error {
 	if !open || e.Settings != "" || len(m.GetSettings()) > MaxSettingsBytes {
 		return fmt.Errorf("%w: settings of room %q contradict the other entries", ErrInvalid, m.GetRoom())
 	}
-	e.Settings = t.reserveSettings(string(m.GetSettings()), "")
+	e.Settings = t.reserveSettings(e.Room, string(m.GetSettings()), "")
 	t.entries[e.Room] = e
 	return nil
 }

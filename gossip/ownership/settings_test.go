@@ -106,3 +106,19 @@ func TestSettingsAreBounded(t *testing.T) {
 	require.True(t, r.changed && r.entry.Settings == long, "there is space again")
 	require.Equal(t, outcomeInvalid, tb.apply(9002, command{kind: opClaim, room: "z", node: "a", settings: long + "m"}).outcome)
 }
+
+func TestOneProjectCannotTakeAllSpaceForSettings(t *testing.T) {
+	tb, long := newTable(), strings.Repeat("m", MaxSettingsBytes)
+	kept := func(in mesh.Project, i int) bool {
+		return tb.apply(tb.index+1, command{kind: opClaim, room: in.Room(fmt.Sprint("r", i)), node: "a", settings: long}).entry.Settings != ""
+	}
+	const fit = maxOfProject / MaxSettingsBytes
+	for i := range fit + 1 {
+		require.Equal(t, i < fit, kept("shop", i), "room %d", i)
+	}
+	tb = tb.clone()
+	require.False(t, kept("shop", fit+1))
+	require.True(t, kept("radio", 0))
+	require.Equal(t, outcomeOK, tb.apply(tb.index+1, release(mesh.Project("shop").Room("r0"), 1)).outcome)
+	require.True(t, kept("shop", fit+2), "there is space again")
+}

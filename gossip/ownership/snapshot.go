@@ -96,7 +96,7 @@ func readSnapshot(r io.Reader) (*table, error) {
 		if twice || shared || e.Epoch > t.epoch {
 			return nil, fmt.Errorf("ownership: read snapshot: room %q contradicts the other entries", e.Room)
 		}
-		e.Settings = t.reserveSettings(e.Settings, "")
+		e.Settings = t.reserveSettings(e.Room, e.Settings, "")
 		t.entries[e.Room] = e
 		epochs[e.Epoch] = struct{}{}
 	}

@@ -133,11 +133,12 @@ type table struct {
 	tokens  tokens
 	records records
 
-	settings int // bytes of all entries' settings
+	settings   int                  // bytes of all entries' settings
+	settingsOf map[mesh.Project]int // the same for each project but the default one
 }
 
 func newTable() *table {
-	return &table{entries: make(map[mesh.RoomName]Entry), tokens: make(tokens), records: make(records)}
+	return &table{entries: make(map[mesh.RoomName]Entry), tokens: make(tokens), records: make(records), settingsOf: make(map[mesh.Project]int)}
 }
 
 // apply executes the command at the given Raft index.
@@ -167,7 +168,7 @@ func (t *table) applyCommand(c command) result {
 		if len(t.entries) >= MaxEntries {
 			return result{outcome: outcomeFull}
 		}
-		return t.set(Entry{Room: c.room, ID: c.id, Owner: c.node, Created: c.created, ConfigDigest: c.digest, Settings: t.reserveSettings(c.settings, "")})
+		return t.set(Entry{Room: c.room, ID: c.id, Owner: c.node, Created: c.created, ConfigDigest: c.digest, Settings: t.reserveSettings(c.room, c.settings, "")})
 	case opRelease:
 		switch {
 		case !open:
@@ -175,7 +176,7 @@ func (t *table) applyCommand(c command) result {
 		case current.Epoch != c.epoch:
 			return result{outcome: outcomeStale, entry: current}
 		}
-		t.reserveSettings("", current.Settings)
+		t.reserveSettings(c.room, "", current.Settings)
 		delete(t.entries, c.room)
 		return result{outcome: outcomeOK, changed: true, removed: true}
 	case opReassign:
@@ -210,6 +211,7 @@ func (t *table) set(e Entry) result {
 
 func (t *table) clone() *table {
 	return &table{
-		epoch: t.epoch, index: t.index, entries: maps.Clone(t.entries), tokens: maps.Clone(t.tokens), records: maps.Clone(t.records), settings: t.settings,
+		epoch: t.epoch, index: t.index, entries: maps.Clone(t.entries), tokens: maps.Clone(t.tokens), records: maps.Clone(t.records),
+		settings: t.settings, settingsOf: maps.Clone(t.settingsOf),
 	}
 }
