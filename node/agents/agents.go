@@ -82,14 +82,15 @@ type Agents struct {
 	supplies   *cluster.Feed[pb.Supply]
 	previous   *previous.Supplies
 
-	wg    sync.WaitGroup // Add only under mu and while ctx is set
-	calls chan struct{}  // holds an entry for each call in progress
-	wake  chan struct{}
+	wg   sync.WaitGroup // Add only under mu and while ctx is set
+	wake chan struct{}
 
 	arrivals, warnings *ratelimit.Keyed[netip.Addr] // They limit the connections of workers, and the log lines about refused ones.
 
 	mu       sync.Mutex
 	ctx      context.Context             // guarded by mu; nil unless Run is running
+	calls    int                         // guarded by mu; those in progress
+	callsOf  map[mesh.Project]int        // guarded by mu; the same for each project that has some
 	workers  map[string]*worker          // guarded by mu
 	supply   supply                      // guarded by mu
 	plans    map[mesh.RoomName]*plan     // guarded by mu
@@ -110,7 +111,7 @@ const (
 // New returns the agents of a node. It answers other nodes as soon as the network runs.
 func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 	a := &Agents{
-		deps: deps, log: log, calls: make(chan struct{}, maxCalls), wake: make(chan struct{}, 1),
+		deps: deps, log: log, callsOf: map[mesh.Project]int{}, wake: make(chan struct{}, 1),
 		workers: map[string]*worker{}, plans: map[mesh.RoomName]*plan{}, due: map[mesh.RoomName]time.Time{}, resting: map[mesh.RoomName]time.Time{},
 		arrivals: ratelimit.NewKeyed[netip.Addr](ratelimit.Rate{PerSecond: arrivalRate, Burst: arrivalBurst}, maxAddresses),
 		warnings: ratelimit.NewKeyed[netip.Addr](ratelimit.Per(1, scanEvery), maxAddresses),
@@ -162,26 +163,29 @@ func (a *Agents) Run(ctx context.Context) error {
 }
 
 // spawn runs f in a goroutine that Run waits for, unless too many calls are in progress.
-func (a *Agents) spawn(f func(context.Context)) {
+func (a *Agents) spawn(in mesh.Project, f func(context.Context)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.spawnLocked(f)
+	a.spawnLocked(in, f)
 }
 
-// spawnLocked reports whether it runs f.
-func (a *Agents) spawnLocked(f func(context.Context)) bool {
-	if a.ctx == nil {
+// spawnLocked reports whether it runs f. Workers decide how long a call takes, so a project besides the default one gets at most as many calls as
+// remain free.
+func (a *Agents) spawnLocked(in mesh.Project, f func(context.Context)) bool {
+	if free := maxCalls - a.calls; a.ctx == nil || free == 0 || in != mesh.DefaultProject && a.callsOf[in] >= free {
 		return false
 	}
-	select {
-	case a.calls <- struct{}{}:
-	default:
-		return false
-	}
+	a.calls++
+	a.callsOf[in]++
 	ctx := a.ctx
 	a.wg.Go(func() {
-		defer func() { <-a.calls }()
 		f(ctx)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.calls--
+		if a.callsOf[in]--; a.callsOf[in] == 0 {
+			delete(a.callsOf, in)
+		}
 	})
 	return true
 }

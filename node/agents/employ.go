@@ -121,7 +121,7 @@ func (a *Agents) simulate(w *worker, s *livekit.SimulateJobRequest) {
 	if s.GetParticipant() != nil {
 		job.Type = livekit.JobType_JT_PUBLISHER
 	}
-	a.spawn(func(ctx context.Context) {
+	a.spawn(room.Project(), func(ctx context.Context) {
 		if _, err := a.ask(ctx, w, job, false); err != nil {
 			a.log.Info("simulated job not taken", "worker", w.id, "err", err)
 		}

@@ -2,6 +2,7 @@ package agents
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
@@ -40,4 +41,22 @@ func TestWorkersGetOnlyTheJobsOfTheirProject(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSilentWorkersDelayNoOtherProject(t *testing.T) {
+	inMesh(t, []mesh.NodeID{"a"}, func(t *testing.T, m *fakeMesh) {
+		asks := &livekit.RegisterWorkerRequest{Type: livekit.JobType_JT_PARTICIPANT}
+		own := m.nodes["a"].registerBy("key", asks)
+		time.Sleep(time.Second)
+		const each = 16
+		for range maxCalls / each {
+			silent := m.nodes["a"].registerBy(shopKey, asks)
+			for range each {
+				silent.send(&livekit.WorkerMessage{Message: &livekit.WorkerMessage_SimulateJob{SimulateJob: &livekit.SimulateJobRequest{Room: &livekit.Room{Name: "r"}}}})
+			}
+		}
+		synctest.Wait()
+		m.join("ada", "standard")
+		require.NotNil(t, own.offered(answerWait/2))
+	})
 }

@@ -116,7 +116,7 @@ func (a *Agents) step(room mesh.RoomName) {
 	}
 	a.doLocked(orders, v)
 	for _, job := range p.arrived {
-		a.spawnLocked(func(ctx context.Context) {
+		a.spawnLocked(room.Project(), func(ctx context.Context) {
 			_, _ = a.call(ctx, job.Node, &pb.Call{Body: &pb.Call_Joined{Joined: &pb.Joined{Worker: job.Worker}}}) // The previous release refuses it.
 		})
 	}
@@ -135,7 +135,7 @@ func (a *Agents) planLocked(meta mesh.Room, now time.Time) *plan {
 }
 
 func (a *Agents) saveLocked(room mesh.RoomName, epoch uint64, text string) {
-	if !a.spawnLocked(func(ctx context.Context) { a.deps.Rooms.SetAgents(ctx, room, epoch, text) }) {
+	if !a.spawnLocked(room.Project(), func(ctx context.Context) { a.deps.Rooms.SetAgents(ctx, room, epoch, text) }) {
 		if p := a.plans[room]; p != nil {
 			p.changed = true // again with the next step
 		}
@@ -148,7 +148,7 @@ func (a *Agents) doLocked(orders []order, v view) {
 		switch o.what {
 		case orderOffer:
 			job := a.describe(o, v)
-			if !a.spawnLocked(func(ctx context.Context) { a.offer(ctx, room, v.room.Regions, o, job) }) {
+			if !a.spawnLocked(room.Project(), func(ctx context.Context) { a.offer(ctx, room, v.room.Regions, o, job) }) {
 				a.plans[room].refused(time.Now(), o.key)
 			}
 		case orderStop, orderAbsent:
@@ -156,9 +156,9 @@ func (a *Agents) doLocked(orders []order, v view) {
 				a.m.jobs.WithLabelValues(jobAbsent).Inc()
 				a.log.Warn("agent did not join, its job goes to another worker", "room", room, "job", o.job.ID, "worker", o.job.Worker, "node", string(o.job.Node))
 			}
-			a.spawnLocked(func(ctx context.Context) { a.stop(ctx, o.job, o.what == orderAbsent) })
+			a.spawnLocked(room.Project(), func(ctx context.Context) { a.stop(ctx, o.job, o.what == orderAbsent) })
 		case orderEvict:
-			a.spawnLocked(func(ctx context.Context) { a.deps.Rooms.Remove(ctx, room, o.job.Identity) })
+			a.spawnLocked(room.Project(), func(ctx context.Context) { a.deps.Rooms.Remove(ctx, room, o.job.Identity) })
 		}
 	}
 }

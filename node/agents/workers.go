@@ -190,9 +190,10 @@ func (a *Agents) ended(w *worker) {
 
 // tell sends news to the owner of a room. If they are lost, the owner sees that the agent is not in the room.
 func (a *Agents) tell(n *pb.News) {
-	a.spawn(func(ctx context.Context) {
+	room := mesh.RoomName(n.GetRoom())
+	a.spawn(room.Project(), func(ctx context.Context) {
 		for range 3 {
-			if owner, ok := a.deps.Rooms.Owner(mesh.RoomName(n.GetRoom())); ok {
+			if owner, ok := a.deps.Rooms.Owner(room); ok {
 				if _, err := a.call(ctx, owner, &pb.Call{Body: &pb.Call_News{News: n}}); err == nil {
 					return
 				}
@@ -290,7 +291,7 @@ func (a *Agents) dismiss(s *pb.Stop) {
 	if s.GetAbsent() {
 		a.strike(w, s.GetJob(), "its agent did not join the room")
 	}
-	a.spawn(func(ctx context.Context) {
+	a.spawn(token.ProjectOf(w.apiKey), func(ctx context.Context) {
 		_ = w.write(ctx, &livekit.ServerMessage{Message: &livekit.ServerMessage_Termination{Termination: &livekit.JobTermination{JobId: s.GetJob()}}})
 	})
 }
