@@ -221,6 +221,18 @@ func TestMetrics(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, ask(a, "GET", "/metrics", "").status)
 }
 
+func TestOnlyTheOperatorSeesTheReceiversOfProjects(t *testing.T) {
+	a, reg := newTestAPI(t, newStub(), nil)
+	waiting := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "waiting"}, []string{"receiver"})
+	reg.MustRegister(waiting)
+	waiting.WithLabelValues("app.example.org")
+	waiting.WithLabelValues("shop/shop.example.org")
+	public := ask(a, "GET", "/metrics", "").body
+	require.Contains(t, public, "app.example.org")
+	require.NotContains(t, public, "shop")
+	require.Contains(t, ask(a, "GET", "/metrics", "", "Authorization", "Bearer "+adminToken).body, "shop.example.org")
+}
+
 func TestStatus(t *testing.T) {
 	s := newStub()
 	s.status = Status{

@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -32,6 +33,13 @@ func (a *API) metricsPage() http.HandlerFunc {
 	}
 }
 
+// namesProject reports whether a label has a project besides the default one, an API key of it, or a receiver of its webhooks: shop/shop.example.org.
 func namesProject(label *dto.LabelPair) bool {
-	return label.GetName() == "project" && label.GetValue() != mesh.DefaultProject.String() || token.ProjectOf(label.GetValue()) != mesh.DefaultProject
+	switch label.GetName() {
+	case "project":
+		return label.GetValue() != mesh.DefaultProject.String()
+	case "receiver":
+		return strings.Contains(label.GetValue(), "/")
+	}
+	return token.ProjectOf(label.GetValue()) != mesh.DefaultProject
 }

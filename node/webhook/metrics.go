@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // The results of requests, as label values.
@@ -68,11 +70,15 @@ func (c queueCollector) Collect(out chan<- prometheus.Metric) {
 		if r.idle() {
 			continue
 		}
-		length[r.host] += r.count
-		age[r.host] = max(age[r.host], 0)
+		host := r.host
+		if r.project != mesh.DefaultProject { // By the slash, the page of the metrics leaves it out for strangers.
+			host = r.project.String() + "/" + host
+		}
+		length[host] += r.count
+		age[host] = max(age[host], 0)
 		for _, q := range r.rooms {
 			if e := q.next(c.w.self); e != nil {
-				age[r.host] = max(age[r.host], time.Since(e.created))
+				age[host] = max(age[host], time.Since(e.created))
 			}
 		}
 	}

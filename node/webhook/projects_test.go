@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
@@ -90,6 +91,7 @@ func TestEachProjectHasItsOwnReceivers(t *testing.T) {
 		waiting, err := w.EraseIn(t.Context(), "shop", "ada")
 		require.NoError(t, err)
 		require.Equal(t, 2, waiting)
+		require.Equal(t, 2*3, testutil.CollectAndCount(queueCollector{w}), "a host that two projects have is a series of each")
 
 		projects.Store(project.NewSet(&project.Project{ID: "shop", State: project.Deleting}))
 		w.AddFor(Receiver{URL: hookURL}, 0, Event{ID: "3", Room: mesh.Project("shop").Room("EG_1"), Body: []byte(`"late for shop"`)})
