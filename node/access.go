@@ -17,9 +17,8 @@ import (
 )
 
 // This file decides whether a token with a valid signature still holds. Every package that verifies a token asks tokenRevoked. Then every join,
-// resume and takeover, WHIP, WHEP and every request of a participant come to allows. That refuses a token if its project is not active, if the state of its call forbids the use,
-//
-// or if its bearer has chosen the identity of somebody else.
+// resume and takeover, WHIP, WHEP and every request of a participant come to allows. That refuses a token if its project is not active, if
+// the state of its call forbids the use, or if its bearer has chosen the identity of somebody else.
 
 // holderTimeout limits the wait for the participants of a room. After it a guest is let in, because rooms work without their owner.
 const holderTimeout = time.Second
