@@ -320,6 +320,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	sc.ClientAddr = n.clientAddr
 	sc.CodecsOf = func(id mesh.Project) []signal.Codec { return publishCodecs(sc.PublishCodecs, n.codecsOf(id)) }
 	sc.Revoked = n.tokenRevoked
+	sc.Admit = func(id mesh.Project) error { return joinRefusal(n.projects.Current().Admit(id)) }
 	sc.MessageRate, sc.MessageByteRate = n.cfg.Limits.Messages, n.cfg.Limits.MessageKB*1000
 	n.joins = limits.New(n.cfg.Limits, reg)
 	if n.signal, err = signal.New(sc, n.apiKeys, n, n.log, reg); err != nil {

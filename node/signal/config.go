@@ -29,6 +29,8 @@ type Config struct {
 	ClientAddr func(*http.Request) netip.Addr
 	// Revoked reports whether a token was revoked. Nil: none was.
 	Revoked func(*token.Claims) bool
+	// Admit returns a *RefusedError if the clients of a project may not test their connection. The Joiner decides about joins. Nil: all may.
+	Admit func(mesh.Project) error
 
 	MaxMessageBytes int64 // largest message from a client; default 1 MiB, enough for the SDP of a large room
 	MessageRate     int   // messages read from a client a second; 0: no limit; default 0

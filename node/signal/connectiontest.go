@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // This file lets a page test its connection to the node without joining a room. Both directions carry text frames with JSON:
@@ -56,6 +58,29 @@ func (t testReplies) send(m testMessage) {
 	}
 }
 
+// beginTest takes a place for a test, if there is one. A project besides the default one gets at most as many as remain free.
+func (s *Server) beginTest(in mesh.Project) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	free := maxConnectionTests
+	for _, n := range s.tests {
+		free -= n
+	}
+	if free == 0 || in != mesh.DefaultProject && s.tests[in] >= free {
+		return false
+	}
+	s.tests[in]++
+	return true
+}
+
+func (s *Server) endTest(in mesh.Project) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tests[in]--; s.tests[in] == 0 {
+		delete(s.tests, in)
+	}
+}
+
 // serveConnectionTest serves a client that tests its connection, for at most connectionTestTimeout.
 func (s *Server) serveConnectionTest(w http.ResponseWriter, r *http.Request) {
 	if !s.begin() {
@@ -63,7 +88,11 @@ func (s *Server) serveConnectionTest(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.active.Done()
-	if _, err := s.authenticate(r); err != nil {
+	claims, err := s.authenticate(r)
+	if err == nil && s.cfg.Admit != nil {
+		err = s.cfg.Admit(claims.Project)
+	}
+	if err != nil {
 		s.refuse(w, err)
 		return
 	}
@@ -72,13 +101,11 @@ func (s *Server) serveConnectionTest(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, &RefusedError{http.StatusNotImplemented, "this server does not test connections"})
 		return
 	}
-	select {
-	case s.testSlots <- struct{}{}:
-		defer func() { <-s.testSlots }()
-	default:
+	if !s.beginTest(claims.Project) {
 		s.refuse(w, &RefusedError{http.StatusServiceUnavailable, "too many clients are testing their connection; try again later"})
 		return
 	}
+	defer s.endTest(claims.Project)
 	ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{InsecureSkipVerify: true, CompressionMode: websocket.CompressionDisabled}) // any origin, as for a call
 	if err != nil {
 		return

@@ -5,11 +5,14 @@ import (
 	"io"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 func TestConnectionTest(t *testing.T) {
@@ -71,6 +74,32 @@ func TestConnectionTestsAreBounded(t *testing.T) {
 		_, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: f.client})
 		require.Error(t, err)
 		require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
+		require.NoError(t, f.stop())
+	})
+}
+
+func TestConnectionTestsOfProjects(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		f := newFixture(t, func(c *Config) {
+			c.Admit = func(id mesh.Project) error {
+				if id == "suspended" {
+					return &RefusedError{http.StatusForbidden, "suspended"}
+				}
+				return nil
+			}
+		})
+		status := func(id mesh.Project) int {
+			raw, err := token.Mint(keyOf(id), testSecret, token.Claims{Identity: "ada", Grant: token.Grant{RoomJoin: true, Room: "r"}}, time.Hour, time.Now())
+			require.NoError(t, err)
+			_, resp, _ := websocket.Dial(t.Context(), f.http.URL+"/rtc/check?access_token="+raw, &websocket.DialOptions{HTTPClient: f.client})
+			return resp.StatusCode
+		}
+		require.Equal(t, http.StatusForbidden, status("suspended"))
+		for range maxConnectionTests / 2 {
+			require.Equal(t, http.StatusSwitchingProtocols, status("shop"))
+		}
+		require.Equal(t, http.StatusServiceUnavailable, status("shop"))
+		require.Equal(t, http.StatusSwitchingProtocols, status(mesh.DefaultProject))
 		require.NoError(t, f.stop())
 	})
 }

@@ -189,7 +189,8 @@ func newFixture(t *testing.T, change ...func(*Config)) *fixture {
 	}
 	f := &fixture{joiner: &fakeJoiner{sessions: make(chan *fakeSession, 16)}, reg: prometheus.NewRegistry()}
 	var err error
-	f.server, err = New(cfg, func() token.Keys { return token.Keys{testKey: testSecret} }, f.joiner, slog.New(slog.DiscardHandler), f.reg)
+	keys := token.Keys{testKey: testSecret, keyOf("shop"): testSecret, keyOf("suspended"): testSecret, keyOf(mesh.DefaultProject): testSecret}
+	f.server, err = New(cfg, func() token.Keys { return keys }, f.joiner, slog.New(slog.DiscardHandler), f.reg)
 	require.NoError(t, err)
 	if testbubble.Inside(t) {
 		f.http, f.client, f.connect = testbubble.Serve(t, f.server), testbubble.Client(t), testbubble.NewHost(t).DialContext
@@ -207,6 +208,9 @@ func newFixture(t *testing.T, change ...func(*Config)) *fixture {
 	})
 	return f
 }
+
+// keyOf returns an API key of a project.
+func keyOf(id mesh.Project) string { return "mpk_" + id.String() + "_Ab3dEf6hJk9m" }
 
 func (f *fixture) session(t *testing.T) *fakeSession {
 	t.Helper()

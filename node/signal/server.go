@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -27,13 +28,13 @@ type Server struct {
 	m      *metrics
 	guard  *lossGuard
 
-	mu        sync.Mutex
-	conns     map[*Conn]struct{} // guarded by mu
-	draining  bool               // guarded by mu
-	testSlots chan struct{}      // holds an element for each client that tests its connection
-	ctx       context.Context    // ends when the server shuts down
-	cancel    context.CancelFunc // ends ctx
-	active    sync.WaitGroup     // requests and connections being served; Add only under mu and while not draining
+	mu       sync.Mutex
+	conns    map[*Conn]struct{}   // guarded by mu
+	draining bool                 // guarded by mu
+	tests    map[mesh.Project]int // guarded by mu; the clients that test their connection
+	ctx      context.Context      // ends when the server shuts down
+	cancel   context.CancelFunc   // ends ctx
+	active   sync.WaitGroup       // requests and connections being served; Add only under mu and while not draining
 }
 
 // New returns a server that admits clients through joiner. keys is called for every request, so the keys may change.
@@ -48,7 +49,7 @@ func New(cfg Config, keys func() token.Keys, joiner Joiner, log *slog.Logger, re
 	if err != nil {
 		return nil, fmt.Errorf("signal: metrics: %w", err)
 	}
-	s := &Server{cfg: cfg, keys: keys, joiner: joiner, log: log, m: m, guard: newLossGuard(), conns: make(map[*Conn]struct{}), testSlots: make(chan struct{}, maxConnectionTests)}
+	s := &Server{cfg: cfg, keys: keys, joiner: joiner, log: log, m: m, guard: newLossGuard(), conns: make(map[*Conn]struct{}), tests: map[mesh.Project]int{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
 }
