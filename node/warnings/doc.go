@@ -3,7 +3,7 @@
 //
 // # Entry points
 //
-//   - [New], [Warnings.Watch], [Warnings.Texts]: the present warnings, logged when they appear, when they become urgent, and once a day.
+//   - [New], [Warnings.Watch], [Warnings.Texts], [Warnings.PublicTexts]: the present warnings, logged when they appear, when they become urgent, and once a day.
 //   - [JudgeClocks]: whose clock is wrong. [ClockBehind]: by how much to correct this node's.
 //   - [Proxies]: notices proxies that are missing in http.trusted_proxies.
 //

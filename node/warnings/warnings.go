@@ -121,13 +121,25 @@ func (w *Warnings) update(list []Warning, now time.Time) {
 }
 
 // Texts returns the warnings for people, urgent ones first.
-func (w *Warnings) Texts() (list []string) {
+func (w *Warnings) Texts() []string { return w.texts(func(x Warning) string { return x.Text }) }
+
+// PublicTexts is Texts for anybody, who must not learn the ID of a project.
+func (w *Warnings) PublicTexts() []string {
+	return w.texts(func(x Warning) string {
+		if x.About == Projects {
+			return "this node has a problem with projects: 'meridian status' shows it"
+		}
+		return x.Text
+	})
+}
+
+func (w *Warnings) texts(text func(Warning) string) (list []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, urgent := range []bool{true, false} {
 		for _, x := range w.list {
 			if x.Urgent == urgent {
-				list = append(list, x.Text)
+				list = append(list, text(x))
 			}
 		}
 	}

@@ -45,3 +45,10 @@ func TestWarningsAreRepeated(t *testing.T) {
 	require.Zero(t, level())
 	require.Equal(t, []string{"full"}, w.Texts())
 }
+
+func TestPublicTextsNameNoProject(t *testing.T) {
+	w := New(slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	w.update([]Warning{{About: Disk, Text: "the disk is full"}, {About: Projects, Text: "shop is not deleted yet"}}, time.Now())
+	require.Equal(t, []string{"the disk is full", "shop is not deleted yet"}, w.Texts())
+	require.Equal(t, []string{"the disk is full", "this node has a problem with projects: 'meridian status' shows it"}, w.PublicTexts())
+}
