@@ -157,7 +157,7 @@ func (s *Service) pushTo(ctx context.Context, e *entry, job *pushJob, d user.Dev
 	switch {
 	case err == nil:
 		s.metrics.pushes.WithLabelValues(d.Push.Service, "sent").Inc()
-		if s.deps.Pushed != nil {
+		if s.deps.Pushed != nil && !push.Skips(d.Push, m) {
 			s.deps.Pushed(s.project)
 		}
 		s.mu.Lock()

@@ -101,10 +101,15 @@ func TestPushIsBilled(t *testing.T) {
 		_, ok := shop.asCaller(t, n, "bob", http.MethodPut, "/v1/devices/phone", `{"service":"apns","voip_token":"`+strings.Repeat("ab", 32)+`"}`)
 		return ok
 	}, patience(t), 100*time.Millisecond)
-	_, ok := shop.asCaller(t, n, "alice", http.MethodPost, "/v1/calls", `{"to":["bob"]}`)
+	c, ok := shop.asCaller(t, n, "alice", http.MethodPost, "/v1/calls", `{"to":["bob"]}`)
 	require.True(t, ok)
 
 	require.Eventually(t, func() bool { return accepted.Load() > 0 && shop.bill(t, n).Pushes > 0 }, patience(t), 200*time.Millisecond)
+	_, ok = shop.asCaller(t, n, "alice", http.MethodPost, "/v1/calls/"+c.ID+"/cancel", "")
+	require.True(t, ok)
+	metric := func(name string) float64 { return sumMetric(t, n.asOperator(t, http.MethodGet, "/metrics", ""), name) }
+	require.Eventually(t, func() bool { return metric("meridian_calls_pushes_total") >= 2 }, patience(t), 50*time.Millisecond)
+	require.EqualValues(t, 1, metric("meridian_project_pushes_total"), "the missed call went to no service")
 	require.EqualValues(t, 1, shop.bill(t, n).Pushes)
 	require.Zero(t, defaultApplication.bill(t, n))
 }

@@ -127,7 +127,13 @@ func (p *Pusher) Check(a *user.Address) error {
 	return s.check(a)
 }
 
-// Deliver returns nil when the service has taken the message. It gives up when the next attempt would be after the end of ctx. Errors never contain a
+// Skips reports whether an address has no token for a message: a device with only a voip_token takes nothing but rings.
+func Skips(a *user.Address, m *Message) bool {
+	return a.Service == "apns" && a.Token == "" && m.Type != call.Ring
+}
+
+// Deliver returns nil when the service has taken the message, or if Skips holds.
+// It gives up when the next attempt would be after the end of ctx. Errors never contain a
 // token or an endpoint; *DeadError is one of them.
 func (p *Pusher) Deliver(ctx context.Context, a *user.Address, m *Message) error {
 	s, err := p.service(a)
