@@ -5,8 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
@@ -17,7 +19,17 @@ import (
 
 // whipDeps returns what package whip needs of the node.
 func (n *Node) whipDeps() whip.Deps {
-	return whip.Deps{Admit: n.admitWHIP, ReadOffer: readWHIPOffer, Forward: n.forwardWHIP}
+	return whip.Deps{Admit: n.admitWHIP, Project: n.projectOf, ReadOffer: readWHIPOffer, Forward: n.forwardWHIP}
+}
+
+// projectOf is whip.Deps.Project.
+func (n *Node) projectOf(r *http.Request) (mesh.Project, bool) {
+	raw, _ := token.FromRequest(r)
+	claims, err := token.Verify(n.apiKeys(), raw, time.Now())
+	if err != nil {
+		return mesh.DefaultProject, false
+	}
+	return claims.Project, true
 }
 
 // whipGuest is a client of WHIP or WHEP.

@@ -215,12 +215,28 @@ var varying = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|"load":[\d.e-]+|[\w.-
 
 // answer returns the status and the body of a request's answer. It fails if they tell of a neighbour.
 func (p *accessProbe) answer(jwt, method string, a attempt) (status int, text string) {
+	if a.path == "/rtc" || a.path == "/rtc/v1" {
+		if ws, _, err := websocket.Dial(p.t.Context(), p.base+a.path+"?"+a.query+"&access_token="+jwt, nil); err == nil {
+			return http.StatusSwitchingProtocols, p.roomOf(ws)
+		}
+	}
 	response, text := p.sendWith(jwt, method, a.path+"?"+a.query, a.contentType, a.body)
 	require.NotContains(p.t, text, private, "%s %v", method, a)
 	if response.Header.Get("Content-Type") == "application/sdp" {
 		text = ""
 	}
 	return response.StatusCode, text
+}
+
+// roomOf returns the name of the room that a client has joined, and closes its connection. It fails if that is a neighbour's room.
+func (p *accessProbe) roomOf(ws *websocket.Conn) string {
+	defer func() { _ = ws.CloseNow() }()
+	_, raw, err := ws.Read(p.t.Context())
+	require.NoError(p.t, err)
+	require.NotContains(p.t, string(raw), private)
+	var m livekit.SignalResponse
+	require.NoError(p.t, proto.Unmarshal(raw, &m))
+	return m.GetJoin().GetRoom().GetName()
 }
 
 // lasting returns a text without what varies by chance.
@@ -246,7 +262,7 @@ func TestProjectsDoNotSeeEachOther(t *testing.T) {
 				return strings.HasPrefix(route, "HEAD ") || slices.Contains(operatorRoutes, route) || !lonely.has(route)
 			})
 			lonely = newAccessProbe(t, true) // The search for routes has left sessions behind.
-			slices.SortStableFunc(routes, func(a, b string) int { return strings.Compare(pathOf(a), pathOf(b)) })
+			slices.SortStableFunc(routes, func(a, b string) int { return strings.Compare(turnOf(a), turnOf(b)) })
 			var neighbours []*neighbour
 			kinds := slices.DeleteFunc(slices.Clone(tokenKinds), func(k tokenKind) bool { return k.name == "admin" || k.name == "void" || k.name == "none" })
 			for _, other := range others {
@@ -267,6 +283,9 @@ func TestProjectsDoNotSeeEachOther(t *testing.T) {
 				for _, n := range neighbours {
 					attempts := n.attempts(method, pattern)
 					for k, jwt := range tokens {
+						if kinds[k].name == "project" && strings.HasSuffix(pattern, "/{session}") {
+							continue // It is no access token, and without one a session's secret URL is all that counts.
+						}
 						for _, a := range attempts {
 							compared++
 							if sameAnswer(alone, beside, jwt, method, a, kinds[k].name) == http.StatusUnauthorized && !strings.HasPrefix(pattern, "/twirp/") {
@@ -284,7 +303,11 @@ func TestProjectsDoNotSeeEachOther(t *testing.T) {
 	}
 }
 
-func pathOf(route string) string { return route[strings.IndexByte(route, ' ')+1:] }
+// turnOf sorts routes by their paths. Joins come last, because it is chance whether the room of a short visit stays open.
+func turnOf(route string) string {
+	_, path, _ := strings.Cut(route, " ")
+	return strings.Replace(path, "/rtc", "/~rtc", 1)
+}
 
 // sameAnswer fails unless two nodes answer alike, and returns their status. One may lag behind the other, as when a room has just ended, so the
 // request is repeated. What that could hide, the removal of a neighbour's thing, is found by checkUntouched.

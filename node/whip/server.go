@@ -81,6 +81,8 @@ type ICEServer struct {
 type Deps struct {
 	// Admit checks the access token of a request. The error is a *Refusal.
 	Admit func(*http.Request, Role) (Guest, error)
+	// Project returns the project of a request's access token, or false if it has no valid one. Nil: there is only one project.
+	Project func(*http.Request) (mesh.Project, bool)
 	// ReadOffer returns the m-lines of an offer, or an error if it is invalid.
 	ReadOffer func(sdp string) ([]Media, error)
 	// Forward returns a handler that has another node serve a request, or nil if the node is unknown or is this one, or if the request comes
@@ -177,7 +179,7 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, role Role,
 			return nil
 		}
 	}
-	if x == nil || x.role != role {
+	if x == nil || x.role != role || s.isStranger(r, x) {
 		return &Refusal{http.StatusNotFound, "unknown", "there is no such session", "it has ended: send a new offer with POST " + paths[role]}
 	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
@@ -198,6 +200,15 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, role Role,
 	}
 	w.Header().Set("Allow", "PATCH, DELETE, GET, HEAD, OPTIONS")
 	return &Refusal{http.StatusMethodNotAllowed, "method", "method not allowed", "use PATCH or DELETE"}
+}
+
+// isStranger reports whether a request comes from another project than a session. For that project the session does not exist.
+func (s *Server) isStranger(r *http.Request, x *session) bool {
+	if s.deps.Project == nil {
+		return false
+	}
+	p, known := s.deps.Project(r)
+	return known && p != x.room.Project()
 }
 
 // Refusal is the reason for which a request is refused.
