@@ -16,7 +16,6 @@ var facing = []string{"./node", "./node/api", "./node/signal", "./node/whip", ".
 
 // qualifiedIn lists the functions there that may turn a room's name into a string or back, and why.
 var qualifiedIn = []string{
-	"api.connection", "node.edgesOfClient", // The released Deps.Edges of the calls API takes the room as a string.
 	"api.localize", "api.room", "calls.EachSession", // Released fields of this type get the local name, beside the project.
 }
 

@@ -82,7 +82,7 @@ func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 	s := newSpecimen(t, specimenCA(t), "us-east", func(c *node.Config) {
 		c.HTTP.AdminToken, c.Media.Recording.Anyone, c.Calls.RingFor = accessAdminToken, anyoneRecords, 5*time.Minute
 		c.Checks.Health = day // The call by which a node checks itself has a room.
-		c.Projects.SealKey, c.Calls.Directory = strings.Repeat("seal", 8), true
+		c.Projects.SealKey, c.Calls.Directory = specimenSealKey, true
 		l := &c.Limits
 		l.Joins, l.JoinsPerAddress, l.JoinsPerRoom, l.JoinsPerParticipant, l.RequestsPerAddress = 0, 0, 0, 0, 0
 	})

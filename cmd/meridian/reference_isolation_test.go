@@ -257,6 +257,7 @@ var operatorRoutes = []string{"GET /metrics", "GET /readyz"}
 func TestProjectsDoNotSeeEachOther(t *testing.T) {
 	for id, others := range map[mesh.Project][]mesh.Project{"shop": {mesh.DefaultProject, "blog"}, mesh.DefaultProject: {"blog"}} {
 		t.Run(id.String(), func(t *testing.T) {
+			t.Parallel()
 			lonely, shared := newAccessProbe(t, true), newAccessProbe(t, true)
 			routes := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(possibleRoutes(t)))), func(route string) bool {
 				return strings.HasPrefix(route, "HEAD ") || slices.Contains(operatorRoutes, route) || !lonely.has(route)

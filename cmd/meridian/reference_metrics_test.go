@@ -28,7 +28,7 @@ type metric struct {
 }
 
 // openLabels are the labels whose values depend on the mesh.
-var openLabels = []string{"alpn", "country", "door", "key", "node", "peer", "receiver", "region", "service", "version", "zone"}
+var openLabels = []string{"alpn", "country", "door", "key", "node", "peer", "project", "receiver", "region", "service", "version", "zone"}
 
 // allMetrics returns the metrics of a node that has every optional part, sorted by name. Some metrics have a type only once there is a link, so
 // a second node joins.
@@ -41,7 +41,7 @@ func allMetrics(t *testing.T) (all []metric) {
 	first := newSpecimen(t, ca, "us-east", func(cfg *node.Config) {
 		cfg.HTTP.TLS = node.TLSConfig{Mode: node.TLSFiles, Read: func() ([]byte, []byte, error) { return cert, key, nil }}
 		cfg.DNS = node.DNSConfig{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Zone: "call.example.org"}
-		cfg.Webhooks = []node.Webhook{{URL: receiver.URL}}
+		cfg.Webhooks, cfg.Projects.SealKey = []node.Webhook{{URL: receiver.URL}}, specimenSealKey
 	})
 
 	// The first sight of a family counts. Before the node runs, that has exactly the values of labels that it registers in advance.
@@ -57,12 +57,20 @@ func allMetrics(t *testing.T) (all []metric) {
 	}
 	gather(t)
 	first.run(t)
-	newSpecimen(t, ca, "eu-west", func(cfg *node.Config) {
+	second := newSpecimen(t, ca, "eu-west", func(cfg *node.Config) {
 		cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = false, []string{first.cfg.Mesh.Listen.String()}
-	}).run(t)
+		cfg.HTTP.AdminToken, cfg.Projects.SealKey = accessAdminToken, specimenSealKey
+	})
+	second.run(t)
+	setAllLimits(t, second)
 	registered := registeredNames(first.metrics)
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		gather(t)
+		if gather(t); len(families["meridian_project_limit"].GetMetric()) < 5 { // The node is still adding their series.
+			delete(families, "meridian_project_limit")
+			delete(families, "meridian_project_refusals_total")
+		} else if len(families["meridian_project_refusals_total"].GetMetric()) < 4 {
+			delete(families, "meridian_project_refusals_total")
+		}
 		assert.ElementsMatch(t, registered, slices.Collect(maps.Keys(families)), "a registered metric has no series in an idle mesh")
 	}, onlyAHang, 20*time.Millisecond)
 
@@ -82,6 +90,16 @@ func allMetrics(t *testing.T) (all []metric) {
 		all = append(all, m)
 	}
 	return all
+}
+
+// setAllLimits gives the default project every limit, because only a limit that is set has series.
+func setAllLimits(t *testing.T, s *specimen) {
+	p := &routeProbe{t: t, base: "http://" + s.cfg.HTTP.Listen.String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		response, text := p.sendWith(accessAdminToken, http.MethodPatch, "/v1/projects/default", "application/json",
+			`{"limits":{"participants":9,"rooms":9,"recordings":9,"requests":9,"mbit":9}}`)
+		assert.Equal(t, http.StatusOK, response.StatusCode, text)
+	}, onlyAHang, 100*time.Millisecond)
 }
 
 // descName finds the name in a prometheus.Desc, which has no method for it.

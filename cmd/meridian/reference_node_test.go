@@ -25,6 +25,8 @@ import (
 // onlyAHang is a deadline that a slow machine does not reach.
 const onlyAHang = 5 * time.Minute
 
+const specimenSealKey = "the-seal-key-of-the-nodes-in-this-test"
+
 // specimen is a node on loopback whose routes or metrics are examined.
 type specimen struct {
 	*node.Node

@@ -1,1 +1,0 @@
-export{t as default}from"./Call-Ub49fFU8.js";
