@@ -395,7 +395,8 @@ func goroutinesOf(t *testing.T, label string) (n int) {
 	for group := range strings.SplitSeq(profile.String(), "\n\n") {
 		if strings.Contains(group, `"`+label+`"`) && (strings.Contains(group, "meridian/calls.") || strings.Contains(group, "internal/cluster.(*Feed") || strings.Contains(group, "internal/cluster.(*outFeed")) {
 			var count int
-			_, err := fmt.Sscanf(group[strings.LastIndex(group[:strings.Index(group, " @")], "\n")+1:], "%d", &count)
+			head, _, _ := strings.Cut(group, " @")
+			_, err := fmt.Sscanf(head[strings.LastIndex(head, "\n")+1:], "%d", &count)
 			require.NoError(t, err)
 			n += count
 		}
