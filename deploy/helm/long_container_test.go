@@ -108,9 +108,7 @@ func (c *cluster) containerOf(p pod, host *testhosts.Host, hostIP string) *conta
 		if ref := e.ValueFrom.FieldRef; ref != nil {
 			value = map[string]string{"metadata.name": p.Metadata.Name, "status.hostIP": hostIP}[ref.FieldPath]
 		} else if ref := e.ValueFrom.SecretKeyRef; ref != nil {
-			if value = string(secretData(ref.Name)[ref.Key]); value == "" && ref.Optional {
-				continue
-			}
+			value = string(secretData(ref.Name)[ref.Key])
 		}
 		require.NotEmpty(t, value, e.Name)
 		k.env[e.Name] = value

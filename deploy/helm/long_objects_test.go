@@ -33,10 +33,7 @@ type containerSpec struct {
 		Name, Value string
 		ValueFrom   struct {
 			FieldRef     *struct{ FieldPath string }
-			SecretKeyRef *struct {
-				Name, Key string
-				Optional  bool
-			}
+			SecretKeyRef *struct{ Name, Key string }
 		}
 	}
 	EnvFrom []struct{ SecretRef struct{ Name string } }

@@ -10,7 +10,6 @@ url: ""                    # Required: how clients reach this region, such as ws
 
 # A Secret with keys.yaml (API keys), issuer.pem (of 'meridian ca issuer') and admin-token (16 characters or more). Required:
 #   kubectl create secret generic meridian --from-file=keys.yaml --from-file=issuer.pem --from-literal=admin-token="$(openssl rand -hex 16)"
-# For projects, add seal-key (projects.seal_key: openssl rand -hex 32), the same in all regions, and old-seal-key while you replace it.
 # Its other files, such as the keys for push, are in /etc/meridian/secret as well.
 secret: meridian
 

@@ -79,10 +79,6 @@ spec:
         {{- end }}
         - name: MERIDIAN_HTTP_ADMIN_TOKEN
           valueFrom: {secretKeyRef: {name: {{ .root.Values.secret }}, key: admin-token}}
-        - name: MERIDIAN_PROJECTS_SEAL_KEY
-          valueFrom: {secretKeyRef: {name: {{ .root.Values.secret }}, key: seal-key, optional: true}}
-        - name: MERIDIAN_PROJECTS_OLD_SEAL_KEY
-          valueFrom: {secretKeyRef: {name: {{ .root.Values.secret }}, key: old-seal-key, optional: true}}
         {{- with .root.Values.env }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
