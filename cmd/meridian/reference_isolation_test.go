@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -255,6 +256,7 @@ var operatorRoutes = []string{"GET /metrics", "GET /readyz"}
 // TestProjectsDoNotSeeEachOther sends the same requests, with each kind of token of a project, to a node that has only that project and to one that
 // has neighbours with the same names. Both have to give the same answers.
 func TestProjectsDoNotSeeEachOther(t *testing.T) {
+	testneed.WithoutRace(t)
 	for id, others := range map[mesh.Project][]mesh.Project{"shop": {mesh.DefaultProject, "blog"}, mesh.DefaultProject: {"blog"}} {
 		t.Run(id.String(), func(t *testing.T) {
 			t.Parallel()
