@@ -42,6 +42,9 @@ type Project struct {
 	AdminToken string   `json:"admin_token,omitempty"` // It is the HashToken of the token of the project's administrators, or empty.
 	Limits     Limits   `json:"limits"`
 	Settings   Settings `json:"settings"`
+
+	// Closed is set on a node that cannot open the project's record. It then lacks the keys and most settings, which the project may well have.
+	Closed bool `json:"-"`
 }
 
 // Key is an API key.

@@ -113,10 +113,19 @@ func idOf(r ownership.Record) (mesh.Project, bool) {
 	return id, ok && err == nil
 }
 
+// damaged stands for a project of which not even the outline is readable. It has the longest retention, so that the node deletes nothing too early.
+func damaged(id mesh.Project, version uint64) *project.Project {
+	p := &project.Project{ID: id, State: project.Active, Version: version, Closed: true}
+	if id != mesh.DefaultProject { // That one has its retention from the configuration.
+		p.Settings.Keep = project.Keep{History: maxDays, Users: maxDays, Recordings: maxDays, Sessions: maxDays}
+	}
+	return p
+}
+
 func (keys keyring) open(id mesh.Project, r ownership.Record) entry {
 	var e envelope
 	if json.Unmarshal([]byte(r.Data), &e) != nil || e.Format != format || e.Outline.ID != id || versionOf(&e.Outline) != r.Version {
-		return entry{record: r, project: &project.Project{ID: id, State: project.Active, Version: r.Version}, problem: errDamaged}
+		return entry{record: r, project: damaged(id, r.Version), problem: errDamaged}
 	}
 	opened := entry{record: r, project: new(outline(&e.Outline)), sealedBy: e.Key}
 	if e.Outline.State.Gone() {
@@ -136,5 +145,6 @@ func (keys keyring) open(id mesh.Project, r ownership.Record) entry {
 			opened.project, opened.problem = p, nil
 		}
 	}
+	opened.project.Closed = opened.problem != nil
 	return opened
 }

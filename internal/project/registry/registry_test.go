@@ -231,6 +231,8 @@ func TestANodeWithAnotherKey(t *testing.T) {
 		for _, wrong := range []struct{ key, cause string }{{"", "has no projects.seal_key"}, {key2, "is the key that sealed it"}} {
 			b := m.start("b", wrong.key, "", nil)
 			require.Empty(t, b.get("shop").Keys)
+			require.True(t, b.get("shop").Closed)
+			require.False(t, a.get("shop").Closed)
 			require.EqualValues(t, 400, b.get("shop").Settings.Keep.History, "it deletes nothing too early")
 			require.Contains(t, b.problems(), wrong.cause)
 			require.ErrorContains(t, b.edit(t, "shop", nothing), wrong.cause)
@@ -277,7 +279,10 @@ func TestASealedProjectPassesForNoOther(t *testing.T) {
 		e := keys.open(id, moved)
 		require.ErrorIs(t, e.problem, errDamaged, id)
 		require.Empty(t, e.project.Keys)
+		require.True(t, e.project.Closed)
 	}
+	cut := keys.open("shop", ownership.Record{Key: r.Key, Version: 1, Data: r.Data[:20]}).project
+	require.Greater(t, cut.Settings.Keep.Recordings.Or(time.Hour), 99*365*24*time.Hour, "it deletes nothing too early")
 }
 
 func TestDeletion(t *testing.T) {
