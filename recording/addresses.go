@@ -33,7 +33,7 @@ func (s *Service) checkAddresses(ctx context.Context, p mesh.Project, outputs []
 			return fail(ErrUnavailable, "host %.80q cannot be looked up now: try again", host)
 		}
 		// An unknown name gets the same words, so that they do not tell which names the operator has.
-		if err != nil || slices.ContainsFunc(all, func(a netip.Addr) bool { return !compose.PublicOrIn(s.cfg.WebhookNetworks, a) }) {
+		if err != nil || slices.ContainsFunc(all, func(a netip.Addr) bool { return !mesh.PublicOrIn(s.cfg.WebhookNetworks, a) }) {
 			return fail(ErrInvalid, "host %.80q is unknown or not public: name another, or ask the operator to add its network to recording.webhook_networks", host)
 		}
 	}

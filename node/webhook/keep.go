@@ -59,18 +59,19 @@ func (w *Webhooks) load() {
 	w.journal = j
 	unknown := 0
 	for _, s := range order {
-		r := w.receiver(s.Room.Project(), s.URL)
-		switch {
-		case found[s.Key] != s || w.events[s.Key] != nil:
-		case r == nil:
+		if found[s.Key] != s || w.events[s.Key] != nil {
+			continue
+		}
+		r := w.presumeReceiver(s.Room.Project(), s.URL)
+		if r == nil {
 			unknown++
 			w.changes.add(record{Gone: []string{s.Key}})
-		default:
-			w.number = max(w.number, s.Number)
-			e := s.event(r)
-			e.size, e.place, e.loaded = s.size, s.at, true
-			w.insert(e)
+			continue
 		}
+		w.number = max(w.number, s.Number)
+		e := s.event(r)
+		e.size, e.place, e.loaded = s.size, s.at, true
+		w.insert(e)
 	}
 	if unknown > 0 {
 		w.metrics.dropped.WithLabelValues(dropUnknown).Add(float64(unknown))

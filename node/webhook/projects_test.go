@@ -50,6 +50,61 @@ func (s *signedBy) take(down bool) (got []string) {
 	return got
 }
 
+// run starts the webhooks of a mesh of one node, and returns what stops them.
+func (s *signedBy) run(t *testing.T, cfg Config, projects *project.Table) (w *Webhooks, stop func()) {
+	t.Helper()
+	peer := clustertest.New(t).Add("a")
+	w, err := New(cfg, Deps{
+		Cluster: peer.Cluster, Joined: func() bool { return true }, Transport: s, Projects: projects,
+		Signer: func(key string) (string, string) { return key, s.keys[key] },
+	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	require.NoError(t, err)
+	peer.Start()
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = w.Run(ctx) })
+	t.Cleanup(wg.Wait)
+	return w, func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+func TestEventsWaitWhileTheNodeDoesNotKnowTheirProject(t *testing.T) {
+	for name, known := range map[string][]*project.Project{
+		"another seal key":        {{ID: "shop", State: project.Active, Closed: true}},
+		"no copy of the projects": nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				key, keySecret := token.NewKey("shop")
+				shop := &project.Project{ID: "shop", State: project.Active, Keys: []project.Key{{ID: key, Secret: keySecret}}}
+				shop.Settings.Webhooks = []project.Webhook{{URL: hookURL}, {URL: "http://10.0.0.7/former"}}
+				app := &signedBy{keys: token.Keys{key: keySecret}, down: true}
+				cfg := DefaultConfig()
+				cfg.Dir = t.TempDir()
+				projects := project.NewTable(shop)
+				w, stop := app.run(t, cfg, projects)
+				w.Add(Event{ID: "1", Room: shop.ID.Room("standup"), Body: []byte(`"first"`)})
+				projects.Store(project.NewSet(known...))
+				require.Empty(t, app.take(false))
+				stop()
+
+				projects = project.NewTable(known...)
+				w, _ = app.run(t, cfg, projects)
+				require.Empty(t, app.take(false))
+				require.Contains(t, w.Status()[0].Problem, "no API key of project shop")
+
+				shop = shop.Clone()
+				shop.Settings.Webhooks = shop.Settings.Webhooks[:1]
+				projects.Store(project.NewSet(shop))
+				require.Equal(t, []string{`shop /hooks "first"`}, app.take(false))
+				require.Len(t, w.Status(), 1)
+			})
+		})
+	}
+}
+
 func TestEachProjectHasItsOwnReceivers(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		key, keySecret := token.NewKey("shop")
@@ -57,20 +112,9 @@ func TestEachProjectHasItsOwnReceivers(t *testing.T) {
 		shop.Settings.Webhooks = []project.Webhook{{URL: hookURL}, {URL: "http://10.0.0.7/shop"}}
 		projects := project.NewTable(shop, &project.Project{ID: "quiet", State: project.Active})
 		app := &signedBy{keys: token.Keys{"app": secret, key: keySecret}}
-		peer := clustertest.New(t).Add("a")
 		cfg := DefaultConfig()
 		cfg.Dir, cfg.Receivers = t.TempDir(), []Receiver{{hookURL, "app"}}
-		w, err := New(cfg, Deps{
-			Cluster: peer.Cluster, Joined: func() bool { return true }, Transport: app, Projects: projects,
-			Signer: func(key string) (string, string) { return key, app.keys[key] },
-		}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-		require.NoError(t, err)
-		peer.Start()
-		ctx, cancel := context.WithCancel(t.Context())
-		var wg sync.WaitGroup
-		wg.Go(func() { _ = w.Run(ctx) })
-		defer wg.Wait()
-		defer cancel()
+		w, _ := app.run(t, cfg, projects)
 		add := func(id string) {
 			for _, p := range []mesh.Project{mesh.DefaultProject, "shop", "quiet", "unknown"} {
 				w.Add(Event{ID: id, Room: p.Room("standup"), Body: []byte(`"ada of ` + p.String() + `"`)})

@@ -14,6 +14,10 @@ import (
 // This file keeps the receivers of each project: those of the configuration for the default one, and those of its settings for any other. Each
 // project also has a queue for the receivers that its requests name. So no project gets another's events, or fills another's queue.
 
+func newReceiver(p mesh.Project, to Receiver) *receiver {
+	return &receiver{Receiver: to, project: p, host: to.host(), rooms: map[mesh.RoomName]*room{}}
+}
+
 // setReceivers gives a project some receivers. Those that it has already keep their events. The caller holds mu.
 func (w *Webhooks) setReceivers(p mesh.Project, wanted []Receiver) {
 	former := w.receivers[p]
@@ -21,7 +25,7 @@ func (w *Webhooks) setReceivers(p mesh.Project, wanted []Receiver) {
 	for _, to := range wanted {
 		r := w.receiver(p, to.URL)
 		if r == nil {
-			r = &receiver{Receiver: to, project: p, host: to.host(), rooms: map[mesh.RoomName]*room{}}
+			r = newReceiver(p, to)
 		}
 		r.Key = to.Key
 		list = append(list, r)
@@ -43,11 +47,15 @@ func (w *Webhooks) setReceivers(p mesh.Project, wanted []Receiver) {
 	}
 }
 
-// followProjects applies the settings of all projects but the default one.
+// followProjects applies the settings of all projects but the default one. One that this node cannot open keeps the receivers that it has.
 func (w *Webhooks) followProjects(all *project.Set) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range all.All()[1:] {
+		if p.Closed {
+			w.presumeReceiver(p.ID, requestedURL)
+			continue
+		}
 		var wanted []Receiver
 		if !p.State.Gone() {
 			for _, hook := range p.Settings.Webhooks {
@@ -75,6 +83,17 @@ func (w *Webhooks) receiver(p mesh.Project, url string) *receiver {
 		}
 	}
 	return nil
+}
+
+// presumeReceiver is receiver, but adds the URL to a project whose settings this node does not know. Its events then wait for the key that signs
+// them. The caller holds mu.
+func (w *Webhooks) presumeReceiver(id mesh.Project, url string) *receiver {
+	r := w.receiver(id, url)
+	if p := w.deps.Projects.Current().Get(id); r == nil && id != mesh.DefaultProject && (p == nil || p.Closed) {
+		r = newReceiver(id, Receiver{URL: url})
+		w.receivers[id] = append(w.receivers[id], r)
+	}
+	return r
 }
 
 // allReceivers returns the receivers of all projects, those of each in their order. The caller holds mu.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -26,12 +25,6 @@ const (
 )
 
 var errPrivate = errors.New("the URL leads to an address that is not public: add its network to recording.webhook_networks")
-
-// mayReach reports whether a receiver that a request has named may have an address.
-func (c *Config) mayReach(a netip.Addr) bool {
-	a = mesh.PlainAddr(a)
-	return mesh.IsPublic(a) || slices.ContainsFunc(c.Networks, func(p netip.Prefix) bool { return p.Contains(a) })
-}
 
 // CheckRequested is CheckRequestedBy for the default project.
 func (w *Webhooks) CheckRequested(r Receiver) error {
@@ -57,7 +50,7 @@ func (w *Webhooks) CheckRequestedBy(p mesh.Project, r Receiver) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if a, err := netip.ParseAddr(host); err == nil && !w.cfg.mayReach(a) && !w.configured(p, r.URL) {
+	if a, err := netip.ParseAddr(host); err == nil && !mesh.PublicOrIn(w.cfg.Networks, a) && !w.configured(p, r.URL) {
 		return errPrivate
 	}
 	return nil
@@ -70,9 +63,9 @@ func (w *Webhooks) AddFor(to Receiver, index int, e Event) {
 	e.ID, e.Room = e.ID+suffix, e.Room+mesh.RoomName(suffix)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if list := w.receivers[e.Room.Project()]; list != nil {
-		to.Key = cmp.Or(to.Key, list[0].Key)
-		w.add(list[len(list)-1], to, e)
+	if r := w.receiver(e.Room.Project(), requestedURL); r != nil {
+		to.Key = cmp.Or(to.Key, w.receivers[r.project][0].Key)
+		w.add(r, to, e)
 	}
 }
 

@@ -33,8 +33,8 @@ const (
 
 var errSelf = errors.New("the URL is that of a node of the mesh: set the one of your application")
 
-// newClient returns a client that does not follow redirects, nor connects to this node. A guarded one connects only to addresses that
-// Config.mayReach, and so uses no proxy, which would connect for it.
+// newClient returns a client that does not follow redirects, nor connects to this node. A guarded one connects only to public addresses
+// and to Config.Networks, and so uses no proxy, which would connect for it.
 func (w *Webhooks) newClient(guarded bool) *http.Client {
 	transport := w.deps.Transport
 	if transport == nil {
@@ -42,7 +42,7 @@ func (w *Webhooks) newClient(guarded bool) *http.Client {
 			switch to, err := netip.ParseAddrPort(address); {
 			case err == nil && w.deps.Own != nil && w.deps.Own(to):
 				return errSelf
-			case guarded && (err != nil || !w.cfg.mayReach(to.Addr())):
+			case guarded && (err != nil || !mesh.PublicOrIn(w.cfg.Networks, to.Addr())):
 				return errPrivate
 			}
 			return nil
@@ -199,7 +199,10 @@ func (w *Webhooks) recovered(r *receiver) {
 // send posts an event. err is nil if the receiver has taken it.
 func (w *Webhooks) send(ctx context.Context, client *http.Client, p mesh.Project, to Receiver, body []byte) (result string, err error) {
 	key, secret := w.signer(p, to.Key)
-	if secret == "" {
+	switch {
+	case secret == "" && p != mesh.DefaultProject:
+		return resultUnsigned, fmt.Errorf("this node has no API key of project %s to sign with: add one, or see whether the node warns that it cannot open the project", p)
+	case secret == "":
 		return resultUnsigned, fmt.Errorf("the API key %q, which signs, does not exist: see keys in the configuration", to.Key)
 	}
 	signature, err := token.Mint(key, secret, token.Claims{Project: p, SHA256: digest(body)}, signatureTTL, time.Now())

@@ -79,7 +79,7 @@ type Webhooks struct {
 	mu        sync.Mutex
 	wg        sync.WaitGroup               // Add only under mu and while ctx is set
 	ctx       context.Context              // guarded by mu; nil unless Run is running
-	receivers map[mesh.Project][]*receiver // guarded by mu; the last of each list is for those that requests name
+	receivers map[mesh.Project][]*receiver // guarded by mu; one of each list is for those that requests name
 	events    map[string]*event
 	known     map[string]bool // receiver.eventKey of each event, to recognise those that are announced again
 	number    uint64          // of the latest event

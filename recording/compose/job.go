@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
 	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -187,12 +186,6 @@ func (j *Job) CheckFFmpeg() error {
 		return ffmpeg.AvailableWithMP3()
 	}
 	return Available()
-}
-
-// PublicOrIn reports whether an address is public, or in one of some networks. The webhooks of requests have the same rule.
-func PublicOrIn(networks []netip.Prefix, a netip.Addr) bool {
-	a = mesh.PlainAddr(a)
-	return mesh.IsPublic(a) || slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // CheckLayout returns an error that lists the layouts if name is none of them. "" is the default.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose/broadcast"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
@@ -103,7 +104,7 @@ func (o *output) stream(ctx context.Context) error {
 	s := o.run.streamOf(o.run.codecsOf(o.Output))
 	s.URL, s.Source = o.URL, merge(o.sources)
 	if o.run.job.OnlyPublic {
-		s.MayReach = func(a netip.Addr) bool { return PublicOrIn(o.run.job.Networks, a) }
+		s.MayReach = func(a netip.Addr) bool { return mesh.PublicOrIn(o.run.job.Networks, a) }
 	}
 	s.Sent = func(bytes int, at time.Duration) {
 		o.update(func(r *Result) { r.Size, r.Duration = r.Size+int64(bytes), at })
