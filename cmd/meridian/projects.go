@@ -179,16 +179,19 @@ The project default takes a name, limits, codecs and regions. Its other settings
   meridian projects set shop --fcm-credentials-file service-account.json --remove apns`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var answer api.ProjectAnswer
-			var hooks []project.Webhook
+			var read project.Project
 			if settings.changesWebhooks() { // A patch replaces a list as a whole.
 				if err := o.ask(cmd.Context(), http.MethodGet, "/"+args[0], nil, &answer); err != nil {
 					return err
 				}
-				hooks, answer = answer.Project.Settings.Webhooks, api.ProjectAnswer{}
+				read, answer = answer.Project.Project, api.ProjectAnswer{}
 			}
-			patch, err := settings.patch(hooks)
+			patch, err := settings.patch(read.Settings.Webhooks)
 			if err != nil {
 				return err
+			}
+			if settings.changesWebhooks() {
+				patch["version"] = read.Version
 			}
 			if len(patch) == 0 {
 				return usageError("nothing to change: give a flag such as --max-participants\nsee '%s --help'", cmd.CommandPath())

@@ -31,6 +31,7 @@ type projectsNode struct {
 	url    string
 	bearer string
 	input  string // what the user types
+	raced  bool   // Somebody else's change comes just before each change.
 }
 
 func serveProjects(t *testing.T) *projectsNode {
@@ -73,6 +74,9 @@ func (n *projectsNode) Create(_ context.Context, p *project.Project) (*project.P
 
 // Change ends a deletion before it answers, except that of the project "stuck".
 func (n *projectsNode) Change(_ context.Context, id mesh.Project, edit func(*project.Project) error) (*project.Project, error) {
+	if n.raced {
+		n.put(n.Current().Of(id).Clone())
+	}
 	p := n.Current().Of(id).Clone()
 	if err := edit(p); err != nil {
 		return nil, err
@@ -171,6 +175,11 @@ func TestProjectsSet(t *testing.T) {
 	want.Codecs, want.Keep.Users, want.Push.APNs, want.OIDC, want.Webhooks = nil, 0, project.APNs{}, project.OIDC{}, []project.Webhook{{URL: "https://b.example"}}
 	require.Equal(t, want, n.Current().Get("shop").Settings)
 	require.Zero(t, n.Current().Get("shop").Limits.Rooms)
+
+	n.raced = true
+	n.fails("projects set shop --webhook https://c.example", "was changed after it was read")
+	n.run("projects set shop --name Shop")
+	n.raced = false
 
 	before := n.Current().Get("shop")
 	require.JSONEq(t, `{"resealed":["shop"]}`, n.run("projects reseal --json"))

@@ -168,6 +168,11 @@ func TestPatchOfAProject(t *testing.T) {
 	require.Equal(t, got.Version+1, same.Version, "an empty patch stores the project, which seals it again")
 	require.Equal(t, got.Settings, same.Settings)
 
+	read := fmt.Sprintf(`{"version":%d,"name":"Shop 2"}`, same.Version)
+	patch(read, "project.update,project/shop,name")
+	p.want(http.StatusConflict, adminToken, "PATCH /v1/projects/shop "+read)
+	require.Equal(t, same.Version+1, p.manager.Current().Get("shop").Version)
+
 	require.Equal(t, project.Suspended, patch(`{"state":"suspended"}`, "project.suspend,project/shop,").State)
 	got = patch(`{"state":"active","name":null,"settings":null}`,
 		"project.resume,project/shop,name settings.codecs settings.oidc.client_secret settings.oidc.issuer")

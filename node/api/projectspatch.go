@@ -31,6 +31,7 @@ type editable struct {
 	State    project.State    `json:"state"`
 	Limits   project.Limits   `json:"limits"`
 	Settings project.Settings `json:"settings"`
+	Version  *uint64          `json:"version,omitempty"` // It is a condition: the patch applies only to this version.
 }
 
 func (e editable) object() (o jsonObject) {
@@ -75,7 +76,10 @@ func (a *API) patchProject(c *projectChange) error {
 	}
 	c.describe(changedFields(nil, patch, ""), asked.State)
 	p, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
-		before := editable{p.Name, p.State, p.Limits, p.Settings}
+		if asked.Version != nil && *asked.Version != p.Version {
+			return &refusal{http.StatusConflict, "the project was changed after it was read", "nothing was changed; look at it, and try again"}
+		}
+		before := editable{p.Name, p.State, p.Limits, p.Settings, asked.Version}
 		var after editable
 		text, err := json.Marshal(mergePatch(before.object(), patch))
 		if err == nil {
