@@ -173,6 +173,22 @@ func TestForwardedAndDrainedParticipantsCountOnce(t *testing.T) {
 	})
 }
 
+func TestMovedParticipantCountsOnce(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "us-east", "eu-west", "ap-south")
+		us, eu := nodes[0], nodes[1]
+		shop := us.newApplication(t, "shop", `"limits":{"participants":1}`)
+		shop.join(t, us, "standup", "alice", personOptions{single: true, silent: true})
+		billed := shop.billedFor(t, eu, func() {
+			_, err := shop.roomService(eu).MoveParticipant(t.Context(), &livekit.MoveParticipantRequest{Room: "standup", Identity: "alice", DestinationRoom: "hall"})
+			require.NoError(t, err, "a move at the limit is not refused")
+		})
+		require.Less(t, billed, 1.05) // The time that the SDK takes to join again is free.
+		require.InDelta(t, 1, shop.billedFor(t, eu, func() {}), 0.05)
+		require.Equal(t, 1, shop.usesNow(t, eu).Participants)
+	})
+}
+
 func TestResumeThatBreaksOffKeepsNoPlace(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
