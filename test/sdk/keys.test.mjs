@@ -41,20 +41,23 @@ test('a native SDK decrypts a call, also after its key has changed', async (t) =
   await room.connect(url, token, { autoSubscribe: true, encryption: { keyProviderOptions } })
   t.after(() => room.disconnect())
   const giveKeys = () => {
-    for (const { index, passphrase } of phone.state.call.encryption.keys) room.e2eeManager.keyProvider.setSharedKey(new TextEncoder().encode(passphrase), index)
+    for (const { index, passphrase } of phone.state.call?.encryption.keys ?? []) room.e2eeManager.keyProvider.setSharedKey(new TextEncoder().encode(passphrase), index)
   }
-  const seesAndHears = (from = { ...got }) => until('the tone and pictures arrive', () => got.tones > from.tones + 100 && got.pictures > from.pictures + 10)
+  const seesAndHears = (from = { ...got }) => until('the tone and pictures arrive', () => {
+    assert.ok(got.tones > from.tones + 100 && got.pictures > from.pictures + 10, JSON.stringify({ from, got, sendWith: phone.state.call.encryption.sendWith }))
+    return true
+  })
 
   await until('both tracks are subscribed', () => [...room.remoteParticipants.values()].flatMap((p) => [...p.trackPublications.values()]).filter((p) => p.track).length === 2)
   await until('the call has its key', () => phone.state.call.encryption.status === 'on')
   assert.deepEqual(got, { tones: 0, pictures: 0 })
   giveKeys()
+  phone.subscribe(giveKeys) // A slow device may make another key after the first.
   await seesAndHears()
 
   const { sendWith } = phone.state.call.encryption
   await phone.invite('chandra')
   await until('the key has changed for the ring', () => phone.state.call.encryption.sendWith !== sendWith)
-  giveKeys()
   await seesAndHears()
   await alice.control('lock').and(alice.page.locator('[data-status=on]')).waitFor()
   await phone.hangUp()
