@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -136,9 +137,16 @@ func TestRingingDeviceHasAPlaceAndIsBilledFromItsAnswer(t *testing.T) {
 
 		require.Equal(t, 2, shop.usesNow(t, n).Participants)
 		require.InDelta(t, 1, shop.billedFor(t, n, func() {}), 0.1)
+		answered := time.Now()
 		_, ok = shop.asCaller(t, n, "bob", http.MethodPost, "/v1/calls/"+c.ID+"/accept", `{"device":"phone","prepared":true}`)
 		require.True(t, ok)
 		require.InDelta(t, 2, shop.billedFor(t, n, func() {}), 0.1)
+
+		time.Sleep(10 * time.Second)
+		var stored report.List
+		require.NoError(t, json.Unmarshal([]byte(n.asOperator(t, http.MethodGet, "/v1/sessions?project=shop&user=bob", "")), &stored))
+		require.Len(t, stored.Sessions, 1)
+		require.WithinDuration(t, answered, stored.Sessions[0].Began, time.Second, "its timeline begins then too")
 	})
 }
 

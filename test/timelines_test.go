@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
 	collector "go.opentelemetry.io/proto/otlp/collector/logs/v1"
 	"google.golang.org/protobuf/proto"
@@ -174,5 +175,24 @@ func TestNodeThatStopsWritesItsTimelines(t *testing.T) {
 		require.Contains(t, got, mesh.Identity("alice"))
 		require.Equal(t, us.cfg.ID, got["alice"].Stays[0].Node)
 		require.Equal(t, session.NodeStopped, got["alice"].Stays[0].Reason)
+	})
+}
+
+func TestWHIPAndWHEPClientsHaveTimelines(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		camera, viewer := newHTTPPeer(t, "stage", "camera"), newHTTPPeer(t, "stage", "viewer")
+		camera.send(t, webrtc.MimeTypeOpus, opusFrame, 20*time.Millisecond)
+		camera.open(t, n, "/whip/v1")
+		_, err := viewer.AddTransceiverFromKind(webrtc.RTPCodecTypeAudio, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+		require.NoError(t, err)
+		viewer.open(t, n, "/whep/v1")
+		time.Sleep(25 * time.Second)
+
+		stored := n.storedTimelines(t, "stage")
+		require.NotEmpty(t, stored["camera"].Samples)
+		require.NotEmpty(t, stored["viewer"].Samples)
+		require.Positive(t, stored["camera"].Samples[0].Up.Kbps)
+		require.Positive(t, stored["viewer"].Samples[0].Down.Kbps)
 	})
 }
