@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -102,8 +103,11 @@ func requireAnswer(t *testing.T, release answers, question string, answer any) {
 	var got any
 	require.NoError(t, json.Unmarshal(text, &got))
 	dropAdded(got, release.Found[question])
-	require.Equal(t, indent(t, release.Found[question]), indent(t, got), question)
+	require.Equal(t, link.ReplaceAllString(indent(t, release.Found[question]), "$1"), link.ReplaceAllString(indent(t, got), "$1"), question)
 }
+
+// link matches a link to a recording. Only its path is stored: the rest depends on the node's port and on the time of the request.
+var link = regexp.MustCompile(`http://[\d.:]+(/v1/recordings/[^?"]+)\?[^"]+`)
 
 // dropAdded removes the fields from a JSON value that an older one does not have.
 func dropAdded(value, older any) {
