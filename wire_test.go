@@ -29,6 +29,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshpb/revocationpb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
+	"github.com/meridian-sfu/meridian/internal/reference"
 )
 
 const wireDoc = "docs/wire.md"
@@ -200,19 +201,8 @@ func wireFields() (lines []string) {
 	return lines
 }
 
-// TestWireKeepsThePreviousRelease checks that fields and values are added only, never changed or removed: nodes of two successive
-// releases must work in one mesh. scripts/promise writes the listing of a release.
-func TestWireKeepsThePreviousRelease(t *testing.T) {
-	const golden = "testdata/release/wire.txt"
-	now := wireFields()
-	if os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" {
-		require.NoError(t, os.WriteFile(golden, []byte(strings.Join(now, "\n")+"\n"), 0o644))
-	}
-	b, err := os.ReadFile(golden)
-	require.NoError(t, err)
-	for _, line := range strings.Split(strings.TrimSpace(string(b)), "\n") {
-		if _, found := slices.BinarySearch(now, line); !found {
-			t.Errorf("the previous release has %q", line)
-		}
-	}
+// TestWireKeepsTheReleases checks that fields and values are added only, never changed or removed: nodes of two successive releases must
+// work in one mesh, and the messages that earlier ones have stored must open. scripts/promise writes the listing of a release.
+func TestWireKeepsTheReleases(t *testing.T) {
+	require.NoError(t, reference.CheckListing("testdata/release/wire.txt", wireFields()))
 }

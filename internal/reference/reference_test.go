@@ -74,6 +74,11 @@ func TestListingAllowsOnlyAdditions(t *testing.T) {
 	require.ErrorContains(t, CheckListing(name, []string{"a", "c"}), "\n\tb")
 	require.ErrorContains(t, CheckListing(file(t, "listing.txt", "\n"), nil), "is empty")
 
+	earlier := filepath.Join(filepath.Dir(name), "earlier", "0123abc")
+	require.NoError(t, os.CopyFS(earlier, os.DirFS(filepath.Dir(file(t, "listing.txt", "z\n")))))
+	require.NoError(t, CheckListing(name, []string{"a", "b", "z"}))
+	require.ErrorContains(t, CheckListing(name, []string{"a", "b"}), "0123abc")
+
 	t.Setenv(writeRelease, "1")
 	require.NoError(t, CheckListing(name, []string{"c", "a", "c"}))
 	requireText(t, name, "a\nc\n")

@@ -26,7 +26,7 @@ import (
 // This file has the questions that are put to the release and to today's code alike.
 
 const (
-	folder      = "../../testdata/release/stored"
+	lastRelease = "../../testdata/release/stored"
 	answersFile = "answers.json"
 
 	apiKey    = "key"

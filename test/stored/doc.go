@@ -1,6 +1,7 @@
-// Package stored tests that today's code opens what the last release has stored.
+// Package stored tests that today's code opens what the releases have stored.
 //
-// testdata/release/stored, at the root of the repository, was written by the program of that release:
+// testdata/release/stored, at the root of the repository, was written by the binary of the last release, and each
+// testdata/release/earlier/*/stored by that of an earlier one:
 //
 //	data/         the data folder of a node, with the calls database and a recording
 //	encrypted/    a recording that is encrypted at rest

@@ -24,6 +24,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/reference"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
@@ -34,12 +35,16 @@ func TestWhatTheReleaseStoredOpens(t *testing.T) {
 	if os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" && !t.Run("write", writeRelease) {
 		return
 	}
-	t.Run("data folder", testDataFolder)
-	t.Run("recordings", testRecordings)
+	for _, folder := range reference.Releases(lastRelease) {
+		t.Run(string(readFile(t, filepath.Join(folder, "..", "commit"))[:7]), func(t *testing.T) {
+			t.Run("data folder", func(t *testing.T) { testDataFolder(t, folder) })
+			t.Run("recordings", func(t *testing.T) { testRecordings(t, folder) })
+		})
+	}
 }
 
-func testDataFolder(t *testing.T) {
-	dir, want := unpack(t)
+func testDataFolder(t *testing.T, folder string) {
+	dir, want := unpack(t, folder)
 	data := filepath.Join(dir, "data")
 	keeper := readFile(t, filepath.Join(data, "calls", "keeper.json"))
 	synctest.Test(t, func(t *testing.T) {
@@ -79,8 +84,8 @@ func testDataFolder(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(data, "ownership", "aside"))
 }
 
-func testRecordings(t *testing.T) {
-	dir, want := unpack(t)
+func testRecordings(t *testing.T, folder string) {
+	dir, want := unpack(t, folder)
 	for question, c := range storages(dir) {
 		requireAnswer(t, want, question, readRecording(t, c))
 	}
@@ -129,8 +134,8 @@ func dropAdded(value, older any) {
 	}
 }
 
-// unpack returns a copy of the release's files, and its answers.
-func unpack(t *testing.T) (dir string, a answers) {
+// unpack returns a copy of a release's files, and its answers.
+func unpack(t *testing.T, folder string) (dir string, a answers) {
 	dir = t.TempDir()
 	copyFiles(t, folder, dir, func(name string, content []byte) (string, []byte) {
 		name, packed := strings.CutSuffix(name, ".gz")

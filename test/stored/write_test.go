@@ -105,8 +105,8 @@ recording: {storage: {folder: encrypted, key: %q}}`, freeAddress(t), firstMesh, 
 	}
 	requireComplete(t, a)
 	writeFile(t, filepath.Join(kept, answersFile), []byte(indent(t, a)))
-	require.NoError(t, os.RemoveAll(folder))
-	require.NoError(t, os.CopyFS(folder, os.DirFS(kept)))
+	require.NoError(t, os.RemoveAll(lastRelease))
+	require.NoError(t, os.CopyFS(lastRelease, os.DirFS(kept)))
 }
 
 // fillLog opens and closes rooms until Raft's log is long enough for a snapshot.
