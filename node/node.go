@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -195,123 +193,6 @@ func (n *Node) unbind() {
 		_ = n.ownership.Close()
 	}
 	n.servers.unbind()
-}
-
-func (n *Node) buildMesh(reg prometheus.Registerer) error {
-	id, err := meshnet.LoadIdentity(n.cfg.Mesh.CAFile, n.cfg.Mesh.CertFile, n.cfg.Mesh.KeyFile)
-	if err != nil {
-		return err
-	}
-	if id.NodeID() != n.cfg.ID {
-		return fmt.Errorf("node: %s is the certificate of node %q, but node.id is %q", n.cfg.Mesh.CertFile, id.NodeID(), n.cfg.ID)
-	}
-	if n.socket, err = n.meshConn(); err != nil {
-		return err
-	}
-	mc := meshnet.DefaultConfig()
-	mc.Listen, mc.Direct = n.cfg.Mesh.Listen, n.cfg.Mesh.Direct
-	if n.mesh, err = meshnet.New(mc, id, n.socket, n.log, reg); err != nil {
-		return fmt.Errorf("node: mesh.listen: %w", err)
-	}
-
-	gc := gossip.DefaultConfig()
-	gc.Seeds, gc.Advertise, gc.Profile = n.cfg.Mesh.Seeds, n.cfg.Mesh.advertise(), n.cfg.Mesh.Profile
-	gc.PeersFile = n.cfg.peersFile()
-	v4, v6 := n.cfg.publicAddrs(n.offeredPublic()...)
-	incarnation := cluster.NewIncarnation()
-	n.gossip, err = gossip.New(gc, n.mesh, mesh.NodeInfo{
-		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.clientURL(),
-		Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude, Version: n.cfg.Version,
-		IPv4: v4, IPv6: v6, NameServer: n.cfg.DNS.Listen.IsValid(), Load: mesh.Load{Capacity: uint32(min(n.cfg.Limits.Participants, math.MaxInt32))},
-		CountsTokens: true, KeepsSettings: true, MovesParticipants: true, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	n.mesh.SetResolver(n.gossip.Resolve)
-	n.buildCluster(incarnation, reg)
-	n.buildObservers()
-	n.handoff = newHandoff(n)
-	return nil
-}
-
-func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
-	oc := ownership.DefaultConfig()
-	oc.DataDir = filepath.Join(n.cfg.DataDir, "ownership")
-	n.foundingConfig(&oc)
-	n.ownership, err = ownership.New(oc, ownership.Deps{
-		Net:     ownership.OverMeshnet(n.mesh),
-		Members: n.gossip.Members,
-		Alive:   n.ownerAlive,
-		AnnounceCluster: func(id string) {
-			n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
-		},
-		Awaits: n.awaitedNodes, Dismissed: n.revoked,
-		Trace: n.trace,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
-		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Spend: n.spendToken, Audit: n.audit.Add,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	return n.buildRevocation()
-}
-
-func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
-	n.rooms = localroom.New(localroom.Config{
-		Node: n.cfg.ID, Region: n.cfg.Region, Speakers: n.cfg.Rooms.Speakers, RemoteUnmute: n.cfg.Rooms.RemoteUnmute,
-		Tracks: n.cfg.Limits.Tracks, Subscriptions: n.cfg.Limits.Subscriptions, DataRate: n.cfg.Limits.DataKB * 1000,
-	}, n.log, reg)
-	cc := cascade.DefaultConfig()
-	cc.Lanes, cc.Linger = n.cfg.Mesh.Lanes, n.cfg.Mesh.Linger
-	if n.upstreams, err = upstream.New(n.upstreamDeps(), n.log); err != nil {
-		return err
-	}
-	n.cascade, err = cascade.New(cc, cascade.Deps{
-		Net: cascade.Over(n.mesh), Resolve: n.gossip.Resolve, Local: n.mediaFor, Relay: n.upstreams.Relay,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	n.upstreams.Use(n.cascade)
-	n.cascade.WatchLinks(func(mesh.NodeID, bool) { n.cluster.Refresh() })
-	dc := directory.DefaultConfig()
-	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = n.cfg.Rooms.EmptyTimeout, n.cfg.Rooms.DepartureTimeout, n.cfg.Rooms.MaxParticipants
-	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = n.cfg.Rooms.MinPlayoutDelay, n.cfg.Rooms.MaxPlayoutDelay, n.cfg.Rooms.SyncStreams
-	n.directory, err = directory.New(dc, directory.Deps{
-		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace, Observe: n.observers.Observe, Opened: n.holdRoom,
-	}, n.log, reg)
-	if err != nil {
-		return err
-	}
-	n.onDelete("rooms", n.endRoomsOf)
-	n.buildSurvey()
-	reg.MustRegister(newOriginMetrics(n.clientOrigins))
-	n.checker = reachability.NewChecker(n.cluster, n.log)
-	n.checker.Dial = n.cfg.dialer()
-	sc := n.cfg.sfm()
-	sc.CodecsOf = n.codecsOf
-	sc.Awaits, sc.Public, sc.HideOwn = n.checker.Awaits, n.offeredPublic, n.cfg.onlySTUN()
-	if err = n.cfg.emulateMedia(&sc); err != nil {
-		return err
-	}
-	if n.sfm, err = sfm.New(sc, n.log, reg); err != nil {
-		return err
-	}
-	if err = n.buildTURN(reg); err != nil {
-		return err
-	}
-	n.buildHealth()
-	n.rooms.Use(localroom.Deps{
-		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.apiKeys, ICEServers: n.iceServers, Left: n.turn.Revoke,
-		Seated: n.holdParticipant, Expels: n.expels, Silences: n.silences, Measured: n.rateCall, Outcome: n.health.Outcome, Learn: n.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
-		Way: n.way, CPUTime: n.cpuTimeEach, Timeline: n.openTimeline, Noted: n.noteInCall,
-	})
-	return nil
 }
 
 func (n *Node) buildServers(reg prometheus.Registerer) (err error) {

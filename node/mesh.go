@@ -1,0 +1,80 @@
+package node
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
+)
+
+func (n *Node) buildMesh(reg prometheus.Registerer) error {
+	id, err := meshnet.LoadIdentity(n.cfg.Mesh.CAFile, n.cfg.Mesh.CertFile, n.cfg.Mesh.KeyFile)
+	if err != nil {
+		return err
+	}
+	if id.NodeID() != n.cfg.ID {
+		return fmt.Errorf("node: %s is the certificate of node %q, but node.id is %q", n.cfg.Mesh.CertFile, id.NodeID(), n.cfg.ID)
+	}
+	if n.socket, err = n.meshConn(); err != nil {
+		return err
+	}
+	mc := meshnet.DefaultConfig()
+	mc.Listen, mc.Direct = n.cfg.Mesh.Listen, n.cfg.Mesh.Direct
+	if n.mesh, err = meshnet.New(mc, id, n.socket, n.log, reg); err != nil {
+		return fmt.Errorf("node: mesh.listen: %w", err)
+	}
+
+	gc := gossip.DefaultConfig()
+	gc.Seeds, gc.Advertise, gc.Profile = n.cfg.Mesh.Seeds, n.cfg.Mesh.advertise(), n.cfg.Mesh.Profile
+	gc.PeersFile = n.cfg.peersFile()
+	v4, v6 := n.cfg.publicAddrs(n.offeredPublic()...)
+	incarnation := cluster.NewIncarnation()
+	n.gossip, err = gossip.New(gc, n.mesh, mesh.NodeInfo{
+		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.clientURL(),
+		Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude, Version: n.cfg.Version,
+		IPv4: v4, IPv6: v6, NameServer: n.cfg.DNS.Listen.IsValid(), Load: mesh.Load{Capacity: uint32(min(n.cfg.Limits.Participants, math.MaxInt32))},
+		CountsTokens: true, KeepsSettings: true, MovesParticipants: true, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation,
+	}, n.log, reg)
+	if err != nil {
+		return err
+	}
+	n.mesh.SetResolver(n.gossip.Resolve)
+	n.buildCluster(incarnation, reg)
+	n.buildObservers()
+	n.handoff = newHandoff(n)
+	return nil
+}
+
+func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
+	oc := ownership.DefaultConfig()
+	oc.DataDir = filepath.Join(n.cfg.DataDir, "ownership")
+	n.foundingConfig(&oc)
+	n.ownership, err = ownership.New(oc, ownership.Deps{
+		Net:     ownership.OverMeshnet(n.mesh),
+		Members: n.gossip.Members,
+		Alive:   n.ownerAlive,
+		AnnounceCluster: func(id string) {
+			n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
+		},
+		Awaits: n.awaitedNodes, Dismissed: n.revoked,
+		Trace: n.trace,
+	}, n.log, reg)
+	if err != nil {
+		return err
+	}
+	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
+		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Spend: n.spendToken, Audit: n.audit.Add,
+	}, n.log, reg)
+	if err != nil {
+		return err
+	}
+	return n.buildRevocation()
+}
