@@ -9,6 +9,7 @@ node:
   latitude:                  # degrees, such as 39.04; optional for known region names (us-east, eu-west, ap-south, …)
   longitude:                 # degrees, such as -77.49
   drain_deadline: 1m         # time in which a stopping node moves its clients to other nodes, a few at a time
+  ephemeral: false           # true on autoscaled nodes, whose disks end with them: other nodes are preferred as voters
 
 data_dir: /var/lib/meridian  # the log of room owners, and the addresses of other nodes. Required.
 

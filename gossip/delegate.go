@@ -73,7 +73,11 @@ func (delegate) MergeRemoteState([]byte, bool) {}
 
 // NotifyAlive implements memberlist.AliveDelegate. It rejects nodes whose metadata names another node or is not supported.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
-	if _, err := memberInfo(n); err != nil {
+	info, err := memberInfo(n)
+	if err == nil {
+		err = d.g.checkRelease(info)
+	}
+	if err != nil {
 		if d.g.metrics.refused.Inc(); d.g.claims.logged.IsNew("metadata", n.Name) {
 			d.g.log.Warn("metadata of a member refused", "node", n.Name, "err", err)
 		}

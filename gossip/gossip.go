@@ -39,6 +39,7 @@ type Gossip struct {
 	ran            atomic.Bool
 	list           atomic.Pointer[memberlist.Memberlist] // nil unless running
 	lastErr        atomic.Pointer[string]                // error of the last attempt to join
+	refused        atomic.Pointer[refusal]               // latest node refused for its release
 
 	claims   claims
 	changing sync.Mutex // orders changes of members with their events; taken before mu
@@ -64,6 +65,7 @@ type Status struct {
 	Expects     bool   // there are seeds, and none of them has answered since the start
 	HealthScore int    // memberlist's health score: 0 is healthy, higher values mean that messages are processed late
 	JoinError   string // error of the last attempt to join; empty if it succeeded or none was needed
+	Refusal     string // why a node was recently refused for its release; empty if none was
 }
 
 // New prepares gossip over net and registers the handler for ALPNGossip: call it before net.Run. self describes this node to
@@ -231,6 +233,7 @@ func (g *Gossip) Status() Status {
 	if e := g.lastErr.Load(); e != nil {
 		s.JoinError = *e
 	}
+	s.Refusal = g.refusal()
 	return s
 }
 

@@ -104,12 +104,15 @@ func startOn(t testing.TB, network *meshnet.Network, seeds ...string) *node {
 	return startWith(t, network, testConfig(seeds...))
 }
 
-func startWith(t testing.TB, network *meshnet.Network, cfg Config) *node {
+func startWith(t testing.TB, network *meshnet.Network, cfg Config, edits ...func(*mesh.NodeInfo)) *node {
 	t.Helper()
-	id := network.NodeID()
+	self := info(network.NodeID())
+	for _, edit := range edits {
+		edit(&self)
+	}
 	n := &node{net: network, result: make(chan error, 1)}
 	n.addr = n.net.LocalAddr()
-	g, err := New(cfg, n.net, info(id), n.logged.Logger(), prometheus.NewRegistry())
+	g, err := New(cfg, n.net, self, n.logged.Logger(), prometheus.NewRegistry())
 	require.NoError(t, err)
 	n.Gossip = g
 	g.Subscribe(func(e Event) {

@@ -44,10 +44,10 @@ func encodeMovedMeta(n mesh.NodeInfo, moved netip.AddrPort) ([]byte, error) {
 			Participants: n.Load.Participants, Capacity: n.Load.Capacity, Calls: n.Load.Calls, Unstored: n.Load.Unstored,
 		},
 		SoftwareVersion: n.Version, Draining: n.Draining, Failing: n.Failing, RaftCluster: n.RaftCluster,
-		CountsTokens: n.CountsTokens, Issuer: n.Issuer,
+		Ephemeral: n.Ephemeral, Issuer: n.Issuer,
 		Ipv4: n.IPv4.AsSlice(), Ipv6: n.IPv6.AsSlice(), NameServer: n.NameServer,
-		KeepsSettings: n.KeepsSettings, MovesParticipants: n.MovesParticipants, Incarnation: n.Incarnation,
-		MovedIp: moved.Addr().AsSlice(), MovedPort: uint32(moved.Port()),
+		Incarnation: n.Incarnation, Protocol: n.Protocol,
+		MovedIp:     moved.Addr().AsSlice(), MovedPort: uint32(moved.Port()),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMetadata, err)
@@ -80,8 +80,8 @@ func decodeMeta(b []byte) (mesh.NodeInfo, error) {
 			Calls: m.GetLoad().GetCalls(), Unstored: m.GetLoad().GetUnstored(),
 		},
 		Version: m.SoftwareVersion, Draining: m.Draining, Failing: m.Failing, RaftCluster: m.RaftCluster,
-		CountsTokens: m.CountsTokens, Issuer: m.Issuer, NameServer: m.NameServer,
-		KeepsSettings: m.KeepsSettings, MovesParticipants: m.MovesParticipants, Incarnation: m.Incarnation,
+		Ephemeral: m.Ephemeral, Issuer: m.Issuer, NameServer: m.NameServer,
+		Incarnation: m.Incarnation, Protocol: m.Protocol,
 	}
 	for _, a := range []struct {
 		to *netip.Addr

@@ -40,7 +40,7 @@ type location struct {
 	pause             time.Duration // It is the time since the attempt before.
 }
 
-// Move changes the address at which other nodes reach this one. Members of release d655461 follow only if Run has not been called yet.
+// Move changes the address at which other nodes reach this one.
 func (g *Gossip) Move(to netip.AddrPort) error {
 	if !reachable(to) {
 		return fmt.Errorf("gossip: other nodes cannot reach %s", to)

@@ -37,6 +37,8 @@ type Config struct {
 	DrainDeadline time.Duration
 	// DataDir is the folder for the ownership log and snapshots. Required.
 	DataDir string
+	// Ephemeral marks a node whose DataDir ends with it, as an autoscaled one's does. Other nodes are preferred as voters.
+	Ephemeral bool
 	// Keys are the API keys and their secrets, which sign access tokens. At least one is required.
 	Keys token.Keys
 	// AllowShortSecrets accepts secrets of fewer than 32 bytes, as LiveKit's server does.

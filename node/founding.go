@@ -39,6 +39,9 @@ func (n *Node) foundingConfig(oc *ownership.Config) {
 
 // awaitedNodes describes the nodes that this one has to reach before it may found a mesh. It is empty if there are none.
 func (n *Node) awaitedNodes() string {
+	if refusal := n.gossip.Status().Refusal; refusal != "" {
+		return "an upgrade of the other nodes: " + refusal
+	}
 	missing := slices.DeleteFunc(n.gossip.Missing(), func(p gossip.Peer) bool { return n.revoked(p.Node) })
 	if len(missing) > 0 {
 		names := make([]string, 0, maxNamedNodes)

@@ -41,7 +41,7 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.clientURL(),
 		Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude, Version: n.cfg.Version,
 		IPv4: v4, IPv6: v6, NameServer: n.cfg.DNS.Listen.IsValid(), Load: mesh.Load{Capacity: uint32(min(n.cfg.Limits.Participants, math.MaxInt32))},
-		CountsTokens: true, KeepsSettings: true, MovesParticipants: true, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation,
+		Ephemeral: n.cfg.Ephemeral, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation, Protocol: mesh.Protocol,
 	}, n.log, reg)
 	if err != nil {
 		return err

@@ -41,6 +41,8 @@ type fileConfig struct {
 
 		// How long a stopping node takes at most to move its clients to other nodes.
 		DrainDeadline *duration `yaml:"drain_deadline"`
+		// Marks a node whose disk ends with it, as an autoscaled one's does. It votes in Raft only while there are too few other nodes.
+		Ephemeral bool `yaml:"ephemeral"`
 	} `yaml:"node"`
 	// The folder for everything that the node stores, such as the log of room owners, its certificates and waiting webhooks. Required.
 	DataDir string `yaml:"data_dir"`
@@ -316,7 +318,7 @@ func (f *fileConfig) node() (node.Config, error) {
 	set(&cfg.Latitude, f.Node.Latitude)
 	set(&cfg.Longitude, f.Node.Longitude)
 	set((*duration)(&cfg.DrainDeadline), f.Node.DrainDeadline)
-	cfg.DataDir, cfg.Version = f.DataDir, version
+	cfg.DataDir, cfg.Ephemeral, cfg.Version = f.DataDir, f.Node.Ephemeral, version
 	cfg.AuditFile = f.Audit.File
 	cfg.Keys = token.Keys(f.Keys)
 	if f.KeyFile != "" {

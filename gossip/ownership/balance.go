@@ -83,7 +83,7 @@ func (o *Ownership) choice(ctx context.Context, r *raft.Raft, b *balancer) choic
 	for _, m := range o.deps.Members() {
 		live[m.ID] = m
 		b.region[m.ID] = m.Region
-		if m.RaftCluster == cluster && (knowsRecords(m) || !o.view.hasRecords()) || m.ID == o.self {
+		if m.RaftCluster == cluster || m.ID == o.self {
 			c.live = append(c.live, candidate{m.ID, m.Region, m.Draining})
 		}
 	}

@@ -208,7 +208,7 @@ func (o *Ownership) attempt(ctx context.Context, c command, hint mesh.NodeID, at
 func answerFromProto(resp *ownershippb.Response) (a answer, err error) {
 	a = answer{
 		code: resp.GetCode(), existing: resp.GetExisting(), index: resp.GetIndex(),
-		leader: groupFromProto(resp.GetGroup()).leader,
+		leader: groupFromProto(resp.GetGroup()).leader, cluster: resp.GetGroup().GetClusterId(),
 	}
 	if m := resp.GetEntry(); m != nil {
 		if a.entry, err = entryFromProto(m); err != nil {

@@ -12,8 +12,7 @@
 // The group also counts uses of join tokens (tokens.go), so that a token for one node admits one node, whichever member receives
 // it.
 //
-// And it keeps records (records.go): a key, a version and opaque bytes, which all nodes know. Release d655461 has none. So no record
-// is put while such a node is a member, and in a group with records such a node gets no vote.
+// And it keeps records (records.go): a key, a version and opaque bytes, which all nodes know.
 //
 // # Voters
 //

@@ -9,7 +9,7 @@ import (
 // maxQueuedChanges is how many changes a subscriber may be behind before it gets the whole table instead.
 const maxQueuedChanges = 1024
 
-// change is one change of the table.
+// change is one change of the table. One without a room or a record only advances the index.
 type change struct {
 	room    mesh.RoomName
 	entry   Entry // zero if removed

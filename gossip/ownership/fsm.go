@@ -32,10 +32,12 @@ func (f *fsm) Apply(l *raft.Log) any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r := f.table.apply(l.Index, c) // an unreadable command is the zero command, which is invalid and changes nothing
+	news := change{index: r.index}
 	if r.changed {
-		for s := range f.subs {
-			s.pushLocked(change{entry: r.entry, room: c.room, removed: r.removed, record: c.record, index: r.index})
-		}
+		news = change{entry: r.entry, room: c.room, removed: r.removed, record: c.record, index: r.index}
+	}
+	for s := range f.subs {
+		s.pushLocked(news)
 	}
 	return r
 }

@@ -190,7 +190,7 @@ func (o *Ownership) live(ctx context.Context) error {
 	}
 	o.mu.Lock()
 	o.raft, o.ctx, o.stopping, o.member.joins = r, loops, false, ""
-	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, o.voterLoop, o.warmLoop} {
+	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, o.catchUpLoop, o.voterLoop, o.warmLoop} {
 		o.wg.Go(func() { loop(loops) })
 	}
 	o.wg.Go(func() { o.successionLoop(loops, transport) })

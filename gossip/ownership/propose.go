@@ -38,6 +38,7 @@ type answer struct {
 	existing bool
 	index    uint64
 	leader   mesh.NodeID // the leader, if known; with CODE_NOT_LEADER
+	cluster  string      // the group that index refers to
 }
 
 // submit executes a command for requester, if this node is the leader. It returns when the command is committed or rejected, or
@@ -154,7 +155,7 @@ func (o *Ownership) finish(c committing) answer {
 		return a
 	}
 	o.m.commands.WithLabelValues(kind, res.outcome.String()).Inc()
-	a := answer{entry: res.entry, index: res.index, code: ownershippb.Code_CODE_INVALID}
+	a := answer{entry: res.entry, index: res.index, cluster: o.clusterID(), code: ownershippb.Code_CODE_INVALID}
 	switch res.outcome {
 	case outcomeOK:
 		a.code = ownershippb.Code_CODE_OK

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
 
@@ -30,17 +29,16 @@ const (
 var (
 	// ErrStaleVersion means that the group has a later version of the record, or the same one with other data.
 	ErrStaleVersion = errors.New("ownership: stale version")
-	// ErrEarlierRelease means that a node may be of a release that knows no records. As a leader it would drop them.
+	// ErrEarlierRelease is never returned.
+	//
+	// Deprecated: All releases that work in one mesh with this one keep records.
 	ErrEarlierRelease = errors.New("all nodes need this release")
 )
 
 // Put stores a record if its version is above the stored one. Repeating it has the same result. When it returns nil or ErrStaleVersion, Records
-// has that version or a later one, unless this node's view is more than a second behind. It returns ErrTableFull if there are MaxRecords others, an
-// error wrapping ErrEarlierRelease, otherwise errors like Claim.
+// has that version or a later one, unless this node's view is more than a second behind. It returns ErrTableFull if there are MaxRecords others,
+// otherwise errors like Claim.
 func (o *Ownership) Put(ctx context.Context, r Record) error {
-	if err := o.checkReleases(); err != nil {
-		return err
-	}
 	_, err := o.call(ctx, command{kind: opPut, record: r})
 	if errors.Is(err, ErrStaleEpoch) {
 		err = ErrStaleVersion
@@ -51,8 +49,8 @@ func (o *Ownership) Put(ctx context.Context, r Record) error {
 	return err
 }
 
-// Records returns the records known to this node, sorted by key, and a channel that is closed when they change. known is false until the node
-// has got a group's table. When that group gives way to another, the records are those of the other: whoever needs one to last puts it again.
+// Records returns the records known to this node, sorted by key, and a channel that is closed when they change or the node catches up.
+// known is false until the node has got a group's table. When that group gives way to another, the records are those of the other.
 func (o *Ownership) Records() (all []Record, known bool, changed <-chan struct{}) {
 	v := o.view
 	v.mu.Lock()
@@ -60,27 +58,11 @@ func (o *Ownership) Records() (all []Record, known bool, changed <-chan struct{}
 	return v.records.sorted(), v.cluster != "", v.recordsChanged
 }
 
-// knowsRecords reports whether a node's release has records. Release d655461 announces no incarnation.
-func knowsRecords(m mesh.NodeInfo) bool { return m.Incarnation != 0 }
-
-// checkReleases returns an error unless all members and voters know records. The release of a voter that is away cannot be seen, which matters
-// only before the first record: afterwards no node without records gets a vote.
-func (o *Ownership) checkReleases() error {
-	here := map[mesh.NodeID]bool{o.self: true}
-	for _, m := range o.others() {
-		if here[m.ID] = true; !knowsRecords(m) {
-			return fmt.Errorf("%w, but node %s runs an earlier one: upgrade it, or stop it", ErrEarlierRelease, m.ID)
-		}
-	}
-	if o.view.hasRecords() {
-		return nil
-	}
-	for _, id := range o.Status().Voters {
-		if !here[id] {
-			return fmt.Errorf("%w, and voter %s is away and may run an earlier one: start it, or wait until another node has its vote", ErrEarlierRelease, id)
-		}
-	}
-	return nil
+// Record returns the record with a key as known to this node. Its Version is 0 if there is none.
+func (o *Ownership) Record(key string) Record {
+	o.view.mu.Lock()
+	defer o.view.mu.Unlock()
+	return o.view.records[key]
 }
 
 func (r Record) validate() error {
@@ -130,12 +112,6 @@ func (all records) restore(m *ownershippb.Record) error {
 
 func (all records) sorted() []Record {
 	return slices.SortedFunc(maps.Values(all), func(a, b Record) int { return cmp.Compare(a.Key, b.Key) })
-}
-
-func (v *view) hasRecords() bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return len(v.records) > 0
 }
 
 func (v *view) announceRecordsLocked() {

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
 
@@ -95,37 +94,5 @@ func TestRecordsReachWatchersAndOutliveTheLog(t *testing.T) {
 		require.NotEqual(t, cluster, requireOneGroup(t, a, b))
 		requireRecords(t, a, two, other)
 		require.ErrorIs(t, a.Put(ctx10(t), one), ErrStaleVersion)
-	})
-}
-
-func TestEarlierReleaseStopsRecordsAndGetsNoVote(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, dir := newMemMesh(), t.TempDir()
-		a, b := start(t, m, "a", "us", dir, bootstrap), start(t, m, "b", "eu", dir)
-		requireOneGroup(t, a, b)
-		require.NoError(t, a.Put(ctx10(t), Record{"k", 1, "one"}))
-		m.update("b", func(i *mesh.NodeInfo) { i.Incarnation = 0 })
-		err := a.Put(ctx10(t), Record{"k", 2, "two"})
-		require.ErrorIs(t, err, ErrEarlierRelease)
-		require.ErrorContains(t, err, "node b")
-
-		start(t, m, "c", "ap", dir)
-		time.Sleep(time.Minute)
-		require.NotContains(t, a.Status().Voters, mesh.NodeID("b"))
-		m.update("b", func(i *mesh.NodeInfo) { i.Incarnation = 2 })
-		eventually(t, "three voters after the upgrade", func() bool { return len(a.Status().Voters) == 3 })
-	})
-}
-
-func TestFirstRecordWaitsForAVoterThatIsAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, dir := newMemMesh(), t.TempDir()
-		leader, rest := leaderOf(t, startThree(t, m, dir))
-		rest[0].stop(t)
-		require.ErrorIs(t, leader.Put(ctx10(t), Record{"k", 1, ""}), ErrEarlierRelease)
-		back := start(t, m, rest[0].id, regions[rest[0].id], dir)
-		require.NoError(t, leader.Put(ctx10(t), Record{"k", 1, ""}))
-		back.stop(t)
-		require.NoError(t, leader.Put(ctx10(t), Record{"k", 2, ""}))
 	})
 }

@@ -164,7 +164,7 @@ func (o *Ownership) sendBatch(s net.Conn, b batch) error {
 			f.Record = c.record.toProto()
 		case c.removed:
 			f.Removed = []string{string(c.room)}
-		default:
+		case c.room != "":
 			f.Set = []*ownershippb.Entry{entryToProto(c.entry)}
 		}
 		if err := o.writeFrame(s, f); err != nil {

@@ -158,6 +158,7 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	patience := max(o.silence(), o.cfg.RequestTimeout) // the first frame takes more than one round trip
 	whole := newWhole()
+	var sent uint64 // index in the previous heartbeat: all changes up to it precede the next one
 	for ctx.Err() == nil && !o.usable(r) && o.clusterID() == cluster {
 		f := &ownershippb.WatchFrame{}
 		err := errors.Join(s.SetReadDeadline(time.Now().Add(patience)), meshnet.ReadMessage(s, maxFrameBytes, f))
@@ -171,6 +172,8 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 		}
 		if g := f.GetGroup(); g != nil {
 			o.setRemote(g)
+			o.view.apply(cluster, batch{changes: []change{{index: sent}}}) // release fc90cf29 sends no frame for a command without effect
+			sent = g.GetIndex()
 		}
 		b, err := batchFromFrame(f, whole)
 		if err != nil {
@@ -235,6 +238,9 @@ func batchFromFrame(f *ownershippb.WatchFrame, whole *batch) (batch, error) {
 			return batch{}, err
 		}
 		b.changes = append(b.changes, change{record: r, index: f.GetIndex()})
+	}
+	if len(b.changes) == 0 && !f.GetReset_() && f.GetIndex() > 0 {
+		b.changes = []change{{index: f.GetIndex()}}
 	}
 	if len(b.changes) > 1 {
 		return batch{}, fmt.Errorf("%w: %d changes at one index", ErrInvalid, len(b.changes))

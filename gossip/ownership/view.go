@@ -22,6 +22,8 @@ type view struct {
 	watchers []*watcher                // guarded by mu
 	claimed  map[mesh.RoomName]claimed // guarded by mu; entries claimed by this node that the view does not contain yet
 
+	caughtUp string // guarded by mu; the group that the view has caught up with
+
 	records        records       // guarded by mu
 	recordsChanged chan struct{} // guarded by mu; like changed, for the records and the group
 
@@ -63,7 +65,7 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 		if !b.reset {
 			return 0
 		}
-		v.cluster, v.index, v.epoch = cluster, 0, 0
+		v.cluster, v.index, v.epoch, v.caughtUp = cluster, 0, 0, ""
 		clear(v.claimed)
 		v.announceRecordsLocked()
 	}
@@ -77,22 +79,19 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 			whole[e.Room] = e
 			if v.entries[e.Room] != e {
 				epochs += v.setLocked(e)
-				dirty = true
 			}
 		}
 		for room := range v.entries {
 			if _, ok := whole[room]; !ok {
 				v.removeLocked(room)
-				dirty = true
 			}
 		}
 		if !maps.Equal(v.records, b.records) {
 			clear(v.records)
 			maps.Copy(v.records, b.records)
 			v.announceRecordsLocked()
-			dirty = true
 		}
-		v.index = b.index
+		v.index, dirty = b.index, true
 	}
 	for _, c := range b.changes {
 		if c.index <= v.index {
@@ -104,7 +103,7 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 			v.announceRecordsLocked()
 		case c.removed:
 			v.removeLocked(c.room)
-		default:
+		case c.room != "":
 			epochs += v.setLocked(c.entry)
 		}
 		v.index, dirty = c.index, true

@@ -2,6 +2,9 @@ package mesh
 
 import "net/netip"
 
+// Protocol is what nodes of this release announce. It grows when others have to know what a node can do. Release fc90cf29 has 0.
+const Protocol = 1
+
 // NodeInfo is what a node announces about itself through gossip. Encoded, it has at most 512 bytes.
 type NodeInfo struct {
 	ID     NodeID
@@ -24,14 +27,14 @@ type NodeInfo struct {
 
 	RaftCluster string // ID of the Raft group this node knows of; empty until it knows one
 
-	Issuer bool // signs certificates of other nodes
+	Issuer    bool // signs certificates of other nodes
+	Ephemeral bool // its disk ends with it
 
-	// Release d655461 uses these features only if all nodes announce them, so a node sets all three. A node without them is too old.
-	CountsTokens      bool
-	KeepsSettings     bool
-	MovesParticipants bool
+	Incarnation uint64 // identifies the node's process
+	Protocol    uint32 // see the constant
 
-	Incarnation uint64 // identifies the node's process; 0 for release d655461
+	// Deprecated: All nodes have these features, and none announces them.
+	CountsTokens, KeepsSettings, MovesParticipants bool
 }
 
 // Load is the load that a node reports.

@@ -143,6 +143,7 @@ type Participant struct {
 	JoinedAt         time.Time
 	Version          uint32
 	Node             NodeID
+	FirstNode        NodeID // where the session began, if it has moved to another node since
 	Region           Region
 	ClientProtocol   int32   // data feature version supported by the client, sent to other clients
 	Capabilities     []int32 // client capability numbers, sent to other clients

@@ -10,12 +10,11 @@
 package gossippb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -48,7 +47,7 @@ type NodeMeta struct {
 	Draining        bool   `protobuf:"varint,10,opt,name=draining,proto3" json:"draining,omitempty"`
 	// ID of the Raft group that this node knows, empty if none.
 	RaftCluster string `protobuf:"bytes,11,opt,name=raft_cluster,json=raftCluster,proto3" json:"raft_cluster,omitempty"`
-	// As a voter the node can count uses of join tokens, which older releases cannot.
+	// Unused.
 	CountsTokens bool `protobuf:"varint,12,opt,name=counts_tokens,json=countsTokens,proto3" json:"counts_tokens,omitempty"`
 	// The node can issue certificates.
 	Issuer bool `protobuf:"varint,13,opt,name=issuer,proto3" json:"issuer,omitempty"`
@@ -58,18 +57,22 @@ type NodeMeta struct {
 	Ipv6 []byte `protobuf:"bytes,15,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
 	// The node answers DNS queries for the mesh's zone.
 	NameServer bool `protobuf:"varint,16,opt,name=name_server,json=nameServer,proto3" json:"name_server,omitempty"`
-	// As a voter the node stores settings of rooms, which older releases cannot.
+	// Unused.
 	KeepsSettings bool `protobuf:"varint,17,opt,name=keeps_settings,json=keepsSettings,proto3" json:"keeps_settings,omitempty"`
-	// The node lets participants move to another node with their record, which older releases do not.
+	// Unused.
 	MovesParticipants bool `protobuf:"varint,18,opt,name=moves_participants,json=movesParticipants,proto3" json:"moves_participants,omitempty"`
 	// The node has found that it serves clients badly. Earlier releases go on offering it.
 	Failing bool `protobuf:"varint,19,opt,name=failing,proto3" json:"failing,omitempty"`
-	// Identifies the node's process. 0 from release d655461, which has no gRPC services.
+	// Identifies the node's process. 0 from releases before fc90cf29, which are refused.
 	Incarnation uint64 `protobuf:"fixed64,20,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// The node's mesh address, if that is no longer the one that memberlist has: 4 or 16 bytes. Release d655461 ignores it.
+	// The node's mesh address, if that is no longer the one that memberlist has: 4 or 16 bytes.
 	MovedIp []byte `protobuf:"bytes,21,opt,name=moved_ip,json=movedIp,proto3" json:"moved_ip,omitempty"`
 	// The port of that address.
-	MovedPort     uint32 `protobuf:"varint,22,opt,name=moved_port,json=movedPort,proto3" json:"moved_port,omitempty"`
+	MovedPort uint32 `protobuf:"varint,22,opt,name=moved_port,json=movedPort,proto3" json:"moved_port,omitempty"`
+	// The node's disk ends with it, so others are preferred as voters.
+	Ephemeral bool `protobuf:"varint,23,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	// Grows when others have to know what a node can do. 0 from release fc90cf29.
+	Protocol      uint32 `protobuf:"varint,24,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,6 +257,20 @@ func (x *NodeMeta) GetMovedIp() []byte {
 func (x *NodeMeta) GetMovedPort() uint32 {
 	if x != nil {
 		return x.MovedPort
+	}
+	return 0
+}
+
+func (x *NodeMeta) GetEphemeral() bool {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return false
+}
+
+func (x *NodeMeta) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
 	}
 	return 0
 }
@@ -494,7 +511,7 @@ var File_meridian_gossip_v1_gossip_proto protoreflect.FileDescriptor
 
 const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\n" +
-	"\x1fmeridian/gossip/v1/gossip.proto\x12\x12meridian.gossip.v1\"\xac\x05\n" +
+	"\x1fmeridian/gossip/v1/gossip.proto\x12\x12meridian.gossip.v1\"\xe6\x05\n" +
 	"\bNodeMeta\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x16\n" +
@@ -521,7 +538,9 @@ const file_meridian_gossip_v1_gossip_proto_rawDesc = "" +
 	"\vincarnation\x18\x14 \x01(\x06R\vincarnation\x12\x19\n" +
 	"\bmoved_ip\x18\x15 \x01(\fR\amovedIp\x12\x1d\n" +
 	"\n" +
-	"moved_port\x18\x16 \x01(\rR\tmovedPort\"\xb1\x01\n" +
+	"moved_port\x18\x16 \x01(\rR\tmovedPort\x12\x1c\n" +
+	"\tephemeral\x18\x17 \x01(\bR\tephemeral\x12\x1a\n" +
+	"\bprotocol\x18\x18 \x01(\rR\bprotocol\"\xb1\x01\n" +
 	"\x04Load\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x02R\x03cpu\x12%\n" +
 	"\x0eegress_bitrate\x18\x02 \x01(\x04R\regressBitrate\x12\"\n" +
@@ -556,16 +575,13 @@ func file_meridian_gossip_v1_gossip_proto_rawDescGZIP() []byte {
 	return file_meridian_gossip_v1_gossip_proto_rawDescData
 }
 
-var (
-	file_meridian_gossip_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
-	file_meridian_gossip_v1_gossip_proto_goTypes  = []any{
-		(*NodeMeta)(nil),   // 0: meridian.gossip.v1.NodeMeta
-		(*Load)(nil),       // 1: meridian.gossip.v1.Load
-		(*Coordinate)(nil), // 2: meridian.gossip.v1.Coordinate
-		(*Notice)(nil),     // 3: meridian.gossip.v1.Notice
-	}
-)
-
+var file_meridian_gossip_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_meridian_gossip_v1_gossip_proto_goTypes = []any{
+	(*NodeMeta)(nil),   // 0: meridian.gossip.v1.NodeMeta
+	(*Load)(nil),       // 1: meridian.gossip.v1.Load
+	(*Coordinate)(nil), // 2: meridian.gossip.v1.Coordinate
+	(*Notice)(nil),     // 3: meridian.gossip.v1.Notice
+}
 var file_meridian_gossip_v1_gossip_proto_depIdxs = []int32{
 	1, // 0: meridian.gossip.v1.NodeMeta.load:type_name -> meridian.gossip.v1.Load
 	1, // [1:1] is the sub-list for method output_type

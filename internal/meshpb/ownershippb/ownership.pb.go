@@ -1134,7 +1134,9 @@ func (x *Watch) GetSettings() bool {
 
 // Probe asks for the node's state of the group.
 type Probe struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The asking node is about to stop, and wants the leader to take its seat.
+	Stopping      bool `protobuf:"varint,1,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1167,6 +1169,13 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
 	return file_meridian_ownership_v1_ownership_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Probe) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
 }
 
 // Request is the only message that a client of the service sends on a stream.
@@ -1311,7 +1320,17 @@ type Group struct {
 	Leaving bool `protobuf:"varint,8,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// Raft index, plus one, of the table with which this node could start a new group if this group has permanently lost its log; 0 from
 	// older releases, which cannot.
-	CouldRefound  uint64 `protobuf:"varint,9,opt,name=could_refound,json=couldRefound,proto3" json:"could_refound,omitempty"`
+	CouldRefound uint64 `protobuf:"varint,9,opt,name=could_refound,json=couldRefound,proto3" json:"could_refound,omitempty"`
+	// The node's log may lack entries that it has acknowledged, so it has no vote.
+	Recovering bool `protobuf:"varint,10,opt,name=recovering,proto3" json:"recovering,omitempty"`
+	// Term of the entry last_log_index; 0 from release fc90cf29.
+	LastLogTerm uint64 `protobuf:"varint,11,opt,name=last_log_term,json=lastLogTerm,proto3" json:"last_log_term,omitempty"`
+	// Term of the last entry of the log from which the voters were read, by this node or by another.
+	VotersTerm uint64 `protobuf:"varint,12,opt,name=voters_term,json=votersTerm,proto3" json:"voters_term,omitempty"`
+	// Index of that entry.
+	VotersIndex uint64 `protobuf:"varint,13,opt,name=voters_index,json=votersIndex,proto3" json:"voters_index,omitempty"`
+	// The node is about to stop, and must not get a seat.
+	Stopping      bool `protobuf:"varint,14,opt,name=stopping,proto3" json:"stopping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1409,6 +1428,41 @@ func (x *Group) GetCouldRefound() uint64 {
 	return 0
 }
 
+func (x *Group) GetRecovering() bool {
+	if x != nil {
+		return x.Recovering
+	}
+	return false
+}
+
+func (x *Group) GetLastLogTerm() uint64 {
+	if x != nil {
+		return x.LastLogTerm
+	}
+	return 0
+}
+
+func (x *Group) GetVotersTerm() uint64 {
+	if x != nil {
+		return x.VotersTerm
+	}
+	return 0
+}
+
+func (x *Group) GetVotersIndex() uint64 {
+	if x != nil {
+		return x.VotersIndex
+	}
+	return 0
+}
+
+func (x *Group) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
+}
+
 // Response answers a Command or a Probe, or rejects a Watch.
 type Response struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1418,8 +1472,10 @@ type Response struct {
 	Entry    *Entry `protobuf:"bytes,3,opt,name=entry,proto3" json:"entry,omitempty"`
 	Existing bool   `protobuf:"varint,4,opt,name=existing,proto3" json:"existing,omitempty"`
 	// Raft index at which the command was applied.
-	Index         uint64 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
-	Group         *Group `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
+	Index uint64 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
+	Group *Group `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
+	// The leader's answer to the Probe of a stopping node: the handover is not complete.
+	HandingOver   bool `protobuf:"varint,7,opt,name=handing_over,json=handingOver,proto3" json:"handing_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1496,6 +1552,13 @@ func (x *Response) GetGroup() *Group {
 	return nil
 }
 
+func (x *Response) GetHandingOver() bool {
+	if x != nil {
+		return x.HandingOver
+	}
+	return false
+}
+
 // WatchFrame is a message of an accepted Watch.
 type WatchFrame struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1506,7 +1569,7 @@ type WatchFrame struct {
 	Reset_ bool `protobuf:"varint,3,opt,name=reset,proto3" json:"reset,omitempty"`
 	// More frames of the same complete table follow.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
-	// Raft index of the client's table after this frame.
+	// Raft index of the client's table after this frame. A frame with nothing else stands for a command that has changed nothing.
 	Index   uint64   `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
 	Set     []*Entry `protobuf:"bytes,6,rep,name=set,proto3" json:"set,omitempty"`
 	Removed []string `protobuf:"bytes,7,rep,name=removed,proto3" json:"removed,omitempty"`
@@ -1687,8 +1750,9 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\n" +
 	"last_index\x18\x02 \x01(\x04R\tlastIndex\"#\n" +
 	"\x05Watch\x12\x1a\n" +
-	"\bsettings\x18\x01 \x01(\bR\bsettings\"\a\n" +
-	"\x05Probe\"\x94\x02\n" +
+	"\bsettings\x18\x01 \x01(\bR\bsettings\"#\n" +
+	"\x05Probe\x12\x1a\n" +
+	"\bstopping\x18\x01 \x01(\bR\bstopping\"\x94\x02\n" +
 	"\aRequest\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
@@ -1697,7 +1761,7 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x05watch\x18\x04 \x01(\v2\x1c.meridian.ownership.v1.WatchH\x00R\x05watch\x124\n" +
 	"\x05probe\x18\x05 \x01(\v2\x1c.meridian.ownership.v1.ProbeH\x00R\x05probe\x12 \n" +
 	"\vtraceparent\x18\x06 \x01(\tR\vtraceparentB\x06\n" +
-	"\x04body\"\x8e\x02\n" +
+	"\x04body\"\xb2\x03\n" +
 	"\x05Group\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -1708,14 +1772,24 @@ const file_meridian_ownership_v1_ownership_proto_rawDesc = "" +
 	"\x0elast_log_index\x18\x06 \x01(\x04R\flastLogIndex\x12'\n" +
 	"\x0fwould_bootstrap\x18\a \x01(\bR\x0ewouldBootstrap\x12\x18\n" +
 	"\aleaving\x18\b \x01(\bR\aleaving\x12#\n" +
-	"\rcould_refound\x18\t \x01(\x04R\fcouldRefound\"\xef\x01\n" +
+	"\rcould_refound\x18\t \x01(\x04R\fcouldRefound\x12\x1e\n" +
+	"\n" +
+	"recovering\x18\n" +
+	" \x01(\bR\n" +
+	"recovering\x12\"\n" +
+	"\rlast_log_term\x18\v \x01(\x04R\vlastLogTerm\x12\x1f\n" +
+	"\vvoters_term\x18\f \x01(\x04R\n" +
+	"votersTerm\x12!\n" +
+	"\fvoters_index\x18\r \x01(\x04R\vvotersIndex\x12\x1a\n" +
+	"\bstopping\x18\x0e \x01(\bR\bstopping\"\x92\x02\n" +
 	"\bResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12/\n" +
 	"\x04code\x18\x02 \x01(\x0e2\x1b.meridian.ownership.v1.CodeR\x04code\x122\n" +
 	"\x05entry\x18\x03 \x01(\v2\x1c.meridian.ownership.v1.EntryR\x05entry\x12\x1a\n" +
 	"\bexisting\x18\x04 \x01(\bR\bexisting\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x122\n" +
-	"\x05group\x18\x06 \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\"\xd6\x02\n" +
+	"\x05group\x18\x06 \x01(\v2\x1c.meridian.ownership.v1.GroupR\x05group\x12!\n" +
+	"\fhanding_over\x18\a \x01(\bR\vhandingOver\"\xd6\x02\n" +
 	"\n" +
 	"WatchFrame\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x129\n" +

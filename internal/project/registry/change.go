@@ -165,10 +165,7 @@ func (r *Registry) answerKeys(context.Context, mesh.NodeID, *struct{}) (*[]strin
 
 // explain turns an error of the store into one of a project.Manager.
 func explain(err error) error {
-	switch {
-	case errors.Is(err, ownership.ErrEarlierRelease):
-		return fmt.Errorf("%w: to change projects, %w", project.ErrConflict, err)
-	case errors.Is(err, ownership.ErrTableFull):
+	if errors.Is(err, ownership.ErrTableFull) {
 		return fmt.Errorf("%w: this mesh has given %d IDs, which is the most, and those of deleted projects count: use another mesh", project.ErrConflict, ownership.MaxRecords)
 	}
 	return fmt.Errorf("%w: the mesh has not confirmed the change in time, and may still make it: see whether 'meridian status' shows a leader, and try again", project.ErrUnavailable)

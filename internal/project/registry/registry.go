@@ -130,8 +130,6 @@ type Problem struct {
 
 // Problems returns the present problems, one of each kind.
 func (r *Registry) Problems() (list []Problem) {
-	others := r.deps.Cluster.MemberIDs()
-	earlier := slices.IndexFunc(others, r.deps.Cluster.IsPrevious)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	say := func(urgent bool, format string, args ...any) {
@@ -140,9 +138,6 @@ func (r *Registry) Problems() (list []Problem) {
 	closed := slices.DeleteFunc(slices.Sorted(maps.Keys(r.entries)), func(id mesh.Project) bool { return r.entries[id].problem == nil })
 	if len(closed) > 0 {
 		say(true, "this node refuses the API keys of project %s (%d such projects in all), which it cannot open: %v", closed[0], len(closed), r.entries[closed[0]].problem)
-	}
-	if earlier >= 0 && len(r.entries) > 0 {
-		say(true, "node %s runs an earlier release, which refuses the clients of projects, and no project can be changed while it is in the mesh: upgrade it, or stop it", others[earlier])
 	}
 	if failed := slices.Sorted(maps.Keys(r.unpurged)); len(failed) > 0 {
 		say(false, "the data of project %s is not deleted yet, and this node keeps trying: %v", failed[0], r.unpurged[failed[0]])

@@ -409,9 +409,6 @@ func TestRefusals(t *testing.T) {
 		}
 		require.NoError(t, a.edit(t, "shop", signIn))
 		require.ErrorIs(t, a.edit(t, "bank", signIn), project.ErrConflict)
-
-		m.raft.change(func() { m.raft.refusal = ownership.ErrEarlierRelease })
-		require.ErrorIs(t, a.edit(t, "shop", nothing), project.ErrConflict)
 	})
 }
 
@@ -442,16 +439,5 @@ func TestTheNumberOfProjectsIsLimited(t *testing.T) {
 		a.create(t, "last")
 		_, err := a.Create(t.Context(), &project.Project{ID: "more"})
 		require.ErrorContains(t, err, "at most 256 projects")
-	})
-}
-
-func TestANodeOfTheEarlierReleaseIsNamed(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *testMesh) {
-		a := m.start("a", key1, "", nil)
-		m.AddPrevious("old").Start()
-		time.Sleep(time.Second)
-		require.Empty(t, a.Problems(), "a mesh without projects")
-		a.create(t, "shop")
-		require.Contains(t, a.problems(), "node old runs an earlier release")
 	})
 }

@@ -1,0 +1,40 @@
+package gossip
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// refusalLasts is how long a refusal is reported. A node that still runs is refused again at the next exchange of member lists.
+const refusalLasts = 3 * time.Minute
+
+type refusal struct {
+	node mesh.NodeID
+	err  error
+	at   time.Time
+}
+
+// checkRelease refuses a node of a release before fc90cf29, which announces no incarnation. Programs that set none themselves accept it.
+func (g *Gossip) checkRelease(n mesh.NodeInfo) error {
+	if self := g.self.Load(); n.Incarnation != 0 || self == nil || self.Incarnation == 0 {
+		return nil
+	}
+	err := fmt.Errorf("node %s (version %q) runs release d655461 or an earlier one, which does not work in one mesh with this release: "+
+		"upgrade all nodes to fc90cf29 first, and then to this release", n.ID, n.Version)
+	g.refused.Store(&refusal{n.ID, err, time.Now()})
+	return err
+}
+
+// refusal returns the text of the latest refusal, unless it is old or its node has been upgraded.
+func (g *Gossip) refusal() string {
+	r := g.refused.Load()
+	if r == nil || time.Since(r.at) > refusalLasts {
+		return ""
+	}
+	if _, member := g.Lookup(r.node); member {
+		return ""
+	}
+	return r.err.Error()
+}
