@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/previous"
 )
 
 // cpuStep is the change of its processors' load from which a node publishes it.
@@ -24,14 +23,13 @@ type load struct {
 func (n *Node) runLoad(ctx context.Context) error {
 	tick := time.NewTicker(loadInterval)
 	defer tick.Stop()
-	usage, links := newCPUMeter(n.cfg.cpuTime), previous.VoterLinks{}
+	usage := newCPUMeter(n.cfg.cpuTime)
 	for {
 		select {
 		case <-tick.C:
 			n.load.rates.update(time.Now(), n.sfm.EgressBytes(), n.cascade.Links())
 			n.publishLoad(usage.share())
 			n.gossip.Observe(n.directory.Census())
-			links.Update(n.ownership.Status().Voters, n.gossip.Lookup, n.cascade.Keep)
 		case <-ctx.Done():
 			return nil
 		}
