@@ -50,7 +50,7 @@ var allowed = map[string][]string{
 	"node/health":               {},
 	"node/whip":                 {},
 	"node/survey":               {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
-	"node/webhook":              {"internal/cluster", "internal/previous", "internal/meshnet", "internal/meshpb/webhookpb"},
+	"node/webhook":              {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
 	"node/agents":               {"internal/cluster", "internal/previous", "internal/meshnet", "internal/meshpb/agentspb"},
 	"node/sfm":                  {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
 	"node/media":                {"node/media/*", "node/sfm/bwe", "node/transport"},

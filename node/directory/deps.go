@@ -35,7 +35,7 @@ type Deps struct {
 	// Opened is called when this node begins to take part in a room, and closed when it ends to. Neither may block or use the Directory. It may be nil.
 	Opened func(mesh.RoomName) (closed func())
 
-	// Deprecated: set Cluster. Without it the directory runs a cluster of its own on Net, which does not reach nodes of release d655461.
+	// Deprecated: set Cluster. Without it the directory runs a cluster of its own on Net.
 	Net Network
 	// Deprecated: set Cluster. Members returns the nodes of the mesh for Net.
 	Members func() []mesh.NodeID

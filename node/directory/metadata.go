@@ -35,7 +35,7 @@ func (d *Directory) awaitMetadata(ctx context.Context, m mesh.Room) {
 	}
 	if m.Owner == d.self {
 		d.find(m.Name).confirmEdges(ctx)
-	} else if m.Owner != "" && !d.cluster.IsPrevious(m.Owner) {
+	} else if m.Owner != "" {
 		_, _ = d.callPeer(ctx, m.Owner, m.Name, confirmRequest(true), metadataTimeout) // The change holds without an answer.
 	}
 	switch {
@@ -106,7 +106,7 @@ func (d *Directory) confirmAt(ctx context.Context, nodes []mesh.NodeID, m mesh.R
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {
-			for d.alive(node) && !d.cluster.IsPrevious(node) {
+			for d.alive(node) {
 				a, err := d.callPeer(ctx, node, m.Name, confirmRequest(false), d.seatTimeoutFor(node))
 				has := a.room.Metadata == m.Metadata || m.ID != "" && revisionOf(a.room).after(revisionOf(m))
 				o, _ := d.deps.Owners.Lookup(m.Name)

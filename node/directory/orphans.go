@@ -86,7 +86,7 @@ func (d *Directory) adoptAll(ctx context.Context, rooms []mesh.RoomName) {
 	if len(rooms) == 0 {
 		return
 	}
-	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && (!d.alive(id) || d.cluster.IsPrevious(id)) })
+	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && !d.alive(id) })
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentAdoptions)
 	for _, name := range rooms {

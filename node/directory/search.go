@@ -47,7 +47,7 @@ type listing struct {
 
 // advertise lists the room in the index, or keeps it there.
 func (r *room) advertise(now time.Time) {
-	if r.listing.until = now.Add(stayListed); r.listing.item == "" && len(r.d.cluster.Live()) > fewNodes {
+	if r.listing.until = now.Add(stayListed); r.listing.item == "" && r.d.usesIndex() {
 		r.listing.item = mesh.NewID("")
 		r.d.ownerless.Set(r.listing.item, string(r.name))
 	}
@@ -60,11 +60,8 @@ func (r *room) unlist() {
 	}
 }
 
-// usesIndex reports whether the mesh has more than a few nodes, and all of them list their rooms, which those of the previous release do not.
-func (d *Directory) usesIndex() bool {
-	live := d.cluster.Live()
-	return len(live) > fewNodes && !slices.ContainsFunc(live, d.cluster.IsPrevious)
-}
+// usesIndex reports whether the mesh has more than a few nodes.
+func (d *Directory) usesIndex() bool { return len(d.cluster.Live()) > fewNodes }
 
 // candidates returns the other nodes that may have a room without knowing its owner.
 func (d *Directory) candidates(ctx context.Context, name mesh.RoomName) []mesh.NodeID {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -232,37 +231,10 @@ func TestMissedRevocationIsRepeated(t *testing.T) {
 	}
 }
 
-func TestNodeOfThePreviousRelease(t *testing.T) {
-	withCluster(t, func(c *stores) {
-		issued := time.Now()
-		of := func(who mesh.Identity) []byte { return appendRecord(nil, record{keyOf("r", who), issued.Unix() + 1}) }
-		old, told := c.AddPrevious("old"), make(chan []byte, 1)
-		clustertest.AnswerAsPrevious(old, "revocation", func(q *pb.Question) []proto.Message {
-			if len(q.GetRecords()) > 0 {
-				told <- q.GetRecords()
-				return []proto.Message{&pb.Answer{}}
-			}
-			return []proto.Message{&pb.Answer{Records: of("first"), More: true}, &pb.Answer{Records: of("second")}}
-		})
-		old.Start()
-		a := c.start("a")
-		time.Sleep(2 * time.Second)
-		require.True(t, a.Revoked("r", "first", issued) && a.Revoked("r", "second", issued))
-		require.NoError(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)))
-		require.Equal(t, of("alice"), <-told)
-
-		var answer pb.Answer
-		require.NoError(t, old.AskAsPrevious("a", "revocation", &pb.Question{Records: of("bob")}, &answer))
-		require.True(t, a.Revoked("r", "bob", issued))
-		require.NoError(t, old.AskAsPrevious("a", "revocation", &pb.Question{Digests: make([]uint64, groups)}, &answer))
-		require.Len(t, answer.GetRecords(), 4*recordBytes)
-	})
-}
-
 func TestStoreWithoutACluster(t *testing.T) {
 	withCluster(t, func(c *stores) {
 		start := func(id mesh.NodeID) *node {
-			p := c.AddPrevious(id)
+			p := c.Add(id)
 			return c.run(id, p, Deps{Net: OverMeshnet(p.Net.Network), Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b"} }})
 		}
 		a, b := start("a"), start("b")

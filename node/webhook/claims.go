@@ -135,9 +135,6 @@ func (w *Webhooks) claim(ctx context.Context) {
 				nodes = append(nodes, w.homes(name, q.events[n-1].regions)...)
 			}
 		}
-		if w.previous.Mixed() {
-			nodes = w.cluster.Live()
-		}
 		for _, node := range nodes {
 			w.plan(ctx, a, node, 1)
 		}

@@ -187,7 +187,7 @@ func TestEventsAreCopiedOnANetworkWithoutACluster(t *testing.T) {
 		var all []*Webhooks
 		ids := []mesh.NodeID{"a", "b"}
 		for _, id := range ids {
-			peer, cfg := h.net.AddPrevious(id), DefaultConfig()
+			peer, cfg := h.net.Add(id), DefaultConfig()
 			cfg.Dir, cfg.Receivers = t.TempDir(), []Receiver{{hookURL, "app"}}
 			w, err := New(cfg, Deps{
 				Net: OverMeshnet(peer.Net.Network), Members: func() []mesh.NodeID { return ids }, Alive: func(mesh.NodeID) bool { return true },

@@ -26,8 +26,6 @@
 //
 // An event goes to the receivers of its room's project, and a key of that project signs it (receivers.go).
 //
-// While a node of release d655461 is live, which knows no homes, rooms are claimed from all nodes.
-//
 // # Entry points
 //
 // [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Safe], [Webhooks.Status]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that

@@ -12,7 +12,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
-	"github.com/meridian-sfu/meridian/internal/previous"
 )
 
 // This file answers other nodes. It runs in goroutines of the cluster.
@@ -27,7 +26,6 @@ const (
 
 // join adds the service of webhooks to the cluster.
 func (w *Webhooks) join() {
-	w.previous = previous.Track(w.cluster)
 	s := w.cluster.Service("webhook", cluster.Limits{RequestBytes: maxMessageBytes, AnswerBytes: maxMessageBytes, Parallel: maxExchanges})
 	w.exchange = cluster.NewMethod(s, "exchange", exchangeTimeout, func(_ context.Context, peer mesh.NodeID, x *pb.Exchange) (*pb.Answer, error) {
 		return w.answer(peer, x), nil

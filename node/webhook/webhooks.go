@@ -18,7 +18,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/internal/project"
 )
 
@@ -74,7 +73,6 @@ type Webhooks struct {
 	cluster  *cluster.Cluster
 	exchange *cluster.Method[pb.Exchange, pb.Answer]
 	feed     *cluster.Feed[pb.Exchange] // It carries copies, and the news that they are not needed any more.
-	previous *previous.Tracker
 
 	mu        sync.Mutex
 	wg        sync.WaitGroup               // Add only under mu and while ctx is set

@@ -82,7 +82,7 @@ func (Status) EnumDescriptor() ([]byte, []int) {
 	return file_meridian_directory_v1_directory_proto_rawDescGZIP(), []int{0}
 }
 
-// Frame is the message of a feed. Only release d655461 sends a hello, a request or a response in one.
+// Frame is the message of a feed. No node sends a hello, a request or a response in one.
 type Frame struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Version     uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // of this protocol, 1
@@ -405,7 +405,7 @@ func (*Frame_TrackData) isFrame_Body() {}
 
 func (*Frame_Behind) isFrame_Body() {}
 
-// Hello is the first frame in each direction of a stream of release d655461.
+// Hello is the first frame in each direction of a stream of the deprecated package peerstream.
 type Hello struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation        uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`                                          // of the sending process; a new one has a higher number, and no state
@@ -1524,7 +1524,7 @@ func (x *Ended) GetRegions() string {
 // Request is sent to the owner by any node, on behalf of the server API.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // only with release d655461
+	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // unused
 	Room  string                 `protobuf:"bytes,13,opt,name=room,proto3" json:"room,omitempty"`
 	// Types that are valid to be assigned to Ask:
 	//
@@ -1739,7 +1739,7 @@ type Request_Perform struct {
 }
 
 type Request_Confirm struct {
-	Confirm *Confirm `protobuf:"bytes,14,opt,name=confirm,proto3,oneof"` // never to release d655461
+	Confirm *Confirm `protobuf:"bytes,14,opt,name=confirm,proto3,oneof"`
 }
 
 func (*Request_Moderate) isRequest_Ask() {}
@@ -2456,11 +2456,11 @@ func (x *Rooms) GetNames() []string {
 
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // only with release d655461
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // unused
 	Status        Status                 `protobuf:"varint,2,opt,name=status,proto3,enum=meridian.directory.v1.Status" json:"status,omitempty"`
 	Room          *Room                  `protobuf:"bytes,3,opt,name=room,proto3" json:"room,omitempty"`
 	Participants  []*Participant         `protobuf:"bytes,4,rep,name=participants,proto3" json:"participants,omitempty"`
-	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"` // only with release d655461: the response continues in the next frame
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"` // unused
 	Rooms         []*RoomFigures         `protobuf:"bytes,6,rep,name=rooms,proto3" json:"rooms,omitempty"`
 	Outcome       *Outcome               `protobuf:"bytes,7,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
