@@ -24,7 +24,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
@@ -32,8 +31,7 @@ const patience = 20 * time.Second // of virtual time
 
 // testMesh is the state shared by the members of a mesh, which real nodes keep in gossip and Raft.
 type testMesh struct {
-	private  bool // The keepers get no cluster.
-	previous bool // The members take each other for nodes of the previous release.
+	private bool // The keepers get no cluster.
 
 	t   testing.TB
 	ca  *meshnet.CA
@@ -146,8 +144,7 @@ func (m *testMesh) keeper(t testing.TB, cfg Config) *Keeper {
 	var nodes *cluster.Cluster
 	if !m.private {
 		services := meshnet.Services{Network: net}
-		lookup := func(id mesh.NodeID) (mesh.NodeInfo, bool) { return mesh.NodeInfo{ID: id}, m.previous }
-		nodes = cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list, Previous: previous.NewBridge(services, lookup)}, log)
+		nodes = cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list}, log)
 	}
 	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend}, log, prometheus.NewRegistry())
 	require.NoError(t, err)
@@ -348,10 +345,10 @@ func TestRenewalAndRotation(t *testing.T) {
 
 // The next certificate has the region of the one with which the member asks.
 func TestRenewalBetweenMembers(t *testing.T) {
-	for _, way := range []string{"cluster", "private", "previous"} {
+	for _, way := range []string{"cluster", "private"} {
 		testbubble.Run(t, func(t *testing.T) {
 			m := newTestMesh(t)
-			m.private, m.previous = way == "private", way == "previous"
+			m.private = way == "private"
 			_, b := m.startTwo()
 			files := b.currentFiles()
 			csr, err := meshnet.NewRequest([]byte(files.key))
@@ -361,14 +358,6 @@ func TestRenewalBetweenMembers(t *testing.T) {
 			id, err := meshnet.NewIdentity([]byte(files.ca), chain, []byte(files.key))
 			require.NoError(t, err)
 			require.EqualValues(t, "eu-west", id.Region(), way)
-			if m.previous {
-				s, err := b.net.OpenService(t.Context(), "a", "admission")
-				require.NoError(t, err)
-				require.NoError(t, meshnet.WriteMessage(s, listRequest(b.list().text)))
-				var answer admissionpb.Answer
-				require.NoError(t, meshnet.ReadMessage(s, maxAnswerBytes, &answer))
-				require.Equal(t, admissionpb.Code_CODE_OK, answer.GetCode())
-			}
 		})
 	}
 }

@@ -41,7 +41,7 @@ func (o *examination) add(check, state, format string, args ...any) {
 
 // examine checks whether clients and other nodes can reach this running node.
 func (n *Node) examine(ctx context.Context) []api.Finding {
-	o := examination{addressFindings(n.finder.Addresses(), n.addressProblem())}
+	o := examination{addressFindings(n.finder.Addresses(), n.finder.Problem())}
 	var seeds []string
 	for _, id := range n.witnesses() {
 		if info, ok := n.gossip.Lookup(id); ok {

@@ -60,10 +60,6 @@ func (n *Node) moveIfFar(c localroom.Movable) bool {
 	if err != nil {
 		return false
 	}
-	for i := range edges {
-		// A node of the previous release would forget that the client has moved.
-		edges[i].Healthy = edges[i].Healthy && !n.cluster.IsPrevious(edges[i].ID)
-	}
 	p := n.plan(q, edges)
 	to, ok := p.Better(n.cfg.ID, c.RTT, edges)
 	if !ok || !c.Session.Relocate(to.ID, signal.Destination{Region: to.Region, URL: to.ClientURL, Distance: to.Distance}) {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -88,9 +87,6 @@ func (n *Node) pinFor(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
 		if _, common := PlaceOfRegion(region); !common && region != n.cfg.Region && !n.regions.has(region) {
 			return asked, fmt.Errorf("the room cannot be pinned to %s: this mesh has no such region; GET /v1/edges lists its regions", region)
 		}
-	}
-	if i := slices.IndexFunc(n.cluster.Live(), n.cluster.IsPrevious); i >= 0 {
-		return asked, errors.New("the room cannot be pinned while a node runs an earlier release, which would ignore the pin: upgrade all nodes")
 	}
 	return asked, nil
 }

@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -139,25 +137,6 @@ func (n *Node) meshAddress() netip.AddrPort {
 
 // clientURL returns the base URL at which clients reach this node now.
 func (n *Node) clientURL() string { return n.cfg.HTTP.clientURLAt(n.publicAddress()) }
-
-// addressProblem returns what an operator should know about the public address, or "".
-func (n *Node) addressProblem() string {
-	var problems, behind []string
-	if p := n.finder.Problem(); p != "" {
-		problems = append(problems, p)
-	}
-	if n.gossip.Moved() {
-		for _, m := range n.gossip.Members() {
-			if m.Incarnation == 0 {
-				behind = append(behind, string(m.ID))
-			}
-		}
-	}
-	if len(behind) > 0 {
-		problems = append(problems, fmt.Sprintf("nodes of the previous release, such as %s, cannot follow this node to %s: restart this node, or upgrade them", behind[0], n.meshAddress()))
-	}
-	return strings.Join(problems, "; ")
-}
 
 func (n *Node) addressStatuses() (list []api.PublicAddress) {
 	for _, a := range n.finder.Addresses() {

@@ -5,7 +5,6 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/node/health"
 )
 
@@ -17,7 +16,7 @@ func (n *Node) upstreamDeps() upstream.Deps {
 			members := n.gossip.Members()
 			outlier := health.Outliers(members)
 			for _, m := range members {
-				nodes = append(nodes, route.Node{ID: m.ID, Region: m.Region, Draining: m.Draining || outlier(m), Flat: previous.Flat(&m)})
+				nodes = append(nodes, route.Node{ID: m.ID, Region: m.Region, Draining: m.Draining || outlier(m)})
 			}
 			return nodes
 		},

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
@@ -29,10 +28,7 @@ func (n *Node) findWarnings(now time.Time) (list []warnings.Warning) {
 	if text := n.health.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Health, Text: "the node serves clients badly: " + text, Urgent: true})
 	}
-	if text := previous.TooOld(n.gossip.Members()); text != "" {
-		list = append(list, warnings.Warning{About: warnings.Release, Text: text, Urgent: true})
-	}
-	if text := n.addressProblem(); text != "" {
+	if text := n.finder.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.PublicAddress, Text: text})
 	}
 	if text := n.geo.Problem(); text != "" {

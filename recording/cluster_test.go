@@ -166,7 +166,7 @@ func TestServiceWorksOnANetworkWithoutACluster(t *testing.T) {
 	inMeshOf(t, "", nil, func(t *testing.T, m *testMesh) {
 		var all []*Service
 		for _, id := range []mesh.NodeID{"a", "b"} {
-			peer := m.net.AddPrevious(id)
+			peer := m.net.Add(id)
 			s, err := New(m.cfg, Deps{
 				Net: peer.Net, Members: m.net.Members, Quorum: func() bool { return true }, Rooms: m, Folder: t.TempDir(), Dir: t.TempDir(),
 				Announce: func(Recording) {}, Audit: func(audit.Entry) {},

@@ -69,7 +69,7 @@ func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recordi
 	if q.Identity != "" && !slices.ContainsFunc(people, func(p mesh.Participant) bool { return p.Identity == q.Identity }) {
 		return Recording{}, fail(ErrNotFound, "participant %.80q is not in the room", q.Identity)
 	}
-	if err := cmp.Or(q.checkSources(people), s.checkUpgraded(ctx, &q)); err != nil {
+	if err := q.checkSources(people); err != nil {
 		return Recording{}, err
 	}
 	if problem := s.checkAddresses(ctx, q.Room.Project(), q.Job.Outputs); problem != nil {
@@ -100,9 +100,6 @@ func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recordi
 
 // coordinator returns the node that creates the recordings of a room, or "" if its regions have none.
 func (s *Service) coordinator(room mesh.RoomName, pin mesh.Pin) mesh.NodeID {
-	if s.previous.Mixed() && pin == "" {
-		return s.previous.Choose(string(room), s.cluster.Live())
-	}
 	return first(s.cluster.HomesInside(pin, string(room), 1))
 }
 

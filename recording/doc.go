@@ -20,8 +20,6 @@
 //
 // An output claims its path in the operator's storage before it is written (claim.go). Only the holder of the claim serves or deletes the files there.
 //
-// While a node of release d655461 is live, all nodes know all open recordings, and choose among each other as that release does (previous.go).
-//
 // # Entry points
 //
 // [New], [Service.Run]; [Service.In] gives the [Scope] that serves a project's requests, on any node; [Service.EraseIn],
@@ -29,7 +27,7 @@
 //
 // # Goroutines
 //
-//   - Run: takes over recordings of silent nodes, and deletes expired ones. Those of packages previous and storage run beside it.
+//   - Run: takes over recordings of silent nodes, and deletes expired ones. Those of package storage run beside it.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
 //     waits for a live composer, and one reads how far the former leg got.
 //

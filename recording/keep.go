@@ -149,7 +149,6 @@ func (s *Service) forget(id string) {
 	delete(s.ended, id)
 	s.records.Withdraw(id)
 	s.indexLocked(id)
-	s.previous.TellDeleted(id)
 }
 
 // expire deletes recordings after the retention of their project, and shortens each project's list.

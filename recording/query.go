@@ -47,7 +47,6 @@ func (s *Service) List(ctx context.Context, q Query) []Recording {
 func (s *Service) holders(ctx context.Context, q *Query) []mesh.NodeID {
 	var nodes []mesh.NodeID
 	switch {
-	case s.previous.Mixed():
 	case q.ID != "":
 		nodes, _ = s.index.Find(ctx, q.ID)
 	case q.Room != "":
@@ -133,12 +132,12 @@ func (s *Service) Recorded() map[mesh.RoomName]bool {
 
 // RecordedAmong returns those of some rooms that are being recorded. It asks the first home of each, or the second if that does not answer.
 func (s *Service) RecordedAmong(ctx context.Context, rooms []mesh.RoomName) map[mesh.RoomName]bool {
-	recorded, mixed := map[mesh.RoomName]bool{}, s.previous.Mixed()
+	recorded := map[mesh.RoomName]bool{}
 	for rank := range 2 {
 		asked := map[mesh.NodeID][]mesh.RoomName{}
 		for _, room := range rooms {
 			home, pin := s.self, s.deps.Pin(room)
-			if homes := s.cluster.HomesInside(pin, string(room), copies); (!mixed || pin != "") && rank < len(homes) && !slices.Contains(homes, s.self) {
+			if homes := s.cluster.HomesInside(pin, string(room), copies); rank < len(homes) && !slices.Contains(homes, s.self) {
 				home = homes[rank]
 			}
 			asked[home] = append(asked[home], room)

@@ -85,7 +85,7 @@ func (s *Service) allLocked() []*Recording {
 }
 
 // changedLocked starts or supersedes this node's job for a new version of a recording.
-func (s *Service) changedLocked(from mesh.NodeID, r, _ *Recording) {
+func (s *Service) changedLocked(_ mesh.NodeID, r, _ *Recording) {
 	if r == nil {
 		return
 	}
@@ -95,9 +95,6 @@ func (s *Service) changedLocked(from mesh.NodeID, r, _ *Recording) {
 			s.records.Put(own)
 		}
 		return
-	}
-	if from == s.self && r.Regions == "" {
-		s.previous.Tell(r)
 	}
 	defer s.indexLocked(r.ID)
 	if own == r {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
@@ -29,12 +28,11 @@ type Service struct {
 	log     *slog.Logger
 	metrics *metrics
 
-	cluster  *cluster.Cluster
-	members  func() []mesh.NodeInfo
-	methods  methods
-	index    *cluster.Index
-	previous *previous.Recordings[Recording]
-	wake     chan struct{} // has an element when there may be orphans
+	cluster *cluster.Cluster
+	members func() []mesh.NodeInfo
+	methods methods
+	index   *cluster.Index
+	wake    chan struct{} // has an element when there may be orphans
 
 	storage   storage.Config
 	root      *storage.Store // the whole of it; a recording uses storeOf
@@ -73,7 +71,6 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		return nil, fmt.Errorf("recording.storage: %w", err)
 	}
 	s.spool.Renew(s.storage)
-	s.previous = previous.NewRecordings[Recording](c, previousHook{s}, log)
 	service := c.Service("recording", limits)
 	s.methods, s.records, s.index = s.newMethods(service), s.newRecords(service), cluster.NewIndex(service, "index", maxKeys)
 	for _, r := range s.files.load(log) {
@@ -95,7 +92,6 @@ func (s *Service) Run(ctx context.Context) error {
 	if s.deps.Cluster == nil {
 		beside.Go(func() { _ = s.cluster.Run(last) }) // It has no errors.
 	}
-	beside.Go(func() { s.previous.Run(last) })
 	beside.Go(func() {
 		if err := s.spool.Run(last); err != nil && last.Err() == nil {
 			s.log.Error("recordings are not uploaded", "err", err)

@@ -46,20 +46,14 @@ func (s *Service) recordersWithout(pin mesh.Pin, node mesh.NodeID) (all []mesh.N
 // heir returns the node that goes on if the recording's node fails, or "". To finish a recording, a node has to read its files.
 func (s *Service) heir(r *Recording) mesh.NodeID {
 	nodes := s.recordersWithout(r.Regions, r.Node)
-	switch {
-	case len(nodes) == 0 || !r.Records() && !s.cfg.shared():
+	if len(nodes) == 0 || !r.Records() && !s.cfg.shared() {
 		return ""
-	case s.previous.Mixed():
-		return s.previous.Choose(r.ID, nodes)
 	}
 	return cluster.HomesAmong(nodes, string(r.Request.Room), 1)[0]
 }
 
 // readers returns the nodes beside the homes of its room that get a recording. The heir is one, so that it watches the recording's node.
 func (s *Service) readers(r *Recording) []mesh.NodeID {
-	if s.previous.Mixed() {
-		return s.cluster.Live()
-	}
 	if heir := s.heir(r); heir != "" {
 		return []mesh.NodeID{heir}
 	}
@@ -95,7 +89,7 @@ func (s *Service) takeOver(ctx context.Context) {
 	var wg sync.WaitGroup
 	for node, orphans := range byNode {
 		wg.Go(func() {
-			if !s.cluster.Gone(node) || s.cluster.HeardByOthers(ctx, node, string(orphans[0].Request.Room)) || s.previous.Hears(ctx, node) {
+			if !s.cluster.Gone(node) || s.cluster.HeardByOthers(ctx, node, string(orphans[0].Request.Room)) {
 				return
 			}
 			for _, r := range orphans {

@@ -123,21 +123,17 @@ func TestPublicAddressBehindRealNAT(t *testing.T) {
 	}
 }
 
-// A node of the last release is no witness, and has calls with a node that has found its address. After a change it needs that node to restart.
+// A node of the last release has calls with a node that has found its address, and follows it to another.
 func TestPublicAddressBesideTheLastRelease(t *testing.T) {
 	n, wan := newHomeNetwork(t), testhosts.Settings{"mesh.profile": "wan"}
 	old := n.outside("old", 10).LaunchProgram(testneed.Release(t), wan)
 	old.Ready()
 	other, clients := n.outside("far", 20).Start(wan), n.outside("clients", 30)
-	node := n.start()
+	n.start()
 	clients.CallAt(n.awaitURL(old, "198.51.100.1"), old.URL, other.URL)
 
 	changed := n.move("198.51.100.2")
 	clients.CallAt(n.awaitURL(other, "198.51.100.2"), other.URL)
 	t.Logf("with another node as the witness, a new call across the cascade had pictures %.1f s after the change", time.Since(changed).Seconds())
-	require.Eventually(t, func() bool { return strings.Contains(node.Log(), "such as old, cannot follow this node") }, testneed.Patience, 100*time.Millisecond)
-
-	require.NoError(t, node.Stop())
-	node.Restart(nil)
 	clients.CallAt(n.awaitURL(old, "198.51.100.2"), old.URL)
 }

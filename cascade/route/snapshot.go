@@ -14,7 +14,7 @@ type Node struct {
 	ID       mesh.NodeID
 	Region   mesh.Region
 	Draining bool // cannot be a gateway, a parent or a detour
-	Flat     bool // its release knows no trees, so there are none in the mesh
+	Flat     bool // it takes no part in trees and pins, so the mesh has no trees; package node never sets it
 }
 
 // Link describes the path from one node to another. The round trip covers both directions. Loss and jitter are for the direction from the
@@ -72,7 +72,7 @@ func NewSnapshot(nodes []Node, link func(from, to mesh.NodeID) (Link, bool)) *Sn
 	return s
 }
 
-// Within returns the view of a room that is pinned. It has only the nodes of those regions, without the Flat ones, whose release knows no pins.
+// Within returns the view of a room that is pinned. It has only the nodes of those regions, without the Flat ones.
 func (s *Snapshot) Within(pin mesh.Pin) *Snapshot {
 	if pin == "" {
 		return s

@@ -46,7 +46,6 @@ func TestAllNodesLearnFromEach(t *testing.T) {
 		for i := range 10 {
 			nodes = append(nodes, startKeeper(t, m, dir, mesh.NodeID(fmt.Sprint("n", i)), true))
 		}
-		m.AddPrevious("n45").Start()
 		time.Sleep(3 * time.Second)
 		nodes[4].calls(3, client, "dubai", 172*ms)
 		nodes[7].calls(3, client, "frankfurt", 51*ms)

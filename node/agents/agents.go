@@ -15,7 +15,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -80,7 +79,6 @@ type Agents struct {
 	runCluster func(context.Context)
 	method     *cluster.Method[pb.Call, pb.Outcome]
 	supplies   *cluster.Feed[pb.Supply]
-	previous   *previous.Supplies
 
 	wg   sync.WaitGroup // Add only under mu and while ctx is set
 	wake chan struct{}
@@ -121,7 +119,6 @@ func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Agents {
 	a.supply = supply{self: a.self, alive: deps.alive(a.cluster), nodes: map[mesh.NodeID]map[group]float32{}}
 	a.m = newMetrics(reg, a.count)
 	a.register()
-	a.previous = previous.NewSupplies(a.cluster, a.method)
 	return a
 }
 
@@ -132,7 +129,6 @@ func (a *Agents) Run(ctx context.Context) error {
 	a.mu.Lock()
 	a.ctx = ctx
 	a.wg.Go(func() { a.runCluster(ctx) })
-	a.wg.Go(func() { a.previous.Run(ctx) })
 	a.mu.Unlock()
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()

@@ -112,7 +112,7 @@ func (a *Agents) announceLocked(nodes []mesh.NodeID) {
 		}
 	}
 	encoded := cluster.Encode(s)
-	for _, node := range a.previous.Tell(nodes, s) {
+	for _, node := range nodes {
 		a.supplies.SendEncoded(node, encoded)
 	}
 }

@@ -1,18 +1,14 @@
 package agents
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 )
 
 var helpers = group{agent: "helper"}
@@ -68,37 +64,6 @@ func TestSupplyAfterAPartition(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestNodeOfThePreviousRelease(t *testing.T) {
-	inMesh(t, []mesh.NodeID{"a"}, func(t *testing.T, m *fakeMesh) {
-		var supplies, offers atomic.Int32
-		old := m.net.AddPrevious("old")
-		clustertest.AnswerAsPrevious(old, "agents", func(c *pb.Call) []proto.Message {
-			if len(c.GetSupply().GetGroups()) == 1 {
-				supplies.Add(1)
-			}
-			if c.GetOffer() != nil {
-				offers.Add(1)
-			}
-			return []proto.Message{&pb.Outcome{Worker: "AW_old", Identity: "agent"}}
-		})
-		old.Start()
-		m.nodes["a"].register(&livekit.RegisterWorkerRequest{AgentName: "other"})
-		time.Sleep(time.Minute)
-		require.InDelta(t, 12, supplies.Load(), 2, "it forgets workers of which it hears nothing for 20 s")
-
-		supply := &pb.Call{Version: 1, Body: &pb.Call_Supply{Supply: &pb.Supply{Groups: []*pb.Group{{Agent: "helper", Free: 1}}}}}
-		require.NoError(t, old.AskAsPrevious("a", "agents", supply, &pb.Outcome{}))
-		m.join("ada", "standard")
-		m.sendFor(true)
-		time.Sleep(time.Second)
-		require.EqualValues(t, 1, offers.Load())
-		old.Stop()
-		time.Sleep(time.Second)
-		_, known := m.nodes["a"].capacityOf("old")
-		require.False(t, known)
-	})
 }
 
 func TestRepeatedDispatchCountsOnce(t *testing.T) {

@@ -21,7 +21,7 @@
 //
 // # Goroutines
 //
-//   - Run: steps the plans of rooms that changed, and announces the workers of this node. That of package previous runs beside it.
+//   - Run: steps the plans of rooms that changed, and announces the workers of this node.
 //   - serve, one per worker, in the HTTP server's goroutine: reads its messages; a second one sends pings.
 //   - one per offer, and per message to another node, at most maxCalls at a time. A project besides the default one gets half of them at most.
 //

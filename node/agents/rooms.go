@@ -117,7 +117,7 @@ func (a *Agents) step(room mesh.RoomName) {
 	a.doLocked(orders, v)
 	for _, job := range p.arrived {
 		a.spawnLocked(room.Project(), func(ctx context.Context) {
-			_, _ = a.call(ctx, job.Node, &pb.Call{Body: &pb.Call_Joined{Joined: &pb.Joined{Worker: job.Worker}}}) // The previous release refuses it.
+			_, _ = a.call(ctx, job.Node, &pb.Call{Body: &pb.Call_Joined{Joined: &pb.Joined{Worker: job.Worker}}}) // It only affects which worker is asked first.
 		})
 	}
 	if len(p.tasks) == 0 && len(p.list.Dispatches) == 0 && !p.list.Closed && !p.changed {

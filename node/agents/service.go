@@ -73,8 +73,6 @@ func (a *Agents) execute(ctx context.Context, peer mesh.NodeID, c *pb.Call) *pb.
 	out := new(pb.Outcome)
 	var err error
 	switch body := c.GetBody().(type) {
-	case *pb.Call_Supply: // Nodes of the previous release have no feed.
-		a.heard(peer, body.Supply)
 	case *pb.Call_Offer:
 		var job livekit.Job
 		if err = proto.Unmarshal(body.Offer.GetJob(), &job); err == nil {

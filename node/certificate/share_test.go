@@ -5,11 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshpb/challengepb"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
@@ -24,12 +22,6 @@ func TestChallengesReachEveryNode(t *testing.T) {
 		a, _ := start("a")
 		b, _ := start("b")
 		_, dead := start("dead")
-		old, atOld := m.AddPrevious("old"), make(chan *challengepb.Challenge, 1)
-		clustertest.AnswerAsPrevious(old, "challenge", func(c *challengepb.Challenge) []proto.Message {
-			atOld <- c
-			return []proto.Message{&challengepb.Receipt{Version: 1}}
-		})
-		old.Start()
 		time.Sleep(time.Second)
 		dead.Kill()
 
@@ -38,11 +30,10 @@ func TestChallengesReachEveryNode(t *testing.T) {
 		require.NoError(t, a.Wait(t.Context(), c))
 		require.Less(t, time.Since(began), shareTimeout, "a silent node is not waited for")
 		require.Len(t, b.TXT("call.example.org"), 1)
-		require.True(t, proto.Equal(message("call.example.org", "a"), <-atOld))
 
-		require.NoError(t, old.AskAsPrevious("b", "challenge", message("call.example.org", "b"), &challengepb.Receipt{}))
-		require.Error(t, old.AskAsPrevious("b", "challenge", message("call", "c"), &challengepb.Receipt{}))
-		require.Len(t, b.TXT("call.example.org"), 2)
+		_, err := a.share.Call(t.Context(), "b", message("call", "c"))
+		require.Error(t, err)
+		require.Empty(t, b.TXT("call"))
 	})
 }
 
@@ -50,7 +41,7 @@ func TestChallengesWithoutACluster(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := clustertest.New(t)
 		start := func(id, other mesh.NodeID) *Challenges {
-			n := m.AddPrevious(id)
+			n := m.Add(id)
 			defer n.Start()
 			return NewChallenges(n.Net.Network, func() []mesh.NodeID { return []mesh.NodeID{other} }, testLog(t))
 		}

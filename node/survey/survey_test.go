@@ -3,7 +3,6 @@ package survey
 import (
 	"bytes"
 	"context"
-	"io"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -96,37 +95,6 @@ func TestAsk(t *testing.T) {
 	})
 }
 
-func viewOf(id mesh.NodeID) func(mesh.RoomName) []byte {
-	return func(room mesh.RoomName) []byte { return []byte(string(id) + " in " + string(room)) }
-}
-
-func TestNodeOfThePreviousRelease(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		a, old := m.Add("a"), m.AddPrevious("old")
-		s := New(DefaultConfig(), Deps{Cluster: a.Cluster, View: viewOf("a")}, discard)
-		clustertest.AnswerAsPrevious(old, "survey", func(q *pb.Question) []proto.Message {
-			return []proto.Message{&pb.Answer{View: viewOf("old")(mesh.RoomName(q.GetRoom()))}}
-		})
-		a.Start()
-		old.Start()
-		got, err := s.Ask(t.Context(), "r")
-		require.NoError(t, err)
-		require.Equal(t, []Answer{{Node: "a", View: []byte("a in r")}, {Node: "old", View: []byte("old in r")}}, got)
-		var answer pb.Answer
-		require.NoError(t, old.AskAsPrevious("a", "survey", &pb.Question{Room: "r"}, &answer))
-		require.EqualValues(t, "a in r", answer.GetView())
-		require.ErrorIs(t, old.AskAsPrevious("a", "survey", &pb.Question{Room: strings.Repeat("x", 300)}, &answer), io.EOF)
-
-		stream, err := old.Net.OpenService(t.Context(), "a", "survey")
-		require.NoError(t, err)
-		began := time.Now()
-		_, err = stream.Read(make([]byte, 1))
-		require.ErrorIs(t, err, io.EOF)
-		require.InDelta(t, questionTimeout.Seconds(), time.Since(began).Seconds(), 0.1, "a question that never comes")
-	})
-}
-
 // FuzzQuestion answers arbitrary questions: View gets only valid room names.
 func FuzzQuestion(f *testing.F) {
 	for _, room := range []string{"", "standup", strings.Repeat("x", 300), "\x00"} {
@@ -153,7 +121,7 @@ func TestSurveyWithoutACluster(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := clustertest.New(t)
 		start := func(id mesh.NodeID) *Survey {
-			n := m.AddPrevious(id)
+			n := m.Add(id)
 			defer n.Start()
 			return New(DefaultConfig(), Deps{
 				Net: OverMeshnet(n.Net.Network), Members: func() []mesh.NodeID { return []mesh.NodeID{"a", "b", "unknown"} },
