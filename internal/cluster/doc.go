@@ -24,7 +24,7 @@
 // What needs exactly one owner, such as a room, has it from Raft. Everything else lives at the [Cluster.Homes] of its key. Two nodes can see different
 // homes for a moment, so a home keeps only what its source can send again, which the source does at each [Change].
 //
-// Nothing here is stored. What must last is in Raft, SQLite or PostgreSQL.
+// What must last is in Raft, in the database, or in records that have a [RecordsConfig.Store] and are acknowledged after [Records.Commit].
 //
 // # Using it
 //

@@ -24,7 +24,7 @@ type Head struct {
 	Final   bool // The record needs no successor.
 }
 
-// RecordsConfig describes one kind of records. Its functions are called with Lock held, must not block, and may use the records.
+// RecordsConfig describes one kind of records. Its functions, except for Store, are called with Lock held, must not block, and may use the records.
 type RecordsConfig[V any] struct {
 	// Lock is the lock of the feature. It guards the records too, so that both change together.
 	Lock sync.Locker
@@ -47,6 +47,9 @@ type RecordsConfig[V any] struct {
 	Readers func(v *V) []mesh.NodeID
 	// Successor returns the node that succeeds a writer. If it is nil or returns "", that is the first home of the record's place.
 	Successor func(v *V) mesh.NodeID
+	// Store writes this node's latest version of a record to its disk, for Commit. It may be nil. With it, final records too keep their copies while
+	// nodes come and go, also after their writer is gone.
+	Store func(key string) error
 }
 
 // Records are the replicated records of one kind that this node knows. The writer of a record sends each version to its copies, its readers and the
@@ -54,13 +57,14 @@ type RecordsConfig[V any] struct {
 //
 // Nodes that cannot reach each other may both write. When they meet, the greater version replaces the other. Versions are never changed after Put.
 //
-// The caller holds the lock, except for Homes, Confirm, Await, Find and Search.
+// The caller holds the lock, except for Homes, Confirm, Commit, Refresh, Await, Find and Search.
 type Records[V any] struct {
 	cluster *Cluster
 	cfg     RecordsConfig[V]
 	feed    *Feed[pb.Replica]
 	find    *Method[pb.Find, pb.Found]
 	search  *Method[pb.Find, pb.Found]
+	stored  *Method[pb.Find, pb.Found]
 
 	byKey    map[string]*record[V]
 	byPlace  map[string][]*record[V]
@@ -68,9 +72,10 @@ type Records[V any] struct {
 	taken    map[mesh.NodeID]int // It counts the records by the node that sent them first.
 	fresh    *V                  // It is the version that is being put, or received straight from its writer's Put.
 
-	watching  map[mesh.NodeID]func() // It has the writers and holders whose failure no neighbour would report.
-	placedFor *view                  // The own records have their copies at the homes of this view.
-	holdBack  time.Duration          // It is for how long this node still succeeds nobody.
+	watching   map[mesh.NodeID]func() // It has the writers and holders whose failure no neighbour would report.
+	placedFor  *view                  // The own records have their copies at the homes of this view.
+	orphansDue time.Time              // It is when placeOrphans is to run, or zero.
+	holdBack   time.Duration          // It is for how long this node still succeeds nobody.
 }
 
 // record is the latest version of a record, and what this node knows besides.
@@ -110,6 +115,7 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 	})
 	r.find = NewMethod(s, name+".find", findTimeout, r.answerFind)
 	r.search = NewMethod(s, name+".search", findTimeout, r.answerSearch)
+	r.stored = NewMethod(s, name+".stored", findTimeout, r.answerStored)
 	s.everyTick(r.tick)
 	if s.isPart() {
 		context.AfterFunc(s.ctx, r.releaseWatches)
@@ -245,7 +251,8 @@ func (r *Records[V]) Decider(v *V) mesh.NodeID {
 	return r.Homes(head.Place, 1)[0]
 }
 
-// Confirm waits until another node has the version that this one has put. It reports whether one has, or the mesh has no other.
+// Confirm waits until another node has the version that this one has put. It reports whether one has, or no other is live. A write that
+// must last needs Commit.
 func (r *Records[V]) Confirm(ctx context.Context, key string) bool {
 	r.cfg.Lock.Lock()
 	holders := r.Holders(key)

@@ -14,6 +14,7 @@ import (
 
 const (
 	offerInterval = 2 * time.Second
+	orphansDelay  = time.Second   // It gathers the changes of the live nodes, of which a node that starts sees many.
 	maxHoldBack   = 3 * goneAfter // It is longer than the probes take to find a node that has returned.
 )
 
@@ -77,7 +78,7 @@ func (r *Records[V]) spread(e *record[V], isNew bool) {
 		if isNew {
 			send(node)
 		}
-		if !e.head.Final {
+		if !e.head.Final || r.durable() {
 			r.feed.Send(node, &pb.Replica{Drop: e.head.Key})
 		}
 	}
@@ -208,7 +209,7 @@ func (r *Records[V]) settle(peer mesh.NodeID) {
 	for _, e := range r.of(peer) {
 		switch {
 		case !e.unsure:
-		case e.incarnation != now:
+		case e.incarnation != now, e.head.Final && r.durable():
 			r.feed.Send(peer, e.replica())
 		default:
 			r.follow(e)
@@ -288,6 +289,24 @@ func (r *Records[V]) place() {
 		for _, e := range r.of(r.cluster.self) {
 			r.spread(e, false)
 		}
+		if r.durable() && r.orphansDue.IsZero() {
+			r.orphansDue = time.Now().Add(orphansDelay)
+		}
+	}
+}
+
+// placeOrphans sends the records whose writer is gone to their present homes. A home that has a later version answers with it.
+func (r *Records[V]) placeOrphans() {
+	for node, w := range r.byWriter {
+		if r.feed.isLive(node) {
+			continue
+		}
+		for e := range w.records {
+			m := Encode(e.replica())
+			for _, home := range r.otherHomes(e.head, r.cfg.Copies) {
+				r.feed.SendEncoded(home, m)
+			}
+		}
 	}
 }
 
@@ -310,6 +329,10 @@ func (r *Records[V]) tick(now time.Time) {
 	r.cfg.Lock.Lock()
 	defer r.cfg.Lock.Unlock()
 	r.place()
+	if !r.orphansDue.IsZero() && now.After(r.orphansDue) {
+		r.orphansDue = time.Time{}
+		r.placeOrphans()
+	}
 	r.reviewWatches()
 	switch {
 	case len(r.byKey) == 0:
