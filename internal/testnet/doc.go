@@ -15,7 +15,7 @@
 // NewDelayConn wraps a socket; Set, Block and Heal change the treatment of packets to one destination at run time. NewSwitch
 // creates a network; Listen adds an endpoint; Set, SetDefault, Block, Partition and Heal change the network at run time. Stats
 // counts all packets, LinkStats those of one direction. Switch.Host returns a machine with TCP as well, on which a whole node runs.
-// Switch.SetNAT puts it behind a 1:1 NAT.
+// Switch.SetNAT puts it behind a 1:1 NAT. Host.Crash and Host.Pause do to its sockets what SIGKILL and SIGSTOP do.
 //
 // # Goroutines
 //

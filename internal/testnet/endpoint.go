@@ -16,6 +16,7 @@ type Endpoint struct {
 	net    *Switch
 	addr   netip.AddrPort
 	local  net.Addr // addr
+	life   *life    // nil without a Host
 	read   deadline
 	closed chan struct{}
 	once   sync.Once
@@ -44,13 +45,16 @@ func (e *Endpoint) ReadFrom(b []byte) (int, net.Addr, error) {
 			return 0, nil, os.ErrDeadlineExceeded
 		default:
 		}
-		if d, ok := e.pop(); ok {
+		wake := (<-chan struct{})(e.wake)
+		if resumed := e.life.running(); !isClosed(resumed) {
+			wake = resumed
+		} else if d, ok := e.pop(); ok {
 			n, from := copy(b, d.buf), d.sender
 			d.release()
 			return n, from, nil
 		}
 		select {
-		case <-e.wake:
+		case <-wake:
 		case <-expired:
 		case <-e.closed:
 		}
@@ -68,13 +72,16 @@ func (e *Endpoint) WriteTo(b []byte, addr net.Addr) (int, error) {
 		return 0, net.ErrClosed
 	default:
 	}
-	e.net.send(e, to, b)
+	if isClosed(e.life.running()) {
+		e.net.send(e, to, b)
+	}
 	return len(b), nil
 }
 
 // Close removes the endpoint from the network. It is idempotent.
 func (e *Endpoint) Close() error {
 	e.once.Do(func() {
+		e.life.disown(e)
 		e.net.leave(e)
 		close(e.closed)
 		e.read.set(time.Time{})

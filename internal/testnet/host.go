@@ -15,17 +15,26 @@ import (
 type Host struct {
 	net  *Switch
 	addr netip.Addr
+	life life
 }
 
 // Host returns the machine with an address.
-func (s *Switch) Host(addr netip.Addr) *Host { return &Host{s, addr.Unmap()} }
+func (s *Switch) Host(addr netip.Addr) *Host { return &Host{net: s, addr: addr.Unmap()} }
 
 // Addr returns the machine's only address.
 func (h *Host) Addr() netip.Addr { return h.addr }
 
 // ListenUDP is Switch.Listen at the machine's address.
 func (h *Host) ListenUDP(port uint16) (*Endpoint, error) {
-	return h.net.Listen(netip.AddrPortFrom(h.addr, port))
+	if h.life.crashed.Load() {
+		return nil, syscall.ENETDOWN
+	}
+	e, err := h.net.Listen(netip.AddrPortFrom(h.addr, port))
+	if err == nil {
+		e.life = &h.life
+		h.life.own(e)
+	}
+	return e, err
 }
 
 // ListenTCP opens a TCP port. Port 0 selects a free one. The error wraps ErrAddrInUse.
@@ -36,11 +45,12 @@ func (h *Host) ListenTCP(port uint16) (net.Listener, error) {
 	if port == 0 {
 		port = s.nextPortLocked()
 	}
-	l := &listener{net: s, addr: netip.AddrPortFrom(h.addr, port), incoming: make(chan net.Conn), closed: make(chan struct{})}
+	l := &listener{net: s, life: &h.life, addr: netip.AddrPortFrom(h.addr, port), incoming: make(chan net.Conn), closed: make(chan struct{})}
 	if s.listeners[l.addr] != nil {
 		return nil, fmt.Errorf("testnet: listen %s: %w", l.addr, ErrAddrInUse)
 	}
 	s.listeners[l.addr] = l
+	h.life.own(l)
 	return l, nil
 }
 
@@ -58,14 +68,22 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 		}
 		return connectedEndpoint{e, net.UDPAddrFromAddrPort(to)}, nil
 	}
+	select {
+	case <-h.life.running():
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	h.net.mu.Lock()
 	l, from := h.net.listeners[netip.AddrPortFrom(cmp.Or(h.net.behind[to.Addr()], to.Addr()), to.Port())], netip.AddrPortFrom(h.addr, h.net.nextPortLocked())
 	h.net.mu.Unlock()
 	err = syscall.ECONNREFUSED
-	if l != nil {
+	if l != nil && !h.life.crashed.Load() {
 		dialled, accepted := newTCPConns(from, to)
+		dialled.life, accepted.life = &h.life, l.life
 		select {
 		case l.incoming <- accepted:
+			h.life.own(dialled)
+			l.life.own(accepted)
 			return dialled, nil
 		case <-l.closed:
 		case <-ctx.Done():
@@ -78,6 +96,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 // listener is a TCP port of a Host. It has no backlog, so a dial returns when its connection was accepted.
 type listener struct {
 	net      *Switch
+	life     *life
 	addr     netip.AddrPort
 	incoming chan net.Conn
 	closed   chan struct{}
@@ -95,6 +114,7 @@ func (l *listener) Accept() (net.Conn, error) {
 
 // Close implements net.Listener. It is idempotent.
 func (l *listener) Close() error {
+	l.life.disown(l)
 	l.net.mu.Lock()
 	defer l.net.mu.Unlock()
 	if l.net.listeners[l.addr] == l {

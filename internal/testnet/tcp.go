@@ -72,6 +72,7 @@ type tcpConn struct {
 	in, out       *pipe
 	local, remote netip.AddrPort
 	read, write   deadline
+	life          *life
 }
 
 var _ net.Conn = (*tcpConn)(nil)
@@ -79,13 +80,17 @@ var _ net.Conn = (*tcpConn)(nil)
 // newTCPConns returns both ends of a connection.
 func newTCPConns(client, server netip.AddrPort) (dialled, accepted *tcpConn) {
 	up, down := newPipe(), newPipe()
-	return &tcpConn{down, up, client, server, newDeadline(), newDeadline()}, &tcpConn{up, down, server, client, newDeadline(), newDeadline()}
+	return &tcpConn{down, up, client, server, newDeadline(), newDeadline(), nil}, &tcpConn{up, down, server, client, newDeadline(), newDeadline(), nil}
 }
 
 // Read implements net.Conn.
 func (s *tcpConn) Read(b []byte) (int, error) {
 	for {
 		expired := s.read.expired()
+		select {
+		case <-s.life.running():
+		case <-expired:
+		}
 		if isClosed(expired) {
 			return 0, os.ErrDeadlineExceeded
 		}
@@ -129,6 +134,7 @@ func isClosed(ch <-chan struct{}) bool {
 
 // Close implements net.Conn. The other end still reads what was written before.
 func (s *tcpConn) Close() error {
+	s.life.disown(s)
 	s.in.mu.Lock()
 	s.in.dropped, s.in.unread = true, nil
 	s.in.notifyLocked()
