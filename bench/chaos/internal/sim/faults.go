@@ -1,0 +1,168 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/wait"
+)
+
+// inject causes the faults of an episode, and returns when all have ended.
+func (r *run) inject(ctx context.Context, episode []Step) {
+	var wg sync.WaitGroup
+	for _, s := range episode {
+		wg.Go(func() {
+			wait.For(ctx, s.At)
+			select { // The moment after an acknowledgement is the most likely to undo it.
+			case <-r.acknowledged:
+			case <-time.After(time.Second):
+			}
+			r.logf("fault begins: %v", s)
+			r.cause(ctx, s)
+			r.logf("fault ends: %v", s)
+		})
+	}
+	wg.Wait()
+	for _, repair := range r.repairs {
+		repair()
+	}
+	r.repairs = nil
+}
+
+func (r *run) cause(ctx context.Context, s Step) {
+	switch s.Fault {
+	case Partition, OneWay, CutLink, SlowLinks:
+		r.noteCutOff()
+		r.changeLinks(func() { r.linkFaults[&s] = true })
+		wait.For(ctx, s.For)
+		r.changeLinks(func() { delete(r.linkFaults, &s) })
+	case ReceiverDown:
+		r.webhooks.down.Add(1)
+		wait.For(ctx, s.For)
+		r.webhooks.down.Add(-1)
+	case Rolling, Replace:
+		for _, slot := range s.Nodes {
+			r.hit(ctx, s, r.nodes[slot])
+			r.until(ctx, 30*time.Second, func() findings { return r.checkReady(ctx, r.nodes[slot]) }) // Other faults may keep it from being ready.
+		}
+	default:
+		var wg sync.WaitGroup
+		d := newDice(r.Seed, uint64(s.At)) // #nosec G115 -- not negative
+		for _, slot := range s.Nodes {
+			own := s
+			if len(s.Nodes) > 1 { // Machines do not return in step.
+				own.For += d.upTo(s.For/2 + time.Second)
+			}
+			wg.Go(func() { r.hit(ctx, own, r.nodes[slot]) })
+		}
+		wg.Wait()
+	}
+}
+
+// hit causes and ends a fault of one node's process or disk.
+func (r *run) hit(ctx context.Context, s Step, n *node) {
+	if !n.held.CompareAndSwap(false, true) {
+		return
+	}
+	l := n.life.Load()
+	l.diskLost.Store(s.Fault == EmptyDisk || s.Fault == StaleDisk)
+	switch s.Fault {
+	case Pause:
+		r.noteCutOff()
+		l.Pause()
+		wait.For(ctx, s.For)
+		l.Resume()
+	case FullDisk:
+		l.Freeze(func() { r.must(fillDisk(l.DataDir)) })
+		wait.For(ctx, s.For)
+		r.must(freeDisk(l.DataDir))
+	case StaleDisk:
+		r.kill(n)
+		r.copyDatabase(n.next.DataDir, n.stale)
+		n.next.DataDir = n.stale
+		wait.For(ctx, s.For)
+		r.repairLater(func() {
+			r.until(ctx, wholeWithin, func() findings { return r.checkQuorum(ctx) })
+			r.start(n)
+			wait.For(ctx, 3*time.Second)
+			n.held.Store(false)
+		})
+		return
+	default:
+		r.stop(ctx, s.Fault, n)
+		wait.For(ctx, s.For-time.Since(*l.stopped.Load()))
+		r.start(n)
+	}
+	n.held.Store(false)
+}
+
+// stop ends a node's process, and prepares its next life.
+func (r *run) stop(ctx context.Context, f Fault, n *node) {
+	if f == Crash || f == EmptyDisk {
+		r.kill(n)
+	} else {
+		r.terminate(n)
+		n.next.Previous = false
+	}
+	switch lost := n.next.DataDir; {
+	case (f == ScaleIn || f == Replace) && n.next.Autoscaled:
+		n.replaced++
+		n.next.ID, n.next.DataDir = mesh.NodeID(fmt.Sprint(slotName(n.slot), "-", n.replaced)), r.newDisk()
+	case f == EmptyDisk:
+		if n.next.DataDir = r.newDisk(); n.slot == 0 {
+			r.repairLater(func() { r.restoreDatabase(ctx, n, lost) })
+		}
+	}
+}
+
+// restoreDatabase is an operator who notices the missing database, and has a backup of its last moment.
+func (r *run) restoreDatabase(ctx context.Context, n *node, backup string) {
+	r.until(ctx, wholeWithin, func() findings { return r.checkQuorum(ctx) })
+	wait.For(ctx, 10*time.Second)
+	r.terminate(n)
+	r.copyDatabase(backup, n.next.DataDir)
+	r.logf("the database is restored")
+	r.start(n)
+}
+
+func (r *run) repairLater(repair func()) { r.locked(func() { r.repairs = append(r.repairs, repair) }) }
+
+// noteCutOff notes that from now on a running node may miss what others acknowledge.
+func (r *run) noteCutOff() { r.cutOff.CompareAndSwap(nil, new(time.Now())) }
+
+// changeLinks changes r.linkFaults, and sets all links by them.
+func (r *run) changeLinks(change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change()
+	for from := range r.nodes {
+		for to := range r.nodes {
+			if from != to {
+				r.must(r.world.SetLink(from, to, r.linkLocked(from, to)))
+			}
+		}
+	}
+}
+
+func (r *run) linkLocked(from, to int) testnet.Link {
+	link := testnet.Link{Delay: time.Millisecond}
+	if regionOf(from) != regionOf(to) {
+		link.Delay = pick[time.Duration](newDice(r.Seed, 1), 1, 20, 40, 90) * time.Millisecond
+	}
+	for s := range r.linkFaults {
+		switch a, b := slices.Contains(s.Nodes, from), slices.Contains(s.Nodes, to); {
+		case s.Fault == Partition && a != b, s.Fault == OneWay && a && !b, s.Fault == CutLink && a && b:
+			return testnet.Link{Loss: 1}
+		case s.Fault == SlowLinks && a != b:
+			link = testnet.Link{Delay: 400 * time.Millisecond, Jitter: 100 * time.Millisecond, Loss: 0.05}
+		}
+	}
+	return link
+}
+
+func regionOf(slot int) mesh.Region { return []mesh.Region{"us-east", "eu-west", "ap-south"}[slot%3] }
