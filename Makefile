@@ -23,7 +23,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos verdicts test-web test-browser test-clients test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -201,6 +201,9 @@ chaos: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-
 	@scripts/need chromium ffmpeg netns
 	bin/meridian chaos --out bench/results/chaos.json --figure bench/results/chaos.svg
 	bin/meridian chaos --native --out bench/results/chaos-native.json
+
+simulate: check-env ## check the guarantees under overlapping faults in virtual time: SEEDS seeds from SEED on, or one SCHEDULE
+	@scripts/simulate
 
 verdicts: build web/node_modules/.package-lock.json ## check the verdicts on ten clean minutes and six faults of a call in browsers; about 15 minutes
 	@scripts/need chromium netns

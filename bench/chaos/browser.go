@@ -56,7 +56,7 @@ type caller struct {
 
 func (r *run) startBrowser(name, host string) (b *browser, err error) {
 	b = &browser{answers: make(chan []byte, 1)}
-	b.program, err = r.stage.Start(host, "the callers of "+name, r.logged(name, r.Browser), func(line []byte) {
+	b.program, err = r.stage.Start(host, "the callers of "+name, logged(r.Logs, name, r.Browser), func(line []byte) {
 		select {
 		case b.answers <- bytes.Clone(line):
 		default: // nobody has asked

@@ -29,6 +29,10 @@
 //	host "home"     Alice ─▶ node 1, which keeps the database ═╦══ between the regions ══ node 2 ◀─ Bob   host "away"
 //	host "office"   Carol ─▶ node 3 ═══════════════════════════╝
 //
+// # Random runs
+//
+// [RunRandom] needs no browser. It runs the workload, the overlapping faults and the checker of package internal/sim on real processes.
+//
 // # Entry points
 //
 // [Run] with a [Config]; [Faults], [NativeFaults]; [WriteTable], [WriteFigure]. [RunVerdicts] with a [VerdictConfig]; [Scenes]; [VerdictReport].

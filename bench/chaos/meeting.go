@@ -133,7 +133,7 @@ func (m *meeting) meet(ctx context.Context, lines int) error {
 			return err
 		}
 		command := slices.Concat(m.Browser, []string{p.node.name(), jwt, strconv.Itoa(lines), strconv.Itoa(peopleCount)}) // With three others its tiles are small.
-		if p.program, err = m.stage.Start(p.host, "the browser of "+string(p.name), m.logged(string(p.name), command), p.takeSample); err != nil {
+		if p.program, err = m.stage.Start(p.host, "the browser of "+string(p.name), logged(m.Logs, string(p.name), command), p.takeSample); err != nil {
 			return err
 		}
 	}

@@ -45,19 +45,19 @@ func (n *node) host() string { return nodeHost(n.index) }
 
 // start runs the node's program. If that fails, as it does when the run is interrupted, the node keeps the one that has ended.
 func (n *node) start(command []string) error {
-	program, err := n.run.stage.Start(n.host(), n.ID, n.run.logged(n.ID, command), func([]byte) {})
+	program, err := n.run.stage.Start(n.host(), n.ID, logged(n.run.Logs, n.ID, command), func([]byte) {})
 	if err == nil {
 		n.program = program
 	}
 	return err
 }
 
-// logged returns a command that keeps the program's log, if logs are kept. VERBOSE makes browsers write that of the SDK.
-func (r *run) logged(name string, command []string) []string {
-	if r.Logs == "" {
+// logged returns a command that keeps the program's log in dir, unless that is empty. VERBOSE makes browsers write that of the SDK.
+func logged(dir, name string, command []string) []string {
+	if dir == "" {
 		return command
 	}
-	return append([]string{"sh", "-c", `VERBOSE=1 exec "$@" 2>>"$0"`, filepath.Join(r.Logs, name+".log")}, command...)
+	return append([]string{"sh", "-c", `VERBOSE=1 exec "$@" 2>>"$0"`, filepath.Join(dir, name+".log")}, command...)
 }
 
 // stop sends a signal, and waits for the end of the process.

@@ -92,6 +92,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	fl.StringVar(&f.out, "out", "", "file for all trials as JSON")
 	fl.StringVar(&f.figure, "figure", "", "file for a figure of the gaps, as SVG")
 	fl.BoolVar(&f.show, "show", false, "measure nothing: the arguments are files of --out")
+	cmd.AddCommand(newChaosRandomCommand())
 	return cmd
 }
 

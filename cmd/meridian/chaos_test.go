@@ -16,7 +16,7 @@ func TestNodesOfAnUpgradeGetOnlyKeysThatAreSet(t *testing.T) {
 	text, err := os.ReadFile(command[len(command)-1])
 	require.NoError(t, err)
 	require.Contains(t, string(text), "drain_deadline: 8s")
-	for _, key := range []string{"create_ca", "stun_servers", "client_secret", "webhook_networks", "seal_key"} { // Release d655461 has none of them.
+	for _, key := range []string{"create_ca", "stun_servers", "ephemeral"} {
 		require.NotContains(t, string(text), key)
 	}
 }

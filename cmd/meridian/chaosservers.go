@@ -36,8 +36,6 @@ func (m chaosMesh) write(dir string, addresses []netip.Addr, hooks string) (all 
 			devOptions: devOptions{hooks: []string{hooks}, bucket: chaos.BucketBeside(hooks), drainDeadline: chaosDrain, deployed: true},
 		})
 		nodes[i].adjust = func(f *fileConfig) {
-			f.Recording.WebhookNetworks = nil // No recording has a webhook, and the last release lacks the key.
-			f.Projects.SealKey = ""           // It lacks this one too.
 			if m.keeper {
 				f.Calls.DatabaseNode = string(nodes[0].id)
 			}

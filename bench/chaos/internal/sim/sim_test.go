@@ -58,7 +58,7 @@ func check(t *testing.T, s Schedule) {
 		}
 		t.Log(s)
 		result := simulate(t, s)
-		t.Log("acknowledged:", result.Acknowledged)
+		t.Log(result.Tally())
 		if len(result.Violations) == 0 {
 			for _, rule := range []Rule{ruleRoom, ruleProject, ruleBlock, ruleCall, ruleWebhook} {
 				require.NotZero(t, result.Acknowledged[rule], "the workload has not tested the rule %s", rule)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -38,6 +39,15 @@ func (v Violation) String() string { return string(v.Rule) + ": " + v.Text }
 // Breaks reports whether a rule was violated.
 func (r Result) Breaks(rule Rule) bool {
 	return slices.ContainsFunc(r.Violations, func(v Violation) bool { return v.Rule == rule })
+}
+
+// Tally says how much was checked.
+func (r Result) Tally() string {
+	var counts []string
+	for _, rule := range slices.Sorted(maps.Keys(r.Acknowledged)) {
+		counts = append(counts, fmt.Sprint(rule, " ", r.Acknowledged[rule]))
+	}
+	return "acknowledged writes and events: " + strings.Join(counts, ", ")
 }
 
 // Summary lists the first few violations of each rule.

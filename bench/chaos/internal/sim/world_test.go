@@ -105,7 +105,7 @@ func (w *virtualWorld) config(m Machine) (product.Config, error) {
 	cfg.Media.IncludeLoopback, cfg.Rooms.EmptyTimeout, cfg.Rooms.DepartureTimeout = true, EmptyTimeout, DepartureTimeout
 	cfg.Webhooks = []product.Webhook{{URL: m.Webhook}}
 	cfg.Checks.Identity, cfg.Checks.Health = 100*time.Hour, 100*time.Hour // They open real sockets, which stop virtual time.
-	cfg.Mesh.Bootstrap = m.Slot == 0
+	cfg.Mesh.Bootstrap, cfg.Ephemeral = m.Slot == 0, m.Autoscaled
 	for slot, addr := range w.addrs[:w.fixed] {
 		if m.Slot != 0 && slot != m.Slot {
 			cfg.Mesh.Seeds = append(cfg.Mesh.Seeds, netip.AddrPortFrom(addr, meshPort).String())
