@@ -153,7 +153,7 @@ var allowed = map[string][]string{
 	"internal/testbubble":         {"internal/testnet"},
 	"internal/testbubble/pionnet": {"internal/testnet"},
 
-	"calls":             {"calls/call", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster", "internal/previous"},
+	"calls":             {"calls/call", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster"},
 	"calls/api":         {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
 	"calls/auth":        {"calls/call", "calls/user"},
 	"calls/call":        {},

@@ -58,8 +58,7 @@ func (s *Service) follow(user string, calls ...*version) {
 	}
 }
 
-// ringIsBlocked reports whether a call rings for a user although a block has come between. The call's node refuses that too, unless it is of the
-// previous release.
+// ringIsBlocked reports whether a call rings for a user although a block has come between. The call's node may not know of it yet.
 func (s *Service) ringIsBlocked(id string, own *standing) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

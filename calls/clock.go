@@ -50,7 +50,7 @@ func (s *Service) newIDLocked(readers []mesh.NodeID) (string, error) {
 	for draws := 1; ; draws++ {
 		id, err := uuid.NewRandom()
 		binary.BigEndian.PutUint64(id[:], stamp>>12<<16|7<<12|stamp&0xfff)
-		if text := id.String(); err != nil || draws == maxDraws || slices.Contains(readers, s.records.Homes(text, 1)[0]) {
+		if text := id.String(); err != nil || draws == maxDraws || slices.Contains(readers, s.cluster.Homes(text, 1)[0]) {
 			return text, err
 		}
 	}

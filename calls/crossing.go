@@ -23,9 +23,8 @@ type crossing struct {
 func (s *Service) confirmStart(outer context.Context, own *call.Record) *call.Record {
 	ctx, cancel := context.WithTimeout(outer, copyTimeout)
 	defer cancel()
-	copies := slices.DeleteFunc(s.records.Homes(own.ID, 2), func(node mesh.NodeID) bool { return node == s.self })
+	copies := slices.DeleteFunc(s.cluster.Homes(own.ID, 2), func(node mesh.NodeID) bool { return node == s.self })
 	s.records.Await(ctx, withAll(slices.Clip(copies[:min(len(copies), 1)]), s.homesOfUsers(&own.Call)))
-	s.previous.sync(ctx, allNodes)
 
 	s.mu.Lock()
 	other := s.opposite(own)
@@ -59,7 +58,7 @@ func (s *Service) yield(own *call.Record, crossed string) *call.Record {
 	if e == nil || e.node() != s.self {
 		return own
 	}
-	if other := s.opposite(e.record); other != nil && (other.record.ID == crossed || s.previous.stays(other.record, own)) {
+	if other := s.opposite(e.record); other != nil && other.record.ID == crossed {
 		s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.Now()) })
 		return other.record
 	}

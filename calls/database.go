@@ -116,7 +116,7 @@ func (d *database) within(outer context.Context, timeout time.Duration, asked *s
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		err = fmt.Errorf("no answer within %s: %w", timeout, err)
 	}
-	if outer.Err() == nil && !errors.Is(err, errNoProjects) {
+	if outer.Err() == nil {
 		d.note(writes(&r), err)
 	}
 	return out, err
@@ -175,9 +175,6 @@ func (d *database) route(ctx context.Context, r *store.Request) (*store.Response
 
 // ask sends a request to another node, and learns whom that takes for the keeper.
 func (d *database) ask(ctx context.Context, node mesh.NodeID, r *store.Request) (*answer, error) {
-	if r.Project != mesh.DefaultProject && d.s.previous.has(node) { // It would take the request for one of the default project.
-		return nil, errNoProjects
-	}
 	asked := request{Database: r}
 	if deadline, ok := ctx.Deadline(); ok {
 		asked.WaitMs = max(1, time.Until(deadline).Milliseconds())

@@ -50,7 +50,6 @@
 //   - writeJournal, expire, keepWebPushKey: one each. Another project has one while it writes its journal, and one while it ends.
 //   - one for each push, for each look into a room, for each home that a request asks, for each caller who is being written to the database,
 //     for each call that is searched for or compared with the database, for each look into a waiting room, and for each inbox that waits for the database.
-//   - those of the streams to nodes of the previous release (previous.go).
 //
 // One mutex of each project guards its calls, people and inboxes. Nothing blocks while it is held.
 //

@@ -31,7 +31,7 @@ func (s *Service) find(ctx context.Context, id string, patient bool) (sure bool)
 		}
 		s.mu.Lock()
 		for _, v := range found {
-			s.takeLocked(s.records.Homes(id, 1)[0], v)
+			s.takeLocked(s.cluster.Homes(id, 1)[0], v)
 		}
 		s.mu.Unlock()
 		if len(found) > 0 || err == nil && settled && s.isSettled(id, patient) {

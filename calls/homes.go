@@ -60,9 +60,9 @@ func (st *standing) presence() user.Presence {
 	return st.User.Presence(user.Activity{Connected: len(st.Sessions) > 0, Attentive: attentive, InCall: st.InCall, LastSeen: st.LastSeen})
 }
 
-func (s *Service) homes(id string) []mesh.NodeID { return s.records.Homes("user/"+id, userHomes) }
+func (s *Service) homes(id string) []mesh.NodeID { return s.cluster.Homes("user/"+id, userHomes) }
 
-func (s *Service) home(id string) mesh.NodeID { return s.records.Homes("user/"+id, 1)[0] }
+func (s *Service) home(id string) mesh.NodeID { return s.cluster.Homes("user/"+id, 1)[0] }
 
 // standingLocked returns what this node knows of a user: as a home, as a follower, or from its own devices.
 func (s *Service) standingLocked(id string) *standing {
@@ -148,7 +148,7 @@ func (s *Service) tellStandingLocked(st *standing, nodes ...mesh.NodeID) {
 	for _, node := range nodes {
 		if node == s.self {
 			s.informCallsLocked(st)
-		} else if !s.previous.has(node) {
+		} else {
 			s.sendLocked(node, &notice{Standing: st})
 		}
 	}
@@ -234,7 +234,6 @@ func (s *Service) passChange(ctx context.Context, peer mesh.NodeID, u *user.User
 	if p := s.people[u.ID]; p != nil {
 		nodes = withAll(nodes, slices.Collect(maps.Keys(p.followers)))
 	}
-	nodes = slices.DeleteFunc(nodes, s.previous.has)
 	for _, node := range withAll(nodes, s.homes(u.ID)) { // The peer may not know of a new home yet.
 		s.sendLocked(node, &notice{Users: []*user.User{u}})
 	}

@@ -77,9 +77,6 @@ func (s *Service) Moderate(ctx context.Context, who Who, id string, verb Verb, m
 	} else if before != nil {
 		return &before.Call, nil
 	}
-	if err := s.previous.refuseCommand(&c); err != nil {
-		return nil, err
-	}
 	if verb == Mute {
 		if err := s.mute(ctx, &c); err != nil {
 			return nil, err

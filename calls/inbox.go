@@ -360,7 +360,6 @@ func (in *Inbox) visitLocked() {
 
 // announceSessionLocked tells the homes of a user which devices are connected here, and with withSettings what the user has chosen.
 func (s *Service) announceSessionLocked(p *person, withSettings bool) {
-	s.previous.tellSession(p, withSettings)
 	s.setSessionLocked(p, p.ownSession(s.self))
 	s.watchContactsLocked(p)
 	s.declareLocked(p, withSettings)

@@ -101,7 +101,7 @@ func (s *Service) noteChange(c cluster.Change) {
 
 // movesLocked reports whether the home of a key has changed a moment ago.
 func (s *Service) movesLocked(key string) bool {
-	nodes := s.records.Homes(key, 1)
+	nodes := s.cluster.Homes(key, 1)
 	for node := range s.changed {
 		nodes = append(nodes, node)
 	}
@@ -149,7 +149,7 @@ func (s *Service) resync(peer mesh.NodeID) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, contacted := s.contacted[peer]; !contacted || s.previous.has(peer) {
+	if _, contacted := s.contacted[peer]; !contacted {
 		return
 	}
 	s.sendLocked(peer, new(notice)) // With it the peer drops what no longer holds, also if nothing follows.

@@ -39,9 +39,9 @@ func (d *database) knownInterim() *keeper {
 	return d.interim
 }
 
-// presentInterim returns the interim keeper if it is a member that answers, and has not gone back to the previous release.
+// presentInterim returns the interim keeper if it is a member that answers.
 func (d *database) presentInterim() mesh.NodeID {
-	if k := d.knownInterim(); k != nil && slices.Contains(d.s.members(), k.Node) && !d.s.previous.has(k.Node) && d.s.answers(k.Node) {
+	if k := d.knownInterim(); k != nil && slices.Contains(d.s.members(), k.Node) && d.s.answers(k.Node) {
 		return k.Node
 	}
 	return ""
@@ -67,7 +67,7 @@ func (d *database) learnInterim(k *keeper) {
 // no expiry would reach it.
 func (d *database) reviewInterim() {
 	interim, keeper := d.knownInterim(), d.knownKeeper()
-	if interim != nil && !d.s.cluster.Gone(interim.Node) && !d.s.previous.has(interim.Node) {
+	if interim != nil && !d.s.cluster.Gone(interim.Node) {
 		d.mu.Lock()
 		d.interimSeen = time.Now()
 		d.mu.Unlock()

@@ -132,14 +132,12 @@ func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var n notice
 	for _, r := range batch.Calls {
 		if e := s.calls[r.ID]; e != nil && e.record == r {
 			delete(s.journal.calls, r.ID)
 			if r.State == call.Ended {
 				s.noteStoredLocked(r.ID)
 				s.gatherLocked(s.records.Holders(r.ID), func(n *notice) { n.Stored = append(n.Stored, r.ID) })
-				n.Stored = append(n.Stored, r.ID)
 			}
 		}
 	}
@@ -148,9 +146,6 @@ func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 	}
 	for _, v := range batch.Visits {
 		deleteIfEqual(s.journal.visits, [2]string{v.User, v.Device}, v)
-	}
-	if len(n.Stored) > 0 {
-		s.previous.tell(&n)
 	}
 	return more
 }

@@ -72,7 +72,7 @@ func (d *database) describe() *notice {
 	return &notice{Keeper: d.knownKeeper(), Interim: d.knownInterim(), HadDatabase: d.had.Load()}
 }
 
-func (d *database) home() mesh.NodeID { return d.s.records.Homes("database", 1)[0] }
+func (d *database) home() mesh.NodeID { return d.s.cluster.Homes("database", 1)[0] }
 
 // compare tells the home what this node knows of the database, if the home is a new one or again is set. The home answers in kind.
 func (d *database) compare(again bool) {
@@ -113,14 +113,14 @@ func (d *database) tell(n *notice, nodes ...mesh.NodeID) {
 }
 
 // keeperOrCandidate returns the keeper, or the node that is to become it: the interim keeper if that is there, or else the first by name.
-// All nodes have to choose alike, and those of the previous release know no interim keeper.
+// All nodes have to choose alike.
 func (d *database) keeperOrCandidate(ctx context.Context) (mesh.NodeID, error) {
 	for {
 		if k := d.knownKeeper(); k != nil {
 			return k.Node, nil
 		}
 		if d.s.deps.Joined() {
-			if interim := d.presentInterim(); interim != "" && !d.s.previous.present() {
+			if interim := d.presentInterim(); interim != "" {
 				return interim, nil
 			}
 			return d.s.firstMember(), nil

@@ -28,14 +28,10 @@ func (s *Service) PutKey(ctx context.Context, who Who, id string, key *call.NewK
 	return s.decideKey(ctx, id, command{Verb: putKey, User: who.User, Key: key})
 }
 
-// AskForKey asks the caller for an early key for a device that rings, and returns the call. It changes nothing while the mesh has a node that would not
-// pass the key on.
+// AskForKey asks the caller for an early key for a device that rings, and returns the call.
 func (s *Service) AskForKey(ctx context.Context, who Who, id, publicKey string) (*call.Call, error) {
 	if err := call.CheckPublicKey(publicKey); err != nil {
 		return nil, Invalid(err)
-	}
-	if s.previous.present() {
-		return s.decideKey(ctx, id, command{Verb: read, User: who.User})
 	}
 	return s.decideKey(ctx, id, command{Verb: askKey, User: who.User, Asker: publicKey})
 }
@@ -58,14 +54,6 @@ func (s *Service) decideKey(ctx context.Context, id string, c command) (*call.Ca
 
 // newKey returns the key of a command, or one that every call refuses.
 func (c *command) newKey() *call.NewKey { return cmp.Or(c.Key, new(call.NewKey)) }
-
-// publicKey returns the key of a request's device, or "" while the mesh has a node that would not pass it on. A call is then visibly unencrypted.
-func (s *Service) publicKey(r *Request) string {
-	if s.previous.present() {
-		return ""
-	}
-	return r.PublicKey
-}
 
 // HasKeys reports whether a room is that of a call whose devices have keys. They publish their sources anew without encryption once it is recorded.
 func (s *Service) HasKeys(ctx context.Context, room string) (has bool) {
@@ -115,16 +103,4 @@ func (s *Service) admitDeviceLocked(e *entry, i *call.Invitation, early bool) {
 		return
 	}
 	s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.Admit(ctx, room, identity) })
-}
-
-// dropKeysLocked turns the encryption of this node's calls off if a node has joined that would not pass their keys on.
-func (s *Service) dropKeysLocked(now time.Time) {
-	if !s.previous.present() {
-		return
-	}
-	for _, e := range s.live {
-		if e.node() == s.self && e.record.HasPublicKeys() {
-			s.changeLocked(e, func(c *changing) { c.DropPublicKeys(now) })
-		}
-	}
 }

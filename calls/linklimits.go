@@ -88,9 +88,6 @@ func (l *linkLimits) sweep(now time.Time) {
 
 // readLink returns the link that has a code. user is empty for a guest, who is known by the address of a network.
 func (s *Service) readLink(ctx context.Context, code, user, network string) (*store.Link, error) {
-	if err := s.previous.refuseMeetings(); err != nil {
-		return nil, err
-	}
 	code = strings.ToUpper(strings.TrimSpace(code))
 	id, sender := linkID(code), "address "+network
 	if random, own := strings.CutPrefix(code, linkPrefix(s.project)); !own || len(random) != codeLength {

@@ -89,7 +89,7 @@ func (t LinkTerms) link(of mesh.Project, owner string, now time.Time) (l *store.
 // CreateLink makes a link to the meetings of a user, or into a call that the user hosts.
 func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.Link, error) {
 	l, err := t.link(s.project, who.User, s.Now())
-	if err = cmp.Or(err, s.previous.refuseMeetings()); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if l.Call != "" {
@@ -156,7 +156,7 @@ func (s *Service) WithdrawLink(ctx context.Context, user, id string) error {
 	case err != nil:
 		return errNoDatabase
 	case len(found.Links) == 0 || found.Links[0].User != user:
-		return cmp.Or(s.previous.refuseMeetings(), error(errNoLink)) // Such a node may keep the database, and reads no links.
+		return errNoLink
 	}
 	// The call comes first, so that the request can be repeated if its node does not answer.
 	if running := cmp.Or(found.Links[0].Call, found.Links[0].Started); running != "" {

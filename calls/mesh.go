@@ -76,7 +76,6 @@ type answer struct {
 // join adds the services of calls to the cluster. The database and the timelines in it have their own, so that a long answer delays no ring.
 func (s *Service) join() {
 	s.service = s.cluster.Service("calls", limits)
-	s.previous = newPreviousRelease(s)
 	s.addMethods()
 	s.askingDatabase = cluster.NewMethod(s.cluster.Service("calls.database", limits), "ask", 2*openTimeout, s.answer)
 	s.askingSessions = cluster.NewMethod(s.cluster.Service("calls.sessions", limits), "ask", 2*openTimeout, s.answer)
@@ -95,7 +94,7 @@ func (s *Service) addMethods() {
 
 // sendLocked sends a notice to another node, after those that were gathered for it.
 func (s *Service) sendLocked(node mesh.NodeID, n *notice) {
-	if node == s.self || s.previous.send(node, n) {
+	if node == s.self {
 		return
 	}
 	if gathered := s.gathered[node]; gathered != nil {
@@ -169,8 +168,6 @@ func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
 // ask sends a request to a node, which may be this one.
 func (s *Service) ask(ctx context.Context, node mesh.NodeID, r *request) (*answer, error) {
 	switch {
-	case s.previous.has(node):
-		return s.previous.ask(ctx, node, r)
 	case r.Database != nil && (r.Database.Sessions != nil || r.Database.Usage != nil):
 		return s.askingSessions.Call(ctx, node, r)
 	case r.Database != nil:

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"log/slog"
 	"testing"
@@ -40,8 +41,17 @@ func FuzzMessages(f *testing.F) {
 		require.NoError(t, err)
 		s.stop() // nothing runs in the background
 		for _, body := range []string{first, second} {
-			s.previous.Notice("b", []byte(body)) // It has the fields of both releases.
-			s.previous.Answer(s.ctx, "b", []byte(body))
+			var m struct {
+				notice
+				request
+				Calls []*version
+			}
+			if json.Unmarshal([]byte(body), &m) != nil {
+				continue
+			}
+			s.follow("bob", m.Calls...)
+			s.takeNotice("b", &m.notice)
+			_, _ = s.answer(s.ctx, "b", &m.request)
 			s.move()
 			s.tick(s.Now())
 			s.sweep(s.Now())

@@ -145,7 +145,7 @@ func (m *metrics) rate(q *call.Quality) {
 // Decides returns the numbers of calls that this node decides in all projects: those that ring or are active, and those that have ended and wait for
 // the database. The node publishes them with its load.
 func (s *Service) Decides() (live, unstored int) {
-	return s.countAll(liveCalls, false), s.countAll(unstoredCalls, false)
+	return s.countAll(liveCalls), s.countAll(unstoredCalls)
 }
 
 // callSet chooses one of the sets of a board.
@@ -154,8 +154,8 @@ type callSet func(*board) map[string]*entry
 func liveCalls(b *board) map[string]*entry     { return b.live }
 func unstoredCalls(b *board) map[string]*entry { return b.unstored }
 
-func (s *Service) countAll(set callSet, withPrevious bool) (n int) {
-	s.each(func(of *Service) { n += of.count(set(&of.board), withPrevious) })
+func (s *Service) countAll(set callSet) (n int) {
+	s.each(func(of *Service) { n += of.count(set(&of.board)) })
 	return n
 }
 
@@ -165,7 +165,7 @@ func (s *Service) unstoredInMesh() float64 {
 
 // inMesh adds the calls that the other members publish to those of a set that this node decides.
 func (s *Service) inMesh(set callSet, published func(mesh.Load) uint32) float64 {
-	sum := float64(s.countAll(set, true))
+	sum := float64(s.countAll(set))
 	for _, m := range s.cluster.Members() {
 		if m.ID != s.self && !s.cluster.Gone(m.ID) {
 			sum += float64(published(m.Load))
@@ -174,9 +174,8 @@ func (s *Service) inMesh(set callSet, published func(mesh.Load) uint32) float64 
 	return sum
 }
 
-// count returns how many calls of a set this node decides. Nodes of the previous release publish no numbers, but send their calls to all nodes, and
-// withPrevious counts those too.
-func (s *Service) count(set map[string]*entry, withPrevious bool) (n int) {
+// count returns how many calls of a set this node decides.
+func (s *Service) count(set map[string]*entry) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	gone := map[mesh.NodeID]bool{}
@@ -188,7 +187,7 @@ func (s *Service) count(set map[string]*entry, withPrevious bool) (n int) {
 		if gone[node] {
 			node = s.records.Decider(e.version)
 		}
-		if node == s.self || withPrevious && s.previous.has(node) {
+		if node == s.self {
 			n++
 		}
 	}

@@ -195,7 +195,7 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 func (s *Service) awaitChanges(ctx context.Context, users []user.User) {
 	ctx, cancel := context.WithTimeout(ctx, 2*copyTimeout)
 	defer cancel()
-	waiting := []func(){func() { s.previous.sync(ctx, allNodes) }}
+	var waiting []func()
 	for n := range users {
 		for _, node := range s.homes(users[n].ID) {
 			waiting = append(waiting, func() { _, _ = s.ask(ctx, node, &request{Changed: &users[n]}) }) // A home that has failed is replaced.
@@ -213,7 +213,6 @@ func (s *Service) announce(users []user.User, wanted string) (u *user.User) {
 		for _, node := range s.homes(users[i].ID) {
 			s.sendLocked(node, n)
 		}
-		s.previous.tell(n)
 		if s.takeUserLocked(s.self, &users[i]); users[i].ID == wanted {
 			u = &users[i]
 		}

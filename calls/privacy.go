@@ -121,7 +121,7 @@ func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 		_, err := s.decide(ctx, c)
 		if errors.Is(err, errUndecided) {
 			return err
-		} else if err != nil && c.Verb == erase { // the user has accepted meanwhile, or the call's node is of an earlier release
+		} else if err != nil && c.Verb == erase { // the user has accepted meanwhile
 			return errInCall
 		}
 		s.awaitHolders(ctx, c.Call)
@@ -133,7 +133,7 @@ func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 // is new lacks them.
 func (s *Service) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
 	var asking []func()
-	for _, node := range slices.DeleteFunc(s.members(), s.previous.has) { // Those have sent their calls to this node.
+	for _, node := range s.members() {
 		asking = append(asking, func() {
 			for _, st := range s.askHome(ctx, node, query{Live: true}, []string{id}) {
 				if st != nil {

@@ -96,7 +96,7 @@ func (s *Service) followProjects() {
 func (s *Service) newProject(id mesh.Project) *Service {
 	deps := s.deps.Of(id)
 	of := newService(s.ctx, s.cfg, deps, s.cluster, s.log.With("project", id.String()))
-	of.project, of.root, of.family, of.metrics, of.previous = id, s, s.family, s.metrics, &previousRelease{of, noPeers{}}
+	of.project, of.root, of.family, of.metrics = id, s, s.family, s.metrics
 	of.db = projectDatabase{s.db.database, of}
 	// A project may have no API key, and anybody could derive a key for Web Push from an empty secret.
 	secret, spare := deps.Push.Secret, rand.Text()

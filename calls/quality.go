@@ -16,7 +16,7 @@ import (
 //	the user's node ─▶ the call's node ─▶ its successor
 //
 // So a stay outlives the node that measured it. The call's node writes the quality. The user's nodes write what they know as well, because the
-// call's node may fail first, or be of an earlier release. The database keeps the quality that covers the most time.
+// call's node may fail first. The database keeps the quality that covers the most time.
 
 const (
 	sampleSpan = 5 * time.Second // A node takes a sample of a participant this often.
@@ -188,7 +188,7 @@ func (s *Service) keepLocked(e *entry, news measurements, own bool) {
 func (s *Service) shareLocked(e *entry, m *meter) {
 	to := []mesh.NodeID{e.node()}
 	if e.node() == s.self {
-		to = slices.DeleteFunc(slices.Clone(s.records.Homes(m.Call, 2)), func(node mesh.NodeID) bool { return node == s.self })
+		to = slices.DeleteFunc(slices.Clone(s.cluster.Homes(m.Call, 2)), func(node mesh.NodeID) bool { return node == s.self })
 	}
 	s.gatherLocked(to[:min(1, len(to))], func(n *notice) { n.Measured = append(n.Measured, m.measurements) })
 }

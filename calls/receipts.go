@@ -40,7 +40,6 @@ func (s *Service) callOfLocked(r receipt) *entry {
 func (s *Service) shareReceiptLocked(r receipt) {
 	n := &notice{Receipts: []receipt{r}}
 	s.takeReceiptLocked(r)
-	s.previous.tell(n)
 	if p := s.people[r.User]; p != nil && !r.Pushed {
 		s.gatherReceiptLocked(p.homes, r)
 		if e := s.callOfLocked(r); e != nil && (p.user == nil || hasAddress(p.user)) {

@@ -57,7 +57,6 @@ func (s *Service) recordsConfig() cluster.RecordsConfig[version] {
 	return cluster.RecordsConfig[version]{
 		Lock: &s.mu, Copies: 1, PerPeer: maxCalls,
 		Head: s.head, Replaces: (*version).replaces, Readers: s.readers, Changed: s.changedLocked, Inherit: s.inheritLocked,
-		Successor: func(v *version) mesh.NodeID { return s.previous.successor(v.ID) },
 	}
 }
 
@@ -132,7 +131,7 @@ func (s *Service) noteStoredLocked(id string) {
 // publishLocked announces a record that this node has decided.
 func (s *Service) publishLocked(e *entry, r *call.Record) {
 	old := e.record
-	s.putLocked(&version{*r, e.notesFor(r)})
+	s.records.Put(&version{*r, e.notesFor(r)})
 	s.metrics.count(r, old)
 	s.queueMilestonesLocked(e)
 	if old != nil && old.State != call.Ended {
@@ -144,13 +143,8 @@ func (s *Service) publishLocked(e *entry, r *call.Record) {
 func (s *Service) reviseLocked(e *entry) {
 	n, old := e.notesFor(e.record), e.version
 	if len(n.Nodes) > len(old.Nodes) || !slices.Equal(n.Blocked, old.Blocked) || len(n.Safe) > len(old.Safe) {
-		s.putLocked(&version{*e.record, n})
+		s.records.Put(&version{*e.record, n})
 	}
-}
-
-func (s *Service) putLocked(v *version) {
-	s.previous.tellCall(v)
-	s.records.Put(v)
 }
 
 // notesFor returns the notes of the next version.
@@ -213,7 +207,7 @@ func (s *Service) inheritUnlessEnded(ctx context.Context, e *entry, v *version) 
 		for _, m := range end.Milestones() {
 			end.Safe = append(end.Safe, m.Name)
 		}
-		s.putLocked(end)
+		s.records.Put(end)
 	case s.records.Decider(v) == s.self:
 		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.Now()) })
 	}
@@ -237,12 +231,7 @@ func (s *Service) checkLocked(id string, f func(context.Context)) {
 func (s *Service) awaitCopy(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	s.mu.Lock()
-	alone := len(s.records.Holders(id)) == 0
-	s.mu.Unlock()
-	if alone || !s.records.Confirm(ctx, id) {
-		s.previous.sync(ctx, 1)
-	}
+	s.records.Confirm(ctx, id)
 }
 
 // awaitHolders waits until all nodes that get a call have what this one has decided.
@@ -253,5 +242,4 @@ func (s *Service) awaitHolders(ctx context.Context, id string) {
 	holders := s.records.Holders(id)
 	s.mu.Unlock()
 	s.records.Await(ctx, holders)
-	s.previous.sync(ctx, allNodes)
 }

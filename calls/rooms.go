@@ -85,7 +85,7 @@ func (s *Service) passRoomNewsLocked(n *roomNews) {
 	}
 	switch e := s.calls[n.Call]; {
 	case e == nil:
-		pass(s.records.Homes(n.Call, 1)[0])
+		pass(s.cluster.Homes(n.Call, 1)[0])
 	case e.record.State == call.Ended:
 		if room := e.record.Room; n.Came {
 			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.End(ctx, room) })
@@ -164,7 +164,7 @@ func (s *Service) lookIfDueLocked(e *entry, now time.Time) {
 	})
 }
 
-// enforceLocked lets in the devices that have accepted, and removes those whose ring or call is over: a node of an earlier release does not.
+// enforceLocked lets in the devices that have accepted, and removes those whose ring or call is over.
 func (s *Service) enforceLocked(e *entry, present []Participant) {
 	r, guests := e.record, 0
 	for _, p := range present {

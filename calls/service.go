@@ -46,7 +46,6 @@ type Service struct {
 	asking         *cluster.Method[request, answer]
 	askingDatabase *cluster.Method[request, answer]
 	askingSessions *cluster.Method[request, answer]
-	previous       *previousRelease
 	moved          chan struct{} // It has an element after nodes have come or gone.
 
 	rings, requests, searches *ratelimit.Keyed[string] // by user
@@ -132,7 +131,6 @@ func (s *Service) Run(ctx context.Context) error {
 	s.removeKeptCalls()
 	s.correctClock()
 	s.wg.Go(func() { s.runCluster(s.ctx) })
-	s.wg.Go(func() { s.previous.run(s.ctx) })
 	s.wg.Go(s.writeJournal)
 	s.wg.Go(s.expire)
 	s.wg.Go(s.keepWebPushKey)
@@ -235,7 +233,6 @@ func (s *Service) tick(now time.Time) {
 	s.flushSoonLocked()
 	s.settleLocked(time.Now())
 	s.secureMilestonesLocked()
-	s.dropKeysLocked(now)
 	s.rateEndedLocked(now)
 	for _, e := range s.live {
 		if e.node() != s.self {

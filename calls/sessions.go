@@ -16,8 +16,6 @@ import (
 // sumTimeout is for a request that may read millions of legs.
 const sumTimeout = 30 * time.Second
 
-var errNoTimelines = errors.New("its release keeps no timelines of sessions")
-
 // SessionsNode returns the node that gets the next request of Sessions. It is empty with PostgreSQL.
 func (s *Service) SessionsNode() mesh.NodeID {
 	if s.cfg.Database != "" {
@@ -29,12 +27,11 @@ func (s *Service) SessionsNode() mesh.NodeID {
 	if node := s.db.presentInterim(); node != "" {
 		return node
 	}
-	members := s.members()
-	return members[slices.IndexFunc(members, func(node mesh.NodeID) bool { return !s.previous.has(node) && s.answers(node) })]
+	return s.firstMember()
 }
 
-// Sessions executes a request for the timelines of sessions, wherever the database is. It fails if the database is away, or is kept by a node that
-// knows no timelines. No ring waits for this, so its outcome is not noted as the state of the database.
+// Sessions executes a request for the timelines of sessions, wherever the database is. It fails if the database is away.
+// No ring waits for this, so its outcome is not noted as the state of the database.
 func (s *Service) Sessions(ctx context.Context, r *timeline.Request) (*timeline.Response, error) {
 	timeout := databaseTimeout
 	if r.Sum != nil {
@@ -65,17 +62,14 @@ func (s *Service) sessionsOn(ctx context.Context, node mesh.NodeID, asked *timel
 		}
 		return out.Sessions, nil
 	}
-	if !s.previous.has(node) { // That release would ignore the request, and report a success.
-		switch a, err := s.db.ask(ctx, node, r); {
-		case err != nil:
-			return nil, fmt.Errorf("node %s keeps the database: %w", node, err)
-		case a.Database == nil:
-			return nil, fmt.Errorf("on node %s: %s", node, a.Problem)
-		case a.Database.Sessions != nil:
-			return a.Database.Sessions, nil
-		}
+	a, err := s.db.ask(ctx, node, r)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("node %s keeps the database: %w", node, err)
+	case a.Database == nil || a.Database.Sessions == nil:
+		return nil, fmt.Errorf("on node %s: %s", node, a.Problem)
 	}
-	return nil, fmt.Errorf("node %s keeps the database, and %w: upgrade node %[1]s", node, errNoTimelines)
+	return a.Database.Sessions, nil
 }
 
 // HasSessions reports whether the database has a timeline of a user or an identity.
@@ -105,14 +99,10 @@ func (s *Service) EachSession(ctx context.Context, person string, f func(*timeli
 	}
 }
 
-// sessionsOf finds nothing where the keeper knows no timelines, so that an export works during an upgrade.
 func (s *Service) sessionsOf(ctx context.Context, q *timeline.Query) (*timeline.Response, error) {
-	switch found, err := s.root.Sessions(ctx, &timeline.Request{Project: s.project, Find: q}); {
-	case errors.Is(err, errNoTimelines):
-		return new(timeline.Response), nil
-	case err != nil:
+	found, err := s.root.Sessions(ctx, &timeline.Request{Project: s.project, Find: q})
+	if err != nil {
 		return nil, errNoDatabase
-	default:
-		return found, nil
 	}
+	return found, nil
 }

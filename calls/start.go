@@ -64,7 +64,7 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 		}
 	}
 	accept := command{Call: record.ID, Verb: Accept, User: who.User, Device: r.device(), Request: request, Metadata: r.Metadata, MetadataBy: r.metadataBy(who)}
-	accept.PublicKey = s.publicKey(&r)
+	accept.PublicKey = r.PublicKey
 	if record, err = s.decide(ctx, accept); err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (s *Service) create(who Who, r Request, request call.RequestID, known map[s
 		caller.Name, caller.Direct = u.Name, u.Direct && s.cfg.Direct
 	}
 	c, err := call.Start(call.Terms{
-		ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, PublicKey: s.publicKey(&r), To: to, Video: r.Video, RingFor: s.cfg.RingFor,
+		ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, PublicKey: r.PublicKey, To: to, Video: r.Video, RingFor: s.cfg.RingFor,
 	}, s.Now())
 	if err != nil {
 		return nil, refusalOf(err)
@@ -222,7 +222,7 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 		return &before.Call, nil
 	}
 	if verb == Accept {
-		c.PublicKey = s.publicKey(&r)
+		c.PublicKey = r.PublicKey
 	}
 	if verb == Invite {
 		known, err := s.lookUpInvitees(ctx, who, &r)

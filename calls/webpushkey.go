@@ -54,7 +54,7 @@ func (s *Service) needWebPushKey(timeout time.Duration) {
 	}
 }
 
-// loadWebPushKey gives the stored key to the pusher. A node of an earlier release answers as if there were none. No request waits for this, so its
+// loadWebPushKey gives the stored key to the pusher. No request waits for this, so its
 // outcome is not noted as the state of the database.
 func (s *Service) loadWebPushKey(timeout time.Duration, mayAdd bool) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)

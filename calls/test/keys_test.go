@@ -221,21 +221,6 @@ func TestDevicesAreToldOfOutsiders(t *testing.T) {
 	})
 }
 
-func TestCallsAreNotEncryptedBesideThePreviousRelease(t *testing.T) {
-	inBothMeshes(t, func(t *testing.T) {
-		m := newCluster(t)
-		alice, bob := m.a.as("alice"), m.b.as("bob")
-		bob.connect("phone")
-		before := alice.callWithKey("alice", "bob")
-		require.True(t, before.HasPublicKeys())
-		m.startOld()
-		require.NotContains(t, alice.ok("GET", "/v1/calls/"+before.ID, "").text, "public_key")
-		require.NotContains(t, bob.acceptWithKey(before.ID, publicKeyOf("bob")).text, "public_key")
-		alice.act(before.ID, "leave")
-		require.NotContains(t, alice.callWithKey("alice", "bob").text, "public_key")
-	})
-}
-
 // The database has calls that go on, in case all nodes stop.
 func TestNoKeyIsStored(t *testing.T) {
 	inBothMeshes(t, func(t *testing.T) {

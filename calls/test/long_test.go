@@ -34,7 +34,7 @@ func TestScenariosWithNineNodes(t *testing.T) {
 		TestAnyNodeIsKilledWhileItRings, TestRingOfADeadNodeEnds, TestNodeThatIsCutOffEndsNoCalls, TestNodeThatReturnsTakesOverNoCalls,
 		TestForgottenCallDoesNotComeBack, TestDatabaseAway, TestDatabaseLocked, TestInboxResumes, TestCallOfAMeshThatStopped,
 		TestConnectedUserIsRungBeforeTheDatabaseHasIt, TestRingsAreCountedAcrossNodes, TestUsersWithTheLongestIDs,
-		TestUsersRingEachOtherAcrossReleases, TestBothReleasesChooseTheSameSuccessor, TestErasureFromACallThatGoesOn, TestWhereUsersAreStaysHidden,
+		TestErasureFromACallThatGoesOn, TestWhereUsersAreStaysHidden,
 		TestLostDeviceStaysOut, TestLostDeviceReturnsWithAnUndatedToken, TestRingOfABlockedCallerEndsOnAllDevices, TestPushRingsAndWithdraws,
 		TestPushIsRepeatedOnlyWhileItRings, TestOnlyNodeRestarts, TestCallWithSQLite, TestExactlyOneDeviceAnswers,
 		TestTwoWhoCallEachOtherAreInOneCall, TestRingsThatAreNotAnswered, TestUserWhoHangsUpInTheSDKLeaves, TestBadRequests,

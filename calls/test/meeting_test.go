@@ -437,27 +437,6 @@ func TestLinksAreExportedAndErased(t *testing.T) {
 	})
 }
 
-func TestMeetingsWaitForTheLastOldNode(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := newCluster(t)
-		alice := m.b.as("alice")
-		l := alice.link("")
-		m.c.as("bob").connect("phone")
-		old := m.startOld()
-		require.Contains(t, alice.refused(503, "unavailable", "POST", "/v1/links", "").text, "earlier release")
-		alice.refused(503, "unavailable", "POST", joinPath, visit(l, ""))
-		id := alice.call("bob").ID
-		m.c.as("bob").enter(id)
-		alice.refused(503, "unavailable", "POST", "/v1/calls/"+id+"/remove", `{"users":["bob"]}`)
-		alice.refused(503, "unavailable", "POST", "/v1/calls/"+id+"/mute", `{"keep":true}`)
-		alice.act(id, "raise")
-		alice.act(id, "end")
-		old.kill()
-		m.mesh.Unlist("old")
-		eventually(t, "links work again", func() bool { return alice.do("POST", joinPath, visit(l, "")).status == http.StatusOK })
-	})
-}
-
 func TestOperatorSeesWhatHostsDo(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)

@@ -2,7 +2,6 @@ package test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -175,15 +174,6 @@ func TestTimelinesGoToNoNodeOutsideTheirPin(t *testing.T) {
 		has, err := m.b.HasSessions(t.Context(), "carol")
 		require.NoError(t, err)
 		require.False(t, has)
-	})
-}
-
-func TestKeeperOfThePreviousReleaseTakesNoTimelines(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := startCluster(t, nil, func(c *calls.Config) { c.DatabaseNode = "old" })
-		m.startOld()
-		require.ErrorContains(t, m.b.write(timelineOf("bob")), "upgrade node old")
-		require.NoError(t, m.b.EachSession(t.Context(), "bob", func(*session.Part) error { return os.ErrExist }), "an export goes on without them")
 	})
 }
 

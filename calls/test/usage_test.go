@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
@@ -25,14 +24,5 @@ func TestUsageGivesAMeshItsDatabase(t *testing.T) {
 			require.Len(t, out.Sums, 1)
 			require.Equal(t, someUsage[0].Used, out.Sums[0].Used)
 		}
-	})
-}
-
-func TestKeeperOfThePreviousReleaseTakesNoUsage(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := startCluster(t, nil, func(c *calls.Config) { c.DatabaseNode = "old" })
-		m.startOld()
-		_, err := m.b.Usage(t.Context(), &store.UsageRequest{Write: someUsage})
-		require.ErrorContains(t, err, "upgrade node old")
 	})
 }

@@ -170,8 +170,6 @@ func (s *Service) gather(ctx context.Context, w *writer, m *Manifest, node mesh.
 		return s.writePart(ctx, w, m, q)
 	case !s.deps.Cluster.Alive(node):
 		return fmt.Errorf("node %s does not answer", node)
-	case s.deps.Cluster.IsPrevious(node):
-		return fmt.Errorf("node %s runs an earlier release: use 'meridian backup --from-disk' on its machine", node)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

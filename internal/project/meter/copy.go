@@ -40,11 +40,11 @@ func (m *Meter) copy(ctx context.Context) {
 	}
 }
 
-// neighbour returns the live node that gets this node's copies, or "". The previous release has no meter.
+// neighbour returns the live node that gets this node's copies, or "".
 func (m *Meter) neighbour() mesh.NodeID {
 	c := m.deps.Cluster
-	for _, node := range c.Homes("meter/"+string(c.Self()), len(c.Live())) {
-		if node != c.Self() && !c.IsPrevious(node) {
+	for _, node := range c.Homes("meter/"+string(c.Self()), 2) {
+		if node != c.Self() {
 			return node
 		}
 	}

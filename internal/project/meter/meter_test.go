@@ -152,8 +152,6 @@ func TestVisitIsSplitAtMidnightAndAnIdleNodeWritesNothing(t *testing.T) {
 
 func TestNeighbourWritesWhatAKilledNodeHasCounted(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.AddPrevious("old1").Start()
-		w.AddPrevious("old2").Start()
 		a, b := w.start("a", time.Hour), w.start("b", 0)
 		time.Sleep(17500 * time.Millisecond)
 		w.away.Store(true)
