@@ -55,6 +55,7 @@ var dataFolder = map[string]treatment{
 	"calls/restart.json": anew,                        // Its calls end within minutes.
 	"public-address":     anew,                        // The machine may be another one.
 	"recorder/spool":     anew, "recorder/work": anew, // They belong to recordings that have not ended.
+	"recorder/copies": anew, // The nodes that list these recordings send them again.
 }
 
 // treatmentOf returns the treatment of the table's entry that a path is, or is in.
