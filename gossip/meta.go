@@ -47,7 +47,7 @@ func encodeMovedMeta(n mesh.NodeInfo, moved netip.AddrPort) ([]byte, error) {
 		Ephemeral: n.Ephemeral, Issuer: n.Issuer,
 		Ipv4: n.IPv4.AsSlice(), Ipv6: n.IPv6.AsSlice(), NameServer: n.NameServer,
 		Incarnation: n.Incarnation, Protocol: n.Protocol,
-		MovedIp:     moved.Addr().AsSlice(), MovedPort: uint32(moved.Port()),
+		MovedIp: moved.Addr().AsSlice(), MovedPort: uint32(moved.Port()),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMetadata, err)

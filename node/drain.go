@@ -23,6 +23,7 @@ import (
 //	startDrain  stops accepting clients: other nodes rank this one last, and its readiness check fails
 //	moveGroup   asks a few clients per second, of different rooms, to move to other nodes
 //	handOver    transfers the ownership of rooms to nodes with participants in them
+//	HandOver    passes on the node's Raft seat and leadership (package ownership)
 //	handoff     forwards the signalling of clients that still connect to this node
 //
 // A client that was asked to move stays in the room until another node takes it over (localroom.Session.Move, Registry.TakeOver). So the
@@ -32,6 +33,7 @@ const (
 	maxGroupSize    = 5                // most clients asked to move at once, unless the deadline requires more
 	moveTime        = 15 * time.Second // from the last request to move to the deadline
 	handOverTimeout = time.Second      // for all rooms together: an ownership group without quorum does not answer
+	seatTimeout     = 10 * time.Second // for passing on the Raft seat, which begins with the drain
 	changeOverTime  = time.Second      // after the last move, until all subscribers get that participant's media from its new node
 )
 
@@ -114,6 +116,7 @@ func (n *Node) drainBeforeStop() {
 	if !n.drainStatus().Draining {
 		n.startDrain(n.cfg.DrainDeadline)
 	}
+	defer n.handOverSeat(time.Now().Add(seatTimeout))
 	for {
 		s := n.drainStatus()
 		if s.Empty() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
@@ -124,6 +127,15 @@ func (n *Node) drainBeforeStop() {
 			return // the remaining clients are told to reconnect when signalling shuts down
 		}
 		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// handOverSeat waits until the Raft group can do without this node. After a drain that outlasted the deadline, it only has to ask.
+func (n *Node) handOverSeat(deadline time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), max(time.Until(deadline), 2*handOverTimeout))
+	defer cancel()
+	if err := n.ownership.HandOver(ctx); err != nil {
+		n.log.Warn("this node stops without having passed on its Raft seat: the mesh may need its data folder again", "err", err)
 	}
 }
 

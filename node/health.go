@@ -56,6 +56,8 @@ func (n *Node) NotReady() []string {
 			why = append(why, "the ownership group has no leader yet: this node waits for "+group.WaitsFor)
 		case !group.Ready:
 			why = append(why, "the ownership group has no leader yet")
+		case !n.ownership.CaughtUp():
+			why = append(why, "the node has not caught up with the ownership group yet")
 		default:
 			n.ready.Store(true)
 		}

@@ -206,9 +206,10 @@ func (o *Ownership) attempt(ctx context.Context, c command, hint mesh.NodeID, at
 
 // answerFromProto converts a node's answer to a command and checks it.
 func answerFromProto(resp *ownershippb.Response) (a answer, err error) {
+	g := groupFromProto(resp.GetGroup())
 	a = answer{
 		code: resp.GetCode(), existing: resp.GetExisting(), index: resp.GetIndex(),
-		leader: groupFromProto(resp.GetGroup()).leader, cluster: resp.GetGroup().GetClusterId(),
+		group: g, leader: g.leader, cluster: resp.GetGroup().GetClusterId(),
 	}
 	if m := resp.GetEntry(); m != nil {
 		if a.entry, err = entryFromProto(m); err != nil {

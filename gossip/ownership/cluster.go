@@ -2,11 +2,14 @@ package ownership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -18,6 +21,9 @@ const surveyEvery = time.Second
 // sayAfter is how long a node waits for something before it logs that.
 const sayAfter = 2 * time.Second
 
+// anElection is what a node without a leader waits for, unless it knows better.
+const anElection = "an election"
+
 // bind assigns the data folder to the group id, before Raft writes state of that group.
 func (o *Ownership) bind(id string) error {
 	o.mu.Lock()
@@ -25,7 +31,7 @@ func (o *Ownership) bind(id string) error {
 	if o.member.bound == id {
 		return nil
 	}
-	if o.member.bound != "" || o.raft == nil {
+	if o.member.bound != "" || o.raft == nil || o.member.joins != "" {
 		return fmt.Errorf("%w: %s", ErrForeignCluster, o.store.dir)
 	}
 	if err := o.store.setCluster(id); err != nil {
@@ -39,10 +45,8 @@ func (o *Ownership) bind(id string) error {
 // learns either that this node waits to start a group or that it knows one. Otherwise it would start a second group.
 func (o *Ownership) adopt(id string) {
 	o.mu.Lock()
-	if o.member.cluster != id {
-		o.watch.remote = groupInfo{} // or this node would name the former group's voters as those of this one
-	}
-	o.member.cluster, o.member.waiting = id, false
+	o.setClusterLocked(id)
+	o.member.waiting = false
 	o.mu.Unlock()
 	o.deps.AnnounceCluster(id)
 	o.log.Info("group known", "cluster", id)
@@ -50,7 +54,7 @@ func (o *Ownership) adopt(id string) {
 
 // clusterLoop finds the mesh's group, or founds one if there is none and this node may do so. It also makes sure that the mesh
 // keeps to a single group.
-func (o *Ownership) clusterLoop(ctx context.Context) error {
+func (o *Ownership) clusterLoop(ctx context.Context, r *raft.Raft) error {
 	if id := o.clusterID(); id != "" {
 		o.adopt(id)
 	}
@@ -62,17 +66,19 @@ func (o *Ownership) clusterLoop(ctx context.Context) error {
 	var foreignSince, leaderless time.Time
 	for first := true; first || wait.For(ctx, o.cfg.StatusInterval); first = false {
 		o.observe()
+		o.remember(r)
 		members, mine := o.others(), o.clusterID()
 		if announced := otherGroups(mine, members); len(announced) > 0 {
 			leaderless = time.Time{}
 			if mine == "" && len(announced) == 1 {
 				o.adopt(announced[0])
+				o.setWaitsFor("")
 				continue
 			}
 			if time.Now().Before(next) {
 				continue
 			}
-			stays, err := o.meet(ctx, mine, members, &foreignSince)
+			stays, err := o.meet(ctx, r, members, &foreignSince)
 			if err != nil {
 				return err
 			}
@@ -88,7 +94,7 @@ func (o *Ownership) clusterLoop(ctx context.Context) error {
 			waits := o.awaits(ctx, members, time.Since(start))
 			o.setWaitsFor(waits)
 			if waits == "" {
-				if err := o.found(ctx, newClusterID(foundedPrefix, time.Now()), nil); err != nil {
+				if err := o.found(r); err != nil {
 					return err
 				}
 			}
@@ -100,7 +106,7 @@ func (o *Ownership) clusterLoop(ctx context.Context) error {
 		case time.Since(leaderless) < o.cfg.BootstrapWait || time.Now().Before(next):
 		default:
 			next = time.Now().Add(surveyEvery)
-			if err := o.diagnoseNoLeader(ctx, members); err != nil {
+			if err := o.diagnoseNoLeader(ctx, r, members); err != nil {
 				return err
 			}
 		}
@@ -122,70 +128,103 @@ func otherGroups(mine string, members []mesh.NodeInfo) []string {
 // meet decides whether this node stays with its group when the mesh has several. stays is false if it should leave but may not do
 // so yet. An error ends Raft on this node so that it can join the other group. If both groups belong to established meshes, the
 // error stops the node, because an operator must decide between them.
-func (o *Ownership) meet(ctx context.Context, mine string, members []mesh.NodeInfo, since *time.Time) (stays bool, err error) {
-	winner, own := o.survey(ctx, members)
-	if winner.id == mine || winner.id == "" {
+func (o *Ownership) meet(ctx context.Context, r *raft.Raft, members []mesh.NodeInfo, since *time.Time) (stays bool, err error) {
+	mine, c, now := o.clusterID(), o.survey(ctx, members), time.Now()
+	own := o.standing(mine, c)
+	winner := own
+	for _, id := range otherGroups(mine, members) {
+		if s := o.standing(id, c); len(s.nodes) > 0 && (winner.id == "" || s.beats(winner, now)) {
+			winner = s
+		}
+	}
+	if winner.id == mine {
 		*since = time.Time{}
+		if !o.Status().Ready {
+			o.setWaitsFor(o.obstacle(own))
+		}
 		return true, nil
 	}
-	o.mu.Lock()
-	bound := o.member.bound != ""
-	o.mu.Unlock()
-	if !bound {
-		o.adopt(winner.id)
-		return true, nil
-	}
-	if since.IsZero() {
-		*since = time.Now()
+	if since.IsZero() && mine != "" {
+		*since = now
 		o.log.Warn("this mesh has another group, which stays", "cluster", winner.id, "mine", mine)
 	}
-	if own.logs == 0 || !own.founded.IsZero() && !own.founded.Before(winner.founded) {
-		if !o.giveWay(ctx, winner) {
-			return false, nil
-		}
-		o.log.Warn("this node leaves its group for the one that stays", "cluster", winner.id, "mine", mine)
-		o.mu.Lock()
-		o.member.joins = winner.id // kept secret until this Raft has stopped: others would take its streams for those of the other group
-		o.mu.Unlock()
-		return true, errGivesWay
-	}
-	if time.Since(*since) < o.cfg.BootstrapWait {
+	younger := !own.founded.IsZero() && !own.founded.Before(winner.founded)
+	replaced := own.lost() && (winner.refounded || own.logs == 0)
+	mayRevive := !own.quorate() && !own.lost()
+	switch {
+	case younger, replaced, r.LastIndex() == 0 && (!mayRevive || winner.settled(now)):
+		return o.giveWay(ctx, winner)
+	case mayRevive:
+		o.setWaitsFor(fmt.Sprintf("%s. Other nodes have group %s: to join that instead, stop this node and move %s away", o.obstacle(own), winner.id, o.store.dir))
+		return true, nil
+	case time.Since(*since) < o.cfg.BootstrapWait:
 		return true, nil
 	}
 	return true, fmt.Errorf("%w: %s holds group %s, but this mesh has group %s: move the folder away so that this node joins the mesh's group, or take the node out of this mesh",
 		ErrForeignCluster, o.store.dir, mine, winner.id)
 }
 
-// diagnoseNoLeader finds out why the group has no leader: voters are away, or its log is lost for good.
-func (o *Ownership) diagnoseNoLeader(ctx context.Context, members []mesh.NodeInfo) error {
+// errGivesWay ends Raft on this node so that it can join the group its own gives way to.
+var errGivesWay = errors.New("ownership: the group gives way to another")
+
+// giveWay leaves this node's group for the winner. It returns false if the winner's nodes are about to leave their group too: then
+// one side must stay.
+func (o *Ownership) giveWay(ctx context.Context, winner standing) (bool, error) {
 	o.mu.Lock()
-	bound := o.member.bound != ""
+	mine, bound := o.member.cluster, o.member.bound != ""
+	o.member.leaving = bound // announced before asking, so that of two nodes leaving at once at least one notices the other
 	o.mu.Unlock()
-	switch gone, mine := o.lost(ctx, members); {
-	case gone && mine && bound:
-		o.mu.Lock()
-		o.member.joins = o.member.cluster // any value: Raft will run again
-		o.mu.Unlock()
-		return errRecovers
-	case gone && mine:
-		return o.refound(ctx)
-	case gone:
-		o.setWaitsFor("another node to start a group in place of the lost one")
-		return nil
+	if !bound {
+		o.adopt(winner.id)
+		return true, nil
 	}
-	var away []string
-	for _, v := range o.Status().Voters {
-		if v != o.self && !slices.ContainsFunc(members, func(m mesh.NodeInfo) bool { return m.ID == v }) {
-			away = append(away, string(v))
+	for _, g := range o.askAll(ctx, winner.nodes) {
+		if g.GetClusterId() == winner.id && !g.GetLeaving() {
+			o.log.Warn("this node leaves its group for the one that stays, and sets its log aside", "cluster", winner.id, "mine", mine)
+			if !winner.refounded {
+				o.noteLoss("this node has left a second Raft group for that of the mesh, which lacks the changes made in it")
+			}
+			return true, o.restart(winner.id, errGivesWay)
 		}
 	}
-	if len(away) > 0 {
-		o.setWaitsFor("voters that are away: " + strings.Join(away, ", "))
-	} else {
-		o.setWaitsFor("an election")
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.member.leaving = false
+	return false, nil
+}
+
+// diagnoseNoLeader finds out why the group has no leader, and has it replaced if it is lost.
+func (o *Ownership) diagnoseNoLeader(ctx context.Context, r *raft.Raft, members []mesh.NodeInfo) error {
+	c := o.survey(ctx, members)
+	s := o.standing(o.clusterID(), c)
+	waits := o.obstacle(s)
+	if s.voters > 0 && s.lost() {
+		if waits = o.awaitsToRefound(s, c); waits == "" {
+			return o.refound(r, s)
+		}
 	}
+	o.setWaitsFor(waits)
 	return nil
 }
+
+// obstacle returns what keeps this node from knowing a leader of a group.
+func (o *Ownership) obstacle(s standing) string {
+	switch failure := o.store.guarded.failure.Load(); {
+	case s.voters == 0:
+		return "a node that knows the voters of its group"
+	case s.led:
+		return "a connection to the leader"
+	case failure != nil:
+		return fmt.Sprintf("its disk to take the log in %s (%v)", o.store.dir, failure.err)
+	case s.quorate() || len(s.away) == 0:
+		return anElection
+	case len(s.recovering) > 0:
+		return fmt.Sprintf("voters that are away: %s. Voters that lost their log have no vote until they have caught up: %s", joinIDs(s.away), joinIDs(s.recovering))
+	}
+	return "voters that are away: " + joinIDs(s.away)
+}
+
+func joinIDs(ids []mesh.NodeID) string { return strings.Join(idStrings(ids), ", ") }
 
 // setWaitsFor records what this node waits for, for Status, and logs it once if the wait is long.
 func (o *Ownership) setWaitsFor(what string) {

@@ -16,7 +16,8 @@ type Config struct {
 	// BootstrapWait is how long a node looks for an existing group before it founds one. It is also how long a group must have had
 	// no leader, or have lost against another group, before this node acts on it. Default 3 s.
 	BootstrapWait time.Duration
-	// VoterReplaceAfter is how long a voter must be missing before another node takes its seat. Default 60 s.
+	// VoterReplaceAfter is how long a voter with a lasting disk must be missing, or unable to keep up, before another node takes its seat.
+	// Default 60 s.
 	VoterReplaceAfter time.Duration
 	// SuccessionAfter is how long all voters must not have heard their leader before its successor stands for election. It must exceed
 	// the longest RTT between voters. Default 400 ms, also if it is 0.

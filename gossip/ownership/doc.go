@@ -16,35 +16,38 @@
 //
 // # Voters
 //
-// At most five nodes vote. The leader chooses them among the live members (voters.go). All other nodes watch one of the voters. The
-// group's ID is stored in the data folder before any other state and starts every Raft stream, so that two groups never mix.
+// At most five nodes vote, and the others watch one of them. The leader manages the seats as Consul's autopilot does: it stages a node,
+// promotes it when it has caught up, and only then removes the voter that it replaces. voters.go decides, autopilot.go acts. A node that
+// stops first has its seat passed on (handover.go). One whose log is empty or a copy has no vote until it has caught up, and a removed one
+// drops its log (recovery.go). One with a full disk watches a voter until it is replaced (writes.go).
 //
 // # Founding a group, and meeting another
 //
-// A node without state waits until gossip announces a group. With Config.Bootstrap it founds one (found.go), unless Deps.Awaits
-// names missing nodes, another node has mentioned a group, or BootstrapWait has not passed. If several such nodes wait, the one
-// with the smallest ID founds the group.
+// A group's ID is stored in the data folder before any other state and starts every Raft stream, so that two groups never mix. A node
+// without state waits until gossip announces a group. With Config.Bootstrap it founds one (found.go), unless Deps.Awaits names missing
+// nodes, another node has mentioned a group, or BootstrapWait has not passed. Of several such nodes, the one with the smallest ID does.
 //
-// Two groups can still meet, if a founder had lost its disk and could reach no other node. groups.go decides which one stays: a
-// group whose log still exists, then a working group before a new one if it is old or shares a voter with that, then the one with more voters. Nodes without state
-// change sides at once. Nodes of the younger group move their state to DataDir/aside and change sides too; their clients stay
-// connected. If a node's group is the older one and still loses, the node comes from another mesh. It stops with ErrForeignCluster,
-// and an operator must decide about its state.
+// Two groups can still meet, if a founder had lost its disk and could reach no other node. groups.go decides which one stays, as a rule
+// the older one, even without a quorum. Nodes of the younger group move their log to DataDir/aside and change sides; their clients stay
+// connected. A node of an older group that loses keeps its log: it waits if voters may return, and otherwise stops with ErrForeignCluster.
 //
-// If no voter has the group's log any more (the only voter of a mesh of two lost its disk), the node with the newest view founds a
-// new group with the same rooms and records.
+// A group that can never elect a leader is replaced from the best copy of its table, but only when each voter has answered or is
+// Deps.Dismissed (refound.go). Warning reports what may have undone committed entries.
 //
 // # Entry points
 //
-// New, Run. Claim, ClaimFor, Describe, Release, Reassign, Spend and Put go to the leader and retry until their context ends. Lookup,
-// Entries, Records, Watch and Status read what this node knows and never block. Deps.Net is the mesh network (OverMeshnet).
+// New, Run. Claim, ClaimFor, Describe, Release, Reassign, Spend, Put and Sync go to the leader and retry until their context ends. Lookup,
+// Entries, Records, Watch, CaughtUp and Status read what this node knows and never block. Deps.Net is the mesh network (OverMeshnet).
+// Call HandOver before ending Run.
 //
 // # Goroutines
 //
 //	dispatch     1  calls watchers; woken by the view
 //	sourceLoop   1  feeds the view, from fsm or from a voter's stream
 //	clusterLoop  1  group ID, founding, other groups, metrics; every StatusInterval; asks up to 30 nodes at once when a group is in doubt
-//	voterLoop    1  Raft configuration, on the leader; every VoterInterval
+//	catchUpLoop  1  commits a barrier after the start; ends recovery, notices removal; every StatusInterval
+//	screenLoop   1  passes requests to Raft, except those for the vote of a recovering node
+//	voterLoop    1  Raft configuration, on the leader; every VoterInterval, and when a voter stops
 //	warmLoop     1  connections between voters; every VoterInterval, one more goroutine per voter while it dials
 //	succession   1  reports a silent leader, and stands for election if it is the successor; one more goroutine per report
 //	proposeLoop  1  reads proposals, writes the log
@@ -69,12 +72,12 @@
 // A command of a version unknown to this release changes nothing; it is counted and logged. A release that adds commands must not
 // send them before every voter supports them.
 //
-// If a group has lost most of its voters for good and Deps.Dismissed confirms it, the group continues with the longest log among
-// the remaining voters. A voter that returns under its ID with an empty or outdated folder votes again, and the leader names it
-// (outdated.go). Entries that only it and one other voter had may be lost together with that other voter.
+// A copy of the data folder is known by the inode and birth time of the log's file. A snapshot of a whole disk keeps both, so its node
+// votes with the log that it has. A recovering node has also forgotten its term, and relies on LeaderLeaseTimeout having ended the
+// leaders of earlier ones.
 //
 // # References
 //
-// Ongaro, Consensus: Bridging Theory and Practice (2014): §4 membership, §6.4 clients, §9.6 pre-vote. hashicorp/raft v1.7. Histories are checked
-// by anishathalye/porcupine, as etcd's are.
+// Ongaro, Consensus: Bridging Theory and Practice (2014): §4 membership, §6.4 clients, §9.6 pre-vote. hashicorp/raft v1.7, and
+// hashicorp/raft-autopilot for the order of changes. Histories are checked by anishathalye/porcupine, as etcd's are.
 package ownership

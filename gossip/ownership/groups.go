@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,45 +14,66 @@ import (
 // A mesh should have one group. Two meet if a node founded one while it could not reach the other: after a partition, or with an
 // empty disk. By these rules every node finds the same winner, whatever the order of starts and the IDs.
 
-// settledAfter is the age from which a group takes precedence over a new one with more voters.
+// settledAfter is the age from which a group is no longer taken for an accident.
 const settledAfter = time.Hour
 
 // standing is what a node has found out about a group.
 type standing struct {
-	id      string
-	voters  int    // in its configuration
-	here    int    // live voters, with or without the log
-	logs    int    // live voters that have the log; 0 if too many others were removed for the group to continue
-	index   uint64 // last entry of the longest of these logs
-	founded time.Time
-	holders []mesh.NodeID // the live voters that have the log
-	members []mesh.NodeID // all voters
+	id        string
+	founded   time.Time
+	refounded bool   // it has replaced a lost group
+	voters    int    // in its latest known configuration; 0 if nobody knows one
+	here      int    // live voters, with or without the log
+	logs      int    // live voters with a complete log
+	index     uint64 // the latest entry that any node has, in its log or its view
+	led       bool   // a node says that it leads
+
+	members    []mesh.NodeID // all voters
+	away       []mesh.NodeID // voters that do not answer, and may return with the log
+	recovering []mesh.NodeID // live voters without a complete log
+	nodes      []mesh.NodeID // the nodes that have answered as part of the group
 }
 
-// settled reports whether a group can elect a leader and has a history to lose when it meets t: it is not new at the given time, or t
-// was founded later by its own voters, who must have lost their disks.
-func (s standing) settled(t standing, now time.Time) bool {
-	origin := s.founded.Before(t.founded) && slices.ContainsFunc(s.members, func(id mesh.NodeID) bool { return slices.Contains(t.members, id) })
-	return 2*s.here > s.voters && (origin || now.Sub(s.founded) > settledAfter)
-}
+// quorate reports whether the group has a leader, or can elect one.
+func (s standing) quorate() bool { return s.led || 2*s.logs > s.voters }
 
-// beats reports whether group s stays when it meets group t. A group without the log on a live voter never wins. A new group gives
-// way to an old one that works: its founder has probably lost its disk, and other nodes joined only because they found no other
-// group. Between two old or two new groups, the one with more live voters stays, then the older one, then the one with the longer
-// log.
+// intact reports whether the live voters have all committed entries between them.
+func (s standing) intact() bool { return s.logs > 0 && 2*s.logs >= s.voters }
+
+// lost reports whether the group can never elect a leader, and no further copy of its log can turn up.
+func (s standing) lost() bool { return !s.quorate() && len(s.away) == 0 }
+
+// empty reports whether nothing is known of the group, or nothing is left of it.
+func (s standing) empty() bool { return s.lost() && s.logs == 0 && s.index == 0 }
+
+func (s standing) settled(now time.Time) bool { return now.Sub(s.founded) > settledAfter }
+
+// beats reports whether group s stays when it meets group t.
 func (s standing) beats(t standing, now time.Time) bool {
-	for _, c := range []struct{ s, t bool }{
-		{s.logs > 0, t.logs > 0},
-		{s.settled(t, now), t.settled(s, now)},
-		{s.here > t.here, t.here > s.here},
-		{s.founded.Before(t.founded), t.founded.Before(s.founded)},
-		{s.index > t.index, t.index > s.index},
-	} {
-		if c.s != c.t {
-			return c.s
-		}
+	switch {
+	case s.empty() != t.empty():
+		return t.empty()
+	case s.founded.Before(t.founded):
+		return s.outlasts(t, now)
+	case t.founded.Before(s.founded):
+		return !t.outlasts(s, now)
 	}
-	return s.id < t.id
+	return cmp.Or(cmp.Compare(s.here, t.here), cmp.Compare(s.index, t.index), cmp.Compare(t.id, s.id)) > 0
+}
+
+// outlasts reports whether group s stays when it meets a younger one.
+func (s standing) outlasts(young standing, now time.Time) bool {
+	asLarge := s.here >= young.here
+	switch {
+	case young.refounded: // It continues s, unless its founder was wrong to give that up.
+		return s.quorate() && (asLarge || !young.settled(now) || !young.quorate())
+	case young.settled(now): // Both have a history to lose.
+		return s.intact() && (asLarge || !young.intact())
+	}
+	// The founder of a new group has probably lost its disk, and others have joined it for want of s. The exception is a machine that
+	// brings its data folder from elsewhere into a new mesh.
+	related := slices.ContainsFunc(s.members, func(id mesh.NodeID) bool { return slices.Contains(young.members, id) })
+	return related || asLarge || young.voters == 1 || 2*s.here > s.voters && (s.voters > 1 || s.settled(now))
 }
 
 // A group's ID contains the time of its founding. The stored ID of a group that an early release founded has none.

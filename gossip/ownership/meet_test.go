@@ -85,6 +85,13 @@ func TestEmptyFounderGivesWay(t *testing.T) {
 					time.Sleep(time.Duration(round) * 70 * time.Millisecond)
 					m.split(0, "a")
 					all := append([]*testNode{a}, rest...)
+					if others == "one" {
+						time.Sleep(time.Minute)
+						require.Equal(t, cluster, a.Status().ClusterID)
+						requireNoLeader(t, "voters that are away", all...)
+						away := nodes[1+round%2].id
+						all = append(all, start(t, m, away, regions[away], dir))
+					}
 					require.Equal(t, cluster, requireOneGroup(t, all...))
 					for _, n := range all {
 						eventually(t, "the room is kept", func() bool { e, ok := n.Lookup("kept"); return ok && e == kept })
@@ -114,7 +121,10 @@ func TestOldGroupStaysThoughTheNewOneHasMoreVoters(t *testing.T) {
 		wipe(t, dir, "a")
 		young := []*testNode{start(t, m, "a", "us", dir, bootstrap), start(t, m, "d", "sa", dir), start(t, m, "e", "af", dir)}
 		eventually(t, "three voters", func() bool { return len(young[0].Status().Voters) == 3 })
-		all := slices.Concat(young, []*testNode{start(t, m, "b", "eu", dir)}) // c does not return
+		all := slices.Concat(young, []*testNode{start(t, m, "b", "eu", dir)})
+		time.Sleep(time.Minute)
+		requireNoLeader(t, "voters that are away: c", all...)
+		all = append(all, start(t, m, "c", "ap", dir))
 		require.Equal(t, cluster, requireOneGroup(t, all...))
 		for _, n := range all {
 			n.stop(t)
@@ -151,7 +161,7 @@ func TestEveryOrderOfStarts(t *testing.T) {
 }
 
 // Nodes return in a random order. One or two voters have lost their disks, and found another group, which new nodes join while they see
-// none of the others. The first group stays with its rooms, even if it is only minutes old and has fewer voters.
+// none of the others. The rooms of the first group stay, even if it is only minutes old and has fewer voters.
 func TestLongerHistoryWins(t *testing.T) {
 	for seed := range seeds(4) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -180,7 +190,8 @@ func TestLongerHistoryWins(t *testing.T) {
 				}
 				time.Sleep(10 * time.Second)
 				m.split(0, order...)
-				require.Equal(t, cluster, requireOneGroup(t, nodes...))
+				refounded := requireOneGroup(t, nodes...) != cluster
+				require.Equal(t, slices.Contains(empty, "b"), refounded, "only a group that lost most logs is replaced")
 				for _, n := range nodes {
 					eventually(t, "the room is kept", func() bool { e, ok := n.Lookup("kept"); return ok && e == kept })
 				}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -44,6 +45,10 @@ type Ownership struct {
 	begun     chan struct{} // closed when Raft runs
 	beginOnce sync.Once
 
+	remembered remembered // as last stored; belongs to clusterLoop
+	handovers  handovers
+	departing  atomic.Bool // HandOver has been called
+
 	mu       sync.Mutex
 	raft     *raft.Raft      // guarded by mu; nil until Run
 	ctx      context.Context // guarded by mu; context of all goroutines; nil until Run
@@ -51,6 +56,7 @@ type Ownership struct {
 	stopping bool            // guarded by mu; no more goroutines may be started
 	member   membership      // guarded by mu
 	waits    waits           // guarded by mu; why there is no leader
+	loss     loss            // guarded by mu
 	watch    watch           // guarded by mu
 	wg       sync.WaitGroup  // all goroutines; added to under mu or in Run
 }
@@ -92,10 +98,12 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*O
 		news:      make(chan struct{}, 1),
 		slots:     make(chan struct{}, maxServiceStreams),
 		begun:     make(chan struct{}),
+		handovers: handovers{wake: make(chan struct{}, 1)},
 	}
 	if err := o.load(); err != nil {
 		return nil, err
 	}
+	o.recall()
 	if o.member.cluster != "" { // announced through gossip before another node founds a group
 		deps.AnnounceCluster(o.member.cluster)
 	}
@@ -112,7 +120,8 @@ func (o *Ownership) load() error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.store, o.member.cluster, o.member.bound = st, st.cluster, st.cluster
+	o.store, o.member.bound = st, st.cluster
+	o.setClusterLocked(cmp.Or(st.cluster, o.member.joins))
 	o.committed, o.progress = make(chan committing, maxInFlight), o.newProgress()
 	o.fsm = newFSM(func(err error) {
 		o.m.undecodable.Inc()
@@ -147,9 +156,13 @@ func (o *Ownership) Run(ctx context.Context) error {
 		err := o.live(ctx)
 		switch {
 		case errors.Is(err, errGivesWay):
-			err = o.renew()
-		case errors.Is(err, errRecovers):
-			err = o.recover()
+			err = o.renew(o.store.putAside)
+		case errors.Is(err, errRemoved):
+			err = o.renew(o.store.remove)
+		case errors.Is(err, errRefoundsFromLog):
+			err = o.refoundFromLog()
+		case errors.Is(err, errRefoundsFromView):
+			err = o.refoundFromView()
 		default:
 			return errors.Join(err, o.Close())
 		}
@@ -159,23 +172,26 @@ func (o *Ownership) Run(ctx context.Context) error {
 	}
 }
 
-// renew moves this node's state aside, so that it can join the group its own gave way to.
-func (o *Ownership) renew() error {
+// restart returns the error with which a loop ends this Raft instance, for another in the given group. That is not announced before this
+// instance has stopped: others would take its streams for those of the next group.
+func (o *Ownership) restart(cluster string, why error) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.member.joins = cluster
+	return why
+}
+
+// renew disposes of this node's log, and opens an empty one.
+func (o *Ownership) renew(dispose func(name string) error) error {
 	for _, name := range []string{logFile, snapshotsDir} {
-		if err := o.store.putAside(name); err != nil {
+		if err := dispose(name); err != nil {
 			return err
 		}
 	}
-	if err := o.load(); err != nil {
-		return err
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.member.cluster, o.member.leaving, o.watch.remote = o.member.joins, false, groupInfo{}
-	return nil
+	return o.load()
 }
 
-// live runs a Raft instance and all related goroutines until ctx ends or clusterLoop returns an error.
+// live runs a Raft instance and all related goroutines until ctx ends or one of them returns an error.
 func (o *Ownership) live(ctx context.Context) error {
 	loops, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
@@ -183,35 +199,36 @@ func (o *Ownership) live(ctx context.Context) error {
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: o.layer, MaxPool: raftPoolPerPeer, Timeout: raftRPCTimeout, Logger: newHCLog(o.log),
 	})
-	r, err := raft.NewRaft(o.raftConfig(), o.fsm, o.store.logs, o.store.bolt, o.store.snapshots, raftTransport{transport, o.progress})
+	screened := raftTransport{NetworkTransport: transport, progress: o.progress, store: o.store, requests: make(chan raft.RPC), retry: o.retryAppend}
+	r, err := raft.NewRaft(o.raftConfig(), o.fsm, o.store.logs, o.store.guarded, o.store.snapshots, screened)
 	if err != nil {
 		return errors.Join(fmt.Errorf("ownership: start raft from %s: %w", o.store.dir, err),
 			o.layer.Close(), transport.Close())
 	}
 	o.mu.Lock()
-	o.raft, o.ctx, o.stopping, o.member.joins = r, loops, false, ""
-	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, o.catchUpLoop, o.voterLoop, o.warmLoop} {
+	o.raft, o.ctx, o.stopping, o.member.joins, o.member.leaving = r, loops, false, "", false
+	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, screened.screenLoop, o.voterLoop, o.warmLoop} {
 		o.wg.Go(func() { loop(loops) })
 	}
 	o.wg.Go(func() { o.successionLoop(loops, transport) })
 	// Raft answers commands only while it runs.
 	var writers sync.WaitGroup
-	for _, loop := range []func(context.Context){
-		o.proposeLoop, o.commitLoop, o.spreadLoop,
-		func(ctx context.Context) {
-			if err := o.clusterLoop(ctx); err != nil {
+	for _, loop := range []func(context.Context){o.proposeLoop, o.commitLoop, o.spreadLoop} {
+		writers.Go(func() { loop(loops) })
+	}
+	for _, loop := range []func(context.Context, *raft.Raft) error{o.clusterLoop, o.catchUpLoop} {
+		writers.Go(func() {
+			if err := loop(loops, r); err != nil {
 				cancel(err)
 			}
-		},
-	} {
-		writers.Go(func() { loop(loops) })
+		})
 	}
 	o.mu.Unlock()
 	o.beginOnce.Do(func() { close(o.begun) })
 
 	select {
 	case <-ctx.Done():
-	case <-loops.Done(): // clusterLoop returned an error
+	case <-loops.Done(): // a loop returned an error
 	}
 	o.transferLeadership(r)
 	cause := context.Cause(loops)
@@ -241,6 +258,9 @@ func (o *Ownership) raftConfig() *raft.Config {
 	c.LocalID = raft.ServerID(o.self)
 	c.HeartbeatTimeout = o.cfg.HeartbeatTimeout
 	c.ElectionTimeout = o.cfg.ElectionTimeout
+	if o.store.recovering.Load() {
+		c.HeartbeatTimeout, c.ElectionTimeout = never, never
+	}
 	c.LeaderLeaseTimeout = o.cfg.LeaderLeaseTimeout
 	c.CommitTimeout = o.cfg.CommitTimeout
 	c.BatchApplyCh = true // combines log entries that arrive during a disk write into the next write
@@ -287,6 +307,20 @@ func (o *Ownership) clusterID() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.member.cluster
+}
+
+// setClusterLocked changes this node's group, and forgets the voters of the former one.
+func (o *Ownership) setClusterLocked(id string) {
+	if o.member.cluster != id {
+		o.member.cluster, o.watch.remote = id, groupInfo{}
+	}
+}
+
+// currentStore returns the store to a goroutine that may outlive the Raft instance.
+func (o *Ownership) currentStore() *store {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.store
 }
 
 func (o *Ownership) refuse(reason string) { o.m.refused.WithLabelValues(reason).Inc() }

@@ -15,7 +15,10 @@ const pipelineAnswers = 128
 // after a refusal, while pipelineSend may wait for one to be read. Then that follower gets no more entries, and Shutdown does not return.
 type raftTransport struct {
 	*raft.NetworkTransport
-	progress *progress // see outdated.go
+	progress *progress // see progress.go
+	store    *store
+	requests chan raft.RPC                            // see screenLoop
+	retry    func(to raft.ServerID, term uint64) bool // see retryAppend
 }
 
 // AppendEntriesPipeline implements raft.Transport.

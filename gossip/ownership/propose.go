@@ -39,6 +39,7 @@ type answer struct {
 	index    uint64
 	leader   mesh.NodeID // the leader, if known; with CODE_NOT_LEADER
 	cluster  string      // the group that index refers to
+	group    groupInfo   // according to the node that answered, unless that is this one
 }
 
 // submit executes a command for requester, if this node is the leader. It returns when the command is committed or rejected, or

@@ -75,6 +75,7 @@ func (o *Ownership) respond(ctx context.Context, r *raft.Raft, peer mesh.NodeID,
 	switch body := req.GetBody().(type) {
 	case *ownershippb.Request_Probe:
 		resp.Code = ownershippb.Code_CODE_OK
+		resp.HandingOver = body.Probe.GetStopping() && !o.foreign(req.GetClusterId()) && o.handovers.ask(peer)
 	case *ownershippb.Request_Command:
 		if o.foreign(req.GetClusterId()) {
 			resp.Code = ownershippb.Code_CODE_FOREIGN_CLUSTER
@@ -133,7 +134,7 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 	defer sub.close()
 	tick := time.NewTicker(o.cfg.StatusInterval)
 	defer tick.Stop()
-	for {
+	for beat := true; ; {
 		for b, ok := sub.take(); ok; b, ok = sub.take() {
 			if err := o.sendBatch(s, b); err != nil {
 				return err
@@ -142,13 +143,16 @@ func (o *Ownership) serveWatch(ctx context.Context, r *raft.Raft, cluster string
 		if !o.isAttached() {
 			return nil
 		}
-		select {
-		case <-sub.wake:
-		case <-tick.C:
-			beat := &ownershippb.WatchFrame{Version: wireVersion, Group: o.groupProto(r)}
-			if err := o.writeFrame(s, beat); err != nil {
+		if beat {
+			if err := o.writeFrame(s, &ownershippb.WatchFrame{Version: wireVersion, Group: o.groupProto(r)}); err != nil {
 				return err
 			}
+		}
+		select {
+		case <-sub.wake:
+			beat = false
+		case <-tick.C:
+			beat = true
 		case <-ctx.Done():
 			return nil
 		}

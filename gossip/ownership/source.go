@@ -30,6 +30,9 @@ func (o *Ownership) sourceLoop(ctx context.Context) {
 	}
 	backoff := o.cfg.StatusInterval / 4
 	for ctx.Err() == nil {
+		if o.clusterID() == "" { // nobody is asked yet
+			backoff = o.cfg.StatusInterval / 4
+		}
 		if o.usable(r) {
 			o.followOwn(ctx, r)
 			backoff = o.cfg.StatusInterval / 4
@@ -78,7 +81,7 @@ func (o *Ownership) followOwn(ctx context.Context, r *raft.Raft) {
 		switch {
 		case ok:
 			ledAt = time.Now()
-		case !slices.Contains(g.voters, o.self), time.Since(ledAt) > patience:
+		case !slices.Contains(g.voters, o.self), o.store.guarded.failure.Load() != nil, time.Since(ledAt) > patience:
 			return
 		}
 		select {
@@ -167,7 +170,7 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 		}
 		patience = o.silence()
 		if refusal := f.GetRefusal(); refusal != nil {
-			o.setRemote(refusal.GetGroup())
+			o.learnVoters(refusal.GetGroup())
 			return fmt.Errorf("%w: %s", errRefused, refusal.GetCode())
 		}
 		if g := f.GetGroup(); g != nil {
@@ -194,6 +197,17 @@ func (o *Ownership) setRemote(m *ownershippb.Group) {
 	defer o.mu.Unlock()
 	if m.GetClusterId() == o.member.cluster && len(g.voters) > 0 {
 		o.watch.remote = g
+	}
+}
+
+// learnVoters takes the voters that any node names, if they are more recent than the known ones. It does not take the leader: nodes that
+// pass that on to each other would keep a dead one alive.
+func (o *Ownership) learnVoters(m *ownershippb.Group) {
+	g := groupFromProto(m)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if known := &o.watch.remote; m.GetClusterId() == o.member.cluster && len(g.voters) > 0 && g.asOf.after(known.asOf) {
+		known.voters, known.asOf, known.term = g.voters, g.asOf, max(known.term, g.term)
 	}
 }
 

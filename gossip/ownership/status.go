@@ -1,7 +1,9 @@
 package ownership
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,8 +17,30 @@ type groupInfo struct {
 	leader mesh.NodeID
 	term   uint64
 	voters []mesh.NodeID // sorted
+	asOf   position      // end of the log from which the voters were read
 	heard  time.Time     // when a voter sent this; zero on a voter
 }
+
+// position is the end of a log.
+type position struct{ term, index uint64 }
+
+// after reports whether a log is more up to date than another (Raft §3.6.1).
+func (p position) after(q position) bool {
+	return cmp.Or(cmp.Compare(p.term, q.term), cmp.Compare(p.index, q.index)) > 0
+}
+
+// end returns the end of this node's log.
+func (s *store) end(r *raft.Raft) position {
+	var last raft.Log
+	index := r.LastIndex()
+	if index > 0 && s.logs.GetLog(index, &last) != nil {
+		last.Term, _ = strconv.ParseUint(r.Stats()["last_snapshot_term"], 10, 64)
+	}
+	return position{last.Term, index}
+}
+
+// serversOf returns the servers of Raft's latest configuration. It does not block.
+func serversOf(r *raft.Raft) []raft.Server { return r.GetConfiguration().Configuration().Servers }
 
 // silence is how long a node or a leader may send nothing before another one is asked.
 func (o *Ownership) silence() time.Duration { return 6 * o.cfg.StatusInterval }
@@ -24,7 +48,7 @@ func (o *Ownership) silence() time.Duration { return 6 * o.cfg.StatusInterval }
 // votersOf returns the voters of Raft's latest configuration, sorted. It does not block.
 func votersOf(r *raft.Raft) []mesh.NodeID {
 	var ids []mesh.NodeID
-	for _, s := range r.GetConfiguration().Configuration().Servers {
+	for _, s := range serversOf(r) {
 		if s.Suffrage == raft.Voter {
 			ids = append(ids, mesh.NodeID(s.ID))
 		}
@@ -33,11 +57,12 @@ func votersOf(r *raft.Raft) []mesh.NodeID {
 	return ids
 }
 
-// own returns what this node's Raft knows. ok is true if the node votes and knows a leader.
+// own returns what this node's Raft knows. ok is true if the node votes, can store entries and knows a leader.
 func (o *Ownership) own(r *raft.Raft) (g groupInfo, ok bool) {
 	_, leader := r.LeaderWithID()
-	g = groupInfo{leader: mesh.NodeID(leader), term: r.CurrentTerm(), voters: votersOf(r)}
-	return g, leader != "" && slices.Contains(g.voters, o.self)
+	st := o.currentStore()
+	g = groupInfo{leader: mesh.NodeID(leader), term: r.CurrentTerm(), asOf: st.end(r), voters: votersOf(r)}
+	return g, leader != "" && slices.Contains(g.voters, o.self) && !st.recovering.Load() && st.guarded.failure.Load() == nil
 }
 
 // group returns the best information this node has. A voter that lost its leader still knows the voters.
@@ -53,7 +78,7 @@ func (o *Ownership) group(r *raft.Raft) groupInfo {
 	if !fresh || remote.leader == o.self { // this node led the group before it lost its log, and others have not noticed yet: they would confirm it to each other
 		remote.leader = ""
 	}
-	if len(remote.voters) == 0 || !fresh && slices.Contains(g.voters, o.self) { // information from before this node became a voter is outdated
+	if len(remote.voters) == 0 || remote.leader == "" && len(g.voters) > 0 && !remote.asOf.after(g.asOf) {
 		g.leader = ""
 		return g
 	}
@@ -62,14 +87,15 @@ func (o *Ownership) group(r *raft.Raft) groupInfo {
 
 // groupProto returns what this node tells others about the group.
 func (o *Ownership) groupProto(r *raft.Raft) *ownershippb.Group {
-	g := o.group(r)
+	g, end := o.group(r), o.store.end(r)
 	o.mu.Lock()
 	waiting, leaving := o.member.waiting, o.member.leaving
 	o.mu.Unlock()
 	return &ownershippb.Group{
 		ClusterId: o.clusterID(), Leader: string(g.leader), Term: g.term, Voters: idStrings(g.voters),
-		Index: o.fsm.index(), LastLogIndex: r.LastIndex(), WouldBootstrap: waiting,
-		Leaving: leaving, CouldRefound: o.refoundIndex(r),
+		Index: o.fsm.index(), LastLogIndex: end.index, LastLogTerm: end.term, WouldBootstrap: waiting,
+		Leaving: leaving, CouldRefound: max(o.view.newest(o.clusterID()), end.index) + 1,
+		VotersTerm: g.asOf.term, VotersIndex: g.asOf.index, Recovering: o.store.recovering.Load(), Stopping: o.departing.Load(),
 	}
 }
 
@@ -78,7 +104,7 @@ func (o *Ownership) Status() Status {
 	entries, index := o.view.size()
 	s := Status{Role: RoleWatcher, ClusterID: o.clusterID(), Entries: entries, Applied: index}
 	o.mu.Lock()
-	s.WaitsFor = o.waits.what
+	s.WaitsFor = cmp.Or(o.waits.what, anElection)
 	o.mu.Unlock()
 	r, _, err := o.running()
 	if err != nil {
@@ -151,6 +177,9 @@ func idsFromStrings(in []string, limit int) []mesh.NodeID {
 func groupFromProto(m *ownershippb.Group) groupInfo {
 	g := groupInfo{term: m.GetTerm(), voters: idsFromStrings(m.GetVoters(), 2*maxVoters)}
 	slices.Sort(g.voters)
+	if g.asOf = (position{m.GetVotersTerm(), m.GetVotersIndex()}); g.asOf.term == 0 { // release fc90cf29
+		g.asOf = position{m.GetTerm(), m.GetLastLogIndex()}
+	}
 	if id, err := mesh.ParseNodeID(m.GetLeader()); err == nil {
 		g.leader = id
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -40,10 +41,13 @@ type store struct {
 	dir       string
 	self      mesh.NodeID
 	bolt      *raftboltdb.BoltStore // may be closed twice
+	guarded   *guardedStore         // bolt, as Raft writes to it
 	logs      raft.LogStore
 	snapshots raft.SnapshotStore
 	hasState  bool   // Raft has run in this folder before
 	cluster   string // ID of the group the state belongs to; empty without state
+
+	recovering atomic.Bool // see recovery.go
 }
 
 // openStore opens or creates the data folder of node self. Its errors name the file or folder, the cause and the remedy.
@@ -63,7 +67,7 @@ func openStore(dir string, self mesh.NodeID, log *slog.Logger) (*store, error) {
 	if err != nil {
 		return nil, s.explain(path, err)
 	}
-	s.bolt = bolt
+	s.bolt, s.guarded = bolt, &guardedStore{LogStore: bolt, StableStore: bolt}
 	if err := s.load(log); err != nil {
 		_ = bolt.Close() // the first error is more informative
 		return nil, err
@@ -135,7 +139,7 @@ func (s *store) unusable(path string, err error) error {
 func (s *store) load(log *slog.Logger) error {
 	path := filepath.Join(s.dir, logFile)
 	var err error
-	if s.logs, err = raft.NewLogCache(logCacheSize, s.bolt); err != nil {
+	if s.logs, err = raft.NewLogCache(logCacheSize, s.guarded); err != nil {
 		return s.explain(path, err)
 	}
 	if s.snapshots, err = raft.NewFileSnapshotStoreWithLogger(s.dir, snapshotsKept, newHCLog(log)); err != nil {
@@ -145,6 +149,7 @@ func (s *store) load(log *slog.Logger) error {
 		return s.explain(path, err)
 	}
 	if !s.hasState {
+		s.recovering.Store(true)
 		return nil
 	}
 	id, err := s.get(clusterKey)
@@ -168,6 +173,9 @@ func (s *store) load(log *slog.Logger) error {
 	}
 	if err := s.checkEntries(index); err != nil {
 		return s.unusable(path, err)
+	}
+	if err := s.loadRecovering(); err != nil {
+		return s.explain(path, err)
 	}
 	return nil
 }
@@ -243,6 +251,9 @@ func (s *store) checkEntries(index uint64) (err error) {
 
 // setCluster stores the group's ID in the folder, before any state of the group.
 func (s *store) setCluster(id string) error {
+	if err := s.setRecovering(true); err != nil {
+		return err
+	}
 	for _, kv := range [][2][]byte{{clusterKey, []byte(id)}, {nodeKey, []byte(s.self)}} {
 		if err := s.bolt.Set(kv[0], kv[1]); err != nil {
 			return s.explain(filepath.Join(s.dir, logFile), err)
@@ -259,6 +270,14 @@ func (s *store) putAside(name string) error {
 		err = os.Rename(filepath.Join(s.dir, name), filepath.Join(aside, name))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return s.explain(filepath.Join(s.dir, name), err)
+	}
+	return nil
+}
+
+// remove deletes a file or folder of the store.
+func (s *store) remove(name string) error {
+	if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
 		return s.explain(filepath.Join(s.dir, name), err)
 	}
 	return nil

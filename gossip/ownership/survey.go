@@ -1,83 +1,79 @@
 package ownership
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
-	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/ownershippb"
 )
 
 // maxAsked is the number of nodes asked about a group, in addition to its voters.
-const maxAsked = 8
+const maxAsked = 16
 
-// survey asks live nodes about the groups announced in the mesh, and returns the one that stays. If nothing can be learned about
-// the other group, this node's own group stays.
-func (o *Ownership) survey(ctx context.Context, members []mesh.NodeInfo) (winner, own standing) {
-	mine := o.clusterID()
-	live := map[mesh.NodeID]bool{o.self: true}
+// census has the answers of the nodes that were asked about their groups.
+type census struct {
+	live    map[mesh.NodeID]bool
+	answers map[mesh.NodeID]*ownershippb.Group
+	silent  []mesh.NodeID // asked in vain
+}
+
+// survey asks some nodes of each group, and then the live voters that they name. All nodes ask the same ones.
+func (o *Ownership) survey(ctx context.Context, members []mesh.NodeInfo) census {
+	c := census{live: make(map[mesh.NodeID]bool)}
+	all := append(slices.Clone(members), mesh.NodeInfo{ID: o.self, RaftCluster: o.clusterID()})
+	slices.SortFunc(all, func(a, b mesh.NodeInfo) int { return cmp.Compare(a.ID, b.ID) })
 	asked := make(map[string]int)
-	first := []mesh.NodeID{o.self}
-	for _, m := range members {
-		live[m.ID] = true
-		if m.RaftCluster != "" && asked[m.RaftCluster] < maxAsked {
+	var first, second []mesh.NodeID
+	for _, m := range all {
+		c.live[m.ID] = true
+		if m.ID == o.self || m.RaftCluster != "" && asked[m.RaftCluster] < maxAsked {
 			asked[m.RaftCluster]++
 			first = append(first, m.ID)
 		}
 	}
-	answers := o.askAll(ctx, first)
-	var second []mesh.NodeID
-	for _, g := range answers {
+	c.answers = o.askAll(ctx, first)
+	for _, g := range c.answers {
 		for _, v := range groupFromProto(g).voters {
-			if answers[v] == nil && live[v] && !slices.Contains(second, v) {
+			if c.live[v] && !slices.Contains(first, v) && !slices.Contains(second, v) {
 				second = append(second, v)
 			}
 		}
 	}
-	for id, g := range o.askAll(ctx, second) {
-		answers[id] = g
-	}
-	now := time.Now()
-	for id := range asked {
-		if s := o.standing(id, answers, live); winner.id == "" || s.beats(winner, now) {
-			winner = s
-		}
-	}
-	own = o.standing(mine, answers, live)
-	if mine != "" && (winner.id == "" || !winner.beats(own, now)) {
-		winner = own
-	}
-	return winner, own
+	maps.Copy(c.answers, o.askAll(ctx, second))
+	c.silent = slices.DeleteFunc(append(first, second...), func(id mesh.NodeID) bool { return c.answers[id] != nil })
+	return c
 }
 
 // standing combines what nodes report about a group.
-func (o *Ownership) standing(id string, answers map[mesh.NodeID]*ownershippb.Group, live map[mesh.NodeID]bool) standing {
-	s := standing{id: id, founded: foundedAt(id)}
+func (o *Ownership) standing(id string, c census) standing {
+	s := standing{id: id, founded: foundedAt(id), refounded: strings.HasPrefix(id, refoundedPrefix)}
 	var known groupInfo
-	for _, g := range answers {
-		if i := groupFromProto(g); g.GetClusterId() == id && len(i.voters) > 0 && (known.voters == nil || i.term > known.term) {
-			known = i
+	for _, node := range slices.Sorted(maps.Keys(c.answers)) {
+		if g := c.answers[node]; g.GetClusterId() == id {
+			i := groupFromProto(g)
+			s.nodes, s.led, s.index = append(s.nodes, node), s.led || i.leader == node, max(s.index+1, g.GetCouldRefound())-1
+			if len(i.voters) > 0 && (known.voters == nil || i.asOf.after(known.asOf)) {
+				known = i
+			}
 		}
 	}
 	s.voters, s.members = len(known.voters), known.voters
-	out := 0
 	for _, v := range known.voters {
-		if live[v] {
+		if c.live[v] {
 			s.here++
-		} else if o.dismissed(v) {
-			out++
 		}
-	}
-	if 2*out >= s.voters {
-		return s // it can never have a leader, whoever has its log
-	}
-	for _, v := range known.voters {
-		if g := answers[v]; g.GetClusterId() == id && g.GetLastLogIndex() > 0 {
+		switch g := c.answers[v]; {
+		case g.GetClusterId() == id && g.GetLastLogIndex() > 0 && !g.GetRecovering():
 			s.logs++
-			s.index = max(s.index, g.GetLastLogIndex())
-			s.holders = append(s.holders, v)
+		case g != nil:
+			s.recovering = append(s.recovering, v)
+		case c.live[v] || o.deps.Dismissed == nil || !o.deps.Dismissed(v):
+			s.away = append(s.away, v)
 		}
 	}
 	return s

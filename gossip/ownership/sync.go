@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // barrier passes through the log of any release and changes nothing, because no room has that epoch.
@@ -47,17 +45,4 @@ func (o *Ownership) sync(ctx context.Context) (answer, error) {
 		return a, fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
 	}
 	return a, nil
-}
-
-// catchUpLoop catches up with each group that this node joins.
-func (o *Ownership) catchUpLoop(ctx context.Context) {
-	for pause := minRetry; wait.For(ctx, pause); {
-		if pause = minRetry; o.CaughtUp() {
-			pause = o.cfg.StatusInterval
-		} else if o.Status().Ready {
-			attempt, cancel := context.WithTimeout(ctx, 2*o.cfg.RequestTimeout)
-			_ = o.Sync(attempt) // the next round tries again
-			cancel()
-		}
-	}
 }

@@ -8,24 +8,29 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// maxVoters limits the Raft group: more voters slow down commits and add little safety.
-const maxVoters = 5
+const (
+	// maxVoters limits the Raft group: more voters slow down commits and add little safety.
+	maxVoters = 5
+	// stabilizationTime is how long a server must be healthy before it takes the seat of a voter that works. An ephemeral voter is
+	// replaced when it has been gone for as long.
+	stabilizationTime = 10 * time.Second
+)
+
+// candidate is a node that could vote.
+type candidate struct {
+	id        mesh.NodeID
+	region    mesh.Region // empty if the node was never seen
+	draining  bool
+	ephemeral bool
+}
 
 // server is a member of the Raft configuration as known to the leader.
 type server struct {
-	id       mesh.NodeID
-	region   mesh.Region   // last known region; empty if the node was never seen
+	candidate
 	voter    bool          // otherwise staged: it receives the log, but has no vote
-	caughtUp bool          // staged only: it has received the log
-	gone     time.Duration // how long it has been missing; 0 if live
-	draining bool
-}
-
-// candidate is a live member of the mesh that knows the group.
-type candidate struct {
-	id       mesh.NodeID
-	region   mesh.Region
-	draining bool
+	caughtUp bool          // staged only: it has the log, and would vote
+	stable   bool          // staged only: it has been healthy for stabilizationTime
+	gone     time.Duration // how long it has been missing or unable to keep up; 0 if healthy
 }
 
 // choice is the input for choosing voters.
@@ -54,11 +59,6 @@ type step struct {
 }
 
 // chooseVoters returns the next single step from the current configuration to the desired one, or stepNone.
-//
-// There should be one voter per region: five if the mesh has five regions, otherwise three, using regions with several nodes if
-// there are fewer regions than seats. A mesh of two nodes has one voter, because with two the group would fail if either node did.
-// Live voters keep their seats. A missing voter keeps its seat for replaceAfter, and longer if no other node can take it and
-// removing it would not make the group safer.
 func chooseVoters(c choice) step {
 	target := c.target()
 	var voters, staged []server
@@ -76,6 +76,8 @@ func chooseVoters(c choice) step {
 			return step{stepRemove, s.id}
 		}
 	}
+	urgent := len(voters) < min(len(target), 3) || slices.ContainsFunc(voters, func(v server) bool { return v.gone > 0 || v.draining })
+	displaces := slices.ContainsFunc(voters, func(v server) bool { return !inTarget(v.id) })
 	allReady := true
 	var promotable []mesh.NodeID
 	for _, id := range target {
@@ -84,7 +86,7 @@ func chooseVoters(c choice) step {
 		case i < 0:
 			return step{stepStage, id}
 		case c.servers[i].voter:
-		case c.servers[i].caughtUp:
+		case c.servers[i].caughtUp && (urgent || !displaces || c.servers[i].stable):
 			promotable = append(promotable, id)
 		default:
 			allReady = false
@@ -93,7 +95,13 @@ func chooseVoters(c choice) step {
 	if !allReady {
 		return step{} // promote them together, so that the number of voters is not even for long
 	}
-	return c.move(voters, promotable, target)
+	if next := c.move(voters, promotable, target); next.kind != stepNone {
+		return next
+	}
+	if slices.ContainsFunc(voters, func(v server) bool { return v.id == c.self && v.draining }) {
+		return c.transfer(slices.DeleteFunc(voters, func(v server) bool { return v.draining }), target)
+	}
+	return step{}
 }
 
 // move promotes and removes voters in an order that never leaves too few live ones.
@@ -129,89 +137,109 @@ func (c choice) move(voters []server, promotable, target []mesh.NodeID) step {
 			cmp.Compare(a.id, b.id))
 	})
 	out := surplus[0]
-	if out.id != c.self {
+	rest := slices.DeleteFunc(slices.Clone(voters), func(v server) bool { return v.id == out.id })
+	switch {
+	case 2*count(rest, func(v server) bool { return v.gone == 0 }) <= len(rest):
+		return promote // the others would have no quorum
+	case out.id != c.self:
 		return step{stepRemove, out.id}
 	}
-	for _, v := range voters {
-		if v.id != c.self && v.gone == 0 && slices.Contains(target, v.id) {
-			return step{stepTransfer, v.id}
-		}
-	}
-	return promote
+	return cmp.Or(c.transfer(rest, target), promote)
 }
 
-// seat is a node that could vote, with its rank: lower is better.
-type seat struct {
-	id     mesh.NodeID
-	region mesh.Region
-	rank   int
+// transfer passes leadership to the most preferred of some voters that is healthy and keeps its seat.
+func (c choice) transfer(voters []server, target []mesh.NodeID) step {
+	for _, id := range target {
+		if slices.ContainsFunc(voters, func(v server) bool { return v.id == id && v.gone == 0 }) {
+			return step{stepTransfer, id}
+		}
+	}
+	return step{}
 }
 
 // target returns the desired voters in order of preference.
+//
+// Fixed nodes come first, and ephemeral ones fill the seats that are left. A fixed voter that drains will return with its log, so it keeps
+// its seat if nobody can take it, or if ephemeral nodes would get the majority. Within each kind, seats are spread over the regions.
 func (c choice) target() []mesh.NodeID {
-	seats, liveVoters := c.seats()
-	regions := make(map[mesh.Region]int)
-	for _, s := range seats {
-		regions[s.region]++
-	}
-	size := min(oddFloor(len(seats)), 3)
-	if len(regions) >= maxVoters {
-		size = maxVoters
-	}
-	if liveVoters <= 3 {
-		size = max(size, liveVoters) // live voters are not removed just to shrink the group
-	}
-	size = min(size, len(seats))
-
+	seats := c.seats()
+	size := c.size(seats)
 	var target []mesh.NodeID
 	taken := make(map[mesh.Region]int)
-	for level := 0; len(target) < size; level++ { // first one per region, then a second one, …
-		for _, s := range seats {
-			if len(target) < size && taken[s.region] == level && !slices.Contains(target, s.id) {
-				target = append(target, s.id)
-				taken[s.region]++
+	fill := func(upTo int, kind func(server) bool) {
+		for len(target) < upTo {
+			left := slices.DeleteFunc(slices.Clone(seats), func(s server) bool { return !kind(s) || slices.Contains(target, s.id) })
+			if len(left) == 0 {
+				return
 			}
+			s := slices.MinFunc(left, func(a, b server) int { return taken[a.region] - taken[b.region] })
+			target = append(target, s.id)
+			taken[s.region]++
 		}
 	}
+	fill(size, func(s server) bool { return !s.ephemeral && !s.draining })
+	fill(size/2+1, func(s server) bool { return !s.ephemeral })
+	fill(size, func(s server) bool { return !s.draining })
+	fill(size, func(server) bool { return true })
 	return target
 }
 
-// seats returns all nodes that could vote, best first, and the number of live voters.
-func (c choice) seats() (seats []seat, liveVoters int) {
-	known := make(map[mesh.NodeID]bool)
-	for _, s := range c.servers {
-		known[s.id] = true
-		region := s.region
-		if region == "" {
-			region = mesh.Region("?" + s.id) // never seen: treated as a region of its own
-		}
-		var rank int
-		switch {
-		case s.voter && s.gone >= c.replaceAfter && s.gone > 0, !s.voter && s.gone > 0:
-			continue
-		case s.draining:
-			rank = 4
-		case s.id == c.self:
-			rank = 0
-		case s.voter:
-			rank = 1
-		default:
-			rank = 2
-		}
-		if s.voter && s.gone == 0 {
-			liveVoters++
-		}
-		seats = append(seats, seat{s.id, region, rank})
-	}
-	for _, m := range c.live {
-		if !known[m.id] && !m.draining {
-			seats = append(seats, seat{m.id, m.region, 3})
+// size returns the desired number of voters: five if five regions have fixed nodes, otherwise three. A mesh of two has one, because
+// with two the group would fail if either did.
+func (c choice) size(seats []server) int {
+	regions := make(map[mesh.Region]bool)
+	for _, s := range seats {
+		if !s.ephemeral {
+			regions[s.region] = true
 		}
 	}
-	slices.SortFunc(seats, func(a, b seat) int {
-		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.id, b.id))
+	if len(regions) >= maxVoters {
+		return maxVoters
+	}
+	if len(seats) == 2 && seats[0].voter && seats[1].voter {
+		// Two that are left of three keep their copies of the log while the third may return, or if neither is the likelier one to go.
+		third := slices.ContainsFunc(c.servers, func(s server) bool { return s.voter && c.forfeits(s) })
+		if third || !seats[0].ephemeral && !seats[1].ephemeral && seats[0].draining == seats[1].draining {
+			return 2
+		}
+	}
+	return min(oddFloor(len(seats)), 3)
+}
+
+// forfeits reports whether a server has been gone for too long to keep its place.
+func (c choice) forfeits(s server) bool {
+	return s.gone > 0 && (!s.voter || s.gone >= c.replaceAfter || s.ephemeral && s.gone >= stabilizationTime)
+}
+
+// seats returns all nodes that could vote: the leader, the other voters, staged servers, and then the rest.
+func (c choice) seats() []server {
+	seats := slices.Clone(c.servers)
+	slices.SortFunc(seats, func(a, b server) int {
+		return cmp.Or(compareBool(b.id == c.self, a.id == c.self), compareBool(b.voter, a.voter), cmp.Compare(a.gone, b.gone), cmp.Compare(a.id, b.id))
 	})
-	return seats, liveVoters
+	for _, m := range slices.SortedFunc(slices.Values(c.live), func(a, b candidate) int { return cmp.Compare(a.id, b.id) }) {
+		if !slices.ContainsFunc(c.servers, func(s server) bool { return s.id == m.id }) {
+			seats = append(seats, server{candidate: m})
+		}
+	}
+	for i, s := range seats {
+		seats[i].region = cmp.Or(s.region, mesh.Region("?"+s.id)) // never seen: treated as a region of its own
+	}
+	seats = slices.DeleteFunc(seats, func(s server) bool { return c.forfeits(s) || s.draining && !s.voter })
+	ends := func(s server) bool { return s.draining && s.ephemeral }
+	if count(seats, ends) == len(seats) {
+		return seats
+	}
+	return slices.DeleteFunc(seats, ends)
+}
+
+func count(servers []server, is func(server) bool) (n int) {
+	for _, s := range servers {
+		if is(s) {
+			n++
+		}
+	}
+	return n
 }
 
 func oddFloor(n int) int {

@@ -13,7 +13,8 @@ import (
 )
 
 // parseMesh parses nodes written as ID@region:flags. Flags: v voter, s staged, r staged and caught up, g missing for a short time,
-// G missing for good, d draining. A node without v, s or r is a live member but not a server.
+// G missing for good, d draining, e ephemeral, n not stable yet.
+// A node without v, s or r is a live member but not a server.
 func parseMesh(t *testing.T, words string) choice {
 	t.Helper()
 	c := choice{self: "a", replaceAfter: time.Minute}
@@ -21,7 +22,8 @@ func parseMesh(t *testing.T, words string) choice {
 		name, flags, _ := strings.Cut(w, ":")
 		id, region, ok := strings.Cut(name, "@")
 		require.True(t, ok, w)
-		s := server{id: mesh.NodeID(id), region: mesh.Region(region), draining: strings.Contains(flags, "d")}
+		s := server{candidate: candidate{mesh.NodeID(id), mesh.Region(region), strings.Contains(flags, "d"), strings.Contains(flags, "e")}}
+		s.stable = !strings.Contains(flags, "n")
 		s.voter = strings.Contains(flags, "v")
 		s.caughtUp = strings.Contains(flags, "r")
 		if strings.Contains(flags, "g") {
@@ -31,7 +33,7 @@ func parseMesh(t *testing.T, words string) choice {
 			s.gone = time.Hour
 		}
 		if s.gone == 0 {
-			c.live = append(c.live, candidate{s.id, s.region, s.draining})
+			c.live = append(c.live, s.candidate)
 		}
 		if strings.ContainsAny(flags, "vsr") {
 			c.servers = append(c.servers, s)
@@ -72,6 +74,18 @@ func TestChooseVoters(t *testing.T) {
 		{"a draining voter is replaced", "a@1:v b@2:vd c@3:v d@2", "stage d"},
 		{"a draining voter without successor stays", "a@1:v b@2:vd c@3:v", "none "},
 		{"a draining leader transfers leadership", "a@1:vd b@2:v c@3:v d@1:v", "transfer b"},
+		{"a fixed node takes its seat back", "a@1:v b@2:v c@3:ve d@1", "stage d"},
+		{"once it is stable", "a@1:v b@2:v c@3:ve d@1:rn", "none "},
+		{"or a voter drains", "a@1:v b@2:v c@3:ved d@1:rn", "promote d"},
+		{"regions of ephemeral nodes add no seats", "a@1:v b@2:v c@3:v d@4:e e@5:e", "none "},
+		{"ephemeral nodes fill seats", "a@1:v b@2:e c@3:e", "stage b"},
+		{"a drain gives them no majority", "a@1:v b@2:vd c@3:ve d@2:e", "none "},
+		{"a draining ephemeral voter goes without a successor", "a@1:v b@2:v c@3:ved", "remove c"},
+		{"unless the quorum needs it", "a@1:v b@2:vg c@3:ved", "none "},
+		{"a group of two does not depend on an ephemeral node", "a@1:v b@2:ve", "remove b"},
+		{"a draining leader that keeps its seat", "a@1:vd b@2:vd c@3:v", "transfer c"},
+		{"the only voter drains", "a@1:vd b@2", "stage b"},
+		{"but not for an ephemeral node", "a@1:vd b@2:e", "none "},
 		{"one of two live voters is not removed", "a@1:v b@2:v", "none "},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -98,7 +112,7 @@ func TestChooseVotersConverges(t *testing.T) {
 				switch s.kind {
 				case stepStage:
 					l := slices.IndexFunc(c.live, func(x candidate) bool { return x.id == s.node })
-					c.servers = append(c.servers, server{id: s.node, region: c.live[l].region, caughtUp: true})
+					c.servers = append(c.servers, server{candidate: c.live[l], caughtUp: true, stable: true})
 				case stepPromote:
 					c.servers[i].voter = true
 				case stepRemove:

@@ -1,0 +1,158 @@
+package ownership
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
+)
+
+// Raft assumes that a voter never forgets what it has acknowledged. A node with an empty data folder, or a restored copy of one, may have.
+// It is recovering: it takes entries from a leader, but neither votes nor stands for election, until its log has a barrier that was
+// committed after its start. The state is stored with the log, so a restart does not end it.
+
+// completeKey has the fileID of the log's file once the log is complete. So a copy of the file is not.
+var completeKey = []byte("meridian-log-complete")
+
+const (
+	incomplete  = "no"      // value of completeKey
+	unknownFile = "unknown" // fileID where the system offers none
+
+	// never is the election timeout of a recovering node. Holding back its requests would not do: a log that begins with this node as
+	// the only voter lets it win without any.
+	never       = 10 * 365 * 24 * time.Hour
+	catchUpPoll = 50 * time.Millisecond
+)
+
+var (
+	errRecovering = errors.New("ownership: this node has no vote until it has caught up")
+	// errRemoved ends Raft on a former voter, so that it can drop its log.
+	errRemoved = errors.New("ownership: this node no longer votes")
+)
+
+// loadRecovering finds out whether an existing log is complete. One of an earlier release, which has no mark, counts as that.
+func (s *store) loadRecovering() error {
+	mark, err := s.get(completeKey)
+	if err == nil && mark == "" {
+		_ = s.setRecovering(false) // on a full disk, the next start marks it
+	}
+	s.recovering.Store(mark != "" && mark != fileID(filepath.Join(s.dir, logFile)))
+	return err
+}
+
+func (s *store) setRecovering(recovering bool) error {
+	path, mark := filepath.Join(s.dir, logFile), incomplete
+	if !recovering {
+		mark = fileID(path)
+	}
+	if err := s.guarded.Set(completeKey, []byte(mark)); err != nil {
+		return s.explain(path, err)
+	}
+	s.recovering.Store(recovering)
+	return nil
+}
+
+// endRecovery lets this node vote and stand for election.
+func (o *Ownership) endRecovery(r *raft.Raft) error {
+	if err := o.store.setRecovering(false); err != nil {
+		return err
+	}
+	c := r.ReloadableConfig()
+	c.HeartbeatTimeout, c.ElectionTimeout = o.cfg.HeartbeatTimeout, o.cfg.ElectionTimeout
+	return r.ReloadConfig(c)
+}
+
+// catchUpLoop catches up with each group that this node joins, and ends its recovery. It returns errRemoved when the node has a log but
+// no seat.
+func (o *Ownership) catchUpLoop(ctx context.Context, r *raft.Raft) error {
+	var first answer     // to the first barrier of this Raft instance in the present group
+	seated := time.Now() // when this node last seemed to have a seat
+	for pause := time.Duration(0); wait.For(ctx, pause); {
+		if pause = o.cfg.StatusInterval; first.index == 0 || first.cluster != o.clusterID() || !o.CaughtUp() {
+			if pause = catchUpPoll; o.group(r).leader != "" {
+				first = o.trySync(ctx)
+			}
+			continue
+		}
+		if o.store.recovering.Load() && o.fsm.index() >= first.index && o.endRecovery(r) == nil {
+			o.log.Info("this node has caught up with the log, and may vote", "index", first.index)
+		}
+		if !o.seemsRemoved(r) {
+			seated = time.Now()
+		} else if time.Since(seated) > o.silence() && o.confirmRemoval(ctx) && o.seemsRemoved(r) && o.store.setRecovering(true) == nil {
+			o.log.Info("this node no longer votes: it drops its log and watches a voter")
+			return o.restart(o.clusterID(), errRemoved)
+		}
+	}
+	return nil
+}
+
+// trySync returns the answer to a barrier, or the zero answer.
+func (o *Ownership) trySync(ctx context.Context) answer {
+	ctx, cancel := context.WithTimeout(ctx, 2*o.cfg.RequestTimeout)
+	defer cancel()
+	a, err := o.sync(ctx)
+	if err != nil {
+		return answer{}
+	}
+	return a
+}
+
+// seemsRemoved reports whether this node has a log, and the group has a leader that neither counts it as a voter nor sends it entries.
+func (o *Ownership) seemsRemoved(r *raft.Raft) bool {
+	if r.LastIndex() == 0 || time.Since(r.LastContact()) < o.silence() {
+		return false
+	}
+	g := o.group(r)
+	return g.leader != "" && !slices.Contains(g.voters, o.self)
+}
+
+// confirmRemoval reports whether a configuration without this node is committed. The one that the leader names with a barrier may not be
+// yet, but the next barrier of the same term commits it.
+func (o *Ownership) confirmRemoval(ctx context.Context) bool {
+	without := func(g groupInfo) bool { return g.leader != "" && !slices.Contains(g.voters, o.self) }
+	first, second := o.trySync(ctx).group, o.trySync(ctx).group
+	return without(first) && without(second) && first.term == second.term
+}
+
+// Consumer implements raft.Transport.
+func (t raftTransport) Consumer() <-chan raft.RPC { return t.requests }
+
+// screenLoop passes the requests of other nodes to Raft, except those of elections while this node is recovering.
+func (t raftTransport) screenLoop(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case rpc := <-t.NetworkTransport.Consumer():
+			if t.store.recovering.Load() && abstain(rpc) {
+				continue
+			}
+			select {
+			case t.requests <- rpc:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// abstain refuses a request that belongs to an election, and reports whether it was one.
+func abstain(rpc raft.RPC) bool {
+	switch rpc.Command.(type) {
+	case *raft.RequestPreVoteRequest:
+		rpc.Respond(&raft.RequestPreVoteResponse{}, nil)
+	case *raft.RequestVoteRequest:
+		rpc.Respond(&raft.RequestVoteResponse{}, nil)
+	case *raft.TimeoutNowRequest:
+		rpc.Respond(&raft.TimeoutNowResponse{}, errRecovering)
+	default:
+		return false
+	}
+	return true
+}
