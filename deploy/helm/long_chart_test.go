@@ -87,7 +87,14 @@ func upgradeFromLastRelease(t *testing.T, c *cluster) {
 	notes := c.helm(ns, releasedValues, "upgrade", "calls", chart)
 	assert.Contains(t, notes, `warning: the chart has no value "ofAnotherTool"`)
 	assert.Equal(t, revision, c.revision(ns), "the same values make the same pods")
-	assert.Equal(t, uids(before), uids(c.pods(ns, 3)))
+	isEdge := func(p pod) bool { return p.Metadata.Labels["app.kubernetes.io/component"] == "edge" }
+	var after []pod
+	until(t, "the edge, and no other pod, is ephemeral", func() bool {
+		after = c.pods(ns, 3)
+		return !slices.ContainsFunc(after, func(p pod) bool { return isEphemeral(p) != isEdge(p) })
+	})
+	c.checkConfigs(after)
+	assert.Equal(t, uids(slices.DeleteFunc(slices.Clone(before), isEdge)), uids(slices.DeleteFunc(after, isEdge)))
 	for _, p := range before {
 		assert.True(t, p.Spec.HostNetwork)
 		assert.Equal(t, 120, p.Spec.TerminationGracePeriodSeconds)
@@ -289,6 +296,15 @@ func (c *cluster) pods(namespace string, n int) (pods []pod) {
 		return len(pods) == n
 	})
 	return pods
+}
+
+func isEphemeral(p pod) bool {
+	for _, v := range p.Spec.Containers[0].Env {
+		if v.Name == "MERIDIAN_NODE_EPHEMERAL" {
+			return v.Value == "true"
+		}
+	}
+	return false
 }
 
 func uids(pods []pod) (out []string) {

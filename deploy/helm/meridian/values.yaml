@@ -20,7 +20,7 @@ envFrom: []                # such as [{secretRef: {name: meridian-platform}}]
 bootstrap: false           # true in the first region of a new mesh
 seeds: []                  # nodes of other regions, such as 203.0.113.10:7946; required unless bootstrap
 
-# Nodes with a disk. The ownership group takes its voters from all nodes; those with a disk keep their votes when they restart.
+# Nodes with a disk. They are the Raft voters; edges (node.ephemeral) vote only while the mesh has fewer than three of these.
 nodes:
   replicas: 3
   storage: 1Gi

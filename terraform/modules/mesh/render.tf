@@ -51,6 +51,10 @@ locals {
       "/usr/local/lib/meridian/install"      = file("${path.module}/files/install")
       "/usr/local/lib/meridian/install.conf" = local.install_conf[name]
     },
+    contains(keys(local.nodes), name) ? {} : {
+      # node.ephemeral is a variable, because release fc90cf29 ignores an unknown variable but rejects an unknown key.
+      "/etc/systemd/system/meridian.service.d/edge.conf" = "[Service]\nEnvironment=MERIDIAN_NODE_EPHEMERAL=true\n"
+    },
     !local.nameserver || !contains(keys(local.nodes), name) ? {} : {
       "/etc/systemd/resolved.conf.d/meridian.conf" = "[Resolve]\nDNSStubListener=no\n"
       # dns.server_domain is a variable, because older programs ignore an unknown variable but reject an unknown key.

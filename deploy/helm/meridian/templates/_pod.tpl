@@ -65,6 +65,10 @@ spec:
           valueFrom: {fieldRef: {fieldPath: status.hostIP}}
         - name: MERIDIAN_NODE_ID
           value: "{{ .root.Values.region }}-$(POD_NAME)"
+        {{- if eq .component "edge" }}
+        - name: MERIDIAN_NODE_EPHEMERAL
+          value: "true"
+        {{- end }}
         {{- if $finds }}
         - name: MERIDIAN_MESH_ADVERTISE
           value: public

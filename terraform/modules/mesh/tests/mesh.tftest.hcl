@@ -172,6 +172,10 @@ run "edges_and_own_dns" {
     error_message = "an edge learns its name at its start, and the name is in the mesh's own zone"
   }
   assert {
+    condition     = strcontains(output.user_data["eu-west-edges"], "MERIDIAN_NODE_EPHEMERAL=true") && !strcontains(output.user_data["eu-west-1"], "EPHEMERAL")
+    error_message = "only edges are ephemeral"
+  }
+  assert {
     condition     = join(" ", output.nameservers) == "eu-west-1.mesh.example.org us-east-1.mesh.example.org"
     error_message = "the entry is delegated to nodes of different regions"
   }
