@@ -56,7 +56,7 @@ func (n *Node) NotReady() []string {
 			why = append(why, "the ownership group has no leader yet: this node waits for "+group.WaitsFor)
 		case !group.Ready:
 			why = append(why, "the ownership group has no leader yet")
-		case !n.ownership.CaughtUp():
+		case !n.registry.CaughtUp():
 			why = append(why, "the node has not caught up with the ownership group yet")
 		default:
 			n.ready.Store(true)

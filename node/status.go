@@ -53,7 +53,7 @@ func (n *Node) nodeStatuses() []api.NodeStatus {
 		}
 		nodes = append(nodes, api.NodeStatus{
 			ID: m.ID, Region: m.Region, Zone: m.Zone, URL: m.ClientURL, MeshAddr: m.MeshAddr.String(), Version: m.Version,
-			Latitude: m.Latitude, Longitude: m.Longitude, State: state, Draining: m.Draining, Failing: m.Failing, CPU: m.Load.CPU,
+			Latitude: m.Latitude, Longitude: m.Longitude, State: state, Draining: m.Draining, Ephemeral: m.Ephemeral, Failing: m.Failing, CPU: m.Load.CPU,
 			EgressBitrate: m.Load.EgressBitrate, Participants: m.Load.Participants, Capacity: m.Load.Capacity, RTTMs: milliseconds(r),
 		})
 	}

@@ -101,7 +101,8 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 		require.Equal(t, []mesh.NodeID{"a"}, a.status(t).Ownership.Voters, "a group of its own")
 		require.Contains(t, a.log.String(), "new group started")
 		a.mend(t, b)
-		requireOneMesh(t, 3, a, b)
+		a.awaitNoLeader(t, "voters that are away: c")
+		requireOneMesh(t, 3, a, b, runReady(t, configs[2]))
 	})
 }
 

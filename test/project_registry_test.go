@@ -57,13 +57,14 @@ func TestProjectsAreKeptByEachNode(t *testing.T) {
 			return !strings.Contains(voter.asOperator(t, http.MethodGet, "/v1/projects", ""), "bank")
 		}, patience(t), 100*time.Millisecond)
 
-		t.Log("a node that restarts without a quorum serves its projects")
+		t.Log("a node that restarts without a quorum accepts no key of a project")
 		kill(t, nodes...)
 		watcher = runNode(t, watcher.cfg)
-		shop.eventuallyHas(t, watcher, "")
+		_, err = shop.openRoomsAt(t, watcher)
+		require.Error(t, err)
 		require.False(t, watcher.ownership.Status().Ready)
 
-		t.Log("and gives them back to a mesh that has lost its log")
+		t.Log("but gives the projects back to a mesh that has lost its log")
 		cfg := voter.cfg
 		cfg.DataDir = t.TempDir()
 		shop.eventuallyHas(t, runNode(t, cfg), "")

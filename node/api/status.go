@@ -53,8 +53,9 @@ type NodeStatus struct {
 	Longitude     float64     `json:"longitude"`
 	State         string      `json:"state"` // "alive", "suspect", "left", "dead"
 	Draining      bool        `json:"draining"`
-	Failing       bool        `json:"failing,omitempty"` // it serves clients badly
-	CPU           float64     `json:"cpu"`               // share of all processors, 0 to 1
+	Ephemeral     bool        `json:"ephemeral,omitempty"` // its disk ends with it
+	Failing       bool        `json:"failing,omitempty"`   // it serves clients badly
+	CPU           float64     `json:"cpu"`                 // share of all processors, 0 to 1
 	EgressBitrate uint64      `json:"egress_bits_per_second"`
 	Participants  uint32      `json:"participants"`
 	Capacity      uint32      `json:"capacity"` // 0: not limited

@@ -11,11 +11,10 @@ import (
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// racePause follows a lost race, in case this node has not heard of the winner yet.
-const racePause = 20 * time.Millisecond
+// maxIDs is how many projects a mesh can have in its life. Other parts need the rest of ownership.MaxRecords.
+const maxIDs = 3000
 
 var errNoSealKey = fmt.Errorf("%w: the mesh has no key to seal the secrets of projects: set projects.seal_key to the same value on all nodes, "+
 	"for example from 'openssl rand -hex 32', and restart them", project.ErrConflict)
@@ -36,6 +35,9 @@ func (r *Registry) Create(ctx context.Context, p *project.Project) (*project.Pro
 			return nil, fmt.Errorf("%w: project %s was deleted, and an ID is not given again: choose another", project.ErrConflict, p.ID)
 		}
 		others := r.deps.Table.Current().All()
+		if len(others) >= maxIDs {
+			return nil, explain(ownership.ErrTableFull)
+		}
 		if len(slices.DeleteFunc(slices.Clone(others), func(o *project.Project) bool { return o.State == project.Deleted })) >= project.Max {
 			return nil, fmt.Errorf("%w: a mesh has at most %d projects: delete one first", project.ErrConflict, project.Max)
 		}
@@ -112,10 +114,16 @@ func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision)
 		return nil, none, explain(ctx.Err())
 	}
 	for {
-		r.catchUp()
+		if err := r.deps.Store.Sync(ctx); err != nil { // A refusal, too, has to rest on the latest version.
+			return nil, none, explain(err)
+		}
+		r.readRaft()
 		r.mu.Lock()
 		before := r.entries[id]
 		r.mu.Unlock()
+		if before.unconfirmed { // It is about to be imported.
+			before = r.keys.open(id, before.record)
+		}
 		next, err := decide(before)
 		if err != nil || next == nil {
 			return nil, none, err
@@ -127,9 +135,9 @@ func (r *Registry) commit(ctx context.Context, id mesh.Project, decide decision)
 		}
 		switch err := r.deps.Store.Put(ctx, record); {
 		case err == nil:
-			r.take([]ownership.Record{record}, false)
+			r.learn(record)
 			return next, record, nil
-		case !errors.Is(err, ownership.ErrStaleVersion) || !wait.For(ctx, racePause):
+		case !errors.Is(err, ownership.ErrStaleVersion):
 			return nil, none, explain(err)
 		}
 	}
@@ -166,7 +174,7 @@ func (r *Registry) answerKeys(context.Context, mesh.NodeID, *struct{}) (*[]strin
 // explain turns an error of the store into one of a project.Manager.
 func explain(err error) error {
 	if errors.Is(err, ownership.ErrTableFull) {
-		return fmt.Errorf("%w: this mesh has given %d IDs, which is the most, and those of deleted projects count: use another mesh", project.ErrConflict, ownership.MaxRecords)
+		return fmt.Errorf("%w: this mesh has given %d IDs, which is the most, and those of deleted projects count: use another mesh", project.ErrConflict, maxIDs)
 	}
 	return fmt.Errorf("%w: the mesh has not confirmed the change in time, and may still make it: see whether 'meridian status' shows a leader, and try again", project.ErrUnavailable)
 }

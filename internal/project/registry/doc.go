@@ -1,11 +1,13 @@
-// Package registry keeps the projects of a mesh: in Raft, and on the disk of each node.
+// Package registry keeps the projects of a mesh in Raft.
 //
-//	Create, Change ─▶ check ─▶ seal ─▶ Raft ─────────▶ each node: open ─▶ project.Table
-//	                            └─ once committed, to all live nodes ─┘ └─▶ its file ─▶ Raft again, if that has less
+//	Create, Change ─▶ check ─▶ seal ─▶ Raft ─▶ each node: open ─▶ project.Table ─▶ its file, for backups
 //
-// A project is one record with a version. A change reads it, and puts the next version; of two at once, one is repeated. A node takes each
-// version above its own, and Raft's if both are the same. So the files bring the projects back after a restore, after the loss of Raft's log, and
-// when the group that had them gives way to another. A deletion counts as later than any other change.
+// A project is one record with a version. A change reads it behind a barrier, and puts the next version; of two at once, one is repeated. Before it
+// returns, it tells the live nodes of the commit, since their views may lag. Raft alone decides: its record replaces whatever a node has read
+// or was told, also a higher version (follow.go).
+//
+// A node that starts has the settings of its file, but no keys until it has caught up. It imports a project only if Raft has no record of it. Records
+// are never removed, so that happens only in a new group, as after a restore from a backup.
 //
 // # Sealing
 //
@@ -27,7 +29,7 @@
 //
 // # Units and limits
 //
-// A record has at most 64 KiB, and a mesh gives 4096 IDs in its life. A change takes at most ten seconds in Raft, and five for the other nodes. What
+// A record has at most 64 KiB, and a mesh gives 3000 IDs in its life. A change takes at most ten seconds in Raft, and five for the other nodes. What
 // concerns several projects (their number, their identity providers) is checked by the asked node, so two nodes that are asked within the same
 // moment can both agree.
 //

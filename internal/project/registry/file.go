@@ -44,7 +44,9 @@ func (r *Registry) load() error {
 	for _, kept := range f.Records {
 		record := ownership.Record{Key: kept.Key, Version: kept.Version, Data: kept.Data}
 		if id, ok := idOf(record); ok {
-			r.entries[id], r.purges[id] = r.keys.open(id, record), min(kept.Purges, purgesBeforeDeleted)
+			e := r.keys.open(id, record)
+			e.unconfirmed, e.project.Keys, e.project.AdminToken = true, nil, ""
+			r.entries[id], r.purges[id] = e, min(kept.Purges, purgesBeforeDeleted)
 		}
 	}
 	r.publishLocked()
@@ -63,6 +65,6 @@ func (r *Registry) saveLocked() {
 		err = disk.Replace(r.cfg.File, text, 0o600)
 	}
 	if r.unsaved = err; err != nil {
-		wait.Wake(r.toMend)
+		wait.Wake(r.toFollow)
 	}
 }

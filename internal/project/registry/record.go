@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -21,8 +22,7 @@ const (
 	format = 1
 	// keyPrefix begins the key of a project's record. The ID follows.
 	keyPrefix = "project/"
-	// goneVersions is added to the version in the record of a project that is gone. So a deletion is later than all that another group has made of
-	// the project.
+	// goneVersions is added to the version in the record of a project that is gone. It is part of the stored format.
 	goneVersions = 1 << 62
 )
 
@@ -104,13 +104,19 @@ type entry struct {
 	project  *project.Project // It is only the outline if problem is set.
 	sealedBy string           // It is a sealKey.id.
 	problem  error
+
+	unconfirmed bool      // read from the file; the project lacks its keys, which may have been withdrawn since
+	learned     time.Time // when this node heard of the commit; zero once its view of Raft has it
 }
 
 // idOf returns the project of a record, and false if the record is of another kind.
 func idOf(r ownership.Record) (mesh.Project, bool) {
 	text, ok := strings.CutPrefix(r.Key, keyPrefix)
+	if !ok {
+		return "", false
+	}
 	id, err := mesh.ParseProject(text)
-	return id, ok && err == nil
+	return id, err == nil
 }
 
 // damaged stands for a project of which not even the outline is readable. It has the longest retention, so that the node deletes nothing too early.

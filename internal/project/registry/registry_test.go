@@ -59,6 +59,10 @@ func (f *fakeRaft) Records() ([]ownership.Record, bool, <-chan struct{}) {
 	return slices.Collect(maps.Values(f.records)), true, f.changed
 }
 
+func (*fakeRaft) Sync(context.Context) error { return nil }
+
+func (*fakeRaft) CaughtUp() bool { return true }
+
 func (f *fakeRaft) change(edit func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -71,6 +75,10 @@ func (f *fakeRaft) change(edit func()) {
 type deaf struct{ Store }
 
 func (deaf) Records() ([]ownership.Record, bool, <-chan struct{}) { return nil, false, nil }
+
+func (deaf) Sync(context.Context) error { return ownership.ErrNoLeader }
+
+func (deaf) CaughtUp() bool { return false }
 
 type testMesh struct {
 	*clustertest.Mesh
@@ -191,22 +199,25 @@ func TestNoChangeIsLostInARace(t *testing.T) {
 	})
 }
 
-func TestTheFileServesWithoutRaftAndRefillsIt(t *testing.T) {
+func TestTheFileGivesNoKeysAndFillsANewGroup(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
 		a := m.start("a", key1, "", nil)
 		p := a.create(t, "shop")
 		a.stop()
 		a = m.start("a", key1, "", deaf{m.raft})
-		require.Equal(t, p, a.get("shop"))
+		require.False(t, a.CaughtUp())
+		require.Empty(t, a.get("shop").Keys)
+		require.Equal(t, p.Settings, a.get("shop").Settings)
+		require.ErrorIs(t, a.edit(t, "bank", nothing), project.ErrUnavailable, "it cannot tell that there is none")
 		a.stop()
 
 		m.raft.change(func() { clear(m.raft.records); m.raft.refusal = ownership.ErrNoLeader })
 		a, b := m.start("a", key1, "", nil), m.start("b", key1, "", nil)
-		time.Sleep(2 * mendAfter)
+		time.Sleep(2 * settleAfter)
 		require.Contains(t, a.problems(), "Raft lacks")
 		require.ErrorIs(t, a.edit(t, "shop", nothing), project.ErrUnavailable)
 		m.raft.change(func() { m.raft.refusal = nil })
-		time.Sleep(2 * mendAfter)
+		time.Sleep(2 * settleAfter)
 		require.Equal(t, p, b.get("shop"))
 		require.Empty(t, a.Problems())
 
@@ -322,23 +333,30 @@ func TestDeletion(t *testing.T) {
 	})
 }
 
-func TestADeletionOutlastsTheChangesOfAnotherGroup(t *testing.T) {
+func TestAHigherVersionOutsideRaftBringsNoKeyBack(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *testMesh) {
 		a := m.start("a", key1, "", nil)
-		p := a.create(t, "shop").Clone()
-		require.NoError(t, a.edit(t, "shop", remove))
-		time.Sleep(2 * lastPurgeAfter)
-
-		p.Version = 9
-		record, err := a.keys.seal(p)
+		withKey := a.create(t, "shop").Clone()
+		require.NoError(t, a.edit(t, "shop", func(p *project.Project) { p.Keys = nil }))
+		withKey.Version = 9 // as another group has made it
+		record, err := a.keys.seal(withKey)
 		require.NoError(t, err)
-		m.raft.change(func() { m.raft.records[record.Key] = record })
-		b := m.start("b", key1, "", nil)
-		time.Sleep(2 * lastPurgeAfter)
+
+		b := m.start("b", key1, "", deaf{m.raft})
+		b.learn(record)
+		b.stop()
+		b = m.start("b", key1, "", nil)
+		require.True(t, b.CaughtUp())
+		require.Empty(t, b.get("shop").Keys, "from its file")
+		require.Contains(t, b.problems(), "older version of project shop")
+
+		b.learn(record)
+		time.Sleep(2 * settleAfter)
 		for _, n := range []*testNode{a, b} {
-			require.Equal(t, &project.Project{ID: "shop", State: project.Deleted, Created: p.Created, Version: 3}, n.get("shop"))
-			require.EqualValues(t, allPurges, n.purged.Load())
+			require.Empty(t, n.get("shop").Keys)
 		}
+		require.NoError(t, a.edit(t, "shop", nothing))
+		require.Empty(t, b.Problems())
 	})
 }
 
