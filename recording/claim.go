@@ -165,11 +165,7 @@ func (j *job) awaitPaths(ctx context.Context) error {
 func (j *job) rename(output int) *Recording {
 	r := j.update(func(r *Recording) { r.rename(output) })
 	if r != nil {
-		j.saving.Lock()
-		defer j.saving.Unlock()
-		if latest, own := j.state(); own {
-			j.save(latest)
-		}
+		j.save()
 	}
 	return r
 }

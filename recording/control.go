@@ -51,7 +51,7 @@ func (s *Service) Start(ctx context.Context, q Request) (Recording, error) {
 }
 
 // StartAutomatic is Start for a recording that a room is configured with. Nobody waits for its answer, so a recording that no node has room for
-// is listed as failed instead of being refused.
+// is listed as failed instead of being refused, and it also starts without a quorum.
 func (s *Service) StartAutomatic(ctx context.Context, q Request) (Recording, error) {
 	return s.start(ctx, q, true)
 }
@@ -59,6 +59,11 @@ func (s *Service) StartAutomatic(ctx context.Context, q Request) (Recording, err
 func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recording, error) {
 	if err := cmp.Or(q.Validate(), s.CanServe(&q)); err != nil {
 		return Recording{}, err
+	}
+	if !automatic {
+		if err := s.awaitQuorum(ctx); err != nil {
+			return Recording{}, err
+		}
 	}
 	room, people, err := s.deps.Rooms.Find(ctx, q.Room)
 	if errors.Is(err, ErrNotFound) {
@@ -103,16 +108,16 @@ func (s *Service) coordinator(room mesh.RoomName, pin mesh.Pin) mesh.NodeID {
 	return first(s.cluster.HomesInside(pin, string(room), 1))
 }
 
-func (s *Service) stop(_ context.Context, q *target) (*Recording, *failure) {
-	r, problem := s.control(q.ID, func(j *job, _ *Recording) (*Recording, *failure) { return j.stop(now(), nil), nil })
-	if r != nil && r.State == Ending { // A stop may be repeated.
-		problem = nil
+func (s *Service) stop(ctx context.Context, q *target) (*Recording, *failure) {
+	r, problem := s.control(ctx, q.ID, func(j *job, _ *Recording) (*Recording, *failure) { return j.stop(now(), nil), nil })
+	if problem != nil && problem.Is(ErrState) && r.State == Ending { // A stop may be repeated.
+		problem = s.commit(ctx, q.ID)
 	}
 	return r, problem
 }
 
-func (s *Service) setLayout(_ context.Context, q *layoutRequest) (*Recording, *failure) {
-	return s.control(q.ID, func(j *job, r *Recording) (*Recording, *failure) {
+func (s *Service) setLayout(ctx context.Context, q *layoutRequest) (*Recording, *failure) {
+	return s.control(ctx, q.ID, func(j *job, r *Recording) (*Recording, *failure) {
 		if r.Request.Kind != OfRoom {
 			return nil, fail(ErrState, "recording %s has no layout: only those of a whole room have one", r.ID)
 		}
@@ -120,8 +125,9 @@ func (s *Service) setLayout(_ context.Context, q *layoutRequest) (*Recording, *f
 	})
 }
 
-// control changes a recording that this node records. change returns neither a recording nor a problem if the recording is no longer its job's.
-func (s *Service) control(id string, change func(*job, *Recording) (*Recording, *failure)) (_ *Recording, problem *failure) {
+// control changes a recording that this node records, at once, and then commits it. change returns neither a recording nor a problem if
+// the recording is no longer its job's.
+func (s *Service) control(ctx context.Context, id string, change func(*job, *Recording) (*Recording, *failure)) (_ *Recording, problem *failure) {
 	s.mu.Lock()
 	r, j := s.findLocked(id), s.jobs[id]
 	s.mu.Unlock()
@@ -132,9 +138,15 @@ func (s *Service) control(id string, change func(*job, *Recording) (*Recording, 
 		return r, fail(ErrState, "recording %s is %s, and cannot be changed", r.ID, r.State)
 	case j != nil:
 		if r, problem = change(j, r); r != nil || problem != nil {
-			j.wake()
+			if j.wake(); problem == nil {
+				problem = s.commit(ctx, id)
+			}
 			return r, problem
 		}
 	}
-	return nil, fail(ErrUnavailable, "recording %s is moving to another node: try again in a few seconds", id)
+	return nil, moving(id)
+}
+
+func moving(id string) *failure {
+	return fail(ErrUnavailable, "recording %s is moving to another node: try again in a few seconds", id)
 }

@@ -106,8 +106,8 @@ func (s *Service) assign(ctx context.Context, r Recording) (Recording, error) {
 	others := slices.DeleteFunc(s.recorders(r.Regions), func(id mesh.NodeID) bool { return id == r.Node })
 	r, err := s.beginAt(ctx, r, r.Node)
 	refused := func() bool {
-		_, everywhere := errors.AsType[*project.Refusal](err)
-		return ctx.Err() == nil && !everywhere && (errors.Is(err, ErrLimit) || errors.Is(err, ErrUnavailable))
+		problem, failed := errors.AsType[*failure](err)
+		return failed && ctx.Err() == nil && problem.Refusal == nil && !problem.Begun && (errors.Is(err, ErrLimit) || errors.Is(err, ErrUnavailable))
 	}
 	for group := range slices.Chunk(cluster.HomesAmong(others, string(r.Request.Room), len(others)), askedAtOnce) {
 		if !refused() {
@@ -146,7 +146,12 @@ func (s *Service) begin(ctx context.Context, r *Recording) (*Recording, *failure
 		return nil, problem
 	}
 	j, problem := s.accept(r)
-	if j == nil || r.Request.Kind.rule() || !slices.ContainsFunc(r.Request.Job.Outputs, func(o compose.Output) bool { return o.Path != "" && !r.inFolder(o.Path) }) {
+	if problem == nil && !r.Automatic {
+		if problem = s.commit(ctx, r.ID); problem != nil {
+			problem.Begun = true
+		}
+	}
+	if j == nil || problem != nil || r.Request.Kind.rule() || !slices.ContainsFunc(r.Request.Job.Outputs, func(o compose.Output) bool { return o.Path != "" && !r.inFolder(o.Path) }) {
 		return nil, problem
 	}
 	ctx, cancel := context.WithTimeout(ctx, pathsWithin)
@@ -169,7 +174,7 @@ func (s *Service) admit(ctx context.Context, r *Recording) *failure {
 	}
 	err := s.deps.Admit(ctx, r.Request.Room, r.ID)
 	if refusal, ok := errors.AsType[*project.Refusal](err); ok {
-		return &failure{ErrLimit.Error(), refusal.Error(), refusal}
+		return &failure{Kind: ErrLimit.Error(), Text: refusal.Error(), Refusal: refusal}
 	} else if err != nil {
 		return unreachable(err)
 	}
@@ -194,7 +199,7 @@ func (s *Service) checkNewLocked(r *Recording) (known bool, _ *failure) {
 	switch {
 	case !valid(r) || r.Node != s.self || !s.cluster.Inside(r.Regions, s.self):
 		return false, fail(ErrInvalid, "the recording is not one for node %s", s.self)
-	case s.findLocked(r.ID) != nil:
+	case s.ownLocked(r.ID) != nil || s.records.Get(r.ID) != nil:
 		return true, nil
 	case s.gone(r):
 		return false, errNoRoom

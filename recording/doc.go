@@ -4,13 +4,17 @@
 //	Start ─▶ first home of the room ─▶ the recording's node: job ─▶ leg ─▶ track ─▶ storage ─▶ compose ─▶ outputs
 //
 // A recording is starting until it has a source, active while its leg runs, ending while it is uploaded and composed, and then complete, failed,
-// aborted or at its limit. Only its node changes it. It is a record of package cluster, with copies at three homes of its room and at its
-// successor, so that another node can go on:
+// aborted or at its limit. Only its node changes it. It is a record of package cluster, with copies on the disks of five homes of its room and
+// of its successor, so that another node can go on:
 //
 //	nobody hears its node for 2 s      │ a successor begins the next leg, if it has a quorum, and names the gap
 //	its node drains                    │ it names a successor, and records on until that one does
 //	its node restarts                  │ it goes on from its folder, unless another node has
 //	two nodes record it                │ the later leg wins; the composer uses both
+//
+// A request acts at once, and is acknowledged when a majority has stored its result (durable.go). A node that knows of a stop repeats it at a later
+// leg that does not. A deleted recording leaves a tombstone. Copies and tombstones are kept for a week after the end, within which other nodes stand
+// in for one that is lost (aftercare.go).
 //
 // A recording that has ended is kept by its last node. The cluster's index leads from an ID or a room to the nodes that have such recordings.
 //
@@ -27,9 +31,9 @@
 //
 // # Goroutines
 //
-//   - Run: takes over recordings of silent nodes, and deletes expired ones. Those of package storage run beside it.
+//   - Run: takes over recordings of silent nodes. Beside it run expire, review, storeChanges, and those of package storage.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
-//     waits for a live composer, and one reads how far the former leg got.
+//     waits for a live composer, one for the first commit, and one reads how far the former leg got.
 //
 // # Units and limits
 //

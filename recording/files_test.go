@@ -159,7 +159,12 @@ func TestErasureDeletesTheRecordingsOfOneUser(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, ids)
 		time.Sleep(time.Second)
-		require.Empty(t, filesIn(t, m.cfg.Storage.Folder, m.a.dir))
+		var tombstones []string
+		for _, r := range m.a.copies.load(m.a.log) {
+			require.True(t, r.deleted())
+			tombstones = append(tombstones, "copies/"+r.ID+".json")
+		}
+		require.Equal(t, tombstones, filesIn(t, m.cfg.Storage.Folder, m.a.dir))
 		for _, n := range m.nodes {
 			require.False(t, n.knows(open), n.id)
 			require.Empty(t, n.List(t.Context(), Query{ID: open}))

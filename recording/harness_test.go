@@ -43,6 +43,7 @@ type testMesh struct {
 	admit     func(mesh.RoomName) error // It is called with mu held.
 	skew      atomic.Uint32             // added to the timestamps of all microphones
 	recorders int
+	joins     atomic.Int32
 	announced []Recording
 	audited   []string
 }
@@ -53,10 +54,11 @@ type node struct {
 	peer *clustertest.Node
 	id   mesh.NodeID
 	dir  string
-	halt func() // It ends the service.
+	mute atomic.Bool // Its announcements are lost.
+	halt func()      // It ends the service.
 }
 
-// inCluster runs a test in a mesh of eight nodes, of which at most five know a recording.
+// inCluster runs a test in a mesh of eight nodes, of which at most seven know a recording.
 func inCluster(t *testing.T, change func(*Config), test func(*testing.T, *testMesh)) {
 	inMeshOf(t, "abcdefgh", change, test)
 }
@@ -98,7 +100,11 @@ func (m *testMesh) start(id mesh.NodeID, dir string) *node {
 			m.locked(func() { err = m.admit(room) })
 			return err
 		},
-		Announce:     func(r Recording) { m.locked(func() { m.announced = append(m.announced, r) }) },
+		Announce: func(r Recording) {
+			if !n.mute.Load() {
+				m.locked(func() { m.announced = append(m.announced, r) })
+			}
+		},
 		Pin:          func(mesh.RoomName) (pin mesh.Pin) { m.locked(func() { pin = m.pin }); return pin },
 		CheckWebhook: func(mesh.Project, Webhook) error { return nil },
 		Audit:        func(e audit.Entry) { m.locked(func() { m.audited = append(m.audited, e.Identity+" "+e.Change) }) },
@@ -171,6 +177,7 @@ func (m *testMesh) Find(_ context.Context, room mesh.RoomName) (id mesh.RoomID, 
 }
 
 func (m *testMesh) Join(context.Context, mesh.RoomName, mesh.Identity, mesh.ConsentPolicy) (Recorder, error) {
+	m.joins.Add(1)
 	m.locked(func() { m.recorders++ })
 	return m, nil
 }
@@ -304,10 +311,13 @@ func (n *node) sound(name string) (total time.Duration) {
 	return total
 }
 
+// states returns the announced states as a receiver sees them, which drops an event that it has had.
 func (m *testMesh) states() (all []State) {
 	m.locked(func() {
-		for _, r := range m.announced {
-			all = append(all, r.State)
+		for i, r := range m.announced {
+			if !slices.ContainsFunc(m.announced[:i], func(o Recording) bool { return o.ID == r.ID && o.Leg == r.Leg && o.Version == r.Version }) {
+				all = append(all, r.State)
+			}
 		}
 	})
 	return slices.Compact(all)

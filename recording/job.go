@@ -37,8 +37,9 @@ type job struct {
 	done     chan struct{} // closed after run has returned
 	wg       sync.WaitGroup
 
-	saving sync.Mutex // orders updates with their files and announcements
-	last   *Recording // guarded by s.mu; the latest state that is this job's
+	saving sync.Mutex   // orders updates with their files and announcements
+	held   []*Recording // guarded by saving; announcements that wait for the first commit, or nil
+	last   *Recording   // guarded by s.mu; the latest state that is this job's
 
 	counted time.Time // guarded by s.mu; the tally has the job's time up to this
 
@@ -51,6 +52,7 @@ func (s *Service) startJobLocked(ctx context.Context, r *Recording) {
 		s: s, share: s.shareLocked(r.project()), id: r.ID, log: s.log.With("recording", r.ID, "room", r.Request.Room), webhooks: r.Request.Webhooks,
 		changed: make(chan struct{}, 1), named: make(chan struct{}), done: make(chan struct{}), last: r, counted: now(),
 	}
+	j.held = r.unannouncedStart()
 	ctx, cancel := context.WithCancel(ctx)
 	s.jobs[r.ID], j.share.jobs[j] = j, cancel
 	s.wg.Go(func() {
@@ -92,6 +94,9 @@ func (j *job) update(change func(*Recording)) *Recording {
 		r = r.withoutSecrets()
 		delete(s.jobs, j.id)
 		s.ended[j.id] = &r
+		if r.Announcing = !r.Request.Kind.rule(); r.Announcing {
+			s.announced[j.id] = time.Now()
+		}
 	}
 	j.last = &r
 	s.records.Put(&r)
@@ -99,7 +104,7 @@ func (j *job) update(change func(*Recording)) *Recording {
 	news := r.State != old.State || r.Details != old.Details || r.Warning != old.Warning || r.Request.Job.Layout != old.Request.Job.Layout ||
 		!slices.Equal(r.Request.Job.Outputs, old.Request.Job.Outputs) || r.failedOutputs() > old.failedOutputs()
 	if news || len(r.Users) != len(old.Users) {
-		j.save(&r)
+		j.save()
 	}
 	if news && !r.Request.Kind.rule() {
 		j.announce(&r)
@@ -107,10 +112,9 @@ func (j *job) update(change func(*Recording)) *Recording {
 	return &r
 }
 
-func (j *job) save(r *Recording) {
-	if err := j.s.files.save(r); err != nil {
-		j.s.files.remove(r.ID) // with an earlier state, a restart could resume what was stopped
-		j.log.Warn("recording not saved in the node's list: a restart would forget it", "err", err)
+func (j *job) save() {
+	if err := j.s.store(j.id); err != nil {
+		j.log.Warn("recording not saved in the node's list: only its copies on other nodes outlast a restart", "err", err)
 	}
 }
 
@@ -130,6 +134,7 @@ func (j *job) stop(at time.Time, err error) *Recording {
 }
 
 func (j *job) run(ctx context.Context) {
+	j.announceStart(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		j.wg.Wait()
@@ -138,13 +143,8 @@ func (j *job) run(ctx context.Context) {
 		}
 	}()
 	defer cancel()
-	j.saving.Lock()
+	j.save()
 	r, _ := j.state()
-	j.save(r)
-	if r.Leg == 1 && r.Version == 0 && !r.Request.Kind.rule() {
-		j.announce(r)
-	}
-	j.saving.Unlock()
 	var err error
 	if r.Records() {
 		err = j.prepare(ctx, r)

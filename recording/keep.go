@@ -20,16 +20,28 @@ import (
 const (
 	maxListed      = 50_000
 	expireInterval = 10 * time.Minute
-	remembered     = time.Hour // The record of a recording that has ended is kept this long, for a node that has missed its end.
+	// The records of ended and deleted recordings are kept this long, for a node that has missed that or lost its disk. Each node has at most
+	// maxRemembered, so that the homes have room for its open ones.
+	remembered    = 7 * 24 * time.Hour
+	maxRemembered = 20_000
 )
 
 func (s *Service) delete(ctx context.Context, id string) *failure {
+	if problem := s.remove(ctx, id); problem != nil {
+		return problem
+	}
+	return s.commit(ctx, id)
+}
+
+func (s *Service) remove(ctx context.Context, id string) *failure {
 	s.mu.Lock()
 	r := s.findLocked(id)
 	s.mu.Unlock()
 	switch {
-	case r == nil || r.Node != s.self:
+	case r == nil:
 		return fail(ErrNotFound, "egress %.80q does not exist", id)
+	case r.Node != s.self:
+		return moving(id)
 	case !r.Ended():
 		return fail(ErrState, "recording %s is %s: stop it, and delete it when it has ended", id, r.State)
 	}
@@ -37,7 +49,7 @@ func (s *Service) delete(ctx context.Context, id string) *failure {
 		s.log.Warn("recording not deleted", "recording", id, "err", err)
 		return fail(ErrUnavailable, "recording %s cannot be deleted now: %s", id, causeOf(err))
 	}
-	s.forget(id)
+	s.bury(r)
 	return nil
 }
 
@@ -48,7 +60,7 @@ type purge struct {
 }
 
 // purgeEverywhere purges this node's storage, and that of the nodes which may have recorded earlier legs into their own. One that is away
-// keeps its leg until it returns, finds the recording open in its list, and lists it again.
+// keeps its leg until it returns and gets the tombstone.
 func (s *Service) purgeEverywhere(ctx context.Context, p *purge) error {
 	if p.Recording.Leg == 1 || s.cfg.shared() {
 		return s.purge(ctx, p)
@@ -142,11 +154,11 @@ func (s *Service) deleteSources(ctx context.Context, r *Recording, user string) 
 	return nil
 }
 
+// forget takes a recording off the list, and leaves its files.
 func (s *Service) forget(id string) {
-	s.files.remove(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.ended, id)
+	s.releaseLocked(id)
 	s.records.Withdraw(id)
 	s.indexLocked(id)
 }
@@ -156,11 +168,7 @@ func (s *Service) expire(ctx context.Context) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
 		own := slices.Collect(maps.Values(s.ended))
-		for r := range s.records.All() {
-			if r.Ended() && time.Since(r.EndedAt) > remembered {
-				s.records.Forget(r.ID)
-			}
-		}
+		s.expireRecordsLocked()
 		s.mu.Unlock()
 		slices.SortFunc(own, func(a, b *Recording) int { return b.EndedAt.Compare(a.EndedAt) })
 		listed := map[mesh.Project]int{}
@@ -172,10 +180,28 @@ func (s *Service) expire(ctx context.Context) {
 			case r.Request.Kind.rule() && age > remembered, keep == 0 && listed[r.project()] > maxListed:
 				s.forget(r.ID)
 			case keep > 0 && age > keep:
-				_ = s.delete(ctx, r.ID) // it is logged, and tried again
+				_ = s.remove(ctx, r.ID) // it is logged, and tried again
 			}
 		}
 		wait.For(ctx, expireInterval)
+	}
+}
+
+// expireRecordsLocked drops the records that are no longer remembered.
+func (s *Service) expireRecordsLocked() {
+	var own []*Recording
+	for r := range s.records.All() {
+		switch {
+		case r.Ended() && !r.recent(), r.Node != s.self && s.gone(r):
+			s.forgetCopyLocked(r.ID)
+		case r.Ended() && r.Node == s.self:
+			own = append(own, r)
+		}
+	}
+	slices.SortFunc(own, func(a, b *Recording) int { return b.UpdatedAt.Compare(a.UpdatedAt) })
+	for _, r := range own[min(len(own), maxRemembered):] {
+		s.records.Withdraw(r.ID)
+		s.storeSoonLocked(r.ID)
 	}
 }
 
@@ -197,7 +223,7 @@ func (s *Service) EraseIn(ctx context.Context, in mesh.Project, user string) (id
 			problem = s.purgeEverywhere(ctx, &purge{Recording: *r, User: user})
 		default:
 			if problem = s.purgeEverywhere(ctx, &purge{Recording: *r}); problem == nil && !r.wroteToABucket() {
-				s.forget(r.ID)
+				s.bury(r)
 				continue
 			}
 		}

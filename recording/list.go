@@ -26,7 +26,7 @@ func formatOf(r *Recording) int {
 	return projectListFormat
 }
 
-// listFiles keeps a JSON file for each recording of this node. Those of open recordings have the credentials of their outputs.
+// listFiles keeps a JSON file for each of some recordings. Those of open recordings have the credentials of their outputs.
 type listFiles struct{ dir string }
 
 type listEntry struct {

@@ -40,7 +40,10 @@ type (
 		ID      string
 		Streams streamChange
 	}
-	listing  struct{ List []Recording }
+	listing struct {
+		List    []Recording
+		Deleted []string `json:",omitempty"` // IDs with a tombstone
+	}
 	roomList struct{ Rooms []mesh.RoomName }
 	capacity struct{ Free int } // It counts the further recordings whose live outputs a node could make.
 )
@@ -63,7 +66,7 @@ func (s *Service) newMethods(service *cluster.Service) methods {
 		read:     newQuestion(service, "read", filesTimeout, s.read),
 		capacity: newQuestion(service, "capacity", briefTimeout, s.capacity),
 		recorded: newQuestion(service, "recorded", briefTimeout, s.recordedHere),
-		list:     newQuestion(service, "list", askTimeout, func(_ context.Context, q *Query) *listing { return &listing{s.listKnown(q)} }),
+		list:     newQuestion(service, "list", askTimeout, func(_ context.Context, q *Query) *listing { return s.known(q) }),
 	}
 }
 

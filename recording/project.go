@@ -100,16 +100,15 @@ func (s *Service) DeleteProject(ctx context.Context, p mesh.Project) error {
 
 // abandon ends the jobs of a project, waits for them, and forgets its recordings.
 func (s *Service) abandon(p mesh.Project) {
-	var own []string
+	var ids []string
 	var jobs map[*job]context.CancelFunc
 	s.mu.Lock()
 	for _, r := range slices.DeleteFunc(s.allLocked(), func(r *Recording) bool { return r.project() != p }) {
-		if s.ownLocked(r.ID) == nil {
+		if ids = append(ids, r.ID); s.ownLocked(r.ID) == nil {
 			s.records.Forget(r.ID)
 			continue
 		}
-		own = append(own, r.ID)
-		s.releaseLocked(r.ID, s.self)
+		s.releaseLocked(r.ID)
 		s.records.Withdraw(r.ID)
 		s.indexLocked(r.ID)
 	}
@@ -123,8 +122,8 @@ func (s *Service) abandon(p mesh.Project) {
 	for j := range jobs {
 		<-j.done
 	}
-	for _, id := range own { // No job writes these any more.
-		s.files.remove(id)
+	for _, id := range ids { // No job writes these any more.
+		_ = s.store(id) // It only removes.
 		_ = os.RemoveAll(s.workDir(id))
 	}
 }

@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -31,7 +32,7 @@ func (r *Recording) Position() string {
 	return r.CreatedAt.UTC().Format("20060102150405.000000") + r.ID
 }
 
-// List returns at most MaxPage recordings of one project, newest first, without secrets. Ended ones of nodes that do not answer are missing.
+// List returns at most MaxPage recordings of one project, newest first, without secrets. Of a node that is gone, only those of the last week are there.
 //
 // It asks all nodes only if the query names neither an ID nor a room, or an ID that no live node has.
 func (s *Service) List(ctx context.Context, q Query) []Recording {
@@ -51,7 +52,7 @@ func (s *Service) holders(ctx context.Context, q *Query) []mesh.NodeID {
 		nodes, _ = s.index.Find(ctx, q.ID)
 	case q.Room != "":
 		if found, err := s.index.Find(ctx, string(q.Room)); err == nil {
-			nodes = slices.Concat(found, s.cluster.HomesInside(s.deps.Pin(q.Room), string(q.Room), copies))
+			nodes = slices.Concat(found, s.cluster.HomesInside(s.deps.Pin(q.Room), string(q.Room), askedHomes))
 		}
 	}
 	if len(nodes) == 0 {
@@ -64,6 +65,13 @@ func (s *Service) holders(ctx context.Context, q *Query) []mesh.NodeID {
 
 // listAt returns the latest states that some nodes know.
 func (s *Service) listAt(ctx context.Context, nodes []mesh.NodeID, q *Query) []Recording {
+	list, _ := s.collect(ctx, nodes, q)
+	return list
+}
+
+// collect is listAt, and also returns the IDs that any of the nodes knows to be deleted.
+func (s *Service) collect(ctx context.Context, nodes []mesh.NodeID, q *Query) (_ []Recording, deleted map[string]bool) {
+	deleted = map[string]bool{}
 	latest := map[string]Recording{}
 	hasNone := map[mesh.NodeID]bool{}
 	for _, result := range s.methods.list.CallAll(ctx, nodes, q) {
@@ -71,20 +79,28 @@ func (s *Service) listAt(ctx context.Context, nodes []mesh.NodeID, q *Query) []R
 			continue
 		}
 		hasNone[result.Node] = len(result.Answer.List) == 0
+		for _, id := range result.Answer.Deleted {
+			deleted[id] = true
+		}
 		for _, r := range result.Answer.List {
+			deleted[r.ID] = deleted[r.ID] || r.deleted() // Release fc90cf29 lists a tombstone like a recording.
 			if old, ok := latest[r.ID]; !ok || r.supersedes(&old) {
 				latest[r.ID] = r
 			}
 		}
 	}
-	maps.DeleteFunc(latest, func(_ string, r Recording) bool { return r.Ended() && hasNone[r.Node] }) // A copy has missed its deletion.
+	// Release fc90cf29 deletes without a tombstone, which a copy may have missed.
+	maps.DeleteFunc(latest, func(id string, r Recording) bool { return deleted[id] || r.Ended() && hasNone[r.Node] })
 	list := slices.AppendSeq(make([]Recording, 0, len(latest)), maps.Values(latest))
 	slices.SortFunc(list, func(a, b Recording) int { return strings.Compare(b.Position(), a.Position()) })
-	return list[:min(len(list), MaxPage)]
+	return list[:min(len(list), MaxPage)], deleted
 }
 
-// listKnown is List for what this node knows. Other nodes' recordings count while they are open, or if asked by ID.
-func (s *Service) listKnown(q *Query) []Recording {
+// listKnown is List for what this node knows.
+func (s *Service) listKnown(q *Query) []Recording { return s.known(q).List }
+
+// known answers a query. Other nodes' recordings count while they are open or their node is gone, or if asked by ID.
+func (s *Service) known(q *Query) *listing {
 	type entry struct {
 		position string
 		r        *Recording
@@ -100,21 +116,26 @@ func (s *Service) listKnown(q *Query) []Recording {
 	}
 	s.mu.Lock()
 	if q.ID != "" {
-		add(s.findLocked(q.ID))
+		add(cmp.Or(s.ownLocked(q.ID), s.records.Get(q.ID)))
 	} else {
 		for _, r := range s.allLocked() {
-			if !r.Ended() || r.Node == s.self {
+			if !r.Ended() || r.Node == s.self || r.deleted() || s.cluster.Gone(r.Node) {
 				add(r)
 			}
 		}
 	}
 	s.mu.Unlock()
 	slices.SortFunc(found, func(a, b entry) int { return strings.Compare(b.position, a.position) })
-	list := make([]Recording, min(len(found), MaxPage))
-	for i := range list {
-		list[i] = found[i].r.withoutSecrets()
+	a := &listing{List: []Recording{}}
+	for _, e := range found {
+		switch {
+		case !e.r.deleted() && len(a.List) < MaxPage:
+			a.List = append(a.List, e.r.withoutSecrets())
+		case e.r.deleted() && len(a.Deleted) < MaxPage:
+			a.Deleted = append(a.Deleted, e.r.ID)
+		}
 	}
-	return list
+	return a
 }
 
 // Recorded returns the rooms that are being recorded. It asks all nodes.
@@ -137,7 +158,7 @@ func (s *Service) RecordedAmong(ctx context.Context, rooms []mesh.RoomName) map[
 		asked := map[mesh.NodeID][]mesh.RoomName{}
 		for _, room := range rooms {
 			home, pin := s.self, s.deps.Pin(room)
-			if homes := s.cluster.HomesInside(pin, string(room), copies); rank < len(homes) && !slices.Contains(homes, s.self) {
+			if homes := s.cluster.HomesInside(pin, string(room), askedHomes); rank < len(homes) && !slices.Contains(homes, s.self) {
 				home = homes[rank]
 			}
 			asked[home] = append(asked[home], room)

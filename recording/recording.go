@@ -26,6 +26,7 @@ var (
 type failure struct {
 	Kind, Text string
 	Refusal    *project.Refusal `json:",omitempty"` // that of Deps.Admit, if it is the cause
+	Begun      bool             `json:",omitempty"` // the node records all the same, so no other is to be asked
 }
 
 func fail(kind error, format string, args ...any) *failure {
@@ -73,6 +74,9 @@ type Recording struct {
 	Version  uint64      // grows with each change
 	Handover bool        `json:",omitempty"` // the former node records until this one does
 
+	// Announcing is set for some seconds after the end. If the node fails meanwhile, the end is announced again.
+	Announcing bool `json:",omitempty"`
+
 	State     State
 	CreatedAt time.Time
 	StartedAt time.Time `json:",omitzero"` // time 0 of the timeline
@@ -99,6 +103,9 @@ func (r *Recording) Ended() bool { return !r.EndedAt.IsZero() }
 
 // Records reports whether the recording has not been stopped.
 func (r *Recording) Records() bool { return r.State == Starting || r.State == Active }
+
+// recent reports whether other nodes keep copies of the recording.
+func (r *Recording) recent() bool { return time.Since(r.UpdatedAt) <= remembered }
 
 // Duration returns the length of the recording so far.
 func (r *Recording) Duration() time.Duration {

@@ -16,7 +16,8 @@ import (
 // This file has what a node knows of recordings: its own, and the records of others.
 
 const (
-	copies     = 3       // These nodes watch a recording's node, and so are the witnesses of its failure.
+	copies     = 5       // A change is acknowledged when so many nodes have it, or a majority, so it outlasts four failures.
+	askedHomes = 3       // So many of them are asked about a room.
 	maxRecords = 50_000  // It limits those from one node, with the ended ones that are remembered.
 	maxKeys    = 500_000 // It limits those of one node in the index.
 )
@@ -28,7 +29,7 @@ func (s *Service) newRecords(service *cluster.Service) *cluster.Records[Recordin
 			leg := uint64(r.Leg) // #nosec G115 -- positive if r is valid
 			return cluster.Head{Key: r.ID, Place: string(r.Request.Room), Regions: r.Regions, Writer: r.Node, Epoch: leg, Version: r.Version, Final: r.Ended()}, valid(r)
 		},
-		Replaces: s.replacesLocked, Changed: s.changedLocked, Readers: s.readers, Successor: s.successor, Inherit: s.inheritLocked,
+		Replaces: s.replacesLocked, Changed: s.changedLocked, Readers: s.readers, Successor: s.successor, Inherit: s.inheritLocked, Store: s.store,
 	})
 }
 
@@ -56,10 +57,13 @@ func (s *Service) ownLocked(id string) *Recording {
 
 // findLocked returns what this node knows of a recording, or nil.
 func (s *Service) findLocked(id string) *Recording {
-	return cmp.Or(s.ownLocked(id), s.records.Get(id))
+	if r := cmp.Or(s.ownLocked(id), s.records.Get(id)); r != nil && !r.deleted() {
+		return r
+	}
+	return nil
 }
 
-// knownLocked returns the recordings that this node knows, without the ended ones of its list.
+// knownLocked returns the recordings that this node knows, with tombstones and without the ended ones of its list.
 func (s *Service) knownLocked() iter.Seq[*Recording] {
 	return func(yield func(*Recording) bool) {
 		for _, r := range s.paused {
@@ -85,9 +89,13 @@ func (s *Service) allLocked() []*Recording {
 }
 
 // changedLocked starts or supersedes this node's job for a new version of a recording.
-func (s *Service) changedLocked(_ mesh.NodeID, r, _ *Recording) {
+func (s *Service) changedLocked(from mesh.NodeID, r, old *Recording) {
 	if r == nil {
+		s.storeSoonLocked(old.ID)
 		return
+	}
+	if old == nil || r.Leg != old.Leg || r.Node != old.Node || r.State != old.State || r.Ended() {
+		s.storeSoonLocked(r.ID)
 	}
 	own := s.ownLocked(r.ID)
 	if own != nil && own != r && !s.replacesLocked(r, own) {
@@ -100,27 +108,29 @@ func (s *Service) changedLocked(_ mesh.NodeID, r, _ *Recording) {
 	if own == r {
 		return
 	}
-	s.releaseLocked(r.ID, r.Node)
+	before := cmp.Or(own, old)
+	if r.deleted() && (own != nil || from != s.self && old != nil && old.Leg > 1 && !s.cfg.shared()) {
+		s.purgeSoonLocked(before)
+	}
+	s.releaseLocked(r.ID)
+	s.keepStoppedLocked(before, r)
 	switch ctx := s.ctx; {
-	case r.Node != s.self:
-		if own != nil && !own.Records() && r.Records() && ctx != nil {
-			s.wg.Go(func() { s.repeatStop(ctx, r) })
-		}
-	case own == nil && (r.Ended() || s.gone(r)): // It was deleted.
+	case r.Node != s.self || r.deleted():
+	case own == nil && (s.gone(r) || r.Ended() && !r.recent()): // It was deleted.
 		s.records.Withdraw(r.ID)
 	case r.Ended():
 		s.ended[r.ID] = r
-	case ctx == nil || time.Since(r.UpdatedAt) > staleAfter || own != nil && own.Leg == r.Leg:
+	case ctx == nil || !s.records.Fresh(r) || time.Since(r.UpdatedAt) > staleAfter: // An earlier process may have begun this leg.
 		s.paused[r.ID] = r
 	default:
 		s.startJobLocked(ctx, r)
 	}
 }
 
-// releaseLocked gives up this node's state of a recording, for a later one of a node.
-func (s *Service) releaseLocked(id string, to mesh.NodeID) {
-	if to != s.self && s.ownLocked(id) != nil {
-		s.files.remove(id)
+// releaseLocked gives up this node's state of a recording.
+func (s *Service) releaseLocked(id string) {
+	if s.ownLocked(id) != nil {
+		s.storeSoonLocked(id)
 	}
 	if j := s.jobs[id]; j != nil {
 		j.wake()
@@ -142,7 +152,13 @@ func (s *Service) indexLocked(id string) {
 	s.index.Set(id, keys...)
 }
 
-// repeatStop stops a recording that was stopped on this node while its successor could not be reached.
+// keepStoppedLocked stops a recording again whose later leg has begun without knowing of the stop. before may be nil.
+func (s *Service) keepStoppedLocked(before, r *Recording) {
+	if ctx := s.ctx; ctx != nil && before != nil && !before.Records() && r.Records() {
+		s.wg.Go(func() { s.repeatStop(ctx, r) })
+	}
+}
+
 func (s *Service) repeatStop(ctx context.Context, r *Recording) {
 	for ctx.Err() == nil {
 		if _, err := s.In(r.project()).Stop(ctx, r.ID); !errors.Is(err, ErrUnavailable) {

@@ -114,7 +114,9 @@ func (in Scope) findNear(ctx context.Context, id string) (Recording, error) {
 
 func askItsNode[Q any](ctx context.Context, in Scope, m *cluster.Method[Q, outcome], id string, q *Q) (Recording, error) {
 	r, err := in.Find(ctx, id)
-	if err != nil {
+	if err != nil && !in.s.cluster.Quorum() { // The nodes that know it may be out of reach.
+		return r, in.s.noQuorum()
+	} else if err != nil {
 		return r, err
 	}
 	return act(ctx, m, r.Node, q)

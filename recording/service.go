@@ -37,9 +37,12 @@ type Service struct {
 	storage   storage.Config
 	root      *storage.Store // the whole of it; a recording uses storeOf
 	spool     *storage.Spool
-	files     listFiles
-	composers chan struct{} // has an element for each recording that is composed after its end
-	reads     chan struct{} // has an element for each piece of a file that another node is asked for
+	files     listFiles             // of this node's recordings
+	copies    listFiles             // of the other records
+	storing   [storeSlots]storeSlot // by a hash of the ID
+	dirtied   chan struct{}         // has an element when dirty has grown
+	composers chan struct{}         // has an element for each recording that is composed after its end
+	reads     chan struct{}         // has an element for each piece of a file that another node is asked for
 	wg        sync.WaitGroup
 
 	mu       sync.Mutex
@@ -51,6 +54,10 @@ type Service struct {
 	creating map[string]*Recording       // guarded by mu; those that this node coordinates, and no node has accepted yet
 	orphans  map[string]*Recording       // guarded by mu; those that this node is about to take over
 	shares   map[mesh.Project]*share     // guarded by mu
+
+	dirty     map[string]bool      // guarded by mu; IDs whose state on disk is behind
+	announced map[string]time.Time // guarded by mu; when this process announced the end of those that are still Announcing
+	unpurged  []*Recording         // guarded by mu; deleted ones whose files wait for Run
 }
 
 // New reads the list of this node's recordings. cfg has been validated.
@@ -65,6 +72,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
 		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},
+		copies: listFiles{dir: filepath.Join(deps.Dir, "copies")}, dirtied: make(chan struct{}, 1), dirty: map[string]bool{}, announced: map[string]time.Time{},
 	}
 	var err error
 	if s.root, err = storage.Open(s.storage); err != nil {
@@ -73,14 +81,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s.spool.Renew(s.storage)
 	service := c.Service("recording", limits)
 	s.methods, s.records, s.index = s.newMethods(service), s.newRecords(service), cluster.NewIndex(service, "index", maxKeys)
-	for _, r := range s.files.load(log) {
-		if r.Ended() {
-			s.ended[r.ID] = r
-		} else {
-			s.paused[r.ID] = r
-		}
-		s.indexLocked(r.ID)
-	}
+	s.restore()
 	s.metrics = newMetrics(reg, s)
 	return s, nil
 }
@@ -97,10 +98,16 @@ func (s *Service) Run(ctx context.Context) error {
 			s.log.Error("recordings are not uploaded", "err", err)
 		}
 	})
+	beside.Go(func() { s.storeChanges(last) })
 	s.mu.Lock()
 	s.ctx = ctx
+	for _, r := range s.unpurged {
+		s.purgeSoonLocked(r)
+	}
+	s.unpurged = nil
 	s.mu.Unlock()
 	s.wg.Go(func() { s.expire(ctx) })
+	s.wg.Go(func() { s.review(ctx) })
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	for began := time.Now(); ctx.Err() == nil; {
@@ -109,7 +116,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.resume(ctx, time.Since(began))
 			s.handOver(ctx)
 		case <-s.wake:
-			s.takeOver(ctx)
+			s.takeOver(ctx, began)
 		case <-ctx.Done():
 		}
 	}

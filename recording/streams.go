@@ -16,7 +16,7 @@ type streamChange struct {
 }
 
 func (s *Service) updateStreams(ctx context.Context, q *streamsRequest) (*Recording, *failure) {
-	return s.control(q.ID, func(j *job, r *Recording) (*Recording, *failure) {
+	return s.control(ctx, q.ID, func(j *job, r *Recording) (*Recording, *failure) {
 		if problem := s.checkAddresses(ctx, r.project(), q.Streams.Add); problem != nil {
 			return nil, problem
 		}

@@ -43,10 +43,10 @@ func (s *Service) recordersWithout(pin mesh.Pin, node mesh.NodeID) (all []mesh.N
 	return all
 }
 
-// heir returns the node that goes on if the recording's node fails, or "". To finish a recording, a node has to read its files.
+// heir returns the node that goes on if the recording's node fails, or "". To finish a recording, a node has to read its files, if it has any.
 func (s *Service) heir(r *Recording) mesh.NodeID {
 	nodes := s.recordersWithout(r.Regions, r.Node)
-	if len(nodes) == 0 || !r.Records() && !s.cfg.shared() {
+	if len(nodes) == 0 || !r.Records() && !r.StartedAt.IsZero() && !s.cfg.shared() {
 		return ""
 	}
 	return cluster.HomesAmong(nodes, string(r.Request.Room), 1)[0]
@@ -76,11 +76,13 @@ func (s *Service) inheritLocked(r *Recording) {
 }
 
 // takeOver goes on with the recordings that this node has inherited, unless only its path to their node has failed.
-func (s *Service) takeOver(ctx context.Context) {
+func (s *Service) takeOver(ctx context.Context, began time.Time) {
 	byNode := map[mesh.NodeID][]*Recording{}
 	s.mu.Lock()
 	for _, r := range s.orphans {
-		if s.findLocked(r.ID) == r {
+		// After a restart of all, the node that alone has the files so far gets the time to start too.
+		awaited := !s.cfg.shared() && r.UpdatedAt.Before(began) && time.Since(began) < aloneAfter
+		if s.findLocked(r.ID) == r && !awaited {
 			byNode[r.Node] = append(byNode[r.Node], r)
 		}
 	}
@@ -126,21 +128,30 @@ func (r Recording) nextLeg(node mesh.NodeID, handover bool) *Recording {
 func (s *Service) goOn(ctx context.Context, r *Recording, nodes []mesh.NodeID, timeout time.Duration) {
 	asking, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	latest := first(s.listAt(asking, nodes, &Query{Project: r.project(), ID: r.ID, Rules: true}))
+	list, deleted := s.collect(asking, nodes, &Query{Project: r.project(), ID: r.ID, Rules: true})
+	latest := first(list)
+	if latest.supersedes(r) && !latest.Ended() { // Lists lack the secrets of a state. With the whole of it, this node decides anew.
+		refreshing, cancel := context.WithTimeout(ctx, briefTimeout)
+		defer cancel()
+		s.records.Refresh(refreshing, r.ID, nodes)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.findLocked(r.ID) != r || ctx.Err() != nil:
 	case s.gone(r):
-		s.records.Forget(r.ID)
-		s.releaseLocked(r.ID, "")
+		s.forgetCopyLocked(r.ID)
+		s.releaseLocked(r.ID)
 		s.indexLocked(r.ID)
+	case deleted[r.ID]:
+		s.records.Put(r.tombstone(s.self))
 	case latest.Ended() && latest.supersedes(r):
-		s.records.Forget(r.ID)
+		s.forgetCopyLocked(r.ID)
 		s.records.Take(latest.Node, &latest)
 	case latest.Leg > r.Leg || latest.Leg == r.Leg && latest.Node > r.Node:
-		s.records.Forget(r.ID) // The answer has no secrets. The recording's node sends the whole to those that need it.
-		s.releaseLocked(r.ID, latest.Node)
+		s.forgetCopyLocked(r.ID) // The answer has no secrets. The recording's node sends the whole to those that need it.
+		s.releaseLocked(r.ID)
+		s.keepStoppedLocked(r, &latest)
 		s.indexLocked(r.ID)
 	default:
 		next := r.nextLeg(s.self, false)
