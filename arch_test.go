@@ -35,7 +35,7 @@ var allowed = map[string][]string{
 	"bench/probe":               {"bench/stage", "bench/wan", "internal/testnet"},
 	"bench/rehearsal":           {"bench/internal/ask", "bench/wan", "internal/testnet", "geo"},
 	"bench/trunk":               {"bench/internal/problems", "bench/internal/child", "bench/internal/machine", "cascade", "internal/meshnet", "internal/testnet"},
-	"node":                      {"node/*", "internal/backup", "internal/project/registry", "internal/project/quota", "internal/participant", "internal/publicaddr", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "internal/nearest", "internal/usage", "internal/project/meter", "internal/session/journal", "internal/cluster", "internal/previous", "internal/meshnet", "internal/testnet", "web"},
+	"node":                      {"node/*", "internal/backup", "internal/project/registry", "internal/project/quota", "internal/participant", "internal/publicaddr", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "internal/nearest", "internal/usage", "internal/project/meter", "internal/session/journal", "internal/cluster", "internal/meshnet", "internal/testnet", "web"},
 	"internal/backup":           {"calls", "calls/call", "calls/store", "recording", "recording/compose", "recording/storage", "internal/cluster"},
 	"node/signal":               {},
 	"node/api":                  {"geo", "internal/session/report", "recording", "recording/compose", "recording/storage", "recording/timeline"},
@@ -51,7 +51,7 @@ var allowed = map[string][]string{
 	"node/whip":                 {},
 	"node/survey":               {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
 	"node/webhook":              {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
-	"node/agents":               {"internal/cluster", "internal/previous", "internal/meshnet", "internal/meshpb/agentspb"},
+	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb"},
 	"node/sfm":                  {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
 	"node/media":                {"node/media/*", "node/sfm/bwe", "node/transport"},
 	"node/media/layers":         {"node/sfm/bwe"},
@@ -157,7 +157,7 @@ var allowed = map[string][]string{
 	"calls/api":         {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
 	"calls/auth":        {"calls/call", "calls/user"},
 	"calls/call":        {},
-	"calls/peers":       {"internal/cluster", "internal/previous"},
+	"calls/peers":       {"internal/cluster"},
 	"calls/push":        {"calls/call", "calls/user"},
 	"calls/store":       {"calls/call", "calls/user"},
 	"calls/test":        {},
@@ -167,7 +167,7 @@ var allowed = map[string][]string{
 	"internal/testlog":  {},
 	"internal/testpush": {},
 
-	"recording":                   {"internal/cluster", "internal/previous", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
+	"recording":                   {"internal/cluster", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
 	"bench/record":                {"bench/internal/ask", "bench/load", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose":           {"recording/compose/*", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose/broadcast": {},
@@ -188,8 +188,7 @@ var allowed = map[string][]string{
 	"internal/tests3":             {},
 
 	"internal/cluster":             {"internal/meshnet", "internal/meshpb/clusterpb"},
-	"internal/cluster/clustertest": {"internal/cluster", "internal/previous", "internal/meshnet", "internal/testnet", "internal/testbubble", "internal/testlog"},
-	"internal/previous":            {"internal/cluster", "internal/meshnet", "internal/meshpb/*"},
+	"internal/cluster/clustertest": {"internal/cluster", "internal/meshnet", "internal/testnet", "internal/testbubble", "internal/testlog"},
 	"internal/meshpb/clusterpb":    {},
 
 	"internal/livekitconfig": {},
@@ -197,7 +196,7 @@ var allowed = map[string][]string{
 
 	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
 	"node/directory/roster":     {},
-	"node/directory/peerstream": {"node/directory/wire", "internal/cluster", "internal/previous", "internal/meshnet"},
+	"node/directory/peerstream": {"node/directory/wire", "internal/cluster", "internal/meshnet"},
 
 	"node/sfm/handover":            {"node/media", "internal/meshnet", "internal/meshpb/handoverpb"},
 	"node/sfm/description":         {"node/media", "node/media/layers"},
@@ -407,8 +406,9 @@ func TestProgramImportsNoTesting(t *testing.T) {
 
 // streamUsers may open and accept streams of the mesh. Every other package reaches a node through package cluster.
 var streamUsers = []string{
-	"internal/meshnet", "internal/cluster", "internal/cluster/clustertest", "internal/previous",
+	"internal/meshnet", "internal/cluster", "internal/cluster/clustertest",
 	"cascade", "gossip", "gossip/ownership", // Media, membership and Raft are below the cluster.
+	"calls/peers", // No node uses it.
 }
 
 // Apart from streamUsers, only deprecated fronts use streams: a package that is deprecated as a whole, or a file whose name begins with "deprecated".

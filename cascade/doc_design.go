@@ -121,9 +121,8 @@
 //
 // # Old and new releases
 //
-// test/oldnode_test.go packs and parses the wire of the previous release anew and is as strict as that release was.
-// A node that lacks a feature of release d655461 gets no link.
-// With a release, bring it up to that release. scripts/promise records testdata/release/wire.txt anew (wire_test.go).
+// test/oldnode_test.go packs and parses version 1 of the wire anew, and strictly. A node that lacks one of its features gets no link.
+// scripts/skew runs the last release's binary beside this source, and wire_test.go keeps the fields of all releases.
 //
 // # Known limits
 //

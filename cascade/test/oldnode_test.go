@@ -18,7 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// oldNode speaks the protocol of release d655461, but proposes no header contexts and sends no reports.
+// oldNode speaks version 1 of the protocol, but proposes no header contexts and sends no reports.
 // It is written from the documentation and shares no code with
 // this release: frames are packed and parsed by hand, control messages by field numbers. It is as strict as that
 // release, and records what that release could not accept in faults. It must not learn anything new, and is replaced

@@ -81,9 +81,6 @@ func (c *client) explain(ctx context.Context, err error) error {
 
 // open begins a stream, which ends with ctx. The caller has to end ctx.
 func (s *Service) open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, error) {
-	if b := s.cluster.deps.Previous; b != nil && b.Needs(peer) {
-		return b.Open(ctx, peer, r)
-	}
 	c, err := s.use(peer)
 	if err != nil {
 		return nil, err
@@ -99,29 +96,12 @@ func (s *Service) open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, er
 
 // invoke sends one message, and returns the one that answers it.
 func (s *Service) invoke(ctx context.Context, peer mesh.NodeID, r Route, request []byte) (answer []byte, err error) {
-	b := s.cluster.deps.Previous
-	if b == nil || !b.Needs(peer) {
-		began := time.Now()
-		answer, err = s.invokeOnce(ctx, peer, r, request)
-		// The connection was one with an earlier process. A process that has got the request forgets its connection so soon only if it has closed
-		// that, and the packet that says so was lost.
-		if errors.Is(err, meshnet.ErrForgotten) && time.Since(began) < goneAfter {
-			answer, err = s.invokeOnce(ctx, peer, r, request)
-		}
-		// The release of a node that gossip does not list shows only in its refusal.
-		if b == nil || !errors.Is(err, meshnet.ErrUnknownService) {
-			return answer, err
-		}
-	}
-	p, err := b.Open(ctx, peer, r)
-	if err != nil {
-		return nil, err
-	}
-	if err = p.Send(request); err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	if answer, err = p.Receive(); errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w (it has ended the request)", ErrDown)
+	began := time.Now()
+	answer, err = s.invokeOnce(ctx, peer, r, request)
+	// The connection was one with an earlier process. A process that has got the request forgets its connection so soon only if it has closed
+	// that, and the packet that says so was lost.
+	if errors.Is(err, meshnet.ErrForgotten) && time.Since(began) < goneAfter {
+		return s.invokeOnce(ctx, peer, r, request)
 	}
 	return answer, err
 }

@@ -41,10 +41,9 @@ type Deps struct {
 	Keep   func(mesh.NodeID) (release func())
 	Report func([]mesh.NodeID)
 
-	Doubt    func(mesh.NodeID) // It makes Net dial a node anew.
-	Quorum   func() bool       // It reports whether this node knows a leader of the Raft group.
-	Previous Bridge
-	Metrics  prometheus.Registerer
+	Doubt   func(mesh.NodeID) // It makes Net dial a node anew.
+	Quorum  func() bool       // It reports whether this node knows a leader of the Raft group.
+	Metrics prometheus.Registerer
 }
 
 // Cluster is this node's part of the cluster. It is safe for concurrent use.
@@ -116,9 +115,6 @@ func (c *Cluster) Incarnation() uint64 { return c.deps.Incarnation }
 
 // Members returns what gossip says of the nodes that it lists, whether they are live or not.
 func (c *Cluster) Members() []mesh.NodeInfo { return c.deps.Members() }
-
-// Bridge returns Deps.Previous.
-func (c *Cluster) Bridge() Bridge { return c.deps.Previous }
 
 // Quorum reports whether this node knows a leader of the Raft group. A node that does not may be the one that is cut off.
 func (c *Cluster) Quorum() bool { return c.deps.Quorum == nil || c.deps.Quorum() }

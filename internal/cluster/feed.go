@@ -64,7 +64,6 @@ type Feed[M any] struct {
 	limit    int // It is the size of the largest message.
 	batches  *StreamMethod[pb.Batch, pb.Ack]
 	again    *Method[pb.Again, pb.Again]
-	carrier  Carrier       // It reaches the nodes of the previous release, or is nil.
 	sessions atomic.Uint64 // It is the latest session with any peer.
 
 	mu     sync.Mutex
@@ -99,7 +98,6 @@ func NewFeed[M any](s *Service, name string, cfg FeedConfig[M]) *Feed[M] {
 		f.resync(peer)
 		return &pb.Again{}, nil
 	})
-	f.carrier = f.newCarrier()
 	s.subscribe(f.follow)
 	s.everyTick(f.tick)
 	return f
@@ -122,8 +120,6 @@ func (f *Feed[M]) SendKept(peer mesh.NodeID, m Encoded[M], share string) bool {
 		return false
 	case peer == f.cluster.self:
 		return false
-	case f.carried(peer):
-		return f.carrier.Send(peer, m.bytes, share)
 	}
 	f.service.sent.add(len(m.bytes))
 	return f.outFor(peer).add(queued{m.bytes, share})
@@ -157,9 +153,6 @@ func (f *Feed[M]) replies(peer mesh.NodeID) (at position) {
 
 // Waiting returns the bytes of a share's messages that have yet to be written to a peer.
 func (f *Feed[M]) Waiting(peer mesh.NodeID, share string) int {
-	if f.carried(peer) {
-		return f.carrier.Waiting(peer, share)
-	}
 	o := f.outFor(peer)
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -168,9 +161,6 @@ func (f *Feed[M]) Waiting(peer mesh.NodeID, share string) int {
 
 // Up reports whether a stream to a peer is open, and the peer has answered on it. A stream closes after a minute or two without messages.
 func (f *Feed[M]) Up(peer mesh.NodeID) bool {
-	if f.carried(peer) {
-		return f.carrier.Up(peer)
-	}
 	o := f.outFor(peer)
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -178,12 +168,12 @@ func (f *Feed[M]) Up(peer mesh.NodeID) bool {
 }
 
 // Sync waits until n of some nodes have handled all that was sent to them so far. It returns how many have, which is less than n if the others are
-// gone or of the previous release, or if ctx has ended.
+// gone, or if ctx has ended.
 func (f *Feed[M]) Sync(ctx context.Context, nodes []mesh.NodeID, n int) (confirmed int) {
 	replies := make(chan bool, len(nodes))
 	for _, node := range nodes {
-		if node == f.cluster.self || f.carried(node) {
-			replies <- node == f.cluster.self
+		if node == f.cluster.self {
+			replies <- true
 			continue
 		}
 		o := f.outFor(node)
@@ -250,7 +240,7 @@ func (f *Feed[M]) follow(c Change) {
 	}
 	f.mu.Unlock()
 	if c.Live {
-		if in != nil && f.cfg.Restarted != nil && !f.carried(c.Node) {
+		if in != nil && f.cfg.Restarted != nil {
 			// A restart that came to light only with the peer's next message would undo what others have passed on of the new process.
 			o = f.outFor(c.Node)
 			o.askToAnswer()

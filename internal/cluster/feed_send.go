@@ -203,7 +203,7 @@ func (o *outFeed[M]) run() {
 		o.queue.rewind()
 		o.up, o.abort = false, nil
 		switch {
-		case s.ctx.Err() != nil || errors.Is(err, ErrUnknown) && (!s.isPart() || c.IsPrevious(o.peer)) || time.Since(failing) > giveUpAfter && gone:
+		case s.ctx.Err() != nil || errors.Is(err, ErrUnknown) && !s.isPart() || time.Since(failing) > giveUpAfter && gone:
 			o.dropLocked()
 			o.resync, gone = false, true // Resync follows when the peer is live.
 		case errors.Is(err, errGap):

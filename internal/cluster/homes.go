@@ -11,8 +11,7 @@ type view struct {
 	live   []mesh.NodeID // sorted
 	hashes []uint64      // of live
 
-	abroad []mesh.NodeID // These live nodes are in other regions, and not of the previous release.
-	mixed  bool          // A live node is of the previous release.
+	abroad []mesh.NodeID // These live nodes are in other regions.
 }
 
 func newView(live []mesh.NodeID) *view {
@@ -22,21 +21,19 @@ func newView(live []mesh.NodeID) *view {
 
 // viewLocked returns the nodes that are live now.
 func (c *Cluster) viewLocked() *view {
-	live, mixed := []mesh.NodeID{c.self}, false
+	live := []mesh.NodeID{c.self}
 	var abroad []mesh.NodeID
 	for id, p := range c.peers {
 		if !p.live {
 			continue
 		}
-		if live = append(live, id); p.listed == 0 {
-			mixed = true
-		} else if p.region != c.region {
+		if live = append(live, id); p.region != c.region {
 			abroad = append(abroad, id)
 		}
 	}
 	v := newView(live)
 	slices.Sort(abroad)
-	v.abroad, v.mixed = abroad, mixed
+	v.abroad = abroad
 	return v
 }
 

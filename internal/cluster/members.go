@@ -163,8 +163,8 @@ func (c *Cluster) listLocked(listed []mesh.NodeInfo, now time.Time, o *outcome) 
 	for id, p := range c.peers {
 		incarnation, member := members[id]
 		if member && incarnation != p.listed {
-			// An incarnation of 0 is that of a release without them, or of a node that was not listed before.
-			p.restarted = p.restarted || incarnation != p.incarnation && p.incarnation != 0 || p.live && p.listed == 0
+			// An incarnation of 0 is that of a node that was not listed before.
+			p.restarted = p.restarted || incarnation != p.incarnation && p.incarnation != 0
 			p.listed, p.incarnation = incarnation, incarnation
 		}
 		if member && !p.member || p.restarted { // The silence so far is not that of this process, or it had no address to be probed at.

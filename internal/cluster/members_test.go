@@ -93,18 +93,15 @@ func TestEachRestartIsToldOnce(t *testing.T) {
 		changes, process := changesOf(a.Cluster), b.Node
 		for _, restart := range []struct {
 			name  string
-			add   func(mesh.NodeID) *clustertest.Node
 			after time.Duration
 		}{
-			{"at once", m.Add, 0},
-			{"just before the verdict", m.Add, 1200 * time.Millisecond},
-			{"long after it", m.Add, 17 * time.Second},
-			{"into the previous release", m.AddPrevious, 0},
-			{"from the previous release", m.Add, 0},
+			{"at once", 0},
+			{"just before the verdict", 1200 * time.Millisecond},
+			{"long after it", 17 * time.Second},
 		} {
 			process.Kill()
 			time.Sleep(restart.after)
-			process = restart.add("b")
+			process = m.Add("b")
 			process.Start()
 			time.Sleep(time.Second)
 			require.Contains(t, a.Live(), mesh.NodeID("b"), restart.name)

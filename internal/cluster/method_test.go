@@ -134,22 +134,6 @@ func TestIdleNodesSendNothingOfTheirOwn(t *testing.T) {
 	})
 }
 
-func TestNodeOfThePreviousReleaseIsWatched(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m, a, _, _ := echoMesh(t)
-		old := m.AddPrevious("old")
-		old.Start()
-		defer a.Watch("old")()
-		time.Sleep(10 * time.Second)
-		require.False(t, a.Gone("old"))
-		_, err := a.echo.Call(t.Context(), "old", &text{})
-		require.ErrorIs(t, err, cluster.ErrUnknown)
-		old.Kill()
-		time.Sleep(2500 * time.Millisecond)
-		require.True(t, a.Gone("old"))
-	})
-}
-
 func TestStreamOutlastsAShortSilence(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m, a, b, _ := echoMesh(t)

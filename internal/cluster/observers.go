@@ -62,8 +62,7 @@ type ObserverDeps struct {
 	Called func()                                                       // It is told that another node has begun to ask, and must not block.
 }
 
-// Observers asks a few other nodes at which address they see this one, and tells them theirs. Nodes of release d655461 are not asked once gossip
-// lists them. It is safe for concurrent use.
+// Observers asks a few other nodes at which address they see this one, and tells them theirs. It is safe for concurrent use.
 type Observers struct {
 	cluster *Cluster
 	deps    ObserverDeps
@@ -163,7 +162,7 @@ func (o *Observers) members() []mesh.NodeInfo {
 	}
 	for _, m := range shuffled(all) {
 		switch {
-		case m.ID == o.cluster.self || m.Incarnation == 0:
+		case m.ID == o.cluster.self:
 		case m.Region == region:
 			near = append(near, m)
 		default:

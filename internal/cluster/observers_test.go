@@ -17,21 +17,20 @@ func TestFewObserversAreAsked(t *testing.T) {
 		cluster: &Cluster{self: "self", deps: Deps{Members: func() []mesh.NodeInfo { return members }}},
 		deps:    ObserverDeps{Absent: func() []Contact { return nil }},
 	}
-	add := func(kind, network string, region mesh.Region, incarnation uint64) {
+	add := func(kind, network string, region mesh.Region) {
 		for i := range 100 {
 			addr := netip.MustParseAddrPort(fmt.Sprintf("%s.%d:7946", network, 100+i))
-			members = append(members, mesh.NodeInfo{ID: mesh.NodeID(fmt.Sprint(kind, i)), Region: region, MeshAddr: addr, Incarnation: incarnation})
+			members = append(members, mesh.NodeInfo{ID: mesh.NodeID(fmt.Sprint(kind, i)), Region: region, MeshAddr: addr})
 			seeds = append(seeds, addr)
 		}
 	}
-	add("previous", "192.0.2", "far", 0)
-	add("private", "10.0.0", "far", 1)
+	add("private", "10.0.0", "far")
 	chosen, few := o.choose()
 	require.True(t, few)
-	require.Empty(t, append(chosen, o.unlisted(seeds, nil)...), "they cannot answer, or would see a private address")
+	require.Empty(t, append(chosen, o.unlisted(seeds, nil)...), "they would see a private address")
 
-	add("near", "203.0.113", "here", 1)
-	add("far", "198.51.100", "far", 1)
+	add("near", "203.0.113", "here")
+	add("far", "198.51.100", "far")
 	chosen, few = o.choose()
 	require.False(t, few)
 	require.Len(t, chosen, observers)

@@ -13,7 +13,6 @@ import (
 // It may be made while the network runs. name has no slash or colon.
 //
 // Nodes need not have a part at the same moment. Until a peer has it, its methods fail with ErrUnknown, and its feeds keep their messages and try again.
-// Nodes of the previous release have no parts.
 func (s *Service) Part(name string) *Service {
 	part := &Service{transport: s.transport, prefix: s.prefix + name + ":", serving: map[mesh.NodeID]int{}}
 	part.ctx, part.stop = context.WithCancel(s.ctx)

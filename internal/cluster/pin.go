@@ -6,8 +6,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Inside reports whether a node is known to be one that may have what is pinned to some regions. Nodes of the previous release may not, because
-// they would pass it on.
+// Inside reports whether a node is known to be one that may have what is pinned to some regions.
 func (c *Cluster) Inside(pin mesh.Pin, id mesh.NodeID) bool {
 	inside, _ := c.locate(pin, id)
 	return inside
@@ -32,7 +31,7 @@ func (c *Cluster) locate(pin mesh.Pin, id mesh.NodeID) (inside, known bool) {
 	if p == nil {
 		return false, false
 	}
-	return p.listed != 0 && pin.Allows(p.region), p.region != ""
+	return pin.Allows(p.region), p.region != ""
 }
 
 // Among returns those of some nodes that are Inside. It does not change nodes, and may return it.

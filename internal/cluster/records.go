@@ -57,7 +57,7 @@ type RecordsConfig[V any] struct {
 //
 // Nodes that cannot reach each other may both write. When they meet, the greater version replaces the other. Versions are never changed after Put.
 //
-// The caller holds the lock, except for Homes, Confirm, Commit, Refresh, Await, Find and Search.
+// The caller holds the lock, except for Confirm, Commit, Refresh, Await, Find and Search.
 type Records[V any] struct {
 	cluster *Cluster
 	cfg     RecordsConfig[V]
@@ -158,15 +158,6 @@ func (r *Records[V]) Holders(key string) []mesh.NodeID {
 	return nil
 }
 
-// Homes is Cluster.Homes among the nodes that keep records, which those of the previous release do not.
-func (r *Records[V]) Homes(key string, n int) []mesh.NodeID {
-	homes := r.cluster.Homes(key, n)
-	if slices.ContainsFunc(homes, r.cluster.IsPrevious) {
-		homes = slices.DeleteFunc(r.cluster.Homes(key, len(r.cluster.Live())), r.cluster.IsPrevious)
-	}
-	return homes[:min(n, len(homes))]
-}
-
 // Put makes v the latest version, and sends it to the other nodes. This node is its writer, or hands the record to the writer that v names.
 func (r *Records[V]) Put(v *V) {
 	head, _ := r.cfg.Head(v)
@@ -212,7 +203,7 @@ func (r *Records[V]) Spread(key string) {
 
 // Reply sends a record to a node, which has it before any further version of its own is confirmed. It is for use in Changed.
 func (r *Records[V]) Reply(node mesh.NodeID, key string) {
-	if e := r.byKey[key]; e != nil && node != r.cluster.self && !r.cluster.IsPrevious(node) {
+	if e := r.byKey[key]; e != nil && node != r.cluster.self {
 		if e.head.Writer == r.cluster.self {
 			r.addFollower(node, key)
 		}
@@ -248,7 +239,7 @@ func (r *Records[V]) Decider(v *V) mesh.NodeID {
 			return node
 		}
 	}
-	return r.Homes(head.Place, 1)[0]
+	return r.cluster.Homes(head.Place, 1)[0]
 }
 
 // Confirm waits until another node has the version that this one has put. It reports whether one has, or no other is live. A write that
@@ -268,13 +259,13 @@ func (r *Records[V]) Await(ctx context.Context, nodes []mesh.NodeID) {
 // Find asks the homes of a place for its records, and returns the latest versions that they and this node know. It does not keep them. It fails if
 // no home answers.
 func (r *Records[V]) Find(ctx context.Context, place string) ([]*V, error) {
-	return r.latest(place, r.find.CallAll(ctx, r.Homes(place, r.cfg.Copies), &pb.Find{Place: place}))
+	return r.latest(place, r.find.CallAll(ctx, r.cluster.Homes(place, r.cfg.Copies), &pb.Find{Place: place}))
 }
 
 // Search has the next home after those that Find asks do the same. The two ends of a failed path each leave the other out of their homes, so Find
 // can miss a record that such a node writes or looks for.
 func (r *Records[V]) Search(ctx context.Context, place string) ([]*V, error) {
-	homes := slices.DeleteFunc(r.Homes(place, r.cfg.Copies+1), func(id mesh.NodeID) bool { return id == r.cluster.self })
+	homes := slices.DeleteFunc(r.cluster.Homes(place, r.cfg.Copies+1), func(id mesh.NodeID) bool { return id == r.cluster.self })
 	return r.latest(place, r.search.CallAll(ctx, homes[max(len(homes)-1, 0):], &pb.Find{Place: place}))
 }
 

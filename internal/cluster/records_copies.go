@@ -33,25 +33,18 @@ func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
 	}
 	slices.Sort(nodes)
 	return slices.DeleteFunc(slices.Compact(nodes), func(id mesh.NodeID) bool {
-		return id == c.self || r.cluster.IsPrevious(id) || id != e.head.Writer && (c.Gone(id) || !c.Inside(e.head.Regions, id))
+		return id == c.self || id != e.head.Writer && (c.Gone(id) || !c.Inside(e.head.Regions, id))
 	})
 }
 
 // otherHomes returns the first n homes of a record besides this node.
 func (r *Records[V]) otherHomes(head Head, n int) []mesh.NodeID {
-	homes := r.Homes(head.Place, n+1)
+	homes := r.cluster.Homes(head.Place, n+1)
 	if head.Regions != "" {
 		homes = r.cluster.HomesInside(head.Regions, head.Place, n+1)
 	}
 	homes = slices.DeleteFunc(homes, func(id mesh.NodeID) bool { return id == r.cluster.self })
 	return homes[:min(len(homes), n)]
-}
-
-// send sends a message to a node that may be of the previous release, which gets none.
-func (r *Records[V]) send(node mesh.NodeID, m *pb.Replica) {
-	if !r.cluster.IsPrevious(node) {
-		r.feed.Send(node, m)
-	}
 }
 
 // spread sends a record to the targets that lack it, which all do if its version is new, and releases the holders that are no longer targets.
@@ -91,7 +84,7 @@ func (r *Records[V]) spread(e *record[V], isNew bool) {
 // follow asks the writer of a record for its later versions. If the request is dropped, resync repeats it.
 func (r *Records[V]) follow(e *record[V]) {
 	if e.asked = !e.head.Final; e.asked {
-		r.send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
+		r.feed.Send(e.head.Writer, &pb.Replica{Follow: e.head.Key})
 	}
 }
 
@@ -185,13 +178,13 @@ func (r *Records[V]) resync(peer mesh.NodeID) {
 	now := r.cluster.incarnationOf(peer)
 	for _, e := range r.of(peer) {
 		if e.incarnation != now {
-			r.send(peer, e.replica())
+			r.feed.Send(peer, e.replica())
 		} else if e.asked {
 			r.follow(e)
 		}
 	}
 	if r.feed.used(peer) {
-		r.send(peer, &pb.Replica{Complete: true})
+		r.feed.Send(peer, &pb.Replica{Complete: true})
 	}
 }
 
@@ -217,9 +210,9 @@ func (r *Records[V]) settle(peer mesh.NodeID) {
 	}
 }
 
-// neighboursReport reports whether the failure of any live node is reported by its neighbours. Those of the previous release report none.
+// neighboursReport reports whether the failure of any live node is reported by its neighbours.
 func (r *Records[V]) neighboursReport() bool {
-	return r.cluster.deps.Report != nil && !r.cluster.view.Load().mixed
+	return r.cluster.deps.Report != nil
 }
 
 // reported reports whether a node's failure is noticed within two seconds without a watch. A node with records of many others then probes none of
@@ -357,7 +350,7 @@ func (r *Records[V]) tick(now time.Time) {
 			r.cfg.Inherit(e.value)
 		case successor != r.cluster.self && (successor != e.offeredTo || now.Sub(e.offeredAt) >= offerInterval):
 			e.offeredTo, e.offeredAt = successor, now
-			r.send(successor, e.replica())
+			r.feed.Send(successor, e.replica())
 		}
 	}
 }

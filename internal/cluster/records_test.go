@@ -232,39 +232,6 @@ func TestCopyThatFailsIsReplaced(t *testing.T) {
 	})
 }
 
-func TestNodesOfThePreviousReleaseAreNoHomesOfRecords(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := newNoteMesh(t, 3)
-		for i := range 6 {
-			m.AddPrevious(mesh.NodeID(fmt.Sprint("old", i))).Start()
-		}
-		time.Sleep(time.Second)
-		m.nodes["n0"].write("k", "first")
-		time.Sleep(time.Second)
-		m.nodes["n0"].Kill()
-		time.Sleep(3 * time.Second)
-		require.EqualValues(t, 1, m.nodes["n1"].read("k").Epoch)
-		require.Equal(t, m.nodes["n1"].read("k"), m.nodes["n2"].read("k"))
-	})
-}
-
-func TestUpgradedWriterGetsItsRecordsBack(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := newNoteMesh(t, 2)
-		old := m.AddPrevious("old")
-		old.Start()
-		time.Sleep(time.Second)
-		n := m.nodes["n0"]
-		n.mu.Lock()
-		n.notes.Take("old", &note{cluster.Head{Key: "k", Place: "k", Writer: "old"}, "first"})
-		n.mu.Unlock()
-		old.Kill()
-		m.start("old")
-		time.Sleep(3 * time.Second)
-		require.Equal(t, mesh.NodeID("old"), m.requireSettled(t, "k").Writer)
-	})
-}
-
 func TestRecordsNeedNoProbesWhereNeighboursReport(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
@@ -291,25 +258,6 @@ func TestRecordsNeedNoProbesWhereNeighboursReport(t *testing.T) {
 		for i := range 40 {
 			require.EqualValues(t, 1, m.requireSettled(t, fmt.Sprint(i), m.ids()...).Epoch)
 		}
-	})
-}
-
-func TestWriterBetweenNodesOfThePreviousReleaseIsWatched(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
-		m.Neighbours = true
-		for i := range 3 {
-			m.start(mesh.NodeID(fmt.Sprint("n", i)))
-		}
-		time.Sleep(time.Second)
-		m.nodes["n0"].write("k", "first")
-		for i := range 16 { // They report nobody.
-			m.AddPrevious(mesh.NodeID(fmt.Sprint("old", i))).Start()
-		}
-		time.Sleep(5 * time.Second)
-		m.nodes["n0"].Kill()
-		time.Sleep(3 * time.Second)
-		require.EqualValues(t, 1, m.nodes["n1"].read("k").Epoch)
 	})
 }
 

@@ -74,22 +74,12 @@ type Pipe interface {
 // Handler serves one request or stream.
 type Handler func(ctx context.Context, peer mesh.NodeID, p Pipe) error
 
-// Route names a method, and has what a Bridge needs to carry it.
+// Route names a method, and has its limits.
 type Route struct {
 	Service, Method string
 	Limits          Limits
 	Unary           bool          // The handler receives one message, and sends one.
 	Timeout         time.Duration // It limits a request from its first byte to the end of its answer. A stream may have none.
-}
-
-// Bridge carries methods to and from the nodes of a release that has other protocols for them.
-type Bridge interface {
-	// Needs reports whether a node is of that release.
-	Needs(peer mesh.NodeID) bool
-	// Open calls a method of such a node. The pipe ends with ctx.
-	Open(ctx context.Context, peer mesh.NodeID, r Route) (Pipe, error)
-	// Handle lets such nodes call a method until ctx ends.
-	Handle(ctx context.Context, r Route, h Handler)
 }
 
 // Service registers a service. Call it, and add the methods, before the network runs.
@@ -136,9 +126,6 @@ func (s *Service) handle(method string, unary bool, timeout time.Duration, h Han
 		panic("cluster: second handler for " + route.path())
 	}
 	s.methods[route.path()] = &endpoint{s, route, guarded}
-	if b := s.cluster.deps.Previous; b != nil && !s.isPart() {
-		b.Handle(s.cluster.ctx, route, guarded)
-	}
 	return route
 }
 
@@ -250,7 +237,7 @@ func (s *Service) serve(_ any, stream grpc.ServerStream) error {
 	if r.route.Unary {
 		p = unaryPipe{p}
 	}
-	return toStatus(r.handle(WithStream(ctx, conn.ReadWriteCloser), conn.peer, p))
+	return toStatus(r.handle(context.WithValue(ctx, streamKey{}, conn.ReadWriteCloser), conn.peer, p))
 }
 
 // unaryPipe refuses a request of several messages, which would wait in memory while the first is served.
@@ -270,11 +257,6 @@ func (p unaryPipe) Receive() ([]byte, error) {
 }
 
 type streamKey struct{}
-
-// WithStream returns the context for a Handler whose request has come on a stream of the network. It is for a Bridge.
-func WithStream(ctx context.Context, s io.ReadWriteCloser) context.Context {
-	return context.WithValue(ctx, streamKey{}, s)
-}
 
 // PeerRegion returns the region in the certificate of the node that a handler serves. It is empty if the certificate names none.
 func PeerRegion(ctx context.Context) mesh.Region {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
@@ -24,22 +23,6 @@ func TestOthersHearANodeWhosePathAloneHasFailed(t *testing.T) {
 		require.True(t, a.HeardByOthers(t.Context(), "b", "key"))
 		b.Kill()
 		require.False(t, a.HeardByOthers(t.Context(), "b", "key"))
-	})
-}
-
-func TestUpgradedNodeIsGoneAndThenLive(t *testing.T) {
-	testbubble.Run(t, func(t *testing.T) {
-		m := clustertest.New(t)
-		a, old := startIndexed(m, "a"), m.AddPrevious("b")
-		old.Start()
-		time.Sleep(time.Second)
-		changes := make(chan cluster.Change, 8)
-		a.Subscribe(func(c cluster.Change) { changes <- c })
-		old.Kill()
-		startIndexed(m, "b")
-		time.Sleep(time.Second)
-		require.Len(t, changes, 2)
-		require.Equal(t, []cluster.Change{{Node: "b"}, {Node: "b", Live: true}}, []cluster.Change{<-changes, <-changes})
 	})
 }
 

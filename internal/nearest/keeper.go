@@ -108,7 +108,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 // peers returns the nodes to which this one passes figures on.
 func (k *Keeper) peers() []mesh.NodeID {
-	ring := slices.DeleteFunc(slices.Clone(k.cluster.Live()), k.cluster.IsPrevious)
+	ring := k.cluster.Live()
 	if len(ring) < 2 {
 		return nil
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
-	"github.com/meridian-sfu/meridian/internal/previous"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 )
@@ -85,12 +84,7 @@ func (m *Mesh) check(err error) {
 }
 
 // Add makes a process of a node, at the address of its former one if it had one. Give it its services, and then call Start.
-func (m *Mesh) Add(id mesh.NodeID) *Node { return m.add(id, cluster.NewIncarnation()) }
-
-// AddPrevious is Add for a node of the previous release. It has no cluster, so the test speaks for it on Net.
-func (m *Mesh) AddPrevious(id mesh.NodeID) *Node { return m.add(id, 0) }
-
-func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
+func (m *Mesh) Add(id mesh.NodeID) *Node {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,23 +104,21 @@ func (m *Mesh) add(id mesh.NodeID, incarnation uint64) *Node {
 	})
 	n := &Node{
 		Net: meshnet.Services{Network: network}, Addr: addr.Addr(), mesh: m, socket: socket, Metrics: prometheus.NewRegistry(),
-		info: mesh.NodeInfo{ID: id, Region: m.Regions[id], MeshAddr: addr, Incarnation: incarnation},
+		info: mesh.NodeInfo{ID: id, Region: m.Regions[id], MeshAddr: addr, Incarnation: cluster.NewIncarnation()},
 	}
-	if incarnation != 0 {
-		deps := cluster.Deps{
-			Net: severable{n.Net, &n.streams}, Metrics: n.Metrics, Incarnation: incarnation, Members: m.Members, Doubt: network.Doubt,
-			Quorum: func() bool { return !n.NoQuorum.Load() }, Previous: previous.NewBridge(n.Net, m.Lookup),
-		}
-		if m.Link != nil {
-			m.addLinks(&deps, id)
-		}
-		if m.Neighbours {
-			n.reports, err = m.hosts[id].ListenUDP(port + 1)
-			m.check(err)
-			deps.Keep, deps.Report = func(mesh.NodeID) func() { return func() {} }, n.Report
-		}
-		n.Cluster = cluster.New(deps, log)
+	deps := cluster.Deps{
+		Net: severable{n.Net, &n.streams}, Metrics: n.Metrics, Incarnation: n.info.Incarnation, Members: m.Members, Doubt: network.Doubt,
+		Quorum: func() bool { return !n.NoQuorum.Load() },
 	}
+	if m.Link != nil {
+		m.addLinks(&deps, id)
+	}
+	if m.Neighbours {
+		n.reports, err = m.hosts[id].ListenUDP(port + 1)
+		m.check(err)
+		deps.Keep, deps.Report = func(mesh.NodeID) func() { return func() {} }, n.Report
+	}
+	n.Cluster = cluster.New(deps, log)
 	m.nodes[id] = n
 	return n
 }
@@ -161,11 +153,9 @@ func (m *Mesh) addLinks(deps *cluster.Deps, from mesh.NodeID) {
 
 // Start lists the node as a member, and runs it until Stop, Kill or the end of the test.
 func (n *Node) Start() {
-	stopNetwork, stopCluster := run(n.Net.Network.Run), func() {}
+	stopNetwork := run(n.Net.Network.Run)
 	n.mesh.List(n.info.ID)
-	if n.Cluster != nil {
-		stopCluster = run(n.Run)
-	}
+	stopCluster := run(n.Run)
 	if n.reports != nil {
 		go n.readReports()
 	}
@@ -224,9 +214,7 @@ func (m *Mesh) change(f func()) {
 	f()
 	m.sorted = nil
 	for _, n := range m.nodes {
-		if n.Cluster != nil {
-			n.Refresh()
-		}
+		n.Refresh()
 	}
 }
 

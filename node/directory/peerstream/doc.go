@@ -1,4 +1,4 @@
-// Package peerstream has the streams on which directories of release d655461 exchange their frames.
+// Package peerstream has reconnecting streams for the frames of a directory.
 //
-// Deprecated: the directory uses the feeds of the cluster. This package is deleted together with the support for that release.
+// Deprecated: the directory uses the feeds of the cluster. This package remains for programs that import it.
 package peerstream

@@ -1,4 +1,4 @@
-package previous
+package peers
 
 import (
 	"bufio"
@@ -17,7 +17,7 @@ const (
 	maxQueued   = 200_000
 	maxExpected = 256 // frames for which a queue has room from the start
 	firstRetry  = 100 * time.Millisecond
-	maxRetry    = 10 * time.Second // nodes of earlier releases are asked this often
+	maxRetry    = 10 * time.Second // nodes without the service are asked this often
 	// A pause follows each write, longer after more frames. A busy stream then carries many frames in a packet, and both nodes wake up less often.
 	pausePerFrame = 2 * time.Millisecond
 	maxPause      = 10 * time.Millisecond

@@ -1,4 +1,4 @@
-package previous
+package peerstream
 
 import "github.com/meridian-sfu/meridian/internal/mesh"
 

@@ -1,4 +1,4 @@
-package previous
+package peers
 
 import (
 	"bufio"

@@ -1,24 +1,23 @@
-package previous
+package peerstream
 
 import (
 	"context"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
-
-	"github.com/meridian-sfu/meridian/internal/cluster"
 )
 
 // The queue to a peer that cannot be reached stays within its limits: snapshots replace records, a room's reliable data has its share, and only the
 // latest lossy data is kept.
 func TestFrameQueueIsBounded(t *testing.T) {
-	cfg := FrameStreamConfig{QueueFrames: 100, QueueBytes: 100_000, Spawn: func(func(context.Context)) bool { return false }}
-	stream := func(lossy bool) (*FrameStream, map[cluster.Drop]int) {
-		dropped := map[cluster.Drop]int{}
-		cfg.Lossy, cfg.Dropped = lossy, func(why cluster.Drop, frames int) { dropped[why] += frames }
-		return NewFrameStream(cfg), dropped
+	cfg := Config{QueueFrames: 100, QueueBytes: 100_000}
+	stream := func(lossy bool) (*Stream, *prometheus.CounterVec) {
+		dropped := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dropped_total"}, []string{"reason"})
+		return New(cfg, Deps{Spawn: func(func(context.Context)) bool { return false }, Dropped: dropped}, "b", "directory", lossy), dropped
 	}
-	check := func(s *FrameStream) {
+	check := func(s *Stream) {
 		t.Helper()
 		require.LessOrEqual(t, len(s.queue), cfg.QueueFrames)
 		require.LessOrEqual(t, s.bytes, cfg.QueueBytes)
@@ -33,8 +32,8 @@ func TestFrameQueueIsBounded(t *testing.T) {
 		require.True(t, s.lost, "snapshots are needed")
 		require.Positive(t, s.Waiting("call"))
 		require.Zero(t, s.Waiting("another"))
-		require.Positive(t, dropped[cluster.DropFull])
-		require.Positive(t, dropped[cluster.DropShare])
+		require.Positive(t, testutil.ToFloat64(dropped.WithLabelValues(DropQueueFull)))
+		require.Positive(t, testutil.ToFloat64(dropped.WithLabelValues(DropRoomFull)))
 		require.True(t, s.Send(make([]byte, size), "another"), "another room has its share")
 	}
 	s, _ := stream(true)
