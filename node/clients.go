@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net/http"
 
@@ -18,6 +17,9 @@ var _ signal.Joiner = (*Node)(nil)
 
 // Check runs the checks of Join without joining.
 func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
+	if err := n.passGate(ctx, &req); err != nil {
+		return err
+	}
 	if err := n.keepInside(ctx, &req); err != nil {
 		return err
 	}
@@ -46,6 +48,9 @@ func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
 
 // Join admits a participant, or finds the session of a client that resumes.
 func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session, error) {
+	if err := n.passGate(ctx, &req); err != nil {
+		return nil, err
+	}
 	if err := n.keepInside(ctx, &req); err != nil {
 		return nil, err
 	}
@@ -116,14 +121,4 @@ func (n *Node) refuseIfFull(req signal.JoinRequest) error {
 		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "this node is full (limits.participants): try again later"}
 	}
 	return nil
-}
-
-// awaitTurn waits until a client may join by the limits on the rate of joins.
-func (n *Node) awaitTurn(ctx context.Context, req signal.JoinRequest) error {
-	err := n.joins.Wait(ctx, limits.Who{Address: req.RemoteAddr, Key: req.Claims.APIKey, Room: req.Room, Identity: req.Identity})
-	var exceeded *limits.ExceededError
-	if errors.As(err, &exceeded) {
-		return &signal.RefusedError{Status: http.StatusTooManyRequests, Text: exceeded.Error()}
-	}
-	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -142,9 +143,14 @@ func (h *handoff) proxyTo(id mesh.NodeID) http.Handler {
 	proxy := h.newProxy(id)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !h.forward(proxy, w, r) {
-			http.Error(w, signal.ErrDraining.Text, signal.ErrDraining.Status)
+			refuseAsDraining(w)
 		}
 	})
+}
+
+func refuseAsDraining(w http.ResponseWriter) {
+	overload.SetRetryAfter(w.Header(), signal.ErrDraining.Status)
+	http.Error(w, signal.ErrDraining.Text, signal.ErrDraining.Status)
 }
 
 const (
@@ -211,7 +217,7 @@ func (h *handoff) newProxy(id mesh.NodeID) *httputil.ReverseProxy {
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			h.log.Warn("client not forwarded to another node", "node", id, "err", err)
-			http.Error(w, signal.ErrDraining.Text, signal.ErrDraining.Status)
+			refuseAsDraining(w)
 		},
 		ErrorLog: slog.NewLogLogger(h.log.Handler(), slog.LevelDebug),
 	}

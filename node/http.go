@@ -69,6 +69,7 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 	// Signalling and agents take their paths under any prefix, except below these: there a user, a device or a room may be called "rtc" or "agent".
 	named := []string{"/debug/rooms/"}
 	calls := n.callsAPI(reg)
+	calls.Gate = n.gate
 	for _, path := range calls.Paths() {
 		if mux.Handle(path, calls); strings.HasSuffix(path, "/") {
 			named = append(named, path)

@@ -26,6 +26,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/nearest"
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/project/meter"
 	"github.com/meridian-sfu/meridian/internal/project/quota"
@@ -93,6 +94,7 @@ type Node struct {
 	recordings *recording.Service
 
 	// These components serve clients, applications and operators.
+	gate     *overload.Gate
 	joins    *limits.Joins
 	webhooks *webhook.Webhooks
 	survey   *survey.Survey
@@ -130,6 +132,8 @@ type Node struct {
 	handoff   *handoff
 	regions   seenRegions
 	ready     atomic.Bool // stays true once set: a node that loses quorum keeps serving
+
+	emulatedProbe func() // replaces the probe of admission control on an emulated host, whose work takes no time
 }
 
 // New creates a node and binds all its ports, so that a port in use is reported here. Run starts the components. If reg is also a
@@ -148,7 +152,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if place, ok := PlaceOfRegion(cfg.Region); ok && cfg.Latitude == 0 && cfg.Longitude == 0 {
 		cfg.Latitude, cfg.Longitude = place.Latitude, place.Longitude
 	}
-	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable()}
+	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable(), emulatedProbe: func() {}}
 	n.proxies.Trusted = cfg.HTTP.TrustedProxies
 	n.keys.setConfigured(cfg.Keys)
 	n.reachable = n.registerMetrics(reg)
@@ -203,6 +207,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	sc.Revoked = n.tokenRevoked
 	sc.Admit = func(id mesh.Project) error { return joinRefusal(n.projects.Current().Admit(id)) }
 	sc.MessageRate, sc.MessageByteRate = n.cfg.Limits.Messages, n.cfg.Limits.MessageKB*1000
+	n.gate = overload.New(n.cfg.Limits.QueueDelay, reg)
 	n.joins = limits.New(n.cfg.Limits, reg)
 	if n.signal, err = signal.New(sc, n.apiKeys, n, n.log, reg); err != nil {
 		return err
@@ -217,7 +222,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn, ProjectNow: n.projectNow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
+	deps := api.Deps{Gate: n.gate, Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn, ProjectNow: n.projectNow, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
 		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
 	}}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -270,6 +275,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"backups", n.backups.Run},
 		{"load", n.runLoad},
 		{"usage", n.usage.Run},
+		{"overload", n.runGate},
 		{"signal", n.signal.Run},
 		{"keys", n.watchKeys},
 		{"handoff", n.handoff.run},

@@ -47,6 +47,9 @@ var (
 
 func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
 	req, err := n.signal.Admit(r)
+	if err == nil && r.Method == http.MethodPost { // The other methods belong to a running session.
+		err = n.passGate(r.Context(), &req)
+	}
 	if err == nil {
 		err = n.keepInside(r.Context(), &req)
 	}

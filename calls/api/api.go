@@ -34,6 +34,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
@@ -60,6 +61,9 @@ type Deps struct {
 	Edges func(*http.Request) (func(room string) string, error)
 	// EdgesIn takes the place of Edges in a mesh with projects. The room is one of the project.
 	EdgesIn func(*http.Request, mesh.Project) (func(room string) string, error)
+
+	// Gate is the node's admission control. Nil: no request is shed.
+	Gate *overload.Gate
 
 	Operator func(*http.Request) bool // whether the request may read the node's status
 	Audit    func(audit.Entry)
@@ -206,6 +210,9 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 	}
 	if err == nil {
 		err = r.checkGuest()
+	}
+	if err == nil {
+		err = a.passGate(r)
 	}
 	if err == nil {
 		body, err = rt.handle(r)
@@ -365,12 +372,10 @@ func refuse(w http.ResponseWriter, err error) {
 		r = &calls.Refusal{Status: p.Status, Code: p.Code, Text: p.Text, Hint: p.Hint}
 	}
 	errors.As(err, &r)
-	switch r.Status {
-	case http.StatusUnauthorized:
+	if r.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		w.Header().Set("Retry-After", "2")
 	}
+	overload.SetRetryAfter(w.Header(), r.Status)
 	respond(w, r.Status, r)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -33,6 +34,8 @@ type Deps struct {
 	ProjectUsage func(ctx context.Context, id *mesh.Project, first, last time.Time) (ProjectUsage, error)
 	// Admit returns a *project.Refusal if a request of a project is not served. Nil: all are.
 	Admit func(mesh.Project) error
+	// Gate is the node's admission control. Nil: no request is shed.
+	Gate *overload.Gate
 	// Revoked reports whether a token was revoked. Nil: none was.
 	Revoked func(*token.Claims) bool
 	// Allows returns why a participant's token does not hold for a use now. The error wraps ErrUnavailable if that may change. Nil: all hold.

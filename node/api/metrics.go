@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/metric"
+	"github.com/meridian-sfu/meridian/internal/overload"
 )
 
 // routes holds the values of the label route.
@@ -51,7 +52,7 @@ func (m *metrics) request(route string, status int, took time.Duration) {
 	m.duration.WithLabelValues(route).Observe(took.Seconds())
 }
 
-// recorder is a ResponseWriter that records the status code of a response.
+// recorder is a ResponseWriter that records the status code of a response, and adds Retry-After where that calls for it.
 type recorder struct {
 	http.ResponseWriter
 	status int
@@ -61,6 +62,7 @@ func (r *recorder) WriteHeader(status int) {
 	if r.status == 0 {
 		r.status = status
 	}
+	overload.SetRetryAfter(r.Header(), status)
 	r.ResponseWriter.WriteHeader(status)
 }
 

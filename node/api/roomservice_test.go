@@ -397,7 +397,7 @@ func TestTwirpErrors(t *testing.T) {
 		"not found":          {"POST", service + "GetParticipant", "application/json; charset=utf-8", admin, `{"room":"r","identity":"eve"}`, fmt.Errorf("participant %w", ErrNotFound), "not_found", 404},
 		"conflict":           {"POST", service + "CreateRoom", "application/json", admin, `{"name":"r"}`, ErrConflict, "failed_precondition", 412},
 		"unavailable":        {"POST", service + "DeleteRoom", "application/json", admin, `{"room":"r"}`, ErrUnavailable, "unavailable", 503},
-		"too slow":           {"POST", service + "ListRooms", "application/json", admin, "{}", context.DeadlineExceeded, "deadline_exceeded", 408},
+		"too slow":           {"POST", service + "ListRooms", "application/json", admin, "{}", context.DeadlineExceeded, "unavailable", 503},
 		"caller gone":        {"POST", service + "ListRooms", "application/json", admin, "{}", context.Canceled, "canceled", 408},
 		"internal, hidden":   {"POST", service + "ListRooms", "application/json", admin, "{}", errors.New("secret detail"), "internal", 500},
 	} {

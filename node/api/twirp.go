@@ -38,7 +38,6 @@ var twirpStatus = map[string]int{
 	"already_exists":      http.StatusConflict,
 	"bad_route":           http.StatusNotFound,
 	"not_found":           http.StatusNotFound,
-	"deadline_exceeded":   http.StatusRequestTimeout,
 	"canceled":            http.StatusRequestTimeout,
 	"failed_precondition": http.StatusPreconditionFailed,
 	"resource_exhausted":  http.StatusTooManyRequests,
@@ -166,6 +165,9 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 	if err := a.deps.Admit(claims.Project); err != nil {
 		return nil, false, err
 	}
+	if err := a.passGate(r.Context(), claims.Project, r.PathValue("method")); err != nil {
+		return nil, false, err
+	}
 	if !implemented || a.deps.Rooms == nil {
 		return nil, false, errUnimplemented
 	}
@@ -213,7 +215,7 @@ func asTwirpError(err error) *twirpError {
 	case errors.Is(err, mesh.ErrInvalidName):
 		return &twirpError{"invalid_argument", err.Error()}
 	case errors.Is(err, context.DeadlineExceeded):
-		return &twirpError{"deadline_exceeded", "the mesh did not answer in time"}
+		return &twirpError{"unavailable", "the mesh did not answer in time"}
 	case errors.Is(err, context.Canceled):
 		return &twirpError{"canceled", "the client closed the connection"}
 	}

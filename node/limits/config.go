@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -36,6 +37,9 @@ type Config struct {
 	// RequestsPerAddress is how often a second one address may ask for an edge or a token. A backend may ask for all its users. Default 1000
 	// (requests_per_address).
 	RequestsPerAddress int
+	// QueueDelay is how long a new join, ring or API request waits at an overloaded node before it is refused. 0 turns admission control off.
+	// Default 500 ms (queue_delay).
+	QueueDelay time.Duration
 }
 
 // DefaultConfig returns the defaults. They lie above what applications and people cause.
@@ -43,6 +47,7 @@ func DefaultConfig() Config {
 	return Config{
 		Joins: 100 * runtime.GOMAXPROCS(0), JoinsPerAddress: 200, JoinsPerRoom: 200, JoinsPerParticipant: 1,
 		Messages: 200, MessageKB: 1000, DataKB: 10_000, Tracks: mesh.MaxSourcesPerMember, Subscriptions: 1000, RequestsPerAddress: 1000,
+		QueueDelay: 500 * time.Millisecond,
 	}
 }
 
@@ -68,6 +73,9 @@ func (c Config) Validate() error {
 		if f.value < 0 {
 			errs = append(errs, fmt.Errorf("limits.%s: must not be negative, is %d (0: no limit)", f.key, f.value))
 		}
+	}
+	if c.QueueDelay != 0 && (c.QueueDelay < 50*time.Millisecond || c.QueueDelay > maxWait) {
+		errs = append(errs, fmt.Errorf("limits.queue_delay: must be 50ms to %v, not %v (0: no admission control)", maxWait, c.QueueDelay))
 	}
 	if c.Messages > 0 && c.Messages < 20 {
 		errs = append(errs, fmt.Errorf("limits.messages: clients need at least 20 a second, not %d", c.Messages))

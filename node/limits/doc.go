@@ -5,6 +5,7 @@
 //	            │ above a limit: waits up to maxWait, otherwise refused with the name of the limit
 //
 // Each project has its own count of a participant, a room, an address and a key, and an equal share of the node's turns (shares.go).
+// Its running calls have another. These rates are fixed: package overload finds out what the node can do at the moment.
 //
 // # Entry points
 //

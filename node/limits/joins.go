@@ -31,6 +31,7 @@ type Who struct {
 	Key      string // the API key of the access token
 	Room     mesh.RoomName
 	Identity mesh.Identity
+	Running  bool // It belongs to a running call, and does not wait behind newcomers for the node's turn.
 }
 
 // ExceededError is the refusal of a join. Its text is for the client.
@@ -102,23 +103,32 @@ func network(a netip.Addr) string {
 // Wait returns when a new participant may join: usually at once, and in a storm after up to maxWait. It returns an *ExceededError if that
 // would take longer, or the error of ctx.
 func (j *Joins) Wait(ctx context.Context, w Who) error {
+	delay, err := j.Reserve(w)
+	if delay <= 0 {
+		return err
+	}
+	return wait.Sleep(ctx, delay)
+}
+
+// Reserve is Wait for a caller that waits itself, for the time returned.
+func (j *Joins) Reserve(w Who) (time.Duration, error) {
 	delay, err := j.reserve(w, time.Now())
 	if err != nil {
 		j.refused.WithLabelValues(err.Limit).Inc()
-		return err
+		return 0, err
 	}
-	if delay <= 0 {
-		return nil
+	if delay > 0 {
+		j.delayed.Inc()
 	}
-	j.delayed.Inc()
-	return wait.Sleep(ctx, delay)
+	return delay, nil
 }
 
 // reserve counts a join, and returns how long it has to wait. A refused one does not count.
 func (j *Joins) reserve(w Who, now time.Time) (time.Duration, *ExceededError) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	own := j.shares.delay(w.Room.Project(), now)
+	p := party{w.Room.Project(), w.Running}
+	own := j.shares.delay(p, now)
 	sooner := func(kind int, delay time.Duration) time.Duration {
 		if kind == 0 {
 			return min(delay, own)
@@ -134,6 +144,6 @@ func (j *Joins) reserve(w Who, now time.Time) (time.Duration, *ExceededError) {
 	for i, k := range j.kinds {
 		delay = max(delay, sooner(i, k.joins.Take(k.subject(w), 1, now)))
 	}
-	j.shares.take(w.Room.Project(), now)
+	j.shares.take(p, now)
 	return delay, nil
 }

@@ -13,23 +13,29 @@ import (
 // never is the delay of a join that has no share.
 const never = time.Duration(math.MaxInt64)
 
-// shares divides the node's turns equally among the projects that are joining. A join within its project's share does not wait behind the storm of
-// another project. It still takes a turn, which the storm then lacks. A nil *shares gives nobody a share.
+// party has a share: the newcomers of a project, or those who join its running calls.
+type party struct {
+	project mesh.Project
+	running bool
+}
+
+// shares divides the node's turns equally among the parties that are joining. A join within its party's share does not wait behind the storm of
+// another party. It still takes a turn, which the storm then lacks. A nil *shares gives nobody a share.
 type shares struct {
-	turns   *ratelimit.Keyed[mesh.Project] // Each has the node's whole rate, and a join costs one for each project that is joining.
-	joining map[mesh.Project]time.Time     // It has the latest join of each, for maxWait.
+	turns   *ratelimit.Keyed[party] // Each has the node's whole rate, and a join costs one for each party that is joining.
+	joining map[party]time.Time     // It has the latest join of each, for maxWait.
 }
 
 func newShares(turns ratelimit.Rate) *shares {
-	return &shares{ratelimit.NewKeyed[mesh.Project](turns, 2*project.Max), map[mesh.Project]time.Time{}}
+	return &shares{ratelimit.NewKeyed[party](turns, 4*project.Max), map[party]time.Time{}}
 }
 
-// delay returns how long a join would wait for its project's share. A project that is alone needs none.
-func (s *shares) delay(p mesh.Project, now time.Time) time.Duration {
+// delay returns how long a join would wait for its party's share. A party that is alone needs none.
+func (s *shares) delay(p party, now time.Time) time.Duration {
 	if s == nil {
 		return never
 	}
-	maps.DeleteFunc(s.joining, func(_ mesh.Project, at time.Time) bool { return now.Sub(at) > maxWait })
+	maps.DeleteFunc(s.joining, func(_ party, at time.Time) bool { return now.Sub(at) > maxWait })
 	if cost := s.cost(p); cost > 1 {
 		return s.turns.Delay(p, cost, now)
 	}
@@ -37,7 +43,7 @@ func (s *shares) delay(p mesh.Project, now time.Time) time.Duration {
 }
 
 // take counts a join, unless the share is used up for as long as a join may wait.
-func (s *shares) take(p mesh.Project, now time.Time) {
+func (s *shares) take(p party, now time.Time) {
 	if s == nil {
 		return
 	}
@@ -47,7 +53,7 @@ func (s *shares) take(p mesh.Project, now time.Time) {
 	}
 }
 
-func (s *shares) cost(p mesh.Project) int {
+func (s *shares) cost(p party) int {
 	if _, counted := s.joining[p]; counted {
 		return len(s.joining)
 	}

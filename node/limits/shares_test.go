@@ -43,3 +43,17 @@ func TestRequestsOfAnAddressCountForEachProject(t *testing.T) {
 	require.NoError(t, r.AllowIn("calm", from))
 	require.NoError(t, r.Allow(from))
 }
+
+func TestRunningCallDoesNotWaitBehindNewcomers(t *testing.T) {
+	j, now := New(Config{Joins: 100}, prometheus.NewRegistry()), time.Now()
+	for i := range 1000 {
+		j.reserve(phoneOf("p", i), now)
+	}
+	who := phoneOf("p", 1000)
+	_, err := j.reserve(who, now)
+	require.NotNil(t, err)
+	who.Running = true
+	delay, err := j.reserve(who, now)
+	require.Nil(t, err)
+	require.Zero(t, delay)
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -162,6 +163,10 @@ func (s *Server) refuse(w http.ResponseWriter, err error) (otherNode http.Handle
 		writeText(w, refused.Status, refused.Text)
 		return nil
 	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		writeText(w, http.StatusServiceUnavailable, "the join did not finish in time: try again")
+		return nil
+	}
 	s.log.Warn("join failed", "err", err)
 	writeText(w, http.StatusInternalServerError, "internal error")
 	return nil
@@ -185,6 +190,7 @@ func resultOf(err error, refusal string) string {
 func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	overload.SetRetryAfter(w.Header(), status)
 	w.WriteHeader(status)
 	_, _ = w.Write([]byte(text)) // the client may be gone
 }

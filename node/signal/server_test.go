@@ -86,6 +86,7 @@ func TestStatuses(t *testing.T) {
 		"refused":           {"/rtc", queryV0(t), ErrNoSuchRoom, 404, "requested room does not exist"},
 		"draining":          {"/rtc", queryV0(t), ErrDraining, 503, "node is draining"},
 		"failed":            {"/rtc", queryV0(t), errors.New("secret detail"), 500, "internal error"},
+		"timed out":         {"/rtc", queryV0(t), context.DeadlineExceeded, 503, "did not finish in time"},
 		"nonsense refusal":  {"/rtc", queryV0(t), &RefusedError{200, "yes"}, 500, "internal error"},
 		"v1 with v0 params": {"//rtc//v1/", queryV0(t), nil, 400, "join_request is required"},
 	} {

@@ -3,6 +3,7 @@ package whip
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -222,12 +223,16 @@ type Refusal struct {
 // Error implements error.
 func (e *Refusal) Error() string { return e.Text }
 
+var errTooSlow = &Refusal{http.StatusServiceUnavailable, "failed", "the offer was not answered in time", "try again"}
+
 // retryAfter is what clients are told if the node is busy, in seconds.
 const retryAfter = "5"
 
 func (s *Server) refuse(w http.ResponseWriter, role Role, err error) {
 	refusal, ok := err.(*Refusal) //nolint:errorlint // never wrapped
-	if !ok {
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		refusal = errTooSlow
+	} else if !ok {
 		s.log.Warn("request failed", "protocol", role.String(), "err", err)
 		refusal = &Refusal{http.StatusInternalServerError, "failed", "internal error", "try again"}
 	}

@@ -179,7 +179,7 @@ func (x *session) negotiate(ctx context.Context, offer string) (string, error) {
 		}
 		return a.sdp, a.err
 	case <-ctx.Done():
-		return "", &Refusal{http.StatusServiceUnavailable, "failed", "the offer was not answered in time", "try again"}
+		return "", errTooSlow
 	}
 }
 
