@@ -16,13 +16,13 @@ import (
 const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/gather", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch", "internal/ratelimit", "internal/metric", "internal/session", "internal/project"}
+var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/gather", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch", "internal/ratelimit", "internal/overload", "internal/metric", "internal/session", "internal/project"}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here, and
 // a part in ARCHITECTURE.md.
 var allowed = map[string][]string{
 	"":                          {},
-	"cmd/meridian":              {"node", "node/api", "node/certificate", "node/turn", "internal/backup", "internal/session/report", "internal/session/verdict", "calls/store", "admission", "internal/meshnet", "internal/livekitconfig", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/probe", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "internal/usage", "cmd/meridian/internal/observed", "cmd/meridian/internal/servicecost", "cmd/meridian/internal/audience", "cmd/meridian/internal/replay", "cmd/meridian/internal/siting", "cmd/meridian/internal/tfconfig", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos"},
+	"cmd/meridian":              {"node", "node/api", "node/certificate", "node/turn", "internal/backup", "internal/session/report", "internal/session/verdict", "calls/store", "admission", "internal/meshnet", "internal/livekitconfig", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/probe", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "internal/usage", "cmd/meridian/internal/observed", "cmd/meridian/internal/servicecost", "cmd/meridian/internal/audience", "cmd/meridian/internal/surge", "cmd/meridian/internal/replay", "cmd/meridian/internal/siting", "cmd/meridian/internal/tfconfig", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos"},
 	"bench/load":                {},
 	"bench/churn":               {"bench/internal/problems", "bench/internal/ask", "bench/load"},
 	"bench/rooms":               {"bench/internal/problems", "bench/internal/ask"},
@@ -100,6 +100,7 @@ var allowed = map[string][]string{
 	"internal/logonce":          {},
 	"internal/workers":          {},
 	"internal/prefetch":         {},
+	"internal/overload":         {},
 	"internal/ratelimit":        {},
 	"internal/metric":           {},
 	"internal/meshnet":          {},
@@ -124,6 +125,7 @@ var allowed = map[string][]string{
 	"internal/session/verdict": {},
 	"internal/session/report":  {"internal/session/verdict"},
 
+	"cmd/meridian/internal/surge":    {"bench/load", "bench/rings"},
 	"cmd/meridian/internal/audience": {"bench/load"},
 	"cmd/meridian/internal/replay":   {"geo", "internal/nearest", "cmd/meridian/internal/world"},
 	"cmd/meridian/internal/siting":   {"geo", "bench/plan", "cmd/meridian/internal/world"},
@@ -162,7 +164,7 @@ var allowed = map[string][]string{
 	"calls/store":       {"calls/call", "calls/user"},
 	"calls/test":        {},
 	"calls/user":        {},
-	"bench/rings":       {"internal/testpush"},
+	"bench/rings":       {"bench/load", "internal/testpush"},
 	"internal/testdb":   {"internal/testneed"},
 	"internal/testlog":  {},
 	"internal/testpush": {},

@@ -29,6 +29,15 @@ const (
 	pingInterval   = 5 * time.Second // if the server does not say
 )
 
+// RefusedError is a server's answer with an error status.
+type RefusedError struct {
+	Status     int
+	RetryAfter string // the header; empty without it
+	Text       string
+}
+
+func (e *RefusedError) Error() string { return e.Text }
+
 // signalling is one client's WebSocket.
 type signalling struct {
 	ws   *websocket.Conn
@@ -70,7 +79,7 @@ func dial(ctx context.Context, c credentials) (*signalling, error) {
 	})
 	if res != nil && res.Body != nil {
 		if refusal, _ := io.ReadAll(res.Body); err != nil && len(refusal) > 0 { // the library has kept its first kilobyte
-			err = fmt.Errorf("%s: %s", res.Status, bytes.TrimSpace(refusal))
+			err = &RefusedError{res.StatusCode, res.Header.Get("Retry-After"), fmt.Sprintf("%s: %s", res.Status, bytes.TrimSpace(refusal))}
 		}
 		_ = res.Body.Close()
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/bench/load"
 )
 
 const (
@@ -37,9 +39,9 @@ type connection struct {
 	usedAt time.Time
 }
 
-func newClient(url string) *client {
+func newClient(url string, connections int) *client {
 	scheme, host, _ := strings.Cut(url, "://")
-	return &client{host: host, secure: scheme == "https", slots: make(chan struct{}, maxConnections)}
+	return &client{host: host, secure: scheme == "https", slots: make(chan struct{}, connections)}
 }
 
 // do sends a request, and passes the body of a successful response to take, which must not keep it.
@@ -56,11 +58,14 @@ func (c *client) do(ctx context.Context, method, path, token, body string, take 
 	}
 	conn.text.Reset()
 	fmt.Fprintf(&conn.text, "%s %s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s", method, path, c.host, token, len(body), body)
-	status, reusable, err := conn.exchange()
+	res, err := conn.exchange() //nolint:bodyclose // exchange does
+	reusable := err == nil && !res.Close
 	switch {
 	case err != nil:
-	case status >= http.StatusMultipleChoices:
-		err = fmt.Errorf("%s %s: %s", method, path, bytes.TrimSpace(conn.text.Bytes()))
+	case res.StatusCode >= http.StatusMultipleChoices:
+		err = &load.RefusedError{
+			Status: res.StatusCode, RetryAfter: res.Header.Get("Retry-After"), Text: fmt.Sprintf("%s %s: %s", method, path, bytes.TrimSpace(conn.text.Bytes())),
+		}
 	default:
 		err = take(conn.text.Bytes())
 	}
@@ -97,19 +102,19 @@ func (c *client) connection(ctx context.Context) (*connection, error) {
 }
 
 // exchange sends text, and replaces it by the body of the response.
-func (c *connection) exchange() (status int, reusable bool, err error) {
+func (c *connection) exchange() (*http.Response, error) {
 	c.usedAt = time.Now()
 	_ = c.SetDeadline(c.usedAt.Add(requestTimeout)) // fails only if the write does
 	if _, err := c.text.WriteTo(c.Conn); err != nil {
-		return 0, false, err
+		return nil, err
 	}
 	res, err := http.ReadResponse(c.in, nil)
 	if err != nil {
-		return 0, false, err
+		return nil, err
 	}
 	defer func() { _ = res.Body.Close() }()
 	_, err = c.text.ReadFrom(res.Body)
-	return res.StatusCode, err == nil && !res.Close, err
+	return res, err
 }
 
 // close closes the connections. No request may be in progress.

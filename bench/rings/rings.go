@@ -89,6 +89,7 @@ type run struct {
 	users   []*caller
 	absent  []*caller // reached by push
 	wg      sync.WaitGroup
+	rang    func(from, to *caller, metadata string) // called by the reader of the callee's inbox
 
 	mu                   sync.Mutex
 	ring, push, baseline []time.Duration
@@ -101,8 +102,11 @@ type run struct {
 func Run(ctx context.Context, cfg Config, progress func(string)) (res Result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{Config: cfg}
+	r.rang = func(from, to *caller, _ string) {
+		r.record(&r.ring, time.Since(*from.due.Load())-r.Delay(from.node, to.node))
+	}
 	for _, url := range cfg.Nodes {
-		c := newClient(url)
+		c := newClient(url, maxConnections)
 		defer c.close()
 		r.clients = append(r.clients, c)
 	}
@@ -173,14 +177,13 @@ func (r *run) idle(ctx context.Context) (float64, error) {
 	return (after.cpu - before.cpu) * 1000 / elapsed.Seconds() / float64(len(r.Nodes)), err
 }
 
-// call starts calls until the time is over, and returns their number. Users of the first half call those of the second in turn.
+// call starts calls until the time is over, and returns their number.
 func (r *run) call(ctx context.Context) (calls int) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	half := len(r.users) / 2
 	for began, ticks, elapsed := time.Now(), 0, time.Duration(0); elapsed < r.Duration && ctx.Err() == nil; ticks++ {
 		for elapsed = min(time.Since(began), r.Duration); float64(calls) < r.Rate*elapsed.Seconds(); calls++ {
-			from, to := r.users[calls%half], r.users[half+(calls+calls/half)%half]
+			from, to := r.pair(calls)
 			if r.PushEvery > 0 && calls%r.PushEvery == 0 {
 				to = r.absent[calls/r.PushEvery%len(r.absent)]
 			}
@@ -199,6 +202,12 @@ func (r *run) call(ctx context.Context) (calls int) {
 		<-tick.C
 	}
 	return calls
+}
+
+// pair returns the users of the nth call. Those of the first half call those of the second in turn.
+func (r *run) pair(n int) (from, to *caller) {
+	half := len(r.users) / 2
+	return r.users[n%half], r.users[half+(n+n/half)%half]
 }
 
 func (r *run) record(to *[]time.Duration, d time.Duration) {

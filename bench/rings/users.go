@@ -59,7 +59,7 @@ func (r *run) connect(ctx context.Context, service *testpush.Service) error {
 		return err
 	}
 	var all errgroup.Group
-	all.SetLimit(200)
+	all.SetLimit(64) // A node never sheds so few.
 	for _, u := range r.absent {
 		all.Go(func() error {
 			return r.do(ctx, u, http.MethodPut, "/v1/devices/phone", string(service.Subscribe(u.id, app.Key)), nil)
@@ -90,8 +90,9 @@ func (r *run) listen(ctx context.Context, u *caller, conn *websocket.Conn) error
 			Type string `json:"type"`
 			ID   string `json:"id"`
 			Call struct {
-				ID   string `json:"id"`
-				From string `json:"from"`
+				ID       string `json:"id"`
+				From     string `json:"from"`
+				Metadata string `json:"metadata"`
 			} `json:"call"`
 		}
 		if err == nil {
@@ -104,8 +105,7 @@ func (r *run) listen(ctx context.Context, u *caller, conn *websocket.Conn) error
 			return err
 		}
 		if m.Type == "ring" {
-			from := r.find(m.Call.From)
-			r.record(&r.ring, time.Since(*from.due.Load())-r.Delay(from.node, u.node))
+			r.rang(r.find(m.Call.From), u, m.Call.Metadata)
 			// A device goes on reading while its request waits. Otherwise it would miss the node's pings under overload, and be disconnected.
 			r.wg.Go(func() { r.note(outer, r.do(outer, u, http.MethodPost, "/v1/calls/"+m.Call.ID+"/decline", "", nil)) })
 		}

@@ -23,7 +23,7 @@ func newBenchCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newBenchTrunkCommand(), newBenchFailoverCommand(), newBenchLoadCommand(), newBenchSoakCommand(), newBenchFairnessCommand(), newBenchScenesCommand(), newBenchVoiceCommand(), newBenchCallCommand(), newBenchJoinCommand(), newBenchProbeCommand(), newBenchChurnCommand(), newBenchRoomsCommand(), newBenchRingsCommand(), newBenchAudienceCommand(), newBenchRecordCommand(), newBenchCalibrateCommand(), newBenchRehearseCommand(), newBenchEdgesCommand(), newBenchVerdictsCommand(), &cobra.Command{
+	cmd.AddCommand(newBenchTrunkCommand(), newBenchFailoverCommand(), newBenchLoadCommand(), newBenchSoakCommand(), newBenchFairnessCommand(), newBenchScenesCommand(), newBenchVoiceCommand(), newBenchCallCommand(), newBenchJoinCommand(), newBenchProbeCommand(), newBenchChurnCommand(), newBenchRoomsCommand(), newBenchRingsCommand(), newBenchAudienceCommand(), newBenchOverloadCommand(), newBenchRecordCommand(), newBenchCalibrateCommand(), newBenchRehearseCommand(), newBenchEdgesCommand(), newBenchVerdictsCommand(), &cobra.Command{
 		Use:    fairnessNode,
 		Hidden: true,
 		Args:   cobra.NoArgs,
