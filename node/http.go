@@ -104,7 +104,7 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 	n.servers.http = &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			n.proxies.Note(r)
-			if misdirected(w, r) {
+			if misdirected(w, r) || n.refusedUntilCaughtUp(w, r) {
 				return
 			}
 			switch path := r.URL.Path; {
