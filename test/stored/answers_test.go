@@ -28,6 +28,7 @@ import (
 const (
 	lastRelease = "../../testdata/release/stored"
 	answersFile = "answers.json"
+	backupFile  = "backup.tar"
 
 	apiKey    = "key"
 	apiSecret = "only-for-tests-only-for-tests-only"
@@ -46,7 +47,8 @@ type answers struct {
 	Stopped   time.Time       `json:"stopped"`  // when the node stopped
 	Receiver  string          `json:"receiver"` // the address to which the waiting webhook events go
 	JoinToken admission.Token `json:"join_token"`
-	Epoch     uint64          `json:"epoch"` // the highest of a room
+	Epoch     uint64          `json:"epoch"`   // the highest of a room
+	Project   *projectKeys    `json:"project"` // nil for a release without projects and backups
 	// Found has the answer to each question.
 	Found map[string]any `json:"found"`
 }
@@ -56,10 +58,11 @@ type client struct {
 	t    *testing.T
 	http *http.Client
 	url  string
+	key  credential
 }
 
 func (c client) mint(claims token.Claims, at time.Time) string {
-	jwt, err := token.Mint(apiKey, apiSecret, claims, time.Hour, at)
+	jwt, err := token.Mint(c.key.Key, c.key.Secret, claims, time.Hour, at)
 	require.NoError(c.t, err)
 	return jwt
 }
@@ -144,7 +147,7 @@ func await(t *testing.T, what string, done func() bool) {
 }
 
 // ask returns what a node has found in its data folder.
-func (c client) ask(hooks *receiver, stopped time.Time) map[string]any {
+func (c client) ask(hooks *receiver, a answers) map[string]any {
 	c.awaitReady()
 	await(c.t, "the node to take over its two rooms", func() bool { return len(c.status().Rooms) >= 2 })
 	found := map[string]any{"voters": c.status().Ownership.Voters}
@@ -156,7 +159,7 @@ func (c client) ask(hooks *receiver, stopped time.Time) map[string]any {
 
 	for _, who := range []token.Claims{{Identity: "alice"}, {Identity: "mallory"}} {
 		who.Grant = token.Grant{RoomJoin: true, Room: "before-snapshot"}
-		_, text, err := c.send("GET /rtc/validate?protocol=16", c.mint(who, stopped.Add(-30*time.Minute)), "")
+		_, text, err := c.send("GET /rtc/validate?protocol=16", c.mint(who, a.Stopped.Add(-30*time.Minute)), "")
 		require.NoError(c.t, err)
 		found["old token of "+string(who.Identity)] = string(text)
 	}
@@ -174,15 +177,23 @@ func (c client) ask(hooks *receiver, stopped time.Time) map[string]any {
 	found["statistics"] = statistics
 
 	found["egress"] = c.twirp("Egress/ListEgress", `{}`)
-	var list struct{ Recordings []struct{ URL string } }
-	viewer := token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: "standup"}}
-	require.NoError(c.t, json.Unmarshal(c.must("GET /v1/recordings", c.mint(viewer, time.Now()), ""), &list))
-	require.Len(c.t, list.Recordings, 1)
-	found["download"] = digest(c.must("GET "+strings.TrimPrefix(list.Recordings[0].URL, c.url), "", ""))
+	found["download"] = c.download("standup")
+	if a.Project != nil {
+		c.askProject(a, found)
+	}
 
 	c.awaitDelivery()
-	found["webhooks"] = hooks.eventsUntil(stopped)
+	found["webhooks"] = hooks.eventsUntil(a.Stopped)
 	return found
+}
+
+// download returns the digest of a room's only recording.
+func (c client) download(room string) string {
+	var list struct{ Recordings []struct{ URL string } }
+	viewer := token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: room}}
+	require.NoError(c.t, json.Unmarshal(c.must("GET /v1/recordings", c.mint(viewer, time.Now()), ""), &list))
+	require.Len(c.t, list.Recordings, 1)
+	return digest(c.must("GET "+strings.TrimPrefix(list.Recordings[0].URL, c.url), "", ""))
 }
 
 // receiver takes webhook events.

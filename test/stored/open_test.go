@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/backup"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/reference"
@@ -39,6 +40,9 @@ func TestWhatTheReleaseStoredOpens(t *testing.T) {
 		t.Run(string(readFile(t, filepath.Join(folder, "..", "commit"))[:7]), func(t *testing.T) {
 			t.Run("data folder", func(t *testing.T) { testDataFolder(t, folder) })
 			t.Run("recordings", func(t *testing.T) { testRecordings(t, folder) })
+			if _, a := unpack(t, folder); a.Project != nil || folder == lastRelease {
+				t.Run("backup", func(t *testing.T) { testBackup(t, folder) })
+			}
 		})
 	}
 }
@@ -52,21 +56,9 @@ func testDataFolder(t *testing.T, folder string) {
 		ca, err := meshnet.NewCA("test", 24*time.Hour)
 		require.NoError(t, err)
 		revoked, other := identity(t, ca, revokedNode), identity(t, ca, "ap-south-2")
-		time.Sleep(time.Until(want.Stopped.Add(time.Minute)))
-
-		network := testnet.NewSwitch(1)
-		t.Cleanup(func() { require.NoError(t, network.Close()) })
-		host := network.Host(netip.MustParseAddr("127.0.0.1"))
-		hooks := new(receiver)
-		listener, err := host.ListenTCP(netip.MustParseAddrPort(want.Receiver).Port())
-		require.NoError(t, err)
-		serve(t, listener, hooks)
-		cfg := configure(t, data, ca, host)
-		cfg.Webhooks = []node.Webhook{{URL: "http://" + want.Receiver}}
+		cfg, c, hooks := prepare(t, data, ca, want)
 		parts := run(t, cfg).Parts()
-
-		c := client{t, &http.Client{Transport: &http.Transport{DialContext: host.DialContext, DisableKeepAlives: true}}, "http://" + cfg.HTTP.Listen.String()}
-		for question, answer := range c.ask(hooks, want.Stopped) {
+		for question, answer := range c.ask(hooks, want) {
 			requireAnswer(t, want, question, answer)
 		}
 
@@ -82,6 +74,47 @@ func testDataFolder(t *testing.T, folder string) {
 	})
 	require.Equal(t, keeper, readFile(t, filepath.Join(data, "calls", "keeper.json")), "no node is chosen anew to keep the database")
 	require.NoDirExists(t, filepath.Join(data, "ownership", "aside"))
+}
+
+// testBackup restores a release's backup into an empty node, which must give the answers of the node that was backed up.
+func testBackup(t *testing.T, folder string) {
+	dir, want := unpack(t, folder)
+	for _, question := range []string{"room before-snapshot", "room after-snapshot"} {
+		room := want.Found[question].(map[string]any)["rooms"].([]any)[0].(map[string]any)
+		for _, field := range []string{"sid", "creation_time", "creation_time_ms"} { // A restore opens the rooms anew.
+			delete(room, field)
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(want.Stopped))
+		ca, err := meshnet.NewCA("test", 24*time.Hour)
+		require.NoError(t, err)
+		cfg, c, hooks := prepare(t, filepath.Join(dir, "data"), ca, want)
+		cfg.DataDir = t.TempDir()
+		archive := bytes.NewReader(readFile(t, filepath.Join(dir, backupFile)))
+		_, err = backup.Restore(t.Context(), archive, new(cfg.Stores()), backup.Parts{Data: true, Database: true, Storage: true})
+		require.NoError(t, err)
+		run(t, cfg)
+		for question, answer := range c.ask(hooks, want) {
+			requireAnswer(t, want, question, answer)
+		}
+	})
+}
+
+// prepare waits until a minute after the release stopped. It returns the configuration of its node, a client, and the receiver of its webhooks.
+func prepare(t *testing.T, data string, ca *meshnet.CA, want answers) (node.Config, client, *receiver) {
+	time.Sleep(time.Until(want.Stopped.Add(time.Minute)))
+	network := testnet.NewSwitch(1)
+	t.Cleanup(func() { require.NoError(t, network.Close()) })
+	host := network.Host(netip.MustParseAddr("127.0.0.1"))
+	hooks := new(receiver)
+	listener, err := host.ListenTCP(netip.MustParseAddrPort(want.Receiver).Port())
+	require.NoError(t, err)
+	serve(t, listener, hooks)
+	cfg := configure(t, data, ca, host)
+	cfg.Webhooks = []node.Webhook{{URL: "http://" + want.Receiver}}
+	web := &http.Client{Transport: &http.Transport{DialContext: host.DialContext, DisableKeepAlives: true}}
+	return cfg, client{t, web, "http://" + cfg.HTTP.Listen.String(), credential{apiKey, apiSecret}}, hooks
 }
 
 func testRecordings(t *testing.T, folder string) {
@@ -169,7 +202,7 @@ func copyFiles(t *testing.T, from, to string, change func(name string, content [
 func configure(t *testing.T, data string, ca *meshnet.CA, host *testnet.Host) node.Config {
 	cfg := node.DefaultConfig()
 	cfg.ID, cfg.Region, cfg.DataDir, cfg.Host = firstNode, "us-east", data, host
-	cfg.Keys = token.Keys{apiKey: apiSecret}
+	cfg.Keys, cfg.HTTP.AdminToken, cfg.Projects.SealKey = token.Keys{apiKey: apiSecret}, adminToken, sealKey
 	cfg.HTTP.Listen, cfg.HTTP.OpenStatus = netip.AddrPortFrom(host.Addr(), 7880), true
 	cfg.Mesh.Listen, cfg.Media.IncludeLoopback = netip.AddrPortFrom(host.Addr(), 7946), true
 	cfg.Checks.Health = time.Hour // the node's call to itself would need real sockets

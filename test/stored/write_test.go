@@ -69,6 +69,7 @@ recording: {storage: {folder: encrypted, key: %q}}`, freeAddress(t), firstMesh, 
 
 	stopFirst = p.serve(firstNode)
 	first.awaitReady()
+	a.Project = makeProject(first) // while this node is alone, so that it gets the database
 	stopSecond := p.serve(secondNode)
 	second.awaitReady()
 	accepting.Store(true) // the journal begins with delivered events
@@ -78,6 +79,7 @@ recording: {storage: {folder: encrypted, key: %q}}`, freeAddress(t), firstMesh, 
 	hooks.forget()
 	p.run("ca", "revoke", "--node", revokedNode, "--tell", firstMesh)
 
+	p.record(first.as(a.Project.Valid), "sale")
 	p.record(first, "standup")
 	p.record(second, "board")
 	stopSecond()
@@ -90,16 +92,18 @@ recording: {storage: {folder: encrypted, key: %q}}`, freeAddress(t), firstMesh, 
 	for _, room := range first.status().Rooms {
 		a.Epoch = max(a.Epoch, room.Epoch)
 	}
+	kept := t.TempDir()
+	name, archive := pack(t, backupFile, p.backup(first))
+	writeFile(t, filepath.Join(kept, name), archive)
 	stopFirst()
 	a.Stopped = time.Now().UTC()
 
-	kept := t.TempDir()
 	for _, name := range []string{"data", "encrypted"} {
 		copyFiles(t, filepath.Join(p.dir, name), filepath.Join(kept, name), func(name string, content []byte) (string, []byte) { return pack(t, name, content) })
 	}
 	accepting.Store(true)
 	p.serve(firstNode)
-	a.Found = first.ask(hooks, a.Stopped)
+	a.Found = first.ask(hooks, a)
 	for question, c := range storages(p.dir) {
 		a.Found[question] = readRecording(t, c)
 	}
@@ -128,7 +132,7 @@ func makeRoom(c client) {
 // record records a camera and a microphone for some seconds, and closes their room.
 func (p program) record(c client, room string) {
 	c.twirp("RoomService/CreateRoom", `{"name":"`+room+`"}`)
-	stop := p.start("bench", "load", "--url", "ws"+strings.TrimPrefix(c.url, "http"), "--key", apiKey, "--secret", apiSecret, "--room", room,
+	stop := p.start("bench", "load", "--url", "ws"+strings.TrimPrefix(c.url, "http"), "--key", c.key.Key, "--secret", c.key.Secret, "--room", room,
 		"--publishers", "1", "--subscribers", "0", "--media", "both", "--encodings", "1", "--rate", "100k", "--audio-rate", "24k", "--duration", "10m")
 	await(p.t, "two sources", func() bool {
 		return strings.Count(indent(p.t, c.twirp("RoomService/ListParticipants", `{"room":"`+room+`"}`)), `"TR_`) >= 2
@@ -148,6 +152,15 @@ func (p program) record(c client, room string) {
 	await(p.t, "the composed file", has("EGRESS_COMPLETE"))
 	stop()
 	c.twirp("RoomService/DeleteRoom", `{"room":"`+room+`"}`)
+}
+
+// backup returns a backup that is made over the network, and so has no private key.
+func (p program) backup(c client) []byte {
+	cmd := p.command([]string{"backup", "-", "--url", c.url})
+	cmd.Env = append(os.Environ(), "MERIDIAN_ADMIN_TOKEN="+adminToken, "MERIDIAN_API_KEY="+apiKey, "MERIDIAN_API_SECRET="+apiSecret)
+	archive, err := cmd.Output()
+	require.Contains(p.t, []int{0, 4}, cmd.ProcessState.ExitCode(), err) // 4: the second node has stopped
+	return archive
 }
 
 // makeCalls gives users settings, a device and a history.
@@ -183,6 +196,12 @@ func requireComplete(t *testing.T, a answers) {
 		"statistics":           {"wifi"},
 		"egress":               {"EGRESS_COMPLETE"},
 		"webhooks":             {"room_started", "track_published", "participant_left", "egress_ended", "room_finished"},
+		"project":              {"Web shop", "500", "second"},
+		"withdrawn key":        {"401"},
+		"project's user":       {"Alice of the shop", "eve"},
+		"project's egress":     {"sale", "EGRESS_COMPLETE"},
+		"usage":                {"shop", "us-east"},
+		"timeline":             {"standup", "samples", "events"},
 		"recording":            recording,
 		"encrypted recording":  recording,
 	} {
@@ -193,12 +212,12 @@ func requireComplete(t *testing.T, a answers) {
 	require.NotZero(t, a.Epoch)
 }
 
-// pack leaves out the node's key and certificate, and compresses databases.
+// pack leaves out the node's key and certificate, and compresses databases and the backup.
 func pack(t *testing.T, name string, content []byte) (string, []byte) {
 	if slices.Contains([]string{"node.key", "node.crt"}, name) {
 		return "", nil
 	}
-	if filepath.Ext(name) != ".db" {
+	if filepath.Ext(name) != ".db" && name != backupFile {
 		return name, content
 	}
 	var packed bytes.Buffer
@@ -252,13 +271,14 @@ func (p program) configure(id, receiver, more string) client {
 	writeFile(p.t, filepath.Join(p.dir, id+".yaml"), fmt.Appendf(nil, `
 node: {id: %s, region: %s}
 keys: {%s: %s}
-http: {listen: %s, open_status: true, tls: {mode: plain}}
+http: {listen: %s, open_status: true, admin_token: `+adminToken+`, tls: {mode: plain}}
 media: {udp_port: %s, tcp_port: 0, addresses: [127.0.0.1], include_loopback: true}
+projects: {seal_key: `+sealKey+`}
 log: {level: warn}
 audit: {file: %[1]s.audit}
 calls: {push: {hosts: ["http://%[7]s"]}}%s
 `, id, strings.TrimSuffix(id, "-1"), apiKey, apiSecret, address, mediaPort, receiver, more))
-	return client{p.t, http.DefaultClient, "http://" + address}
+	return client{p.t, http.DefaultClient, "http://" + address, credential{apiKey, apiSecret}}
 }
 
 // freeAddress returns an address on loopback whose port is free for TCP and UDP.
