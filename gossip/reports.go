@@ -28,8 +28,7 @@ func (g *Gossip) Report(nodes []mesh.NodeID) {
 	for some := range slices.Chunk(nodes, maxReported) {
 		b := encodeReport(some)
 		for _, m := range members {
-			// A node without an incarnation would log the datagram as an error.
-			if m.Incarnation != 0 && m.ID != g.transport.self && !slices.Contains(nodes, m.ID) {
+			if m.ID != g.transport.self && !slices.Contains(nodes, m.ID) {
 				_, _ = g.transport.WriteToAddress(b, memberlist.Address{Addr: m.MeshAddr.String(), Name: string(m.ID)}) // The address is valid.
 			}
 		}

@@ -27,19 +27,15 @@ func FuzzReport(f *testing.F) {
 	})
 }
 
-func TestReportIsNotSentToANodeThatCannotReadIt(t *testing.T) {
+func TestReportReachesTheOtherMembers(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		ca := testCA(t)
 		a := startNode(t, ca, "a")
-		old := startNode(t, ca, "old", a.addr.String())
 		b := startNode(t, ca, "b", a.addr.String())
-		b.UpdateSelf(func(self *mesh.NodeInfo) { self.Incarnation = 1 })
-		a.UpdateSelf(func(self *mesh.NodeInfo) { self.Incarnation = 1 })
 		time.Sleep(3 * time.Second)
 		a.Report([]mesh.NodeID{"x", "y"})
 		time.Sleep(time.Second)
 		require.Equal(t, []mesh.NodeID{"a", "x", "y"}, b.reported())
-		require.Empty(t, old.reported())
 		require.Zero(t, testutil.ToFloat64(a.transport.metrics.drops.WithLabelValues(dropClosed)), "it sends itself none")
 	})
 }

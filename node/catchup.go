@@ -19,8 +19,8 @@ const (
 // operatorPaths begin the routes that an operator needs without a quorum. No project's key or state decides about them.
 var operatorPaths = []string{"/healthz", "/readyz", "/metrics", "/debug/", "/v1/status", "/v1/mesh", "/v1/usage", "/v1/drain", "/v1/examine", "/v1/backup"}
 
-// notCaughtUp is an error both of Twirp (code, msg) and of the other APIs (error, hint).
-const notCaughtUp = `{"code":"unavailable","msg":"this node has not reached a quorum since it started",` +
+// notCaughtUp is an error both of Twirp (code, msg) and of the other APIs (status, code, error, hint).
+const notCaughtUp = `{"status":503,"code":"unavailable","msg":"this node has not reached a quorum since it started",` +
 	`"error":"this node has not reached a quorum since it started, so it cannot tell which keys are valid","hint":"try again, or use another node"}` + "\n"
 
 // refusedUntilCaughtUp answers a request of an application with status 503 while this node may not know of a withdrawn key or a suspension.

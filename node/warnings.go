@@ -31,6 +31,12 @@ func (n *Node) findWarnings(now time.Time) (list []warnings.Warning) {
 	if text := n.finder.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.PublicAddress, Text: text})
 	}
+	if text := n.gossip.Status().Refusal; text != "" {
+		list = append(list, warnings.Warning{About: warnings.Release, Text: text, Urgent: true})
+	}
+	if text := n.ownership.Warning(); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Raft, Text: text})
+	}
 	if text := n.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})
 	}

@@ -191,12 +191,16 @@ func (a *API) changing(action string, needed role, do func(*projectChange) error
 		if !a.authorize(rec, r, c, needed) {
 			return
 		}
+		target := c.project
 		if name != "" {
-			id, ok := a.findProject(rec, c, name)
-			if !ok {
+			id, err := mesh.ParseProject(name)
+			if err != nil || !c.sees(id) { // Only Raft can say that there is no such project.
+				writeNoProject(rec)
 				return
 			}
-			e.Project = id
+			if target = id; a.deps.Projects.Current().Get(id) != nil {
+				e.Project = id
+			}
 		}
 		var err error
 		if c.role == administrator {
@@ -206,7 +210,7 @@ func (a *API) changing(action string, needed role, do func(*projectChange) error
 			// The change goes on if the client leaves, so that the log has its outcome.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), a.cfg.RequestTimeout)
 			defer cancel()
-			err = do(&projectChange{r.WithContext(ctx), rec, e.Project, &e})
+			err = do(&projectChange{r.WithContext(ctx), rec, target, &e})
 		}
 		if err != nil {
 			a.writeProjectError(rec, err)

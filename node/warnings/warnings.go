@@ -26,9 +26,10 @@ const (
 	PublicAddress     = "public_address"
 	Timelines         = "timelines"
 	Projects          = "projects"
+	Raft              = "raft"
 )
 
-var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects}
+var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft}
 
 const (
 	interval  = 20 * time.Second
