@@ -223,6 +223,19 @@ func TestRemovedVoterStopsCampaigning(t *testing.T) {
 	})
 }
 
+// Raft §4.1: a server grants its vote without consulting its configuration.
+func TestVoterThatMissedAPromotionVotes(t *testing.T) {
+	inFleet(t, "away", "abcd", func(_ *testing.T, f *fleet) {
+		f.kill("c")
+		f.drain("a")
+		f.awaitVoters("bcd")
+		f.kill("b")
+		time.Sleep(5 * time.Second)
+		f.start("c")
+		f.requireAll()
+	})
+}
+
 func TestWatchersKnowThatThereIsNoLeader(t *testing.T) {
 	inFleet(t, "voters away", "abcdxyz", func(t *testing.T, f *fleet) {
 		f.drain("a")

@@ -207,10 +207,11 @@ func (o *Ownership) live(ctx context.Context) error {
 	}
 	o.mu.Lock()
 	o.raft, o.ctx, o.stopping, o.member.joins, o.member.leaving = r, loops, false, "", false
-	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, screened.screenLoop, o.voterLoop, o.warmLoop} {
+	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, o.voterLoop, o.warmLoop} {
 		o.wg.Go(func() { loop(loops) })
 	}
 	o.wg.Go(func() { o.successionLoop(loops, transport) })
+	o.wg.Go(func() { screened.screenLoop(loops, r) })
 	// Raft answers commands only while it runs.
 	var writers sync.WaitGroup
 	for _, loop := range []func(context.Context){o.proposeLoop, o.commitLoop, o.spreadLoop} {

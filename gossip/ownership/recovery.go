@@ -124,7 +124,7 @@ func (o *Ownership) confirmRemoval(ctx context.Context) bool {
 func (t raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // screenLoop passes the requests of other nodes to Raft, except those of elections while this node is recovering.
-func (t raftTransport) screenLoop(ctx context.Context) {
+func (t raftTransport) screenLoop(ctx context.Context, r *raft.Raft) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -133,12 +133,32 @@ func (t raftTransport) screenLoop(ctx context.Context) {
 			if t.store.recovering.Load() && abstain(rpc) {
 				continue
 			}
+			t.vouch(r, rpc)
 			select {
 			case t.requests <- rpc:
 			case <-ctx.Done():
 				return
 			}
 		}
+	}
+}
+
+// vouch lets a candidate with a more recent log pass for a voter. hashicorp/raft v1.7.3 refuses one that does not vote in this node's
+// configuration, contrary to Raft §4.1, so a voter that has missed a promotion could block all elections. Only that check reads the
+// request's ID: the vote goes to its address.
+func (t raftTransport) vouch(r *raft.Raft, rpc raft.RPC) {
+	var header *raft.RPCHeader
+	var end position
+	switch req := rpc.Command.(type) {
+	case *raft.RequestPreVoteRequest:
+		header, end = &req.RPCHeader, position{req.LastLogTerm, req.LastLogIndex}
+	case *raft.RequestVoteRequest:
+		header, end = &req.RPCHeader, position{req.LastLogTerm, req.LastLogIndex}
+	default:
+		return
+	}
+	if voters := votersOf(r); len(voters) > 0 && end.after(t.store.end(r)) {
+		header.ID = []byte(voters[0])
 	}
 }
 
