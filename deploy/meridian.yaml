@@ -165,6 +165,7 @@ limits:                      # a second; 0: no limit. Joins above a limit wait u
   tracks: 64                 # of a participant at once; at most 64
   subscriptions: 1000        # tracks that a participant receives at once; more wait until others end
   requests_per_address: 1000 # for an edge or a token (/v1/edge, /v1/edges); more get status 429
+  queue_delay: 500ms         # an overloaded node refuses new joins, rings and API requests after this wait
 
 log:
   level: info                # debug, info, warn, error

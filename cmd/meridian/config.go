@@ -147,6 +147,9 @@ type fileConfig struct {
 		// Requests a second from one address to `/v1/edge`, `/v1/edges`, `/settings/regions` and `/v1/recordings`. Further ones get status
 		// 429.
 		RequestsPerAddress *int `yaml:"requests_per_address"`
+		// How long a new join, ring or API request waits at an overloaded node before it is refused with `Retry-After`, from 50ms to 4s. 0 turns
+		// admission control off.
+		QueueDelay *duration `yaml:"queue_delay"`
 	} `yaml:"limits"`
 	// The ports and addresses at which clients send and receive audio and video.
 	Media struct {
@@ -406,6 +409,7 @@ func (f *fileConfig) node() (node.Config, error) {
 	set(&cfg.Limits.Tracks, f.Limits.Tracks)
 	set(&cfg.Limits.Subscriptions, f.Limits.Subscriptions)
 	set(&cfg.Limits.RequestsPerAddress, f.Limits.RequestsPerAddress)
+	set((*duration)(&cfg.Limits.QueueDelay), f.Limits.QueueDelay)
 	errs = append(errs, f.Geo.to(&cfg))
 	set((*duration)(&cfg.Rooms.EmptyTimeout), f.Rooms.EmptyTimeout)
 	set((*duration)(&cfg.Rooms.DepartureTimeout), f.Rooms.DepartureTimeout)
