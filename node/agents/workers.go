@@ -13,6 +13,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -40,6 +41,7 @@ func (a *Agents) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 	deny := func(status int, reason, text string) {
 		a.m.refused.WithLabelValues(reason).Inc()
+		overload.SetRetryAfter(rw.Header(), status)
 		http.Error(rw, text, status)
 	}
 	raw, _ := token.FromRequest(r)
