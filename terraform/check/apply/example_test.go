@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -212,9 +211,8 @@ func TestStateOfTheLastRelease(t *testing.T) {
 	}
 	cloud.Set(fakeaws.Account{QuotasDenied: true})
 
-	// Today's nodes may also list and delete recordings. Edges that start from now on get today's install script, and those that run stay.
-	policy := regexp.MustCompile(`^update .*\.aws_iam_role_policy\.node\["\w+"\]: policy$`)
-	equal(t, "changes", slices.DeleteFunc(c.Plan().Changes(), policy.MatchString),
+	// Edges that start from now on are marked as ephemeral, and those that run stay.
+	equal(t, "changes", c.Plan().Changes(),
 		`update module.region["us-east"].aws_autoscaling_group.edge["edges"]: capacity_reservation_specification launch_template`,
 		`update module.region["us-east"].aws_launch_template.edge["edges"]: default_version latest_version user_data`)
 }
