@@ -73,7 +73,7 @@ type account struct {
 func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Meter {
 	m := &Meter{
 		deps: deps, log: log, unstored: newUnstored(reg), accounts: map[mesh.Project]*account{}, day: dayOf(time.Now()), counter: rand.Text(),
-		writer: writer{turn: make(chan struct{}, 1)},
+		writer: writer{turn: make(chan struct{}, 1)}, flushes: flushes{turn: make(chan struct{}, 1)},
 	}
 	service := deps.Cluster.Service("meter", cluster.Limits{RequestBytes: 1 << 20, AnswerBytes: 1 << 10, Parallel: 8})
 	m.copying = cluster.NewMethod(service, "copy", hurry, m.takeCopy)

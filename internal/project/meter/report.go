@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/store"
@@ -30,9 +29,9 @@ type Report struct {
 
 // flushes lets the requests of one second share a flush of all nodes.
 type flushes struct {
-	mu       sync.Mutex // It is held during a flush.
-	began    time.Time  // guarded by mu
-	complete bool       // guarded by mu
+	turn     chan struct{} // It has an element during a flush.
+	began    time.Time     // guarded by turn
+	complete bool          // guarded by turn
 }
 
 // Report returns the usage of a project, or of all if that is nil, from the day of first to that of last. Errors: ErrOff, and those of the database.
@@ -58,8 +57,8 @@ func (m *Meter) Report(ctx context.Context, p *mesh.Project, first, last time.Ti
 // flushAll reports whether all members have flushed. It takes at most two flushes, which do not end with ctx, because others share them.
 func (m *Meter) flushAll(ctx context.Context) bool {
 	f, asked := &m.flushes, time.Now()
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.turn <- struct{}{}
+	defer func() { <-f.turn }()
 	if asked.Sub(f.began) >= countInterval {
 		f.began = time.Now()
 		results := m.flushing.CallAll(context.WithoutCancel(ctx), m.deps.Cluster.MemberIDs(), new(struct{}))
