@@ -155,15 +155,19 @@ var allowed = map[string][]string{
 	"internal/testbubble":         {"internal/testnet"},
 	"internal/testbubble/pionnet": {"internal/testnet"},
 
-	"calls":             {"calls/call", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster"},
-	"calls/api":         {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
-	"calls/auth":        {"calls/call", "calls/user"},
-	"calls/call":        {},
-	"calls/peers":       {"internal/cluster"},
-	"calls/push":        {"calls/call", "calls/user"},
-	"calls/store":       {"calls/call", "calls/user"},
-	"calls/test":        {},
-	"calls/user":        {},
+	"calls":       {"calls/call", "calls/internal/denylist", "calls/internal/wal", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster"},
+	"calls/api":   {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
+	"calls/auth":  {"calls/call", "calls/user"},
+	"calls/call":  {},
+	"calls/peers": {"internal/cluster"},
+	"calls/push":  {"calls/call", "calls/user"},
+	"calls/store": {"calls/call", "calls/user"},
+	"calls/test":  {},
+	"calls/user":  {},
+
+	"calls/internal/denylist": {"calls/user"},
+	"calls/internal/wal":      {},
+
 	"bench/rings":       {"bench/load", "internal/testpush"},
 	"internal/testdb":   {"internal/testneed"},
 	"internal/testlog":  {},
@@ -237,7 +241,7 @@ var exclusive = map[string][]string{
 	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast", "bench/chaos/internal/sim"},                                                                                                            // takes a context; gorilla's needs a lock and deadlines
 	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "internal/livekitconfig"},                                                                                                                                                                                              // the maintained successor of yaml.v3, strict
 	"golang.org/x/time":               {"internal/ratelimit"},                                                                                                                                                                                                                                        // the Go project's own rate limiter
-	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "bench/rings"},                                                                                                                                                                                                    // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
+	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "calls/internal/wal", "bench/rings"},                                                                                                                                                                              // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
 	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                                                  // a cache of a fixed size; Raft's libraries use it too
 	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                                            // checks algorithms strictly
 	"modernc.org/":                    {"calls/store"},                                                                                                                                                                                                                                               // SQLite without a C compiler

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -88,12 +89,16 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 }
 
 // keepsRecordings returns why somebody who took part in a call that nodes have forgotten may not use its recordings. Only the database still knows
-// whom a host has removed. While that is away, the token counts.
+// whom a host has removed.
 func (s *Service) keepsRecordings(ctx context.Context, id, user string) error {
 	if call.IsGuest(user) {
 		return call.ErrGuestRecordings
 	}
-	if found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}}); err == nil && len(found.Calls) > 0 {
+	found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}})
+	if err != nil {
+		return ErrUnknown
+	}
+	if len(found.Calls) > 0 {
 		if i := found.Calls[0].Of(user); i != nil && i.Removed {
 			return call.ErrRemoved
 		}
@@ -144,8 +149,10 @@ func (s *Service) judge(id string, b call.Bearer, use token.Use) error {
 // blockedLocked reports whether an invitation rings although one of its two users has blocked the other since. i may be nil.
 func (s *Service) blockedLocked(e *entry, i *call.Invitation) bool {
 	blocks := func(who, whom string) bool {
-		p := s.people[who]
-		return p != nil && p.needed() && p.user != nil && p.user.Blocks(whom)
+		if p := s.people[who]; p != nil && p.needed() {
+			return s.blocks(who, p.user, whom) == denylist.Denied
+		}
+		return false
 	}
 	return i != nil && i.State == call.Ringing && (slices.Contains(e.version.Blocked, i.User) || blocks(i.User, i.By) || blocks(i.By, i.User))
 }

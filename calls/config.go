@@ -85,6 +85,12 @@ type Deps struct {
 	Region  mesh.Region
 	Dir     string // for the SQLite file and the name of its node; created when it is needed
 
+	// Raft keeps the placement of the database and the deny list. Nil: outdated copies of the database and of users go unnoticed, and while the
+	// database is away, only users in memory ring.
+	Raft Raft
+	// OwnedRooms returns the rooms of all projects that this node owns. Nil: only the node of a call closes its room.
+	OwnedRooms func() []mesh.RoomName
+
 	// Projects has the projects of the mesh. Nil: only the default one.
 	Projects *project.Table
 	// Of returns the dependencies of another project's service, whose rooms, webhooks and erasures are that project's. The service shares the cluster,

@@ -2,10 +2,8 @@ package calls
 
 import (
 	"context"
-	"slices"
 
 	"github.com/meridian-sfu/meridian/calls/call"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // This file joins the calls that two users start to each other at once. The call that reaches the home of the user with the lesser ID first stays.
@@ -20,19 +18,31 @@ type crossing struct {
 
 // confirmStart waits until a new call outlives this node, and the homes of its users have it. It returns the call that stays: that one, or the one
 // that its callee has started at the same moment.
-func (s *Service) confirmStart(outer context.Context, own *call.Record) *call.Record {
-	ctx, cancel := context.WithTimeout(outer, copyTimeout)
+func (s *Service) confirmStart(ctx context.Context, own *call.Record) (*call.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
-	copies := slices.DeleteFunc(s.cluster.Homes(own.ID, 2), func(node mesh.NodeID) bool { return node == s.self })
-	s.records.Await(ctx, withAll(slices.Clip(copies[:min(len(copies), 1)]), s.homesOfUsers(&own.Call)))
+	var copied bool
+	together(func() { copied = s.awaitCopy(ctx, own.ID) }, func() {
+		ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+		defer cancel()
+		s.records.Await(ctx, s.copiesOf(&own.Call))
+	})
+	if !copied {
+		return nil, errUndecided
+	}
+	s.awaitDisk(ctx)
+	return s.uncross(ctx, own), nil
+}
 
+// uncross returns the call that stays.
+func (s *Service) uncross(ctx context.Context, own *call.Record) *call.Record {
 	s.mu.Lock()
 	other := s.opposite(own)
 	s.mu.Unlock()
 	if other == nil {
 		return own
 	}
-	ctx, cancel = context.WithTimeout(outer, copyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	callee, _ := own.Callee()
 	a, err := s.ask(ctx, s.home(min(callee, own.From)), &request{Crossing: &crossing{own.ID, own.From, callee}})

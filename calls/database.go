@@ -10,9 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -27,35 +30,66 @@ const (
 // database executes requests in PostgreSQL, in this node's SQLite file, or on the node that keeps it.
 type database struct {
 	s        *Service
-	claiming chan struct{} // It has an element while this node tries to become the keeper.
-	claimed  atomic.Int64  // keeper.Since in Unix milliseconds, if this process has made its node the keeper
-	had      atomic.Bool   // the mesh has had a database
+	raft     Raft
+	deny     *denyList
+	placed   chan struct{} // wakes maintain when the mesh has got a database
+	reopened chan struct{} // wakes denyList.maintain
 
 	interimFile *interimFile
+	claiming    turn // of the interim file
 
-	mu      sync.Mutex
-	keeper  *keeper       // guarded by mu; nil while none is known
-	toldTo  mesh.NodeID   // guarded by mu; the home with which this node has last compared what it knows
-	store   *store.Store  // guarded by mu; nil until it is open
-	opening chan struct{} // guarded by mu; closed when the attempt in progress has ended
-	openErr error         // guarded by mu
+	written       atomic.Uint64 // counts the writes to this node's SQLite file
+	checkpointing turn
+	checkpointed  uint64 // guarded by checkpointing; the writes that the checkpoint in Raft covers
+
+	saving sync.Mutex
+	saved  placement // guarded by saving; the copy on disk
+
+	mu          sync.Mutex
+	known       placement     // guarded by mu
+	view        *RaftView     // guarded by mu; known includes its placement
+	interimSeen time.Time     // guarded by mu; when this node last knew the interim keeper to be there
+	store       *store.Store  // guarded by mu; nil until it is open
+	stamp       store.Stamp   // guarded by mu; of store
+	opening     chan struct{} // guarded by mu; closed when the attempt in progress has ended
+	openErr     error         // guarded by mu
 	// The latest failure of a request that only reads, and of one that writes; nil after a success. Guarded by mu.
 	readErr, writeErr error
-
-	interim     *keeper   // guarded by mu; nil while none is known
-	interimSeen time.Time // guarded by mu; when this node last knew it to be there
 }
 
 func newDatabase(s *Service) *database {
-	d := &database{s: s, claiming: make(chan struct{}, 1)}
-	d.interim, d.interimSeen, d.interimFile = readKeeper(s.deps.Dir, interimKeeperFile), time.Now(), newInterimFile(s)
-	d.had.Store(hadOnDisk(s.deps.Dir))
-	if node := s.cfg.DatabaseNode; node != "" {
-		d.keeper = &keeper{Node: node}
-	} else {
-		d.keeper = readKeeper(s.deps.Dir, keeperFile)
+	p := readPlacement(s.deps.Dir)
+	d := &database{
+		s: s, raft: raftOf(s), known: p, saved: p, interimSeen: time.Now(), interimFile: newInterimFile(s),
+		placed: make(chan struct{}, 1), reopened: make(chan struct{}, 1), claiming: make(turn, 1), checkpointing: make(turn, 1),
 	}
+	d.deny = newDenyList(d)
 	return d
+}
+
+// maintain keeps the placement on disk and in Raft up to date, until ctx ends.
+func (d *database) maintain(ctx context.Context) {
+	var logged logonce.Problems
+	for running := true; running; {
+		running = nextRound(ctx, d.placed)
+		if err := d.savePlacement(); err != nil && logged.IsNew(keeperFile) {
+			d.s.log.Warn("placement of the calls database not saved", "err", err)
+		}
+		if running && d.s.cluster.Quorum() { // What fails is repeated in the next round.
+			_ = d.place(ctx, func(*placement) {})
+			_ = d.checkpoint(ctx)
+		}
+	}
+}
+
+// nextRound waits for probePause or a signal, and reports false if ctx has ended.
+func nextRound(ctx context.Context, wake <-chan struct{}) bool {
+	select {
+	case <-wake:
+	case <-time.After(probePause):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }
 
 func writes(r *store.Request) bool {
@@ -94,9 +128,8 @@ func (d *database) probe(ctx context.Context) {
 	d.reviewInterim()
 	d.mu.Lock()
 	read, write := d.readErr != nil, d.writeErr != nil
-	unopened := d.store == nil && (d.s.cfg.Database != "" || d.keeper != nil && d.keeper.Node == d.s.self)
 	d.mu.Unlock()
-	if unopened && !read {
+	if !read && d.openStore() == nil && (d.s.cfg.Database != "" || d.keeperNode() == d.s.self) {
 		_, _ = d.do(ctx, new(store.Request))
 	}
 	if read {
@@ -112,7 +145,13 @@ func (d *database) within(outer context.Context, timeout time.Duration, asked *s
 	defer cancel()
 	r := *asked
 	r.Now = d.s.Now()
+	list, origin := d.deny.view(), d.placement().origin()
 	out, err := d.route(ctx, &r)
+	for i := 0; err == nil && i < len(out.Users); i++ {
+		// The database has the last word, also if a restore has set it back.
+		u := &out.Users[i]
+		u.Version, u.Origin = max(u.Version, list.entry(denylist.KeyOf(r.Project, u.ID)).Version), cmp.Or(origin, d.placement().origin())
+	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		err = fmt.Errorf("no answer within %s: %w", timeout, err)
 	}
@@ -155,7 +194,7 @@ func (d *database) route(ctx context.Context, r *store.Request) (*store.Response
 	}
 	if node == d.s.self {
 		out, err := d.serve(ctx, r)
-		if k := d.knownKeeper(); err != nil && d.s.cfg.Database == "" && k != nil && k.Node != node { // This node was only the candidate.
+		if k := d.keeperNode(); err != nil && k != "" && k != node { // This node was only the candidate.
 			return d.route(ctx, r)
 		}
 		return out, err
@@ -167,7 +206,7 @@ func (d *database) route(ctx context.Context, r *store.Request) (*store.Response
 	if a.Database != nil {
 		return a.Database, nil
 	}
-	if k := d.knownKeeper(); k != nil && k.Node != node { // Each such turn leads to an earlier keeper.
+	if k := d.keeperNode(); k != "" && k != node { // Each such turn leads to an earlier keeper.
 		return d.route(ctx, r)
 	}
 	return nil, fmt.Errorf("on node %s: %s", node, a.Problem)
@@ -175,14 +214,13 @@ func (d *database) route(ctx context.Context, r *store.Request) (*store.Response
 
 // ask sends a request to another node, and learns whom that takes for the keeper.
 func (d *database) ask(ctx context.Context, node mesh.NodeID, r *store.Request) (*answer, error) {
-	asked := request{Database: r}
+	asked := request{Database: r, Known: d.placement()}
 	if deadline, ok := ctx.Deadline(); ok {
 		asked.WaitMs = max(1, time.Until(deadline).Milliseconds())
 	}
 	a, err := d.s.ask(ctx, node, &asked)
 	if err == nil {
-		d.learn(a.Keeper)
-		d.learnInterim(a.Interim)
+		d.learnFrom(a.placement)
 	}
 	return a, err
 }
@@ -207,26 +245,47 @@ func (d *database) serve(ctx context.Context, r *store.Request) (*store.Response
 	if err != nil {
 		return nil, err
 	}
-	return st.Do(ctx, r)
+	out, err := st.Do(ctx, r)
+	if d.s.cfg.Database != "" {
+		return out, err
+	}
+	if writes(r) || r.Usage != nil && len(r.Usage.Write) > 0 {
+		d.written.Add(1)
+	}
+	if err == nil && needsCheckpoint(r, out) {
+		out.Unconfirmed = d.checkpoint(ctx) != nil
+	}
+	return out, err
 }
 
 // openHere returns the store, unless another node keeps the SQLite file.
-func (d *database) openHere(ctx context.Context) (*store.Store, error) {
-	if d.s.cfg.Database == "" {
-		if err := d.claim(ctx); err != nil {
-			return nil, err
-		}
+func (d *database) openHere(ctx context.Context) (st *store.Store, err error) {
+	if cmp.Or(d.keeperNode(), d.s.self) == d.s.self {
+		st, err = d.opened(ctx)
 	}
-	return d.opened(ctx)
+	if node := d.keeperNode(); node != "" && node != d.s.self { // Another candidate may have been faster.
+		return nil, fmt.Errorf("it does not keep the database, node %s does: calls.database_node must be the same on all nodes", node)
+	}
+	return st, err
+}
+
+// openStore returns the store if it is open and is the mesh's database, or else nil.
+func (d *database) openStore() *store.Store {
+	p := d.placement()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p.disowns(d.stamp) != "" {
+		return nil
+	}
+	return d.store
 }
 
 // opened returns the store. Opening it continues when ctx ends, since a migration may take longer than a request waits.
 func (d *database) opened(ctx context.Context) (*store.Store, error) {
-	d.mu.Lock()
-	if d.store != nil {
-		defer d.mu.Unlock()
-		return d.store, nil
+	if st := d.openStore(); st != nil {
+		return st, nil
 	}
+	d.mu.Lock()
 	if d.opening == nil {
 		if err := d.s.ctx.Err(); err != nil {
 			d.mu.Unlock()
@@ -253,11 +312,34 @@ func (d *database) opened(ctx context.Context) (*store.Store, error) {
 func (d *database) open() {
 	ctx, cancel := context.WithTimeout(d.s.ctx, openTimeout)
 	defer cancel()
-	st, err := d.openOrBegin(ctx)
+	var err error
+	if d.openStore() == nil {
+		d.setStore(nil, store.Stamp{})
+		var st *store.Store
+		var stamp store.Stamp
+		if st, stamp, err = d.openOrBegin(ctx); err == nil {
+			d.setStore(st, stamp)
+			wait.Wake(d.reopened)
+		}
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	close(d.opening)
-	d.store, d.openErr, d.opening = st, err, nil
+	d.openErr, d.opening = err, nil
+}
+
+// setStore replaces the store, and closes the former one.
+func (d *database) setStore(st *store.Store, stamp store.Stamp) {
+	if stamp.Created != 0 { // The last process may have written after its last checkpoint.
+		d.written.Add(1)
+	}
+	d.mu.Lock()
+	former := d.store
+	d.store, d.stamp = st, stamp
+	d.mu.Unlock()
+	if former != nil {
+		_ = former.Close() // nothing can be done about an error
+	}
 }
 
 // close is called after the service's context has ended.
@@ -269,11 +351,7 @@ func (d *database) close() {
 		<-opening
 	}
 	d.interimFile.close()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.store != nil {
-		_ = d.store.Close() // nothing can be done about an error
-	}
+	d.setStore(nil, store.Stamp{})
 }
 
 // DumpDatabase writes all rows of the database as they were at one moment. With SQLite, only the node that keeps the file can do that.
@@ -310,13 +388,11 @@ func (s *Service) Database() DatabaseStatus {
 // databaseState is Database without the count of the calls that wait.
 func (s *Service) databaseState() DatabaseStatus {
 	status := DatabaseStatus{Engine: "postgres"}
+	if s.cfg.Database == "" {
+		status = DatabaseStatus{Engine: "sqlite", Node: s.db.keeperNode()}
+	}
 	s.db.mu.Lock()
 	defer s.db.mu.Unlock()
-	if s.cfg.Database == "" {
-		if status.Engine = "sqlite"; s.db.keeper != nil {
-			status.Node = s.db.keeper.Node
-		}
-	}
 	for _, err := range []error{s.db.readErr, s.db.writeErr} {
 		if err != nil {
 			status.Problem = err.Error()

@@ -76,13 +76,16 @@ func (s *Service) decide(ctx context.Context, c command) (*call.Record, error) {
 				s.mu.Unlock()
 				d = a.Decision
 			}
-		case d.Refusal == nil && c.Verb != read:
-			s.awaitCopy(ctx, c.Call)
+		case d.Refusal == nil && c.Verb != read && !s.awaitCopy(ctx, c.Call):
+			return nil, errUndecided
 		}
 		switch {
 		case d.Refusal != nil:
 			return nil, d.Refusal
 		case d.Record != nil:
+			if c.Verb != read {
+				s.awaitDisk(ctx)
+			}
 			return &d.Record.Record, nil
 		case !wait.For(ctx, decideRetry):
 			return nil, errUndecided

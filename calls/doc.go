@@ -12,13 +12,17 @@
 //
 // A call is one of the cluster's records (records.go). The node where it was started decides its changes, one at a time. So a ring needs neither Raft
 // nor the database, and a room is opened only when somebody joins it. When that node is gone, the home of the call's ID takes it over under a higher
-// epoch. A request is answered after another node has its result. Any other node finds a call by its ID, and then follows it (find.go).
+// epoch. A request is answered after another node has its result, and this node's log (recovery.go).
+// Any other node finds a call by its ID, and then follows it (find.go).
 //
 // A user has two homes (homes.go). A node with a device of the user, or of somebody who has the user as a contact, follows the user there (interest.go),
 // and rings such a user without asking. For any other user it asks the first home once (lookup.go). If a device has connected meanwhile, or a home was
 // too new to know of it, the home tells the call's node, and the device rings a moment later.
 //
-// So a node's work grows with its own users and its share of the homes. Only erasure and the choice of the database's node ask all nodes.
+// So a node's work grows with its own users and its share of the homes. Only erasure asks all nodes.
+//
+// Raft has two things (raft.go): the placement of the database, by which an empty or outdated one is refused (placement.go, missing.go), and a bounded
+// deny list, by which no block fails open (denylist.go, restrictions.go). Rings only read this node's view of them.
 //
 // crossing.go joins two calls in opposite directions, repeat.go recognises a repeated request, and milestones.go carries the backend's events over a
 // takeover. restart.go keeps the calls of a mesh of one node over a restart. Times are those of the mesh (clock.go).
@@ -29,8 +33,9 @@
 //
 // A meeting is a call that people enter by a link (links.go, meeting.go, waiting.go). Its hosts' decisions are in its record (hosts.go).
 //
-// Two parts of a partitioned mesh can each accept the same ring. After the heal one version wins, and the other device is removed from the room. A part
-// without Raft's quorum takes calls over only for a user's request, and ends no call because of who is missing in its room.
+// Two parts of a partitioned mesh can each accept the same ring. After the heal one version wins, and the other device is removed from the room.
+// An answer or a hang-up that only the losing version has is kept. A part without Raft's quorum takes calls over only for a user's request,
+// and ends no call because of who is missing in its room.
 //
 // # Projects
 //
@@ -47,7 +52,8 @@
 // # Goroutines
 //
 //   - Run: time-outs, new homes, gathered notices, and what is forgotten, for all projects.
-//   - writeJournal, expire, keepWebPushKey: one each. Another project has one while it writes its journal, and one while it ends.
+//   - writeJournal, expire, keepWebPushKey, closeRooms, database.maintain, denyList.maintain: one each. writePending: two.
+//     Another project has one while it writes its journal, and one while it ends.
 //   - one for each push, for each look into a room, for each home that a request asks, for each caller who is being written to the database,
 //     for each call that is searched for or compared with the database, for each look into a waiting room, and for each inbox that waits for the database.
 //

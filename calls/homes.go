@@ -34,6 +34,9 @@ type standing struct {
 	Calls    []*version `json:"calls,omitempty"`
 	Receipts []receipt  `json:"receipts,omitempty"`
 	Limited  bool       `json:"limited,omitempty"` // The user may not ring so many.
+
+	unanswered bool // No home has answered, so sessions may be missing.
+	absent     bool // The database has answered, and has no such user.
 }
 
 // activity is what follows from a user's calls.

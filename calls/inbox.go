@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -56,6 +58,7 @@ type Inbox struct {
 	forgotten time.Time            // of the oldest event that did not fit into unacked; zero if none
 	caughtUp  bool                 // the events from the database are queued
 	away      bool
+	openedAt  time.Time
 	heardAt   time.Time
 	visitAt   time.Time // when the database is told of the device next
 	err       error     // why it is closed
@@ -63,6 +66,16 @@ type Inbox struct {
 
 // Connect opens an inbox. It begins with the events that the device has not acknowledged. The error may be ErrSignedOut.
 func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, error) {
+	in, err := s.connect(ctx, who, device)
+	if err == nil && s.databaseState().Problem != "" { // Only its session then shows that the user can be rung.
+		ctx, cancel := context.WithTimeout(ctx, urgentTimeout)
+		defer cancel()
+		s.notices.Sync(ctx, []mesh.NodeID{s.home(who.User)}, 1)
+	}
+	return in, err
+}
+
+func (s *Service) connect(ctx context.Context, who Who, device string) (*Inbox, error) {
 	guest := call.IsGuest(who.User)
 	up := who.visit()
 	up.Device = device
@@ -96,12 +109,14 @@ func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, 
 	switch {
 	case p.keepsOut(who, device):
 		return nil, ErrSignedOut
+	case err != nil && own.User == nil && !own.absent && !who.Backend && s.db.deny.check(p.key, p.key.Device(device)) != denylist.Allowed:
+		return nil, errNoDatabase // The device may have been signed out.
 	case s.ctx.Err() != nil || s.suspended:
 		return nil, errUndecided
 	case len(p.inboxes) >= maxInboxes:
 		return nil, errManyInboxes
 	}
-	in := &Inbox{s: s, who: who, device: device, wake: make(chan struct{}, 1), person: p, heardAt: s.Now(), visitAt: s.Now().Add(visitInterval)}
+	in := &Inbox{s: s, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: s.Now(), heardAt: s.Now(), visitAt: s.Now().Add(visitInterval)}
 	p.inboxes = append(p.inboxes, in)
 	s.metrics.inboxes.Inc()
 	var readUntil time.Time
@@ -153,18 +168,18 @@ func (in *Inbox) awaitDatabase(catchUp *store.Request) {
 }
 
 func (in *Inbox) replayLocked(c *call.Call, e *entry, readUntil time.Time) {
-	for _, event := range in.person.events(c) {
+	for _, event := range in.s.events(in.person, c) {
 		if (event.Type == call.Ring || event.At.After(readUntil)) && !in.person.acknowledged(e, event.ID, in.device) {
 			in.addLocked(Message{Event: event, Call: c})
 		}
 	}
 }
 
-// events returns the events of a call for the user's devices. A call of somebody the user has blocked neither rings nor is missed; it can start while
-// the database is away. Its end is told, because it may have rung before the block.
-func (p *person) events(c *call.Call) []call.Event {
+// events returns the events of a call for the user's devices. A call of somebody the user has blocked neither rings nor is missed; it can start at
+// a node that is cut off. Its end is told, because it may have rung before the block.
+func (s *Service) events(p *person, c *call.Call) []call.Event {
 	events := c.Events(p.id)
-	if i := c.Of(p.id); i != nil && p.user != nil && p.user.Blocks(i.By) {
+	if i := c.Of(p.id); i != nil && i.By != "" && s.blocks(p.id, p.user, i.By) == denylist.Denied {
 		return slices.DeleteFunc(events, func(e call.Event) bool { return e.Type == call.Ring || e.Type == call.Miss })
 	}
 	return events
@@ -182,7 +197,7 @@ func (s *Service) deliverLocked(p *person, e *entry, old *call.Record) {
 	}
 	// An old call may come from a node that was cut off. The time alone does not tell, because a clock that has jumped is corrected only later.
 	stale := old == nil && !s.records.Fresh(e.version) && s.Now().Sub(r.ChangedAt) > keepEnded
-	for _, event := range p.events(&r.Call) {
+	for _, event := range s.events(p, &r.Call) {
 		if stale && (event.Type != call.Ring || r.Due(s.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
 			continue
 		}

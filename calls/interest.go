@@ -144,8 +144,8 @@ func (s *Service) settleLocked(now time.Time) {
 
 // resync says again what a node needs to know, as a home and as a follower.
 func (s *Service) resync(peer mesh.NodeID) {
-	if s.isDefault() && peer == s.db.home() {
-		s.db.compare(true)
+	if s.isDefault() && !s.db.placement().Had {
+		s.db.tellLastRelease(true, peer)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

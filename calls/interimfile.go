@@ -49,21 +49,24 @@ func (f *interimFile) do(ctx context.Context, r *store.Request, wanted func() bo
 	return st.Do(ctx, r)
 }
 
-// moveTo gives the file another name, if there is one. A failure costs only the timelines.
-func (f *interimFile) moveTo(name string) {
+// promote makes the file the database, so that this never exists without its stamp. It creates the file if there is none that opens.
+func (f *interimFile) promote(ctx context.Context, name string, stamp store.Stamp) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, err := os.Stat(f.name); err != nil {
-		return
-	}
+	f.closeLocked()
 	err := f.openLocked() // That undoes what a crash has left half done, so the file needs its journal no longer.
-	if f.closeLocked(); err == nil {
-		_ = os.Remove(name + "-journal") // SQLite would apply the journal of a former file to this one.
-		err = os.Rename(f.name, name)
-	}
-	if err != nil {
+	if err != nil && ctx.Err() == nil && os.Remove(f.name) == nil {
 		f.s.log.Warn("timelines of sessions not taken into the calls database", "err", err)
+		err = f.openLocked()
 	}
+	if err == nil {
+		err = f.store.SetStamp(ctx, stamp)
+	}
+	if f.closeLocked(); err != nil {
+		return err
+	}
+	_, _ = os.Remove(f.name+"-journal"), os.Remove(name+"-journal") // SQLite would apply the journal of a former file to this one.
+	return os.Rename(f.name, name)
 }
 
 // remove tries again at its next call if it fails.

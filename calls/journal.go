@@ -17,7 +17,7 @@ const (
 	probePause   = time.Second
 	rowsPerFlush = 2000
 	maxWaiting   = 200_000 // qualities, and visits
-	// liveAfter is the age at which a call that has not ended is written, so that history has it even if all nodes stop.
+	// liveAfter is the age at which a call that has not ended is written, so that history has it even if all its nodes lose their disks.
 	liveAfter = 2 * time.Second
 
 	// adoptAfter is when a node writes an ended call of another that has not said that it is stored. Writing a call twice changes nothing.
@@ -127,7 +127,11 @@ func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 	if len(batch.Calls)+len(batch.Qualities)+len(batch.Visits) == 0 {
 		return false
 	}
-	if _, err := s.db.do(ctx, &store.Request{Journal: batch}); err != nil {
+	written := store.Journal{Qualities: batch.Qualities, Visits: batch.Visits}
+	for _, r := range batch.Calls {
+		written.Calls = append(written.Calls, s.withoutErased(r))
+	}
+	if _, err := s.db.do(ctx, &store.Request{Journal: &written}); err != nil {
 		return false
 	}
 	s.mu.Lock()
@@ -206,7 +210,7 @@ func (s *Service) adoptUnstoredLocked(now time.Time) {
 // expire deletes what is older than its project keeps it: on the node with the SQLite file, or on the first node by name.
 func (s *Service) expire() {
 	for pause := time.Minute; wait.For(s.ctx, pause); pause = expireInterval {
-		if s.databaseState().Node != s.self && (s.cfg.Database == "" || s.firstMember() != s.self) {
+		if !s.db.maintains() {
 			continue
 		}
 		s.each((*Service).expireRows)

@@ -167,8 +167,10 @@ func (s *Service) WithdrawLink(ctx context.Context, user, id string) error {
 			return err
 		}
 	}
-	if _, err := s.db.do(ctx, &store.Request{Links: &store.LinkRequest{ID: id, User: user, Remove: true}}); err != nil {
+	if out, err := s.db.do(ctx, &store.Request{Links: &store.LinkRequest{ID: id, User: user, Remove: true}}); err != nil {
 		return errNoDatabase
+	} else if out.Unconfirmed {
+		return errNoQuorum
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file finds out about users: from this node if it is their home or follows them, else from their homes, and last from the database.
@@ -91,6 +92,10 @@ func (s *Service) lookUp(ctx context.Context, q query) map[string]*standing {
 	defer s.mu.Unlock()
 	for id := range homes {
 		answers[id] = s.queryLocked(&q, id)
+		answers[id].unanswered = true
+	}
+	for _, st := range answers {
+		st.User = s.trusted(st.User)
 	}
 	return answers
 }
@@ -178,6 +183,7 @@ func (s *Service) load(ctx context.Context, standings ...*standing) (complete bo
 				if n := slices.IndexFunc(found.Users, func(u user.User) bool { return u.ID == st.ID }); n >= 0 {
 					st.User = &found.Users[n]
 				}
+				st.absent = st.User == nil
 			}
 		})
 	}
@@ -220,25 +226,45 @@ func (s *Service) meet(ctx context.Context, who Who, ids []string) map[string]*s
 	return known
 }
 
-// lookUpForRing is meet with at most one round trip to the database. complete is false if the database was needed and did not answer at once. It only
-// reads. That the caller exists, and has the name in the token, is written in the background.
-func (s *Service) lookUpForRing(ctx context.Context, who Who, ids []string) (known map[string]*standing, complete bool) {
-	known = s.lookUp(ctx, query{Users: append([]string{who.User}, ids...), Live: true, Caller: who.User, Rings: len(ids), urgent: true})
+// lookUpForRing is meet with at most one round trip to the database. It only reads. That the caller exists, and has the name in the
+// token, is written in the background.
+func (s *Service) lookUpForRing(ctx context.Context, who Who, ids []string) map[string]*standing {
+	known := s.lookUp(ctx, query{Users: append([]string{who.User}, ids...), Live: true, Caller: who.User, Rings: len(ids), urgent: true})
 	self := known[who.User]
 	if self.Limited {
-		return known, false
+		return known
 	}
 	if who.isNew(self.User) {
 		s.mu.Lock()
 		s.spawnLocked(func() { s.record(s.ctx, who) })
 		s.mu.Unlock()
 	}
-	if complete = s.load(ctx, listOf(known, "")...); self.User != nil {
+	if s.load(ctx, listOf(known, "")...); self.User != nil {
 		named := *self.User
 		named.Name = cmp.Or(who.Name, named.Name)
 		self.User = &named
-	} else if complete {
+	} else if self.absent {
 		self.User = new(user.New(who.User, who.Name))
 	}
-	return known, complete
+	return known
 }
+
+// lookUpSettled is lookUpForRing, which it repeats while a user is not found and has a new home, which may lack the user's devices.
+func (s *Service) lookUpSettled(ctx context.Context, who Who, ids []string) map[string]*standing {
+	for until := time.Now().Add(findTimeout); ; {
+		known, moving := s.lookUpForRing(ctx, who, ids), false
+		s.mu.Lock()
+		for _, id := range ids {
+			if st := known[id]; !st.reachable() && s.movesLocked("user/"+id) {
+				st.unanswered, moving = true, true
+			}
+		}
+		s.mu.Unlock()
+		if !moving || known[who.User].Limited || time.Now().After(until) || !wait.For(ctx, tickInterval) {
+			return known
+		}
+	}
+}
+
+// reachable reports whether a user's devices or push addresses are known. A user who is connected exists, also if the database lacks the user yet.
+func (st *standing) reachable() bool { return st.User != nil || len(st.Sessions) > 0 }

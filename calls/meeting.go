@@ -236,7 +236,7 @@ func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*c
 			return nil, errNoLink
 		}
 		if l = &found.Links[0]; l.Started == id {
-			return s.confirmStart(ctx, s.startMeeting(l, &c)), nil
+			return s.confirmStart(ctx, s.startMeeting(l, &c))
 		}
 	}
 	return nil, errUndecided

@@ -26,10 +26,8 @@ var limits = cluster.Limits{RequestBytes: 32 << 20, AnswerBytes: 32 << 20, Paral
 
 // notice tells a node what has changed.
 type notice struct {
-	Keeper      *keeper `json:"keeper,omitempty"`
-	Interim     *keeper `json:"interim,omitempty"`
-	HadDatabase bool    `json:"had_database,omitempty"`
-	Compare     bool    `json:"compare,omitempty"` // The sender wants to know what the receiver knows of the database.
+	placement      // only from and to nodes of release fc90cf29
+	Compare   bool `json:"compare,omitempty"` // The sender wants the placement that the receiver knows.
 
 	Users    []*user.User `json:"users,omitempty"`
 	Moved    *user.User   `json:"moved,omitempty"` // The sender takes the receiver for a new home of this user.
@@ -46,6 +44,7 @@ type notice struct {
 type request struct {
 	Command  *command       `json:"command,omitempty"`
 	Database *store.Request `json:"database,omitempty"`
+	Known    placement      `json:"known,omitzero"`    // With Database: the receiver may have lost its disk, and be in a Raft group of its own.
 	WaitMs   int64          `json:"wait_ms,omitempty"` // It is how long the asker waits for the database, or 0 if it does not say.
 	Erase    string         `json:"erase,omitempty"`   // It is a user.
 
@@ -68,9 +67,7 @@ type answer struct {
 	Crossed    string          `json:"crossed,omitempty"` // It is the ID of the call in the other direction.
 	Problem    string          `json:"problem,omitempty"`
 
-	Keeper      *keeper `json:"keeper,omitempty"`
-	Interim     *keeper `json:"interim,omitempty"`
-	HadDatabase bool    `json:"had_database,omitempty"`
+	placement
 }
 
 // join adds the services of calls to the cluster. The database and the timelines in it have their own, so that a long answer delays no ring.
@@ -136,7 +133,9 @@ func (s *Service) sendGathered() {
 }
 
 func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
-	s.db.takeNotice(peer, n)
+	if s.db.learnFrom(n.placement); n.Compare {
+		s.db.tellLastRelease(false, peer)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range n.Receipts {
@@ -224,8 +223,9 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		// Requests that nobody waits for any more would pile up before a locked file, and keep the others out.
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(r.WaitMs)*time.Millisecond, openTimeout))
 		defer cancel()
+		s.db.learn(r.Known)
 		a.Database, err = s.db.serve(ctx, r.Database)
-		a.Keeper, a.Interim = s.db.knownKeeper(), s.db.knownInterim()
+		a.placement = s.db.placement()
 	case r.Erase != "":
 		*a, err = s.forget(ctx, r.Erase)
 	case r.Query != nil:
@@ -237,7 +237,7 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 	case r.Crossing != nil:
 		a.Crossed = s.answerCrossing(r.Crossing)
 	default:
-		a.Keeper, a.Interim, a.HadDatabase = s.db.knownKeeper(), s.db.knownInterim(), s.db.had.Load()
+		a.placement = s.db.placement()
 	}
 	if err != nil {
 		a.Problem = err.Error()

@@ -1,88 +1,197 @@
 package calls
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// This file keeps a mesh from replacing a lost database with an empty one. Every node remembers on disk that the mesh has had a database, and
-// tells the others. Only the first database is created by a node; any later one by an operator.
+// This file keeps a mesh from going on with an empty or outdated database. Only the first database is created by a node; any later one by an operator.
+//
+// The SQLite file has a stamp, which its keeper compares with the placement before each request. A file that was created after the mesh had one, or
+// that lacks a checkpoint, is moved aside. Restores and copies have no stamp, so the file of an operator is adopted.
 
-const hadFile = "had-database"
+const (
+	asideDir = "aside"
+	// adopted is the store.Stamp.Created of a file that no node has created.
+	adopted = 1
+	// adoptionGap is added to the checkpoint of an adopted file, to outdate the former file with its uncommitted checkpoints.
+	adoptionGap = 1 << 20
+)
 
-// hadOnDisk reports whether a node's folder shows that its mesh has had a database. Earlier releases left only the name of the chosen keeper.
-func hadOnDisk(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, hadFile))
-	k := readKeeper(dir, keeperFile)
-	return err == nil || k != nil && !k.Since.IsZero()
+// disowns returns why a file is not the mesh's database, or "".
+func (p placement) disowns(s store.Stamp) string {
+	switch {
+	case s.Created == 0 || p.Keeper.Node == "":
+	case s.Created != adopted && int64(s.Created) > p.origin():
+		return "unrelated"
+	case isAfter(p.Checkpoint, s.Checkpoint):
+		return "outdated"
+	}
+	return ""
 }
 
-// learnHad remembers that the mesh has had a database, if had is true.
-func (d *database) learnHad(had bool) {
-	if !had || d.had.Swap(true) {
-		return
+// openOrBegin opens the database. It creates it only if the mesh has never had one.
+func (d *database) openOrBegin(ctx context.Context) (*store.Store, store.Stamp, error) {
+	cfg := storeConfig(&d.s.cfg, d.s.deps.Dir)
+	if cfg.Dial = d.s.deps.DialDatabase; cfg.Postgres != "" {
+		st, err := d.openPostgres(ctx, cfg)
+		return st, store.Stamp{}, err
 	}
-	err := os.MkdirAll(d.s.deps.Dir, 0o700)
-	if err == nil {
-		err = os.WriteFile(filepath.Join(d.s.deps.Dir, hadFile), nil, 0o600)
+	if err := d.awaitCaughtUp(ctx); err != nil {
+		return nil, store.Stamp{}, err
+	}
+	st, err := store.Open(ctx, cfg)
+	if errors.Is(err, store.ErrMissing) {
+		if err = d.beginSQLite(ctx, cfg.File); err == nil {
+			st, err = store.Open(ctx, cfg)
+		}
 	}
 	if err != nil {
-		d.s.log.Warn("existence of the calls database not saved", "err", err)
+		return nil, store.Stamp{}, d.explain(err, cfg)
 	}
+	stamp, err := d.register(ctx, st)
+	why := d.placement().disowns(stamp)
+	if err == nil && why == "" {
+		return st, stamp, nil
+	}
+	if err = errors.Join(err, st.Close()); err == nil {
+		err = cmp.Or(d.moveAside(cfg.File, why), store.ErrMissing)
+	}
+	return nil, store.Stamp{}, d.explain(err, cfg)
 }
 
-// openOrBegin opens the database. It creates it only if no node knows of an earlier one.
-func (d *database) openOrBegin(ctx context.Context) (*store.Store, error) {
-	cfg := storeConfig(&d.s.cfg, d.s.deps.Dir)
-	cfg.Dial = d.s.deps.DialDatabase
-	had := d.had.Load() // news that comes later may be of a database that another node has just created
+func (d *database) openPostgres(ctx context.Context, cfg store.Config) (*store.Store, error) {
+	had := d.placement().Had // Later news may be of a database that another node has just created.
 	st, err := store.Open(ctx, cfg)
 	if errors.Is(err, store.ErrMissing) && !had {
-		if err := d.askWhetherHad(ctx); err != nil {
+		if err := cmp.Or(d.awaitCaughtUp(ctx), d.askLastRelease(ctx)); err != nil {
 			return nil, err
 		}
-		if cfg.Create = !d.had.Load(); cfg.Create && cfg.Postgres == "" {
-			d.interimFile.moveTo(cfg.File)
-		}
-		st, err = store.Open(ctx, cfg) // another node may have created it meanwhile
+		cfg.Create = !d.placement().Had
+		st, err = store.Open(ctx, cfg)
 	}
-	switch {
-	case errors.Is(err, store.ErrMissing):
-		lack := "node " + string(d.s.self) + " has no " + cfg.File
-		if cfg.Postgres != "" {
-			lack = "the database in calls.database has no tables"
-		}
-		return nil, fmt.Errorf("%w: this mesh has had one, but %s. Restore the backup, or begin an empty one with 'meridian new-database' on node %s",
-			store.ErrMissing, lack, d.s.self)
-	case err == nil && !d.had.Load():
-		d.learnHad(true)
-		if cfg.Create {
-			d.tellAll()
-		} else {
-			d.compare(true)
-		}
+	if err == nil {
+		d.learn(placement{Had: true})
 	}
-	return st, err
+	return st, d.explain(err, cfg)
 }
 
-// askWhetherHad learns from the other nodes whether the mesh has had a database.
-func (d *database) askWhetherHad(ctx context.Context) error {
-	for !d.s.deps.Joined() {
-		if !wait.For(ctx, decideRetry) {
-			return errors.New("this node has not heard from the other nodes yet")
+// beginSQLite creates the first file of a mesh.
+func (d *database) beginSQLite(ctx context.Context, file string) error {
+	if !d.placement().Had {
+		if err := d.askLastRelease(ctx); err != nil {
+			return err
 		}
 	}
-	return d.s.askAll(ctx, new(request), func(a *answer) {
-		// The previous release knows only the keeper. Unless this process has just become that, the keeper has made a database.
-		d.learnHad(a.HadDatabase || a.Keeper != nil && !a.Keeper.Since.IsZero() && a.Keeper.Since.UnixMilli() != d.claimed.Load())
+	switch {
+	case d.placement().Had:
+		return store.ErrMissing
+	case !d.s.cluster.Quorum():
+		return errors.New("the mesh needs a quorum to choose the node for its database: start most of the voters")
+	}
+	return d.interimFile.promote(ctx, file, store.Stamp{Created: uint32(d.s.Now().Unix()), Checkpoint: 1})
+}
+
+// register stamps a file that has no stamp, and makes this node the keeper if the mesh has none. It returns the stamp.
+func (d *database) register(ctx context.Context, st *store.Store) (store.Stamp, error) {
+	stamp, err := st.Stamp(ctx)
+	if err == nil && stamp.Created == 0 {
+		stamp = store.Stamp{Created: adopted, Checkpoint: d.placement().Checkpoint + adoptionGap}
+		err = st.SetStamp(ctx, stamp)
+	}
+	if err != nil || d.placement().Keeper.Node != "" {
+		return stamp, err
+	}
+	since := d.s.Now()
+	if stamp.Created != adopted {
+		since = time.Unix(int64(stamp.Created), 0).UTC()
+	}
+	err = d.place(ctx, func(p *placement) {
+		if p.Keeper.Node == "" {
+			p.Keeper, p.Checkpoint = keeper{d.s.self, since}, stamp.Checkpoint
+		}
 	})
+	d.tellLastRelease(false, d.s.cluster.Others()...)
+	return stamp, err
+}
+
+// moveAside keeps a closed file for the operator.
+func (d *database) moveAside(file, why string) error {
+	to := filepath.Join(d.s.deps.Dir, asideDir, time.Now().UTC().Format("20060102-150405-")+why+".db")
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	d.s.log.Error("this node's SQLite file is not the mesh's calls database, and is moved aside", "reason", why, "file", to)
+	return os.Rename(file, to)
+}
+
+// explain adds the cause and the way out to store.ErrMissing.
+func (d *database) explain(err error, cfg store.Config) error {
+	if !errors.Is(err, store.ErrMissing) {
+		return err
+	}
+	lack := "node " + string(d.s.self) + " has no " + cfg.File
+	if cfg.Postgres != "" {
+		lack = "the database in calls.database has no tables"
+	} else if aside, _ := fs.Glob(os.DirFS(d.s.deps.Dir), asideDir+"/*.db"); len(aside) > 0 { // The pattern is valid.
+		lack += ", only " + aside[len(aside)-1]
+	}
+	return fmt.Errorf("%w: this mesh has had one, but %s. Restore the backup, or begin an empty one with 'meridian new-database' on node %s",
+		store.ErrMissing, lack, d.s.self)
+}
+
+// checkpoint outdates each copy of the SQLite file that lacks a write so far. Concurrent callers share one checkpoint.
+func (d *database) checkpoint(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, raftTimeout)
+	defer cancel()
+	needed := d.written.Load()
+	return d.checkpointing.do(ctx, func() error {
+		d.mu.Lock()
+		st, stamp := d.store, d.stamp
+		d.mu.Unlock()
+		written := d.written.Load()
+		switch {
+		case d.checkpointed >= needed:
+			return nil
+		case st == nil || d.placement().disowns(stamp) != "":
+			return store.ErrMissing
+		}
+		next := store.Stamp{Created: stamp.Created, Checkpoint: cmp.Or(stamp.Checkpoint+1, 1)}
+		if err := st.SetStamp(ctx, next); err != nil {
+			return err
+		}
+		d.mu.Lock()
+		if d.store == st {
+			d.stamp = next
+		}
+		d.mu.Unlock()
+		var disowned error
+		err := d.place(ctx, func(p *placement) {
+			if p.disowns(next) == "" {
+				p.Checkpoint = next.Checkpoint
+			} else {
+				disowned = store.ErrMissing
+			}
+		})
+		if err = cmp.Or(err, disowned); err == nil {
+			d.checkpointed = written
+		}
+		return err
+	})
+}
+
+// needsCheckpoint reports whether an answer has to wait for a checkpoint, because it takes a right away or is the base of a bill.
+func needsCheckpoint(r *store.Request, out *store.Response) bool {
+	return r.Update != nil && restricts(r.Update, out) || r.Erase != "" || r.Links != nil && r.Links.Remove || r.Usage != nil && r.Usage.Sum != nil
 }
 
 func storeConfig(c *Config, dir string) store.Config {
@@ -92,10 +201,7 @@ func storeConfig(c *Config, dir string) store.Config {
 // NewDatabase creates an empty database in place of a missing one. dir is Deps.Dir of the node self, which may be running. It fails if there is a
 // database, or if another node keeps the SQLite file.
 func NewDatabase(ctx context.Context, c Config, self mesh.NodeID, dir string) error {
-	node := c.DatabaseNode
-	if k := readKeeper(dir, keeperFile); node == "" && k != nil {
-		node = k.Node
-	}
+	node := cmp.Or(c.DatabaseNode, readPlacement(dir).Keeper.Node)
 	if c.Database == "" && node != "" && node != self {
 		return fmt.Errorf("node %s keeps the calls database: run this there, or first set calls.database_node to %s on all nodes", node, self)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -21,6 +22,8 @@ const (
 // person is a user whose home this node is, or whom it follows.
 type person struct {
 	id       string
+	key      denylist.Key
+	reload   bool        // The settings were outdated, and are to be read again.
 	from     mesh.NodeID // This node has first named the user.
 	user     *user.User  // It is nil until the database has answered. It is replaced, never changed.
 	sessions []session   // They are this node's own, and those that it was told as a home. The list is replaced, never changed.
@@ -54,7 +57,7 @@ type session struct {
 func (s *Service) admitLocked(from mesh.NodeID, id string) *person {
 	p := s.people[id]
 	if p == nil && (from == s.self || s.named[from] < maxPeoplePerNode) {
-		p = &person{id: id, from: from, placed: s.homes(id), forgetAt: s.Now().Add(keepPerson)}
+		p = &person{id: id, key: s.keyOf(id), from: from, placed: s.homes(id), forgetAt: s.Now().Add(keepPerson)}
 		s.people[id] = p
 		s.named[from]++
 	}
@@ -136,7 +139,7 @@ func (s *Service) setSessionLocked(p *person, x session) {
 
 // takeUserLocked keeps a user's settings if this node needs them, unless a later version is known. u may be nil.
 func (s *Service) takeUserLocked(from mesh.NodeID, u *user.User) {
-	if u == nil {
+	if s.current(u) == nil {
 		return
 	}
 	for e := range s.liveOf[u.ID] {
@@ -149,7 +152,7 @@ func (s *Service) takeUserLocked(from mesh.NodeID, u *user.User) {
 	if p == nil && slices.Contains(s.homes(u.ID), s.self) {
 		p = s.admitLocked(from, u.ID)
 	}
-	if p == nil || p.user != nil && u.Version < p.user.Version {
+	if p == nil || p.user != nil && u.Version < p.user.Version && s.current(p.user) != nil {
 		return
 	}
 	old := p.user
@@ -160,7 +163,7 @@ func (s *Service) takeUserLocked(from mesh.NodeID, u *user.User) {
 	if old != nil && old.Status != u.Status && len(p.inboxes) > 0 {
 		p.tell(Message{Presence: new(s.standingLocked(p.id).presence())})
 	}
-	if old == nil || u.Version > old.Version {
+	if old == nil || u.Version != old.Version {
 		p.forgetAt = s.Now().Add(keepPerson)
 		s.reportLocked(p)
 	}
@@ -188,10 +191,13 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 		s.needWebPushKey(visitTimeout)
 	}
 	s.awaitChanges(ctx, found.Users)
+	if err := s.commitRestrictions(ctx, &up, found); err != nil {
+		return nil, err
+	}
 	return u, nil
 }
 
-// awaitChanges waits until the homes of users have passed their settings on, so that a block holds when it is confirmed.
+// awaitChanges waits until the homes of users have passed their settings on, so that the next ring need not read them.
 func (s *Service) awaitChanges(ctx context.Context, users []user.User) {
 	ctx, cancel := context.WithTimeout(ctx, 2*copyTimeout)
 	defer cancel()

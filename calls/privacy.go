@@ -87,9 +87,12 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	slices.Sort(receipt.Recordings)
 	slices.Sort(receipt.Nodes)
 	slices.Sort(receipt.Unreached)
-	found, err := s.db.do(ctx, &store.Request{Erase: id})
+	found, err := s.db.do(ctx, &store.Request{Users: []string{id}, Erase: id})
 	if err != nil || found.Erased == nil {
 		return nil, errNoDatabase
+	}
+	if err := s.commitErasure(ctx, id, found); err != nil {
+		return nil, err
 	}
 	receipt.At, receipt.Erased = s.Now(), *found.Erased
 	return receipt, nil
@@ -212,6 +215,12 @@ func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
 			delete(e.pushes, id)
 		}
 	}
+	for key, l := range s.leftovers {
+		if l.Of(id) != nil {
+			s.leftovers[key] = leftover{&version{*without(&l.Record, id), l.notes}, l.due}
+			s.logLocked(key)
+		}
+	}
 	delete(s.endedOf, id)
 	maps.DeleteFunc(s.journal.qualities, func(_ [2]string, q call.Quality) bool { return q.User == id })
 	maps.DeleteFunc(s.journal.visits, func(_ [2]string, v store.Visit) bool { return v.User == id })
@@ -230,5 +239,5 @@ func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
 	if s.deps.EraseSessions != nil {
 		inSessions = s.deps.EraseSessions(ctx, id)
 	}
-	return a, errors.Join(inAudit, inRecordings, inWebhooks, inSessions)
+	return a, errors.Join(s.family.pending.Compact(ctx), inAudit, inRecordings, inWebhooks, inSessions)
 }

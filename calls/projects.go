@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/internal/wal"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -25,6 +26,7 @@ var errNotDeleted = errors.New("the project is not being deleted")
 // family has the services of the projects of a node.
 type family struct {
 	present atomic.Pointer[map[mesh.Project]*Service] // It is replaced under mu, and never changed.
+	pending *wal.Log[version]                         // the calls whose end is not stored yet
 
 	mu      sync.Mutex                       // It is taken before the lock of a service.
 	ending  map[mesh.Project]<-chan struct{} // guarded by mu; each is closed when its service has ended
@@ -33,7 +35,7 @@ type family struct {
 }
 
 func newFamily(root *Service) *family {
-	f := &family{ending: map[mesh.Project]<-chan struct{}{}, kept: root.readKeptCalls()}
+	f := &family{ending: map[mesh.Project]<-chan struct{}{}, kept: root.readKeptCalls(), pending: root.openPending()}
 	f.present.Store(&map[mesh.Project]*Service{mesh.DefaultProject: root})
 	return f
 }
@@ -110,6 +112,7 @@ func (s *Service) newProject(id mesh.Project) *Service {
 	of.service = s.service.Part(string(id))
 	of.mu.Lock() // Other nodes may already be asking, and wait here until the service is complete.
 	defer of.mu.Unlock()
+	of.takeLeftovers()
 	of.addMethods()
 	return of
 }
@@ -171,6 +174,9 @@ func (s *Service) DeleteProject(ctx context.Context, id mesh.Project) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+	if err := s.dropPending(ctx, id); err != nil {
+		return err
 	}
 	// A node that has not heard of the database has written nothing to it.
 	for !s.db.unplaced() {

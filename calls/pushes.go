@@ -115,7 +115,7 @@ func (s *Service) startPushLocked(e *entry, i *call.Invitation, job, former *pus
 // awaitUser returns a user of a call as soon as the user's home or the database answers, or nil if there is none.
 func (s *Service) awaitUser(ctx context.Context, e *entry, id string) *user.User {
 	s.mu.Lock()
-	u := e.known[id].user
+	u := s.current(e.known[id].user)
 	s.mu.Unlock()
 	for again := u == nil; again; {
 		st := s.lookUpOne(ctx, id, query{urgent: true})

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file makes calls replicated records. A call's node is its writer. The home of its ID has the copy and is the successor. Its readers are the
@@ -67,16 +68,27 @@ func (s *Service) head(v *version) (cluster.Head, bool) {
 }
 
 func (s *Service) readers(v *version) []mesh.NodeID {
-	return append(s.homesOfUsers(&v.Call), v.Nodes[:min(len(v.Nodes), maxDeviceNodes)]...)
+	return append(s.copiesOf(&v.Call), v.Nodes[:min(len(v.Nodes), maxDeviceNodes)]...)
 }
 
-func (s *Service) homesOfUsers(c *call.Call) (nodes []mesh.NodeID) {
+// copiesOf returns the other nodes that have a call before its start is acknowledged: the homes of its users and of its ID. They are at least two
+// in a mesh that can lose two nodes.
+func (s *Service) copiesOf(c *call.Call) []mesh.NodeID {
+	nodes := []mesh.NodeID{s.self}
 	for n := range c.Invitations {
 		if id := c.Invitations[n].User; id != "" {
-			nodes = append(nodes, s.home(id))
+			nodes = withAll(nodes, []mesh.NodeID{s.home(id)})
 		}
 	}
-	return nodes
+	const largeMesh = 5
+	homes := s.cluster.Homes(c.ID, largeMesh)
+	large := len(homes) == largeMesh
+	for rank, node := range slices.DeleteFunc(homes, func(node mesh.NodeID) bool { return node == s.self }) {
+		if rank == 0 || large && len(nodes) < 3 {
+			nodes = withAll(nodes, []mesh.NodeID{node})
+		}
+	}
+	return nodes[1:]
 }
 
 // changedLocked does all that follows on this node from a new version, or from the withdrawal of a call.
@@ -85,8 +97,12 @@ func (s *Service) changedLocked(_ mesh.NodeID, v, old *version) {
 		s.dropLocked(s.calls[old.ID])
 		return
 	}
+	if old != nil && (old.Node != v.Node || old.Epoch != v.Epoch) && s.reconcileLocked(&old.Record, v) {
+		return
+	}
 	e := s.entry(v.ID)
 	e.version, e.safe = v, withAll(e.safe, knownMilestones(&v.Call, v.Safe))
+	s.logLocked(v.ID)
 	if e.record == nil || !sameCall(&v.Record, e.record) {
 		s.applyLocked(e, &v.Record, s.Now())
 	}
@@ -118,6 +134,7 @@ func (s *Service) amendLocked(e *entry, change func(*version)) {
 	change(&v)
 	e.version = &v
 	s.records.Amend(&v)
+	s.logLocked(v.ID)
 }
 
 // noteStoredLocked notes that an ended call is in the database, or need not be.
@@ -227,11 +244,21 @@ func (s *Service) checkLocked(id string, f func(context.Context)) {
 	})
 }
 
-// awaitCopy waits until another node has what this one has decided of a call.
-func (s *Service) awaitCopy(ctx context.Context, id string) {
+// awaitCopy waits until another node has what this one has decided of a call, or no other is live. It reports false if ctx ends first.
+func (s *Service) awaitCopy(ctx context.Context, id string) bool {
+	for !s.records.Confirm(ctx, id) {
+		if !wait.For(ctx, decideRetry) { // The holders that are gone are replaced meanwhile.
+			return false
+		}
+	}
+	return true
+}
+
+// awaitDisk waits until this node's log has all calls. A disk that is full or slow stops no call, because other nodes log it too.
+func (s *Service) awaitDisk(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	s.records.Confirm(ctx, id)
+	_ = s.family.pending.Flush(ctx) // writePending logs the error.
 }
 
 // awaitHolders waits until all nodes that get a call have what this one has decided.

@@ -2,20 +2,24 @@ package calls
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file keeps a call and its room in line: who accepted is let in, who may not be there is removed, and who has vanished leaves the call.
 
 const (
-	lookInterval = 20 * time.Second // besides the looks that events of the room cause
-	lookAgain    = 2 * time.Second  // while somebody is missing
-	maxLooks     = 64               // in progress
-	roomTimeout  = 5 * time.Second
+	lookInterval  = 20 * time.Second // besides the looks that events of the room cause
+	lookAgain     = 2 * time.Second  // while somebody is missing
+	maxLooks      = 64               // in progress
+	closeInterval = 5 * time.Second  // at which the owner of a room checks that its call goes on
+	roomTimeout   = 5 * time.Second
 
 	joinWithin   = time.Minute      // from accepting to being in the room
 	returnWithin = 15 * time.Second // after a lost connection
@@ -219,4 +223,50 @@ func (a attendance) verdict() (time.Duration, call.Cause) {
 		return returnWithin, call.ConnectionLost
 	}
 	return joinWithin, call.NotConnected
+}
+
+// closeRooms ends the rooms of this node whose calls are over, until the service stops. The node of a call does that at once, but only once, and it
+// or the room's owner may fail just then.
+func (s *Service) closeRooms() {
+	for s.deps.OwnedRooms != nil && wait.For(s.ctx, closeInterval) {
+		var checks []func()
+		for _, room := range s.deps.OwnedRooms() {
+			if id, ok := callOf(room.Local()); ok {
+				checks = append(checks, func() {
+					ctx, cancel := context.WithTimeout(s.ctx, findTimeout+roomTimeout)
+					defer cancel()
+					if of := s.Of(room.Project()); of != nil && of.outlivesCall(ctx, room.Local(), id) {
+						of.deps.Rooms.End(ctx, room.Local())
+					}
+				})
+			}
+		}
+		for some := range slices.Chunk(checks, maxLooks) {
+			together(some...)
+		}
+	}
+}
+
+// outlivesCall reports whether a room is that of a call which is over. A room with such a name and no trace of a call is the application's.
+func (s *Service) outlivesCall(ctx context.Context, room, id string) bool {
+	sure := s.find(ctx, id, true)
+	s.mu.Lock()
+	known, live, left := s.calls[id] != nil, s.live[id] != nil, s.leftovers[id].version
+	s.mu.Unlock()
+	if known {
+		return !live
+	}
+	var last *call.Record
+	if left != nil {
+		last = &left.Record
+	} else if !s.db.unplaced() {
+		if found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}}); err == nil && len(found.Calls) > 0 {
+			last = &found.Calls[0]
+		}
+	}
+	if last == nil || last.State == call.Ended {
+		return last != nil
+	}
+	present, err := s.deps.Rooms.Participants(ctx, room)
+	return err == nil && len(present) == 0 && sure && s.cluster.Quorum()
 }

@@ -69,6 +69,7 @@ type Service struct {
 	suspended bool // guarded by mu
 	flushing  bool // guarded by mu; the goroutine of flushSoonLocked runs
 
+	leftovers map[string]leftover    // guarded by mu; by the ID of the call
 	lastStamp uint64                 // guarded by mu; of the latest ID of a call
 	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID
 	checks    map[string]struct{}    // guarded by mu; the calls of checkLocked
@@ -104,6 +105,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s.family = newFamily(s)
 	s.metrics = newMetrics(reg, s)
 	s.db = projectDatabase{newDatabase(s), s}
+	s.takeLeftovers()
 	s.join()
 	s.takeKeptCalls(&s.family.kept)
 	deps.Projects.Watch(func(*project.Set) { s.followProjects() })
@@ -118,7 +120,7 @@ func newService(ctx context.Context, cfg Config, deps Deps, c *cluster.Cluster, 
 		requests: ratelimit.NewKeyed[string](ratelimit.Per(requestBurst, requestPeriod), maxPeoplePerNode),
 		people:   map[string]*person{}, watchers: index[*person]{}, warned: map[string]time.Time{}, reserved: map[string]reservation{},
 		checks: map[string]struct{}{}, named: map[mesh.NodeID]int{}, gathered: map[mesh.NodeID]*notice{}, contacted: map[mesh.NodeID]struct{}{},
-		changed: map[mesh.NodeID]time.Time{}, settling: map[*person]time.Time{}, links: newLinkLimits(),
+		changed: map[mesh.NodeID]time.Time{}, settling: map[*person]time.Time{}, links: newLinkLimits(), leftovers: map[string]leftover{},
 	}
 	s.changed[s.self] = time.Now()
 	s.ctx, s.stop = context.WithCancel(ctx)
@@ -133,6 +135,10 @@ func (s *Service) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.runCluster(s.ctx) })
 	s.wg.Go(s.writeJournal)
 	s.wg.Go(s.expire)
+	s.wg.Go(s.closeRooms)
+	s.wg.Go(func() { s.writePending(s.ctx) })
+	s.wg.Go(func() { s.db.maintain(s.ctx) })
+	s.wg.Go(func() { s.db.deny.maintain(s.ctx) })
 	s.wg.Go(s.keepWebPushKey)
 	tick, gather, sweep := time.NewTicker(tickInterval), time.NewTicker(gatherFor), time.NewTicker(sweepInterval)
 	defer gather.Stop()
@@ -146,7 +152,6 @@ func (s *Service) Run(ctx context.Context) error {
 			s.each((*Service).sendGathered)
 			gather.Reset(s.stretch(gatherFor, 3*gatherFor))
 		case <-s.moved:
-			s.db.compare(false)
 			s.each((*Service).move)
 		case <-sweep.C:
 			s.correctClock()
@@ -259,4 +264,6 @@ func (s *Service) sweep(now time.Time) {
 	s.requests.Sweep(time.Now())
 	s.links.sweep(time.Now())
 	s.adoptUnstoredLocked(now)
+	s.reviewSettingsLocked()
+	s.recoverLocked()
 }

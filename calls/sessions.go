@@ -21,8 +21,8 @@ func (s *Service) SessionsNode() mesh.NodeID {
 	if s.cfg.Database != "" {
 		return ""
 	}
-	if k := s.db.knownKeeper(); k != nil {
-		return k.Node
+	if node := s.db.keeperNode(); node != "" {
+		return node
 	}
 	if node := s.db.presentInterim(); node != "" {
 		return node

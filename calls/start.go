@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -59,7 +60,9 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 		return nil, err
 	}
 	if record.From == who.User {
-		if record = s.confirmStart(ctx, record); record.From == who.User {
+		if record, err = s.confirmStart(ctx, record); err != nil {
+			return nil, err
+		} else if record.From == who.User {
 			return &record.Call, nil
 		}
 	}
@@ -152,7 +155,7 @@ func (s *Service) create(who Who, r Request, request call.RequestID, known map[s
 	return record, nil
 }
 
-// lookUpInvitees checks and sorts r.To, and returns the caller and the invitees. While the database is away, those who are not connected are missing.
+// lookUpInvitees checks and sorts r.To, and returns the caller and the invitees. It refuses a ring that could reach nobody.
 func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[string]*standing, error) {
 	if err := user.CheckList("to", r.To, call.MaxUsers-1); err != nil {
 		return nil, Invalid(err)
@@ -166,24 +169,43 @@ func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[
 	if err := s.checkRings(&standing{ID: who.User}, len(r.To)); err != nil { // A flood then reaches no other node.
 		return nil, err
 	}
-	known, complete := s.lookUpForRing(ctx, who, r.To)
+	known := s.lookUpSettled(ctx, who, r.To)
 	if err := s.checkRings(known[who.User], len(r.To)); err != nil {
 		return nil, err
 	}
 	for _, id := range r.To {
-		if caller := known[who.User].User; caller != nil && caller.Blocks(id) {
-			return nil, &Refusal{http.StatusForbidden, "blocked", fmt.Sprintf("the caller has blocked %q", id), "take that user out of blocked with PUT /v1/users/me"}
-		}
-		if call.IsGuest(id) {
-			return nil, errNoUser(id)
-		}
-		// A user who is connected exists, although a database that refuses to write may not have the user yet.
-		if u := known[id].User; u == nil && complete && len(known[id].Sessions) == 0 || u != nil && u.Blocks(who.User) {
-			s.rings.Take(who.User, 1, time.Now()) // so that nobody searches for users this way
-			return nil, errNoUser(id)
+		if err := s.mayRing(known[who.User], known[id]); err != nil {
+			return nil, err
 		}
 	}
+	if !slices.ContainsFunc(r.To, func(id string) bool { return known[id].reachable() }) {
+		return nil, errNoDatabase
+	}
 	return known, nil
+}
+
+// mayRing returns why one user may not ring another, or why this node cannot tell.
+func (s *Service) mayRing(from, to *standing) error {
+	blocks := func(st *standing, other string) denylist.Answer {
+		if st.absent {
+			return denylist.Allowed
+		}
+		return s.blocks(st.ID, st.User, other)
+	}
+	switch byCaller, byCallee := blocks(from, to.ID), blocks(to, from.ID); {
+	case byCaller == denylist.Denied:
+		return &Refusal{http.StatusForbidden, "blocked", fmt.Sprintf("the caller has blocked %q", to.ID), "take that user out of blocked with PUT /v1/users/me"}
+	case call.IsGuest(to.ID):
+		return errNoUser(to.ID)
+	case byCallee == denylist.Denied || to.absent && !to.reachable() && !to.unanswered:
+		s.rings.Take(from.ID, 1, time.Now()) // so that nobody searches for users this way
+		return errNoUser(to.ID)
+	case byCaller == denylist.Unknown || byCallee == denylist.Unknown:
+		return errNoDatabase
+	case to.unanswered && len(to.Sessions) == 0:
+		return errNoHome
+	}
+	return nil
 }
 
 // inviteesLocked says of each user whether a ring would disturb.
@@ -193,9 +215,9 @@ func (s *Service) inviteesLocked(who Who, ids []string, known map[string]*standi
 	}
 	to := make([]call.Invitee, len(ids))
 	for n, id := range ids {
-		to[n] = call.Invitee{User: id, Busy: s.busyLocked(known[id])}
+		to[n] = call.Invitee{User: id, Busy: s.busyLocked(known[id]) || s.undisturbed(known[id])}
 		if u := known[id].User; u != nil {
-			to[n].Name, to[n].Direct, to[n].Busy = u.Name, u.Direct, to[n].Busy || u.Status == user.DoNotDisturb
+			to[n].Name, to[n].Direct = u.Name, u.Direct
 		}
 	}
 	return to, nil

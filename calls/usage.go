@@ -18,5 +18,8 @@ func (s *Service) Usage(ctx context.Context, r *store.UsageRequest) (*store.Usag
 	if err != nil {
 		return nil, err
 	}
+	if out.Unconfirmed {
+		return nil, errNoQuorum
+	}
 	return out.Usage, nil
 }

@@ -40,10 +40,21 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 }
 
 func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
-	n.calls, err = calls.New(n.cfg.Calls, n.callsDeps(mesh.DefaultProject), n.log, reg)
+	deps := n.callsDeps(mesh.DefaultProject)
+	deps.Raft, deps.OwnedRooms = &callRaft{group: n.ownership, members: n.gossip.Members}, n.ownedRoomNames
+	n.calls, err = calls.New(n.cfg.Calls, deps, n.log, reg)
 	n.observers.Add(n.observeCalls)
 	n.onDelete("calls", func(ctx context.Context, id mesh.Project) error { return n.calls.DeleteProject(ctx, id) })
 	return err
+}
+
+func (n *Node) ownedRoomNames() (names []mesh.RoomName) {
+	for _, r := range n.directory.Rooms() {
+		if r.Role != directory.RoleEdge {
+			names = append(names, r.Room.Name)
+		}
+	}
+	return names
 }
 
 // callsDeps returns what the calls of a project need. Their names are plain, and get their project here.

@@ -10,7 +10,7 @@ import (
 
 // Journal has what nodes write when the database is ready for it. No call or quality may be in it twice.
 type Journal struct {
-	Calls     []*call.Record `json:"calls,omitempty"`     // an older revision than the stored one has no effect
+	Calls     []*call.Record `json:"calls,omitempty"`     // a record with an answer replaces one without; otherwise the later revision stays
 	Qualities []call.Quality `json:"qualities,omitempty"` // as they are before WithOutages; see saveQualities
 	Visits    []Visit        `json:"visits,omitempty"`
 }
@@ -60,7 +60,8 @@ func (s *session) save(j *Journal) {
 	}{
 		{calls, `INSERT INTO calls (project, id, revision, changed_at, outcome, cause, answered, talked_ms, record) VALUES %s ON CONFLICT (id) DO UPDATE SET
 			revision = excluded.revision, changed_at = excluded.changed_at, outcome = excluded.outcome, cause = excluded.cause, answered = excluded.answered,
-			talked_ms = excluded.talked_ms, record = excluded.record WHERE excluded.revision > calls.revision`},
+			talked_ms = excluded.talked_ms, record = excluded.record
+			WHERE (excluded.answered, excluded.revision) > (calls.answered, calls.revision)`},
 		{users, `INSERT INTO call_users (project, user_id, call_id) VALUES %s ON CONFLICT DO NOTHING`},
 	} {
 		s.insert(table.statement, table.rows)

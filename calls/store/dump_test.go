@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/reference"
 	"github.com/meridian-sfu/meridian/internal/testdb"
 )
 
@@ -208,7 +209,13 @@ func TestLoadIsAllOrNothing(t *testing.T) {
 }
 
 func TestDatabaseOfTheReleaseIsCopied(t *testing.T) {
-	packed, err := os.ReadFile("../../testdata/release/stored/data/calls/calls.db.gz")
+	for _, dir := range reference.Releases("../../testdata/release/stored") {
+		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) { copyStoredDatabase(t, dir) })
+	}
+}
+
+func copyStoredDatabase(t *testing.T, dir string) {
+	packed, err := os.ReadFile(filepath.Join(dir, "data", "calls", "calls.db.gz"))
 	require.NoError(t, err)
 	r, err := gzip.NewReader(bytes.NewReader(packed))
 	require.NoError(t, err)

@@ -54,6 +54,11 @@ type Response struct {
 	More       bool           `json:"more,omitempty"` // there is more to expire or to delete
 	Statistics *Statistics    `json:"statistics,omitempty"`
 
+	Narrowed bool `json:"narrowed,omitzero"` // the Update has hidden a presence from somebody, or taken a push address away
+	Widened  bool `json:"widened,omitzero"`  // the Update has shortened a block list, or ended "do not disturb"
+	// Unconfirmed is set by the node with the SQLite file: the request is done, but a copy of the file from before would not be refused yet.
+	Unconfirmed bool `json:"unconfirmed,omitzero"`
+
 	Sessions *timeline.Response `json:"sessions,omitempty"`
 	Usage    *UsageResponse     `json:"usage,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,8 +47,11 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		return errIDTaken
 	}
 	u := &found.Users[0]
-	before, name := encode(u), u.Name
+	before, was := encode(u), *u
 	consents := up.Change.Apply(u)
+	out.Narrowed = len(others) > 0 || was.VisibleTo == user.Everyone && u.VisibleTo != user.Everyone ||
+		slices.ContainsFunc(was.Contacts, func(id string) bool { return was.ShowsTo(id) && !u.ShowsTo(id) })
+	out.Widened = len(u.Blocked) < len(was.Blocked) || was.Status == user.DoNotDisturb && u.Status != was.Status
 	switch d := u.Device(up.Device); {
 	case up.Device == "":
 	case up.Remove:
@@ -66,13 +70,14 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	default:
 		if s.useDevice(u, up.Device, now); up.Push != nil {
 			consents = append(consents, user.Consent{Purpose: "push", Device: up.Device, Given: true})
-			s.takeAddress(u.ID, up.Device, up.Push)
+			s.takeAddress(u.ID, up.Device, up.Push, now)
 		}
 	}
 	if encode(u) != before || up.Push != nil || up.Remove || up.Dead != "" {
-		s.exec(`UPDATE users SET name = ?, settings = ?, version = version + 1 WHERE id = ?`, u.Name, encode(u.Settings), s.stored(u.ID))
+		// With the time, a change after a restore is later than the versions that nodes have in memory.
+		s.exec(`UPDATE users SET name = ?, settings = ?, version = ? WHERE id = ?`, u.Name, encode(u.Settings), max(u.Version+1, millis(now)), s.stored(u.ID))
 	}
-	if u.Name != name {
+	if u.Name != was.Name {
 		s.setWords(Named{s.stored(u.ID), u.Name})
 	}
 	s.record(u.ID, consents, up.Where, now)
@@ -108,9 +113,10 @@ func (s *session) useDevice(u *user.User, id string, now time.Time) {
 }
 
 // takeAddress gives an address to a device, and takes it from any other of the project: who signs in on a phone must not get the rings of its former user.
-func (s *session) takeAddress(owner, device string, a *user.Address) {
+func (s *session) takeAddress(owner, device string, a *user.Address, now time.Time) {
 	same, args := s.sameInstallation(a)
-	s.exec(`UPDATE users SET version = version + 1 WHERE id <> ? AND id IN (SELECT user_id FROM devices WHERE `+same+`)`, append([]any{s.stored(owner)}, args...)...)
+	s.exec(`UPDATE users SET version = CASE WHEN version < ? THEN ? ELSE version + 1 END
+		WHERE id <> ? AND id IN (SELECT user_id FROM devices WHERE `+same+`)`, append([]any{millis(now), millis(now), s.stored(owner)}, args...)...)
 	s.exec(`UPDATE devices SET push = '', push_key = NULL WHERE `+same, args...)
 	s.setAddress(owner, device, a)
 }

@@ -59,6 +59,7 @@ type cluster struct {
 	behind  atomic.Int64 // of the nodes' clock, as a time.Duration
 	rotated atomic.Bool  // Web Push sees another secret of the API key
 	hooks   receiver
+	raft    raft
 	tenants tenants
 	mesh    *clustertest.Mesh
 	delay   func(a, b mesh.NodeID) testnet.Link // If it is nil, all paths take oneWay.
@@ -84,7 +85,8 @@ type node struct {
 	process  *clustertest.Node
 	projects *project.Table
 	stop     func()
-	jumped   atomic.Int64 // by how much the time of its calls is ahead of the others, as a time.Duration
+	group    atomic.Pointer[raft] // nil: that of the mesh
+	jumped   atomic.Int64         // by how much the time of its calls is ahead of the others, as a time.Duration
 }
 
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
@@ -147,12 +149,17 @@ func (m *cluster) add(id mesh.NodeID, process *clustertest.Node) *clustertest.No
 	return process
 }
 
-func (m *cluster) start(id mesh.NodeID, dir string) *node {
+func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node {
 	n := &node{cluster: m, id: id, dir: dir, projects: project.NewTable(), metrics: prometheus.NewRegistry(), process: m.add(id, m.mesh.Add(id))}
+	for _, f := range before {
+		f(n)
+	}
 	var err error
 	n.Service, err = calls.New(m.cfg, n.withProjects(calls.Deps{
 		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
 		Webhooks:    hooksOf{n},
+		Raft:        &raftOf{node: n, view: new(calls.RaftView)},
+		OwnedRooms:  n.ownedRooms,
 		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) },
 		RoomKnown:   func(room string) bool { return len(m.rooms.in(room)) > 0 },
 		Joined:      func() bool { return true },

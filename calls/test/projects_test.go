@@ -334,8 +334,8 @@ func TestNodeCatchesUpWithAProject(t *testing.T) {
 		for i := range 8 { // Some have each node as their home.
 			phones = append(phones, m.b.of(shop, fmt.Sprint("user", i)).connect("phone"))
 		}
-		early := m.b.of(shop, "alice").call("user0")
-		phones[0].next("ring")
+		m.b.of(shop, "alice").cannotCall(503, "unavailable", "user0") // No other node takes a copy yet.
+		early := phones[0].next("ring").Call
 		client{t, m.c, m.b.of(shop, "alice").token}.refused(401, "unauthorized", "GET", "/v1/calls", "")
 		m.c.stranger().refused(404, "no_project", "GET", "/v1/app?project=shop", "")
 

@@ -33,6 +33,8 @@ type User struct {
 	Devices  []Device  `json:"devices"`
 	LastSeen time.Time `json:"last_seen,omitzero"`
 	Version  int64     `json:"version"` // grows with every change of name, settings or push addresses
+
+	Origin int64 `json:"origin,omitzero"` // identifies the database that it was read from; only between nodes
 }
 
 // Settings are what a user has chosen.

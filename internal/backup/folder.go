@@ -51,10 +51,12 @@ var dataFolder = map[string]treatment{
 	databaseFile: anew, databaseFile + "-journal": anew, // The dump has the rows.
 	interimFile: anew, interimFile + "-journal": anew, interimKeeper: anew, // The manifest names these timelines as left out.
 	"ownership": anew, roomsFile: anew, // The archive has the rooms. A voter that returned with an old log would break Raft's promises.
-	"peers.json":         anew,                        // A new mesh would wait for the nodes of the old one.
-	"calls/restart.json": anew,                        // Its calls end within minutes.
-	"public-address":     anew,                        // The machine may be another one.
-	"recorder/spool":     anew, "recorder/work": anew, // They belong to recordings that have not ended.
+	"peers.json":          anew,                        // A new mesh would wait for the nodes of the old one.
+	"calls/restart.json":  anew,                        // Its calls end within minutes.
+	"calls/pending.jsonl": anew,                        // Its calls are running, or about to reach the database.
+	"calls/aside":         anew,                        // These files are not the mesh's database.
+	"public-address":      anew,                        // The machine may be another one.
+	"recorder/spool":      anew, "recorder/work": anew, // They belong to recordings that have not ended.
 	"recorder/copies": anew, // The nodes that list these recordings send them again.
 }
 

@@ -1,0 +1,158 @@
+package calls
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
+	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/logonce"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// This file keeps the deny list in Raft. A restriction is written to the database, then to the list, and is acknowledged after both. One node rebuilds
+// the list from the database, for what came in another way: by a restore, an earlier release, or a request that failed halfway.
+
+const (
+	// builtKey has the origin of the database from which the list was built. It is empty while the list may lack restrictions.
+	builtKey        = "deny/built"
+	rebuildInterval = time.Hour
+)
+
+var errOtherDatabase = errors.New("the mesh has turned out to have another database")
+
+func shardKey(n int) string { return "deny/" + strconv.Itoa(n) }
+
+// denyList is this node's access to the list of all projects.
+type denyList struct {
+	db      *database
+	latest  atomic.Pointer[denyView]
+	writing [denylist.Shards]turn
+}
+
+// denyView is the list in one view of Raft. It is immutable.
+type denyView struct {
+	raft   *RaftView
+	shards [denylist.Shards]*denylist.Shard
+}
+
+func newDenyList(db *database) *denyList {
+	l := &denyList{db: db}
+	for n := range l.writing {
+		l.writing[n] = make(turn, 1)
+	}
+	return l
+}
+
+func (l *denyList) view() *denyView {
+	raft, old := l.db.raft.View(), l.latest.Load()
+	if old != nil && old.raft == raft {
+		return old
+	}
+	v := &denyView{raft: raft}
+	for n := range v.shards {
+		if key := shardKey(n); old != nil && old.raft.Records[key] == raft.Records[key] {
+			v.shards[n] = old.shards[n]
+		} else {
+			v.shards[n] = denylist.Decode(raft.Records[key].Data)
+		}
+	}
+	l.latest.Store(v)
+	return v
+}
+
+func (v *denyView) entry(k denylist.Key) denylist.Entry { return v.shards[k.Shard()].Entries[k] }
+
+func (v *denyView) builtFrom(origin int64) bool {
+	return v.raft.Records[builtKey].Data == strconv.FormatInt(origin, 10)
+}
+
+// check returns whether a user forbids something.
+func (l *denyList) check(k denylist.Key, m denylist.Mark) denylist.Answer {
+	v, p := l.view(), l.db.placement()
+	a := v.shards[k.Shard()].Check(k, m)
+	if !v.raft.CaughtUp || a == denylist.Allowed && !v.builtFrom(p.origin()) && !l.db.unplaced() {
+		return denylist.Unknown
+	}
+	return a
+}
+
+// change commits a change of a shard that follows from the database of an origin.
+func (l *denyList) change(ctx context.Context, shard int, origin int64, f func(*denylist.Shard)) error {
+	ctx, cancel := context.WithTimeout(ctx, raftTimeout)
+	defer cancel()
+	return l.writing[shard].do(ctx, func() error {
+		return changeRecord(ctx, l.db.raft, shardKey(shard), func(data string) (string, error) {
+			if l.db.placement().origin() != origin {
+				return "", errOtherDatabase
+			}
+			s := denylist.Decode(data)
+			f(s)
+			s.Trim(l.db.s.Now())
+			return s.Encode(), nil
+		})
+	})
+}
+
+// maintain rebuilds the list until ctx ends: when this node has opened the database, when the list is incomplete, and every rebuildInterval.
+func (l *denyList) maintain(ctx context.Context) {
+	var scanned *store.Store
+	var due time.Time
+	var logged logonce.Latest
+	for d := l.db; nextRound(ctx, d.reopened); {
+		st, origin := d.openStore(), d.placement().origin()
+		complete, built := !d.raft.Mixed(), l.view().builtFrom(origin)
+		var err error
+		switch {
+		case !d.s.cluster.Quorum() || !l.view().raft.CaughtUp:
+		case built && !complete:
+			err = l.setBuilt(ctx, "")
+		case st == nil || st == scanned && built == complete && time.Now().Before(due):
+		case !d.maintains():
+			scanned, due = st, time.Now().Add(rebuildInterval)
+		default:
+			if err = l.rebuild(ctx, origin); err == nil && complete {
+				err = l.setBuilt(ctx, strconv.FormatInt(origin, 10))
+			}
+			if err == nil {
+				scanned, due = st, time.Now().Add(rebuildInterval)
+			}
+		}
+		if ctx.Err() == nil && logged.IsNew(err) {
+			d.s.log.Warn("deny list not rebuilt from the calls database", "err", err)
+		}
+	}
+}
+
+func (l *denyList) setBuilt(ctx context.Context, origin string) error {
+	return changeRecord(ctx, l.db.raft, builtKey, func(string) (string, error) { return origin, nil })
+}
+
+func (l *denyList) rebuild(ctx context.Context, origin int64) error {
+	before := l.view()
+	st, err := l.db.openHere(ctx)
+	if err != nil {
+		return err
+	}
+	var found [denylist.Shards]map[denylist.Key]denylist.Entry
+	if err := st.EachRestricted(ctx, func(p mesh.Project, u *user.User) {
+		k := denylist.KeyOf(p, u.ID)
+		if found[k.Shard()] == nil {
+			found[k.Shard()] = map[denylist.Key]denylist.Entry{}
+		}
+		found[k.Shard()][k] = k.Entry(u)
+	}); err != nil {
+		return fmt.Errorf("read the users: %w", err)
+	}
+	for n := range found {
+		if err := l.change(ctx, n, origin, func(s *denylist.Shard) { s.Rebuild(before.shards[n], found[n]) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

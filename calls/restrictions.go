@@ -1,0 +1,159 @@
+package calls
+
+import (
+	"context"
+	"slices"
+
+	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
+	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/calls/user"
+)
+
+// This file keeps the restrictions of users from failing open. Cached settings count only while the deny list does not outdate them. Without settings
+// the list itself decides, and where it cannot, the request is refused.
+
+const maxReloads = 20 * usersAtOnce // users in each sweep
+
+func (s *Service) keyOf(id string) denylist.Key { return denylist.KeyOf(s.project, id) }
+
+// restricts reports whether an update takes a right away. Most are told by the request alone, so that one which is repeated after a failure counts too.
+func restricts(up *store.Update, out *store.Response) bool {
+	c := &up.Change
+	return out.Narrowed || up.Remove || c.Blocked != nil && len(*c.Blocked) > 0 || c.Direct != nil && !*c.Direct ||
+		c.Status != nil && *c.Status == user.DoNotDisturb || c.VisibleTo != nil && *c.VisibleTo == user.Nobody
+}
+
+// commitRestrictions puts the users of an update into the deny list, if it has added or lifted a restriction.
+func (s *Service) commitRestrictions(ctx context.Context, up *store.Update, out *store.Response) error {
+	if out.Unconfirmed {
+		return errNoQuorum
+	}
+	for i := range out.Users {
+		u := &out.Users[i]
+		k := s.keyOf(u.ID)
+		e := k.Entry(u)
+		differs := (up.Change.Blocked != nil || up.Change.Status != nil) && !slices.Equal(e.Marks, s.db.deny.view().entry(k).Marks)
+		if !restricts(up, out) && !out.Widened && !differs {
+			continue
+		}
+		if s.db.deny.change(ctx, k.Shard(), u.Origin, func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
+			return errNoQuorum
+		}
+	}
+	return nil
+}
+
+// commitErasure tells the nodes that an erasure has not reached. out has the user as last stored, if there was one.
+func (s *Service) commitErasure(ctx context.Context, id string, out *store.Response) error {
+	k, now := s.keyOf(id), s.Now().UnixMilli()
+	e := denylist.Entry{Version: now, Erased: now}
+	for i := range out.Users {
+		e.Version = max(e.Version, out.Users[i].Version+1)
+	}
+	if out.Unconfirmed || s.db.deny.change(ctx, k.Shard(), s.db.placement().origin(), func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
+		return errNoQuorum
+	}
+	return nil
+}
+
+// current returns a user's settings, or nil if they are outdated. u may be nil.
+func (s *Service) current(u *user.User) *user.User {
+	if u == nil || outdated(u, s.db.deny.view().entry(s.keyOf(u.ID)), s.db.placement().origin()) {
+		return nil
+	}
+	return u
+}
+
+// outdated reports whether settings lack a restriction, or were read from a database that is not the mesh's.
+func outdated(u *user.User, e denylist.Entry, origin int64) bool {
+	return u.Version < e.Version || origin != 0 && u.Origin > origin
+}
+
+// trusted is current for a cache. A node that has not caught up with Raft cannot tell what is outdated.
+func (s *Service) trusted(u *user.User) *user.User {
+	if !s.db.raft.View().CaughtUp {
+		return nil
+	}
+	return s.current(u)
+}
+
+// blocks returns whether the user id has blocked another. u is that user's settings, or nil.
+func (s *Service) blocks(id string, u *user.User, other string) denylist.Answer {
+	switch {
+	case s.current(u) == nil:
+		k := s.keyOf(id)
+		return s.db.deny.check(k, k.Caller(other))
+	case u.Blocks(other):
+		return denylist.Denied
+	}
+	return denylist.Allowed
+}
+
+// undisturbed reports whether a user has the status "do not disturb".
+func (s *Service) undisturbed(st *standing) bool {
+	if st.User != nil {
+		return st.User.Status == user.DoNotDisturb
+	}
+	k := s.keyOf(st.ID)
+	return !st.absent && s.db.deny.check(k, k.Disturbance()) == denylist.Denied
+}
+
+// reviewSettingsLocked drops the settings that have become outdated, and reads those of users who are still needed again.
+func (s *Service) reviewSettingsLocked() {
+	list, origin := s.db.deny.view(), s.db.placement().origin()
+	var reload []*standing
+	for _, p := range s.people {
+		e := list.entry(p.key)
+		for i := len(p.inboxes) - 1; i >= 0; i-- {
+			if in := p.inboxes[i]; in.openedAt.UnixMilli() < e.Erased {
+				in.closeLocked(ErrErased)
+			} else if (p.user == nil || outdated(p.user, e, origin)) && in.mayBeSignedOut(e) {
+				in.closeLocked(errNoDatabase)
+			}
+		}
+		if p.user != nil && outdated(p.user, e, origin) {
+			p.user, p.reload = nil, true
+			s.showPresenceLocked(p)
+		}
+		if p.reload = p.reload && p.user == nil; p.reload && p.needed() && len(reload) < maxReloads {
+			reload = append(reload, &standing{ID: p.id})
+		}
+	}
+	if len(reload) == 0 {
+		return
+	}
+	s.checkLocked("settings", func(ctx context.Context) {
+		s.load(ctx, reload...)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, st := range reload {
+			if p := s.people[st.ID]; p != nil && st.absent {
+				p.reload = false
+			}
+		}
+	})
+}
+
+// mayBeSignedOut judges by the deny list alone, which does not say whether the device has signed in again.
+func (in *Inbox) mayBeSignedOut(e denylist.Entry) bool {
+	return !in.who.Backend && slices.Contains(e.Marks, in.person.key.Device(in.device))
+}
+
+// withoutErased returns a record without the users who were erased after they were invited. Its revision stays.
+func (s *Service) withoutErased(r *call.Record) *call.Record {
+	list := s.db.deny.view()
+	for _, i := range r.Invitations {
+		if i.User != "" && list.entry(s.keyOf(i.User)).Erased > latest(r.StartedAt, latest(i.RangAt, i.AskedAt)).UnixMilli() {
+			r = without(r, i.User)
+		}
+	}
+	return r
+}
+
+func without(r *call.Record, user string) *call.Record {
+	erased := &call.Record{Call: r.Clone(), Node: r.Node, Epoch: r.Epoch}
+	erased.Erase(user)
+	erased.Version = r.Version
+	return erased
+}
