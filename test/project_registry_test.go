@@ -61,7 +61,7 @@ func TestProjectsAreKeptByEachNode(t *testing.T) {
 		kill(t, nodes...)
 		watcher = runNode(t, watcher.cfg)
 		_, err = shop.openRoomsAt(t, watcher)
-		require.Error(t, err)
+		require.ErrorContains(t, err, "unavailable")
 		require.False(t, watcher.ownership.Status().Ready)
 
 		t.Log("but gives the projects back to a mesh that has lost its log")

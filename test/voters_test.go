@@ -73,7 +73,7 @@ func TestWithdrawnKeyOutlastsALostDisk(t *testing.T) {
 		for _, n := range []*testNode{n1, n3} {
 			n.awaitNoLeader(t, "voters that are away: n2")
 			_, err := shop.openRoomsAt(t, n)
-			require.Error(t, err)
+			require.ErrorContains(t, err, "unavailable")
 		}
 
 		for _, n := range []*testNode{n1, runReady(t, configs[1]), n3} {
