@@ -15,11 +15,11 @@ import (
 type Host struct {
 	net  *Switch
 	addr netip.Addr
-	life life
+	life *life
 }
 
 // Host returns the machine with an address.
-func (s *Switch) Host(addr netip.Addr) *Host { return &Host{net: s, addr: addr.Unmap()} }
+func (s *Switch) Host(addr netip.Addr) *Host { return &Host{net: s, addr: addr.Unmap(), life: new(life)} }
 
 // Addr returns the machine's only address.
 func (h *Host) Addr() netip.Addr { return h.addr }
@@ -31,7 +31,7 @@ func (h *Host) ListenUDP(port uint16) (*Endpoint, error) {
 	}
 	e, err := h.net.Listen(netip.AddrPortFrom(h.addr, port))
 	if err == nil {
-		e.life = &h.life
+		e.life = h.life
 		h.life.own(e)
 	}
 	return e, err
@@ -45,7 +45,7 @@ func (h *Host) ListenTCP(port uint16) (net.Listener, error) {
 	if port == 0 {
 		port = s.nextPortLocked()
 	}
-	l := &listener{net: s, life: &h.life, addr: netip.AddrPortFrom(h.addr, port), incoming: make(chan net.Conn), closed: make(chan struct{})}
+	l := &listener{net: s, life: h.life, addr: netip.AddrPortFrom(h.addr, port), incoming: make(chan net.Conn), closed: make(chan struct{})}
 	if s.listeners[l.addr] != nil {
 		return nil, fmt.Errorf("testnet: listen %s: %w", l.addr, ErrAddrInUse)
 	}
@@ -79,7 +79,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	err = syscall.ECONNREFUSED
 	if l != nil && !h.life.crashed.Load() {
 		dialled, accepted := newTCPConns(from, to)
-		dialled.life, accepted.life = &h.life, l.life
+		dialled.life, accepted.life = h.life, l.life
 		select {
 		case l.incoming <- accepted:
 			h.life.own(dialled)
