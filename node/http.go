@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/geo/nameserver"
+	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/rawtcp"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/agents"
@@ -59,6 +60,13 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 		return fmt.Errorf("node: http.listen: %w (is another program using the port?)", err)
 	}
 	n.servers.listener = rawtcp.Listen(n.servers.listener)
+	if n.gate != nil && n.cfg.Host == nil {
+		paced, err := overload.Listen(n.servers.listener)
+		if err != nil {
+			return err
+		}
+		n.servers.listener = paced
+	}
 	mux := http.NewServeMux()
 	for _, path := range n.api.Paths() {
 		mux.Handle(path, n.api.Handler())

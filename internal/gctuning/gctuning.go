@@ -2,7 +2,7 @@
 //
 // # Entry points
 //
-// Run adjusts it until its context ends. It needs one goroutine of the caller.
+// Run adjusts it until its context ends. It needs one goroutine of the caller. Surge tells it of a storm of requests.
 //
 // # Units and limits
 //
@@ -22,8 +22,6 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Garbage collection targets, in percent of the memory in use (debug.SetGCPercent). Media causes very little garbage, so half of
@@ -51,6 +49,21 @@ const (
 // memoryShare is the fraction of the memory of the machine or container to which Go's memory is limited.
 const memoryShare = 0.9
 
+// percentSurge holds during a storm of requests. With the target of a quiet node, a heap that grows so fast is marked all the time, and every
+// goroutine that allocates has to help, also those of Raft.
+const percentSurge = 300
+
+// surges has an element if Surge was called. There is one, as there is one collector.
+var surges = make(chan struct{}, 1)
+
+// Surge makes collections rare at once, until it has not been called between two checks. The memory limit still holds. It does not block.
+func Surge() {
+	select {
+	case surges <- struct{}{}:
+	default:
+	}
+}
+
 // Run adjusts the garbage collection of this process to the load of a node, until ctx ends. The environment variables
 // GOGC and GOMEMLIMIT take precedence.
 func Run(ctx context.Context) {
@@ -69,7 +82,20 @@ func Run(ctx context.Context) {
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
 	}
-	for wait.For(ctx, checkInterval) {
+	check := time.NewTicker(checkInterval)
+	defer check.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-surges:
+			if g.surge() {
+				debug.SetGCPercent(g.percent)
+				debug.SetMemoryLimit(most)
+			}
+			continue
+		case <-check.C:
+		}
 		metrics.Read(samples)
 		value := func(i int) uint64 { return samples[i].Value.Uint64() }
 		live, total := value(0), value(1)
@@ -97,12 +123,24 @@ func Run(ctx context.Context) {
 // policy decides how much garbage may accumulate.
 type policy struct {
 	percent int
-	calm    int // consecutive checks with few collections
+	calm    int  // consecutive checks with few collections
+	surged  bool // since the last check
+}
+
+// surge processes a call of Surge, and reports whether percent has changed.
+func (g *policy) surge() bool {
+	before := g.percent
+	*g = policy{percent: percentSurge, surged: true}
+	return g.percent != before
 }
 
 // update processes a check: the number of bytes in use and of collections since the last check. It reports whether percent has
 // changed.
 func (g *policy) update(live, cycles uint64) bool {
+	if g.surged {
+		g.surged = false
+		return false
+	}
 	before := g.percent
 	if g.calm++; cycles > idleCollections {
 		g.calm = 0

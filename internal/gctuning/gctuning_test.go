@@ -41,3 +41,13 @@ func TestPolicy(t *testing.T) {
 		require.Equal(t, step.want, g.percent, "%d MB in use, %d times", step.megabytes, step.cycles)
 	}
 }
+
+func TestSurgeLastsUntilACheckWithoutOne(t *testing.T) {
+	g := policy{percent: percentIdle, calm: idleChecks}
+	require.True(t, g.surge())
+	require.False(t, g.surge())
+	require.False(t, g.update(busyHeap, 0))
+	require.Equal(t, percentSurge, g.percent)
+	require.True(t, g.update(busyHeap, 0))
+	require.Equal(t, percentFewClients, g.percent)
+}

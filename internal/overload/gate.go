@@ -10,15 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/gctuning"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/metric"
-)
-
-const (
-	// targetLatency is the time of a probe above which batches shrink.
-	targetLatency = 5 * time.Millisecond
-	// batchPerCore bounds what a burst starts before the first probe.
-	batchPerCore = 8
 )
 
 // ErrOverloaded means that a request was shed before it had any effect.
@@ -78,21 +72,21 @@ func (g *Gate) Run(ctx context.Context, probe func()) {
 		return
 	}
 	defer g.release(math.MaxInt)
-	for batch, most := 1, batchPerCore*runtime.GOMAXPROCS(0); ; {
+	initial := batchPerCore * runtime.GOMAXPROCS(0)
+	for size := (batchSize{n: initial, initial: initial}); ; g.release(size.n) {
+		began := time.Now()
 		select {
 		case <-g.usedUp:
 		case <-ctx.Done():
 			return
 		}
-		began := time.Now()
+		lasted := time.Since(began)
 		probe()
-		latency := time.Since(began)
-		if g.latency.Observe(latency.Seconds()); latency > targetLatency {
-			batch = max(batch/2, 1)
-		} else {
-			batch = min(batch+1, most)
+		latency := time.Since(began) - lasted
+		g.latency.Observe(latency.Seconds())
+		if size.update(lasted, latency, time.Now()); latency > 0 { // In virtual time work is free.
+			time.Sleep(batchInterval - time.Since(began))
 		}
-		g.release(batch)
 	}
 }
 
@@ -133,6 +127,9 @@ func (g *Gate) enter(f flow, w waiter) (<-chan error, error) {
 	}
 	if w.result = make(chan error, 1); !g.queues.push(f, w) {
 		return nil, ErrOverloaded
+	}
+	if g.queues.waiting > minBacklog {
+		gctuning.Surge()
 	}
 	return w.result, nil
 }

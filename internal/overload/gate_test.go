@@ -3,6 +3,7 @@ package overload
 import (
 	"context"
 	"math/rand/v2"
+	"net"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,8 @@ import (
 const maxDelay = 500 * time.Millisecond
 
 func runGate(t *testing.T, probe func()) *Gate {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // Run reads it, and the tests model one core.
+	defer synctest.Wait()
 	g := New(maxDelay, prometheus.NewRegistry())
 	var running sync.WaitGroup
 	running.Go(func() { g.Run(t.Context(), probe) })
@@ -108,7 +111,7 @@ func TestStormKeepsGoodputAndSparesOthers(t *testing.T) {
 
 func TestStandingQueueIsShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := runGate(t, func() { time.Sleep(10 * time.Millisecond) })
+		g := runGate(t, func() { time.Sleep(20 * time.Millisecond) })
 		ring := func() error { return g.Admit(t.Context(), "p", Ring) }
 		var storm sync.WaitGroup
 		defer storm.Wait()
@@ -127,7 +130,7 @@ func TestSlowMachineShedsNoShortBacklog(t *testing.T) {
 
 func TestContinuedWorkGoesFirstAndIsNotShed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, earlier := runGate(t, func() { time.Sleep(10 * time.Millisecond) }), make(chan outcome, 1)
+		g, earlier := runGate(t, func() { time.Sleep(20 * time.Millisecond) }), make(chan outcome, 1)
 		go func() { earlier <- offer(1, 500, 0, func() error { return g.Continue(t.Context(), "p") }) }()
 		synctest.Wait()
 		require.ErrorIs(t, g.Admit(t.Context(), "p", Join), ErrOverloaded)
@@ -181,4 +184,30 @@ func TestProbeWaitsBehindRunnableGoroutines(t *testing.T) {
 		}
 	}
 	require.Greater(t, behind, 50, "the scheduler is nearly FIFO")
+}
+
+func TestCheapRequestsAreNotCapped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := runGate(t, func() { time.Sleep(100 * time.Microsecond) })
+		require.Zero(t, offer(1, 10_000, 200*time.Microsecond, func() error { return g.Admit(t.Context(), "p", Request) }).refused)
+	})
+}
+
+// fullBacklog always has a connection.
+type fullBacklog struct{ net.Listener }
+
+func (fullBacklog) Accept() (net.Conn, error) { return new(net.TCPConn), nil }
+func (fullBacklog) Close() error              { return nil }
+
+func TestBurstOfConnectionsDoesNotFillTheRunQueue(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	l, err := Listen(fullBacklog{})
+	require.NoError(t, err)
+	defer l.Close()
+	var runnable atomic.Int64
+	for range 2000 {
+		l.Accept()
+		require.Less(t, runnable.Add(1), int64(8*acceptBatch))
+		go runnable.Add(-1)
+	}
 }

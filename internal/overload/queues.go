@@ -12,7 +12,7 @@ const (
 	minBacklog = 64
 	// maxWaiting bounds one queue.
 	maxWaiting = 10_000
-	// standingDivisor shortens the wait in a queue that has not been empty for the longest wait.
+	// standingDivisor shortens the wait in a queue that has not been empty for the longest wait. It does so gradually, to spread the refusals.
 	standingDivisor = 5
 )
 
@@ -79,10 +79,7 @@ func (s *queues) admit(n int) (left int) {
 // shed refuses the requests that have waited too long.
 func (s *queues) shed(now time.Time) {
 	for _, q := range s.byFlow {
-		limit := s.maxDelay
-		if now.Sub(q.since) > limit {
-			limit /= standingDivisor
-		}
+		limit := min(max(2*s.maxDelay-now.Sub(q.since), s.maxDelay/standingDivisor), s.maxDelay)
 		for q.kind != continued && s.waiting > minBacklog && len(q.waiters) > 0 && now.Sub(q.waiters[0].since) > limit {
 			s.pop(q).result <- ErrOverloaded
 		}
