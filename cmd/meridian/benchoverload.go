@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ A client that joins only signals, and leaves after two seconds. A device that ri
 It fails if goodput falls under 80 % of the capacity, a request gets anything but success or 429 or 503 with Retry-After, an accepted ring
 takes more than 2 s, a connected client is dropped or cannot decline, or Raft's term rises. --baseline is measured, but not judged.
 
-Nodes run under 'nice', so that they cannot slow their clients down. 'ulimit -n' should allow 20000 files. Progress goes to stderr.`,
+Nodes and clients share this machine's cores. 'ulimit -n' should allow 20000 files. Progress goes to stderr.`,
 		Example: `  meridian bench overload --baseline ./meridian-old
   meridian bench overload --load rings --shape steady --capacity 1200
   meridian bench overload --load joins --shape burst --room-size 4000`,
@@ -95,6 +96,7 @@ func (f *overloadFlags) run(cmd *cobra.Command) error {
 	if err := f.check(); err != nil {
 		return usageError("%w\nsee 'meridian bench overload --help'", err)
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // The clients' garbage collection would count as the mesh's latency.
 	var all []surge.Trial
 	var problems []error
 	for _, load := range f.loads {
@@ -153,11 +155,8 @@ func (r *overloadRun) measure() error {
 // onNewMesh runs a trial on a mesh of its own, and adds it to r.trials.
 func (r *overloadRun) onNewMesh(stage string, try func(surge.Request) (surge.Trial, error)) error {
 	r.cmd.PrintErrf("%s, %s: %s\n", r.name, r.load, stage)
-	ctx, program := r.cmd.Context(), []string{r.program}
-	if nice, err := exec.LookPath("nice"); err == nil {
-		program = []string{nice, "-n", "5", r.program}
-	}
-	dev, err := startDev(ctx, r.cmd.ErrOrStderr(), program, r.regions, r.port)
+	ctx := r.cmd.Context()
+	dev, err := startDev(ctx, r.cmd.ErrOrStderr(), []string{r.program}, r.regions, r.port)
 	if err != nil {
 		return err
 	}
