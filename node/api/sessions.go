@@ -128,7 +128,7 @@ func (a *API) writeSessions(w http.ResponseWriter, answer any, err error) {
 		}
 		w.Header().Set("Retry-After", "1")
 		writeError(w, http.StatusServiceUnavailable, "the database did not give the timelines",
-			"try again, or for a shorter time; the node's log says whether the database is away, or kept by a node of an older release")
+			"try again, or for a shorter time; the node's log says whether the database is away")
 	}
 }
 

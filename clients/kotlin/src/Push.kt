@@ -5,7 +5,7 @@ package meridian.client
 public data class Push(
     val type: Type,
     val callId: String,
-    /** The same in a ring and its end. A node of release d655461 sends none. */
+    /** The same in a ring and its end. */
     val ringId: String?,
     /** Who is called. */
     val user: String,

@@ -4,7 +4,7 @@ export interface Push {
   type: 'ring' | 'answered' | 'ended' | 'missed'
   /** A UUID, as CallKit wants it. */
   callId: string
-  /** The same in a ring and its end. A node of release d655461 sends none. */
+  /** The same in a ring and its end. */
   ringId?: string
   /** Who is called. */
   user: string

@@ -100,7 +100,7 @@ final class Push {
   /// A UUID, as CallKit wants it.
   final String callId;
 
-  /// The same in a ring and its end. Nodes of older releases send none.
+  /// The same in a ring and its end.
   final String? ringId;
 
   /// Who is called.
