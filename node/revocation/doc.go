@@ -1,22 +1,21 @@
 // Package revocation remembers which access tokens were revoked, on every node of the mesh.
 //
-//	server API ── Revoke ──▶ Store ─┬─▶ file of this node
-//	                                ├─ cluster ──▶ node B: its file, then the confirmation
-//	                                └─ cluster ──▶ node C
-//
-//	every 10 s, and when a partner appears ── digests ──▶ one of a few partners: the revocations that this one lacks
+//	server API ── Revoke ──▶ Store ─┬─▶ Raft (table.go) ──▶ every node, also one that returns or starts later
+//	                                └─ cluster ──▶ every member, which enforces it at once and confirms that
 //
 // A revocation consists of a room, an identity and a time: tokens of that participant whose validity began earlier are refused. Of two
-// revocations for the same participant the later one holds, so that nodes can exchange their lists in any order and end with the same one. No
-// quorum is needed.
+// revocations for the same participant the later one holds, so that lists merge in any order.
+//
+// Raft makes a revocation last, and the message to the members makes it act without a quorum. A node commits whatever it knows and Raft lacks. Its
+// file has the list for backups, and for release fc90cf29, whose nodes ask others for what they lack (exchange.go).
 //
 // # Entry points
 //
-// [New], [Store.Run]; [Store.Revoke] for the server API, [Store.Revoked] for everybody who accepts tokens.
+// [New], [Store.Run]; [Store.Revoke] for the server API, [Store.CaughtUp] and [Store.Revoked] for everybody who accepts tokens.
 //
 // # Goroutines
 //
-// Run: one that fetches what this node has missed, and one that repeats its revocations to nodes that return.
+// Run: one that follows the table, and one that commits what the table lacks. Revoke: one until it returns.
 //
 // # Units and limits
 //

@@ -2,6 +2,7 @@ package revocation
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -15,7 +16,6 @@ const (
 	maxMessageBytes = 1 << 20
 	batchRecords    = 32768            // in one message
 	questionTimeout = 10 * time.Second // for receiving a question and sending its answers
-	look            = time.Second      // between two looks at the list of members
 	maxParallel     = 256              // questions of one node at a time
 )
 
@@ -40,6 +40,22 @@ func (s *Store) addEncoded(records []byte) error {
 		return err
 	}
 	return s.add(list)
+}
+
+// tell sends revocations to nodes, and returns the results of those that have not confirmed them.
+func (s *Store) tell(ctx context.Context, nodes []mesh.NodeID, list []record) []cluster.Result[pb.Answer] {
+	results := s.store.CallAll(ctx, nodes, &pb.Question{Records: appendRecords(nil, list)})
+	return slices.DeleteFunc(results, func(r cluster.Result[pb.Answer]) bool { return r.Err == nil })
+}
+
+// fetchFromPartner asks this node's partners in random order, until one answers.
+func (s *Store) fetchFromPartner(ctx context.Context) {
+	partners := cluster.Partners(s.cluster.Live(), s.cluster.Self())
+	for _, i := range rand.Perm(len(partners)) {
+		if s.fetch(ctx, partners[i]) {
+			return
+		}
+	}
 }
 
 // fetch requests the revocations that this node lacks from another one. It reports false if it should be repeated.

@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/revocationpb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Limits of the list.
@@ -23,6 +24,10 @@ const (
 
 // ErrFull is returned by Revoke if there are Max revocations, or the project has its share of them.
 var ErrFull = fmt.Errorf("revocation: %d participants have revoked tokens, and this is the limit", Max)
+
+// ErrNotCommitted is wrapped by the error of Revoke if the table has not taken a revocation. The nodes that were reached enforce it, and commit
+// it later.
+var ErrNotCommitted = errors.New("revocation: not committed")
 
 // shareError is the ErrFull of a project that has its share.
 type shareError struct{}
@@ -37,7 +42,7 @@ func (shareError) Unwrap() error { return ErrFull }
 type Config struct {
 	// File stores the revocations. Required. It need not exist.
 	File string
-	// Interval is how often another node is asked for revocations that this one lacks. Default 10 s.
+	// Interval is how often revocations are saved again that the table or the file lacks. Default 10 s.
 	Interval time.Duration
 	// Timeout limits the wait for the other nodes. Default 3 s.
 	Timeout time.Duration
@@ -49,6 +54,8 @@ func DefaultConfig() Config { return Config{Interval: 10 * time.Second, Timeout:
 // Deps holds the functions of the node that a Store uses. They are called concurrently.
 type Deps struct {
 	Cluster *cluster.Cluster
+	// Table makes revocations last. Without it they are only in the files, and another node is asked for them every Config.Interval.
+	Table   Table
 	Changed func() // called after revocations were added: participants who have joined with such a token have to leave
 
 	// Net is used if Cluster is nil.
@@ -83,12 +90,13 @@ type Store struct {
 	runCluster func(context.Context)
 	store      *cluster.Method[pb.Question, pb.Answer]
 	exchange   *cluster.StreamMethod[pb.Question, pb.Answer]
-	own        recent
+	caughtUp   chan struct{} // closed when the list has all that was revoked before the start
 
-	mu      sync.RWMutex
-	before  map[key]int64  // guarded by mu
-	digests [groups]uint64 // guarded by mu
-	tagged  map[tag]int    // guarded by mu; the number of keys with each tag
+	mu          sync.RWMutex
+	before      map[key]int64  // guarded by mu
+	digests     [groups]uint64 // guarded by mu
+	tagged      map[tag]int    // guarded by mu; the number of keys with each tag
+	uncommitted map[key]int64  // guarded by mu; revocations that were not seen in the table yet
 
 	storing sync.Mutex // held while the list changes, and until the file has the change; taken before mu
 	file    file       // guarded by storing
@@ -98,6 +106,7 @@ type Store struct {
 // New reads the file and registers the service. It fails if the file cannot be read.
 func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
 	s := &Store{cfg: cfg, deps: deps, log: log, before: map[key]int64{}, tagged: map[tag]int{}, file: file{name: cfg.File}}
+	s.caughtUp, s.uncommitted = make(chan struct{}), map[key]int64{}
 	list, err := s.file.read()
 	if err != nil {
 		return nil, fmt.Errorf("revocation: %w", err)
@@ -107,6 +116,9 @@ func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
 	s.register()
 	return s, nil
 }
+
+// CaughtUp is closed when this node knows all revocations from before its start. Until then Revoked can miss some.
+func (s *Store) CaughtUp() <-chan struct{} { return s.caughtUp }
 
 // Revoked reports whether the tokens of a participant whose validity began at that time are revoked. A token without such a time counts as older
 // than every revocation.
@@ -120,8 +132,8 @@ func (s *Store) Revoked(room mesh.RoomName, who mesh.Identity, notBefore time.Ti
 	return ok && (notBefore.IsZero() || notBefore.Unix() < before)
 }
 
-// Revoke revokes the tokens of a participant whose validity began before the given time. It returns nil when all members have stored that, and an
-// *UnconfirmedError if some are silent or did not do so within Config.Timeout. Other errors: ErrFull.
+// Revoke revokes the tokens of a participant whose validity began before the given time. It returns nil when that is committed and all members
+// enforce it, and an *UnconfirmedError if some are silent or did not confirm it within Config.Timeout. Other errors: ErrFull, ErrNotCommitted.
 func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identity, before time.Time) error {
 	news := []record{{keyOf(room, who), before.Unix()}}
 	if room.Project() != mesh.DefaultProject && s.exceedsShare(news[0].key) {
@@ -134,11 +146,17 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 		s.log.Error("revocation not saved", "err", err)
 		missing = append(missing, s.cluster.Self())
 	}
-	s.own.add(news[0])
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	committed := make(chan error, 1)
+	go func() { committed <- s.commit(ctx, news) }()
 	others := slices.DeleteFunc(s.cluster.MemberIDs(), func(id mesh.NodeID) bool { return id == s.cluster.Self() })
 	for _, r := range s.tell(ctx, others, news) {
 		s.log.Warn("revocation not confirmed", "node", string(r.Node), "err", r.Err)
 		missing = append(missing, r.Node)
+	}
+	if err := <-committed; err != nil {
+		return fmt.Errorf("%w: %w", ErrNotCommitted, err)
 	}
 	if len(missing) > 0 {
 		return &UnconfirmedError{missing}
@@ -169,7 +187,12 @@ func (s *Store) add(list []record) error {
 	s.storing.Lock()
 	news, err := s.take(list)
 	if len(news) > 0 || s.unsaved {
-		err = errors.Join(err, s.save(news))
+		failedBefore := s.unsaved
+		if unsaved := s.save(news); s.deps.Table == nil {
+			err = errors.Join(err, unsaved)
+		} else if unsaved != nil && !failedBefore {
+			s.log.Warn("revocations not saved to their file, so backups of this node lack them", "err", unsaved)
+		}
 	}
 	s.storing.Unlock()
 	if len(news) > 0 && s.deps.Changed != nil {
@@ -212,7 +235,9 @@ func (s *Store) take(list []record) (news []record, err error) {
 		}
 		s.before[r.key] = r.before
 		s.digests[r.key[0]] += r.digest()
-		news = append(news, r)
+		if news = append(news, r); s.deps.Table != nil {
+			s.uncommitted[r.key] = r.before
+		}
 	}
 	return news, err
 }
@@ -240,51 +265,38 @@ func (s *Store) expire(now time.Time) {
 	for k, before := range s.before {
 		if r := (record{k, before}); r.expired(now) {
 			delete(s.before, k)
+			delete(s.uncommitted, k)
 			s.count(k, -1)
 			s.digests[k[0]] -= r.digest()
 		}
 	}
 }
 
-// Run fetches the revocations that this node has missed, until ctx ends: from each node that becomes one of its cluster.Partners, and
-// from one of them in turn every Config.Interval. It also repeats the recent revocations of this node to nodes that may have missed them.
+// Run keeps the list, the table and the file alike until ctx ends.
 func (s *Store) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.runCluster(ctx) })
-	running.Go(func() { s.repeat(ctx) })
-	tick := time.NewTicker(look)
-	defer tick.Stop()
-	met, turn := map[mesh.NodeID]bool{}, 0
-	askAt, expireAt := time.Now().Add(s.cfg.Interval), time.Now()
-	for {
-		now, others := time.Now(), cluster.Partners(s.cluster.Live(), s.cluster.Self())
-		for id := range met {
-			if !slices.Contains(others, id) {
-				delete(met, id) // it may miss something, or know something, when it returns
-			}
-		}
-		for _, id := range others {
-			if !met[id] && ctx.Err() == nil {
-				met[id] = s.fetch(ctx, id)
-			}
-		}
-		if now.After(askAt) && len(others) > 0 {
-			turn++
-			s.fetch(ctx, others[turn%len(others)])
-		}
-		if now.After(askAt) {
-			_ = s.add(nil) // writes what the disk has refused; logged when it happened
-			askAt = now.Add(s.cfg.Interval)
-		}
-		if now.After(expireAt) {
+	hasTable := make(chan struct{})
+	running.Go(func() { s.follow(ctx, sync.OnceFunc(func() { close(hasTable) })) })
+	select {
+	case <-hasTable:
+	case <-ctx.Done():
+		return nil
+	}
+	s.fetchFromPartner(ctx) // Nodes of release fc90cf29 put nothing into the table.
+	close(s.caughtUp)
+	for expireAt := time.Now(); ; {
+		if now := time.Now(); now.After(expireAt) {
 			s.expire(now)
 			expireAt = now.Add(24 * time.Hour)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		_ = s.add(nil) // writes what the disk has refused; logged when it happened
+		if s.commitRest(ctx); !wait.For(ctx, s.cfg.Interval) {
 			return nil
+		}
+		if s.deps.Table == nil {
+			s.fetchFromPartner(ctx)
 		}
 	}
 }

@@ -26,6 +26,53 @@ type stores struct {
 	*clustertest.Mesh
 	t   *testing.T
 	dir string
+
+	mu      sync.Mutex
+	values  map[string]string // of the table
+	changed chan struct{}
+}
+
+// table is the view that a node has of the table. Without a quorum it sees and changes nothing.
+type table struct {
+	*stores
+	of *clustertest.Node
+}
+
+func (t table) Update(_ context.Context, key string, change func(string) (string, error)) (err error) {
+	if t.of.NoQuorum.Load() {
+		return errors.New("no leader")
+	}
+	defer t.announce()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.values[key], err = change(t.values[key])
+	return err
+}
+
+func (t table) Read(each func(key, value string)) (bool, <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.of.NoQuorum.Load() {
+		return false, t.changed
+	}
+	for key, value := range t.values {
+		each(key, value)
+	}
+	return true, t.changed
+}
+
+func (c *stores) announce() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+func (c *stores) startWithTable(id mesh.NodeID, quorum bool) *node {
+	p := c.Add(id)
+	p.NoQuorum.Store(!quorum)
+	defer time.Sleep(2 * time.Second)
+	return c.run(id, p, Deps{Cluster: p.Cluster, Table: table{c, p}})
 }
 
 type node struct {
@@ -63,7 +110,9 @@ func (c *stores) run(id mesh.NodeID, p *clustertest.Node, deps Deps) *node {
 
 func withCluster(t *testing.T, f func(*stores)) {
 	dir := t.TempDir()
-	testbubble.Run(t, func(t *testing.T) { f(&stores{clustertest.New(t), t, dir}) })
+	testbubble.Run(t, func(t *testing.T) {
+		f(&stores{Mesh: clustertest.New(t), t: t, dir: dir, values: map[string]string{}, changed: make(chan struct{})})
+	})
 }
 
 // When Revoke returns, every node refuses the token. A node that was away is named, and learns it when it returns, like one that starts later.
@@ -201,32 +250,45 @@ func TestRevocationSpreadsAmongPartners(t *testing.T) {
 	})
 }
 
-// The node that took a revocation may be the one that is cut off, so that no partner of most nodes has it.
-func TestMissedRevocationIsRepeated(t *testing.T) {
-	for _, unlisted := range []bool{false, true} {
+// A revocation without a quorum acts at once. Any node that has it commits it later, and then it outlives all of them.
+func TestRevocationIsCommittedLater(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		a, b, issued := c.startWithTable("a", false), c.startWithTable("b", false), time.Now()
+		require.ErrorIs(t, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)), ErrNotCommitted)
+		require.True(t, b.Revoked("r", "alice", issued))
+		a.stop()
+		select {
+		case <-b.CaughtUp():
+			t.Fatal("caught up without a quorum")
+		default:
+		}
+		b.process.NoQuorum.Store(false)
+		c.announce()
+		time.Sleep(b.cfg.Interval)
+		b.stop()
+		late := c.startWithTable("late", true)
+		<-late.CaughtUp()
+		require.True(t, late.Revoked("r", "alice", issued))
+	})
+}
+
+// Nodes of release fc90cf29 have no table. What they have revoked gets there by another node, or by their file after their upgrade.
+func TestEarlierRevocationsReachTheTable(t *testing.T) {
+	for _, by := range []mesh.NodeID{"old", "new"} {
 		withCluster(t, func(c *stores) {
-			a := c.start("a")
-			var others []*node
-			for i := range 8 {
-				others = append(others, c.start(mesh.NodeID(fmt.Sprint("n", i))))
+			old, issued := c.start("old"), time.Now()
+			require.NoError(t, old.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Minute)))
+			if by == "old" {
+				old.stop()
 			}
-			time.Sleep(2 * time.Second)
-			for _, n := range others {
-				if a.process.Cut(n.process); unlisted {
-					c.Unlist(n.cluster.Self())
-				}
-			}
-			issued := time.Now()
-			require.Equal(t, unlisted, a.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)) == nil)
-			time.Sleep(2 * time.Second)
-			c.Switch.Heal()
-			for _, n := range others {
-				c.List(n.cluster.Self())
-			}
-			time.Sleep(4 * time.Second)
-			for _, n := range others {
-				require.True(t, n.Revoked("r", "alice", issued), n.cluster.Self())
-			}
+			n := c.startWithTable(by, false)
+			n.process.NoQuorum.Store(false)
+			c.announce()
+			time.Sleep(time.Second)
+			require.NoError(t, n.Revoke(c.t.Context(), "r", "alice", issued.Add(time.Second)), "an earlier time changes nothing")
+			n.stop()
+			old.stop()
+			require.True(t, c.startWithTable("late", true).Revoked("r", "alice", issued.Add(59*time.Second)))
 		})
 	}
 }
