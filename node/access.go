@@ -23,13 +23,19 @@ import (
 // holderTimeout limits the wait for the participants of a room. After it a guest is let in, because rooms work without their owner.
 const holderTimeout = time.Second
 
-var errIdentityTaken = errors.New("somebody else in the room has this identity: choose another one")
+// catchUpTimeout limits the wait for the revocations on a node that has just started.
+const catchUpTimeout = 2 * time.Second
+
+var (
+	errIdentityTaken = errors.New("somebody else in the room has this identity: choose another one")
+	errCatchingUp    = errors.New("this node has not reached a quorum since it started, so it cannot tell whether the token is revoked: try again, or use another node")
+)
 
 func (n *Node) buildRevocation() (err error) {
 	rc := revocation.DefaultConfig()
 	rc.File = filepath.Join(n.cfg.DataDir, "revocations")
 	n.revocations, err = revocation.New(rc, revocation.Deps{
-		Cluster: n.cluster,
+		Cluster: n.cluster, Table: records{n.ownership},
 		Changed: func() { n.rooms.RemoveRevoked(n.tokenRevoked) }, // this node may have been away when the participant was removed
 	}, n.log)
 	return err
@@ -40,9 +46,35 @@ func (n *Node) tokenRevoked(c *token.Claims) bool {
 	return c.Identity != "" && c.Grant.Room != "" && n.revocations.Revoked(c.Room(), c.Identity, c.NotBefore)
 }
 
+// checkRevocation refuses a token that is revoked, or may be. It asks again, because the caller may have asked before the node had caught up.
+func (n *Node) checkRevocation(ctx context.Context, c *token.Claims) error {
+	if c.Identity == "" || c.Grant.Room == "" {
+		return nil
+	}
+	select {
+	case <-n.revocations.CaughtUp():
+	case <-time.After(catchUpTimeout):
+		return errCatchingUp
+	case <-ctx.Done():
+		return errCatchingUp
+	}
+	if n.tokenRevoked(c) {
+		return token.ErrRevoked
+	}
+	return nil
+}
+
+// undecided reports whether an error of allows may pass, so that the request should be repeated.
+func undecided(err error) bool {
+	return errors.Is(err, calls.ErrUnknown) || errors.Is(err, errCatchingUp)
+}
+
 // allows returns why the bearer of a token may not do something in its room as an identity. resumes is true if the bearer continues the session for
 // which a node made the token.
 func (n *Node) allows(ctx context.Context, c *token.Claims, identity mesh.Identity, use token.Use, resumes bool) error {
+	if err := n.checkRevocation(ctx, c); err != nil {
+		return err
+	}
 	if err := n.projects.Current().Admit(c.Project); err != nil {
 		return err
 	}
@@ -65,7 +97,7 @@ func (n *Node) allowJoin(ctx context.Context, req signal.JoinRequest) error {
 	switch err := n.allows(ctx, req.Claims, req.Identity, token.Join, req.Reconnect && req.Claims.Participant == req.ParticipantID); {
 	case err == nil:
 		return nil
-	case errors.Is(err, calls.ErrUnknown):
+	case undecided(err):
 		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "not admitted yet: " + err.Error()}
 	default:
 		return &signal.RefusedError{Status: http.StatusForbidden, Text: "not admitted: " + err.Error()}
@@ -75,7 +107,7 @@ func (n *Node) allowJoin(ctx context.Context, req signal.JoinRequest) error {
 // allowRequest is api.Deps.Allows.
 func (n *Node) allowRequest(ctx context.Context, c *token.Claims, use token.Use) error {
 	err := n.allows(ctx, c, c.Identity, use, false)
-	if errors.Is(err, calls.ErrUnknown) {
+	if undecided(err) {
 		return api.Fail(api.ErrUnavailable, err.Error())
 	}
 	return err

@@ -1,13 +1,14 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -56,10 +57,11 @@ func (n *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh
 	identities, undecided := (*Node)(n).removeFromCall(ctx, room, id)
 	identities = append(identities, id)
 	slices.Sort(identities)
-	var err error
+	var all errgroup.Group
 	for _, identity := range slices.Compact(identities) {
-		err = cmp.Or(err, n.revokeIdentity(ctx, room, identity, before))
+		all.Go(func() error { return n.revokeIdentity(ctx, room, identity, before) })
 	}
+	err := all.Wait()
 	if err == nil && undecided != nil {
 		return api.Fail(api.ErrUnavailable, "the tokens are revoked, but the user is still part of the call: "+undecided.Error()+": repeat the request")
 	}
@@ -67,8 +69,10 @@ func (n *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh
 }
 
 func (n *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
-	revoked := n.revocations.Revoke(ctx, room, id, before)
+	result := make(chan error, 1)
+	go func() { result <- n.revocations.Revoke(ctx, room, id, before) }() // The removal must not wait for a quorum.
 	err := n.RemoveParticipant(ctx, room, id)
+	revoked := <-result
 	if errors.Is(err, api.ErrNotFound) {
 		err = nil // the participant has left, perhaps because its node already knows of the revocation
 	}
@@ -77,6 +81,8 @@ func (n *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id me
 	case errors.As(revoked, &missing):
 		return api.Fail(api.ErrUnavailable, fmt.Sprintf(
 			"the tokens are revoked, but these nodes have not confirmed it and may accept them until they can be reached: %s: repeat the request", join(missing.Nodes)))
+	case errors.Is(revoked, revocation.ErrNotCommitted):
+		return api.Fail(api.ErrUnavailable, "the nodes within reach refuse the tokens, but that may not last: "+revoked.Error()+": repeat the request")
 	case errors.Is(revoked, revocation.ErrFull):
 		return api.Fail(api.ErrConflict, revoked.Error())
 	case revoked != nil:

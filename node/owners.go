@@ -2,6 +2,10 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
@@ -17,9 +21,20 @@ type owners struct {
 }
 
 var (
-	_ directory.Owners = owners{}
-	_ directory.Keeper = owners{}
+	_ directory.Owners  = owners{}
+	_ directory.Keeper  = owners{}
+	_ directory.Arbiter = owners{}
 )
+
+// The tombstones of the latest deleted rooms, about 65,000, are in records of the table. A tombstone is a hash of the room's ID, which also selects
+// the record. A full record drops its oldest.
+const (
+	tombstoneRecords    = 128
+	tombstonesPerRecord = 512
+	tombstoneBytes      = 8
+)
+
+var errViewLags = errors.New("node: the ownership table of this node lacks the entry")
 
 func directoryOwnership(e ownership.Entry) directory.Ownership {
 	return directory.Ownership{Node: e.Owner, Epoch: e.Epoch, ID: e.ID, Created: e.Created, Settings: e.Settings}
@@ -41,7 +56,18 @@ func (o owners) ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomI
 	span := trace.FromContext(ctx).Child("ownership.claim")
 	e, _, err := o.table.ClaimFor(trace.NewContext(ctx, span), ownership.Entry{Room: room, ID: id, Owner: o.self, Created: created, Settings: settings})
 	span.End(err)
-	return directoryOwnership(e), err
+	return o.withSettings(e, err)
+}
+
+// withSettings completes the entry in an answer of the leader, which omits the settings. A new owner without them would bring back older ones.
+func (o owners) withSettings(e ownership.Entry, err error) (directory.Ownership, error) {
+	if err != nil || e.Settings != "" {
+		return directoryOwnership(e), err
+	}
+	if known, _ := o.Lookup(e.Room); known.Epoch >= e.Epoch {
+		return known, nil
+	}
+	return directory.Ownership{}, errViewLags
 }
 
 // Describe implements directory.Keeper.
@@ -56,8 +82,7 @@ func (o owners) Release(ctx context.Context, room mesh.RoomName, epoch uint64) e
 
 // Reassign implements directory.Owners.
 func (o owners) Reassign(ctx context.Context, room mesh.RoomName, epoch uint64, to mesh.NodeID) (directory.Ownership, error) {
-	e, err := o.table.Reassign(ctx, room, epoch, to)
-	return directoryOwnership(e), err
+	return o.withSettings(o.table.Reassign(ctx, room, epoch, to))
 }
 
 // Watch implements directory.Owners.
@@ -65,4 +90,64 @@ func (o owners) Watch(f func(mesh.RoomName, directory.Ownership, bool)) (cancel 
 	return o.table.Watch(func(e ownership.Event) {
 		f(e.Entry.Room, directoryOwnership(e.Entry), e.Type == ownership.Set)
 	})
+}
+
+// Current implements directory.Arbiter.
+func (o owners) Current(ctx context.Context, room mesh.RoomName) (directory.Ownership, bool, error) {
+	err := o.table.Sync(ctx)
+	entry, ok := o.Lookup(room)
+	return entry, ok, err
+}
+
+// MarkDeleted implements directory.Arbiter.
+func (o owners) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
+	key, tombstone := tombstoneOf(id)
+	err := records{o.table}.Update(ctx, key, func(data string) (string, error) {
+		if !strings.Contains(data, tombstone) {
+			data += tombstone
+		}
+		return data[max(len(data)-tombstonesPerRecord*tombstoneBytes, 0):], nil
+	})
+	if errors.Is(err, ownership.ErrTableFull) { // Projects have taken all records, and rooms must still end.
+		return nil
+	}
+	return err
+}
+
+// Deleted implements directory.Arbiter.
+func (o owners) Deleted(id mesh.RoomID) bool {
+	key, tombstone := tombstoneOf(id)
+	return strings.Contains(o.table.Record(key).Data, tombstone)
+}
+
+func tombstoneOf(id mesh.RoomID) (key, tombstone string) {
+	sum := sha256.Sum256([]byte(id))
+	return "deleted/" + strconv.Itoa(int(sum[tombstoneBytes])%tombstoneRecords), string(sum[:tombstoneBytes])
+}
+
+// records adapts the records of package ownership to revocation.Table.
+type records struct{ table *ownership.Ownership }
+
+// Update implements revocation.Table.
+func (r records) Update(ctx context.Context, key string, change func(string) (string, error)) error {
+	for {
+		old := r.table.Record(key)
+		data, err := change(old.Data)
+		if err != nil || data == old.Data {
+			return err
+		}
+		if err := r.table.Put(ctx, ownership.Record{Key: key, Version: old.Version + 1, Data: data}); !errors.Is(err, ownership.ErrStaleVersion) {
+			return err
+		}
+	}
+}
+
+// Read implements revocation.Table.
+func (r records) Read(each func(key, data string)) (caughtUp bool, changed <-chan struct{}) {
+	caughtUp = r.table.CaughtUp()
+	all, _, changed := r.table.Records()
+	for _, record := range all {
+		each(record.Key, record.Data)
+	}
+	return caughtUp, changed
 }

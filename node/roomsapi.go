@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -129,17 +131,21 @@ func (n *roomsAPI) DeleteRoom(ctx context.Context, room mesh.RoomName) error {
 	return apiError(n.directory.EndRoom(ctx, room))
 }
 
-// endRoomsOf is the purge of a project's rooms. Each node ends those that it owns.
+// endRoomsOf is the purge of a project's rooms. Each node ends those that it owns, many at a time, since each waits for its commit.
 func (n *Node) endRoomsOf(ctx context.Context, p mesh.Project) error {
-	var errs []error
-	for _, r := range n.directory.Rooms() {
-		if r.Room.Name.Project() == p && r.Role != directory.RoleEdge {
+	const parallel = 64
+	rooms := slices.DeleteFunc(n.directory.Rooms(), func(r directory.RoomStatus) bool { return r.Room.Name.Project() != p || r.Role == directory.RoleEdge })
+	var g errgroup.Group
+	g.SetLimit(parallel)
+	for _, r := range rooms {
+		g.Go(func() error {
 			if err := n.directory.EndRoom(ctx, r.Room.Name); !errors.Is(err, directory.ErrNoRoom) {
-				errs = append(errs, err)
+				return err
 			}
-		}
+			return nil
+		})
 	}
-	return errors.Join(errs...)
+	return g.Wait()
 }
 
 // UpdateRoomMetadata implements api.Rooms.

@@ -21,8 +21,8 @@ type RoomStatus struct {
 	Nodes   []mesh.NodeID // other nodes with participants, sorted
 }
 
-// Moderate sends a command to a participant's node. It returns when the owner has sent the command. Errors: ErrNoRoom, ErrNoParticipant,
-// ErrInvalid, ErrUnavailable.
+// Moderate sends a command to a participant's node. It returns when the owner has sent the command, and for an Evict when that node has it.
+// Errors: ErrNoRoom, ErrNoParticipant, ErrInvalid, ErrUnavailable.
 func (d *Directory) Moderate(ctx context.Context, room mesh.RoomName, who mesh.Identity, c Command) error {
 	_, err := d.call(ctx, room, &pb.Request{Ask: &pb.Request_Moderate{Moderate: &pb.Moderate{Identity: string(who), Order: commandToWire(c)}}})
 	return err
@@ -35,19 +35,14 @@ func (d *Directory) SendData(ctx context.Context, room mesh.RoomName, m mesh.Dat
 	return err
 }
 
-// UpdateRoom changes the room's metadata, and returns when the next join at any node would get it. Errors: as Moderate.
+// UpdateRoom changes the room's metadata, and returns when that is committed, and the next join at any node would get it. Errors: as Moderate.
 func (d *Directory) UpdateRoom(ctx context.Context, room mesh.RoomName, metadata string) (mesh.Room, error) {
-	a, err := d.call(ctx, room, &pb.Request{Ask: &pb.Request_SetMetadata{SetMetadata: &pb.SetMetadata{Metadata: metadata}}})
+	a, err := d.write(ctx, room, &pb.Request{Ask: &pb.Request_SetMetadata{SetMetadata: &pb.SetMetadata{Metadata: metadata}}})
 	if err == nil {
 		d.awaitMetadata(ctx, a.room)
+		err = d.checkKept(ctx, a.room)
 	}
 	return a.room, err
-}
-
-// EndRoom ends the room for everyone at once; Handler.Ended gets ReasonRoomDeleted. Errors: as Moderate.
-func (d *Directory) EndRoom(ctx context.Context, room mesh.RoomName) error {
-	_, err := d.call(ctx, room, &pb.Request{Ask: &pb.Request_EndRoom{EndRoom: &pb.EndRoom{}}})
-	return err
 }
 
 // Participants returns all participants of the room, earliest join first, from the owner's state. If the owner does not answer, it returns

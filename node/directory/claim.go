@@ -16,6 +16,8 @@ type claim struct {
 	known       bool      // owner is valid
 	ownedBefore bool      // this node owned the room before a restart, and lost its record
 	released    Ownership // the latest entry that was deleted; frames of its owner may still arrive
+	deleting    uint64    // epoch of an entry that this node was deleting when the room opened anew; it is not followed. Constant
+	tookPart    bool      // this node has owned the room, or got its owner's snapshot
 	early       []early   // see fencing.go
 
 	calling    bool        // a call is in progress
@@ -42,7 +44,10 @@ func (r *room) tickProvisional(now time.Time) {
 
 // try requests the ownership of the room for this node, in the background.
 func (c *claim) try(now time.Time) {
-	id, created, settings := c.proposed, c.room.meta.CreatedAt, encodeSettings(c.room.meta)
+	c.room.mu.Lock()
+	visited := c.room.peopleHereLocked(now)
+	c.room.mu.Unlock()
+	id, created, settings := c.proposed, c.room.meta.CreatedAt, encodeSettings(c.room.meta, visited)
 	c.ask(now, func(ctx context.Context) (Ownership, error) {
 		return c.room.d.keeper.ClaimWith(ctx, c.room.name, id, created, settings)
 	})
@@ -90,9 +95,16 @@ func (r *room) notifyOwner(o Ownership, ok bool) {
 
 // follow applies an entry of the ownership table, unless a newer one is known.
 func (r *room) follow(o Ownership) {
-	if r.sequencer.releasing || (r.claim.known && o.Epoch <= r.claim.owner.Epoch) ||
+	if r.finished || r.sequencer.releasing || o.Epoch == r.claim.deleting || (r.claim.known && o.Epoch <= r.claim.owner.Epoch) ||
 		(o.Epoch == r.claim.released.Epoch && o.ID == r.claim.released.ID) {
 		return
+	}
+	if r.claim.known && o.ID != r.claim.owner.ID && !r.over() { // this node has missed the end of its room
+		if r.endIfDeleted() {
+			r.d.adopt(r.name)
+			return
+		}
+		r.leaveEntry()
 	}
 	if !r.over() && r.misplaced(o) {
 		r.leaveMisplaced(pinOf(o))
@@ -103,14 +115,14 @@ func (r *room) follow(o Ownership) {
 	r.search = search{}
 	role := RoleEdge
 	if o.Node == r.d.self {
-		role = RoleOwner
+		role, r.claim.tookPart = RoleOwner, true
 	}
 	r.setMeta(meta)
 	r.setComplete(false)
 	r.setRole(role)
 	if r.over() { // the room ended while this node was claiming it
 		if role == RoleOwner {
-			r.sequencer.release(func() { r.finish(true) })
+			r.releaseEnded()
 		} else {
 			r.finish(true)
 		}
@@ -130,16 +142,22 @@ func (r *room) follow(o Ownership) {
 // mergeEntry returns the room's record updated from a new entry. The entry's settings apply unless this node has later ones.
 func (r *room) mergeEntry(o Ownership) mesh.Room {
 	kept, ok := decodeSettings(o.Settings)
-	r.saved.kept = settingsOf(kept)
+	r.saved.kept, r.saved.visited = settingsOf(kept), wasVisited(o)
+	r.carryWrites(o)
 	state := revisionOf(kept)
 	if !ok || (r.claim.known && !state.after(r.ownerRevision) && (kept.Regions == r.meta.Regions || o.ID == r.meta.ID)) {
 		return withOwnership(r.meta, o)
 	}
 	r.ownerRevision = state
-	if o.Node == r.d.self && o.ID == r.claim.proposed { // this record is the source of the entry, and may have changed since
+	if r.claim.won(o) { // this record is the source of the entry, and may have changed since
 		return withOwnership(r.meta, o)
 	}
 	return withEntry(r.meta, o)
+}
+
+// won reports whether an entry, which is about to be followed, is the result of this node's claim.
+func (c *claim) won(o Ownership) bool {
+	return !c.known && o.Node == c.room.d.self && o.ID == c.proposed
 }
 
 // recheck is called when the ownership table reports that the entry was deleted.
@@ -149,7 +167,9 @@ func (c *claim) recheck() {
 		return
 	}
 	switch {
-	case !c.known || c.room.sequencer.releasing:
+	case !c.known:
+		c.nextCallAt = time.Time{} // the name has become free
+	case c.room.sequencer.releasing, c.room.endIfDeleted():
 	case c.room.confirm() && !c.room.over(): // it had ended before, and a new claim would open it again
 		c.room.end(ReasonRoomDeleted)
 	default:
@@ -159,20 +179,30 @@ func (c *claim) recheck() {
 
 // entryLost continues without an entry. If the room is still needed on this node, the node claims it again.
 func (r *room) entryLost() {
+	if r.leaveEntry(); r.wantsOwner() {
+		r.claim.try(time.Now())
+	} else {
+		r.finish(false)
+	}
+}
+
+// leaveEntry turns a room whose entry is gone into a new, provisional one. That inherits no settings from a deleted room.
+func (r *room) leaveEntry() {
+	r.repeatWrites()
+	r.claim.tookPart, r.opened = false, time.Now()
 	r.announcer.leaveRoom()
 	r.claim.released, r.claim.owner, r.claim.known, r.claim.nextCallAt = r.claim.owner, Ownership{}, false, time.Time{}
 	r.keepRecords()
 	r.attachment, r.sequencer = attachment{room: r}, sequencer{room: r}
 	r.setRole(RoleProvisional)
 	meta := r.meta
+	if r.d.arbiter.Deleted(meta.ID) {
+		meta.Agents = ""
+		meta = withSettings(meta, r.asked)
+	}
 	meta.ID, meta.Owner, meta.Epoch, meta.CreatedAt = "", "", 0, time.Now()
 	r.claim.proposed = mesh.RoomID(mesh.NewID("RM_"))
 	r.setMeta(meta)
-	if !r.wantsOwner() {
-		r.finish(false)
-		return
-	}
-	r.claim.try(time.Now())
 }
 
 // verify reads the ownership table in case a change was missed. If two checks in a row do not find the entry, it counts as deleted.
@@ -183,6 +213,7 @@ func (c *claim) verify() {
 		c.missing = false
 		c.room.confirm()
 		c.room.follow(o)
+		c.room.compareSaved(o)
 	case c.known && c.missing:
 		c.missing = false
 		c.recheck()
@@ -195,7 +226,7 @@ func (c *claim) verify() {
 func (r *room) wantsOwner() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.ended && (r.usage.handles > 0 || r.usage.reserved || len(r.roster.Records[r.d.self]) > 0)
+	return !r.ended && (r.usage.handles > 0 || r.usage.creating > 0 || len(r.roster.Records[r.d.self]) > 0)
 }
 
 // jitter returns a random duration from 50 to 100 % of d.

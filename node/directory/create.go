@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
@@ -13,7 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
-// Create opens a room without joining it, and returns as soon as the room has an owner. If the room is open already, for example because a
+// Create opens a room without joining it, and returns when the room and its settings are committed. If the room is open already, for example because a
 // participant has joined it, the settings in meta that are not zero are applied. It returns the record with the current settings. Errors:
 // ErrInvalid, ErrUnavailable, and ErrPinned if the room is open with a pin that does not satisfy the one in meta.
 func (d *Directory) Create(ctx context.Context, meta mesh.Room) (mesh.Room, error) {
@@ -23,6 +22,7 @@ func (d *Directory) Create(ctx context.Context, meta mesh.Room) (mesh.Room, erro
 	}
 	if err == nil && (meta.Metadata != "" || meta.Regions != "") {
 		d.awaitMetadata(ctx, m)
+		err = d.checkKept(ctx, m)
 	}
 	return m, err
 }
@@ -64,20 +64,12 @@ func (d *Directory) create(ctx context.Context, meta mesh.Room) (mesh.Room, erro
 		if r == nil {
 			return mesh.Room{}, fmt.Errorf("%w: too many rooms", ErrUnavailable)
 		}
-		p := pendingCreate{asked: meta, done: make(chan answer, 1)}
-		if !r.post(ctx, func() { r.creates = append(r.creates, p) }) {
-			continue // the room has just ended: try again
+		if a := r.create(ctx, meta); a.status == pb.Status_STATUS_OK {
+			return a.room, nil
 		}
-		select {
-		case a := <-p.done:
-			if a.status == pb.Status_STATUS_OK {
-				return a.room, nil
-			}
-		case <-r.done:
-		case <-ctx.Done():
-		}
+		wait.For(ctx, findInterval) // The room has just ended, or another node owns it.
 	}
-	return mesh.Room{}, fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(ctx))
+	return mesh.Room{}, errNotCommitted
 }
 
 // createAt sends the request to the room's owner on another node.
@@ -86,29 +78,13 @@ func (d *Directory) createAt(ctx context.Context, meta mesh.Room) (mesh.Room, er
 	return a.room, err
 }
 
-// pendingCreate is a call of Create that waits until the room has an owner.
-type pendingCreate struct {
-	asked mesh.Room
-	done  chan answer // capacity 1
-}
-
-// answerCreates completes the waiting calls of Create as soon as the room has an owner.
-func (r *room) answerCreates() {
-	if len(r.creates) == 0 || r.sequencer.releasing {
-		return
-	}
-	if r.currentRole() == RoleProvisional && !r.over() {
-		r.claim.try(time.Now())
-		return
-	}
-	creates := r.creates
-	r.creates = nil
-	for _, p := range creates {
-		p.done <- r.perform(&pb.Request{Ask: &pb.Request_Create{Create: wire.EncodeRoom(p.asked)}})
-	}
-	if r.currentRole() == RoleEdge { // another node became the owner first
+// create executes a Create for which the room was entered. Afterwards the call no longer keeps the room open, so one that has failed cannot
+// open it later.
+func (r *room) create(ctx context.Context, meta mesh.Room) answer {
+	defer func() {
 		r.mu.Lock()
-		r.usage.reserved = false
-		r.mu.Unlock()
-	}
+		defer r.mu.Unlock()
+		r.usage.creating--
+	}()
+	return r.commit(ctx, &pb.Request{Ask: &pb.Request_Create{Create: wire.EncodeRoom(meta)}})
 }

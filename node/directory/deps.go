@@ -28,8 +28,8 @@ type Deps struct {
 	//
 	// An event is announced before other nodes learn of the change. After a change of owners the new owner announces what the former one may not have
 	// announced, so an event can come twice, from two nodes: it is the same if Type, Absences and the IDs of Room, Participant and Source are. Nothing is lost while
-	// another node with participants in the room lives. A room that was on a single node starts again without its participants after a crash: their
-	// departure is not announced, the end of the room is.
+	// another node with participants in the room lives. Beyond that, an observer that needs every end keeps what has begun, and asks
+	// Directory.Attendance.
 	Observe func(Event)
 
 	// Opened is called when this node begins to take part in a room, and closed when it ends to. Neither may block or use the Directory. It may be nil.
@@ -74,8 +74,19 @@ type Owners interface {
 type Keeper interface {
 	// ClaimWith is Owners.Claim with the settings for a new entry.
 	ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time, settings string) (Ownership, error)
-	// Describe replaces the settings if the entry's epoch is the given one. Watchers are not called.
+	// Describe replaces the settings if the entry's epoch is the given one, and fails otherwise. Watchers are not called.
 	Describe(ctx context.Context, room mesh.RoomName, epoch uint64, settings string) error
+}
+
+// Arbiter is an optional extension of Owners: a table that can tell for sure what has become of a room. [New] tests whether Deps.Owners
+// implements it.
+type Arbiter interface {
+	// Current is a linearizable Lookup, so it needs a quorum.
+	Current(ctx context.Context, room mesh.RoomName) (Ownership, bool, error)
+	// MarkDeleted commits a tombstone for a room.
+	MarkDeleted(ctx context.Context, id mesh.RoomID) error
+	// Deleted reports whether a room has a tombstone. It is at least as up to date as Lookup, and must not block.
+	Deleted(id mesh.RoomID) bool
 }
 
 // Handler receives the changes that other nodes make to rooms. It is called from one goroutine per room, in order, without a lock. It may use

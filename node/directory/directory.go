@@ -24,6 +24,9 @@ var (
 	ErrInvalid       = errors.New("directory: invalid request")
 )
 
+// errNotCommitted is the ErrUnavailable of a write.
+var errNotCommitted = unavailable{errors.New("directory: the change is not committed, and may or may not last: the mesh has no quorum, or the room's owner does not answer: repeat the request")}
+
 // Directory keeps the rooms of this node consistent with the other nodes.
 type Directory struct {
 	cfg      Config
@@ -31,6 +34,7 @@ type Directory struct {
 	cluster  *cluster.Cluster
 	alive    func(mesh.NodeID) bool
 	keeper   Keeper
+	arbiter  Arbiter
 	log      *slog.Logger
 	metrics  *metrics
 	self     mesh.NodeID
@@ -71,6 +75,11 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*D
 		d.keeper = keeper
 	} else {
 		d.keeper = ownersWithoutSettings{deps.Owners}
+	}
+	if arbiter, ok := deps.Owners.(Arbiter); ok {
+		d.arbiter = arbiter
+	} else {
+		d.arbiter = ownersWithoutTombstones{deps.Owners}
 	}
 	d.register()
 	return d, nil
@@ -154,8 +163,9 @@ func (d *Directory) enterRoomFor(join *trace.Span, name mesh.RoomName, meta mesh
 		if r == nil && d.deps.Opened != nil {
 			d.closed[name] = d.deps.Opened(name)
 		}
+		former := r
 		r = newRoom(d, name, meta)
-		if ok {
+		if r.claim.deleting = former.deletingEpoch(); ok && known.Epoch != r.claim.deleting {
 			r.meta = withEntry(r.meta, known)
 		}
 		r.usage.unconfirmed = why == toJoinExisting

@@ -16,8 +16,10 @@
 //   - Edge: sends the owner a snapshot of its participants and then the changes, and receives the others in the same way. After a gap in the numbers
 //     of the updates it requests a new snapshot.
 //   - Owner: decides on duplicate identities (the last join stays), on the seats of a room with a limit (seats.go), on the room's record, and
-//     on its end, which every edge has to confirm. It saves the room's settings in the ownership table (settings.go), and has its edges confirm new
-//     metadata (metadata.go).
+//     on its end, which every edge has to confirm. It saves the room's settings in the ownership table (settings.go).
+//
+// A write of the server API takes effect at once, and is acknowledged when the table has committed it (write.go, delete.go). New metadata also waits
+// until a join at any node would get it (metadata.go).
 //
 // A room that is pinned to regions has its owner and its edges there (pin.go).
 //
@@ -26,6 +28,7 @@
 //	owner changes │ every edge reports to the new owner, which also asks the edges it knows; records that no edge confirms are dropped
 //	              │ after Config.EdgeGrace
 //	owner fails   │ edges report to each other, seek further nodes of the room, and try to become the new owner
+//	no quorum     │ writes fail; if the owner has failed too, the edges moderate their own participants (standin.go)
 //	edge fails    │ the owner drops its participants after Config.EdgeGrace, or at once if the node has restarted
 //	client moves  │ its new node takes the record over, under a higher version; later reports of the former node are refused (move.go)
 //	old epoch     │ frames are refused and counted, except data, which does not change the room's state
@@ -36,7 +39,7 @@
 // [New], [Directory.Run], [Directory.Open] → [Handle]. For the server API, on any node: [Directory.Moderate], [Directory.UpdateRoom],
 // [Directory.EndRoom], [Directory.SendData], [Directory.Participants], [Directory.Create], [Directory.Figures], [Directory.Rooms]. [Deps]
 // contains the package's dependencies, [Handler] receives the changes. Deps.Observe receives an [Event] for all that happens in the rooms that this
-// node owns.
+// node owns; [Directory.IsOpen] and [Directory.Attendance] reveal the ends that a crash has swallowed.
 //
 // # Goroutines
 //

@@ -206,7 +206,7 @@ func (r *room) receiveCommand(w *pb.Command) {
 func (r *room) receiveEndProposal(peer mesh.NodeID, epoch uint64) {
 	r.mu.Lock()
 	helpers := r.usage.handles > 0
-	empty := !r.peopleHereLocked(time.Now()) && !r.usage.reserved && (helpers || r.roster.Pending()+len(r.roster.Records[r.d.self]) == 0) && r.role != RoleOwner
+	empty := !r.peopleHereLocked(time.Now()) && r.usage.creating == 0 && (helpers || r.roster.Pending()+len(r.roster.Records[r.d.self]) == 0) && r.role != RoleOwner
 	r.mu.Unlock()
 	r.send(peer, &pb.Frame{Epoch: epoch, Body: &pb.Frame_EndAnswer{EndAnswer: &pb.EndAnswer{Empty: empty}}})
 	if !empty || helpers {

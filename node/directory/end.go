@@ -27,7 +27,6 @@ func (s *sequencer) tickEnd(now time.Time) {
 	}
 	s.room.mu.Lock()
 	if s.room.peopleLocked(now) {
-		s.room.usage.reserved = false
 		s.occupiedAt, s.emptySince, s.proposal = now, now, nil
 	}
 	s.room.mu.Unlock()
@@ -63,7 +62,6 @@ func (s *sequencer) tickEnd(now time.Time) {
 		s.release(func() {
 			s.room.announcer.finish(ReasonRoomClosed)
 			s.room.mu.Lock()
-			s.room.usage.reserved = false
 			s.room.ended = !s.room.peopleHereLocked(time.Now())
 			s.room.mu.Unlock()
 			if !s.room.over() { // a participant joined while the entry was being deleted, and gets a new room
@@ -121,7 +119,7 @@ func (s *sequencer) release(done func()) {
 			s.releasing = false
 			if err != nil { // the response may have been lost, or another node took over the room
 				o, ok := r.d.deps.Owners.Lookup(r.name)
-				if ok && o.Epoch != epoch && !r.over() {
+				if ok && o.Epoch != epoch {
 					r.follow(o)
 					return
 				}
@@ -132,38 +130,13 @@ func (s *sequencer) release(done func()) {
 			if err != nil { // without quorum the room stays open, so that people can still join
 				r.d.log.Warn("ownership of the room not released", "room", r.name, "err", err)
 				s.proposal, s.emptySince = nil, time.Now()
-				if r.over() {
-					r.finish(true)
-				} else {
-					r.announcer.reconcile()
-				}
+				r.announcer.reconcile()
 				return
 			}
 			done()
 		})
 	})
 	s.releasing = started
-}
-
-// dissolve ends the room immediately for all participants, as requested through the server API.
-func (r *room) dissolve() {
-	r.flush()
-	r.announcer.finish(ReasonRoomDeleted)
-	for node, e := range r.edges {
-		if e.attached {
-			r.send(node, &pb.Frame{Body: &pb.Frame_Ended{Ended: &pb.Ended{Reason: ReasonRoomDeleted}}})
-		}
-	}
-	r.mu.Lock()
-	r.ended = true
-	r.mu.Unlock()
-	r.d.deps.Handler.Ended(r.name, ReasonRoomDeleted)
-	switch {
-	case r.claim.known:
-		r.sequencer.release(func() { r.finish(true) })
-	case !r.claim.calling: // otherwise follow releases the entry, which would open the room again
-		r.finish(true)
-	}
 }
 
 // end ends the room on this edge, because the owner has ended it.
@@ -183,10 +156,11 @@ func (r *room) rejoined(reason int32) bool {
 	return reason == ReasonRoomClosed && r.peopleHereLocked(time.Now())
 }
 
-// endLate handles an end announced by the previous owner, whose entry has already been deleted.
+// endLate handles an end announced by the previous owner, whose entry has already been deleted. With tombstones, endIfDeleted has dealt with it,
+// unless that owner is of release fc90cf29.
 func (r *room) endLate(reason int32) {
 	switch {
-	case r.over():
+	case r.over(), r.d.arbiter.Deleted(r.claim.released.ID):
 	case r.currentRole() == RoleOwner:
 		r.dissolve()
 	case r.claim.calling: // if the claim in progress succeeds, follow releases the entry again

@@ -27,14 +27,16 @@ const fastPath = time.Millisecond
 // testMesh has nodes that can be cut off from each other, and one ownership table. Their media links notice a failure at once.
 type testMesh struct {
 	*clustertest.Mesh
-	t     testing.TB
-	mu    sync.Mutex
-	nodes map[mesh.NodeID]*node
-	cut   map[[2]mesh.NodeID]bool
-	table map[mesh.RoomName]Ownership
-	epoch uint64
-	delay atomic.Int64 // of all paths, one way
+	t       testing.TB
+	mu      sync.Mutex
+	nodes   map[mesh.NodeID]*node
+	cut     map[[2]mesh.NodeID]bool
+	table   map[mesh.RoomName]Ownership
+	epoch   uint64
+	deleted sync.Map     // tombstones, by mesh.RoomID
+	delay   atomic.Int64 // of all paths, one way
 
+	fullTable    atomic.Bool // Describe drops the settings.
 	slowTable    atomic.Bool // A change of the table takes two seconds.
 	allSeemAlive atomic.Bool // as to gossip, which takes long to notice a failure
 	seemsDead    sync.Map    // nodes that seem dead to the others and vice versa, as when their links open later than their streams

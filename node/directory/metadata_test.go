@@ -30,7 +30,7 @@ func TestMetadataIsSavedWhenTheQuorumIsBack(t *testing.T) {
 			c.quorum(false, abc...)
 			a.process.NoQuorum.Store(noticed)
 			_, err := b.UpdateRoom(c.t.Context(), call, "without quorum")
-			require.NoError(t, err)
+			require.ErrorIs(t, err, ErrUnavailable)
 			c.pass(a.cfg.CallTimeout + time.Second)
 			c.heal()
 			c.pass(a.cfg.CallTimeout + time.Second)

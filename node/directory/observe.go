@@ -352,6 +352,12 @@ func (a *announcer) sources(p mesh.Participant, before, now []mesh.Source) {
 // finish announces the end of the room, and before it the departure of everybody in it. After ReasonRoomClosed, people who joined at the last moment
 // stay, and will be in a new room.
 func (a *announcer) finish(reason int32) {
+	a.dismiss(reason)
+	a.conclude()
+}
+
+// dismiss is the first part of finish: the departures.
+func (a *announcer) dismiss(reason int32) {
 	if a.off() || !a.started {
 		return
 	}
@@ -364,7 +370,13 @@ func (a *announcer) finish(reason int32) {
 			a.leave(p)
 		}
 	}
-	a.emit(Event{Type: RoomFinished})
+}
+
+// conclude is the second part of finish: the end of the room.
+func (a *announcer) conclude() {
+	if a.started {
+		a.emit(Event{Type: RoomFinished})
+	}
 	a.forget()
 }
 

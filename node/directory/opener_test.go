@@ -50,7 +50,7 @@ func TestRoomDeletedBeforeItHasAnOwner(t *testing.T) {
 func TestRoomDeletedRightAfterItsCreation(t *testing.T) {
 	withCluster(t, abc, func(c *testMesh) {
 		c.Delay(300 * time.Millisecond)
-		c.quorum(false, "b")
+		c.nodes["b"].lag()
 		_, err := c.nodes["a"].Create(context.Background(), mesh.Room{Name: call})
 		require.NoError(t, err)
 		require.NoError(t, c.nodes["b"].EndRoom(context.Background(), call))

@@ -75,10 +75,25 @@ func (d *Directory) adoptOrphans(ctx context.Context) {
 		case now := <-tick.C:
 			d.mu.Lock()
 			rooms := d.entries.orphans(now, func(id mesh.NodeID) bool { return id == d.self || d.alive(id) })
+			own := d.unopenedLocked()
 			d.mu.Unlock()
+			for _, name := range own {
+				d.adopt(name)
+			}
 			d.adoptAll(ctx, rooms)
 		}
 	}
+}
+
+// unopenedLocked returns the rooms that this node owns but has not open, so that nobody would end them. That happens if an entry arrives while its
+// room is finishing here, or while the node has too many rooms.
+func (d *Directory) unopenedLocked() (rooms []mesh.RoomName) {
+	for name, owner := range d.entries.owner {
+		if owner == d.self && d.rooms[name] == nil {
+			rooms = append(rooms, name)
+		}
+	}
+	return rooms
 }
 
 // adoptAll takes over the rooms whose home this node is.

@@ -28,6 +28,7 @@ type sequencer struct {
 	emptySince time.Time
 	proposal   *proposal
 	releasing  bool
+	restarted  bool // edges may have later versions of the record under this epoch
 	solicitAt  time.Time
 }
 
@@ -41,7 +42,7 @@ type evicted struct {
 func (s *sequencer) begin() {
 	now := time.Now()
 	s.holders, s.evicted = make(map[mesh.Identity]holder), make(map[mesh.ParticipantID]evicted)
-	s.restored = s.room.ownerRevision
+	s.restored, s.restarted = s.room.ownerRevision, s.room.claim.ownedBefore
 	for _, e := range s.room.edges {
 		e.attached, e.reported, e.seen, e.named, e.deadSince = false, false, nil, nil, time.Time{}
 	}
@@ -50,7 +51,9 @@ func (s *sequencer) begin() {
 		e.keepUntil, e.confirmed = now.Add(s.room.d.cfg.EdgeGrace), nil
 		s.solicit(node)
 	}
-	s.since = now
+	if s.since = now; s.room.saved.visited {
+		s.occupiedAt = now
+	}
 	s.emptySince, s.solicitAt = now, now.Add(s.room.d.cfg.AttachTimeout)
 	if !s.room.claim.ownedBefore {
 		meta := s.room.meta

@@ -48,7 +48,10 @@ func (c *testMesh) publish() {
 	}
 }
 
-var errQuorum = errors.New("no quorum")
+var (
+	errQuorum = errors.New("no quorum")
+	errStale  = errors.New("stale epoch")
+)
 
 // table runs f on the table like Raft: only with quorum, one call at a time, after 20 ms.
 func (n *node) commit(ctx context.Context, name mesh.RoomName, f func(Ownership, bool) (Ownership, bool)) (Ownership, error) {
@@ -72,19 +75,28 @@ func (n *node) commit(ctx context.Context, name mesh.RoomName, f func(Ownership,
 	return o, nil
 }
 
-var _ Keeper = (*node)(nil)
+var (
+	_ Keeper  = (*node)(nil)
+	_ Arbiter = (*node)(nil)
+)
 
 func (n *node) Claim(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time) (Ownership, error) {
 	return n.ClaimWith(ctx, room, id, created, "")
 }
 
 func (n *node) Describe(ctx context.Context, room mesh.RoomName, epoch uint64, settings string) error {
-	_, err := n.commit(ctx, room, func(o Ownership, ok bool) (Ownership, bool) {
+	if n.c.fullTable.Load() {
+		settings = ""
+	}
+	o, err := n.commit(ctx, room, func(o Ownership, ok bool) (Ownership, bool) {
 		if ok && o.Epoch == epoch {
 			o.Settings = settings
 		}
 		return o, ok
 	})
+	if err == nil && o.Epoch != epoch {
+		return errStale
+	}
 	return err
 }
 
@@ -99,7 +111,10 @@ func (n *node) ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomID
 }
 
 func (n *node) Release(ctx context.Context, room mesh.RoomName, epoch uint64) error {
-	_, err := n.commit(ctx, room, func(o Ownership, ok bool) (Ownership, bool) { return o, ok && o.Epoch != epoch })
+	o, err := n.commit(ctx, room, func(o Ownership, ok bool) (Ownership, bool) { return o, ok && o.Epoch != epoch })
+	if o.Epoch != 0 && o.Epoch != epoch {
+		return errStale
+	}
 	return err
 }
 
@@ -125,4 +140,22 @@ func (n *node) Watch(f func(mesh.RoomName, Ownership, bool)) func() {
 	defer n.c.mu.Unlock()
 	n.watchers = append(n.watchers, f)
 	return func() {}
+}
+
+func (n *node) Current(ctx context.Context, room mesh.RoomName) (Ownership, bool, error) {
+	o, err := n.commit(ctx, room, func(o Ownership, ok bool) (Ownership, bool) { return o, ok })
+	return o, o.Epoch != 0, err
+}
+
+func (n *node) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
+	_, _, err := n.Current(ctx, "")
+	if err == nil {
+		n.c.deleted.Store(id, true)
+	}
+	return err
+}
+
+func (n *node) Deleted(id mesh.RoomID) bool {
+	_, ok := n.c.deleted.Load(id)
+	return ok
 }

@@ -69,7 +69,7 @@ func (d *Directory) Pin(name mesh.RoomName) (pin mesh.Pin, open bool) {
 	o, owned := d.deps.Owners.Lookup(name)
 	if r != nil {
 		r.mu.Lock()
-		pin, open = r.meta.Regions, !r.ended && (owned && o.ID == r.meta.ID || !owned && (r.role != RoleProvisional || r.usage.handles > 0 || r.usage.reserved))
+		pin, open = r.meta.Regions, !r.ended && (owned && o.ID == r.meta.ID || !owned && (r.role != RoleProvisional || r.usage.handles > 0 || r.usage.creating > 0))
 		r.mu.Unlock()
 	}
 	switch {

@@ -25,6 +25,7 @@ type answer struct {
 	participants []mesh.Participant
 	rooms        []RoomFigures
 	outcome      Outcome
+	commanded    mesh.NodeID // got a command for the request; not sent to peers
 }
 
 // notOwner is the answer after which a request is repeated.
@@ -69,6 +70,9 @@ func (d *Directory) callOnce(ctx context.Context, name mesh.RoomName, req *pb.Re
 		}
 		return a, err
 	}
+	if ok && !d.alive(o.Node) && !d.cluster.Quorum() && moderates(req) {
+		return d.callEdges(ctx, name, req), nil
+	}
 	if ok && r == nil {
 		o = d.takeOver(ctx, name, o)
 		if pin := pinOf(o); !d.alive(o.Node) && !d.cluster.Inside(pin, d.self) {
@@ -87,9 +91,9 @@ func (d *Directory) callOnce(ctx context.Context, name mesh.RoomName, req *pb.Re
 	return r.request(ctx, req), nil
 }
 
-// timeoutFor returns the time after which a request to an owner is repeated. The list of a large room takes a while.
+// timeoutFor returns the time after which a request to an owner is repeated. The list of a large room takes a while, and so does a commit.
 func (d *Directory) timeoutFor(req *pb.Request) time.Duration {
-	if req.GetList() != nil {
+	if req.GetList() != nil || changesSettings(req) || req.GetModerate().GetOrder().GetEvict() != nil {
 		return d.cfg.CallTimeout
 	}
 	return answerTimeout
@@ -171,9 +175,25 @@ func answerFromWire(w *pb.Response) answer {
 
 // request executes a request in the room's goroutine. Its changes are sent before it returns. r may be nil.
 func (r *room) request(ctx context.Context, req *pb.Request) answer {
+	if changesSettings(req) {
+		return r.commit(ctx, req)
+	}
 	var a answer
 	if !r.call(ctx, func() { a = r.perform(req) }) {
 		return notOwner
+	}
+	switch {
+	case a.status != pb.Status_STATUS_OK:
+	case req.GetModerate().GetOrder().GetEvict() != nil && a.commanded != r.d.self: // The command must not be lost with this node.
+		if r.d.frames.Sync(ctx, []mesh.NodeID{a.commanded}, 1) == 0 {
+			return notOwner
+		}
+	case req.GetEndRoom() != nil && a.room.ID == "": // A claim in progress must not open the room after the answer.
+		select {
+		case <-r.done:
+		case <-ctx.Done():
+			return notOwner
+		}
 	}
 	return a
 }
@@ -186,13 +206,16 @@ func (r *room) perform(req *pb.Request) answer {
 	if req.GetList().GetMirror() && !r.over() {
 		return answer{status: pb.Status_STATUS_OK, room: r.meta, participants: r.roster.Except("")}
 	}
+	if r.attachment.direct && !r.over() && !r.d.cluster.Quorum() {
+		return r.standIn(req)
+	}
 	if r.currentRole() == RoleEdge || r.sequencer.releasing || r.over() {
 		return notOwner
 	}
 	a := answer{status: pb.Status_STATUS_OK}
 	switch ask := req.GetAsk().(type) {
 	case *pb.Request_Moderate:
-		a.status = r.moderate(mesh.Identity(ask.Moderate.GetIdentity()), commandFromWire(ask.Moderate.GetOrder()))
+		a = r.moderate(ask.Moderate)
 	case *pb.Request_SetMetadata:
 		meta := r.meta
 		meta.Metadata = ask.SetMetadata.GetMetadata()
@@ -227,14 +250,15 @@ func (r *room) perform(req *pb.Request) answer {
 	return a
 }
 
-func (r *room) moderate(who mesh.Identity, c Command) pb.Status {
+func (r *room) moderate(m *pb.Moderate) answer {
+	c := commandFromWire(m.GetOrder())
 	if c == nil {
-		return pb.Status_STATUS_INVALID
+		return answer{status: pb.Status_STATUS_INVALID}
 	}
-	p, ok := r.roster.First(who)
+	p, ok := r.roster.First(mesh.Identity(m.GetIdentity()))
 	if !ok {
-		return pb.Status_STATUS_NO_PARTICIPANT
+		return answer{status: pb.Status_STATUS_NO_PARTICIPANT}
 	}
 	r.command(p.Node, p.ID, c)
-	return pb.Status_STATUS_OK
+	return answer{status: pb.Status_STATUS_OK, commanded: p.Node}
 }

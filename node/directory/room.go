@@ -51,10 +51,11 @@ type room struct {
 
 	announcer     announcer
 	edges         map[mesh.NodeID]*edge
-	ownerRevision revision // of the latest record from an owner
-	screened      mesh.Pin // edges has no node outside this pin
-	finished      bool     // run returns
-	creates       []pendingCreate
+	ownerRevision revision  // of the latest record from an owner
+	screened      mesh.Pin  // edges has no node outside this pin
+	finished      bool      // run returns
+	asked         mesh.Room // the record with which the room was opened here
+	opened        time.Time
 
 	openTrace  openTrace
 	claim      claim
@@ -90,7 +91,7 @@ type edge struct {
 type usage struct {
 	handles   int
 	lastClose time.Time // of a handle
-	reserved  bool      // opened by Create: stays open without participants
+	creating  int       // calls of Create in progress
 	// unconfirmed: only joins that may not create the room have entered it, by an entry of the ownership table that may be outdated.
 	unconfirmed bool
 	joining     map[mesh.Identity]time.Time // people who are joining, and until when they are expected
@@ -122,7 +123,7 @@ func newRoom(d *Directory, name mesh.RoomName, meta mesh.Room) *room {
 	meta.SyncStreams = meta.SyncStreams || d.cfg.SyncStreams
 	meta.AskedMetadata = hashOf(meta.Metadata)
 	r := &room{
-		d: d, name: name, meta: meta, role: RoleProvisional, roster: roster.New(d.self),
+		d: d, name: name, meta: meta, asked: meta, opened: time.Now(), role: RoleProvisional, roster: roster.New(d.self),
 		loop:         loop{inbox: make(chan func(), inboxEvents), wake: make(chan struct{}, 1), done: make(chan struct{})},
 		pastProfiles: make(pastProfiles),
 		edges:        make(map[mesh.NodeID]*edge),
@@ -199,7 +200,7 @@ func (r *room) pause(now time.Time) time.Duration {
 	r.mu.Lock()
 	needed := r.role != RoleOwner || len(r.roster.Records) > 0 || r.usage.handles > 0 || r.roster.Pending() > 0
 	r.mu.Unlock()
-	if needed || r.saveIsUrgent() || len(r.edges) > 0 || len(r.creates) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
+	if needed || r.saveIsUrgent() || len(r.edges) > 0 || len(r.saved.writes) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
 		return tick
 	}
 	until := min(r.sequencer.emptySince.Add(r.sequencer.timeout()).Sub(now), idleCheckInterval)
@@ -273,7 +274,7 @@ func (r *room) step() {
 	r.dropOutsiders()
 	r.claim.settleEarly(time.Now())
 	r.takeOwn()
-	r.answerCreates()
+	r.applyWrites()
 	r.saveSettings(time.Now())
 	r.flush()
 }
@@ -344,7 +345,7 @@ func (r *room) finish(must bool) {
 func (r *room) occupied() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.ended && (r.usage.handles > 0 || r.usage.reserved || r.roster.Pending() > 0)
+	return !r.ended && (r.usage.handles > 0 || r.usage.creating > 0 || r.roster.Pending() > 0)
 }
 
 // over reports whether the room has ended. A later join opens a new room.
@@ -375,7 +376,8 @@ func (r *room) enter(why purpose) mesh.Room {
 	case toJoinExisting:
 		r.usage.handles++
 	case toCreate:
-		r.usage.reserved, r.usage.unconfirmed = true, false
+		r.usage.creating++
+		r.usage.unconfirmed = false
 	}
 	return r.meta
 }
@@ -392,6 +394,7 @@ func (r *room) setComplete(complete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.complete = complete
+	r.claim.tookPart = r.claim.tookPart || complete
 }
 
 // confirm notes that the room was open when this node entered it. It reports whether that was in doubt.

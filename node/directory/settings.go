@@ -27,9 +27,12 @@ const (
 
 // savedSettings contains the room's settings in the ownership table.
 type savedSettings struct {
-	kept   mesh.Room // only the settings are set
-	saving bool      // a call is in progress, or the pause after it
-	saveAt time.Time // earliest time of the next call that is not urgent
+	kept    mesh.Room       // only the settings are set
+	seen    string          // the settings of the entry, as compareSaved last saw them
+	visited bool            // as in the table
+	saving  bool            // a call is in progress, or the pause after it
+	saveAt  time.Time       // earliest time of the next call that is not urgent
+	writes  []*pendingWrite // wait for the next call; oldest first
 }
 
 // withSettings returns m with the settings from another record.
@@ -55,8 +58,9 @@ func settingsOf(m mesh.Room) mesh.Room {
 	return m
 }
 
-// encodeSettings returns the string for the ownership table: the settings, and the revision of the record they belong to.
-func encodeSettings(m mesh.Room) string {
+// encodeSettings returns the string for the ownership table: the settings, the revision of the record they belong to, and whether
+// people have been in the room.
+func encodeSettings(m mesh.Room, visited bool) string {
 	if len(m.Metadata)+len(m.Agents) > mesh.MaxMetadataBytes {
 		m.Agents = "" // the table has no space for both; the room's edges still have the list
 	}
@@ -64,7 +68,9 @@ func encodeSettings(m mesh.Room) string {
 	if m.Regions == "" { // The settings of a pinned room are incomplete, so the record of any edge counts as later.
 		kept.Epoch, kept.Version = m.Epoch, max(1, m.Version)
 	}
-	b, err := proto.Marshal(wire.EncodeRoom(kept))
+	w := wire.EncodeRoom(kept)
+	w.Visited = visited
+	b, err := proto.Marshal(w)
 	if err != nil {
 		return "" // the metadata is not valid UTF-8
 	}
@@ -77,6 +83,12 @@ func decodeSettings(s string) (mesh.Room, bool) {
 		return mesh.Room{}, false
 	}
 	return wire.DecodeRoom(w), true
+}
+
+// wasVisited reports whether people have been in the room of an entry.
+func wasVisited(o Ownership) bool {
+	w := new(pb.Room)
+	return proto.Unmarshal([]byte(o.Settings), w) == nil && w.GetVisited()
 }
 
 // withEntry returns the record of a room that opens on this node, completed from its entry in the ownership table.
@@ -104,22 +116,27 @@ func (r *room) saveSettings(now time.Time) {
 	if r.currentRole() != RoleOwner || r.sequencer.releasing || r.saved.saving {
 		return
 	}
-	if now.Before(r.saved.saveAt) && (!r.saveIsUrgent() || !r.d.cluster.Quorum()) {
+	writes := r.takeWrites()
+	if len(writes) == 0 && now.Before(r.saved.saveAt) && (!r.saveIsUrgent() || !r.d.cluster.Quorum()) {
 		return
 	}
-	if now := settingsOf(r.meta); r.saved.kept == now {
+	visited := !r.sequencer.occupiedAt.IsZero()
+	if now := settingsOf(r.meta); len(writes) == 0 && r.saved.visited == visited && r.saved.kept == now {
 		r.saved.kept = now // now shares its strings with meta, which makes the next comparison cheap
 		return
 	}
 	r.saved.saveAt = now.Add(saveInterval)
-	epoch, settings, asked := r.claim.owner.Epoch, encodeSettings(r.meta), settingsOf(r.meta)
+	o, settings, asked := r.claim.owner, encodeSettings(r.meta, visited), settingsOf(r.meta)
 	r.saved.saving = r.d.spawn(func(ctx context.Context) {
 		bounded, cancel := context.WithTimeout(ctx, r.d.cfg.CallTimeout)
 		defer cancel()
-		err := r.d.keeper.Describe(bounded, r.name, epoch, settings)
+		err := r.d.keeper.Describe(bounded, r.name, o.Epoch, settings)
 		pause := max(time.Second/maxSavesPerSecond, time.Duration(len(settings))*time.Second/maxSavedBytesPerSecond)
 		if err != nil {
 			pause = saveInterval
+			refuse(writes)
+		} else {
+			acknowledge(writes, o)
 		}
 		wait.For(ctx, time.Until(now.Add(pause)))
 		r.post(ctx, func() {
@@ -128,11 +145,23 @@ func (r *room) saveSettings(now time.Time) {
 			case err != nil:
 				r.saved.saveAt = time.Now().Add(jitter(saveRetry))
 				r.d.log.Debug("settings of the room not saved", "room", r.name, "err", err)
-			case r.claim.owner.Epoch == epoch:
-				r.saved.kept = asked
+			case r.claim.owner.Epoch == o.Epoch:
+				r.saved.kept, r.saved.visited = asked, visited
 			}
 		})
 	})
+}
+
+// compareSaved notices a save that was committed after its call had failed: an earlier one of this owner, or one of its former process.
+func (r *room) compareSaved(o Ownership) {
+	if r.currentRole() != RoleOwner || o.Epoch != r.claim.owner.Epoch || r.saved.saving || o.Settings == r.saved.seen {
+		return
+	}
+	r.saved.seen = o.Settings
+	if kept, ok := decodeSettings(o.Settings); ok {
+		r.saved.kept, kept.ID = settingsOf(kept), o.ID
+		r.sequencer.restore(wire.EncodeRoom(kept))
+	}
 }
 
 // configure applies a CreateRoom request to an open room. Only the settings in the request change. A repeated request changes nothing,

@@ -115,7 +115,7 @@ func TestOwnerDecidesForAllNodes(t *testing.T) {
 			require.ErrorIs(t, c.nodes[id].MayJoin(ctx, call, Newcomer{Identity: "bob"}), ErrFull, id)
 		}
 		c.quorum(false, abc...)
-		require.NoError(t, b.EndRoom(ctx, call))
+		require.ErrorIs(t, b.EndRoom(ctx, call), ErrUnavailable)
 		for _, id := range abc {
 			require.Empty(t, c.nodes[id].Figures(ctx, []mesh.RoomName{call}), id)
 		}

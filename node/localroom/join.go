@@ -106,7 +106,7 @@ func (g *Registry) admit(ctx context.Context, req signal.JoinRequest) (*Room, er
 		case <-ctx.Done():
 		}
 	}
-	return nil, errors.New("localroom: the room ended while joining")
+	return nil, &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "the room ended while joining: try again"}
 }
 
 func newcomerOf(req signal.JoinRequest) directory.Newcomer {

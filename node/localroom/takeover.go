@@ -120,6 +120,7 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	}
 	s := newSession(newSeat(r, req, nil))
 	s.record, s.timeline.former = record, record.Node
+	s.record.FirstNode = cmp.Or(record.FirstNode, record.Node)
 	s.timeline.moved = true
 	s.record.Version += directory.MoveVersions
 	s.arrival = &arrival{at: time.Now(), joins: !req.Reconnect, missing: map[mesh.SourceID]time.Time{}}

@@ -2626,6 +2626,7 @@ type Room struct {
 	AskedMetadata    uint64                 `protobuf:"fixed64,15,opt,name=asked_metadata,json=askedMetadata,proto3" json:"asked_metadata,omitempty"`        // hash of the metadata in the request that created the room; a repeated request changes nothing
 	Agents           []byte                 `protobuf:"bytes,20,opt,name=agents,proto3" json:"agents,omitempty"`                                             // JSON of package internal/dispatch
 	Regions          string                 `protobuf:"bytes,21,opt,name=regions,proto3" json:"regions,omitempty"`                                           // to which the room is pinned: sorted, with commas between them
+	Visited          bool                   `protobuf:"varint,22,opt,name=visited,proto3" json:"visited,omitempty"`                                          // only in the ownership table: people have been in the room, so its departure timeout applies
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2779,6 +2780,13 @@ func (x *Room) GetRegions() string {
 	return ""
 }
 
+func (x *Room) GetVisited() bool {
+	if x != nil {
+		return x.Visited
+	}
+	return false
+}
+
 type Participant struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Id               string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2805,6 +2813,7 @@ type Participant struct {
 	Backups          []*Backup              `protobuf:"bytes,32,rep,name=backups,proto3" json:"backups,omitempty"`                                  // of its own sources, while others need them
 	BackupsWanted    []string               `protobuf:"bytes,33,rep,name=backups_wanted,json=backupsWanted,proto3" json:"backups_wanted,omitempty"` // IDs of sources that the participant can only decode in their second codec
 	Profile          uint64                 `protobuf:"fixed64,34,opt,name=profile,proto3" json:"profile,omitempty"`                                // hash of name, metadata and attributes in its token, once these have changed; 0 before
+	FirstNode        string                 `protobuf:"bytes,35,opt,name=first_node,json=firstNode,proto3" json:"first_node,omitempty"`             // where the session began, if it has moved since
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3005,6 +3014,13 @@ func (x *Participant) GetProfile() uint64 {
 		return x.Profile
 	}
 	return 0
+}
+
+func (x *Participant) GetFirstNode() string {
+	if x != nil {
+		return x.FirstNode
+	}
+	return ""
 }
 
 // Backup is a source in its second codec.
@@ -3914,7 +3930,7 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\fparticipants\x18\x02 \x01(\rR\fparticipants\x12\x1e\n" +
 	"\n" +
 	"publishers\x18\x03 \x01(\rR\n" +
-	"publishers\"\x9b\x04\n" +
+	"publishers\"\xb5\x04\n" +
 	"\x04Room\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -3935,7 +3951,8 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"limited_at\x18\x0e \x01(\x03R\tlimitedAt\x12%\n" +
 	"\x0easked_metadata\x18\x0f \x01(\x06R\raskedMetadata\x12\x16\n" +
 	"\x06agents\x18\x14 \x01(\fR\x06agents\x12\x18\n" +
-	"\aregions\x18\x15 \x01(\tR\aregions\"\xfd\a\n" +
+	"\aregions\x18\x15 \x01(\tR\aregions\x12\x18\n" +
+	"\avisited\x18\x16 \x01(\bR\avisited\"\x9c\b\n" +
 	"\vParticipant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
@@ -3967,7 +3984,9 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"dataWanted\x127\n" +
 	"\abackups\x18  \x03(\v2\x1d.meridian.directory.v1.BackupR\abackups\x12%\n" +
 	"\x0ebackups_wanted\x18! \x03(\tR\rbackupsWanted\x12\x18\n" +
-	"\aprofile\x18\" \x01(\x06R\aprofile\x1a=\n" +
+	"\aprofile\x18\" \x01(\x06R\aprofile\x12\x1d\n" +
+	"\n" +
+	"first_node\x18# \x01(\tR\tfirstNode\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"h\n" +

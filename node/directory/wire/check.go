@@ -121,6 +121,11 @@ func checkParticipant(p *pb.Participant) error {
 	if _, err := mesh.ParseNodeID(p.GetNode()); err != nil {
 		return fmt.Errorf("%w: %w", ErrFrame, err)
 	}
+	if first := p.GetFirstNode(); first != "" {
+		if _, err := mesh.ParseNodeID(first); err != nil {
+			return fmt.Errorf("%w: %w", ErrFrame, err)
+		}
+	}
 	if p.GetState() > uint32(mesh.StateDisconnected) {
 		return fmt.Errorf("%w: participant state %d", ErrFrame, p.GetState())
 	}

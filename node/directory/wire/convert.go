@@ -17,7 +17,7 @@ func EncodeParticipant(p mesh.Participant) *pb.Participant {
 	w := &pb.Participant{
 		Id: string(p.ID), Identity: string(p.Identity), Name: p.Name, Metadata: p.Metadata, Attributes: maps.Clone(p.Attributes),
 		Kind: p.Kind, State: uint32(p.State), Permission: EncodePermission(p.Permission), JoinedAt: timeToWire(p.JoinedAt),
-		Version: p.Version, Node: string(p.Node), Region: string(p.Region), ClientProtocol: p.ClientProtocol,
+		Version: p.Version, Node: string(p.Node), FirstNode: string(p.FirstNode), Region: string(p.Region), ClientProtocol: p.ClientProtocol,
 		Capabilities: slices.Clone(p.Capabilities), Publisher: p.Publisher, DisconnectReason: p.DisconnectReason,
 	}
 	if p.Quality != (mesh.Quality{}) {
@@ -50,7 +50,7 @@ func DecodeParticipant(w *pb.Participant) mesh.Participant {
 		ID: mesh.ParticipantID(w.GetId()), Identity: mesh.Identity(w.GetIdentity()), Name: w.GetName(), Metadata: w.GetMetadata(),
 		Attributes: w.GetAttributes(), Kind: w.GetKind(), State: mesh.ParticipantState(w.GetState()),
 		Permission: DecodePermission(w.GetPermission()), JoinedAt: timeFromWire(w.GetJoinedAt()), Version: w.GetVersion(),
-		Node: mesh.NodeID(w.GetNode()), Region: mesh.Region(w.GetRegion()), ClientProtocol: w.GetClientProtocol(),
+		Node: mesh.NodeID(w.GetNode()), FirstNode: mesh.NodeID(w.GetFirstNode()), Region: mesh.Region(w.GetRegion()), ClientProtocol: w.GetClientProtocol(),
 		Capabilities: w.GetCapabilities(), Publisher: w.GetPublisher(), DisconnectReason: w.GetDisconnectReason(),
 		Profile: w.GetProfile(),
 	}
