@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
@@ -10,6 +12,8 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -43,7 +47,7 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 	wc.Receivers, wc.Dir = n.cfg.Webhooks, filepath.Join(n.cfg.DataDir, "webhooks")
 	wc.Networks = n.cfg.Media.Recording.WebhookNetworks
 	n.webhooks, err = webhook.New(wc, webhook.Deps{
-		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects,
+		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects, Ended: n.endedSubjects, Execute: n.executeWill,
 		Signer: func(key string) (string, string) {
 			keys := n.apiKeys()
 			if _, known := keys[key]; key != "" && !known { // removed since the start
@@ -66,19 +70,86 @@ func (n *Node) sendWebhook(e directory.Event) {
 	if !n.webhooks.Wanted(e.Room.Name.Project()) {
 		return
 	}
+	event, err := webhookOf(e)
+	var will webhook.Event
+	if err == nil {
+		will, err = willOf(e)
+	}
+	switch {
+	case err != nil:
+		n.log.Error("webhook event not sent", "room", e.Room.Name, "err", err)
+	case will.ID == "":
+		n.webhooks.Add(event)
+	default:
+		n.webhooks.Begin(event, will, webhook.Subject{Room: e.Room.ID, Participant: e.Participant.ID, Absences: e.Absences})
+	}
+}
+
+func webhookOf(e directory.Event) (webhook.Event, error) {
 	out := api.RoomEvent{Name: eventNames[e.Type], Time: e.Time, Absences: e.Absences, Room: api.RoomInfo{Room: e.Room, Participants: e.Participants, Publishers: e.Publishers}}
-	if e.Participant.ID != "" {
-		out.Participant = &e.Participant
+	if p := &e.Participant; p.ID != "" {
+		p.Node = cmp.Or(p.FirstNode, p.Node) // The node is part of the event's ID, which a move must not change.
+		out.Participant = p
 	}
 	if e.Source.ID != "" {
 		out.Source = &e.Source
 	}
 	id, body, err := out.Webhook()
-	if err != nil {
-		n.log.Error("webhook event not sent", "room", e.Room.Name, "err", err)
-		return
+	return webhook.Event{ID: id, Name: out.Name, Room: e.Room.Name, Regions: e.Room.Regions, Epoch: e.Room.Epoch, Body: body}, err
+}
+
+// willOf returns the event that ends what another begins, or a zero one. It lacks long metadata, because it is stored for each participant.
+func willOf(e directory.Event) (webhook.Event, error) {
+	const maxBytes = 4 << 10
+	p := &e.Participant
+	switch e.Type {
+	case directory.RoomStarted:
+		e.Type = directory.RoomFinished
+	case directory.ParticipantJoined:
+		e.Type, p.State, p.DisconnectReason, p.Sources = directory.ParticipantLeft, mesh.StateDisconnected, directory.ReasonConnectionTimeout, nil
+	default:
+		return webhook.Event{}, nil
 	}
-	n.webhooks.Add(webhook.Event{ID: id, Name: out.Name, Room: e.Room.Name, Regions: e.Room.Regions, Epoch: e.Room.Epoch, Body: body})
+	e.Participants, e.Publishers = 0, 0
+	if will, err := webhookOf(e); len(will.Body) <= maxBytes {
+		return will, err
+	}
+	e.Room.Metadata, p.Metadata, p.Attributes = "", "", nil
+	return webhookOf(e)
+}
+
+// endedSubjects is webhook.Deps.Ended. What the directory cannot tell now is asked again later.
+func (n *Node) endedSubjects(ctx context.Context, room mesh.RoomName, subjects []webhook.Subject) map[webhook.Subject]bool {
+	byRoom, ended := map[mesh.RoomID][]webhook.Subject{}, map[webhook.Subject]bool{}
+	for _, s := range subjects {
+		byRoom[s.Room] = append(byRoom[s.Room], s)
+	}
+	for id, subjects := range byRoom {
+		var present map[mesh.ParticipantID]bool
+		open, err := n.directory.IsOpen(ctx, room, id)
+		if open && slices.ContainsFunc(subjects, func(s webhook.Subject) bool { return s.Participant != "" }) {
+			present, err = n.directory.Attendance(ctx, room, id)
+		}
+		for _, s := range subjects {
+			if err == nil && (!open || s.Participant != "" && !present[s.Participant]) {
+				ended[s] = true
+			}
+		}
+	}
+	return ended
+}
+
+// executeWill is webhook.Deps.Execute. It gives the event the present time.
+func (n *Node) executeWill(ctx context.Context, room mesh.RoomName, of webhook.Subject, body []byte) ([]byte, error) {
+	if of.Participant != "" {
+		n.directory.NoteAbsent(ctx, room, of.Room, of.Participant, of.Absences)
+	}
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(body, &fields) != nil || fields == nil {
+		return nil, errors.New("node: the webhook event is not a JSON object")
+	}
+	fields["createdAt"] = fmt.Appendf(nil, `"%d"`, time.Now().Unix())
+	return json.Marshal(fields)
 }
 
 func (n *Node) webhookStatus() (all []api.WebhookStatus) {

@@ -326,6 +326,9 @@ func (w *Webhooks) forgetPast(past []*pb.Room, returned map[string]bool) {
 		last := position{m.GetEpoch(), m.GetNumber()}
 		for q := range w.queuesOf(mesh.RoomName(m.GetName())) {
 			for _, e := range slices.Clone(q.events) {
+				if q.receiver.keepsWills() && e.at.epoch != last.epoch { // It may never have been copied.
+					continue
+				}
 				if e.loaded && e.home == w.self && e.at.compare(last) <= 0 && !returned[e.key] {
 					e.copies = nil // The node that has taken it over may still have to send it.
 					w.remove(e)

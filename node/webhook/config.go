@@ -67,8 +67,11 @@ func (r Receiver) Check() error {
 
 // host returns the receiver's name in logs and metrics. A path may be secret.
 func (r Receiver) host() string {
-	if r.URL == requestedURL {
+	switch r.URL {
+	case requestedURL:
 		return requestedHost
+	case willsURL:
+		return willsHost
 	}
 	u, err := url.Parse(r.URL)
 	if err != nil {

@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -14,9 +15,10 @@ import (
 
 const (
 	adoptInterval = time.Second
-	askInterval   = time.Minute // between two questions about copies whose removal may have been missed
-	maxAsked      = 10_000      // keys in one request
-	batchBytes    = 1 << 20     // bodies in one message; a single event may be larger
+	askInterval   = time.Minute     // between two questions about copies whose removal may have been missed
+	askReturned   = 3 * time.Second // after a node has returned, until the first of those questions
+	maxAsked      = 10_000          // keys in one request
+	batchBytes    = 1 << 20         // bodies in one message; a single event may be larger
 )
 
 // copying is the state of the copies. It is guarded by Webhooks.mu.
@@ -25,6 +27,7 @@ type copying struct {
 	again    bool                     // The homes have changed, so all events are looked at.
 	outbox   map[mesh.NodeID][]*event // It has an entry while copyTo runs for a node.
 	senders  map[mesh.NodeID]*sender
+	returned map[mesh.NodeID]time.Time // They have not been asked about the copies since.
 	wake     chan struct{}
 }
 
@@ -68,6 +71,7 @@ func (w *Webhooks) keepCopying(ctx context.Context) {
 			w.distribute()
 		case now := <-adopting.C:
 			w.adoptFromFailed(now)
+			w.askReturnedNodes(ctx, now)
 		case now := <-asking.C:
 			w.askAboutCopies(ctx, now)
 		}
@@ -247,15 +251,39 @@ func (w *Webhooks) askAboutCopies(ctx context.Context, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for node, events := range w.copiesBySender() {
-		x := new(pb.Exchange)
-		for _, e := range events {
-			if now.Sub(e.created) > askInterval && len(x.Ask) < maxAsked {
-				x.Ask = append(x.Ask, e.key)
-			}
+		w.askAbout(ctx, node, events, now.Add(-askInterval))
+	}
+}
+
+func (w *Webhooks) noteReturn(node mesh.NodeID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.copies.returned[node] = time.Now()
+}
+
+// askReturnedNodes finds the events that a node has lost with its disk, if it has returned too soon for them to be adopted.
+func (w *Webhooks) askReturnedNodes(ctx context.Context, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	copies := sync.OnceValue(w.copiesBySender)
+	for node, at := range w.copies.returned {
+		if now.Sub(at) >= askReturned {
+			delete(w.copies.returned, node)
+			w.askAbout(ctx, node, copies()[node], at)
 		}
-		if len(x.Ask) > 0 && w.ctx != nil && w.cluster.Alive(node) {
-			w.wg.Go(func() { w.ask(ctx, node, x) })
+	}
+}
+
+// askAbout asks a node, in the background, about those of its events that happened before a time. The caller holds mu.
+func (w *Webhooks) askAbout(ctx context.Context, node mesh.NodeID, events []*event, before time.Time) {
+	x := new(pb.Exchange)
+	for _, e := range events {
+		if e.created.Before(before) && len(x.Ask) < maxAsked {
+			x.Ask = append(x.Ask, e.key)
 		}
+	}
+	if len(x.Ask) > 0 && w.ctx != nil && w.cluster.Alive(node) {
+		w.wg.Go(func() { w.ask(ctx, node, x) })
 	}
 }
 

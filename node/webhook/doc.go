@@ -16,6 +16,8 @@
 //	the node restarts           │ it continues with its journal, except for events that another node has taken over
 //	node and copy are both lost │ their events are lost, and so are those of the last moment (Config.CopyAfter) of a node that never returns
 //
+// An event that begins a room or a visit leaves a will: the event that ends it, in case no owner can announce that (wills.go).
+//
 // An event can be repeated, also after later events of its room if two nodes could not reach each other. Its ID stays the same. A failed node's
 // events can come after those of the new owner if both homes of the room are new by then, because only their node moves the copies.
 //
@@ -28,7 +30,7 @@
 //
 // # Entry points
 //
-// [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Safe], [Webhooks.Status]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that
+// [New], [Webhooks.Run], [Webhooks.Add], [Webhooks.Begin], [Webhooks.Safe], [Webhooks.Status]; [Webhooks.CheckRequestedBy] and [Webhooks.AddFor] for receivers that
 // requests name; [Webhooks.EraseIn]. [Deps] contains the functions of the node that the package uses.
 //
 // # Goroutines
@@ -36,6 +38,7 @@
 //   - Run: writes the journal.
 //   - keepClaiming, one: claims rooms. It starts one per node that it asks.
 //   - keepCopying, one: finds the events to copy, and adopts those of failed nodes. It starts one per node that copies wait for.
+//   - keepExecuting, one: finds the wills to execute, in up to Config.Parallel more.
 //   - deliver, at most Config.Parallel per receiver: one request each.
 //
 // Requests of other nodes are answered in goroutines of the cluster. Run waits for all others.
@@ -44,7 +47,7 @@
 //
 // Per receiver at most Config.MaxEvents and MaxBytes wait on a node, copies included; the journal takes up to three times as much while it is
 // rewritten. Beyond, and after Config.MaxAge, the oldest events are dropped and counted. If the disk is full, events wait in memory, within the same
-// limits.
+// limits. The wills of a project count as one more receiver, and do not age.
 //
 // # References
 //

@@ -54,6 +54,7 @@ type storedEvent struct {
 	Home    mesh.NodeID     `json:"home"`
 	To      Receiver        `json:"to,omitzero"` // if a request has named the receiver
 	Regions mesh.Pin        `json:"regions,omitempty"`
+	Subject Subject         `json:"subject,omitzero"` // of a will
 	Body    json.RawMessage `json:"body"`
 }
 

@@ -82,7 +82,7 @@ func (w *Webhooks) load() {
 func (s *storedEvent) event(r *receiver) *event {
 	return &event{
 		key: s.Key, id: s.ID, room: r.room(s.Room), at: position{s.Epoch, s.Number}, name: s.Name, created: time.Unix(0, s.Created),
-		size: len(s.Body), body: s.Body, home: s.Home, to: s.To, regions: s.Regions,
+		size: len(s.Body), body: s.Body, home: s.Home, to: s.To, regions: s.Regions, subject: s.Subject,
 	}
 }
 
@@ -90,7 +90,7 @@ func (s *storedEvent) event(r *receiver) *event {
 func (e *event) stored() *storedEvent {
 	return &storedEvent{
 		Key: e.key, ID: e.id, URL: e.room.receiver.URL, Room: e.room.name, Epoch: e.at.epoch, Number: e.at.number, Name: e.name,
-		Created: e.created.UnixNano(), Home: e.home, To: e.to, Regions: e.regions, Body: json.RawMessage(e.body),
+		Created: e.created.UnixNano(), Home: e.home, To: e.to, Regions: e.regions, Subject: e.subject, Body: json.RawMessage(e.body),
 	}
 }
 

@@ -34,6 +34,10 @@ type event struct {
 	loaded  bool        // waited before this node started, so another one may have delivered it since
 	removed bool
 
+	will        *event  // ends what this event begins; nil if there is none, or another process has announced it
+	subject     Subject // set in a will
+	seemedEnded bool    // Deps.Ended has named the subject last time; only checkWills uses it
+
 	copies    []mesh.NodeID // They may have a copy, and learn of the delivery.
 	keeper    mesh.NodeID   // It has confirmed its copy. It is empty if none has.
 	takenFrom []mesh.NodeID // They have handed the event over to this node.

@@ -37,7 +37,7 @@ func (w *Webhooks) setReceivers(p mesh.Project, wanted []Receiver) {
 		if slices.Contains(list, r) {
 			continue
 		}
-		if r.count > 0 {
+		if r.count > 0 && !r.keepsWills() {
 			w.metrics.dropped.WithLabelValues(dropUnknown).Add(float64(r.count))
 			w.log.Warn("webhook events dropped: their project no longer has the URL", "project", p.String(), "receiver", r.host, "events", r.count)
 		}
@@ -54,6 +54,7 @@ func (w *Webhooks) followProjects(all *project.Set) {
 	for _, p := range all.All()[1:] {
 		if p.Closed {
 			w.presumeReceiver(p.ID, requestedURL)
+			w.presumeReceiver(p.ID, willsURL)
 			continue
 		}
 		var wanted []Receiver
@@ -61,7 +62,7 @@ func (w *Webhooks) followProjects(all *project.Set) {
 			for _, hook := range p.Settings.Webhooks {
 				wanted = append(wanted, Receiver(hook))
 			}
-			wanted = append(wanted, Receiver{URL: requestedURL})
+			wanted = append(wanted, Receiver{URL: requestedURL}, Receiver{URL: willsURL})
 		}
 		w.setReceivers(p.ID, wanted)
 	}
@@ -89,11 +90,16 @@ func (w *Webhooks) receiver(p mesh.Project, url string) *receiver {
 // them. The caller holds mu.
 func (w *Webhooks) presumeReceiver(id mesh.Project, url string) *receiver {
 	r := w.receiver(id, url)
-	if p := w.deps.Projects.Current().Get(id); r == nil && id != mesh.DefaultProject && (p == nil || p.Closed) {
+	if r == nil && w.unknownProject(id) {
 		r = newReceiver(id, Receiver{URL: url})
 		w.receivers[id] = append(w.receivers[id], r)
 	}
 	return r
+}
+
+func (w *Webhooks) unknownProject(id mesh.Project) bool {
+	p := w.deps.Projects.Current().Get(id)
+	return id != mesh.DefaultProject && (p == nil || p.Closed)
 }
 
 // allReceivers returns the receivers of all projects, those of each in their order. The caller holds mu.

@@ -65,12 +65,12 @@ func (w *Webhooks) AddFor(to Receiver, index int, e Event) {
 	defer w.mu.Unlock()
 	if r := w.receiver(e.Room.Project(), requestedURL); r != nil {
 		to.Key = cmp.Or(to.Key, w.receivers[r.project][0].Key)
-		w.add(r, to, e)
+		w.add(r, e, func(queued *event) { queued.to = to })
 	}
 }
 
 // requested reports whether a receiver is the queue of those that requests name.
 func (r *receiver) requested() bool { return r.URL == requestedURL }
 
-// idle reports whether a receiver is the queue of requested ones, and has nothing to show.
-func (r *receiver) idle() bool { return r.requested() && r.count+r.copied == 0 }
+// idle reports whether a receiver has nothing to show: it is the queue of wills, or an empty one of requested receivers.
+func (r *receiver) idle() bool { return r.keepsWills() || r.requested() && r.count+r.copied == 0 }

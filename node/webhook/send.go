@@ -67,7 +67,7 @@ func (w *Webhooks) schedule(q *room) {
 
 // list appends the room to those that may send if it has an event to send and nothing prevents it. The caller holds mu.
 func (w *Webhooks) list(q *room) {
-	if w.ctx == nil || q.busy || q.listed || q.retry != nil || !q.claimed || q.due(w.self) == nil {
+	if w.ctx == nil || q.receiver.keepsWills() || q.busy || q.listed || q.retry != nil || !q.claimed || q.due(w.self) == nil {
 		return
 	}
 	if held := time.Until(q.heldTill); held > 0 {
@@ -94,9 +94,17 @@ func (w *Webhooks) start(r *receiver) {
 			w.list(q)
 			continue
 		}
+		if w.awaitsWill(e) {
+			w.retryIn(q, min(time.Millisecond+time.Since(e.created)/8, time.Second))
+			continue
+		}
 		q.busy = true
 		r.active++
 		ctx := w.ctx
+		if wills := w.willsBefore(e); len(wills) > 0 {
+			w.wg.Go(func() { w.executeBefore(ctx, e, wills) })
+			continue
+		}
 		to, client := w.destination(e)
 		w.wg.Go(func() { w.deliver(ctx, e, to, client) })
 	}
@@ -147,6 +155,7 @@ func (w *Webhooks) deliver(ctx context.Context, e *event, to Receiver, client *h
 	case err == nil:
 		w.metrics.requests.WithLabelValues(result).Inc()
 		w.remove(e)
+		w.dropWills(e)
 		q.failures, q.problem, q.silent = 0, "", false
 		if !r.requested() { // whose events go to many servers, so that one says nothing of another
 			r.taken++

@@ -37,6 +37,8 @@ func (w *Webhooks) join() {
 	w.cluster.Subscribe(func(c cluster.Change) {
 		if !c.Live {
 			w.copyAgain(c.Node)
+		} else {
+			w.noteReturn(c.Node)
 		}
 	})
 }
@@ -107,10 +109,11 @@ func (w *Webhooks) yield(e *event, to mesh.NodeID) {
 	w.setHome(e, to)
 }
 
-// had reports whether an event that is not here any more was in the journal. The caller holds mu.
+// had reports whether an event that is not here any more was delivered or dropped. For one from before the start that is unknown,
+// because the journal may be an outdated one.
 func (w *Webhooks) had(key string) bool {
 	number, err := strconv.ParseUint(key[strings.LastIndexByte(key, '-')+1:], 36, 64)
-	return err == nil && w.journal != nil && number >= uint64(w.journal.created.UnixNano()) // #nosec G115 -- after 1970
+	return err == nil && number >= uint64(w.started.UnixNano()) // #nosec G115 -- after 1970
 }
 
 // keep queues an event whose home is another node. It returns nil if its receiver is not configured here, or the event is not valid. The caller
@@ -118,6 +121,9 @@ func (w *Webhooks) had(key string) bool {
 func (w *Webhooks) keep(home mesh.NodeID, m *pb.Event) *event {
 	name, err := mesh.ParseQualifiedRoom(m.GetAt().GetName())
 	r := w.receiver(name.Project(), m.GetUrl())
+	if r == nil && err == nil && time.Since(w.started) < joinTimeout { // A new node gets copies before it knows the projects.
+		r = w.presumeReceiver(name.Project(), m.GetUrl())
+	}
 	if r == nil || err != nil || m.GetKey() == "" || len(m.GetBody()) == 0 || !json.Valid(m.GetBody()) {
 		return nil
 	}
@@ -127,7 +133,7 @@ func (w *Webhooks) keep(home mesh.NodeID, m *pb.Event) *event {
 	e := &event{
 		key: m.GetKey(), id: m.GetId(), room: r.room(name), at: position{m.GetAt().GetEpoch(), m.GetAt().GetNumber()}, name: m.GetName(),
 		created: time.Unix(0, m.GetCreated()), size: len(m.GetBody()), body: m.GetBody(), home: home, to: Receiver{m.GetRequestedUrl(), m.GetRequestedKey()},
-		regions: mesh.Pin(m.GetRegions()),
+		regions: mesh.Pin(m.GetRegions()), subject: Subject{mesh.RoomID(m.GetRoomId()), mesh.ParticipantID(m.GetParticipant()), m.GetAbsences()},
 	}
 	w.insert(e)
 	return e
@@ -137,6 +143,7 @@ func (e *event) message(body []byte) *pb.Event {
 	return &pb.Event{
 		Key: e.key, Id: e.id, Url: e.room.receiver.URL, At: &pb.Room{Name: string(e.room.name), Epoch: e.at.epoch, Number: e.at.number}, Name: e.name,
 		Created: e.created.UnixNano(), Body: body, RequestedUrl: e.to.URL, RequestedKey: e.to.Key, Regions: string(e.regions),
+		RoomId: string(e.subject.Room), Participant: string(e.subject.Participant), Absences: e.subject.Absences,
 	}
 }
 

@@ -32,7 +32,7 @@ type Event struct {
 	Regions mesh.Pin // Only nodes in these regions keep a copy, or take it over.
 }
 
-// Deps contains what Webhooks needs of the node. No function may block.
+// Deps contains what Webhooks needs of the node. Only Ended and Execute may block.
 type Deps struct {
 	Cluster *cluster.Cluster
 	// Net reaches the other nodes if Cluster is nil.
@@ -50,6 +50,10 @@ type Deps struct {
 
 	// Joined reports whether the node knows the mesh, so that it can find out what became of events from before its start.
 	Joined func() bool
+	// Ended returns those subjects of Begin that are known to have ended. May be nil if no node calls Begin.
+	Ended func(ctx context.Context, room mesh.RoomName, subjects []Subject) map[Subject]bool
+	// Execute is called when a will is about to be sent, and returns its final body. Required with Ended.
+	Execute func(ctx context.Context, room mesh.RoomName, of Subject, body []byte) ([]byte, error)
 	// Projects has the receivers and keys of the projects besides the default one. May be nil.
 	Projects *project.Table
 	// Signer returns the API key for the one in a Receiver of the default project, and its secret, which is empty if the key does not exist.
@@ -67,6 +71,7 @@ type Webhooks struct {
 	log     *slog.Logger
 	metrics *metrics
 	self    mesh.NodeID
+	started time.Time
 	client  *http.Client
 	guarded *http.Client // for receivers that requests name
 
@@ -77,7 +82,7 @@ type Webhooks struct {
 	mu        sync.Mutex
 	wg        sync.WaitGroup               // Add only under mu and while ctx is set
 	ctx       context.Context              // guarded by mu; nil unless Run is running
-	receivers map[mesh.Project][]*receiver // guarded by mu; one of each list is for those that requests name
+	receivers map[mesh.Project][]*receiver // guarded by mu; one of each list is for those that requests name, and one for wills
 	events    map[string]*event
 	known     map[string]bool // receiver.eventKey of each event, to recognise those that are announced again
 	number    uint64          // of the latest event
@@ -100,12 +105,12 @@ type changes struct {
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Webhooks, error) {
 	var errs []error
 	w := &Webhooks{
-		cfg: cfg, deps: deps, log: log,
+		cfg: cfg, deps: deps, log: log, started: time.Now(),
 		claims: claiming{
 			done: map[mesh.RoomName]claim{}, running: map[mesh.RoomName]*attempt{}, asking: map[mesh.NodeID][]*attempt{}, stalled: map[mesh.NodeID]bool{},
 			delivered: map[string]time.Time{}, past: map[mesh.RoomName]position{}, wake: make(chan struct{}, 1),
 		},
-		copies: copying{outbox: map[mesh.NodeID][]*event{}, senders: map[mesh.NodeID]*sender{}, wake: make(chan struct{}, 1)},
+		copies: copying{outbox: map[mesh.NodeID][]*event{}, returned: map[mesh.NodeID]time.Time{}, senders: map[mesh.NodeID]*sender{}, wake: make(chan struct{}, 1)},
 		events: map[string]*event{}, known: map[string]bool{}, changes: changes{wake: make(chan struct{}, 1)}, rewrites: make(chan chan<- bool),
 	}
 	for i, r := range cfg.Receivers {
@@ -120,7 +125,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 		return nil, err
 	}
 	w.receivers = map[mesh.Project][]*receiver{}
-	w.setReceivers(mesh.DefaultProject, append(slices.Clone(cfg.Receivers), Receiver{URL: requestedURL}))
+	w.setReceivers(mesh.DefaultProject, append(slices.Clone(cfg.Receivers), Receiver{URL: requestedURL}, Receiver{URL: willsURL}))
 	w.client, w.guarded = w.newClient(false), w.newClient(true)
 	w.cluster = clusterOf(deps, log)
 	w.self, w.metrics = w.cluster.Self(), newMetrics(reg, w)
@@ -141,6 +146,7 @@ func (w *Webhooks) Run(ctx context.Context) error {
 	}
 	w.wg.Go(func() { w.keepClaiming(ctx) })
 	w.wg.Go(func() { w.keepCopying(ctx) })
+	w.wg.Go(func() { w.keepExecuting(ctx) })
 	w.mu.Unlock()
 	w.keepJournal(ctx)
 	w.mu.Lock()
@@ -163,23 +169,30 @@ func (w *Webhooks) Run(ctx context.Context) error {
 func (w *Webhooks) Add(e Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.addToAll(e, func(*event) {})
+}
+
+// addToAll is add for every receiver that gets all events of the room's project. The caller holds mu.
+func (w *Webhooks) addToAll(e Event, complete func(*event)) {
 	for _, r := range w.receivers[e.Room.Project()] {
-		if !r.requested() {
-			w.add(r, Receiver{}, e)
+		if !r.requested() && !r.keepsWills() {
+			w.add(r, e, complete)
 		}
 	}
 }
 
-// add queues an event of this node. The caller holds mu.
-func (w *Webhooks) add(r *receiver, to Receiver, e Event) {
+// add queues an event of this node, after complete has set its further fields. The caller holds mu.
+func (w *Webhooks) add(r *receiver, e Event, complete func(*event)) {
 	if w.known[r.eventKey(e.ID)] {
 		return // a new owner announced it again
 	}
 	w.number = max(w.number+1, uint64(time.Now().UnixNano())) // #nosec G115 -- after 1970
-	w.insert(&event{
+	queued := &event{
 		key: string(w.self) + "-" + strconv.FormatUint(w.number, 36), id: e.ID, room: r.room(e.Room), at: position{e.Epoch, w.number},
-		name: e.Name, created: time.Now(), size: len(e.Body), body: e.Body, home: w.self, to: to, regions: e.Regions,
-	})
+		name: e.Name, created: time.Now(), size: len(e.Body), body: e.Body, home: w.self, regions: e.Regions,
+	}
+	complete(queued)
+	w.insert(queued)
 }
 
 // insert queues an event from any node. The caller holds mu.
@@ -236,6 +249,7 @@ func (w *Webhooks) drop(e *event, reason string) {
 	if e.home == w.self {
 		w.metrics.dropped.WithLabelValues(reason).Inc()
 		w.log.Warn("webhook event dropped", "reason", reason, "room", e.room.name, "event", e.name, "receiver", e.room.receiver.host)
+		defer w.dropWills(e)
 	}
 	w.remove(e)
 }

@@ -116,7 +116,7 @@ type Answer struct {
 	Busy          []string               `protobuf:"bytes,6,rep,name=busy,proto3" json:"busy,omitempty"`       // claimed rooms of which an event is being sent: claim them again in a moment
 	Past          []*Room                `protobuf:"bytes,3,rep,name=past,proto3" json:"past,omitempty"`       // for claimed rooms: the last event of other nodes that the answering node took over
 	Gone          []string               `protobuf:"bytes,4,rep,name=gone,proto3" json:"gone,omitempty"`       // the asked keys of events that have been delivered or dropped
-	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"` // the asked keys of events that the answering node has lost with its disk: the sender delivers them
+	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"` // the asked keys of events that the answering node may have lost with its disk: the sender delivers them
 	Sources       []*Source              `protobuf:"bytes,7,rep,name=sources,proto3" json:"sources,omitempty"` // further nodes from which to claim
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -317,17 +317,21 @@ func (x *Room) GetNumber() uint64 {
 
 // Event is an event for one receiver.
 type Event struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // unique in the mesh
-	Url           string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"` // of the receiver
-	At            *Room                  `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`                                     // such as participant_joined
-	Created       int64                  `protobuf:"varint,5,opt,name=created,proto3" json:"created,omitempty"`                              // nanoseconds since 1970
-	Body          []byte                 `protobuf:"bytes,6,opt,name=body,proto3" json:"body,omitempty"`                                     // JSON, as the receiver gets it
-	Id            string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // as in the body
-	RequestedUrl  string                 `protobuf:"bytes,8,opt,name=requested_url,json=requestedUrl,proto3" json:"requested_url,omitempty"` // of a receiver that a request has named; url is "requested:" then
-	RequestedKey  string                 `protobuf:"bytes,9,opt,name=requested_key,json=requestedKey,proto3" json:"requested_key,omitempty"` // the API key that signs for it
-	Regions       string                 `protobuf:"bytes,10,opt,name=regions,proto3" json:"regions,omitempty"`                              // to which its room is pinned; only nodes there may have it
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Key          string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // unique in the mesh
+	Url          string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"` // of the receiver
+	At           *Room                  `protobuf:"bytes,3,opt,name=at,proto3" json:"at,omitempty"`
+	Name         string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`                                     // such as participant_joined
+	Created      int64                  `protobuf:"varint,5,opt,name=created,proto3" json:"created,omitempty"`                              // nanoseconds since 1970
+	Body         []byte                 `protobuf:"bytes,6,opt,name=body,proto3" json:"body,omitempty"`                                     // JSON, as the receiver gets it
+	Id           string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // as in the body
+	RequestedUrl string                 `protobuf:"bytes,8,opt,name=requested_url,json=requestedUrl,proto3" json:"requested_url,omitempty"` // of a receiver that a request has named; url is "requested:" then
+	RequestedKey string                 `protobuf:"bytes,9,opt,name=requested_key,json=requestedKey,proto3" json:"requested_key,omitempty"` // the API key that signs for it
+	Regions      string                 `protobuf:"bytes,10,opt,name=regions,proto3" json:"regions,omitempty"`                              // to which its room is pinned; only nodes there may have it
+	// The subject of a will: an event that is sent if its room or participant ends unannounced. url is "wills:" then.
+	RoomId        string `protobuf:"bytes,11,opt,name=room_id,json=roomId,proto3" json:"room_id,omitempty"`
+	Participant   string `protobuf:"bytes,12,opt,name=participant,proto3" json:"participant,omitempty"`
+	Absences      uint32 `protobuf:"varint,13,opt,name=absences,proto3" json:"absences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +436,27 @@ func (x *Event) GetRegions() string {
 	return ""
 }
 
+func (x *Event) GetRoomId() string {
+	if x != nil {
+		return x.RoomId
+	}
+	return ""
+}
+
+func (x *Event) GetParticipant() string {
+	if x != nil {
+		return x.Participant
+	}
+	return ""
+}
+
+func (x *Event) GetAbsences() uint32 {
+	if x != nil {
+		return x.Absences
+	}
+	return 0
+}
+
 var File_meridian_webhook_v1_webhook_proto protoreflect.FileDescriptor
 
 const file_meridian_webhook_v1_webhook_proto_rawDesc = "" +
@@ -458,7 +483,7 @@ const file_meridian_webhook_v1_webhook_proto_rawDesc = "" +
 	"\x04Room\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\x8c\x02\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xe3\x02\n" +
 	"\x05Event\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12)\n" +
@@ -470,7 +495,10 @@ const file_meridian_webhook_v1_webhook_proto_rawDesc = "" +
 	"\rrequested_url\x18\b \x01(\tR\frequestedUrl\x12#\n" +
 	"\rrequested_key\x18\t \x01(\tR\frequestedKey\x12\x18\n" +
 	"\aregions\x18\n" +
-	" \x01(\tR\aregionsB\xd1\x01\n" +
+	" \x01(\tR\aregions\x12\x17\n" +
+	"\aroom_id\x18\v \x01(\tR\x06roomId\x12 \n" +
+	"\vparticipant\x18\f \x01(\tR\vparticipant\x12\x1a\n" +
+	"\babsences\x18\r \x01(\rR\babsencesB\xd1\x01\n" +
 	"\x17com.meridian.webhook.v1B\fWebhookProtoP\x01Z:github.com/meridian-sfu/meridian/internal/meshpb/webhookpb\xa2\x02\x03MWX\xaa\x02\x13Meridian.Webhook.V1\xca\x02\x13Meridian\\Webhook\\V1\xe2\x02\x1fMeridian\\Webhook\\V1\\GPBMetadata\xea\x02\x15Meridian::Webhook::V1b\x06proto3"
 
 var (
