@@ -136,6 +136,7 @@ func (s *Service) flush(ctx context.Context, all bool) (more bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.reviewStoredLocked()
 	for _, r := range batch.Calls {
 		if e := s.calls[r.ID]; e != nil && e.record == r {
 			delete(s.journal.calls, r.ID)
@@ -192,6 +193,21 @@ func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
 	})
 	slices.SortFunc(batch.Visits, func(a, b store.Visit) int { return strings.Compare(a.User, b.User) })
 	return batch, rows >= rowsPerFlush || len(batch.Qualities) < len(s.journal.qualities) || len(batch.Visits) < len(s.journal.visits)
+}
+
+// reviewStoredLocked writes the calls in memory again if the database that has taken them turns out not to be the mesh's.
+func (s *Service) reviewStoredLocked() {
+	before := s.storedIn
+	if s.storedIn = s.db.placement().origin(); before == 0 || before == s.storedIn {
+		return
+	}
+	for id, e := range s.calls {
+		if e.record.Outcome != call.Merged {
+			s.put(e, e.record)
+			s.amendLocked(e, func(v *version) { v.Stored = false })
+			s.journal.add(id)
+		}
+	}
 }
 
 // adoptUnstoredLocked makes this node write the ended calls of nodes that are gone or late. Those of a node that is gone get another copy.

@@ -69,6 +69,7 @@ type Service struct {
 	suspended bool // guarded by mu
 	flushing  bool // guarded by mu; the goroutine of flushSoonLocked runs
 
+	storedIn  int64                  // guarded by mu; origin of the database that has the stored calls
 	leftovers map[string]leftover    // guarded by mu; by the ID of the call
 	lastStamp uint64                 // guarded by mu; of the latest ID of a call
 	reserved  map[string]reservation // guarded by mu; by the key of a call.RequestID
@@ -161,6 +162,14 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// Probe returns after the time for which a request now waits for the projects' mutexes. Admission control measures it.
+func (s *Service) Probe() {
+	s.each(func(of *Service) {
+		of.mu.Lock()
+		defer of.mu.Unlock()
+	})
 }
 
 // each calls f with the service of each project.
@@ -257,6 +266,7 @@ func (s *Service) tick(now time.Time) {
 func (s *Service) sweep(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.reviewStoredLocked()
 	s.forgetCallsLocked(now)
 	s.forgetPeopleLocked(now)
 	s.forgetReservationsLocked()

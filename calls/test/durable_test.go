@@ -88,6 +88,9 @@ func TestMeshAdoptsNoDatabaseOfALoneFounder(t *testing.T) {
 			m.a = m.start("a", t.TempDir(), func(n *node) { n.group.Store(own) })
 			phone := m.a.as("carol").connect("phone")
 			require.FileExists(t, filepath.Join(m.a.dir, "calls.db"))
+			m.a.as("dora").connect("phone")
+			m.a.as("alice").act(m.a.as("alice").call("dora").ID, "cancel")
+			time.Sleep(time.Second)
 
 			m.b, m.c = m.start("b", m.b.dir), m.start("c", m.c.dir)
 			time.Sleep(time.Second)
@@ -106,6 +109,8 @@ func TestMeshAdoptsNoDatabaseOfALoneFounder(t *testing.T) {
 			phone.quiet()
 			require.NoError(t, calls.NewDatabase(t.Context(), m.cfg, "a", m.a.dir))
 			m.b.as("carol").block("bob")
+			time.Sleep(5 * time.Minute)
+			require.Len(t, m.b.as("alice").history(), 1, "the call that the founder has acknowledged")
 		})
 	}
 }
