@@ -238,3 +238,20 @@ func TestWhatBeganEndsAfterAPartition(t *testing.T) {
 		})
 	}
 }
+
+// The departure has the ID that was stored at the join, although the participant is on another node by then.
+func TestMovedParticipantLeavesOnce(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		var log roomEventLog
+		nodes := startRoomMesh(t, 3, log.serve(t))
+		alice := join(t, nodes[2], "r", "alice", personOptions{silent: true})
+		log.await(t, "started joined")
+		nodes[2].askDrain(t, "POST", "/v1/drain?within=40s")
+		require.Eventually(t, func() bool { return nodes[2].rooms.Attached() == 0 }, patience(t), 20*time.Millisecond)
+		time.Sleep(15 * time.Second)
+		log.await(t, "started joined")
+		alice.Disconnect()
+		events := log.await(t, "started joined left finished")
+		require.Equal(t, livekit.DisconnectReason_CLIENT_INITIATED, events[2].Participant.DisconnectReason)
+	})
+}

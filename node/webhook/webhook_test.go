@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -113,6 +114,7 @@ type hooks struct {
 	net   *clustertest.Mesh
 	mu    sync.Mutex
 	nodes map[mesh.NodeID]*hookNode
+	ended atomic.Bool // for all subjects
 }
 
 type hookNode struct {
@@ -137,8 +139,9 @@ func (h *hooks) start(id mesh.NodeID, dir string) *hookNode {
 	cfg.Dir, cfg.Receivers = dir, []Receiver{{hookURL, "app"}}
 	var err error
 	n.Webhooks, err = New(cfg, Deps{
-		Cluster: n.peer.Cluster, Joined: func() bool { return true },
-		Signer: func(key string) (string, string) { return key, map[string]string{"app": secret}[key] }, Transport: n,
+		Cluster: n.peer.Cluster, Joined: func() bool { return true }, Ended: h.endedSubjects,
+		Execute: func(_ context.Context, _ mesh.RoomName, _ Subject, body []byte) ([]byte, error) { return body, nil },
+		Signer:  func(key string) (string, string) { return key, map[string]string{"app": secret}[key] }, Transport: n,
 	}, slog.New(slog.DiscardHandler), n.registry)
 	require.NoError(h.t, err)
 	h.mu.Lock()
