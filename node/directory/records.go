@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -41,7 +42,9 @@ func (r *room) upsert(node mesh.NodeID, p mesh.Participant) {
 	if r.currentRole() == RoleOwner && !r.sequencer.admit(node, p) {
 		return
 	}
+	p.FirstNode = cmp.Or(present.FirstNode, p.FirstNode) // Nodes of release fc90cf29 neither set it nor pass it on.
 	if moves {
+		p.FirstNode = cmp.Or(r.roster.Records[from][p.ID].FirstNode, p.FirstNode, from)
 		r.leaveNode(from, node, p)
 	}
 	r.mu.Lock()
