@@ -7,6 +7,8 @@ info:
     provider in `auth.oidc`. A backend sends a token with the grant `roomCreate` and without `roomJoin`, and names the user it acts for
     in the parameter `user`. An unknown field or parameter is refused if it is a likely misspelling of a known one, and otherwise named in
     a `Warning` header. Each project has its own users, calls and links. A token names its project by its API key, or by its issuer and audience.
+    An overloaded node refuses requests with status 429, the code `too_many` and `Retry-After`. It still serves every DELETE,
+    `PUT /v1/users/{id}`, and all requests about an existing call but `invite`.
   license: { name: Apache 2.0, identifier: Apache-2.0 }
 servers:
   - url: /

@@ -171,6 +171,14 @@ describe('a request', () => {
     expect(keys).toEqual([expect.stringMatching(/^\w{32}$/), keys[0]])
   })
 
+  it('is not carried to the other nodes when one sheds it', async () => {
+    const phone = await online({ user: 'alice' })
+    let asked = 0
+    routes['/v1/calls'] = () => (asked++, refusal('too_many', 429))
+    await Promise.all([expect(phone.call('bob')).rejects.toMatchObject({ code: 'too_many' }), pass(1000)])
+    expect(asked).toBe(1)
+  })
+
   it('waits for a call that another node is still starting', async () => {
     const phone = await online({ user: 'alice' })
     const answers = [refusal('in_progress', 409), Response.json(callWith('ringing', 1, tokens))]
