@@ -24,7 +24,7 @@ func (n *Node) runGate(ctx context.Context) error {
 		return err
 	}
 	defer poller.Close()
-	n.gate.Run(ctx, poller.Probe)
+	n.gate.Run(ctx, func() { poller.Probe(); n.calls.Probe() }) // With many cores, rings queue at a mutex.
 	return nil
 }
 

@@ -25,7 +25,7 @@
 //
 // # Units and limits
 //
-// At most maxWaiting requests wait in one queue. The gate sees this process's CPU, not its disk, its network or the load of other nodes.
+// At most maxWaiting requests wait in one queue. The gate sees what its probe passes through, not the disk, the network or the load of other nodes.
 //
 // # References
 //
