@@ -81,6 +81,9 @@ func (r *run) probe(ctx context.Context, n *node, g *register, read reader) {
 	if cutOff := r.cutOff.Load(); cutOff != nil && cutOff.Before(knows) {
 		knows = *cutOff
 	}
+	if g.rule != ruleBlock && !l.Previous && l.started.After(knows) { // A ring also depends on other nodes, which may be cut off.
+		knows = l.started
+	}
 	var found findings
 	r.locked(func() {
 		if value == allowed && !g.history.allows(value, knows.Add(-spreadWithin)) {
