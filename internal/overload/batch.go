@@ -17,19 +17,26 @@ const (
 type batchSize struct {
 	n, initial int
 	changed    time.Time
+	smoothed   time.Duration // of the probes' latency
 }
 
 // update takes the time in which the last batch was used up, and that of the probe after it.
 func (b *batchSize) update(lasted, latency time.Duration, now time.Time) {
+	b.smoothed += (min(latency, 10*targetLatency) - b.smoothed) / 16
 	switch {
 	case latency > targetLatency:
 		b.n = max(b.n/2, 1)
 	case now.Sub(b.changed) < growInterval:
 		return
-	case lasted > batchInterval: // A size that is not needed is not proven.
+	case lasted > b.interval(): // A size that is not needed is not proven.
 		b.n = max(b.n/2, b.initial)
 	default:
 		b.n += 1 + b.n/4
 	}
 	b.changed = now
+}
+
+// interval returns the least time between two batches. Pacing by the smoothed latency keeps a few quick probes from starting a wave.
+func (b *batchSize) interval() time.Duration {
+	return min(max(b.smoothed, batchInterval), targetLatency)
 }

@@ -85,7 +85,7 @@ func (g *Gate) Run(ctx context.Context, probe func()) {
 		latency := time.Since(began) - lasted
 		g.latency.Observe(latency.Seconds())
 		if size.update(lasted, latency, time.Now()); latency > 0 { // In virtual time work is free.
-			time.Sleep(batchInterval - time.Since(began))
+			time.Sleep(size.interval() - time.Since(began))
 		}
 	}
 }
