@@ -60,7 +60,7 @@ Nodes and clients share this machine's cores. 'ulimit -n' should allow 20000 fil
 	fl.Float64Var(&f.factor, "factor", 3, "multiple of the capacity that is offered")
 	durationVar(fl, &f.step, "step", 4*time.Second, "how long the search tries each rate")
 	durationVar(fl, &f.duration, "duration", 15*time.Second, "how long the steady overload lasts")
-	fl.IntVar(&f.devices, "devices", 3000, "connected devices that ring each other")
+	fl.IntVar(&f.devices, "devices", 2000, "connected devices that ring each other")
 	fl.IntVar(&f.roomSize, "room-size", 10, "joins that go to one room")
 	fl.StringVar(&f.regions, "regions", "us-east,eu-west,ap-south", "regions of the mesh, as for 'meridian dev'")
 	fl.StringVar(&f.baseline, "baseline", "", "binary of another release to compare with")
