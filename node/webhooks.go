@@ -48,6 +48,10 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 	wc.Networks = n.cfg.Media.Recording.WebhookNetworks
 	n.webhooks, err = webhook.New(wc, webhook.Deps{
 		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects, Ended: n.endedSubjects, Execute: n.executeWill,
+		Draining: func(id mesh.NodeID) bool {
+			m, listed := n.gossip.Lookup(id)
+			return !listed || m.Draining
+		},
 		Signer: func(key string) (string, string) {
 			keys := n.apiKeys()
 			if _, known := keys[key]; key != "" && !known { // removed since the start

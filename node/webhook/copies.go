@@ -24,6 +24,7 @@ const (
 // copying is the state of the copies. It is guarded by Webhooks.mu.
 type copying struct {
 	uncopied []*event
+	leaving  bool                     // This node is stopping.
 	again    bool                     // The homes have changed, so all events are looked at.
 	outbox   map[mesh.NodeID][]*event // It has an entry while copyTo runs for a node.
 	senders  map[mesh.NodeID]*sender
@@ -103,7 +104,7 @@ func (w *Webhooks) post(e *event, failed mesh.NodeID) {
 	if _, claimed := w.claims.done[e.room.name]; e.loaded && !claimed { // Another node may have taken it over, and would give it back.
 		return
 	}
-	homes := w.homes(e.room.name, e.regions)
+	homes := w.keepers(e)
 	if len(homes) > 1 && homes[0] == failed {
 		homes = homes[1:]
 	}

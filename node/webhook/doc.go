@@ -13,6 +13,7 @@
 //
 //	the room gets a new owner   │ it claims the room: the homes and former owners hand over earlier events, before it sends its own
 //	nobody owns the room        │ the node with the copies delivers them after Config.AdoptAfter
+//	the node stops              │ it first copies its events to nodes that do not drain (leave.go)
 //	the node restarts           │ it continues with its journal, except for events that another node has taken over
 //	node and copy are both lost │ their events are lost, and so are those of the last moment (Config.CopyAfter) of a node that never returns
 //

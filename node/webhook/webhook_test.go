@@ -109,12 +109,13 @@ func (a *app) set(f func()) {
 
 // hooks is a mesh in memory.
 type hooks struct {
-	t     *testing.T
-	app   *app
-	net   *clustertest.Mesh
-	mu    sync.Mutex
-	nodes map[mesh.NodeID]*hookNode
-	ended atomic.Bool // for all subjects
+	t        *testing.T
+	app      *app
+	net      *clustertest.Mesh
+	mu       sync.Mutex
+	nodes    map[mesh.NodeID]*hookNode
+	draining func(mesh.NodeID) bool // for nodes that start later
+	ended    atomic.Bool            // for all subjects
 }
 
 type hookNode struct {
@@ -139,7 +140,7 @@ func (h *hooks) start(id mesh.NodeID, dir string) *hookNode {
 	cfg.Dir, cfg.Receivers = dir, []Receiver{{hookURL, "app"}}
 	var err error
 	n.Webhooks, err = New(cfg, Deps{
-		Cluster: n.peer.Cluster, Joined: func() bool { return true }, Ended: h.endedSubjects,
+		Cluster: n.peer.Cluster, Joined: func() bool { return true }, Ended: h.endedSubjects, Draining: h.draining,
 		Execute: func(_ context.Context, _ mesh.RoomName, _ Subject, body []byte) ([]byte, error) { return body, nil },
 		Signer:  func(key string) (string, string) { return key, map[string]string{"app": secret}[key] }, Transport: n,
 	}, slog.New(slog.DiscardHandler), n.registry)

@@ -50,6 +50,8 @@ type Deps struct {
 
 	// Joined reports whether the node knows the mesh, so that it can find out what became of events from before its start.
 	Joined func() bool
+	// Draining reports whether a node is about to stop. If it is set, Run passes what waits to other nodes before it returns.
+	Draining func(mesh.NodeID) bool
 	// Ended returns those subjects of Begin that are known to have ended. May be nil if no node calls Begin.
 	Ended func(ctx context.Context, room mesh.RoomName, subjects []Subject) map[Subject]bool
 	// Execute is called when a will is about to be sent, and returns its final body. Required with Ended.
@@ -137,7 +139,8 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 // Run delivers events until ctx ends, and returns nil after its last goroutine. What waits then stays on disk. It may be called once.
 func (w *Webhooks) Run(ctx context.Context) error {
 	w.load() // first, so that earlier events are sent first
-	ctx, cancel := context.WithCancel(ctx)
+	stop := ctx
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	w.mu.Lock()
 	w.ctx = ctx
@@ -148,7 +151,9 @@ func (w *Webhooks) Run(ctx context.Context) error {
 	w.wg.Go(func() { w.keepCopying(ctx) })
 	w.wg.Go(func() { w.keepExecuting(ctx) })
 	w.mu.Unlock()
-	w.keepJournal(ctx)
+	w.keepJournal(stop)
+	w.leave()
+	cancel()
 	w.mu.Lock()
 	w.ctx = nil
 	for r := range w.allReceivers() {

@@ -82,3 +82,25 @@ func TestNoBeginningIsSentAheadOfItsWill(t *testing.T) {
 		})
 	}
 }
+
+func TestScaleInLosesNoEvent(t *testing.T) {
+	for _, stays := range []mesh.NodeID{"b", "c", "d"} {
+		testbubble.Run(t, func(t *testing.T) {
+			h := newHooks(t)
+			h.app.down, h.draining = true, func(id mesh.NodeID) bool { return id != stays }
+			h.startAll("abcd")
+			h.nodes["a"].begin()
+			time.Sleep(time.Second)
+			h.nodes["a"].stop()
+			for id, n := range h.nodes {
+				if id != stays {
+					n.kill()
+				}
+			}
+			h.ended.Store(true)
+			h.app.set(func() { h.app.down = false })
+			time.Sleep(time.Minute)
+			require.Equal(t, []int{1, 2, 3, 4}, h.app.all("red"))
+		})
+	}
+}
