@@ -22,6 +22,8 @@ var (
 	_ api.Lister = (*roomsAPI)(nil)
 )
 
+var errRoomsUnknown = api.Fail(api.ErrUnavailable, "this node has not reached a quorum since it started, so it does not know the rooms: repeat the request, or use another node")
+
 // apiError converts errors of the directory.
 func apiError(err error) error {
 	switch {
@@ -52,6 +54,14 @@ func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.
 		out[i] = api.RoomInfo{Room: f.Room, Participants: f.Participants, Publishers: f.Publishers, Recording: recorded[f.Room.Name]}
 	}
 	return out, ctx.Err()
+}
+
+// CheckList keeps the server API from listing rooms before this node knows them.
+func (n *roomsAPI) CheckList() error {
+	if !n.ownership.CaughtUp() {
+		return errRoomsUnknown
+	}
+	return nil
 }
 
 // roomNames returns the names of all rooms that may be open.
@@ -179,7 +189,11 @@ func (n *roomsAPI) GetParticipant(ctx context.Context, room mesh.RoomName, id me
 
 // RemoveParticipant implements api.Rooms.
 func (n *roomsAPI) RemoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) error {
-	return apiError(n.directory.Moderate(ctx, room, id, directory.Evict{Reason: directory.ReasonRemoved}))
+	err := n.directory.Moderate(ctx, room, id, directory.Evict{Reason: directory.ReasonRemoved})
+	if errors.Is(err, directory.ErrNoRoom) && !n.cluster.Quorum() { // Callers take "not found" for done.
+		return api.Fail(api.ErrUnavailable, "this node has no quorum, and the room may be open on nodes that it cannot reach: repeat the request")
+	}
+	return apiError(err)
 }
 
 // UpdateParticipant implements api.Rooms. It returns the record as it will be after the participant's node has applied the change.

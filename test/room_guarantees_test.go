@@ -115,6 +115,10 @@ func TestRevocationNeverFailsOpen(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		require.NotEqual(t, "success", stale.mayJoin(t, jwt))
 		require.ErrorContains(t, revoke(stale, "bob"), "unavailable")
+		_, err := stale.roomClient().ListRooms(t.Context(), &livekit.ListRoomsRequest{})
+		require.ErrorContains(t, err, "unavailable")
+		_, err = stale.roomClient().RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "r", Identity: "bob"})
+		require.ErrorContains(t, err, "unavailable")
 		stale.mend(t, nodes[:2]...)
 		for range 300 {
 			require.NotEqual(t, "success", stale.mayJoin(t, jwt))

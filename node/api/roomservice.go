@@ -132,8 +132,19 @@ func listRooms(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Lis
 	return out, nil
 }
 
+// listChecker is an optional extension of Rooms, for a node whose list can be incomplete.
+type listChecker interface {
+	// CheckList returns an error while that is so.
+	CheckList() error
+}
+
 // roomsOf returns those of some rooms of a project that are open, or all of them if there are no names.
 func roomsOf(ctx context.Context, rooms Rooms, in mesh.Project, names []mesh.RoomName) ([]RoomInfo, error) {
+	if c, ok := rooms.(listChecker); ok {
+		if err := c.CheckList(); err != nil {
+			return nil, err
+		}
+	}
 	if lister, ok := rooms.(Lister); ok && len(names) == 0 {
 		if names = lister.RoomNames(in); len(names) == 0 {
 			return nil, nil
