@@ -102,6 +102,7 @@ func spread(times []time.Duration) rings.Spread {
 
 // Capacity returns the trial with the highest rate that is carried, within a tenth. It tries each rate for a step, beginning with first.
 func Capacity(ctx context.Context, do Request, first float64, step time.Duration, progress func(Trial)) (best Trial, err error) {
+	Offer(ctx, do, int(first*step.Seconds()), step) // A cold mesh would seem to carry less.
 	low, high := 0.0, math.Inf(1)
 	for rate := first; high > 1.1*low && ctx.Err() == nil; {
 		if rate*step.Seconds() < 1 {
