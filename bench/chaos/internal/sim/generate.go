@@ -31,7 +31,9 @@ func Generate(seed uint64) Schedule {
 	nodes := pick(d, 1, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7+d.IntN(3))
 	s := Schedule{Seed: seed, Fixed: min(nodes, pick(d, 3, 3, nodes, 1+d.IntN(nodes)))}
 	s.Autoscaled = nodes - s.Fixed
-	if d.oneIn(8) {
+	if newDice(seed, 2).oneIn(6) {
+		s.Episodes = append(s.Episodes, s.outage(d))
+	} else if d.oneIn(8) {
 		s.Episodes = append(s.Episodes, []Step{{Fault: Replace, Nodes: slots(0, pick(d, s.Fixed, nodes)), For: pick[time.Duration](d, 1, 1, 10, 80) * time.Second}})
 	} else {
 		s.Episodes = append(s.Episodes, s.overlapping(d))
@@ -42,6 +44,28 @@ func Generate(seed uint64) Schedule {
 		s.Episodes = append(s.Episodes, s.overlapping(d))
 	}
 	return s
+}
+
+// outage returns an episode in which all nodes crash one after the other, and return in any order. So the quorum that resumes is seldom the
+// one that wrote last, which independent faults hardly ever bring about.
+func (s Schedule) outage(d dice) (episode []Step) {
+	var now time.Duration
+	gap := func() time.Duration { return d.upTo(time.Minute / time.Duration(max(3, s.Nodes()))) }
+	for i, slot := range d.Perm(s.Nodes()) {
+		if i > 0 {
+			now += gap()
+		}
+		episode = append(episode, Step{At: now, Fault: Crash, Nodes: []int{slot}})
+	}
+	now += 2 * time.Second
+	for _, i := range d.Perm(s.Nodes()) {
+		episode[i].For = now - episode[i].At
+		now += gap()
+	}
+	if s.Nodes() >= 3 && !d.oneIn(3) {
+		episode[d.IntN(len(episode))].Fault = EmptyDisk
+	}
+	return episode
 }
 
 // overlapping returns an episode of two to six faults within the fault model.
