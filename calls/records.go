@@ -230,6 +230,25 @@ func (s *Service) inheritUnlessEnded(ctx context.Context, e *entry, v *version) 
 	}
 }
 
+// handOver gives each call whose end is not stored to two nodes that stay. In a scale-in, all nodes that hold a call may stop together.
+func (s *Service) handOver() {
+	var staying []mesh.NodeID
+	for _, m := range s.cluster.Members() {
+		if m.ID != s.self && !m.Draining && !s.cluster.Gone(m.ID) {
+			staying = append(staying, m.ID)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, set := range []map[string]*entry{s.live, s.unstored} {
+		for id := range set {
+			for _, node := range cluster.HomesAmong(staying, id, 2) {
+				s.records.Reply(node, id)
+			}
+		}
+	}
+}
+
 // checkLocked runs f in the background, unless that is being done for this call or for too many. Its caller tries again later.
 func (s *Service) checkLocked(id string, f func(context.Context)) {
 	if _, running := s.checks[id]; running || len(s.checks) >= maxChecks {

@@ -205,6 +205,7 @@ func (s *Service) leave(ctx context.Context) {
 	defer cancel()
 	for s.flush(ctx, true) {
 	}
+	s.handOver()
 	s.sendGathered()
 	s.takeLeave(ctx)
 }

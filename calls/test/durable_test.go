@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -369,6 +370,32 @@ func TestOwnerClosesARoomThatOutlivesItsCall(t *testing.T) {
 			}
 			time.Sleep(patience)
 			require.Equal(t, []mesh.RoomName{ofApplication}, m.c.ownedRooms())
+		}
+	})
+}
+
+func TestCallsOutlastAScaleInOfAllTheirNodes(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newMeshOf(t, 9)
+		var ids []string
+		for i := range 8 {
+			callee := m.userAwayFrom(fmt.Sprint("bob", i), "a")
+			m.c.as(callee).connect("phone")
+			ids = append(ids, m.b.as(m.userAwayFrom("alice", "a")).call(callee).ID)
+		}
+		leaving := m.all()[:8]
+		for _, n := range leaving {
+			m.mesh.Describe(n.id, func(info *mesh.NodeInfo) { info.Draining = true })
+		}
+		time.Sleep(time.Second)
+		var wg sync.WaitGroup
+		for _, n := range leaving {
+			wg.Go(n.stop)
+		}
+		wg.Wait()
+		time.Sleep(patience)
+		for _, id := range ids {
+			require.Equal(t, call.Ringing, m.a.as("").ok("GET", "/v1/calls/"+id, "").State)
 		}
 	})
 }

@@ -40,12 +40,22 @@ func (m *Meter) copy(ctx context.Context) {
 	}
 }
 
-// neighbour returns the live node that gets this node's copies, or "".
+// neighbour returns the live node that gets this node's copies, or "". It prefers one that does not drain.
 func (m *Meter) neighbour() mesh.NodeID {
 	c := m.deps.Cluster
-	for _, node := range c.Homes("meter/"+string(c.Self()), 2) {
-		if node != c.Self() {
-			return node
+	var staying, draining []mesh.NodeID
+	for _, member := range c.Members() {
+		switch {
+		case member.ID == c.Self() || c.Gone(member.ID):
+		case member.Draining:
+			draining = append(draining, member.ID)
+		default:
+			staying = append(staying, member.ID)
+		}
+	}
+	for _, nodes := range [][]mesh.NodeID{staying, draining} {
+		if len(nodes) > 0 {
+			return cluster.HomesAmong(nodes, "meter/"+string(c.Self()), 1)[0]
 		}
 	}
 	return ""

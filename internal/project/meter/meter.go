@@ -102,6 +102,7 @@ func (m *Meter) Run(ctx context.Context) error {
 	wg.Wait()
 	ctx = context.WithoutCancel(ctx)
 	if err := m.flush(ctx); err != nil {
+		m.unstored.adopt()
 		m.copy(ctx)
 		m.writer.turn <- struct{}{} // The flush may have waited for its turn in vain.
 		m.save()

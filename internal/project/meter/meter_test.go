@@ -252,3 +252,18 @@ func TestAccountLosesNoFractionsAndBearsAWrap(t *testing.T) {
 	}
 	require.Equal(t, store.Used{ConnectedMs: 7, BytesIn: 50}, sum)
 }
+
+func TestUsageOutlastsAScaleInWithoutTheDatabase(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.away.Store(true)
+		nodes := map[mesh.NodeID]*node{"a": w.start("a", 3*time.Second), "b": w.start("b", 0), "c": w.start("c", 0)}
+		time.Sleep(5500 * time.Millisecond)
+		neighbour := nodes["a"].neighbour()
+		nodes["a"].kill()
+		w.Describe("a", func(info *mesh.NodeInfo) { info.Draining = true })
+		nodes[neighbour].stop()
+		w.away.Store(false)
+		time.Sleep(time.Minute)
+		require.Equal(t, 3*time.Second, w.stored()[firstDay])
+	})
+}

@@ -83,6 +83,15 @@ func (u *unstored) stored(rows []store.UsageRow) {
 	}
 }
 
+// adopt makes all rows own ones, so that a node which stops also passes on what it keeps for others.
+func (u *unstored) adopt() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for key, e := range u.rows {
+		u.rows[key] = entry{used: e.used, own: true}
+	}
+}
+
 // missingAt returns the own rows that a node lacks.
 func (u *unstored) missingAt(node mesh.NodeID) (rows []store.UsageRow) {
 	u.mu.Lock()
