@@ -73,7 +73,7 @@ func TestReferenceCommands(t *testing.T) {
 
 func commandSection(t *testing.T, c *cobra.Command) string {
 	blocks := []string{"### " + c.CommandPath(), helpLine(c.Short) + "."}
-	if c.HasAvailableSubCommands() {
+	if c.HasAvailableSubCommands() && c.Use == c.Name() { // It takes no arguments of its own.
 		blocks = append(blocks, fenced("text", c.CommandPath()+" COMMAND"))
 	} else {
 		blocks = append(blocks, fenced("text", c.UseLine()))

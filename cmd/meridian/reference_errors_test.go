@@ -60,6 +60,7 @@ var refusalForms = map[string]map[string]refusalForm{
 		"signal.RefusedError": {part: "joins", columns: []int{1}},
 		"whip.Refusal":        {part: "WHIP", columns: []int{2, 3}},
 		"http.Error":          {part: "others", columns: []int{1}},
+		"w.WriteHeader":       {}, // notCaughtUp, which the page's introduction has
 	},
 	"node/localroom": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
 	"node/signal": {
