@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -96,7 +97,11 @@ func (r *run) hit(ctx context.Context, s Step, n *node) {
 	default:
 		r.stop(ctx, s.Fault, n)
 		wait.For(ctx, s.For-time.Since(*l.stopped.Load()))
-		r.start(n)
+		founds := s.Fault == EmptyDisk && n.slot == 0
+		n.alone.CompareAndSwap(false, founds)
+		if r.start(n); founds {
+			r.wg.Go(func() { r.awaitContact(ctx, n) })
+		}
 	}
 	n.held.Store(false)
 }
@@ -117,6 +122,26 @@ func (r *run) stop(ctx context.Context, f Fault, n *node) {
 		if n.next.DataDir = r.newDisk(); n.slot == 0 {
 			r.repairLater(func() { r.restoreDatabase(ctx, n, lost) })
 		}
+	}
+}
+
+// awaitContact ends node.alone. A founder with an empty disk that no node reaches cannot tell that from the mesh's first start, so what it
+// acknowledges is not checked. It still gets a user's requests, which give it an empty database that the mesh must not adopt.
+func (r *run) awaitContact(ctx context.Context, n *node) {
+	defer n.alone.Store(false)
+	started := time.Now()
+	wait.For(ctx, spreadWithin)
+	if r.cutOff.Load() == nil && slices.ContainsFunc(r.nodes[1:], func(other *node) bool {
+		l := other.life.Load()
+		return l.running() && l.started.Before(started)
+	}) {
+		return
+	}
+	for wait.For(ctx, time.Second) {
+		if s, _ := r.status(ctx, n); len(s.Ownership.Voters) > 1 {
+			return
+		}
+		r.send(ctx, n, r.asUser("early", http.MethodGet, "/v1/users/me", nil))
 	}
 }
 

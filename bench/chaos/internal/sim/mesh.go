@@ -136,7 +136,7 @@ func (r *run) checkVoters(ctx context.Context) (found findings) {
 			found.add(ruleVoters, "only %v vote", o.Voters)
 		case upgraded && fixed < min(r.Fixed, len(o.Voters)):
 			found.add(ruleVoters, "%v vote, although n1 to n%d keep their disks", o.Voters, r.Fixed)
-		case o.State == "candidate" || o.State == "follower" && !slices.Contains(o.Voters, s.Node):
+		case slices.Contains(o.Voters, s.Node) == (o.State == "watcher"):
 			found.add(ruleVoters, "%s is a %s, and the voters are %v", s.Node, o.State, o.Voters)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 type node struct {
 	slot int
 	life atomic.Pointer[life] // the latest
+	// alone is set while the founder may be a mesh of its own.
+	alone atomic.Bool
 
 	// held is set by the fault that has the node, which alone uses the fields below.
 	held     atomic.Bool

@@ -57,11 +57,11 @@ func (a *actor) linger() { wait.For(a.episode, a.upTo(5*a.pace)) }
 // anyNode returns a node whose process runs, if there is one. It need not be ready, nor reach the others.
 func (a *actor) anyNode() *node {
 	for _, slot := range a.Perm(len(a.nodes)) {
-		if a.nodes[slot].life.Load().running() {
-			return a.nodes[slot]
+		if n := a.nodes[slot]; n.life.Load().running() && !n.alone.Load() {
+			return n
 		}
 	}
-	return a.nodes[0]
+	return a.nodes[len(a.nodes)-1]
 }
 
 // probeRights tries rights that may have been taken away.
