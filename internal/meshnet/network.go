@@ -175,6 +175,14 @@ func (n *Network) SetResolver(f func(mesh.NodeID) (netip.AddrPort, bool)) {
 	n.configure("SetResolver", func() { n.resolve = f })
 }
 
+// OnControl has f called with each accepted control connection, before it is served. f must not block. Call OnControl before Run.
+func (n *Network) OnControl(f func(*Conn)) {
+	n.configure("OnControl", func() {
+		serve := n.handlers[ALPNControl]
+		n.handlers[ALPNControl] = func(c *Conn) { f(c); serve(c) }
+	})
+}
+
 func (n *Network) configure(what string, f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
