@@ -88,6 +88,8 @@ type Deps struct {
 	// Raft keeps the placement of the database and the deny list. Nil: outdated copies of the database and of users go unnoticed, and while the
 	// database is away, only users in memory ring.
 	Raft Raft
+	// Voters returns the number of Raft's voters, as far as this node knows. Nil: one.
+	Voters func() int
 	// OwnedRooms returns the rooms of all projects that this node owns. Nil: only the node of a call closes its room.
 	OwnedRooms func() []mesh.RoomName
 

@@ -30,7 +30,9 @@ func (s *Service) confirmStart(ctx context.Context, own *call.Record) (*call.Rec
 	if !copied {
 		return nil, errUndecided
 	}
-	s.awaitDisk(ctx)
+	if s.awaitDisk(ctx); s.isolated() {
+		return nil, errIsolated
+	}
 	return s.uncross(ctx, own), nil
 }
 

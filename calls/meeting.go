@@ -224,6 +224,9 @@ func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*c
 			wait.For(ctx, findRetry)
 			continue
 		}
+		if s.isolated() {
+			return nil, errIsolated
+		}
 		id, err := s.newMeetingID(l.User)
 		if err != nil {
 			return nil, err

@@ -273,6 +273,12 @@ func (s *Service) awaitCopy(ctx context.Context, id string) bool {
 	return true
 }
 
+// isolated reports whether this node reaches no other, in a mesh that is meant to survive its loss. It then acknowledges no start, answer or end.
+func (s *Service) isolated() bool {
+	voters := s.root.deps.Voters
+	return len(s.cluster.Live()) == 1 && voters != nil && voters() > 1
+}
+
 // awaitDisk waits until this node's log has all calls. A disk that is full or slow stops no call, because other nodes log it too.
 func (s *Service) awaitDisk(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)

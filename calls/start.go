@@ -49,7 +49,9 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 		wg.Go(func() { before, errBefore = s.startedBefore(ctx, who.User, request) })
 	}
 	known, err := s.lookUpInvitees(ctx, who, &r)
-	if wg.Wait(); before != nil {
+	if wg.Wait(); s.isolated() {
+		return nil, errIsolated
+	} else if before != nil {
 		return &before.Call, nil
 	}
 	if err := cmp.Or(errBefore, err); err != nil {
@@ -240,10 +242,13 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 	}
 	if before, _, err := s.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
 		return nil, err
-	} else if before != nil {
+	} else if before != nil && !s.isolated() {
 		return &before.Call, nil
 	}
 	if verb == Accept {
+		if s.isolated() {
+			return nil, errIsolated
+		}
 		c.PublicKey = r.PublicKey
 	}
 	if verb == Invite {
@@ -264,6 +269,9 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 	record, err := s.decideFor(ctx, c, r.KeepOtherCalls)
 	if err != nil {
 		return nil, err
+	}
+	if s.isolated() { // A hang-up has acted all the same.
+		return nil, errIsolated
 	}
 	return &record.Call, nil
 }

@@ -42,6 +42,7 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 	deps := n.callsDeps(mesh.DefaultProject)
 	deps.Raft, deps.OwnedRooms = &callRaft{group: n.ownership, members: n.gossip.Members}, n.ownedRoomNames
+	deps.Voters = func() int { return len(n.ownership.Status().Voters) }
 	n.calls, err = calls.New(n.cfg.Calls, deps, n.log, reg)
 	n.observers.Add(n.observeCalls)
 	n.onDelete("calls", func(ctx context.Context, id mesh.Project) error { return n.calls.DeleteProject(ctx, id) })

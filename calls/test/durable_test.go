@@ -399,3 +399,23 @@ func TestCallsOutlastAScaleInOfAllTheirNodes(t *testing.T) {
 		}
 	})
 }
+
+func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		m.raft.voters.Store(3)
+		phone := m.c.as("bob").connect("phone")
+		path := "/v1/calls/" + m.c.as("alice").call("bob").ID
+		phone.next("ring")
+		heal := m.c.cutOff()
+		time.Sleep(2 * gossipTakes)
+		m.c.as("eve").cannotCall(503, "unavailable", "bob")
+		m.c.as("bob").refused(503, "unavailable", "POST", path+"/accept", "")
+		phone.quiet()
+		m.c.as("bob").refused(503, "unavailable", "POST", path+"/decline", "")
+		phone.next("ended")
+		heal()
+		time.Sleep(patience)
+		require.Equal(t, call.Outcome("declined"), m.a.as("bob").ok("GET", path, "").Outcome)
+	})
+}

@@ -159,6 +159,7 @@ func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node
 		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
 		Webhooks:    hooksOf{n},
 		Raft:        &raftOf{node: n, view: new(calls.RaftView)},
+		Voters:      func() int { return int(m.raft.voters.Load()) },
 		OwnedRooms:  n.ownedRooms,
 		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) },
 		RoomKnown:   func(room string) bool { return len(m.rooms.in(room)) > 0 },

@@ -11,7 +11,8 @@ import (
 
 // raft stands for a Raft group that takes no time. Package test of the module runs calls on the real one.
 type raft struct {
-	mixed atomic.Bool
+	mixed  atomic.Bool
+	voters atomic.Int32 // Unless it is set, one node that is cut off can stand for a whole part of a split mesh.
 
 	mu   sync.Mutex
 	view *calls.RaftView // nil while it has no records
