@@ -123,6 +123,7 @@ func New(cfg Config, net *meshnet.Network, self mesh.NodeInfo, log *slog.Logger,
 	g.transport = newTransport(net, g.Resolve, g.forwarding, log, m)
 	g.transport.onSelf, g.transport.onCall, g.transport.onCertificate = g.checkIDConflict, g.noteCaller, g.noteCertificate
 	net.Handle(meshnet.ALPNGossip, g.transport.accept)
+	net.OnControl(g.noteControl)
 	return g, nil
 }
 

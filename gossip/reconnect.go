@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
 const (
@@ -40,6 +41,14 @@ func (g *Gossip) noteCaller(c caller) {
 	}
 }
 
+// noteControl lets a node that is alone join whoever sends it requests. If it has lost its key with its disk, it cannot reset the members'
+// gossip connections, which outlast its wait to found a mesh. Control connections are dialled anew much sooner.
+func (g *Gossip) noteControl(c *meshnet.Conn) {
+	if g.count() == 1 {
+		g.noteCaller(caller{c.Peer(), c.RemoteAddr()})
+	}
+}
+
 // reconnect keeps trying to reach members that have left. Such a node may return with an empty disk, know no other node, and start a
 // mesh of its own. It also joins unknown callers. It ends with ctx.
 func (g *Gossip) reconnect(ctx context.Context, m *memberlist.Memberlist) {
@@ -59,11 +68,15 @@ func (g *Gossip) reconnect(ctx context.Context, m *memberlist.Memberlist) {
 		case <-ctx.Done():
 			return
 		case c := <-g.unknownCallers:
+			pause := p.retryMin
+			if len(g.cfg.Seeds) == 0 && g.count() == 1 { // It may be about to found a mesh.
+				pause /= 10
+			}
 			spawn(func() {
 				select { // most callers are about to join through this node
 				case <-ctx.Done():
 					return
-				case <-time.After(p.retryMin):
+				case <-time.After(pause):
 				}
 				if _, member := g.Lookup(c.id); !member {
 					g.tryJoin(ctx, m, c)
