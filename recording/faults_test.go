@@ -225,3 +225,17 @@ func TestCopiesKeepNothingOfADeletedRecording(t *testing.T) {
 		}
 	})
 }
+
+func TestEndIsAnnouncedAlthoughTheStartWasNeverCommitted(t *testing.T) {
+	inMeshOf(t, "ab", nil, func(t *testing.T, m *testMesh) {
+		crash(m.b)
+		m.a.cluster.Check("b")
+		time.Sleep(5 * time.Second)
+		r, err := m.a.StartAutomatic(t.Context(), ofAda())
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.Empty(t, m.states(), "no other node could announce its end")
+		m.a.end(r.ID)
+		require.Equal(t, []State{Starting, Active, Ending, Complete}, m.states())
+	})
+}

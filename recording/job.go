@@ -134,7 +134,6 @@ func (j *job) stop(at time.Time, err error) *Recording {
 }
 
 func (j *job) run(ctx context.Context) {
-	j.announceStart(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		j.wg.Wait()
@@ -143,6 +142,7 @@ func (j *job) run(ctx context.Context) {
 		}
 	}()
 	defer cancel()
+	j.announceStart(ctx)
 	j.save()
 	r, _ := j.state()
 	var err error
