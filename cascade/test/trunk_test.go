@@ -137,10 +137,10 @@ func processor(t testing.TB) processorUse {
 func TestTrunkAllocs(t *testing.T) {
 	testneed.WithoutRace(t)
 	// What a packet allocates is in every stretch. What timers allocate is in some, and in more of them on a slow machine.
-	trunkAllocs(t, 50, 20)
+	trunkAllocs(t, 1000, 20)
 }
 
-// trunkAllocs judges the best of some stretches of frames.
+// trunkAllocs judges the best of some stretches of frames. It stops at the first that is within the budget.
 func trunkAllocs(t *testing.T, stretches, frames int) {
 	for name, tc := range map[string]struct {
 		direct bool
@@ -157,7 +157,7 @@ func trunkAllocs(t *testing.T, stretches, frames int) {
 			}
 			carry(1000) // fill the caches
 			per := math.Inf(1)
-			for range stretches {
+			for i := 0; i < stretches && per > tc.budget; i++ {
 				var before, after runtime.MemStats
 				runtime.ReadMemStats(&before)
 				carry(frames)
