@@ -205,3 +205,23 @@ func TestEventsAreCopiedOnANetworkWithoutACluster(t *testing.T) {
 		require.Equal(t, 1, all[1].Status()[0].Copies)
 	})
 }
+
+// Copies are on their way to both homes at once, as when the first has been silent for a moment. Each confirmation releases the other copy.
+func TestCrossingCopiesLeaveOne(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		h := newHooks(t)
+		h.app.down = true
+		h.net.Delay(50 * time.Millisecond)
+		h.startAll("abc")
+		a := h.nodes["a"]
+		a.Add(redEvent(1, 1))
+		a.mu.Lock()
+		for _, e := range a.events {
+			a.post(e, "b")
+			a.post(e, "c")
+		}
+		a.mu.Unlock()
+		time.Sleep(5 * time.Second)
+		require.Equal(t, 1, h.nodes["b"].Status()[0].Copies+h.nodes["c"].Status()[0].Copies)
+	})
+}

@@ -131,9 +131,12 @@ func (w *Webhooks) copyTo(ctx context.Context, node mesh.NodeID) {
 			batch, w.copies.outbox[node] = append(batch, w.copies.outbox[node]...), nil
 		}
 		for _, e := range batch {
-			if !kept {
+			switch {
+			case !kept:
 				w.post(e, node)
-			} else if !e.removed && e.home == w.self {
+			case slices.Contains(e.released, node):
+				w.post(e, "")
+			case !e.removed && e.home == w.self:
 				e.keeper = node
 				w.release(e, node)
 			}
@@ -170,6 +173,7 @@ func (w *Webhooks) sendCopies(ctx context.Context, node mesh.NodeID, batch []*ev
 	x := new(pb.Exchange)
 	w.mu.Lock()
 	for i, e := range batch {
+		e.released = slices.DeleteFunc(e.released, func(id mesh.NodeID) bool { return id == node })
 		if bodies[i] != nil && !e.removed && e.home == w.self {
 			if x.Keep = append(x.Keep, e.message(bodies[i])); !slices.Contains(e.copies, node) {
 				e.copies = append(e.copies, node)
@@ -188,6 +192,9 @@ func (w *Webhooks) release(e *event, except mesh.NodeID) {
 	for _, node := range e.copies {
 		if node != except && !w.cluster.Gone(node) {
 			w.feed.Send(node, &pb.Exchange{Released: []string{e.key}})
+			if !slices.Contains(e.released, node) {
+				e.released = append(e.released, node)
+			}
 		}
 	}
 }

@@ -39,6 +39,7 @@ type event struct {
 	seemedEnded bool    // Deps.Ended has named the subject last time; only checkWills uses it
 
 	copies    []mesh.NodeID // They may have a copy, and learn of the delivery.
+	released  []mesh.NodeID // They were told to drop the latest copy that they were sent, so its confirmation is void.
 	keeper    mesh.NodeID   // It has confirmed its copy. It is empty if none has.
 	takenFrom []mesh.NodeID // They have handed the event over to this node.
 
