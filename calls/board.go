@@ -37,8 +37,9 @@ type entry struct {
 	receipts []receipt
 	storedAt time.Time // It is zero while the call is not in board.stored.
 
-	safe   []string // The events of these milestones would outlive the call's node. It is replaced, never changed.
-	queued []string // This node has queued the events of these milestones.
+	safe     []string // The events of these milestones would outlive the call's node. It is replaced, never changed.
+	queued   []string // This node has queued the events of these milestones.
+	starting bool     // This node has started the call, and waits for its first copy.
 
 	known    map[string]invitee  // It is kept on the call's node, by user.
 	room     *roomWatch          // It is kept on the call's node, and is nil before the first look.

@@ -22,7 +22,10 @@ func (s *Service) confirmStart(ctx context.Context, own *call.Record) (*call.Rec
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	var copied bool
-	together(func() { copied = s.awaitCopy(ctx, own.ID) }, func() {
+	together(func() {
+		copied = s.awaitCopy(ctx, own.ID)
+		s.noteStarted(own.ID)
+	}, func() {
 		ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 		defer cancel()
 		s.records.Await(ctx, s.copiesOf(&own.Call))

@@ -260,6 +260,8 @@ func (s *Service) startMeeting(l *store.Link, by *command) *call.Record {
 	defer s.mu.Unlock()
 	r := &call.Record{Call: call.StartMeeting(l.Started, string(s.deps.Region), l.Title, *by.Visitor, s.Now()), Node: string(s.self)}
 	r.Remember(by.Request)
-	s.publishLocked(s.entry(r.ID), r)
+	e := s.entry(r.ID)
+	e.starting = true
+	s.publishLocked(e, r)
 	return r
 }

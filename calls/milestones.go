@@ -39,10 +39,25 @@ func (s *Service) queueMilestonesLocked(e *entry) {
 	if s.deps.Webhooks == nil {
 		return
 	}
+	// The backend hears of no beginning while the loss of this node would leave it without an end.
+	if len(e.queued) == 0 && e.record.State != call.Ended && (e.starting || s.isolated()) {
+		return
+	}
 	for _, m := range e.record.Milestones() {
 		if !slices.Contains(e.safe, m.Name) && !slices.Contains(e.queued, m.Name) {
 			e.queued = append(e.queued, m.Name)
 			s.deps.Webhooks.Add(e.record.WithoutKeys().ForBackend(), m, e.record.Epoch)
+		}
+	}
+}
+
+// noteStarted queues the events that have waited for the first copy of a call.
+func (s *Service) noteStarted(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.calls[id]; e != nil {
+		if e.starting = false; e.node() == s.self {
+			s.queueMilestonesLocked(e)
 		}
 	}
 }
@@ -56,7 +71,7 @@ func (s *Service) secureMilestonesLocked() {
 		}
 		s.queueMilestonesLocked(e) // They may be from before a restart.
 		for _, m := range e.record.Milestones() {
-			if !slices.Contains(e.safe, m.Name) && s.deps.Webhooks.Safe(id, m) {
+			if !slices.Contains(e.safe, m.Name) && slices.Contains(e.queued, m.Name) && s.deps.Webhooks.Safe(id, m) {
 				e.safe = withAll(e.safe, []string{m.Name})
 			}
 		}

@@ -150,6 +150,7 @@ func (s *Service) create(who Who, r Request, request call.RequestID, known map[s
 	c.Remember(request)
 	record := &call.Record{Call: c, Node: string(s.self)}
 	e := s.entry(id)
+	e.starting = true
 	for _, st := range known {
 		e.learn(st)
 	}

@@ -405,10 +405,14 @@ func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
 		m := newCluster(t)
 		m.raft.voters.Store(3)
 		phone := m.c.as("bob").connect("phone")
+		tablet := m.c.as("dora").connect("tablet")
 		path := "/v1/calls/" + m.c.as("alice").call("bob").ID
 		phone.next("ring")
 		heal := m.c.cutOff()
+		m.c.as("bob").cannotCall(503, "unavailable", "dora") // The node notices only after it has started this call.
+		unconfirmed := tablet.next("ring").Call.ID
 		time.Sleep(2 * gossipTakes)
+		require.Empty(t, m.hooks.of(unconfirmed))
 		m.c.as("eve").cannotCall(503, "unavailable", "bob")
 		m.c.as("bob").refused(503, "unavailable", "POST", path+"/accept", "")
 		phone.quiet()
@@ -417,5 +421,6 @@ func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
 		heal()
 		time.Sleep(patience)
 		require.Equal(t, call.Outcome("declined"), m.a.as("bob").ok("GET", path, "").Outcome)
+		require.Equal(t, []string{"call_ringing"}, m.hooks.of(unconfirmed))
 	})
 }
