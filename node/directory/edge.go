@@ -41,6 +41,10 @@ const ownerDeadAfter = time.Second
 // heartbeatInterval is how often an edge reports without a change. An owner that has dropped the edge by mistake then asks for a snapshot.
 const heartbeatInterval = 5 * time.Second
 
+// edgeSilence is how long an owner waits for a report of a live edge before it asks. The edge may have left the room under an earlier epoch, so that
+// its last frames were refused.
+const edgeSilence = 3 * heartbeatInterval
+
 // begin attaches to the owner. If the room is not needed on this node, it ends here.
 func (a *attachment) begin() {
 	for _, e := range a.room.edges {

@@ -365,3 +365,23 @@ func TestDeadOwnerThatSeemsAlive(t *testing.T) {
 		require.Equal(t, 1, b.gone)
 	})
 }
+
+// The edge learns of the new epoch only after its last participant has left. Its report of that is refused, and it has no reason to attach again.
+func TestEdgeThatLeftUnheardLeavesNoGhost(t *testing.T) {
+	withCluster(t, abc, func(c *testMesh) {
+		a, b := c.nodes["a"], c.nodes["b"]
+		a.join("alice")
+		c.pass(time.Second)
+		h := b.join("bob")
+		c.pass(time.Second)
+		b.lag()
+		entry, _ := a.Lookup(call)
+		_, err := a.Reassign(c.t.Context(), call, entry.Epoch, "a")
+		require.NoError(t, err)
+		c.pass(time.Second)
+		h.Close()
+		c.pass(20 * time.Second)
+		_, people, _ := a.Owned(call)
+		require.Len(t, people, 1)
+	})
+}

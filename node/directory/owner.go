@@ -167,6 +167,7 @@ func (r *room) receiveReport(peer mesh.NodeID, epoch uint64, rep *pb.Report) {
 		return
 	}
 	r.sequencer.proposal, e.deadSince = nil, time.Time{} // its feed may work before its link does
+	e.checkAt = time.Now().Add(edgeSilence)
 	if n := rep.GetNumber(); n > 0 && !r.announcer.off() {
 		e.heard = n
 	}
@@ -271,7 +272,8 @@ func (s *sequencer) tick(now time.Time) {
 		switch {
 		case s.room.d.alive(node):
 			e.deadSince = time.Time{}
-			if ask && !e.reported {
+			if ask && (!e.reported || now.After(e.checkAt)) {
+				e.checkAt = now.Add(edgeSilence)
 				s.solicit(node)
 			}
 		case e.deadSince.IsZero():

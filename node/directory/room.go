@@ -80,6 +80,7 @@ type edge struct {
 	sequence  uint64                      // of the latest update sent to it
 	heard     uint64                      // number of its latest report, whose changes were announced (observe.go)
 	told      uint64                      // the same as in the latest update sent to it
+	checkAt   time.Time                   // when the owner asks for a snapshot, unless the edge reports before
 	deadSince time.Time                   // since when it has not been alive; zero while it is
 	keepUntil time.Time                   // until when unconfirmed records of an earlier epoch are kept; zero if there are none
 	seen      map[mesh.ParticipantID]bool // participants named so far by a snapshot of the edge itself
