@@ -146,7 +146,7 @@ func (r *run) checkVoters(ctx context.Context) (found findings) {
 // checkEnd deletes the rooms that the backend has created, and requires that all else ends by itself.
 func (r *run) checkEnd(ctx context.Context) {
 	checkEach(r.allRegisters(), func(g *register) findings {
-		if g.rule == ruleRoom && !(g.history[len(g.history)-1].acknowledged && g.history[len(g.history)-1].value == absent) {
+		if g.rule == ruleRoom { // also a deleted one: a CreateRoom that timed out may have come later
 			r.write(ctx, r.nodes[0], g, absent, r.deleteRoom(g.name))
 		}
 		return nil
