@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "first seed of TestSeeds")
+	firstSeed = flag.Uint64("seed", 240, "first seed of TestSeeds")
 	seedCount = flag.Uint64("seeds", 3, "number of seeds of TestSeeds")
 	schedule  = flag.String("schedule", "", "schedule that TestSchedules runs instead of testdata/schedules.txt")
 	traces    = flag.String("traces", "", "directory for the requests, webhooks and node logs of runs that fail")
