@@ -144,7 +144,7 @@ func (s *Service) settleLocked(now time.Time) {
 
 // resync says again what a node needs to know, as a home and as a follower.
 func (s *Service) resync(peer mesh.NodeID) {
-	if s.isDefault() && !s.db.placement().Had {
+	if s.isDefault() && !s.db.placement().placed() {
 		s.db.tellLastRelease(true, peer)
 	}
 	s.mu.Lock()

@@ -24,7 +24,7 @@ const replaceInterimAfter = 10 * time.Minute
 
 // unplaced reports whether the mesh has no database, and never had one.
 func (d *database) unplaced() bool {
-	return d.s.cfg.Database == "" && d.s.cfg.DatabaseNode == "" && !d.placement().Had
+	return d.s.cfg.Database == "" && d.s.cfg.DatabaseNode == "" && !d.placement().placed()
 }
 
 // interimNode returns the interim keeper, or "" if none is known or the mesh needs none.
@@ -54,7 +54,7 @@ func (d *database) reviewInterim() {
 		d.interimSeen = time.Now()
 		d.mu.Unlock()
 	}
-	if d.s.cfg.Database != "" || d.placement().Had || cmp.Or(d.keeperNode(), interim, d.s.self) != d.s.self {
+	if d.s.cfg.Database != "" || d.placement().placed() || cmp.Or(d.keeperNode(), interim, d.s.self) != d.s.self {
 		d.interimFile.remove()
 	}
 }

@@ -58,3 +58,24 @@ func FuzzMessages(f *testing.F) {
 		}
 	})
 }
+
+// A keeper of release fc90cf29 announces itself, asks all nodes whether the mesh has had a database, and only then creates its file.
+func TestKeeperOfTheLastReleaseMayCreateItsFile(t *testing.T) {
+	yes := func() bool { return true }
+	s, err := New(DefaultConfig(), Deps{
+		Net: alone{}, Members: func() []mesh.NodeID { return nil }, Quorum: yes, Joined: yes, Dir: t.TempDir(),
+	}, slog.New(slog.DiscardHandler), nil)
+	require.NoError(t, err)
+	defer s.stop()
+	const chosen = `"keeper":{"node":"b","since":"2026-12-01T00:00:00.123Z"}`
+	for _, told := range []string{`{` + chosen + `}`, `{` + chosen + `,"had_database":true}`} {
+		var n notice
+		require.NoError(t, json.Unmarshal([]byte(told), &n))
+		s.takeNotice("b", &n)
+		a, err := s.answer(t.Context(), "b", new(request))
+		require.NoError(t, err)
+		text, err := json.Marshal(a)
+		require.NoError(t, err)
+		require.JSONEq(t, told, string(text))
+	}
+}

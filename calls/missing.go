@@ -70,13 +70,13 @@ func (d *database) openOrBegin(ctx context.Context) (*store.Store, store.Stamp, 
 }
 
 func (d *database) openPostgres(ctx context.Context, cfg store.Config) (*store.Store, error) {
-	had := d.placement().Had // Later news may be of a database that another node has just created.
+	had := d.placement().placed() // Later news may be of a database that another node has just created.
 	st, err := store.Open(ctx, cfg)
 	if errors.Is(err, store.ErrMissing) && !had {
 		if err := cmp.Or(d.awaitCaughtUp(ctx), d.askLastRelease(ctx)); err != nil {
 			return nil, err
 		}
-		cfg.Create = !d.placement().Had
+		cfg.Create = !d.placement().placed()
 		st, err = store.Open(ctx, cfg)
 	}
 	if err == nil {
@@ -87,13 +87,13 @@ func (d *database) openPostgres(ctx context.Context, cfg store.Config) (*store.S
 
 // beginSQLite creates the first file of a mesh.
 func (d *database) beginSQLite(ctx context.Context, file string) error {
-	if !d.placement().Had {
+	if !d.placement().placed() {
 		if err := d.askLastRelease(ctx); err != nil {
 			return err
 		}
 	}
 	switch {
-	case d.placement().Had:
+	case d.placement().placed():
 		return store.ErrMissing
 	case !d.s.cluster.Quorum():
 		return errors.New("the mesh needs a quorum to choose the node for its database: start most of the voters")
@@ -117,7 +117,7 @@ func (d *database) register(ctx context.Context, st *store.Store) (store.Stamp, 
 	}
 	err = d.place(ctx, func(p *placement) {
 		if p.Keeper.Node == "" {
-			p.Keeper, p.Checkpoint = keeper{d.s.self, since}, stamp.Checkpoint
+			p.Keeper, p.Checkpoint, p.Had = keeper{d.s.self, since}, stamp.Checkpoint, true
 		}
 	})
 	d.tellLastRelease(false, d.s.cluster.Others()...)

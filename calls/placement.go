@@ -57,11 +57,15 @@ func (p placement) merge(o placement) placement {
 	if o.Interim.compare(p.Interim) > 0 {
 		p.Interim = o.Interim
 	}
-	if p.Had = p.Had || o.Had || p.Keeper.Node != ""; p.Had {
+	if p.Had = p.Had || o.Had; p.placed() {
 		p.Interim = keeper{}
 	}
 	return p
 }
+
+// placed reports whether the mesh has had a database, or has chosen the node for one. A keeper must not set Had: one of release fc90cf29 announces
+// itself first, and creates its file only if no node then answers with Had.
+func (p placement) placed() bool { return p.Had || p.Keeper.Node != "" }
 
 // isAfter compares checkpoints as serial numbers (RFC 1982).
 func isAfter(a, b int32) bool { return a != 0 && (b == 0 || a-b > 0) }
@@ -123,7 +127,7 @@ func (d *database) learn(o placement) placement {
 	if d.known = before.merge(o); d.known.Interim != before.Interim {
 		d.interimSeen = time.Now()
 	}
-	if d.known.Had != before.Had {
+	if d.known.placed() != before.placed() {
 		wait.Wake(d.placed)
 	}
 	return d.known
