@@ -74,6 +74,9 @@ func (n *projectsNode) Create(_ context.Context, p *project.Project) (*project.P
 
 // Change ends a deletion before it answers, except that of the project "stuck".
 func (n *projectsNode) Change(_ context.Context, id mesh.Project, edit func(*project.Project) error) (*project.Project, error) {
+	if n.Current().Get(id) == nil {
+		return nil, project.ErrNotFound
+	}
 	if n.raced {
 		n.put(n.Current().Of(id).Clone())
 	}
