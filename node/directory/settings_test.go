@@ -217,3 +217,20 @@ func TestEmptyRoomsOutliveTheirOwner(t *testing.T) {
 		require.Empty(t, c.table)
 	})
 }
+
+// A join in progress may be that of an agent, for which the room waits as long as an empty one.
+func TestOnlyPeopleMakeARoomVisited(t *testing.T) {
+	withCluster(t, abc, func(c *testMesh) {
+		a := c.nodes["a"]
+		h, _ := a.Open(c.t.Context(), call, mesh.Room{})
+		c.pass(time.Millisecond)
+		for _, kind := range []string{"agent", ""} {
+			p := a.participant("p"+kind, 1)
+			p.Kind = kind
+			h.Put(p)
+			c.pass(2 * time.Second)
+			entry, _ := a.Lookup(call)
+			require.Equal(t, kind == "", wasVisited(entry))
+		}
+	})
+}
