@@ -199,6 +199,8 @@ func (s *Service) noteMissingLocked(e *entry, present []Participant) {
 			continue
 		case there[i.Identity]:
 			a = attendance{came: true}
+		case e.record.State == call.Ringing && !a.came && !a.hungUp: // The caller need not join before the answer.
+			continue
 		case a.missingSince.IsZero() || !s.cluster.Quorum():
 			a.missingSince = now
 		}
