@@ -145,12 +145,15 @@ func (d *database) within(outer context.Context, timeout time.Duration, asked *s
 	defer cancel()
 	r := *asked
 	r.Now = d.s.Now()
-	list, origin := d.deny.view(), d.placement().origin()
+	list, from := d.deny.view(), d.placement()
 	out, err := d.route(ctx, &r)
+	if p := d.placement(); from.Keeper.Node == "" || p.Keeper == from.Keeper { // The answer may be the first news of its file.
+		from = p
+	}
 	for i := 0; err == nil && i < len(out.Users); i++ {
 		// The database has the last word, also if a restore has set it back.
 		u := &out.Users[i]
-		u.Version, u.Origin = max(u.Version, list.entry(denylist.KeyOf(r.Project, u.ID)).Version), cmp.Or(origin, d.placement().origin())
+		u.Version, u.Origin = max(u.Version, list.entry(denylist.KeyOf(r.Project, u.ID)).Version), from.origin()
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		err = fmt.Errorf("no answer within %s: %w", timeout, err)

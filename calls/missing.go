@@ -19,21 +19,19 @@ import (
 // The SQLite file has a stamp, which its keeper compares with the placement before each request. A file that was created after the mesh had one, or
 // that lacks a checkpoint, is moved aside. Restores and copies have no stamp, so the file of an operator is adopted.
 
-const (
-	asideDir = "aside"
-	// adopted is the store.Stamp.Created of a file that no node has created.
-	adopted = 1
-	// adoptionGap is added to the checkpoint of an adopted file, to outdate the former file with its uncommitted checkpoints.
-	adoptionGap = 1 << 20
-)
+const asideDir = "aside"
+
+// adoptedAt returns when a file was adopted, or 0 if a node has created it. The time in a stamp is odd for the former, and even for the latter.
+// Adoptions are ordered by time, because a restored node may adopt its file in a Raft group of its own.
+func adoptedAt(s store.Stamp) uint32 { return s.Created * (s.Created % 2) }
 
 // disowns returns why a file is not the mesh's database, or "".
 func (p placement) disowns(s store.Stamp) string {
 	switch {
 	case s.Created == 0 || p.Keeper.Node == "":
-	case s.Created != adopted && int64(s.Created) > p.origin():
+	case adoptedAt(s) == 0 && int64(s.Created) > p.Keeper.Since.Unix():
 		return "unrelated"
-	case isAfter(p.Checkpoint, s.Checkpoint):
+	case p.outdates(adoptedAt(s), s.Checkpoint):
 		return "outdated"
 	}
 	return ""
@@ -98,21 +96,21 @@ func (d *database) beginSQLite(ctx context.Context, file string) error {
 	case !d.s.cluster.Quorum():
 		return errors.New("the mesh needs a quorum to choose the node for its database: start most of the voters")
 	}
-	return d.interimFile.promote(ctx, file, store.Stamp{Created: uint32(d.s.Now().Unix()), Checkpoint: 1})
+	return d.interimFile.promote(ctx, file, store.Stamp{Created: uint32(d.s.Now().Unix()) &^ 1, Checkpoint: 1})
 }
 
 // register stamps a file that has no stamp, and makes this node the keeper if the mesh has none. It returns the stamp.
 func (d *database) register(ctx context.Context, st *store.Store) (store.Stamp, error) {
 	stamp, err := st.Stamp(ctx)
 	if err == nil && stamp.Created == 0 {
-		stamp = store.Stamp{Created: adopted, Checkpoint: d.placement().Checkpoint + adoptionGap}
+		stamp = store.Stamp{Created: max(uint32(d.s.Now().Unix()), d.placement().Adopted+1) | 1, Checkpoint: 1}
 		err = st.SetStamp(ctx, stamp)
 	}
 	if err != nil || d.placement().Keeper.Node != "" {
 		return stamp, err
 	}
 	since := d.s.Now()
-	if stamp.Created != adopted {
+	if adoptedAt(stamp) == 0 {
 		since = time.Unix(int64(stamp.Created), 0).UTC()
 	}
 	err = d.place(ctx, func(p *placement) {
@@ -162,7 +160,7 @@ func (d *database) checkpoint(ctx context.Context) error {
 		switch {
 		case d.checkpointed >= needed:
 			return nil
-		case st == nil || d.placement().disowns(stamp) != "":
+		case st == nil || !d.keeps(d.placement()) || d.placement().disowns(stamp) != "":
 			return store.ErrMissing
 		}
 		next := store.Stamp{Created: stamp.Created, Checkpoint: cmp.Or(stamp.Checkpoint+1, 1)}
@@ -176,8 +174,8 @@ func (d *database) checkpoint(ctx context.Context) error {
 		d.mu.Unlock()
 		var disowned error
 		err := d.place(ctx, func(p *placement) {
-			if p.disowns(next) == "" {
-				p.Checkpoint = next.Checkpoint
+			if d.keeps(*p) && p.disowns(next) == "" {
+				p.Adopted, p.Checkpoint = adoptedAt(next), next.Checkpoint
 			} else {
 				disowned = store.ErrMissing
 			}

@@ -29,6 +29,7 @@ const (
 // placement says where the database is, and which one is the mesh's.
 type placement struct {
 	Keeper     keeper `json:"keeper,omitzero"`       // of the SQLite file; its Since identifies the database
+	Adopted    uint32 `json:"adopted,omitzero"`      // when a file of an operator last replaced it, in Unix seconds; 0 if never
 	Checkpoint int32  `json:"checkpoint,omitzero"`   // the SQLite file has at least this one; wraps around; 0 if unknown
 	Interim    keeper `json:"interim,omitzero"`      // of the timelines, until the mesh has a database
 	Had        bool   `json:"had_database,omitzero"` // the mesh has had a database, in either engine
@@ -50,9 +51,9 @@ func (p placement) merge(o placement) placement {
 	switch order := o.Keeper.compare(p.Keeper); {
 	case o.Keeper.Node == "":
 	case p.Keeper.Node == "" || order < 0:
-		p.Keeper, p.Checkpoint = o.Keeper, o.Checkpoint
-	case order == 0 && isAfter(o.Checkpoint, p.Checkpoint):
-		p.Checkpoint = o.Checkpoint
+		p.Keeper, p.Adopted, p.Checkpoint = o.Keeper, o.Adopted, o.Checkpoint
+	case order == 0 && o.outdates(p.Adopted, p.Checkpoint):
+		p.Adopted, p.Checkpoint = o.Adopted, o.Checkpoint
 	}
 	if o.Interim.compare(p.Interim) > 0 {
 		p.Interim = o.Interim
@@ -67,11 +68,16 @@ func (p placement) merge(o placement) placement {
 // itself first, and creates its file only if no node then answers with Had.
 func (p placement) placed() bool { return p.Had || p.Keeper.Node != "" }
 
+// outdates reports whether the placement names a later file, or a later checkpoint of the same one.
+func (p placement) outdates(adopted uint32, checkpoint int32) bool {
+	return p.Adopted > adopted || p.Adopted == adopted && isAfter(p.Checkpoint, checkpoint)
+}
+
 // isAfter compares checkpoints as serial numbers (RFC 1982).
 func isAfter(a, b int32) bool { return a != 0 && (b == 0 || a-b > 0) }
 
-// origin identifies the database in the users that were read from it. It is 0 without a keeper.
-func (p placement) origin() int64 { return max(p.Keeper.Since.Unix(), 0) }
+// origin identifies the file in the users that were read from it, so it changes with a restore. It is 0 without a keeper.
+func (p placement) origin() int64 { return cmp.Or(int64(p.Adopted), max(p.Keeper.Since.Unix(), 0)) }
 
 func decodePlacement(data string) (p placement) {
 	_ = json.Unmarshal([]byte(data), &p) // It is empty before the first Put.
@@ -127,7 +133,10 @@ func (d *database) learn(o placement) placement {
 	if d.known = before.merge(o); d.known.Interim != before.Interim {
 		d.interimSeen = time.Now()
 	}
-	if d.known.placed() != before.placed() {
+	if at := adoptedAt(d.stamp); at > d.known.Adopted && d.keeps(d.known) {
+		d.known.Adopted, d.known.Checkpoint = at, d.stamp.Checkpoint
+	}
+	if d.known.Adopted != before.Adopted || d.known.placed() != before.placed() {
 		wait.Wake(d.placed)
 	}
 	return d.known
@@ -150,6 +159,11 @@ func (d *database) place(ctx context.Context, change func(*placement)) error {
 		d.learn(p)
 	}
 	return err
+}
+
+// keeps reports whether this node's SQLite file is the one that a placement is about.
+func (d *database) keeps(p placement) bool {
+	return p.Keeper.Node != "" && cmp.Or(d.s.cfg.DatabaseNode, p.Keeper.Node) == d.s.self
 }
 
 // keeperNode returns the node with the SQLite file. It is empty with PostgreSQL, and before the mesh has chosen one.

@@ -65,9 +65,9 @@ func (s *Service) current(u *user.User) *user.User {
 	return u
 }
 
-// outdated reports whether settings lack a restriction, or were read from a database that is not the mesh's.
+// outdated reports whether settings lack a restriction, or were read from a database that is not the mesh's any more.
 func outdated(u *user.User, e denylist.Entry, origin int64) bool {
-	return u.Version < e.Version || origin != 0 && u.Origin > origin
+	return u.Version < e.Version || origin != 0 && u.Origin != 0 && u.Origin != origin
 }
 
 // trusted is current for a cache. A node that has not caught up with Raft cannot tell what is outdated.

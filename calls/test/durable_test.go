@@ -424,3 +424,35 @@ func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
 		require.Equal(t, []string{"call_ringing"}, m.hooks.of(unconfirmed))
 	})
 }
+
+func TestRestoredDatabaseReplacesWhatNodesRemember(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		m.c.as("carol").block("bob")
+		m.c.as("carol").connect("phone")
+		backup := store.Config{File: filepath.Join(m.a.copyDisk(), "calls.db")}
+		for _, foundsAlone := range []bool{false, true} {
+			m.c.as("carol").block("eve")
+			m.c.as("carol").block("eve", "mal")
+			crash(m.a)
+			dir, own := t.TempDir(), new(raft)
+			_, err := store.Load(t.Context(), store.Config{File: filepath.Join(dir, "calls.db")}, func(w io.Writer) error {
+				_, err := store.Dump(t.Context(), backup, false, w)
+				return err
+			})
+			require.NoError(t, err)
+			m.a = m.start("a", dir, func(n *node) {
+				if foundsAlone {
+					n.group.Store(own)
+				}
+			})
+			m.a.as("carol").history()
+			m.a.group.Store(nil)
+			time.Sleep(10 * time.Second)
+			for _, n := range m.all() {
+				require.Contains(t, n.as("carol").ok("GET", "/v1/users/me", "").text, `"blocked":["bob"]`)
+				n.as("bob").cannotCall(404, "no_user", "carol")
+			}
+		}
+	})
+}
