@@ -19,7 +19,9 @@ type Host struct {
 }
 
 // Host returns the machine with an address.
-func (s *Switch) Host(addr netip.Addr) *Host { return &Host{net: s, addr: addr.Unmap(), life: new(life)} }
+func (s *Switch) Host(addr netip.Addr) *Host {
+	return &Host{net: s, addr: addr.Unmap(), life: new(life)}
+}
 
 // Addr returns the machine's only address.
 func (h *Host) Addr() netip.Addr { return h.addr }

@@ -53,7 +53,7 @@ func FuzzCall(f *testing.F) {
 			RoomInfo: func(mesh.Room) *livekit.Room { return &livekit.Room{} }, ParticipantInfo: func(*mesh.Participant) *livekit.ParticipantInfo { return nil },
 		}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 		if c := new(pb.Call); proto.Unmarshal(b, c) == nil {
-			n.execute(t.Context(), "b", c)
+			n.execute(t.Context(), c)
 		}
 		n.step("r")
 	})

@@ -35,8 +35,8 @@ const (
 // register adds the calls between nodes, and the feed that tells them of each other's workers.
 func (a *Agents) register() {
 	s := a.cluster.Service(service, cluster.Limits{RequestBytes: maxCallSize, AnswerBytes: maxCallSize, Parallel: 2 * maxCalls, WindowBytes: 256 << 10})
-	a.method = cluster.NewMethod(s, "call", offerWait, func(ctx context.Context, peer mesh.NodeID, c *pb.Call) (*pb.Outcome, error) {
-		return a.execute(ctx, peer, c), nil
+	a.method = cluster.NewMethod(s, "call", offerWait, func(ctx context.Context, _ mesh.NodeID, c *pb.Call) (*pb.Outcome, error) {
+		return a.execute(ctx, c), nil
 	})
 	a.supplies = cluster.NewFeed(s, "supply", cluster.FeedConfig[pb.Supply]{
 		Messages: 64, Bytes: 2 * maxCallSize, Resync: a.announceAgain, Lost: a.forget,
@@ -68,8 +68,8 @@ func (a *Agents) call(ctx context.Context, node mesh.NodeID, c *pb.Call) (*pb.Ou
 	return out, err
 }
 
-// execute does what a node asks for. peer may be this node.
-func (a *Agents) execute(ctx context.Context, peer mesh.NodeID, c *pb.Call) *pb.Outcome {
+// execute does what a node asks for.
+func (a *Agents) execute(ctx context.Context, c *pb.Call) *pb.Outcome {
 	out := new(pb.Outcome)
 	var err error
 	switch body := c.GetBody().(type) {

@@ -31,11 +31,12 @@ func Generate(seed uint64) Schedule {
 	nodes := pick(d, 1, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7+d.IntN(3))
 	s := Schedule{Seed: seed, Fixed: min(nodes, pick(d, 3, 3, nodes, 1+d.IntN(nodes)))}
 	s.Autoscaled = nodes - s.Fixed
-	if newDice(seed, 2).oneIn(6) {
+	switch {
+	case newDice(seed, 2).oneIn(6):
 		s.Episodes = append(s.Episodes, s.outage(d))
-	} else if d.oneIn(8) {
+	case d.oneIn(8):
 		s.Episodes = append(s.Episodes, []Step{{Fault: Replace, Nodes: slots(0, pick(d, s.Fixed, nodes)), For: pick[time.Duration](d, 1, 1, 10, 80) * time.Second}})
-	} else {
+	default:
 		s.Episodes = append(s.Episodes, s.overlapping(d))
 	}
 	if s.Autoscaled > 0 && d.oneIn(3) {
