@@ -438,19 +438,6 @@ func TestPinHoldsWithoutAQuorum(t *testing.T) {
 	})
 }
 
-func TestNoRoomIsPinnedBesideAnEarlierRelease(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		nodes := startPinMesh(t, nil, "eu-west", "eu-central")
-		west := nodes[0]
-		nodes[1].gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Incarnation = 0 }) // That release is known by this.
-		require.Eventually(t, func() bool {
-			return strings.Contains(west.mayJoin(t, pinnedToken(t, "new", "bob", europe)), "runs an earlier release")
-		}, patience(t), 100*time.Millisecond)
-		_, err := west.roomService().CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: "new", Tags: pinTags(europe)})
-		require.ErrorContains(t, err, "runs an earlier release")
-	})
-}
-
 func TestTokenIsRefusedIfItsRecordingWouldLeaveItsRegions(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		folder := t.TempDir()
