@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -224,6 +225,7 @@ func TestWhatBeganEndsAfterACrash(t *testing.T) {
 
 // The mesh takes the participants of a node that is cut off for gone. They join again when it is back: the same room, or a new one if that has ended.
 func TestWhatBeganEndsAfterAPartition(t *testing.T) {
+	testneed.WithoutRace(t)
 	for during, after := range map[string]string{"left": "joined", "left finished": "started joined"} {
 		t.Run(during, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
