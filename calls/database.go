@@ -34,6 +34,7 @@ type database struct {
 	deny     *denyList
 	placed   chan struct{} // wakes maintain when the mesh has got a database
 	reopened chan struct{} // wakes denyList.maintain
+	probed   atomic.Uint64 // the keeper's incarnation at the latest probe
 
 	interimFile *interimFile
 	claiming    turn // of the interim file
@@ -122,14 +123,14 @@ func (d *database) try(ctx context.Context, r *store.Request) (*store.Response, 
 	return d.within(ctx, ringTimeout, r)
 }
 
-// probe repeats the kinds of request that have failed. It also opens the database if that is this node's task, so that a problem shows before
-// the first call.
+// probe repeats the kinds of request that have failed. It also opens the database if that is this node's task, and asks a keeper that has
+// restarted, so that a problem shows before the first call.
 func (d *database) probe(ctx context.Context) {
 	d.reviewInterim()
 	d.mu.Lock()
 	read, write := d.readErr != nil, d.writeErr != nil
 	d.mu.Unlock()
-	if !read && d.openStore() == nil && (d.s.cfg.Database != "" || d.keeperNode() == d.s.self) {
+	if !read && d.openStore() == nil && (d.s.cfg.Database != "" || d.keeperNode() == d.s.self || d.keeperRestarted()) {
 		_, _ = d.do(ctx, new(store.Request))
 	}
 	if read {
@@ -138,6 +139,12 @@ func (d *database) probe(ctx context.Context) {
 	if write {
 		_, _ = d.within(ctx, visitTimeout, &store.Request{Journal: &store.Journal{Visits: []store.Visit{{}}}})
 	}
+}
+
+// keeperRestarted reports once for each process of the keeper that it is there.
+func (d *database) keeperRestarted() bool {
+	process := d.s.member(d.keeperNode()).Incarnation
+	return process != 0 && d.s.cluster.Quorum() && d.probed.Swap(process) != process
 }
 
 func (d *database) within(outer context.Context, timeout time.Duration, asked *store.Request) (*store.Response, error) {

@@ -174,14 +174,19 @@ func (d *database) keeperNode() mesh.NodeID {
 	return cmp.Or(d.s.cfg.DatabaseNode, d.placement().Keeper.Node)
 }
 
-// keeperOrCandidate returns the keeper, or the node that is to become it: the interim keeper if that is there, or else the first by name.
+// keeperOrCandidate returns the keeper, or the node that is to become it: the interim keeper if that is there and keeps its disk, or else
+// the first member.
 func (d *database) keeperOrCandidate(ctx context.Context) (mesh.NodeID, error) {
 	if d.keeperNode() == "" {
 		if err := d.awaitCaughtUp(ctx); err != nil {
 			return "", err
 		}
 	}
-	return d.s.SessionsNode(), nil
+	node := d.s.SessionsNode()
+	if d.keeperNode() == "" && d.s.member(node).Ephemeral && !d.raft.Mixed() {
+		node = d.s.firstMember()
+	}
+	return node, nil
 }
 
 func (d *database) awaitCaughtUp(ctx context.Context) error {
@@ -193,15 +198,30 @@ func (d *database) awaitCaughtUp(ctx context.Context) error {
 	return nil
 }
 
-// maintains reports whether this node does the periodic work on the database: the keeper, or with PostgreSQL the first node by name.
+// maintains reports whether this node does the periodic work on the database: the keeper, or with PostgreSQL the first member.
 func (d *database) maintains() bool {
 	return d.keeperNode() == d.s.self || d.s.cfg.Database != "" && d.s.firstMember() == d.s.self
 }
 
-// firstMember returns the first member by name that is not known to be silent.
+// firstMember returns the first member by name that is not known to be silent. Ephemeral ones come last, unless a node of release fc90cf29
+// has to make the same choice.
 func (s *Service) firstMember() mesh.NodeID {
 	members := s.members()
+	fixed := func(id mesh.NodeID) bool { return !s.member(id).Ephemeral && s.answers(id) }
+	if i := slices.IndexFunc(members, fixed); i >= 0 && !s.db.raft.Mixed() {
+		return members[i]
+	}
 	return members[slices.IndexFunc(members, s.answers)]
+}
+
+// member returns what gossip says of a node, or the zero value.
+func (s *Service) member(id mesh.NodeID) mesh.NodeInfo {
+	for _, m := range s.cluster.Members() {
+		if m.ID == id {
+			return m
+		}
+	}
+	return mesh.NodeInfo{}
 }
 
 // answers reports whether a member is not known to be silent.

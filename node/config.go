@@ -239,6 +239,9 @@ func (c *Config) Validate() error {
 	if c.DrainDeadline < 0 {
 		bad("node.drain_deadline: must not be negative")
 	}
+	if c.Ephemeral && c.Calls.DatabaseNode == c.ID {
+		bad("calls.database_node: this node has node.ephemeral, so the database would end with it: name a node that keeps its disk")
+	}
 	if c.DataDir == "" {
 		bad("data_dir: say in which folder the node keeps its data")
 	}

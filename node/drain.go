@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -70,7 +71,7 @@ func (n *Node) startDrain(within time.Duration) {
 // unmovedData describes the data of which this node has the only copy. It is empty if there is none.
 func (n *Node) unmovedData() string {
 	var what []string
-	if n.calls.Database().Node == n.cfg.ID {
+	if _, err := os.Stat(filepath.Join(n.cfg.callsDir(), "calls.db")); err == nil && n.calls.Database().Node == n.cfg.ID {
 		what = append(what, "the calls database (in "+n.cfg.callsDir()+"; without this node, only connected devices ring)")
 	}
 	if files, _ := os.ReadDir(n.cfg.RecordingsFolder()); len(files) > 0 { // there is no folder before the first recording

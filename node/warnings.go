@@ -46,6 +46,9 @@ func (n *Node) findWarnings(now time.Time) (list []warnings.Warning) {
 	if db := n.calls.Database(); db.Problem != "" {
 		text := fmt.Sprintf("the calls database is not available, and %d calls wait for it; users who are not connected do not ring: %s", db.Waiting, db.Problem)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
+	} else if keeper, _ := n.gossip.Lookup(db.Node); keeper.Ephemeral {
+		text := fmt.Sprintf("the calls database is on the ephemeral node %s, and ends with it: restore a backup on a fixed node, or move to PostgreSQL", db.Node)
+		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text})
 	}
 	if text := n.sessions.Problem(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Timelines, Text: text})

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testdb"
 )
@@ -129,8 +131,11 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 				}
 				m.a.dir = t.TempDir()
 				m.restartAll()
-				eventually(t, "the node says it before any request", func() bool { return m.a.Database().Problem != "" })
-				require.Contains(t, m.a.Database().Problem, "the calls database is missing")
+				for _, n := range m.all() {
+					eventually(t, "each node says it before any request", func() bool {
+						return strings.Contains(n.Database().Problem, "the calls database is missing")
+					})
+				}
 
 				m.b.as("bob").refused(503, "database_away", "PUT", "/v1/users/me", "")
 				require.Contains(t, m.b.Database().Problem, "'meridian new-database' on node a")
@@ -144,6 +149,27 @@ func TestKeeperReturnsWithAnEmptyDisk(t *testing.T) {
 				require.NoError(t, calls.NewDatabase(t.Context(), m.cfg, "a", m.a.dir))
 				eventually(t, "the waiting call is stored", func() bool { return m.b.Database().Waiting == 0 && m.b.Database().Problem == "" })
 				m.b.as("").refused(404, "no_user", "GET", "/v1/users/first", "")
+			})
+		})
+	}
+}
+
+func TestDatabaseAvoidsEphemeralNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		ephemeral []mesh.NodeID
+		keeper    mesh.NodeID
+	}{"one is fixed": {[]mesh.NodeID{"a", "b"}, "c"}, "none is": {[]mesh.NodeID{"a", "b", "c"}, "a"}} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := emptyCluster(t, nil)
+				m.mesh.Ephemeral = c.ephemeral
+				for _, id := range []mesh.NodeID{"a", "b", "c"} {
+					m.start(id, t.TempDir())
+				}
+				for _, n := range m.all() {
+					eventually(t, "the database answers", func() bool { return n.as("").do("PUT", "/v1/users/first", "").status == 200 })
+					require.Equal(t, c.keeper, n.Database().Node)
+				}
 			})
 		})
 	}

@@ -52,6 +52,7 @@ func TestConfigErrors(t *testing.T) {
 		"http url":        {"http:\n  url: https://x.example\n", "must begin with wss://"},
 		"emulated delays": {"mesh:\n  emulated_delays: {nowhere: 10ms}\n", "mesh.emulated_delays"},
 		"proxies":         {"http:\n  trusted_proxies: [everyone]\n", `"everyone" is not an address or network`},
+		"database ends":   {"node: {id: edge, ephemeral: true}\ncalls: {database_node: edge}\n", "name a node that keeps its disk"},
 		"latitude off":    {"node:\n  latitude: 123\n", "is not a place on Earth"},
 		"collector":       {"trace:\n  otlp: collector:4318\n  sample: 2\n", "http://collector.example:4318"},
 		"no retention":    {"sessions:\n  keep: 0\n", "to keep no timelines, set sessions.store: false"},

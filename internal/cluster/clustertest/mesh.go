@@ -37,6 +37,8 @@ type Mesh struct {
 	Neighbours bool
 	// Regions has the regions of the nodes that are added later. The others are in one without a name.
 	Regions map[mesh.NodeID]mesh.Region
+	// Ephemeral has those of the nodes added later whose disks end with them.
+	Ephemeral []mesh.NodeID
 
 	t  *testing.T
 	ca *meshnet.CA
@@ -104,7 +106,7 @@ func (m *Mesh) Add(id mesh.NodeID) *Node {
 	})
 	n := &Node{
 		Net: meshnet.Services{Network: network}, Addr: addr.Addr(), mesh: m, socket: socket, Metrics: prometheus.NewRegistry(),
-		info: mesh.NodeInfo{ID: id, Region: m.Regions[id], MeshAddr: addr, Incarnation: cluster.NewIncarnation()},
+		info: mesh.NodeInfo{ID: id, Region: m.Regions[id], MeshAddr: addr, Incarnation: cluster.NewIncarnation(), Ephemeral: slices.Contains(m.Ephemeral, id)},
 	}
 	deps := cluster.Deps{
 		Net: severable{n.Net, &n.streams}, Metrics: n.Metrics, Incarnation: n.info.Incarnation, Members: m.Members, Doubt: network.Doubt,
