@@ -32,6 +32,8 @@ type Peer struct {
 	Address netip.AddrPort `json:"address"`
 	Joined  time.Time      `json:"joined"` // when it last joined
 	Seen    time.Time      `json:"seen"`   // when it was last live
+
+	Ephemeral bool `json:"ephemeral,omitempty"` // its disk ends with it
 }
 
 // peersFile is the format of Config.PeersFile. Later releases may add fields.
@@ -122,7 +124,7 @@ func (g *Gossip) Remembered(id mesh.NodeID) (Peer, bool) {
 func (g *Gossip) noteMemberLocked(n mesh.NodeInfo, joined bool) {
 	now := time.Now()
 	old, known := g.peers[n.ID]
-	p := Peer{Node: n.ID, Address: n.MeshAddr, Joined: old.Joined, Seen: now}
+	p := Peer{Node: n.ID, Address: n.MeshAddr, Joined: old.Joined, Seen: now, Ephemeral: n.Ephemeral}
 	if joined {
 		p.Joined = now
 	}

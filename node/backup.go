@@ -35,7 +35,7 @@ func (n *Node) buildBackups(prometheus.Registerer) error {
 func (n *Node) absentNodes() map[mesh.NodeID]time.Time {
 	seen := map[mesh.NodeID]time.Time{}
 	for _, p := range n.gossip.Absent() {
-		if !n.revoked(p.Node) {
+		if !p.Ephemeral && !n.revoked(p.Node) {
 			seen[p.Node] = p.Seen
 		}
 	}

@@ -345,6 +345,16 @@ func TestBackupUnderLoadRestoresWithSQLite(t *testing.T) {
 	})
 }
 
+func TestBackupDoesNotMissAnEphemeralNode(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, func(c *node.Config) { c.Ephemeral = c.Region == "eu-west" }, "us-east", "eu-west")
+		kill(t, nodes[1])
+		require.Eventually(t, func() bool { return len(nodes[0].gossip.Members()) == 1 }, patience(t), 100*time.Millisecond)
+		_, m := nodes[0].fetchBackup(t, func() {})
+		require.True(t, m.Complete(), m.LeftOut)
+	})
+}
+
 // Regions may have a storage each.
 func TestBackupHasTheStorageOfEachNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {

@@ -31,7 +31,7 @@ var limits = cluster.Limits{RequestBytes: 4 << 20, AnswerBytes: bufferBytes, Par
 type Deps struct {
 	Cluster *cluster.Cluster
 	Calls   *calls.Service
-	// Absent returns the former members that are not revoked, with the time when each was last seen.
+	// Absent returns the former members that are neither ephemeral nor revoked, with the time when each was last seen.
 	Absent func() map[mesh.NodeID]time.Time
 	// Mesh returns the ID of the ownership group, or "" while that has no leader.
 	Mesh func() string
@@ -155,7 +155,7 @@ func (s *Service) noteAbsent(m *Manifest) {
 	for _, id := range slices.Sorted(maps.Keys(absent)) {
 		if m.node(id) == nil {
 			m.LeftOut = append(m.LeftOut, Omission{
-				"node " + string(id), "it has not been in the mesh since " + absent[id].UTC().Format(time.DateTime) + " UTC",
+				"node " + string(id), "it has not been in the mesh since " + absent[id].UTC().Format(time.DateTime) + " UTC: start it, or revoke it if it is gone for good",
 				time.Since(absent[id]) < missedFor && !s.node.shares(),
 			})
 		}
