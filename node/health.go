@@ -47,7 +47,7 @@ func (n *Node) NotReady() []string {
 	if !n.ready.Load() {
 		switch group := n.ownership.Status(); {
 		case len(n.cfg.Mesh.Seeds) > 0 && !n.cfg.Mesh.Bootstrap && len(n.gossip.Members()) < 2:
-			text := "no other node of the mesh answers yet: check mesh.seeds and that UDP is open between the nodes"
+			text := "no other node of the mesh answers yet: start the others, or check mesh.seeds and that UDP is open between the nodes"
 			if last := n.gossip.Status().JoinError; last != "" { // for example, a certificate that is not valid by this machine's clock
 				text += "; the last error: " + last
 			}

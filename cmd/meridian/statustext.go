@@ -33,7 +33,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 	}
 	leader := string(s.Ownership.Leader)
 	if leader == "" {
-		leader = "none: calls continue, new rooms are provisional"
+		leader = "none: calls and joins continue, changes of rooms and projects get 503"
 	}
 	voters := make([]string, len(s.Ownership.Voters))
 	for i, v := range s.Ownership.Voters {
@@ -49,6 +49,9 @@ func printStatus(out io.Writer, s *api.Status) error {
 		state := n.State
 		if n.Draining {
 			state += ", draining"
+		}
+		if n.Ephemeral {
+			state += ", ephemeral"
 		}
 		if n.Failing {
 			state += ", failing"

@@ -148,6 +148,8 @@ func requireNoLeader(t *testing.T, why string, nodes ...*testNode) {
 	for _, n := range nodes {
 		require.Empty(t, n.Status().Leader, n.id)
 		require.Contains(t, n.Status().WaitsFor, why, n.id)
+		votes := slices.Contains(n.Status().Voters, n.id) && !n.currentStore().recovering.Load()
+		require.Equal(t, votes, n.Status().Role == RoleCandidate, n.id)
 	}
 }
 
@@ -274,7 +276,7 @@ func TestLostLogHasNoVote(t *testing.T) {
 			for range 2 { // a restart does not give the vote back
 				f.start("ca")
 				require.ErrorIs(t, f.put("c", time.Minute), ErrNoLeader)
-				requireNoLeader(t, "voters that are away: b. Voters that lost their log have no vote until they have caught up: a", f.nodes()...)
+				requireNoLeader(t, "voters that are away: b. Voters whose log is lost or a copy have no vote until they have caught up: a", f.nodes()...)
 				f.kill("ac")
 			}
 			if f.start("ca"); strings.HasSuffix(name, "gone") {

@@ -219,7 +219,7 @@ func (o *Ownership) obstacle(s standing) string {
 	case s.quorate() || len(s.away) == 0:
 		return anElection
 	case len(s.recovering) > 0:
-		return fmt.Sprintf("voters that are away: %s. Voters that lost their log have no vote until they have caught up: %s", joinIDs(s.away), joinIDs(s.recovering))
+		return fmt.Sprintf("voters that are away: %s. Voters whose log is lost or a copy have no vote until they have caught up: %s", joinIDs(s.away), joinIDs(s.recovering))
 	}
 	return "voters that are away: " + joinIDs(s.away)
 }

@@ -87,9 +87,10 @@ type Role string
 
 // The roles.
 const (
-	RoleLeader   Role = "leader"
-	RoleFollower Role = "follower"
-	RoleWatcher  Role = "watcher" // not a voter: follows one
+	RoleLeader    Role = "leader"
+	RoleFollower  Role = "follower"
+	RoleCandidate Role = "candidate" // a voter that knows no leader
+	RoleWatcher   Role = "watcher"   // not a voter: follows one
 )
 
 // Status is what this node knows of the group. All fields may lag.

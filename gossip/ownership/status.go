@@ -120,6 +120,8 @@ func (o *Ownership) Status() Status {
 		s.Role = RoleLeader
 	case votes:
 		s.Role = RoleFollower
+	case !s.Ready && slices.Contains(g.voters, o.self) && !o.currentStore().recovering.Load():
+		s.Role = RoleCandidate
 	}
 	return s
 }

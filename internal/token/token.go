@@ -109,7 +109,7 @@ func Verify(keys Keys, raw string, now time.Time) (*Claims, error) {
 	case err == nil:
 		return w.claims(), nil
 	case errors.Is(err, ErrUnknownKey):
-		return nil, fmt.Errorf("%w: %.64q: this mesh has no such key: sign with a key from its configuration", ErrUnknownKey, w.Issuer)
+		return nil, fmt.Errorf("%w: %.64q: this mesh has no such key: sign with a key from its configuration, or a current key of your project", ErrUnknownKey, w.Issuer)
 	case errors.Is(err, jwt.ErrTokenExpired):
 		return nil, fmt.Errorf("%w: it ended %s ago; this node's clock says %s", ErrExpired, between(w.ExpiresAt.Time, now), clock(now))
 	case errors.Is(err, jwt.ErrTokenNotValidYet):
