@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 var faultSeeds = flag.Int("fault-seeds", 6, "the number of schedules that TestAcknowledgedRequestsLast tries")
@@ -51,6 +52,7 @@ func ownDisks(c *Config) { c.Storage.Folder = "" }
 
 // A seed chooses a mesh, and the fault that follows each acknowledgement.
 func TestAcknowledgedRequestsLast(t *testing.T) {
+	testneed.WithoutRace(t)
 	for seed := range *faultSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // copyDisk returns a copy of a node's directory as it is now.
@@ -262,6 +263,7 @@ func TestUserWhoseHomesAreSilentIsNotUnknown(t *testing.T) {
 
 // A seed chooses how far calls get, whether the database is away meanwhile, and when each node returns.
 func TestAcknowledgedCallsOutlastACrashOfAllNodes(t *testing.T) {
+	testneed.WithoutRace(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {
@@ -339,6 +341,7 @@ func TestStaleLogChangesNoCall(t *testing.T) {
 }
 
 func TestAnswerAndHangUpOutlastATakeover(t *testing.T) {
+	testneed.WithoutRace(t)
 	for _, split := range []time.Duration{10 * time.Second, time.Minute, 5 * time.Minute} {
 		testbubble.Run(t, func(t *testing.T) {
 			m := newCluster(t)

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // fleet is a mesh whose nodes are named by letters. "a" may found it, and x, y and z are ephemeral.
@@ -347,6 +348,7 @@ func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
 // Any nodes crash, drain and are cut off, and one at a time loses its disk. No acknowledged write is lost, a node that has caught up has
 // those from before its start, and after healing fixed nodes hold the seats.
 func TestAcknowledgedWritesSurvive(t *testing.T) {
+	testneed.WithoutRace(t)
 	for seed := range seeds(3) {
 		all := []string{"abc", "abcd", "abcxy", "abcde", "abcdefx"}[seed%5]
 		inFleet(t, fmt.Sprint("seed=", seed), all, func(t *testing.T, f *fleet) {

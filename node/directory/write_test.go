@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
 // While one node at a time is cut off or killed, writes arrive at any node. After each fault a deleted room is gone everywhere, and an open one has
 // the last acknowledged metadata, or that of a write without an answer.
 func TestAcknowledgedWritesLast(t *testing.T) {
+	testneed.WithoutRace(t)
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withCluster(t, abc, func(c *testMesh) {
