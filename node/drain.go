@@ -36,6 +36,10 @@ const (
 	handOverTimeout = time.Second      // for all rooms together: an ownership group without quorum does not answer
 	seatTimeout     = 10 * time.Second // for passing on the Raft seat, which begins with the drain
 	changeOverTime  = time.Second      // after the last move, until all subscribers get that participant's media from its new node
+
+	// announceTime is how long an ephemeral node drains at least, for gossip to tell it which others do. A scale-in stops several at once, and
+	// they would leave their webhooks, calls and usage with each other.
+	announceTime = 3 * time.Second
 )
 
 // drain is the progress of the node's drain.
@@ -121,6 +125,9 @@ func (n *Node) drainBeforeStop() {
 	for {
 		s := n.drainStatus()
 		if s.Empty() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
+			if n.cfg.Ephemeral && s.Refuges > 0 {
+				time.Sleep(announceTime - time.Since(s.Since))
+			}
 			n.handOver(context.Background())
 			if s.Empty() && s.Asked > 0 {
 				time.Sleep(changeOverTime)

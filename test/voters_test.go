@@ -1,18 +1,25 @@
 package test
 
 import (
+	"encoding/json"
+	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/node"
 )
 
 func (n *testNode) awaitNoLeader(t *testing.T, why string) {
@@ -50,6 +57,43 @@ func TestScaleInKeepsTheQuorum(t *testing.T) {
 		require.Eventually(t, func() bool {
 			return slices.Equal([]mesh.NodeID{"a", "b", "c"}, edge.status(t).Ownership.Voters)
 		}, patience(t), time.Second)
+	})
+}
+
+// Idle nodes that get SIGTERM together could stop before they know of each other.
+func TestScaleInKeepsWaitingWebhooks(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const rooms = 18
+		var started sync.Map // by room
+		var up atomic.Bool
+		app := testbubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var e struct{ Room struct{ Name string } }
+			if up.Load() && json.NewDecoder(r.Body).Decode(&e) == nil {
+				started.Store(e.Room.Name, true)
+			} else {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}))
+		var nodes []*testNode
+		for i, cfg := range machines(t, "a", "b", "c", "edge-1", "edge-2", "edge-3") {
+			cfg.Ephemeral, cfg.Mesh.Profile, cfg.Webhooks = i >= 3, "wan", []node.Webhook{{URL: app.URL}}
+			nodes = append(nodes, runReady(t, cfg))
+		}
+		requireOneMesh(t, 3, nodes...)
+		edges := nodes[3:]
+		for i := range rooms {
+			_, err := edges[i%3].roomService().CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: fmt.Sprint("room", i), EmptyTimeout: 3600})
+			require.NoError(t, err)
+		}
+		time.Sleep(time.Second)
+		var wg sync.WaitGroup
+		for _, n := range edges {
+			wg.Go(n.stop)
+		}
+		wg.Wait()
+		up.Store(true)
+		all := rooms + len(nodes) // requireOneMesh has opened one at each
+		require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Len(c, maps.Collect(started.Range), all) }, time.Minute, time.Second)
 	})
 }
 
