@@ -38,6 +38,7 @@ type notice struct {
 	Room     *roomNews    `json:"room,omitempty"`
 
 	Measured []measurements `json:"measured,omitempty"`
+	Leftover *version       `json:"leftover,omitempty"` // of a node that stops
 }
 
 // request asks a node for one thing.
@@ -146,6 +147,9 @@ func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
 	}
 	for _, m := range n.Measured {
 		s.keepLocked(s.calls[m.Call], m, false)
+	}
+	if n.Leftover.valid() {
+		s.adoptLeftoverLocked(n.Leftover)
 	}
 	if n.Interest != nil {
 		s.takeInterestLocked(peer, n.Interest)

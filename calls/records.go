@@ -230,7 +230,8 @@ func (s *Service) inheritUnlessEnded(ctx context.Context, e *entry, v *version) 
 	}
 }
 
-// handOver gives each call whose end is not stored to two nodes that stay. In a scale-in, all nodes that hold a call may stop together.
+// handOver gives each leftover, and each call whose end is not stored, to two nodes that stay. In a scale-in, all nodes that hold a call may
+// stop together.
 func (s *Service) handOver() {
 	var staying []mesh.NodeID
 	for _, m := range s.cluster.Members() {
@@ -245,6 +246,11 @@ func (s *Service) handOver() {
 			for _, node := range cluster.HomesAmong(staying, id, 2) {
 				s.records.Reply(node, id)
 			}
+		}
+	}
+	for id, l := range s.leftovers {
+		for _, node := range cluster.HomesAmong(staying, id, 2) {
+			s.sendLocked(node, &notice{Leftover: l.version})
 		}
 	}
 }

@@ -65,6 +65,14 @@ func (s *Service) takeLeftovers() {
 	}
 }
 
+// adoptLeftoverLocked takes a leftover of another node, unless this one has a later version.
+func (s *Service) adoptLeftoverLocked(v *version) {
+	if own := s.leftovers[v.ID].version; own == nil && len(s.leftovers) < maxCalls || own != nil && v.Version > own.Version {
+		s.leftovers[v.ID] = leftover{version: &version{*s.withoutErased(&v.Record), v.notes}}
+		s.logLocked(v.ID)
+	}
+}
+
 // dropPending removes the calls of a project from the disk.
 func (s *Service) dropPending(ctx context.Context, p mesh.Project) error {
 	for key := range s.family.pending.All() {

@@ -199,6 +199,7 @@ func (s *Service) leave(ctx context.Context) {
 	for _, p := range s.people {
 		s.closeInboxesLocked(p, ErrStopping)
 	}
+	s.secureMilestonesLocked()
 	s.rateEndedLocked(s.Now().Add(rateWithin))
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)

@@ -403,6 +403,22 @@ func TestCallsOutlastAScaleInOfAllTheirNodes(t *testing.T) {
 	})
 }
 
+func TestCallsOfACrashOutlastAScaleInBeforeTheyAreRecovered(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		id := m.c.as("alice").call("first").ID
+		crash(m.all()...)
+		require.NoError(t, os.RemoveAll(filepath.Join(m.a.dir, "pending.jsonl")))
+		m.b.dir = t.TempDir()
+		m.restartAll()
+		time.Sleep(time.Second)
+		m.c.stop()
+		time.Sleep(2 * patience)
+		require.Equal(t, []string{"call_ringing", "call_ended failed"}, slices.Compact(m.hooks.of(id)))
+		require.Len(t, m.b.as("alice").history(), 1)
+	})
+}
+
 func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
