@@ -35,7 +35,8 @@
 // # Goroutines
 //
 // [Cluster.Run] follows the members, and starts one goroutine for each probe. A feed has two for each peer that it has sent to within a minute, and one
-// for each that sends to it. gRPC has a few for each connection, one for each request that is served, and a net.Conn has three.
+// for each that sends to it. gRPC has a few for each connection, one for each request that is served, and a net.Conn has three. Records have one
+// for each holder while copies move.
 //
 // # Limits
 //

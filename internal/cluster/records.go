@@ -76,6 +76,9 @@ type Records[V any] struct {
 	placedFor  *view                  // The own records have their copies at the homes of this view.
 	orphansDue time.Time              // It is when placeOrphans is to run, or zero.
 	holdBack   time.Duration          // It is for how long this node still succeeds nobody.
+
+	moving    map[*record[V]]struct{} // own records with holders that are no longer targets
+	releasing bool                    // releaseFormer waits for confirmations
 }
 
 // record is the latest version of a record, and what this node knows besides.
@@ -108,7 +111,7 @@ func NewRecords[V any](s *Service, name string, cfg RecordsConfig[V]) *Records[V
 	r := &Records[V]{
 		cluster: s.cluster, cfg: cfg,
 		byKey: map[string]*record[V]{}, byPlace: map[string][]*record[V]{}, byWriter: map[mesh.NodeID]*writer[V]{}, taken: map[mesh.NodeID]int{},
-		watching: map[mesh.NodeID]func(){},
+		watching: map[mesh.NodeID]func(){}, moving: map[*record[V]]struct{}{},
 	}
 	r.feed = NewFeed(s, name, FeedConfig[pb.Replica]{
 		Messages: 2*cfg.PerPeer + 1024, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Receive: r.receive, Resync: r.resync, Lost: r.lost,
@@ -367,6 +370,7 @@ func (r *Records[V]) store(from mesh.NodeID, v *V, head Head) (e *record[V], old
 
 func (r *Records[V]) remove(e *record[V]) {
 	delete(r.byKey, e.head.Key)
+	delete(r.moving, e)
 	if r.taken[e.from]--; r.taken[e.from] == 0 {
 		delete(r.taken, e.from)
 	}

@@ -47,7 +47,8 @@ func (r *Records[V]) otherHomes(head Head, n int) []mesh.NodeID {
 	return homes[:min(len(homes), n)]
 }
 
-// spread sends a record to the targets that lack it, which all do if its version is new, and releases the holders that are no longer targets.
+// spread sends a record to the targets that lack it, which all do if its version is new. Holders that are no longer targets stay holders
+// until releaseFormer finds that the targets have it.
 func (r *Records[V]) spread(e *record[V], isNew bool) {
 	targets := r.targets(e)
 	var message Encoded[pb.Replica]
@@ -71,7 +72,11 @@ func (r *Records[V]) spread(e *record[V], isNew bool) {
 		if isNew {
 			send(node)
 		}
-		if !e.head.Final || r.durable() {
+		switch {
+		case e.head.Final && !r.durable():
+		case e.head.Writer == r.cluster.self && r.cluster.Inside(e.head.Regions, node):
+			targets, r.moving[e] = append(targets, node), struct{}{}
+		default:
 			r.feed.Send(node, &pb.Replica{Drop: e.head.Key})
 		}
 	}
@@ -326,6 +331,7 @@ func (r *Records[V]) tick(now time.Time) {
 		r.orphansDue = time.Time{}
 		r.placeOrphans()
 	}
+	r.releaseFormer()
 	r.reviewWatches()
 	switch {
 	case len(r.byKey) == 0:

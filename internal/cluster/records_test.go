@@ -124,6 +124,29 @@ func TestRecordHasCopiesThatMoveWithTheHomes(t *testing.T) {
 	})
 }
 
+func TestCopyStaysUntilTheNewHomeHasIt(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 2)
+		writer := m.nodes["n0"]
+		for i := range 20 {
+			writer.write(fmt.Sprint(i), "first")
+		}
+		require.True(t, writer.notes.Confirm(t.Context(), "19"))
+		for i := range 4 {
+			m.start(mesh.NodeID(fmt.Sprint("late", i))).Cut(writer.Node)
+		}
+		time.Sleep(time.Second)
+		for i := range 20 {
+			require.NotNil(t, m.nodes["n1"].read(fmt.Sprint(i)))
+		}
+		m.Switch.Heal()
+		time.Sleep(20 * time.Second)
+		for i := range 20 {
+			m.requireSettled(t, fmt.Sprint(i))
+		}
+	})
+}
+
 func TestSuccessorTakesOverAndFollowersFollow(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newNoteMesh(t, 8)
