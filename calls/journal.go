@@ -170,6 +170,7 @@ func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
 		switch e := s.calls[id]; {
 		case e == nil || !e.storedAt.IsZero():
 			delete(s.journal.calls, id)
+		case s.awaitsWebhookLocked(e) && (!all || s.isolated()):
 		case all || e.record.State == call.Ended || e.record.StartedAt.Before(young):
 			batch.Calls, rows = append(batch.Calls, e.record), rows+len(e.record.Invitations)
 		}

@@ -62,6 +62,11 @@ func (s *Service) noteStarted(id string) {
 	}
 }
 
+// awaitsWebhookLocked reports whether the end of a call may not be stored yet. A node that finds an end in the database takes its event for safe.
+func (s *Service) awaitsWebhookLocked(e *entry) bool {
+	return e.record.State == call.Ended && s.unsure[e.record.ID] != nil && s.redundant()
+}
+
 // secureMilestonesLocked notes in the calls of this node which events have become safe.
 func (s *Service) secureMilestonesLocked() {
 	for id, e := range s.unsure {
@@ -77,6 +82,7 @@ func (s *Service) secureMilestonesLocked() {
 		}
 		if s.reviseLocked(e); allSafe(&e.record.Call, e.safe) {
 			delete(s.unsure, id)
+			s.journal.signal()
 		}
 	}
 }

@@ -280,9 +280,12 @@ func (s *Service) awaitCopy(ctx context.Context, id string) bool {
 }
 
 // isolated reports whether this node reaches no other, in a mesh that is meant to survive its loss. It then acknowledges no start, answer or end.
-func (s *Service) isolated() bool {
+func (s *Service) isolated() bool { return len(s.cluster.Live()) == 1 && s.redundant() }
+
+// redundant reports whether the mesh is meant to survive the loss of a node.
+func (s *Service) redundant() bool {
 	voters := s.root.deps.Voters
-	return len(s.cluster.Live()) == 1 && voters != nil && voters() > 1
+	return voters != nil && voters() > 1
 }
 
 // awaitDisk waits until this node's log has all calls. A disk that is full or slow stops no call, because other nodes log it too.

@@ -419,6 +419,25 @@ func TestCallsOfACrashOutlastAScaleInBeforeTheyAreRecovered(t *testing.T) {
 	})
 }
 
+func TestEndThatOnlyTheDatabaseSawIsAnnounced(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t, func(c *calls.Config) { c.DatabaseNode = "b" })
+		m.raft.voters.Store(3)
+		id := m.b.as("alice").call("first").ID
+		time.Sleep(time.Second)
+		crash(m.a, m.c)
+		m.hooks.down.Store(true)
+		m.b.as("alice").refused(503, "unavailable", "POST", "/v1/calls/"+id+"/cancel", "")
+		time.Sleep(3 * time.Second)
+		crash(m.b)
+		require.NoError(t, os.Remove(filepath.Join(m.b.dir, "pending.jsonl")))
+		m.hooks.down.Store(false)
+		m.restartAll()
+		time.Sleep(2 * patience)
+		require.Contains(t, m.hooks.of(id), "call_ended failed")
+	})
+}
+
 func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
