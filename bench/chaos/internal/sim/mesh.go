@@ -118,11 +118,16 @@ func (r *run) checkQuorum(ctx context.Context) (found findings) {
 	return found
 }
 
-// checkVoters requires that the voters are live nodes, the fixed ones first, and enough to survive a failure.
+// checkVoters requires that members and voters are live nodes, that the fixed ones vote first, and that enough vote to survive a failure.
 func (r *run) checkVoters(ctx context.Context) (found findings) {
 	upgraded := !slices.ContainsFunc(r.nodes, func(n *node) bool { return n.life.Load().Previous })
 	for _, n := range r.nodes {
 		s, _ := r.status(ctx, n) // checkQuorum finds a node that does not answer
+		for _, m := range s.Nodes {
+			if r.lifeOf(m.ID) == nil {
+				found.add(ruleLeftover, "%s is gone, but %s still lists it", m.ID, s.Node)
+			}
+		}
 		o, fixed := s.Ownership, 0
 		for _, id := range o.Voters {
 			if l := r.lifeOf(id); l == nil {
