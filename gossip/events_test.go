@@ -66,11 +66,13 @@ func TestLogBridge(t *testing.T) {
 		"[WARN] memberlist: x":  "WARN",
 		"[ERR] memberlist: x":   "WARN",
 		"no level":              "DEBUG",
-		"[WARN] memberlist: Binding to public address without encryption!": "DEBUG",
+		"[WARN] memberlist: Binding to public address without encryption!":   "DEBUG",
+		"[WARN] memberlist: Refuting an alive message meta:([8 1] VS [8 2])": "WARN",
 	} {
 		var buf bytes.Buffer
 		newLogBridge(slog.New(slog.NewTextHandler(&buf, &slog.HandlerOptions{Level: slog.LevelDebug}))).Print(line)
 		require.Contains(t, buf.String(), "level="+level+" msg=memberlist detail=", line)
 		require.NotContains(t, buf.String(), "detail=[", line)
+		require.NotContains(t, buf.String(), "meta:", line)
 	}
 }

@@ -23,6 +23,7 @@ func (b logBridge) Write(p []byte) (int, error) {
 			level = slog.LevelWarn
 		}
 	}
+	line, _, _ = strings.Cut(line, " meta:(") // the rest is two nodes' encoded metadata, as decimal bytes
 	b.log.Log(context.Background(), level, "memberlist", "detail", line)
 	return len(p), nil
 }

@@ -332,6 +332,34 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
+// Deleting entries needs no space, and storing the leader's does.
+func TestDiskFillsWhileEntriesAreReplaced(t *testing.T) {
+	inFleet(t, "former leader", "abc", func(t *testing.T, f *fleet) {
+		f.mesh.split(1, "a")
+		require.Error(t, f.put("a", time.Second))
+		require.NoError(t, f.put("b", 10*time.Second))
+		f.failWrites("a", syscall.ENOSPC)
+		f.mesh.split(0, "a")
+		time.Sleep(5 * time.Second)
+		f.failWrites("a", nil)
+		time.Sleep(15 * time.Second)
+		f.kill("c")
+		f.requireAll() // This needs a's log.
+	})
+}
+
+// Followers with full disks answer heartbeats, so their leader neither commits nor steps down.
+func TestLeaderStopsThoughNothingCommits(t *testing.T) {
+	inFleet(t, "full followers", "abc", func(t *testing.T, f *fleet) {
+		f.failWrites("b", syscall.ENOSPC)
+		f.failWrites("c", syscall.ENOSPC)
+		require.Error(t, f.put("a", time.Second))
+		rescue := time.AfterFunc(10*time.Second, func() { f.mesh.split(1, "a") })
+		f.up["a"].stop(t)
+		require.True(t, rescue.Stop(), "it stopped only when it lost its followers")
+	})
+}
+
 func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
 	inFleet(t, "partition", "abc", func(t *testing.T, f *fleet) {
 		for range 3 {

@@ -32,9 +32,18 @@ func slogLevel(l hclog.Level) slog.Level {
 	}
 }
 
+// connectionErrors are what Raft logs for every attempt while a voter is away or restarts.
+var connectionErrors = map[string]bool{
+	"failed to make requestVote RPC": true, "failed to heartbeat to": true, "failed to pipeline appendEntries": true,
+	"failed to accept connection": true, "failed to decode incoming command": true,
+}
+
 // Log implements hclog.Logger.
 func (h *hcLogger) Log(level hclog.Level, msg string, args ...any) {
 	l := slogLevel(level)
+	if connectionErrors[msg] {
+		l = slog.LevelDebug
+	}
 	if h.log.Enabled(context.Background(), l) {
 		h.log.Log(context.Background(), l, "raft", append([]any{"event", msg}, args...)...)
 	}

@@ -159,6 +159,8 @@ func (o *Ownership) Run(ctx context.Context) error {
 			err = o.renew(o.store.putAside)
 		case errors.Is(err, errRemoved):
 			err = o.renew(o.store.remove)
+		case errors.Is(err, errTruncated):
+			err = o.load()
 		case errors.Is(err, errRefoundsFromLog):
 			err = o.refoundFromLog()
 		case errors.Is(err, errRefoundsFromView):
@@ -230,6 +232,9 @@ func (o *Ownership) live(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case <-loops.Done(): // a loop returned an error
+	case <-o.store.guarded.truncated:
+		o.log.Warn("entries of the leader could not be stored: this node reads its log again", "err", o.store.guarded.failure.Load().err)
+		cancel(o.restart(o.clusterID(), errTruncated))
 	}
 	o.transferLeadership(r)
 	cause := context.Cause(loops)
@@ -237,7 +242,11 @@ func (o *Ownership) live(ctx context.Context) error {
 	o.stopping = true
 	o.mu.Unlock()
 	cancel(nil)
+	// Followers with full disks answer heartbeats, and commit nothing. Without them a leader steps down, which ends its commands.
+	layer := o.layer
+	disconnect := time.AfterFunc(transferTimeout, func() { _ = layer.Close() })
 	writers.Wait()
+	disconnect.Stop()
 	transport.SetHeartbeatHandler(nil) // Raft calls the handler outside of its main loop and does not wait for it: the store would be closed
 	stopped := r.Shutdown()
 	err = o.layer.Close()

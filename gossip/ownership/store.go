@@ -67,7 +67,7 @@ func openStore(dir string, self mesh.NodeID, log *slog.Logger) (*store, error) {
 	if err != nil {
 		return nil, s.explain(path, err)
 	}
-	s.bolt, s.guarded = bolt, &guardedStore{LogStore: bolt, StableStore: bolt}
+	s.bolt, s.guarded = bolt, &guardedStore{LogStore: bolt, StableStore: bolt, truncated: make(chan struct{})}
 	if err := s.load(log); err != nil {
 		_ = bolt.Close() // the first error is more informative
 		return nil, err

@@ -299,6 +299,7 @@ func TestRaftLogsUnderOneMessage(t *testing.T) {
 	l.With("x", 1).Named("raft").Error("broken", "error", "e")
 	l.Warn("odd")
 	l.Info("quiet")
+	l.Error("failed to make requestVote RPC")
 	require.Equal(t, 2, strings.Count(b.String(), "msg=raft "))
 	require.Contains(t, b.String(), "level=WARN msg=raft x=1 event=broken error=e")
 }

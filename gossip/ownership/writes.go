@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,15 +15,21 @@ const standBackFor = 5 * time.Second
 // termKey is where hashicorp/raft stores the current term.
 const termKey = "CurrentTerm"
 
+// errTruncated ends a Raft instance that has deleted conflicting entries and could not store the leader's. hashicorp/raft v1.7.3 then counts
+// the deleted ones as present, and refuses every later request. The next instance reads the end of the log from the disk.
+var errTruncated = errors.New("ownership: the log is shorter than Raft assumes")
+
 // guardedStore lets a node outlive a full disk. Raft panics if it cannot store a term, so such a term waits in memory and precedes the
 // next write: no vote is given and no entry acknowledged in a term that is not stored.
 type guardedStore struct {
 	raft.LogStore
 	raft.StableStore
-	failure atomic.Pointer[writeFailure] // nil unless the latest entries were not stored
+	failure   atomic.Pointer[writeFailure] // nil unless the latest entries were not stored
+	truncated chan struct{}                // closed when errTruncated applies
 
 	mu    sync.Mutex   // held during a write
 	term  uint64       // guarded by mu; waits to be stored unless 0
+	cut   bool         // guarded by mu; the end of the log was deleted, and nothing was appended since
 	fault func() error // guarded by mu; fails writes in tests; may be nil
 }
 
@@ -36,12 +43,40 @@ func (s *guardedStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.
 
 // StoreLogs implements raft.LogStore.
 func (s *guardedStore) StoreLogs(logs []*raft.Log) error {
-	if err := s.write(func() error { return s.LogStore.StoreLogs(logs) }); err != nil {
-		s.failure.Store(&writeFailure{err, time.Now()})
-		return err
+	if s.isTruncated() { // These entries could leave a gap.
+		return errTruncated
 	}
-	s.failure.Store(nil)
-	return nil
+	err := s.write(func() error { return s.LogStore.StoreLogs(logs) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		s.failure.Store(nil)
+	} else if s.failure.Store(&writeFailure{err, time.Now()}); s.cut {
+		close(s.truncated)
+	}
+	s.cut = false
+	return err
+}
+
+// DeleteRange implements raft.LogStore.
+func (s *guardedStore) DeleteRange(first, last uint64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	end, err := s.LastIndex()
+	if err == nil {
+		err = s.LogStore.DeleteRange(first, last)
+	}
+	s.cut = s.cut || err == nil && last >= end
+	return err
+}
+
+func (s *guardedStore) isTruncated() bool {
+	select {
+	case <-s.truncated:
+		return true
+	default:
+		return false
+	}
 }
 
 // Set implements raft.StableStore.
