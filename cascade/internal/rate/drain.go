@@ -55,13 +55,17 @@ func (c *Control) surging() bool {
 	return delivered < stopSurge*sent*(1-c.ownLoss)
 }
 
-// refine updates the estimate while the queue still stands: the packets sent before the drain still leave it.
+// refine updates the estimate while the queue still stands: the packets sent before the drain still leave it. Round trips
+// only lower it, because their samples count a lost packet as delivered until the peer requests it.
 func (c *Control) refine() {
-	if c.fromRTT || c.queue <= c.threshold() {
+	if c.queue <= c.threshold() {
 		return
 	}
-	c.estimate = max(trustShare*c.drainRate(), floorRate)
-	if c.drain.before > 0 {
+	estimate := max(trustShare*c.drainRate(), floorRate)
+	if c.fromRTT {
+		estimate = min(estimate, c.estimate)
+	}
+	if c.estimate = estimate; c.drain.before > 0 {
 		c.estimate = min(c.estimate, c.drain.before)
 	}
 }
