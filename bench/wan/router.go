@@ -118,7 +118,6 @@ func (r *router) run() {
 
 // read reads what a host has sent. It reports whether there may be more.
 func (r *router) read(host int) bool {
-	now := time.Now()
 	for range perPass / batchSize {
 		r.batch = r.batch[:0]
 		for len(r.batch) < batchSize {
@@ -130,7 +129,7 @@ func (r *router) read(host int) bool {
 			}
 			r.batch = append(r.batch, p)
 		}
-		r.accept(host, now)
+		r.accept(host, time.Now()) // A time from before the reading would make the packets that were sent since early.
 		if len(r.batch) < batchSize {
 			return false
 		}
