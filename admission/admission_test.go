@@ -31,7 +31,8 @@ const patience = 20 * time.Second // of virtual time
 
 // testMesh is the state shared by the members of a mesh, which real nodes keep in gossip and Raft.
 type testMesh struct {
-	private bool // The keepers get no cluster.
+	private bool         // The keepers get no cluster.
+	quorum  func() error // is awaited before a use is counted; may be nil
 
 	t   testing.TB
 	ca  *meshnet.CA
@@ -72,6 +73,11 @@ func (m *testMesh) list() []mesh.NodeInfo {
 }
 
 func (m *testMesh) spend(_ context.Context, u Use) error {
+	if m.quorum != nil {
+		if err := m.quorum(); err != nil {
+			return err
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	by := m.spent[u.Token.ID]
@@ -409,6 +415,23 @@ func TestRevocation(t *testing.T) {
 	})
 }
 
+// Revoking the lost voters brings the quorum back, for which their own joins may be waiting.
+func TestJoinThatWaitsForAQuorum(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, _ := m.startTwo()
+		cfg := m.config("c")
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		m.quorum = func() error { return context.DeadlineExceeded }
+		require.ErrorContains(t, m.join(cfg), "meridian ca issue")
+
+		list, err := Revoke(m.ca, "", Revocation{Node: "c"}, time.Now())
+		require.NoError(t, err)
+		m.quorum = func() error { return Tell(t.Context(), a.net.LocalAddr().String(), m.ca.Fingerprint(), list) }
+		require.ErrorContains(t, m.join(cfg), "the token is older")
+	})
+}
+
 // The list reaches a node that was not told directly, and the revoked node stops.
 func TestRevocationSpreads(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
@@ -423,6 +446,28 @@ func TestRevocationSpreads(t *testing.T) {
 		require.NoError(t, disk.Replace(b.cfg.RevokedFile, []byte(list), 0o600))
 		select {
 		case err := <-b.err:
+			require.ErrorIs(t, err, meshnet.ErrRevoked)
+		case <-time.After(patience):
+			t.Fatal("a revoked node keeps running")
+		}
+	})
+}
+
+// No member talks to a node that was revoked while it was down, so it learns that from a seed.
+func TestNodeRevokedWhileDownStops(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, _ := m.startTwo()
+		cfg := m.config("c")
+		cfg.TokenFile = m.file("token", m.token("eu-west", 1, time.Hour))
+		require.NoError(t, m.join(cfg))
+		list, err := Revoke(m.ca, "", Revocation{Node: "c"}, time.Now())
+		require.NoError(t, err)
+		require.NoError(t, Tell(t.Context(), a.net.LocalAddr().String(), m.ca.Fingerprint(), list))
+
+		alone := &testMesh{t: t, ca: m.ca, dir: m.dir}
+		select {
+		case err := <-alone.start(cfg).err:
 			require.ErrorIs(t, err, meshnet.ErrRevoked)
 		case <-time.After(patience):
 			t.Fatal("a revoked node keeps running")

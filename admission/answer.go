@@ -132,7 +132,11 @@ func (k *Keeper) admit(ctx context.Context, w requester, req *admissionpb.Reques
 	case errors.Is(err, ErrSpent):
 		return refuse(admissionpb.Code_CODE_TOKEN_SPENT, "token %s allows %d", token.ID, token.Uses)
 	case err != nil:
-		return refuse(admissionpb.Code_CODE_UNAVAILABLE, "the use of the token could not be recorded: %v", err)
+		return refuse(admissionpb.Code_CODE_UNAVAILABLE, "counting the token's use needs a quorum: start the voters that are away, or if this node "+
+			"is one of them, give it a certificate from 'meridian ca issue' (%s)", strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+	if _, refused := k.check(join); refused != nil { // A revocation may have come meanwhile.
+		return refused
 	}
 	return k.certify(mesh.NodeID(join.GetNode()), token.Region, join.GetCsr())
 }

@@ -172,7 +172,7 @@ func refusal(a *admissionpb.Answer) error {
 	case admissionpb.Code_CODE_INVALID:
 		return fmt.Errorf("the request was rejected: %s", detail)
 	case admissionpb.Code_CODE_NODE_ALIVE:
-		return temporary("a node of this name is alive in the mesh: choose another node.id, or wait if it was an earlier process of this node (%s)", detail)
+		return temporary("a node of this name is alive in the mesh: if that was an earlier process of this node, wait up to a minute for the mesh to drop it; otherwise choose another node.id (%s)", detail)
 	case admissionpb.Code_CODE_NO_ISSUER:
 		return temporary("no node with an issuer can be reached: give one node the file of 'meridian ca issuer' as mesh.issuer (%s)", detail)
 	default:

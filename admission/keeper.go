@@ -255,8 +255,8 @@ func (k *Keeper) others() map[mesh.NodeID]netip.AddrPort {
 	return others
 }
 
-// askForNews compares lists with one of this node's cluster.Partners. If no member lists this node any more, it asks the last one it knew, without a
-// certificate. This is how a node learns that it was removed from the mesh.
+// askForNews compares lists with one of this node's cluster.Partners. If no member lists this node any more, it asks the last one it knew, or else
+// a seed, without a certificate. This is how a node learns that it was removed from the mesh.
 func (k *Keeper) askForNews(ctx context.Context) {
 	others := k.others()
 	if partners := cluster.Partners(slices.Sorted(maps.Keys(others)), k.cfg.Node); len(partners) > 0 {
@@ -268,16 +268,32 @@ func (k *Keeper) askForNews(ctx context.Context) {
 		}
 		k.log.Debug("could not ask for new revocations", "node", id, "err", err)
 	}
-	if !k.lastMember.IsValid() {
+	addr := k.lastMember
+	if !addr.IsValid() {
+		addr = k.anySeed(ctx)
+	}
+	if !addr.IsValid() {
 		return
 	}
-	a, err := exchangeWith(ctx, k.lastMember, k.deps.Net.Identity().FirstCA(), listRequest(k.list().text))
+	a, err := exchangeWith(ctx, addr, k.deps.Net.Identity().FirstCA(), listRequest(k.list().text))
 	if err == nil {
-		err = k.take(requester{from: k.lastMember}, a)
+		err = k.take(requester{from: addr}, a)
 	}
 	if err != nil {
-		k.log.Debug("could not ask for new revocations", "addr", k.lastMember, "err", err)
+		k.log.Debug("could not ask for new revocations", "addr", addr, "err", err)
 	}
+}
+
+// anySeed returns an address of a random seed, or the zero value.
+func (k *Keeper) anySeed(ctx context.Context) netip.AddrPort {
+	if len(k.cfg.Seeds) == 0 {
+		return netip.AddrPort{}
+	}
+	addrs, _ := lookup(ctx, k.cfg.Seeds[rand.IntN(len(k.cfg.Seeds))]) // gossip reports names that do not resolve
+	if len(addrs) == 0 {
+		return netip.AddrPort{}
+	}
+	return addrs[rand.IntN(len(addrs))]
 }
 
 // compare sends our list to a member and applies the member's list if that is newer.
