@@ -1,7 +1,9 @@
 package calls
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/meridian-sfu/meridian/calls/call"
 )
@@ -22,9 +24,13 @@ func (s *Service) confirmStart(ctx context.Context, own *call.Record) (*call.Rec
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	var copied bool
+	var refusal error
 	together(func() {
 		copied = s.awaitCopy(ctx, own.ID)
-		s.noteStarted(own.ID)
+		s.awaitDisk(ctx)
+		if refusal = s.acknowledge(ctx, own); !errors.Is(refusal, errUnlogged) { // Otherwise its webhooks wait for its end.
+			s.noteStarted(own.ID)
+		}
 	}, func() {
 		ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 		defer cancel()
@@ -33,8 +39,8 @@ func (s *Service) confirmStart(ctx context.Context, own *call.Record) (*call.Rec
 	if !copied {
 		return nil, errUndecided
 	}
-	if s.awaitDisk(ctx); s.isolated() {
-		return nil, errIsolated
+	if err := cmp.Or(refusal, s.mayAcknowledge()); err != nil {
+		return nil, err
 	}
 	return s.uncross(ctx, own), nil
 }

@@ -164,6 +164,9 @@ func (d *database) within(outer context.Context, timeout time.Duration, asked *s
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		err = fmt.Errorf("no answer within %s: %w", timeout, err)
+		if !d.s.cluster.Quorum() {
+			err = fmt.Errorf("%w; the mesh has no quorum, which the database needs after a start of its node", err)
+		}
 	}
 	if outer.Err() == nil {
 		d.note(writes(&r), err)

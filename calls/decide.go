@@ -37,7 +37,11 @@ type command struct {
 	Verb     Verb           `json:"verb"`
 	User     string         `json:"user"`
 	Device   string         `json:"device,omitempty"`
+	Leg      string         `json:"leg,omitempty"`
 	Prepared bool           `json:"prepared,omitempty"`
+	Move     bool           `json:"move,omitempty"`
+	Dropped  bool           `json:"dropped,omitempty"`
+	Round    uint32         `json:"round,omitempty"`
 	To       []call.Invitee `json:"to,omitempty"`
 	Sessions []session      `json:"sessions,omitempty"` // They are those of the users in To.
 
@@ -130,18 +134,25 @@ func (s *Service) execute(c command) (d decision, node mesh.NodeID) {
 }
 
 func (c *command) apply(to *call.Call, guests int, ringFor time.Duration, now time.Time) error {
+	leg := call.Leg{Device: c.Device, ID: c.Leg}
 	switch c.Verb {
 	case Accept:
-		return to.Accept(c.User, c.Device, c.Prepared, now)
+		if c.Move {
+			return to.Move(c.User, leg, c.PublicKey, now)
+		}
+		return to.AcceptOn(c.User, leg, c.Prepared, now)
 	case putKey:
 		return to.SetKey(c.User, c.newKey(), now)
 	case askKey:
 		return to.Ask(c.User, c.Asker, now)
 	case Decline:
-		return to.Decline(c.User, guests, now)
+		return to.DeclineOn(c.User, leg, c.Round, guests, now)
 	case Cancel:
 		return to.Cancel(c.User, guests, now)
 	case Leave:
+		if c.Leg != "" {
+			return to.HangUp(c.User, leg, c.Dropped, guests, now)
+		}
 		return to.Leave(c.User, "", guests, now)
 	case Invite:
 		return to.Invite(c.User, c.To, ringFor, now)

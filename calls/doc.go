@@ -12,7 +12,7 @@
 //
 // A call is one of the cluster's records (records.go). The node where it was started decides its changes, one at a time. So a ring needs neither Raft
 // nor the database, and a room is opened only when somebody joins it. When that node is gone, the home of the call's ID takes it over under a higher
-// epoch. A request is answered after another node has its result, and this node's log (recovery.go).
+// epoch. A request is answered after another node has its result, and a log has it (acknowledge.go, recovery.go).
 // Any other node finds a call by its ID, and then follows it (find.go).
 //
 // A user has two homes (homes.go). A node with a device of the user, or of somebody who has the user as a contact, follows the user there (interest.go),
@@ -32,6 +32,7 @@
 // (interim.go).
 //
 // A meeting is a call that people enter by a link (links.go, meeting.go, waiting.go). Its hosts' decisions are in its record (hosts.go).
+// A user is in a call on one leg, which another device may replace (call.Leg).
 //
 // Two parts of a partitioned mesh can each accept the same ring. After the heal one version wins, and the other device is removed from the room.
 // An answer or a hang-up that only the losing version has is kept. A part without Raft's quorum takes calls over only for a user's request,

@@ -20,8 +20,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file makes, lists and withdraws links. They are only in the database, so every node sees a withdrawal at once. A call lists the links that
-// lead into it, so its node also refuses somebody who has read a link just before.
+// This file makes, lists, changes and withdraws links. They are only in the database, so every node sees a withdrawal at once. A call lists the
+// links that lead into it, so its node also refuses somebody who has read a link just before.
 
 const (
 	defaultLinkLife = 30 * day
@@ -32,6 +32,7 @@ const (
 var (
 	errNoLink    = refusalOf(call.ErrNoLink)
 	errManyLinks = &Refusal{http.StatusTooManyRequests, "too_many", fmt.Sprintf("the user has %d links", store.MaxLinks), "withdraw one: DELETE /v1/links/{id}"}
+	errOldLinks  = &Refusal{http.StatusServiceUnavailable, "unavailable", "the node with the calls database runs a release without hosts and admission", "upgrade that node"}
 )
 
 // LinkTerms is what a user says to make a link.
@@ -40,6 +41,31 @@ type LinkTerms struct {
 	Call       string `json:"call"`
 	ExpiresInS *int64 `json:"expires_in_s"`
 	Key        string `json:"-"` // makes the request safe to repeat; may be empty
+
+	Hosts     store.UserList  `json:"hosts,omitempty"`
+	Admission store.Admission `json:"admission,omitempty"`
+}
+
+// checkRules checks and sorts the rules that a link's owner has given.
+func checkRules(r *store.LinkRules, owner string) error {
+	if err := user.CheckList("hosts", r.Hosts, store.MaxLinkHosts); err != nil {
+		return Invalid(err)
+	}
+	if slices.ContainsFunc(r.Hosts, call.IsGuest) {
+		return refusalOf(call.ErrGuestHost)
+	}
+	if r.Admission != "" && !slices.Contains(store.Admissions, r.Admission) {
+		return Invalid(fmt.Errorf("admission is %.32q, but must be hosts, users or anybody", r.Admission))
+	}
+	if r.Hosts != nil {
+		r.Hosts = append([]string{}, slices.DeleteFunc(user.Sorted(r.Hosts), func(id string) bool { return id == owner })...)
+	}
+	return nil
+}
+
+// follows reports whether a link has the rules that were asked for.
+func follows(l *store.Link, r store.LinkRules) bool {
+	return (r.Hosts == nil || slices.Equal(l.Hosts.All(), r.Hosts)) && (r.Admission == "" || r.Admission == cmp.Or(l.Admission, store.AdmitHosts))
 }
 
 // linkPrefix precedes the random part of a code, so that a request without a token finds the project. The default project has none.
@@ -74,11 +100,15 @@ func (t LinkTerms) link(of mesh.Project, owner string, now time.Time) (l *store.
 		}
 		life = time.Duration(*n) * time.Second
 	}
+	rules := store.LinkRules{Hosts: t.Hosts.All(), Admission: t.Admission}
+	if err := checkRules(&rules, owner); err != nil {
+		return nil, err
+	}
 	asked, _ := json.Marshal(t) // plain data
 	code := linkPrefix(of) + rand.Text()[:codeLength]
 	l = &store.Link{
 		ID: linkID(code), Code: code, User: owner, Title: plain(t.Title), CreatedAt: now, ExpiresAt: now.Add(life),
-		Request: call.NewRequestID(owner, t.Key, append(asked, "link"...)),
+		Request: call.NewRequestID(owner, t.Key, append(asked, "link"...)), Hosts: store.ListOf(rules.Hosts...), Admission: rules.Admission,
 	}
 	if t.Call != "" {
 		l.Call, err = parseID(t.Call)
@@ -109,15 +139,44 @@ func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.
 	case found.Links[n].Request != l.Request:
 		return nil, refusalOf(call.ErrKeyReused)
 	}
-	if l = &found.Links[n]; l.Call == "" {
-		return l, nil
+	stored := &found.Links[n]
+	if stored.ID == l.ID && !follows(stored, store.LinkRules{Hosts: l.Hosts.All(), Admission: l.Admission}) {
+		err = errOldLinks
+	} else if stored.Call != "" {
+		_, err = s.decide(ctx, command{Call: stored.Call, Verb: addLink, User: who.User, Link: stored.ID, Title: stored.Title})
 	}
-	if _, err := s.decide(ctx, command{Call: l.Call, Verb: addLink, User: who.User, Link: l.ID, Title: l.Title}); err != nil {
-		// A link that stays behind leads nowhere, and ends with its call.
-		_, _ = s.db.do(ctx, &store.Request{Links: &store.LinkRequest{ID: l.ID, User: who.User, Remove: true}})
+	if err != nil {
+		// Nobody has the code of a link that stays behind.
+		_, _ = s.db.do(ctx, &store.Request{Links: &store.LinkRequest{ID: stored.ID, User: who.User, Remove: true}})
 		return nil, err
 	}
-	return l, nil
+	return stored, nil
+}
+
+// ChangeLink changes the rules of a user's link for those who come from now on.
+func (s *Service) ChangeLink(ctx context.Context, user, id string, rules store.LinkRules) (*store.Link, error) {
+	if err := checkRules(&rules, user); err != nil {
+		return nil, err
+	}
+	if !isLinkID(id) {
+		return nil, errNoLink
+	}
+	found, err := s.db.do(ctx, &store.Request{Links: &store.LinkRequest{ID: id, User: user, Change: &rules}})
+	switch {
+	case err != nil:
+		return nil, errNoDatabase
+	case len(found.Links) == 0 || found.Links[0].User != user:
+		return nil, errNoLink
+	case !follows(&found.Links[0], rules):
+		return nil, errOldLinks
+	case found.Unconfirmed:
+		return nil, errNoQuorum
+	}
+	return &found.Links[0], nil
+}
+
+func isLinkID(id string) bool {
+	return len(id) == len(linkID("")) && strings.Trim(strings.TrimPrefix(id, "LK_"), "0123456789abcdef") == ""
 }
 
 // mayAddLink returns why the call of a new link would refuse it, so that nothing is stored then.
@@ -148,7 +207,7 @@ func (s *Service) Links(ctx context.Context, user string) ([]store.Link, error) 
 
 // WithdrawLink deletes a link of a user, and turns away those who wait by it.
 func (s *Service) WithdrawLink(ctx context.Context, user, id string) error {
-	if len(id) != len(linkID("")) || strings.Trim(strings.TrimPrefix(id, "LK_"), "0123456789abcdef") != "" {
+	if !isLinkID(id) {
 		return errNoLink
 	}
 	found, err := s.db.do(ctx, &store.Request{Links: &store.LinkRequest{ID: id}})

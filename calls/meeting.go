@@ -6,12 +6,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -19,7 +21,7 @@ import (
 )
 
 // This file takes people who come by a link. The link's row names the latest call that was started with it. A node writes the ID of the next call
-// there before it starts that, so two devices of the owner end up in one call.
+// there before it starts that, so two people who come at once end up in one call.
 
 const (
 	maxNameLength = 128 // characters of a title, or of a guest's name
@@ -35,6 +37,7 @@ type Meeting struct {
 	Title    string `json:"title,omitempty"`
 	HostName string `json:"host_name"`
 	Running  bool   `json:"running"`
+	Open     bool   `json:"open,omitempty"` // Guests do not wait for a host, so a page must not promise that.
 }
 
 // Visit is what somebody says to come into a meeting.
@@ -91,7 +94,7 @@ func (s *Service) CheckLink(ctx context.Context, code, network string) (m *Meeti
 	if err != nil {
 		return nil, err
 	}
-	return &Meeting{Title: l.Title, HostName: l.UserName, Running: running != ""}, nil
+	return &Meeting{Title: l.Title, HostName: l.UserName, Running: running != "", Open: l.Admission == store.AdmitAnybody}, nil
 }
 
 // ConnectGuest is Connect for a guest of a call. The error is ErrSignedOut once nodes have forgotten the call, or the call its guest.
@@ -145,11 +148,9 @@ func (s *Service) Join(ctx context.Context, who Who, v Visit) (_ *call.Call, id 
 		return &before.Call, who.User, nil
 	}
 	c.Visitor = v.visitor(who.User, who.Name, l)
-	if u := s.meet(ctx, who, nil)[who.User].User; u != nil {
-		c.Visitor.Name = cmp.Or(who.Name, u.Name)
-	}
+	s.meetVisitor(ctx, who, c.Visitor, l)
 	var r *call.Record
-	if c.Visitor.Owner && l.Call == "" {
+	if (c.Visitor.Owner || c.Visitor.Host || c.Visitor.Admitted) && l.Call == "" {
 		r, err = s.joinOrStart(ctx, l, c)
 	} else {
 		r, err = s.joinRunning(ctx, l, func(string) command { return c })
@@ -158,7 +159,7 @@ func (s *Service) Join(ctx context.Context, who Who, v Visit) (_ *call.Call, id 
 		return nil, "", err
 	}
 	if i := r.Of(who.User); i != nil && i.In() { // As with any accept, the user leaves the other calls.
-		if r, err = s.decideFor(ctx, command{Call: r.ID, Verb: Accept, User: who.User, Device: v.Device}, false); err != nil {
+		if r, err = s.decideFor(ctx, command{Call: r.ID, Verb: Accept, User: who.User, Device: v.Device, Leg: v.Leg}, false); err != nil {
 			return nil, "", err
 		}
 	}
@@ -166,7 +167,25 @@ func (s *Service) Join(ctx context.Context, who Who, v Visit) (_ *call.Call, id 
 }
 
 func (v *Visit) visitor(id, name string, l *store.Link) *call.Visitor {
-	return &call.Visitor{User: id, Name: name, Device: v.Device, PublicKey: v.PublicKey, Link: l.ID, Owner: id == l.User}
+	return &call.Visitor{
+		User: id, Name: name, Device: v.Device, Leg: v.Leg, PublicKey: v.PublicKey, Link: l.ID, Owner: id == l.User, Host: slices.Contains(l.Hosts.All(), id),
+		Admitted: l.Admission == store.AdmitAnybody || l.Admission == store.AdmitUsers && !call.IsGuest(id),
+	}
+}
+
+// meetVisitor completes a signed-in visitor. Somebody whom the link's owner has blocked waits like a stranger.
+func (s *Service) meetVisitor(ctx context.Context, who Who, v *call.Visitor, l *store.Link) {
+	var owner []string
+	if !v.Owner && (v.Host || v.Admitted) {
+		owner = []string{l.User}
+	}
+	known := s.meet(ctx, who, owner)
+	if u := known[who.User].User; u != nil {
+		v.Name = cmp.Or(who.Name, u.Name)
+	}
+	if owner != nil && s.blocks(l.User, known[l.User].User, who.User) != denylist.Allowed {
+		v.Host, v.Admitted = false, false
+	}
 }
 
 // joinAsGuest gives a request that is repeated with its key the same guest again.
@@ -208,7 +227,7 @@ func isOver(err error) bool {
 	return errors.As(err, &r) && (r.Code == "ended" || r.Code == errNoCall.Code)
 }
 
-// joinOrStart lets the owner of a link into the call that runs, or starts one.
+// joinOrStart lets a user who need not wait into the call that runs, or starts one.
 func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*call.Record, error) {
 	for until := time.Now().Add(decideTimeout); time.Now().Before(until); {
 		running, err := s.runningCall(ctx, l, true)
@@ -224,10 +243,10 @@ func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*c
 			wait.For(ctx, findRetry)
 			continue
 		}
-		if s.isolated() {
-			return nil, errIsolated
+		if err := s.mayAcknowledge(); err != nil {
+			return nil, err
 		}
-		id, err := s.newMeetingID(l.User)
+		id, err := s.newMeetingID(c.User)
 		if err != nil {
 			return nil, err
 		}
@@ -245,10 +264,10 @@ func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*c
 	return nil, errUndecided
 }
 
-func (s *Service) newMeetingID(owner string) (string, error) {
+func (s *Service) newMeetingID(first string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id, err := s.newIDLocked([]mesh.NodeID{s.home(owner)})
+	id, err := s.newIDLocked([]mesh.NodeID{s.home(first)})
 	if err != nil || s.records.Own() >= maxCalls {
 		return "", errOverloaded
 	}

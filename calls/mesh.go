@@ -48,6 +48,7 @@ type request struct {
 	Known    placement      `json:"known,omitzero"`    // With Database: the receiver may have lost its disk, and be in a Raft group of its own.
 	WaitMs   int64          `json:"wait_ms,omitempty"` // It is how long the asker waits for the database, or 0 if it does not say.
 	Erase    string         `json:"erase,omitempty"`   // It is a user.
+	Logged   *logQuery      `json:"logged,omitempty"`
 
 	// The others are for the home of a user.
 	Query    *query     `json:"query,omitempty"`
@@ -64,8 +65,9 @@ type answer struct {
 	Recordings []string        `json:"recordings,omitempty"`
 	Webhooks   int             `json:"webhooks,omitempty"` // It counts the waiting events that name an erased user.
 	Standings  []*standing     `json:"standings,omitempty"`
-	Taken      bool            `json:"taken,omitempty"`   // Another node has reserved the key.
-	Crossed    string          `json:"crossed,omitempty"` // It is the ID of the call in the other direction.
+	Taken      bool            `json:"taken,omitempty"`    // Another node has reserved the key.
+	Crossed    string          `json:"crossed,omitempty"`  // It is the ID of the call in the other direction.
+	Unlogged   bool            `json:"unlogged,omitempty"` // Release fc90cf29, which has no log, never sets it.
 	Problem    string          `json:"problem,omitempty"`
 
 	placement
@@ -232,6 +234,8 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		a.placement = s.db.placement()
 	case r.Erase != "":
 		*a, err = s.forget(ctx, r.Erase)
+	case r.Logged != nil:
+		a.Unlogged = !s.hasLogged(ctx, r.Logged)
 	case r.Query != nil:
 		a.Standings = s.answerQuery(peer, r.Query)
 	case r.Changed != nil:

@@ -189,7 +189,8 @@ func (d *database) checkpoint(ctx context.Context) error {
 
 // needsCheckpoint reports whether an answer has to wait for a checkpoint, because it takes a right away or is the base of a bill.
 func needsCheckpoint(r *store.Request, out *store.Response) bool {
-	return r.Update != nil && restricts(r.Update, out) || r.Erase != "" || r.Links != nil && r.Links.Remove || r.Usage != nil && r.Usage.Sum != nil
+	return r.Update != nil && restricts(r.Update, out) || r.Erase != "" || r.Links != nil && (r.Links.Remove || r.Links.Change != nil) ||
+		r.Usage != nil && r.Usage.Sum != nil
 }
 
 func storeConfig(c *Config, dir string) store.Config {

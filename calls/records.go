@@ -10,7 +10,6 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file makes calls replicated records. A call's node is its writer. The home of its ID has the copy and is the successor. Its readers are the
@@ -267,32 +266,6 @@ func (s *Service) checkLocked(id string, f func(context.Context)) {
 		defer s.mu.Unlock()
 		delete(s.checks, id)
 	})
-}
-
-// awaitCopy waits until another node has what this one has decided of a call, or no other is live. It reports false if ctx ends first.
-func (s *Service) awaitCopy(ctx context.Context, id string) bool {
-	for !s.records.Confirm(ctx, id) {
-		if !wait.For(ctx, decideRetry) { // The holders that are gone are replaced meanwhile.
-			return false
-		}
-	}
-	return true
-}
-
-// isolated reports whether this node reaches no other, in a mesh that is meant to survive its loss. It then acknowledges no start, answer or end.
-func (s *Service) isolated() bool { return len(s.cluster.Live()) == 1 && s.redundant() }
-
-// redundant reports whether the mesh is meant to survive the loss of a node.
-func (s *Service) redundant() bool {
-	voters := s.root.deps.Voters
-	return voters != nil && voters() > 1
-}
-
-// awaitDisk waits until this node's log has all calls. A disk that is full or slow stops no call, because other nodes log it too.
-func (s *Service) awaitDisk(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
-	defer cancel()
-	_ = s.family.pending.Flush(ctx) // writePending logs the error.
 }
 
 // awaitHolders waits until all nodes that get a call have what this one has decided.

@@ -134,6 +134,9 @@ func (s *Service) arrangeRoomLocked(e *entry, old *call.Record) {
 		if came {
 			delete(e.watch().users, i.User)
 		}
+		if was != nil && was.Identity != i.Identity {
+			delete(e.watch().users, was.Identity)
+		}
 		keyed := i.In() && old.AwaitsKey() && !r.AwaitsKey() && s.Now().Before(i.DecidedAt.Add(keyWait))
 		if (came || keyed) && i.Identity != i.User {
 			s.admitDeviceLocked(e, &i, old.HasEarlyKey(i.User, i.PublicKey))
@@ -211,7 +214,7 @@ func (s *Service) noteMissingLocked(e *entry, present []Participant) {
 			w.next = soon
 		}
 		if patience, cause := a.verdict(); now.Sub(a.missingSince) >= patienceFor(&e.record.Call, i.User, patience) {
-			s.changeLocked(e, func(c *changing) { c.refused = c.Leave(i.User, cause, w.guests, now) != nil })
+			s.changeLocked(e, func(c *changing) { c.refused = c.Drop(i.User, cause, w.guests, now) != nil })
 		}
 	}
 }

@@ -33,6 +33,11 @@ type Request struct {
 
 	PublicKey string `json:"public_key,omitempty"` // of the device, for end-to-end encryption
 
+	Leg     string `json:"leg,omitempty"`     // the ID of the device's call.Leg
+	Move    bool   `json:"move,omitempty"`    // accept takes the call from another device, or brings back a user who has dropped out
+	Dropped bool   `json:"dropped,omitempty"` // the leg leaves because it has lost the room
+	Round   uint32 `json:"round,omitempty"`   // of the ring that is declined
+
 	KeepOtherCalls bool `json:"keep_other_calls"` // the user who accepts stays in the calls that they are in
 }
 
@@ -49,12 +54,10 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 		wg.Go(func() { before, errBefore = s.startedBefore(ctx, who.User, request) })
 	}
 	known, err := s.lookUpInvitees(ctx, who, &r)
-	if wg.Wait(); s.isolated() {
-		return nil, errIsolated
-	} else if before != nil {
-		return &before.Call, nil
+	if wg.Wait(); before != nil {
+		return s.acknowledged(ctx, before)
 	}
-	if err := cmp.Or(errBefore, err); err != nil {
+	if err := cmp.Or(s.mayAcknowledge(), errBefore, err); err != nil {
 		return nil, err
 	}
 	record, err := s.create(who, r, request, known)
@@ -69,11 +72,11 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 		}
 	}
 	accept := command{Call: record.ID, Verb: Accept, User: who.User, Device: r.device(), Request: request, Metadata: r.Metadata, MetadataBy: r.metadataBy(who)}
-	accept.PublicKey = r.PublicKey
+	accept.PublicKey, accept.Leg = r.PublicKey, r.Leg
 	if record, err = s.decide(ctx, accept); err != nil {
 		return nil, err
 	}
-	return &record.Call, nil
+	return s.acknowledged(ctx, record)
 }
 
 func (r *Request) check() error {
@@ -85,8 +88,14 @@ func (r *Request) check() error {
 			return Invalid(err)
 		}
 	}
-	if err := user.CheckText("Idempotency-Key", r.Key, maxKeyLength); err != nil {
+	if err := cmp.Or(user.CheckText("Idempotency-Key", r.Key, maxKeyLength), user.CheckText("leg", r.Leg, call.MaxLeg)); err != nil {
 		return Invalid(err)
+	}
+	switch {
+	case (r.Leg != "" || r.Move) && r.Device == "":
+		return Invalid(errors.New("leg and move need device, which names this installation"))
+	case r.Dropped && r.Leg == "":
+		return Invalid(errors.New("dropped needs leg, as it was sent when the device took the call"))
 	}
 	return nil
 }
@@ -140,7 +149,8 @@ func (s *Service) create(who Who, r Request, request call.RequestID, known map[s
 		caller.Name, caller.Direct = u.Name, u.Direct && s.cfg.Direct
 	}
 	c, err := call.Start(call.Terms{
-		ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, PublicKey: r.PublicKey, To: to, Video: r.Video, RingFor: s.cfg.RingFor,
+		ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, Leg: r.Leg, PublicKey: r.PublicKey, To: to, Video: r.Video,
+		RingFor: s.cfg.RingFor,
 	}, s.Now())
 	if err != nil {
 		return nil, refusalOf(err)
@@ -238,17 +248,18 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 		return nil, err
 	}
 	c := command{Call: id, Verb: verb, User: who.User, Device: r.device(), Prepared: r.Prepared && r.Device != "", Request: r.id(who, string(verb)+id)}
+	c.Leg, c.Move, c.Dropped, c.Round = r.Leg, r.Move, r.Dropped, r.Round
 	if invited, sure := s.awaitInvitation(ctx, id, who.User); !invited {
 		return s.actOnStored(ctx, c, sure)
 	}
 	if before, _, err := s.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
 		return nil, err
 	} else if before != nil && !s.isolated() {
-		return &before.Call, nil
+		return s.acknowledged(ctx, before)
 	}
 	if verb == Accept {
-		if s.isolated() {
-			return nil, errIsolated
+		if err := s.mayAcknowledge(); err != nil {
+			return nil, err
 		}
 		c.PublicKey = r.PublicKey
 	}
@@ -271,10 +282,7 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 	if err != nil {
 		return nil, err
 	}
-	if s.isolated() { // A hang-up has acted all the same.
-		return nil, errIsolated
-	}
-	return &record.Call, nil
+	return s.acknowledged(ctx, record) // A hang-up has acted in any case.
 }
 
 // parseID returns the ID of a call as nodes spell it. CallKit hands it back in upper case.

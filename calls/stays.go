@@ -74,7 +74,7 @@ func (v *stay) outage(from, until time.Time) {
 // end ends the stay at Until. An outage that has lasted until then goes on, whatever the reason says.
 func (v *stay) end(why timeline.Reason) {
 	v.Ended = true
-	v.OnPurpose = slices.Contains([]timeline.Reason{timeline.Left, timeline.Replaced, timeline.Removed, timeline.RoomEnded}, why)
+	v.OnPurpose = slices.Contains([]timeline.Reason{timeline.Left, timeline.Replaced, timeline.Removed, timeline.RoomEnded, timeline.Suspended}, why)
 	if v.Until.Sub(v.outageUntil) <= sameMoment {
 		v.Heard = v.outageFrom
 		v.OutageMs -= v.outageUntil.Sub(v.outageFrom).Milliseconds()

@@ -14,7 +14,7 @@ import (
 const (
 	waitingInterval = 10 * time.Second // between two questions to the homes of those who wait
 	absentFor       = time.Minute      // Somebody who waits for so long without an open inbox has gone.
-	// hostReturnWithin is how long guests stay in a meeting whose last signed-in user is missing in the room.
+	// hostReturnWithin is how long the last signed-in user of a meeting may be missing in its room.
 	hostReturnWithin = 2 * time.Minute
 )
 
@@ -65,14 +65,14 @@ func (s *Service) sendAwayAbsent(e *entry, standings map[string]*standing) {
 	e.waiting.seenAt = seenAt
 }
 
-// refuseFloodLocked limits the newcomers to the waiting room of a call that this node decides.
+// refuseFloodLocked limits the newcomers to a call that this node decides.
 func (s *Service) refuseFloodLocked(e *entry, c *command) *Refusal {
 	if c.Verb != join || c.Visitor == nil {
 		return nil
 	}
 	switch i := e.record.Of(c.User); {
-	case c.Visitor.Owner && e.record.IsHost(c.User), i != nil && (i.In() || i.State == call.Ringing): // They do not wait.
-	case e.record.Locked, (i == nil || i.State != call.Waiting) && e.record.Count(call.Waiting) >= call.MaxWaiting: // The call refuses them.
+	case e.record.ComesAsHost(*c.Visitor), i != nil && (i.In() || i.State == call.Ringing): // They do not wait.
+	case e.record.Locked, !c.Visitor.Admitted && (i == nil || i.State != call.Waiting) && e.record.Count(call.Waiting) >= call.MaxWaiting: // The call refuses them.
 	case !s.links.joins.Allow(c.Call, 1, time.Now()):
 		return errLinkBusy
 	}
@@ -80,7 +80,7 @@ func (s *Service) refuseFloodLocked(e *entry, c *command) *Refusal {
 }
 
 // patienceFor returns how long a user may be missing in the room, where an ordinary call would wait for usual. A meeting waits for a page to load
-// again, and longer for the user with whom it would end for others.
+// again, and longer for the last user who can host the others.
 func patienceFor(c *call.Call, user string, usual time.Duration) time.Duration {
 	if !c.Meeting {
 		return usual
@@ -88,8 +88,8 @@ func patienceFor(c *call.Call, user string, usual time.Duration) time.Duration {
 	others := false
 	for n := range c.Invitations {
 		switch i := &c.Invitations[n]; {
-		case i.User == user:
-		case i.In() && !i.Guest:
+		case i.User == user && !i.Guest:
+		case i.User == user, i.In() && !i.Guest:
 			return max(usual, returnWithin)
 		case i.In() || i.State == call.Waiting:
 			others = true

@@ -113,9 +113,13 @@ func (n *Node) allowRequest(ctx context.Context, c *token.Claims, use token.Use)
 	return err
 }
 
+func (n *Node) suspended(id mesh.Project) bool {
+	return n.projects.Current().Of(id).State != project.Active
+}
+
 // expels is localroom.Deps.Expels.
 func (n *Node) expels(req *signal.JoinRequest) (signal.LeaveReason, bool) {
-	if n.projects.Current().Of(req.Room.Project()).State != project.Active {
+	if n.suspended(req.Room.Project()) {
 		return signal.LeaveRoomDeleted, true
 	}
 	out, ended := n.calls.Expels(req.Claims, req.Identity)

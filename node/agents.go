@@ -90,12 +90,15 @@ func (n *roomsAPI) DeleteDispatch(ctx context.Context, room mesh.RoomName, id st
 	return d, agentsError(err)
 }
 
-// ListDispatches implements api.Dispatcher.
+// ListDispatches implements api.Dispatcher. A room that is not open has none.
 func (n *roomsAPI) ListDispatches(ctx context.Context, room mesh.RoomName) ([]dispatch.Dispatch, error) {
 	if _, ok := n.ownership.Lookup(room); !ok {
-		return nil, api.ErrNotFound
+		return nil, nil
 	}
 	all, err := n.agents.Dispatches(ctx, room)
+	if errors.Is(err, agents.ErrNotFound) {
+		return nil, nil
+	}
 	return all, agentsError(err)
 }
 

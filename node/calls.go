@@ -88,7 +88,7 @@ func (n *Node) callsAPI(reg prometheus.Registerer) *callsapi.API {
 	signIns := limits.NewRequests(n.cfg.Limits)
 	recent := &recentEdges{list: n.candidates}
 	return callsapi.New(n.cfg.Auth, callsapi.Deps{
-		Calls: n.calls, Projects: n.projects, Admit: n.admitRequest, Keys: n.apiKeys, Operator: n.api.MayReadStatus, Audit: n.audit.Add, Metrics: reg,
+		Calls: n.calls, Projects: n.projects, Admit: n.admitRequest, Keys: n.apiKeys, Operator: n.api.MayReadStatus, Admin: n.api.HasAdminToken, Audit: n.audit.Add, Metrics: reg,
 		Allow:   func(r *http.Request) error { return signIns.Allow(n.clientAddr(r)) },
 		Network: func(r *http.Request) string { return limits.Network(n.clientAddr(r)) },
 		EdgesIn: func(r *http.Request, id mesh.Project) (func(string) string, error) {

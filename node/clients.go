@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 
@@ -77,6 +78,9 @@ func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session
 		return nil, err
 	}
 	if s, err := n.rooms.TakeOver(ctx, req); err != nil {
+		if dismissed, ok := errors.AsType[*localroom.DismissedError](err); ok {
+			return signal.ResumeAndDisconnect(dismissed.Reason), nil
+		}
 		return nil, err
 	} else if s != nil {
 		return s, nil

@@ -12,7 +12,8 @@ import (
 )
 
 // admit applies the node's rules for new participants of any kind, and calls join if they let one in.
-func (n *Node) admit(ctx context.Context, req *signal.JoinRequest, join func() error) error {
+func (n *Node) admit(ctx context.Context, req *signal.JoinRequest, join func() error) (err error) {
+	defer func() { n.noteRefusal(req, err) }()
 	release, err := n.quota.Take(ctx, n.placesFor(req)...) // first, so that a refused join takes no turn from another project
 	if err != nil {
 		return joinRefusal(err)
@@ -24,7 +25,11 @@ func (n *Node) admit(ctx context.Context, req *signal.JoinRequest, join func() e
 	if err := n.refuseUnmade(ctx, req); err != nil {
 		return err
 	}
-	return n.recordingJoin(ctx, req, join)
+	err = n.recordingJoin(ctx, req, join)
+	if err == nil && req.RoomConfig.Agents != "" && req.Claims.Participant == "" { // An SDK that joins again by itself asks for nothing new.
+		n.agents.Summon(req.Room, req.RoomConfig.Agents)
+	}
+	return err
 }
 
 // entrance implements participant.Rooms.

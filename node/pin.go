@@ -44,10 +44,28 @@ func (s *seenRegions) has(region mesh.Region) bool {
 	return s.names[region]
 }
 
+func (s *seenRegions) all() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for region := range s.names {
+		names = append(names, string(region))
+	}
+	return names
+}
+
 // pinOf returns the pin of a room, which is empty if the room is not open.
 func (n *Node) pinOf(room mesh.RoomName) mesh.Pin {
 	pin, _ := n.directory.Pin(room)
 	return pin
+}
+
+// pinOfRegions returns the pin for the regions of a project, which has at least one.
+func pinOfRegions(regions []mesh.Region) (mesh.Pin, error) {
+	names := make([]string, len(regions))
+	for i, r := range regions {
+		names[i] = string(r)
+	}
+	return mesh.ParsePin(strings.Join(names, ","))
 }
 
 // withProjectPin returns the pin that a request for a room asks for: its own if that is within the regions of the room's project, or else
@@ -57,11 +75,7 @@ func (n *Node) withProjectPin(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, err
 	if len(regions) == 0 {
 		return asked, nil
 	}
-	names := make([]string, len(regions))
-	for i, r := range regions {
-		names[i] = string(r)
-	}
-	allowed, err := mesh.ParsePin(strings.Join(names, ","))
+	allowed, err := pinOfRegions(regions)
 	switch pin, open := n.directory.Pin(room); {
 	case err != nil:
 		return asked, err

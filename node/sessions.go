@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/journal"
 	"github.com/meridian-sfu/meridian/internal/trace"
+	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
@@ -59,7 +60,33 @@ func (n *Node) askSessions(ctx context.Context, r *session.Request) (*session.Re
 	if !n.cfg.Sessions.Store {
 		return nil, session.ErrOff
 	}
-	return n.calls.Sessions(ctx, r)
+	found, err := n.calls.Sessions(ctx, r)
+	if err == nil {
+		for i := range found.Parts {
+			found.Parts[i].NodeFailed = n.abandoned(&found.Parts[i].Leg)
+		}
+	}
+	return found, err
+}
+
+const (
+	// storedWithin is the time in which a node that works stores what is new in a leg.
+	storedWithin = 15 * time.Second
+	// sampledWithin is longer than any outage that a session outlasts.
+	sampledWithin = 3 * time.Minute
+)
+
+// abandoned reports whether the node of a leg has failed before it could end it. That node is gone, or its next process does not go on with the leg.
+func (n *Node) abandoned(l *session.Leg) bool {
+	silence := time.Since(l.Until)
+	return l.Reason == "" && (silence > storedWithin && n.cluster.Gone(l.Node) || silence > sampledWithin && l.Totals.MeasuredMs > 0)
+}
+
+// noteRefusal keeps a refused join as a session. Timelines follow the pin of an open room, so none is kept for a pinned room that is not open.
+func (n *Node) noteRefusal(req *signal.JoinRequest, err error) {
+	if refused, ok := errors.AsType[*signal.RefusedError](err); ok && n.pinOf(req.Room).Within(req.RoomConfig.Regions) {
+		n.rooms.NoteRefusal(req, refused.Text)
+	}
 }
 
 // storesInside is journal.Deps.Inside.

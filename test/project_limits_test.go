@@ -305,6 +305,9 @@ func TestProjectLimitOfBitRate(t *testing.T) {
 		var timeline report.Detail
 		require.NoError(t, json.Unmarshal([]byte(us.asOperator(t, http.MethodGet, "/v1/sessions/"+carol.LocalParticipant.SID()+"?project=shop", "")), &timeline))
 		require.True(t, slices.ContainsFunc(timeline.Session.Events, func(e session.Event) bool { return e.Kind == session.Paused && e.Detail == session.ProjectLimit }))
-		require.Empty(t, timeline.Verdicts, "nobody's connection is blamed for the limit")
+		require.NotEmpty(t, timeline.Verdicts)
+		for _, v := range timeline.Verdicts {
+			require.EqualValues(t, "limit", v.Cause, "nobody's connection is blamed for the limit")
+		}
 	})
 }

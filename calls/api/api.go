@@ -66,6 +66,7 @@ type Deps struct {
 	Gate *overload.Gate
 
 	Operator func(*http.Request) bool // whether the request may read the node's status
+	Admin    func(*http.Request) bool // whether it has the admin token; nil: none has
 	Audit    func(audit.Entry)
 	// Allow limits the requests without a token that go on to the identity provider or the database. Nil allows all.
 	Allow func(*http.Request) error
@@ -93,6 +94,7 @@ const (
 	asUser               // a user, or a backend that names one
 	userOrNobody         // also somebody without a token
 	userOrBackend        // also a backend that names none
+	orAdmin              // as userOrBackend, or the admin token, also for a suspended project
 	operators            // a backend, or who may read the status
 )
 
@@ -107,9 +109,10 @@ type route struct {
 // request is an HTTP request and who has sent it.
 type request struct {
 	*http.Request
-	w   http.ResponseWriter
-	id  auth.Identity
-	who calls.Who
+	w     http.ResponseWriter
+	id    auth.Identity
+	who   calls.Who
+	admin bool // It has the admin token.
 
 	project mesh.Project
 	calls   *calls.Service // It is that of the project, and nil until that is known.
@@ -134,7 +137,7 @@ func (a *API) routes() []route {
 		{"GET /v1/users", asUser, http.StatusOK, a.search},
 		{"GET /v1/users/{id}", userOrBackend, http.StatusOK, a.getUser},
 		{"PUT /v1/users/{id}", userOrBackend, http.StatusOK, a.putUser},
-		{"DELETE /v1/users/{id}", userOrBackend, http.StatusOK, a.erase},
+		{"DELETE /v1/users/{id}", orAdmin, http.StatusOK, a.erase},
 		{"GET /v1/users/{id}/export", userOrBackend, http.StatusOK, a.export},
 		{"GET /v1/statistics", operators, http.StatusOK, a.statistics},
 		{"GET /v1/app", anybody, http.StatusOK, a.app},
@@ -242,6 +245,9 @@ func (a *API) admit(r *request, needs access) (err error) {
 		}
 		return a.enter(r, id)
 	}
+	if needs == orAdmin && a.Admin != nil && a.Admin(r.Request) {
+		return a.enterAsAdmin(r)
+	}
 	raw, ok := bearer(r.Request)
 	if needs == userOrNobody && r.Header.Get("Authorization") == "" && !r.URL.Query().Has("user") {
 		return nil
@@ -267,7 +273,7 @@ func (a *API) admit(r *request, needs access) (err error) {
 
 // chooseUser finds out for which user a request with a valid token is, and counts it for a user who has sent it.
 func (r *request) chooseUser(needs access) error {
-	if named := r.URL.Query().Get("project"); needs == operators && named != "" && named != r.project.String() {
+	if named := r.URL.Query().Get("project"); (needs == operators || needs == orAdmin) && named != "" && named != r.project.String() {
 		return errOperatorsOnly
 	}
 	r.who = calls.Who{User: r.id.User, Name: r.id.Name, Backend: r.id.Backend, Issued: r.id.Issued}

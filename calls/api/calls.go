@@ -100,10 +100,15 @@ func (a *API) joining(r *request, known *userinput.Fields, do func(calls.Request
 		return nil, err
 	}
 	out := callBody{Call: r.view(c)}
-	if i := c.Of(r.who.User); i != nil && i.In() {
+	if i := c.Of(r.who.User); isInOn(i, body.Leg) {
 		out.Connection, err = a.connection(edge, r.signer(), c, i, i.Identity)
 	}
 	return out, err
+}
+
+// isInOn reports whether a user is in a call, and not on another leg. A repeated request must not get the token of the leg that has replaced its own.
+func isInOn(i *call.Invitation, leg string) bool {
+	return i != nil && i.In() && (leg == "" || i.Leg == "" || i.Leg == leg)
 }
 
 // view returns a call as the sender of the request may see it.
@@ -136,11 +141,7 @@ func (a *API) act(r *request, verb calls.Verb) (any, error) {
 	if verb == calls.Accept {
 		return a.joining(r, acceptFields, do)
 	}
-	known := hangUpFields
-	if verb == calls.Invite {
-		known = inviteFields
-	}
-	body, err := r.decodeRequest(known)
+	body, err := r.decodeRequest(verbFields[verb])
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
-	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 const (
@@ -53,6 +52,7 @@ type socket struct {
 	calls        *calls.Service
 	user, device string
 	signer       signer
+	key, secret  string // They have signed the device's token. Empty for a guest, and for a token of an identity provider.
 	edge         destination
 	expires      time.Time
 
@@ -75,6 +75,9 @@ func (a *API) inbox(r *request) (any, error) {
 		return nil, calls.Invalid(err)
 	}
 	s := &socket{api: a, calls: r.calls, user: r.who.User, device: strings.Clone(device), signer: r.signer(), edge: edge, expires: r.id.Expires}
+	if r.id.GuestOf == "" { // A guest is in a call already, and cannot get another token.
+		s.key, s.secret = r.id.Key, a.Keys()[r.id.Key]
+	}
 	anyOrigin := &websocket.AcceptOptions{InsecureSkipVerify: true} // the token decides
 	if s.inbox, err = a.connect(r, s.device); errors.Is(err, calls.ErrSignedOut) {
 		if conn, err := websocket.Accept(r.w, r.Request, anyOrigin); err == nil { // a page cannot read the status of a refused WebSocket
@@ -114,6 +117,9 @@ func (s *socket) start() {
 func (s *socket) flush() {
 	for n := s.wakeUps.Load(); n > 0; n = s.wakeUps.Add(-n) {
 		messages, err := s.inbox.Take()
+		if err == nil && s.withdrawn() { // A ring has a fresh token for its room.
+			err = errNoKey
+		}
 		for _, m := range messages {
 			if err == nil {
 				s.stalled.Reset(deviceTimeout)
@@ -146,10 +152,9 @@ func (s *socket) close(why error) {
 	_ = s.conn.Close(code, reason) // the device may be gone
 }
 
-// withdrawn reports whether the device's token is of a key that the mesh has made, and no longer has.
+// withdrawn reports whether the key of the device's token is gone, or has another secret.
 func (s *socket) withdrawn() bool {
-	key := s.signer.preferred
-	return token.IsMade(key) && s.api.Keys()[key] == ""
+	return s.key != "" && (s.secret == "" || s.api.Keys()[s.key] != s.secret)
 }
 
 // ping checks that the device is still there, and its token still valid.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"time"
@@ -17,7 +18,7 @@ import (
 const guestTokenTTL = 24 * time.Hour
 
 var (
-	visitFields = userinput.FieldsOf(calls.Visit{}).Without("to", "video", "metadata", "prepared", "keep_other_calls")
+	visitFields = userinput.FieldsOf(calls.Visit{}).Without("to", "video", "metadata", "prepared", "keep_other_calls", "move", "dropped", "round")
 	muteFields  = userinput.FieldsOf(calls.Moderation{})
 	usersFields = muteFields.Without("keep")
 	noFields    = usersFields.Without("users")
@@ -37,6 +38,7 @@ func (a *API) meetingRoutes() []route {
 	routes := []route{
 		{"POST /v1/links", asUser, http.StatusCreated, a.createLink},
 		{"GET /v1/links", asUser, http.StatusOK, a.listLinks},
+		{"PUT /v1/links/{id}", asUser, http.StatusOK, a.changeLink},
 		{"DELETE /v1/links/{id}", asUser, http.StatusNoContent, a.withdrawLink},
 		{"POST /v1/meeting/check", anybody, http.StatusOK, a.checkLink},
 		{"POST /v1/meeting/join", userOrNobody, http.StatusOK, a.joinByLink},
@@ -52,6 +54,7 @@ func describeLinks(links ...store.Link) []store.Link {
 	out := make([]store.Link, len(links))
 	for n, l := range links {
 		out[n] = store.Link{ID: l.ID, Code: l.Code, Title: l.Title, Call: l.Call, CreatedAt: l.CreatedAt, ExpiresAt: l.ExpiresAt}
+		out[n].Hosts, out[n].Admission = l.Hosts, cmp.Or(l.Admission, store.AdmitHosts)
 	}
 	return out
 }
@@ -72,6 +75,19 @@ func (a *API) createLink(r *request) (any, error) {
 func (a *API) listLinks(r *request) (any, error) {
 	links, err := r.calls.Links(r.Context(), r.who.User)
 	return map[string][]store.Link{"links": describeLinks(links...)}, err
+}
+
+func (a *API) changeLink(r *request) (any, error) {
+	var rules store.LinkRules
+	if err := r.decode(&rules); err != nil {
+		return nil, err
+	}
+	l, err := r.calls.ChangeLink(r.context(), r.who.User, r.PathValue("id"), rules)
+	if err != nil {
+		return nil, err
+	}
+	a.auditHost(r, audit.LinkChange, audit.Link(l.ID), "")
+	return describeLinks(*l)[0], nil
 }
 
 func (a *API) withdrawLink(r *request) (any, error) {
@@ -144,7 +160,7 @@ func (a *API) joinByLink(r *request) (_ any, err error) {
 	}
 	r.who.User = id
 	out, i := callBody{Call: r.view(c)}, c.Of(id)
-	if i != nil && i.In() {
+	if isInOn(i, v.Leg) {
 		out.Connection, err = a.connection(edge, r.signer(), c, i, i.Identity)
 	}
 	if i != nil && i.Guest && err == nil {

@@ -25,6 +25,7 @@ var parameters = map[string][]string{
 	"GET /v1/inbox":               {"device", "region", "client_ip", "access_token"},
 	"DELETE /v1/devices/{id}":     {"where", "lost"},
 	"GET /v1/users":               {"name"},
+	"DELETE /v1/users/{id}":       {"project"},
 	"GET /v1/presence":            {"of"},
 	"GET /v1/statistics":          {"last", "project"},
 	"GET /v1/app":                 {"project"},
@@ -33,10 +34,14 @@ var parameters = map[string][]string{
 
 // The fields of the routes that take only a part of a type.
 var (
-	startFields   = userinput.FieldsOf(calls.Request{}).Without("prepared", "keep_other_calls")
-	acceptFields  = userinput.FieldsOf(calls.Request{}).Without("to", "video", "metadata")
-	inviteFields  = startFields.Without("video", "metadata", "public_key")
-	hangUpFields  = inviteFields.Without("to")
+	startFields  = userinput.FieldsOf(calls.Request{}).Without("prepared", "keep_other_calls", "move", "dropped", "round")
+	acceptFields = userinput.FieldsOf(calls.Request{}).Without("to", "video", "metadata", "dropped", "round")
+	inviteFields = startFields.Without("video", "metadata", "public_key", "leg")
+	cancelFields = inviteFields.Without("to")
+	hangUpFields = userinput.FieldsOf(calls.Request{}).Without("to", "video", "metadata", "public_key", "prepared", "keep_other_calls", "move")
+	verbFields   = map[calls.Verb]*userinput.Fields{
+		calls.Invite: inviteFields, calls.Cancel: cancelFields, calls.Decline: hangUpFields.Without("dropped"), calls.Leave: hangUpFields.Without("round"),
+	}
 	qualityFields = userinput.FieldsOf(call.Quality{}).Without("call", "user", "region", "reported", "mos", "connected_ms", "outage_ms")
 )
 

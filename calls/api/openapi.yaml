@@ -34,6 +34,7 @@ paths:
                 video: { type: boolean }
                 metadata: { $ref: '#/components/schemas/Metadata' }
                 device: { $ref: '#/components/schemas/ID' }
+                leg: { $ref: '#/components/schemas/Leg' }
                 public_key: { $ref: '#/components/schemas/PublicKey' }
       responses:
         '201': { $ref: '#/components/responses/Call' }
@@ -72,7 +73,7 @@ paths:
     parameters: &change [{ $ref: '#/components/parameters/Call' }, { $ref: '#/components/parameters/User' }, { $ref: '#/components/parameters/Key' }]
     post:
       operationId: acceptCall
-      summary: Answer a ring
+      summary: Answer a ring, or move a call to this device
       description: 409 with the code `answered_elsewhere` if another device was first. A device that names itself may ask again, and gets a new token.
       parameters: [{ $ref: '#/components/parameters/Region' }]
       requestBody:
@@ -82,19 +83,47 @@ paths:
               type: object
               properties:
                 device: { $ref: '#/components/schemas/ID' }
+                leg: { $ref: '#/components/schemas/Leg' }
                 public_key: { $ref: '#/components/schemas/PublicKey' }
                 prepared: { type: boolean, description: The device has connected with `prepare` of the ring. That connection gets its permissions. }
                 keep_other_calls: { type: boolean, description: 'The user stays in the calls that they are in. Without it, the user leaves them.' }
+                move: { type: boolean, description: 'Takes the call from another device of the user, or brings back a user who has `dropped`. It needs `device`.' }
       responses: *answers
   /v1/calls/{id}/decline:
     parameters: *change
-    post: { operationId: declineCall, summary: End the ring on all devices of the user, responses: *answers }
+    post:
+      operationId: declineCall
+      summary: End the ring on all devices of the user
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                round: { type: integer, description: That of the invitation which the user has declined. A later ring goes on. }
+                device: { $ref: '#/components/schemas/ID' }
+                leg: { $ref: '#/components/schemas/Leg' }
+      description: If the `leg` has answered in the meantime, it leaves.
+      responses: *answers
   /v1/calls/{id}/cancel:
     parameters: *change
     post: { operationId: cancelCall, summary: End the rings that the user started, responses: *answers }
   /v1/calls/{id}/leave:
     parameters: *change
-    post: { operationId: leaveCall, summary: 'Hang up, whatever the state of the call', responses: *answers }
+    post:
+      operationId: leaveCall
+      summary: Hang up, whatever the state of the call
+      description: With `leg` it ends only that leg, so it does nothing if the call has moved to another device or rings anew.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                device: { $ref: '#/components/schemas/ID' }
+                leg: { $ref: '#/components/schemas/Leg' }
+                dropped: { type: boolean, description: 'The leg has lost the room, so the user may come back.' }
+      responses: *answers
   /v1/calls/{id}/invite:
     parameters: *change
     post:
@@ -229,6 +258,8 @@ paths:
                 title: { type: string, maxLength: 128 }
                 call: { type: string, format: uuid, description: The link leads into this call and ends with it. }
                 expires_in_s: { type: integer, minimum: 1, description: 'Default: 30 days. At most a year.' }
+                hosts: { $ref: '#/components/schemas/CoHosts' }
+                admission: { $ref: '#/components/schemas/Admission' }
       responses:
         '201': { description: The link., content: { application/json: { schema: { $ref: '#/components/schemas/Link' } } } }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -246,6 +277,19 @@ paths:
         '503': { $ref: '#/components/responses/Refusal' }
   /v1/links/{id}:
     parameters: [{ name: id, in: path, required: true, schema: { type: string } }, { $ref: '#/components/parameters/User' }]
+    put:
+      operationId: changeLink
+      summary: Change the co-hosts of a link, or who comes in without waiting
+      description: What is missing stays. People who are in the call or wait are not affected.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { type: object, properties: { hosts: { $ref: '#/components/schemas/CoHosts' }, admission: { $ref: '#/components/schemas/Admission' } } }
+      responses:
+        '200': { description: The link., content: { application/json: { schema: { $ref: '#/components/schemas/Link' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
     delete:
       operationId: withdrawLink
       summary: Withdraw a link, and turn away those who wait by it
@@ -271,8 +315,9 @@ paths:
       operationId: joinByLink
       summary: Ask to come into a meeting
       description: >-
-        The link's owner comes in at once, and starts the call if it does not run. Anybody else gets an invitation in the state `waiting`, or 409 with the
-        code `not_started`, and then asks again. A request without a token is that of a guest, who gets `guest` and `guest_token`.
+        The link's hosts and those whom it admits come in at once, and start the call if they are signed in. Anybody else gets an invitation in the state
+        `waiting`, or 409 with the code `not_started`, and then asks again. With `leg`, a user who is in the meeting or has `dropped` moves it to this device.
+        A request without a token is that of a guest, who gets `guest` and `guest_token`.
       security: [{}, { token: [] }]
       parameters: [{ $ref: '#/components/parameters/Region' }, { $ref: '#/components/parameters/Key' }, { $ref: '#/components/parameters/User' }]
       requestBody:
@@ -286,6 +331,7 @@ paths:
                 link: { type: string, description: The link's code. }
                 name: { type: string, maxLength: 128, description: A guest needs one. }
                 device: { $ref: '#/components/schemas/ID' }
+                leg: { $ref: '#/components/schemas/Leg' }
                 public_key: { $ref: '#/components/schemas/PublicKey' }
       responses: *answers
   /v1/inbox:
@@ -410,7 +456,8 @@ paths:
     delete:
       operationId: eraseUser
       summary: Erase a user
-      description: The calls stay in the history of the others, without the user's ID and name, and without their metadata. 409 while the user is in a call.
+      description: The calls stay in the history of the others, without the user's ID and name, and without their metadata. 409 while the user is in a call. An operator with the admin token names the project, which may be suspended.
+      parameters: [{ $ref: '#/components/parameters/Project' }]
       responses:
         '200': { description: The receipt., content: { application/json: { schema: { $ref: '#/components/schemas/Erasure' } } } }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -544,6 +591,12 @@ components:
     Where: { type: string, maxLength: 200, description: 'The screen on which the user decided this, for the record of consents.' }
     PublicKey: { type: string, description: "A device's key for end-to-end encryption: an uncompressed point of P-256, in base64url without padding." }
     Sealed: { type: string, maxLength: 256, description: "A call's key that only one device can open, in base64url without padding." }
+    Leg:
+      type: string
+      maxLength: 64
+      description: A random ID that a device makes each time it takes a call, and sends with `device` in all requests about it.
+    CoHosts: { type: array, maxItems: 50, description: Users who host the link's meetings besides its owner., items: { $ref: '#/components/schemas/ID' } }
+    Admission: { type: string, enum: [hosts, users, anybody], description: 'Who comes in without waiting; `users` are all who are signed in. Default: `hosts`.' }
     Link:
       type: object
       required: [id, code, created_at, expires_at]
@@ -554,6 +607,8 @@ components:
         call: { type: string, format: uuid }
         created_at: { $ref: '#/components/schemas/Time' }
         expires_at: { $ref: '#/components/schemas/Time' }
+        hosts: { $ref: '#/components/schemas/CoHosts' }
+        admission: { $ref: '#/components/schemas/Admission' }
     Meeting:
       type: object
       required: [host_name, running]
@@ -561,6 +616,7 @@ components:
         title: { type: string }
         host_name: { type: string, description: Empty if the link's owner has no name. }
         running: { type: boolean }
+        open: { type: boolean, description: "The link admits anybody, so a guest is seen and heard without a host's decision." }
     Refusal:
       type: object
       required: [status, code, error, hint]
@@ -594,7 +650,7 @@ components:
         outcome: { type: string, enum: [completed, failed, missed, declined, busy, cancelled, merged] }
         cause: { type: string, enum: [not_connected, connection_lost, nodes_lost, suspended] }
         version: { type: integer, description: Grows with every change. }
-        meeting: { type: boolean, description: 'It has or had a link, so it goes on while a signed-in user is alone in it.' }
+        meeting: { type: boolean, description: 'It has or had a link, so it goes on while anybody is in it.' }
         title: { type: string, description: Of a meeting. }
         link: { type: string, description: The ID of the link with which the call was started. }
         locked: { type: boolean, description: Nobody else comes in. }
@@ -635,13 +691,16 @@ components:
         name: { type: string }
         state: { type: string, enum: [ringing, waiting, accepted, declined, missed, busy, cancelled] }
         invited_by: { type: string }
-        round: { type: integer, description: How often the user was invited. }
+        round: { type: integer, description: 'How often the user was invited, or has come back.' }
         rang_at: { $ref: '#/components/schemas/Time' }
         rings_until: { $ref: '#/components/schemas/Time' }
         decided_at: { $ref: '#/components/schemas/Time' }
         left_at: { $ref: '#/components/schemas/Time' }
         device_tag: { type: string, description: Stands for the device that accepted. }
+        leg: { type: string, description: 'That of the device, until the call ends. If it is not a device''s own, the call has moved.' }
+        dropped: { type: boolean, description: 'The user has left without hanging up, and can come back with `move`. Only until the call ends.' }
         identity: { type: string, description: Of the user's participant in the room. }
+        owner: { type: boolean, description: Has made the link with which the call was started. }
         public_key: { $ref: '#/components/schemas/PublicKey' }
         host: { type: boolean }
         guest: { type: boolean, description: 'Came by a link without signing in, and chose the name.' }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -27,6 +28,19 @@ func (a *API) enterActive(r *request, id mesh.Project) error {
 	if err := a.Projects.Current().Admit(id); err != nil {
 		return err
 	}
+	return a.enter(r, id)
+}
+
+// enterAsAdmin lets the operator act as a backend of a project. That has to be named, because projects have users of the same ID.
+func (a *API) enterAsAdmin(r *request) error {
+	if r.URL.Query().Get("project") == "" {
+		return calls.Invalid(errors.New("the parameter project is missing: with the admin token, add ?project=default or the ID of another project"))
+	}
+	id, err := a.namedProject(r)
+	if err != nil {
+		return err
+	}
+	r.admin, r.who = true, calls.Who{Backend: true}
 	return a.enter(r, id)
 }
 

@@ -169,7 +169,9 @@ func (a *API) putPresence(r *request) (any, error) {
 // audit records what was done to a user's data. It names neither the user nor an address, so that the line can stay when the user is erased.
 func (a *API) audit(r *request, action, receipt string, err error) {
 	e := audit.Entry{Project: r.project, Actor: "user", Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
-	if r.who.Backend {
+	if r.admin {
+		e.Actor = "admin"
+	} else if r.who.Backend {
 		e.Actor = "key:" + r.id.Key
 	}
 	if refusal := new(calls.Refusal); errors.As(err, &refusal) {

@@ -104,7 +104,7 @@ type Invitation struct {
 	Name  string `json:"name,omitempty"`
 	State State  `json:"state"`
 	By    string `json:"invited_by,omitempty"` // empty for the caller
-	Round uint32 `json:"round,omitempty"`      // how often somebody was invited to this place, or has asked for it
+	Round uint32 `json:"round,omitempty"`      // how often somebody was invited to this place, has asked for it, or has come back
 
 	RangAt     time.Time `json:"rang_at,omitzero"`
 	RingsUntil time.Time `json:"rings_until,omitzero"`
@@ -114,12 +114,15 @@ type Invitation struct {
 	PublicKey string `json:"public_key,omitempty"` // of the user's device, until the user leaves
 
 	Device   string `json:"device_tag,omitempty"` // Call.Tag of the device that accepted, if it named itself
+	Leg      string `json:"leg,omitempty"`        // the ID of that device's Leg, until the call ends
 	Identity string `json:"identity,omitempty"`   // of the user's participant in the room, once accepted
+	Dropped  bool   `json:"dropped,omitempty"`    // has left without hanging up, and may come back; only until the call ends
 
 	Link    string    `json:"link,omitempty"` // the ID of the link by which the user has asked to come in
 	AskedAt time.Time `json:"asked_at,omitzero"`
 
 	Host         bool      `json:"host,omitempty"`
+	Owner        bool      `json:"owner,omitempty"`      // of the link with which the call was started
 	Guest        bool      `json:"guest,omitempty"`      // is not signed in, and exists only in this call
 	Removed      bool      `json:"removed,omitempty"`    // was put out, or not let in
 	Barred       bool      `json:"barred,omitempty"`     // A host has removed this very user, who cannot ask again.

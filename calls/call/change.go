@@ -31,6 +31,7 @@ type Terms struct {
 	ID, Region string
 	Caller     Invitee
 	Device     string // of the caller
+	Leg        string // of that device
 	PublicKey  string // of that device
 	To         []Invitee
 	Video      bool
@@ -40,7 +41,9 @@ type Terms struct {
 // Start returns a new call. It has ended already if all invitees are busy. Errors: ErrFull.
 func Start(t Terms, now time.Time) (Call, error) {
 	c := Call{ID: t.ID, State: Ringing, Room: roomPrefix + t.ID, From: t.Caller.User, Video: t.Video, Direct: t.Caller.Direct, Region: t.Region, StartedAt: now}
-	c.Invitations = []Invitation{{User: c.From, Name: t.Caller.Name, State: Accepted, DecidedAt: now, Device: c.Tag(t.Device), Identity: c.From, PublicKey: t.PublicKey}}
+	c.Invitations = []Invitation{{
+		User: c.From, Name: t.Caller.Name, State: Accepted, DecidedAt: now, Device: c.Tag(t.Device), Leg: t.Leg, Identity: c.From, PublicKey: t.PublicKey,
+	}}
 	return c, c.Invite(c.From, t.To, t.RingFor, now)
 }
 
@@ -67,7 +70,7 @@ func (c *Call) Invite(by string, to []Invitee, ringFor time.Duration, now time.T
 		}
 		*i = Invitation{
 			User: u.User, Name: u.Name, State: Ringing, By: by, Round: i.Round + 1, RangAt: now, RingsUntil: now.Add(ringFor),
-			Host: u.User == c.From, KeptMuted: i.KeptMuted,
+			Host: u.User == c.From || i.Owner, Owner: i.Owner, KeptMuted: i.KeptMuted,
 		}
 		if u.Busy {
 			i.State, i.DecidedAt, i.RingsUntil = Busy, now, time.Time{}
@@ -104,11 +107,16 @@ func (c *Call) mayInvite(host bool, to []Invitee) error {
 // Accept gives the call to the first device of a user that asks. That device may ask again. prepared says that it connected while it rang.
 // Errors: ErrNotInvited, ErrEnded, ErrAnswered, ErrRemoved, ErrNotAdmitted, ErrNotRinging.
 func (c *Call) Accept(user, device string, prepared bool, now time.Time) error {
+	return c.AcceptOn(user, Leg{Device: device}, prepared, now)
+}
+
+// AcceptOn is Accept for a leg.
+func (c *Call) AcceptOn(user string, leg Leg, prepared bool, now time.Time) error {
 	i, err := c.live(user)
 	switch {
 	case err != nil:
 		return err
-	case i.In() && device != "" && i.Device == c.Tag(device):
+	case i.In() && c.holds(i, leg):
 		return nil
 	case i.In():
 		return ErrAnswered
@@ -119,9 +127,9 @@ func (c *Call) Accept(user, device string, prepared bool, now time.Time) error {
 	case i.State != Ringing:
 		return ErrNotRinging
 	}
-	i.State, i.DecidedAt, i.Device, i.Identity = Accepted, now, c.Tag(device), user
-	if prepared && device != "" {
-		i.Identity = c.PreparedIdentity(user, device)
+	i.State, i.DecidedAt, i.Device, i.Leg, i.Identity = Accepted, now, c.Tag(leg.Device), leg.ID, user
+	if prepared && leg.Device != "" {
+		i.Identity = c.PreparedIdentity(user, leg.Device)
 	}
 	if c.State == Ringing {
 		c.State, c.AnsweredAt = Active, now
@@ -180,6 +188,9 @@ func (c *Call) Leave(user string, cause Cause, guests int, now time.Time) error 
 	case i.In():
 		i.leave(now)
 		c.settle(cause, guests, now)
+	case i.Dropped:
+		i.Dropped = false
+		c.note(now)
 	}
 	return nil
 }
@@ -214,7 +225,7 @@ func (c *Call) Erase(user string) {
 	for n := range c.Invitations {
 		i := &c.Invitations[n]
 		if i.User == user {
-			i.User, i.Name, i.Device, i.Identity, i.PublicKey = "", "", "", "", ""
+			i.User, i.Name, i.Device, i.Leg, i.Identity, i.PublicKey, i.Dropped = "", "", "", "", "", "", false
 		}
 		if i.By == user {
 			i.By = ""
@@ -247,12 +258,11 @@ func (c *Call) stopRings(state State, now time.Time, which func(*Invitation) boo
 	return stopped
 }
 
-// settle follows every change. It ends the call if no signed-in user is in it, or, unless it is a meeting, one who has nobody to talk to or to
-// wait for.
+// settle follows every change. It ends the call if nobody is in it, or, unless it is a meeting, one user who has nobody to talk to or to wait for.
 func (c *Call) settle(cause Cause, guests int, now time.Time) {
 	in, ringing := 0, 0
 	for n := range c.Invitations {
-		if i := &c.Invitations[n]; i.In() && !i.Guest {
+		if i := &c.Invitations[n]; i.In() {
 			in++
 		} else if i.State == Ringing {
 			ringing++
@@ -286,7 +296,8 @@ func (c *Call) unanswered() Outcome {
 func (c *Call) end(outcome Outcome, cause Cause, now time.Time) {
 	c.stopRings(Cancelled, now, func(*Invitation) bool { return true })
 	for n := range c.Invitations {
-		if i := &c.Invitations[n]; i.In() {
+		i := &c.Invitations[n]
+		if i.Leg, i.Dropped = "", false; i.In() {
 			i.leave(now)
 		}
 	}

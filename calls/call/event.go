@@ -76,6 +76,10 @@ func (c *Call) eventsWithin(own *Invitation) (events []Event) {
 		}
 	}
 	switch {
+	case own.Dropped: // Another event follows when the user can no longer come back.
+		e := c.event(Over, own, own.LeftAt)
+		e.ID += ".dropped"
+		events = append(events, e)
 	case !own.In():
 		events = append(events, c.event(Over, own, own.LeftAt))
 	case c.Meeting || c.ChangedAt.After(latest):

@@ -13,7 +13,7 @@ import (
 var (
 	ErrNotHost     = errors.New("only a host may do this")
 	ErrUnknownUser = errors.New("somebody in users has no part in the call")
-	ErrProtected   = errors.New("hosts can remove neither themselves nor the user who started the call")
+	ErrProtected   = errors.New("hosts can remove neither themselves nor the user whose call it is")
 	ErrGuestHost   = errors.New("a guest cannot be a host")
 )
 
@@ -21,6 +21,14 @@ var (
 func (c *Call) IsHost(user string) bool {
 	i := c.Of(user)
 	return i != nil && (i.Host || user == c.From)
+}
+
+// belongsTo reports whether an invitation is that of the caller, or of the owner of the meeting's link, whoever has started the meeting.
+func (c *Call) belongsTo(i *Invitation) bool {
+	if slices.ContainsFunc(c.Invitations, func(o Invitation) bool { return o.Owner }) {
+		return i.Owner
+	}
+	return c.From != "" && i.User == c.From && (c.Link == "" || i.Link != c.Link)
 }
 
 func (c *Call) hostedBy(user string) error {
@@ -82,7 +90,7 @@ func (c *Call) Remove(by string, users []string, guests int, now time.Time) erro
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(chosen, func(i *Invitation) bool { return i.User == by || c.From != "" && i.User == c.From }) {
+	if slices.ContainsFunc(chosen, func(i *Invitation) bool { return i.User == by || c.belongsTo(i) }) {
 		return ErrProtected
 	}
 	chosen = slices.DeleteFunc(chosen, func(i *Invitation) bool { return i.Barred })
@@ -95,7 +103,7 @@ func (c *Call) Remove(by string, users []string, guests int, now time.Time) erro
 		case i.State == Waiting:
 			i.State, i.DecidedAt, i.PublicKey = Declined, now, ""
 		}
-		i.Removed, i.Barred, i.Host = true, true, false
+		i.Removed, i.Barred, i.Host, i.Dropped = true, true, false, false
 	}
 	if len(chosen) > 0 {
 		c.settle("", guests, now)

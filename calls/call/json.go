@@ -68,7 +68,8 @@ func (o object) invitation(i *Invitation) object {
 	o = o.optionalTime(`,"left_at":`, i.LeftAt).optionalText(`,"device_tag":`, i.Device).optionalText(`,"identity":`, i.Identity)
 	o = o.optionalText(`,"link":`, i.Link).optionalTime(`,"asked_at":`, i.AskedAt).optionalFlag(`,"host":`, i.Host).optionalFlag(`,"guest":`, i.Guest)
 	o = o.optionalFlag(`,"removed":`, i.Removed).optionalFlag(`,"barred":`, i.Barred).optionalFlag(`,"kept_muted":`, i.KeptMuted)
-	o = o.optionalTime(`,"hand_raised_at":`, i.HandRaisedAt)
+	o = o.optionalTime(`,"hand_raised_at":`, i.HandRaisedAt).optionalText(`,"leg":`, i.Leg).optionalFlag(`,"dropped":`, i.Dropped)
+	o = o.optionalFlag(`,"owner":`, i.Owner)
 	return append(o, '}')
 }
 

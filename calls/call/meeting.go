@@ -53,18 +53,21 @@ type Visitor struct {
 	User      string `json:"user"`
 	Name      string `json:"name,omitempty"`
 	Device    string `json:"device"`
+	Leg       string `json:"leg,omitempty"`        // of the device
 	PublicKey string `json:"public_key,omitempty"` // of the device
 	Link      string `json:"link"`                 // its ID
 	Owner     bool   `json:"owner,omitempty"`      // has made the link
+	Host      bool   `json:"host,omitempty"`       // is one of the link's co-hosts
+	Admitted  bool   `json:"admitted,omitempty"`   // need not wait, by the link's rule
 }
 
-// StartMeeting returns a new call with only the owner of a link in it.
-func StartMeeting(id, region, title string, owner Visitor, now time.Time) Call {
+// StartMeeting returns a new call with only its first user in it, who is a host.
+func StartMeeting(id, region, title string, first Visitor, now time.Time) Call {
 	c := Call{
-		ID: id, State: Active, Room: roomPrefix + id, From: owner.User, Video: true, Region: region, StartedAt: now, AnsweredAt: now,
-		Meeting: true, Title: title, Link: owner.Link, Links: []string{owner.Link},
+		ID: id, State: Active, Room: roomPrefix + id, From: first.User, Video: true, Region: region, StartedAt: now, AnsweredAt: now,
+		Meeting: true, Title: title, Link: first.Link, Links: []string{first.Link},
 	}
-	c.Invitations = []Invitation{c.ownerIn(owner, now)}
+	c.Invitations = []Invitation{c.admitted(first, now)}
 	c.note(now)
 	return c
 }
@@ -96,37 +99,65 @@ func (c *Call) WithdrawLink(link string, now time.Time) {
 	}
 }
 
-// Join takes somebody who comes by a link. The link's owner comes in as long as they are a host, also from another device, and so does a user
-// for whom the call rings. All others wait. It may be repeated. Errors: ErrEnded, ErrNoLink, ErrRemoved, ErrAnswered, ErrLocked, ErrCrowded, ErrFull.
+// Join takes somebody who comes by a link. Its hosts come in, and so do a user for whom the call rings and, unless the call is locked, those whom
+// the link admits. All others wait. With a leg it is Move for somebody who is in the call or has dropped out; without one, only hosts change their
+// device. It may be repeated. Errors: ErrEnded, ErrNoLink, ErrRemoved, ErrAnswered, ErrLocked, ErrCrowded, ErrFull.
 func (c *Call) Join(v Visitor, now time.Time) error {
-	i, tag, owner := c.Of(v.User), c.Tag(v.Device), v.Owner && c.IsHost(v.User)
+	i, leg, host := c.Of(v.User), Leg{v.Device, v.Leg}, c.ComesAsHost(v)
 	switch {
 	case c.State == Ended:
 		return ErrEnded
 	case !slices.Contains(c.Links, v.Link):
 		return ErrNoLink
 	case i == nil:
-	case i.Barred:
+	case i.Barred && !c.ownedBy(v):
 		return ErrRemoved
-	case i.State == Ringing || i.In() && (!owner || i.Device == tag):
-		err := c.Accept(v.User, v.Device, false, now)
-		if err == nil {
-			c.SetPublicKey(v.User, v.PublicKey, now)
-		}
-		return err
-	case i.State == Waiting && i.Device == tag && i.PublicKey == v.PublicKey:
-		return nil
-	}
-	switch {
-	case owner && i.In():
-		i.Device, i.PublicKey, i.Identity = tag, v.PublicKey, v.User
+	case i.In() && host && v.Leg == "" && !c.holds(i, leg):
+		i.Device, i.Leg, i.PublicKey, i.Identity = c.Tag(v.Device), "", v.PublicKey, v.User
 		c.note(now)
 		return nil
-	case owner:
-		return c.comeBack(i, v, now)
-	case c.Locked:
+	case i.State == Ringing || i.In() || i.Dropped && v.Leg != "":
+		return c.joinAgain(i, v, now)
+	case i.State == Waiting && !host && !v.Admitted && c.holds(i, leg) && i.PublicKey == v.PublicKey:
+		return nil
+	}
+	return c.joinAnew(i, v, host, now)
+}
+
+// ComesAsHost reports whether a link makes a visitor a host. Who has made a link into a running call counts only while they are one.
+func (c *Call) ComesAsHost(v Visitor) bool {
+	return v.Host || c.ownedBy(v) || v.Owner && c.IsHost(v.User)
+}
+
+func (c *Call) ownedBy(v Visitor) bool { return v.Owner && v.Link == c.Link }
+
+// joinAgain takes a visitor who needs no admission, because of their invitation.
+func (c *Call) joinAgain(i *Invitation, v Visitor, now time.Time) (err error) {
+	if v.Leg == "" {
+		err = c.Accept(v.User, v.Device, false, now)
+	} else {
+		err = c.Move(v.User, Leg{v.Device, v.Leg}, v.PublicKey, now)
+	}
+	if err != nil {
+		return err
+	}
+	c.SetPublicKey(v.User, v.PublicKey, now)
+	if host, owner := i.Host || c.ComesAsHost(v), i.Owner || c.ownedBy(v); host != i.Host || owner != i.Owner {
+		i.Host, i.Owner = host, owner
+		c.note(now)
+	}
+	return nil
+}
+
+// joinAnew lets a visitor in, or into the waiting room. i is their former invitation, or nil.
+func (c *Call) joinAnew(i *Invitation, v Visitor, host bool, now time.Time) error {
+	enters := host || v.Admitted
+	switch {
+	case c.Locked && !host:
 		return ErrLocked
-	case (i == nil || i.State != Waiting) && c.Count(Waiting) >= MaxWaiting:
+	case enters && (i == nil || !i.seated()) && c.seats() >= MaxUsers:
+		return ErrFull
+	case !enters && (i == nil || i.State != Waiting) && c.Count(Waiting) >= MaxWaiting:
 		return ErrCrowded
 	case i == nil:
 		if i = c.freePlace(); i == nil {
@@ -134,29 +165,28 @@ func (c *Call) Join(v Visitor, now time.Time) error {
 		}
 		*i = Invitation{Round: i.Round}
 	}
-	shown := i.User != "" && i.Visible()
-	*i = Invitation{
-		User: v.User, Name: v.Name, State: Waiting, Round: i.Round + 1, Device: tag, PublicKey: v.PublicKey, Link: v.Link, AskedAt: now,
-		Guest: IsGuest(v.User), Host: v.User == c.From, KeptMuted: i.KeptMuted,
+	next, shown := c.admitted(v, now), i.User != "" && i.Visible()
+	next.Round, next.Owner, next.KeptMuted = i.Round+1, next.Owner || i.Owner, i.KeptMuted && !host
+	if *i = next; enters {
+		c.keepHost()
+		c.note(now)
+		return nil
 	}
+	i.State, i.DecidedAt, i.Identity, i.Link, i.AskedAt = Waiting, time.Time{}, "", v.Link, now
 	c.noteWaiting(shown, now)
 	return nil
 }
 
-// comeBack lets in the owner of a link, who has left.
-func (c *Call) comeBack(i *Invitation, v Visitor, now time.Time) error {
-	if !i.seated() && c.seats() >= MaxUsers {
-		return ErrFull
+// admitted returns the invitation of a visitor who is in the call.
+func (c *Call) admitted(v Visitor, now time.Time) Invitation {
+	i := Invitation{
+		User: v.User, Name: v.Name, State: Accepted, DecidedAt: now, Device: c.Tag(v.Device), Leg: v.Leg, PublicKey: v.PublicKey, Identity: v.User,
+		Host: v.User == c.From || c.ComesAsHost(v), Owner: c.ownedBy(v), Guest: IsGuest(v.User),
 	}
-	round := i.Round + 1
-	*i = c.ownerIn(v, now)
-	i.Round = round
-	c.note(now)
-	return nil
-}
-
-func (c *Call) ownerIn(v Visitor, now time.Time) Invitation {
-	return Invitation{User: v.User, Name: v.Name, State: Accepted, DecidedAt: now, Device: c.Tag(v.Device), PublicKey: v.PublicKey, Identity: v.User, Host: true}
+	if !v.Owner {
+		i.Link, i.AskedAt = v.Link, now
+	}
+	return i
 }
 
 // Count returns the number of invitations in a state.

@@ -78,6 +78,8 @@ func (s *session) eraseFromCalls(id string, count *Erased) (more bool, err error
 func (s *session) eraseUsers(ids []string, count *Erased) {
 	s.count(&count.Users, `DELETE FROM users WHERE id IN `+list(len(ids)), arguments(ids)...)
 	s.count(&count.Devices, `DELETE FROM devices WHERE user_id IN `+list(len(ids)), arguments(ids)...)
+	s.exec(`DELETE FROM link_hosts WHERE user_id IN `+list(len(ids)), arguments(ids)...)
+	s.exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE user_id IN `+list(len(ids))+`)`, arguments(ids)...)
 	s.count(&count.Links, `DELETE FROM links WHERE user_id IN `+list(len(ids)), arguments(ids)...)
 	s.count(&count.Consents, `DELETE FROM consents WHERE user_id IN `+list(len(ids)), arguments(ids)...)
 }

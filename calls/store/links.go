@@ -10,6 +10,28 @@ import (
 // MaxLinks is the number of working links that a user can have.
 const MaxLinks = 100
 
+// MaxLinkHosts is the number of co-hosts that a link can have.
+const MaxLinkHosts = 50
+
+// Admission says who comes in by a link without waiting.
+type Admission string
+
+// The admissions. Each includes those before it.
+const (
+	AdmitHosts   Admission = "hosts"
+	AdmitUsers   Admission = "users" // all who are signed in
+	AdmitAnybody Admission = "anybody"
+)
+
+// Admissions lists them.
+var Admissions = []Admission{AdmitHosts, AdmitUsers, AdmitAnybody}
+
+// LinkRules is a change of a link. What is nil or empty stays, so an empty list that is not nil removes all hosts.
+type LinkRules struct {
+	Hosts     []string  `json:"hosts"`
+	Admission Admission `json:"admission,omitempty"`
+}
+
 // Link leads to the meetings of a user, or into one call.
 type Link struct {
 	ID        string    `json:"id"`
@@ -18,6 +40,9 @@ type Link struct {
 	Call      string    `json:"call,omitempty"` // the only call into which it leads
 	CreatedAt time.Time `json:"created_at"`
 	ExpiresAt time.Time `json:"expires_at"`
+
+	Hosts     UserList  `json:"hosts,omitempty"`     // besides its owner, sorted
+	Admission Admission `json:"admission,omitempty"` // empty stands for AdmitHosts
 
 	User     string         `json:"user,omitempty"`      // who has made it
 	UserName string         `json:"user_name,omitempty"` // only in a response
@@ -34,13 +59,17 @@ type LinkRequest struct {
 	Add *Link `json:"add,omitempty"`
 	// Remove deletes the link with the ID, if it is the user's.
 	Remove bool `json:"remove,omitempty"`
+	// Change changes the link with the ID, if it is the user's.
+	Change *LinkRules `json:"change,omitempty"`
 	// Start becomes Started of the link with the ID, if that still is After. So of two nodes, only one starts the next call.
 	Start string `json:"start,omitempty"`
 	After string `json:"after,omitempty"`
 }
 
 // Writes reports whether the request may change a link. r may be nil.
-func (r *LinkRequest) Writes() bool { return r != nil && (r.Add != nil || r.Remove || r.Start != "") }
+func (r *LinkRequest) Writes() bool {
+	return r != nil && (r.Add != nil || r.Remove || r.Change != nil || r.Start != "")
+}
 
 // linkEnded is the condition for a link whose only call has ended.
 const linkEnded = `EXISTS (SELECT 1 FROM calls WHERE calls.id = links.call_id AND calls.outcome <> '')`
@@ -52,7 +81,9 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 			return err
 		}
 	case r.Remove:
-		s.exec(`DELETE FROM links WHERE id = ? AND user_id = ?`, s.stored(r.ID), s.stored(r.User))
+		s.deleteLinks(`id = ? AND user_id = ?`, s.stored(r.ID), s.stored(r.User))
+	case r.Change != nil:
+		s.changeLink(r.ID, r.User, r.Change)
 	case r.Start != "":
 		s.exec(`UPDATE links SET started = ? WHERE id = ? AND started = ?`, r.Start, s.stored(r.ID), r.After)
 	}
@@ -66,7 +97,7 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 
 func (s *session) addLink(l *Link, now time.Time) error {
 	var has []Link
-	s.exec(`DELETE FROM links WHERE user_id = ? AND (expires_at <= ? OR `+linkEnded+`)`, s.stored(l.User), millis(now))
+	s.deleteLinks(`user_id = ? AND (expires_at <= ? OR `+linkEnded+`)`, s.stored(l.User), millis(now))
 	s.readLinks(`links.user_id`, l.User, now, &has)
 	if err := s.send(); err != nil {
 		return err
@@ -76,30 +107,64 @@ func (s *session) addLink(l *Link, now time.Time) error {
 		s.exec(`INSERT INTO links (project, id, code, user_id, title, call_id, started, request, created_at, expires_at)
 			VALUES (?, ?, ?, ?, ?, ?, '', ?, ?, ?)`, s.projectColumn(), s.stored(l.ID), l.Code, s.stored(l.User), l.Title, s.stored(l.Call),
 			string(l.Request), millis(l.CreatedAt), millis(l.ExpiresAt))
+		if l.Hosts != "" || l.Admission != "" {
+			s.changeLink(l.ID, l.User, &LinkRules{l.Hosts.All(), l.Admission})
+		}
 	}
 	return nil
+}
+
+// changeLink begins with the link's row, which locks it until its hosts are written.
+func (s *session) changeLink(id, owner string, r *LinkRules) {
+	const own = ` FROM links WHERE id = ? AND user_id = ?`
+	id, owner = s.stored(id), s.stored(owner)
+	s.exec(`UPDATE links SET admission = coalesce(nullif(?, ''), admission) WHERE id = ? AND user_id = ?`, string(r.Admission), id, owner)
+	if r.Hosts != nil {
+		s.exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id`+own+`)`, id, owner)
+	}
+	for _, host := range r.Hosts {
+		s.exec(`INSERT INTO link_hosts (link_id, user_id, project) SELECT id, CAST(? AS TEXT), project`+own, s.stored(host), id, owner)
+	}
+}
+
+// deleteLinks deletes the links that meet a condition, with their hosts.
+func (s *session) deleteLinks(condition string, args ...any) {
+	s.exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE `+condition+`)`, args...)
+	s.exec(`DELETE FROM links WHERE `+condition, args...)
 }
 
 // readLinks joins the users, because a node of an earlier release erases a user without the links.
 func (s *session) readLinks(column, value string, now time.Time, into *[]Link) {
 	var l Link
-	var request string
+	var request, admission, link, host string
 	var created, expires int64
-	s.each(`SELECT links.id, code, user_id, users.name, title, call_id, started, request, created_at, expires_at FROM links JOIN users ON users.id = user_id
-		WHERE `+column+` = ? AND coalesce(links.project, NULL) = ? AND expires_at > ? AND NOT `+linkEnded+` ORDER BY created_at DESC, links.id`,
+	s.each(`SELECT links.id, code, user_id, users.name, title, call_id, started, request, created_at, expires_at, admission
+		FROM links JOIN users ON users.id = user_id WHERE `+column+` = ? AND coalesce(links.project, NULL) = ? AND expires_at > ? AND NOT `+linkEnded+` ORDER BY created_at DESC, links.id`,
 		[]any{s.stored(value), s.projectColumn(), millis(now)},
-		[]any{&l.ID, &l.Code, &l.User, &l.UserName, &l.Title, &l.Call, &l.Started, &request, &created, &expires}, func() error {
+		[]any{&l.ID, &l.Code, &l.User, &l.UserName, &l.Title, &l.Call, &l.Started, &request, &created, &expires, &admission}, func() error {
 			l.ID, l.User, l.Call = s.plain(l.ID), s.plain(l.User), s.plain(l.Call)
 			l.Request, l.CreatedAt, l.ExpiresAt = call.RequestID(request), timeOf(created), timeOf(expires)
+			l.Admission = Admission(admission)
 			*into = append(*into, l)
+			return nil
+		})
+	s.each(`SELECT link_id, link_hosts.user_id FROM links JOIN link_hosts ON link_id = links.id WHERE `+column+` = ?`, []any{s.stored(value)},
+		[]any{&link, &host}, func() error {
+			if n := slices.IndexFunc(*into, func(l Link) bool { return l.ID == s.plain(link) }); n >= 0 {
+				l := &(*into)[n]
+				hosts := append(l.Hosts.All(), s.plain(host))
+				slices.Sort(hosts)
+				l.Hosts = ListOf(hosts...)
+			}
 			return nil
 		})
 }
 
-// expireLinks deletes the links that no longer work.
+// expireLinks deletes the links that no longer work. A node of an earlier release deletes links without their hosts.
 func (s *session) expireLinks(before time.Time) {
 	w := s.ownRows().and(`(expires_at <= ? OR `+linkEnded+` OR NOT EXISTS (SELECT 1 FROM users WHERE users.id = links.user_id))`, millis(before))
 	s.exec(`DELETE FROM links WHERE `+w.text(), w.args...)
+	s.exec(`DELETE FROM link_hosts WHERE project = ? AND NOT EXISTS (SELECT 1 FROM links WHERE links.id = link_id)`, s.projectColumn())
 }
 
 // forgetReplaced takes a call out of the history of the visitors whose invitations have gone to others.

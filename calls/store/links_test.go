@@ -54,6 +54,37 @@ func TestLinksWorkUntilTheyEnd(t *testing.T) {
 	})
 }
 
+func TestOnlyItsOwnerChangesALinkAndItsHostsGoWithIt(t *testing.T) {
+	engines(t, func(t *testing.T, d db) {
+		change := func(by string, r LinkRules) []any {
+			l := d.do(Request{Now: t0, Links: &LinkRequest{ID: "team", User: by, Change: &r}}).Links[0]
+			return []any{l.Hosts.All(), l.Admission}
+		}
+		add := func(id string, life time.Duration) {
+			r := adding(id, "alice", "", life)
+			r.Links.Add.Hosts = ListOf("bob", "carol")
+			require.Equal(t, r.Links.Add.Hosts, d.do(r).Links[0].Hosts)
+		}
+		add("team", time.Hour)
+		require.Equal(t, []any{[]string{"bob", "carol"}, Admission("")}, change("bob", LinkRules{[]string{"eve"}, AdmitAnybody}))
+		require.Equal(t, []any{[]string{"bob", "carol"}, AdmitUsers}, change("alice", LinkRules{Admission: AdmitUsers}))
+		require.Equal(t, []any{[]string(nil), AdmitUsers}, change("alice", LinkRules{Hosts: []string{}}))
+		change("alice", LinkRules{Hosts: []string{"bob", "dora"}})
+		d.do(Request{Erase: "bob"})
+		require.Equal(t, []any{[]string{"dora"}, AdmitUsers}, change("alice", LinkRules{}))
+
+		for _, end := range []Request{
+			{Links: &LinkRequest{ID: "brief", User: "alice", Remove: true}}, {Expire: &Retention{LinksBefore: t0.Add(time.Minute)}},
+		} {
+			add("brief", time.Minute)
+			d.do(end)
+			require.Equal(t, 1, d.rows("link_hosts"))
+		}
+		d.do(Request{Erase: "alice"})
+		require.Zero(t, d.rows("link_hosts"))
+	})
+}
+
 func TestLimitOfLinksHoldsForRequestsAtOnce(t *testing.T) {
 	engines(t, func(t *testing.T, d db) {
 		var wg sync.WaitGroup

@@ -50,6 +50,7 @@ func life(project mesh.Project) (all []Request, fills int) {
 			Visits:    []Visit{{User: "alice", Device: "phone", Seen: t0.Add(5 * day), ReadUntil: t0.Add(2 * day)}},
 		}},
 		adding("long", "carol", "", day), adding("short", "carol", "", time.Hour), adding("into", "carol", first.ID, day),
+		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{[]string{"alice", "bob"}, AdmitUsers}}},
 		{FirstWebPushKey: fmt.Sprintf("key<%s>", project)},
 		{Sessions: &timeline.Request{Write: []timeline.Part{alice, partIn(project, "bob", time.Hour, 0), partIn(project, "carol", day, 0)}}},
 	}

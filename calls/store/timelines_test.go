@@ -154,6 +154,9 @@ func TestFindAndSumAgreeWithAScan(t *testing.T) {
 				for _, p := range legs {
 					if period.Overlaps(p.Began, p.Began) && p.Region == g.Region && p.Client.Version == g.Version {
 						g.Legs++
+						if p.Totals.MeasuredMs == 0 && (p.Totals.OutageMs > 0 || p.Until.Equal(p.Began) && p.Revision > 2) {
+							g.WithoutMedia++
+						}
 						g.Totals.Add(p.Totals)
 					}
 				}

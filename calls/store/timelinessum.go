@@ -22,9 +22,10 @@ const (
 
 // groupSum is a Group whose names are still as they are stored.
 type groupSum struct {
-	key    string
-	legs   int64
-	totals timeline.Totals
+	key          string
+	legs         int64
+	withoutMedia int64
+	totals       timeline.Totals
 }
 
 func (sc scope) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Group, error) {
@@ -60,6 +61,7 @@ func (sc scope) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Grou
 			}
 			g := &groups[index[sum.key]]
 			g.Legs += sum.legs
+			g.WithoutMedia += sum.withoutMedia
 			g.Totals.Add(sum.totals)
 		}
 	}
@@ -80,13 +82,15 @@ func (s *session) beginnings(p timeline.Period, first, last *int64) {
 		[]any{s.projectColumn(), millisUp(p.From), to, s.projectColumn(), millisUp(p.From), to}, []any{first, last}, func() error { return nil })
 }
 
-// sumSlice appends the sums of the legs that began from first to last.
+// sumSlice appends the sums of the legs that began from first to last. A refused one has no length, and unlike one that has only just
+// begun, it has a second event.
 func (s *session) sumSlice(sums *[]groupSum, first, last int64) {
 	var g groupSum
 	t := &g.totals
-	s.each(`SELECT group_key, COUNT(*), CAST(SUM(measured_ms) AS BIGINT), CAST(SUM(bad_ms) AS BIGINT), CAST(SUM(outage_ms) AS BIGINT), SUM(score)
+	s.each(`SELECT group_key, COUNT(*), CAST(SUM(measured_ms) AS BIGINT), CAST(SUM(bad_ms) AS BIGINT), CAST(SUM(outage_ms) AS BIGINT), SUM(score),
+		COUNT(CASE WHEN measured_ms = 0 AND (outage_ms > 0 OR until = began AND revision > 2) THEN 1 END)
 		FROM session_legs WHERE project = ? AND began >= ? AND began <= ? GROUP BY group_key`,
-		[]any{s.projectColumn(), first, last}, []any{&g.key, &g.legs, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score}, func() error {
+		[]any{s.projectColumn(), first, last}, []any{&g.key, &g.legs, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score, &g.withoutMedia}, func() error {
 			*sums = append(*sums, g)
 			return nil
 		})

@@ -463,6 +463,49 @@ func TestIsolatedNodeAcknowledgesNoCall(t *testing.T) {
 	})
 }
 
+func TestCallThatNoDiskTakesIsNotAcknowledged(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes, full string
+		refused     bool
+	}{"only node": {"a", "a", true}, "all disks": {"abc", "abc", true}, "own disk": {"abc", "a", false}} {
+		t.Run(name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := newCluster(t)
+				var logs []string
+				for _, n := range m.all() {
+					if !strings.Contains(c.nodes, string(n.id)) {
+						n.stop()
+					} else if strings.Contains(c.full, string(n.id)) {
+						logs = append(logs, filepath.Join(n.dir, "pending.jsonl"))
+						require.NoError(t, os.MkdirAll(logs[len(logs)-1], 0o700)) // Every write fails.
+					}
+				}
+				time.Sleep(2 * gossipTakes)
+				alice, bob := m.a.as("alice"), m.a.as("bob")
+				phone := bob.connect("phone")
+				if !c.refused {
+					bob.act(alice.call("bob").ID, "decline")
+					return
+				}
+				for range 2 {
+					first := alice.doOnce("key", "POST", "/v1/calls", `{"to":["bob"]}`)
+					require.Equal(t, 503, first.status, first.text)
+					require.Contains(t, first.text, "disk")
+				}
+				id := phone.next("ring").Call.ID
+				require.Empty(t, m.hooks.of(id))
+				bob.refused(503, "unavailable", "POST", "/v1/calls/"+id+"/decline", "")
+				phone.next("ended")
+				for _, log := range logs {
+					require.NoError(t, os.Remove(log))
+				}
+				time.Sleep(2 * time.Second)
+				alice.call("bob")
+			})
+		})
+	}
+}
+
 func TestRestoredDatabaseReplacesWhatNodesRemember(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)

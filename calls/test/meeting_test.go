@@ -280,7 +280,9 @@ func TestLinkIntoARunningCall(t *testing.T) {
 		phone := gus.connect("phone")
 		alice.act(id, "admit")
 		alice.act(id, "leave")
-		require.Equal(t, "ended", phone.until(func(c *call.Call) bool { return c.State == call.Ended }).Type, "guests do not stay alone")
+		require.Equal(t, call.Active, gus.get(id).State, "the link has made it a meeting, which outlasts its host")
+		gus.ok("POST", "/v1/calls/"+id+"/leave", "")
+		require.Equal(t, "ended", phone.until(func(c *call.Call) bool { return c.State == call.Ended }).Type)
 		require.Empty(t, alice.links())
 		m.a.stranger().refused(404, "no_link", "POST", "/v1/meeting/check", code(l))
 		alice.refused(404, "no_link", "POST", joinPath, visit(l, ""))
@@ -395,7 +397,8 @@ func TestGuestsWaitForAHostWhoHasVanished(t *testing.T) {
 		require.True(t, gus.ok("GET", "/v1/calls/"+id, "").of(gus.id).In())
 		vanish()
 		time.Sleep(130 * time.Second)
-		require.Equal(t, call.Completed, gus.ok("GET", "/v1/calls/"+id, "").Outcome)
+		after := gus.get(id)
+		require.Equal(t, []bool{true, true}, []bool{after.of("alice").Dropped, after.of(gus.id).In()})
 	})
 }
 

@@ -387,6 +387,33 @@ func TestSuspendedProjectIsPutOut(t *testing.T) {
 	})
 }
 
+func TestInboxOfAWithdrawnKeyGetsNoRing(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		m.create(shop)
+		phone := m.b.of(shop, "bob").connect("phone")
+		m.change(shop, func(p *project.Project) { p.Keys = newKeys(shop) })
+		m.a.of(shop, "alice").call("bob")
+		phone.closedWith(4401)
+		require.Empty(t, phone.messages)
+	})
+}
+
+func TestNewSecretClosesTheInboxOfAUserAndNotOfAGuest(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newCluster(t)
+		m.create(shop)
+		alice := m.a.of(shop, "alice")
+		l := alice.link("")
+		alice.joinBy(l)
+		guest, phone := m.b.knock(l, "Guest").connect("phone"), m.b.of(shop, "bob").connect("phone")
+		m.change(shop, func(p *project.Project) { p.Keys[0].Secret += "2" })
+		phone.closedWith(4401)
+		time.Sleep(time.Minute)
+		require.Empty(t, guest.closed)
+	})
+}
+
 // goroutinesOf counts the goroutines that carry a label, which those inherit that they start.
 func goroutinesOf(t *testing.T, label string) (n int) {
 	synctest.Wait()

@@ -212,7 +212,7 @@ func (c *nodeClient) explain(err error) error {
 	case strings.HasPrefix(c.base, "http://") && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)): // net/http explains TLS to some methods only
 		return fmt.Errorf("%s closed the connection without an answer: if the node uses TLS, use https:// in --url", c.base)
 	case c.local.IsValid():
-		return fmt.Errorf("%w\ncheck that the node is running, and listens at %s", err, c.local)
+		return fmt.Errorf("%w\ncheck that the node is running, and listens at %s; one that is still joining opens no port, and its log says why", err, c.local)
 	}
 	return fmt.Errorf("%w\ncheck that a node is running at %s ('meridian dev' starts a mesh; --url or --config selects another node)", err, c.base)
 }

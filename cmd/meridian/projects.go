@@ -152,6 +152,7 @@ the token are printed only this once. The project inherits no webhook, push cred
 			}
 			return o.print(cmd, &answer, func(t *terminalText) {
 				t.line("Project %s is created.", args[0])
+				t.projectWarnings(answer.Project)
 				t.secrets(&answer)
 			})
 		},

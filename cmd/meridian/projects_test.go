@@ -52,6 +52,12 @@ func serveProjects(t *testing.T) *projectsNode {
 		ProjectNow: func(context.Context, mesh.Project) (api.ProjectNow, error) {
 			return api.ProjectNow{Participants: 7}, nil
 		},
+		ProjectWarnings: func(s *project.Settings) []string {
+			if slices.Contains(s.Regions, "nowhere") {
+				return []string{"no such region"}
+			}
+			return nil
+		},
 		Projects: n.Table, Manager: n,
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
@@ -140,6 +146,14 @@ func TestProjectsFromCreationToAToken(t *testing.T) {
 	claims, err := token.Verify(token.Keys{key.ID: key.Secret}, strings.TrimSpace(jwt), time.Now())
 	require.NoError(t, err)
 	require.Equal(t, shop.ID.Room("standup"), claims.Room())
+}
+
+func TestProjectsShowWarnings(t *testing.T) {
+	n := serveProjects(t)
+	for _, line := range []string{"projects create shop --regions nowhere", "projects set shop --max-rooms 1", "projects show shop"} {
+		require.Contains(t, n.run(line), "\nWarning: no such region\n", line)
+	}
+	require.NotContains(t, n.run("projects set shop --regions eu-west"), "Warning")
 }
 
 func TestProjectsSet(t *testing.T) {

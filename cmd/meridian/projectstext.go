@@ -33,6 +33,7 @@ func (t *terminalText) project(a *api.ProjectAnswer) {
 	if p.State.Gone() {
 		return
 	}
+	t.projectWarnings(p)
 	rows := [][]string{
 		{"", "LIMIT"},
 		{"Participants", limitCell(l.Participants)},
@@ -66,6 +67,12 @@ func (t *terminalText) project(a *api.ProjectAnswer) {
 		rows = append(rows, []string{chosenName(key.ID), optionalCell(key.Name), created})
 	}
 	t.table(rows)
+}
+
+func (t *terminalText) projectWarnings(p *api.ProjectInfo) {
+	for _, warning := range p.Warnings {
+		t.line("Warning: %s", visibleLines(warning))
+	}
 }
 
 // settingRows returns a row for each setting that a project has.

@@ -265,7 +265,8 @@ func newSessionsOverviewCommand() *cobra.Command {
 		Long: `Compares the latest period with the equally long one before it. A row is marked as worse if both have at least 10 sessions and 10 minutes, and its MOS has
 fallen by 0.2 or its bad share has risen by 2 points, and by more than chance explains. A new version is compared with its SDK.`,
 		Example: `  meridian sessions overview
-  meridian sessions overview --since 7d`,
+  meridian sessions overview --since 7d
+  meridian sessions overview --project -`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if since < time.Hour || since > report.MaxHours*time.Hour || since%time.Hour != 0 {
 				return usageError("--since must be whole hours from 1h to 90d")

@@ -20,7 +20,7 @@ func (t *sessionText) detail(d *report.Detail) {
 		t.line("Client: %s", chosenNames(said))
 	}
 	for _, stay := range s.Stays {
-		t.line("On %s (%s) %s: %s", stay.Node, stay.Region, t.period(stay.Began, stay.Until), endCell(cmp.Or(stay.Reason, "no end is stored")))
+		t.line("On %s (%s) %s: %s", stay.Node, stay.Region, t.period(stay.Began, stay.Until), endCell(lastEnd([]session.Stay{stay}, cmp.Or(stay.Reason, "no end is stored"))))
 	}
 	outage := time.Duration(s.Totals.OutageMs) * time.Millisecond
 	t.line("MOS %s, bad for %s of the time, without connection for %s", mosCell(s.MOS), badCell(s.MOS, s.BadShare), outage.Round(100*time.Millisecond))

@@ -49,7 +49,7 @@ func (t *sessionText) search(s *sessionSearch) {
 		one := &s.Sessions[i]
 		rows = append(rows, []string{
 			nameCell(one.Session), one.Began.In(t.zone).Format(time.DateTime), one.Until.Sub(one.Began).Round(time.Second).String(), nameCell(one.Room),
-			whoCell(&one.Who), regionsCell(one.Stays), mosCell(one.MOS), badCell(one.MOS, one.BadShare), endCell(one.Reason),
+			whoCell(&one.Who), regionsCell(one.Stays), mosCell(one.MOS), badCell(one.MOS, one.BadShare), endCell(lastEnd(one.Stays, one.Reason)),
 		})
 	}
 	t.table(rows)
@@ -178,6 +178,11 @@ func (t *sessionText) verdicts(verdicts []verdict.Verdict, w report.Window) {
 func (t *sessionText) overview(o *report.Overview) {
 	t.line("Sessions that began %s", t.period(o.From, o.To))
 	t.line("BEFORE is %s", t.period(o.BeforeFrom, o.From))
+	if o.Project == "-" {
+		t.line("These are all projects together.")
+	} else if o.Project != "" {
+		t.line("This is the project %s. With --project -, the operator sees all together.", chosenName(o.Project))
+	}
 	var rows [][]string
 	worse := 0
 	for _, list := range []struct {
@@ -205,10 +210,15 @@ func (t *sessionText) overview(o *report.Overview) {
 	}
 	t.table(rows)
 	t.line("")
+	if now, before := o.Total.Now.WithoutMedia, o.Total.Before.WithoutMedia; now+before > 0 {
+		t.line("Refused, or media never connected: %d sessions, and %d before.", now, before)
+	}
 	if worse == 0 {
 		t.line("Nothing got worse by more than chance explains.")
 	}
-	t.next("The sessions of this time", t.periodFlags(session.Period{From: o.From}))
+	if o.Project != "-" { // A list is of one project.
+		t.next("The sessions of this time", t.periodFlags(session.Period{From: o.From}))
+	}
 }
 
 // whoCell names a participant as others see it, and as --user finds it.
@@ -228,6 +238,14 @@ func regionsCell(stays []session.Stay) string {
 		}
 	}
 	return strings.Join(regions, ",")
+}
+
+// lastEnd returns how the last of some stays has ended, or else the reason that is given.
+func lastEnd(stays []session.Stay, stored session.Reason) session.Reason {
+	if len(stays) > 0 && stays[len(stays)-1].NodeFailed {
+		return "node failed"
+	}
+	return stored
 }
 
 func endCell(why session.Reason) string {

@@ -33,7 +33,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 	}
 	leader := string(s.Ownership.Leader)
 	if leader == "" {
-		leader = "none: calls and joins continue, changes of rooms and projects get 503"
+		leader = "none: running calls continue; changes of rooms and projects get 503, as does all at a node that has started since"
 	}
 	voters := make([]string, len(s.Ownership.Voters))
 	for i, v := range s.Ownership.Voters {

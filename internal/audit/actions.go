@@ -39,6 +39,7 @@ const (
 	UserErase            = "user.erase"
 	SessionRead          = "session.read"
 	LinkCreate           = "link.create"
+	LinkChange           = "link.change"
 	LinkWithdraw         = "link.withdraw"
 	CallAdmit            = "call.admit"
 	CallRemove           = "call.remove"

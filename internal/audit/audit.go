@@ -38,6 +38,17 @@ type Entry struct {
 	Change   string // names of the changed fields, or a short description; never their contents
 	Outcome  string // OK, or the reason for the failure, such as "not_found"
 	Request  string // request ID as returned to the caller (X-Request-Id)
+
+	Values *Values // of the changed settings that are not secret; may be nil
+}
+
+// Values holds what a change has replaced, by the path of each field.
+type Values map[string]Value
+
+// Value is the content of a field before and after a change, as encoding/json decodes it. Nil is an absent field.
+type Value struct {
+	Old any `json:"old"`
+	New any `json:"new"`
 }
 
 // OK is the outcome of a successful action.
@@ -57,6 +68,7 @@ type line struct {
 	Change   string       `json:"change"`
 	Outcome  string       `json:"outcome"`
 	Request  string       `json:"request"`
+	Values   *Values      `json:"values,omitempty"`
 }
 
 type waiting struct {
@@ -184,10 +196,10 @@ func (l *Log) write(at time.Time, e Entry) bool {
 	b, err := json.Marshal(line{
 		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node, Project: e.Project,
 		Actor: short(e.Actor), Identity: short(e.Identity), Address: short(e.Address), Action: short(e.Action),
-		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request),
+		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request), Values: e.Values,
 	})
 	if err != nil {
-		panic("audit: " + err.Error()) // cannot happen: strings can always be encoded
+		panic("audit: " + err.Error()) // cannot happen: strings, and values that came from JSON, can always be encoded
 	}
 	b = append(Visible(b), '\n')
 	n, err := l.to.Write(b)

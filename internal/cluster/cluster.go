@@ -69,6 +69,7 @@ type Cluster struct {
 
 	mu          sync.Mutex
 	region      mesh.Region           // guarded by mu
+	fixed       bool                  // guarded by mu; this node is not ephemeral
 	peers       map[mesh.NodeID]*peer // guarded by mu
 	watched     map[*peer]bool        // guarded by mu
 	ring        ring                  // guarded by mu

@@ -12,6 +12,7 @@ type view struct {
 	hashes []uint64      // of live
 
 	abroad []mesh.NodeID // These live nodes are in other regions.
+	fixed  []mesh.NodeID // live nodes that are not ephemeral, this one included
 }
 
 func newView(live []mesh.NodeID) *view {
@@ -22,7 +23,10 @@ func newView(live []mesh.NodeID) *view {
 // viewLocked returns the nodes that are live now.
 func (c *Cluster) viewLocked() *view {
 	live := []mesh.NodeID{c.self}
-	var abroad []mesh.NodeID
+	var abroad, fixed []mesh.NodeID
+	if c.fixed {
+		fixed = append(fixed, c.self)
+	}
 	for id, p := range c.peers {
 		if !p.live {
 			continue
@@ -30,10 +34,14 @@ func (c *Cluster) viewLocked() *view {
 		if live = append(live, id); p.region != c.region {
 			abroad = append(abroad, id)
 		}
+		if p.fixed {
+			fixed = append(fixed, id)
+		}
 	}
 	v := newView(live)
 	slices.Sort(abroad)
-	v.abroad = abroad
+	slices.Sort(fixed)
+	v.abroad, v.fixed = abroad, fixed
 	return v
 }
 

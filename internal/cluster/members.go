@@ -19,6 +19,7 @@ type peer struct {
 	id     mesh.NodeID
 	region mesh.Region
 	member bool
+	fixed  bool // keeps its disk
 	live   bool // It is the state that subscribers were last told.
 
 	incarnation uint64 // It is that of the latest process that is known.
@@ -154,9 +155,10 @@ func (c *Cluster) listLocked(listed []mesh.NodeInfo, now time.Time, o *outcome) 
 	for i := range listed {
 		if id := listed[i].ID; id != c.self {
 			members[id] = listed[i].Incarnation
-			c.peerLocked(id).region = listed[i].Region
+			p := c.peerLocked(id)
+			p.region, p.fixed = listed[i].Region, !listed[i].Ephemeral
 		} else {
-			c.region = listed[i].Region
+			c.region, c.fixed = listed[i].Region, !listed[i].Ephemeral
 		}
 	}
 	moved := false

@@ -48,7 +48,7 @@ type RecordsConfig[V any] struct {
 	// Successor returns the node that succeeds a writer. If it is nil or returns "", that is the first home of the record's place.
 	Successor func(v *V) mesh.NodeID
 	// Store writes this node's latest version of a record to its disk, for Commit. It may be nil. With it, final records too keep their copies while
-	// nodes come and go, also after their writer is gone.
+	// nodes come and go, also after their writer is gone, and two of the holders are not ephemeral.
 	Store func(key string) error
 }
 

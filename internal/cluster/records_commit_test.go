@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testbubble"
 )
 
@@ -26,6 +27,33 @@ func TestCommitWaitsForNewHomesWhenTheHoldersFail(t *testing.T) {
 		n.write("k", "second")
 		require.NoError(t, n.notes.Commit(t.Context(), "k"))
 		require.Equal(t, "second", m.requireSettled(t, "k").Text)
+	})
+}
+
+func TestStoredRecordsOutlastAllEphemeralNodes(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newNoteMesh(t, 0)
+		m.store = func(string) error { return nil }
+		m.Ephemeral = []mesh.NodeID{"e1", "e2", "e3", "e4"}
+		for _, id := range append([]mesh.NodeID{"f1", "f2", "f3"}, m.Ephemeral...) {
+			m.start(id)
+		}
+		time.Sleep(time.Second)
+		for i := range 30 {
+			m.nodes["e1"].write(fmt.Sprint(i), "kept")
+		}
+		time.Sleep(time.Second)
+		for _, id := range append([]mesh.NodeID{"f1"}, m.Ephemeral...) {
+			m.nodes[id].Kill()
+			m.Unlist(id)
+			delete(m.nodes, id)
+		}
+		time.Sleep(10 * time.Second)
+		for i := range 30 {
+			for id, n := range m.nodes {
+				require.NotNil(t, n.read(fmt.Sprint(i)), "record %d at %s", i, id)
+			}
+		}
 	})
 }
 

@@ -16,12 +16,14 @@ const (
 	offerInterval = 2 * time.Second
 	orphansDelay  = time.Second   // It gathers the changes of the live nodes, of which a node that starts sees many.
 	maxHoldBack   = 3 * goneAfter // It is longer than the probes take to find a node that has returned.
+
+	fixedCopies = 2 // of a stored record, on nodes that are not ephemeral
 )
 
 // targets returns the other nodes that are to have a record. If the mesh has several regions, one of them is in another than this node.
 func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
 	c := r.cluster
-	nodes := append(r.otherHomes(e.head, r.cfg.Copies), e.head.Writer)
+	nodes := append(r.copyHolders(e.head), e.head.Writer)
 	e.followers = slices.DeleteFunc(e.followers, c.Gone)
 	nodes = append(nodes, e.followers...)
 	if r.cfg.Readers != nil {
@@ -35,6 +37,21 @@ func (r *Records[V]) targets(e *record[V]) []mesh.NodeID {
 	return slices.DeleteFunc(slices.Compact(nodes), func(id mesh.NodeID) bool {
 		return id == c.self || id != e.head.Writer && (c.Gone(id) || !c.Inside(e.head.Regions, id))
 	})
+}
+
+// copyHolders returns the other nodes that keep the copies of a record. A stored one is also on fixed nodes, because a scale-in can remove all
+// its homes with their disks.
+func (r *Records[V]) copyHolders(head Head) []mesh.NodeID {
+	c, nodes := r.cluster, r.otherHomes(head, r.cfg.Copies)
+	if !r.durable() {
+		return nodes
+	}
+	for _, id := range HomesAmong(c.Among(head.Regions, c.view.Load().fixed), head.Place, fixedCopies) {
+		if id != c.self && !slices.Contains(nodes, id) {
+			nodes = append(nodes, id)
+		}
+	}
+	return nodes
 }
 
 // otherHomes returns the first n homes of a record besides this node.
@@ -301,7 +318,7 @@ func (r *Records[V]) placeOrphans() {
 		}
 		for e := range w.records {
 			m := Encode(e.replica())
-			for _, home := range r.otherHomes(e.head, r.cfg.Copies) {
+			for _, home := range r.copyHolders(e.head) {
 				r.feed.SendEncoded(home, m)
 			}
 		}

@@ -29,10 +29,11 @@ type noteNode struct {
 type noteMesh struct {
 	*clustertest.Mesh
 	nodes map[mesh.NodeID]*noteNode
+	store func(key string) error
 }
 
 func newNoteMesh(t *testing.T, nodes int) *noteMesh {
-	m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
+	m := &noteMesh{Mesh: clustertest.New(t), nodes: map[mesh.NodeID]*noteNode{}}
 	m.Delay(oneWay)
 	for i := range nodes {
 		m.start(mesh.NodeID(fmt.Sprint("n", i)))
@@ -45,7 +46,7 @@ func (m *noteMesh) start(id mesh.NodeID) *noteNode {
 	n := &noteNode{Node: m.Add(id)}
 	s := n.Service("notes", cluster.Limits{RequestBytes: 1 << 20, AnswerBytes: 1 << 20, Parallel: 16})
 	n.notes = cluster.NewRecords(s, "notes", cluster.RecordsConfig[note]{
-		Lock: &n.mu, Copies: 2, PerPeer: 100,
+		Lock: &n.mu, Copies: 2, PerPeer: 100, Store: m.store,
 		Head:    func(v *note) (cluster.Head, bool) { return v.Head, v.Key != "" },
 		Changed: func(mesh.NodeID, *note, *note) {},
 		Inherit: func(v *note) {
@@ -257,7 +258,7 @@ func TestCopyThatFailsIsReplaced(t *testing.T) {
 
 func TestRecordsNeedNoProbesWhereNeighboursReport(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
-		m := &noteMesh{clustertest.New(t), map[mesh.NodeID]*noteNode{}}
+		m := &noteMesh{Mesh: clustertest.New(t), nodes: map[mesh.NodeID]*noteNode{}}
 		m.Neighbours = true
 		m.Delay(oneWay)
 		for i := range 12 {

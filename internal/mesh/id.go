@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -122,4 +123,20 @@ func NewID(prefix string) string {
 		b[i] = idAlphabet[int(b[i])%len(idAlphabet)]
 	}
 	return prefix + string(b[:])
+}
+
+// NewIDAfter is NewID for an ID that sorts after last, which NewID or NewIDAfter has made with the same prefix. Its first five characters count up
+// from those of last, and seven (about 40 bits) are random. The count wraps around after zzzzz.
+func NewIDAfter(prefix, last string) string {
+	const counted = 5
+	id := []byte(NewID(prefix))
+	count := id[len(prefix):][:counted]
+	copy(count, strings.TrimPrefix(last, prefix))
+	for i := counted - 1; i >= 0; i-- {
+		next := (strings.IndexByte(idAlphabet, count[i]) + 1) % len(idAlphabet)
+		if count[i] = idAlphabet[next]; next > 0 {
+			break
+		}
+	}
+	return string(id)
 }

@@ -80,11 +80,13 @@ type EventKind string
 // The kinds of events. A node of a later release may name others.
 const (
 	Joined         EventKind = "joined"
-	Connected      EventKind = "connected"   // Media is up. Detail: "udp" or "tcp".
-	Published      EventKind = "published"   // Detail: the type of source, such as "camera".
-	Unpublished    EventKind = "unpublished" // Detail: the type of source.
-	Muted          EventKind = "muted"       // Detail: the type of source.
-	Unmuted        EventKind = "unmuted"     // Detail: the type of source.
+	Connected      EventKind = "connected"       // Media is up. Detail: "udp" or "tcp".
+	Published      EventKind = "published"       // Detail: the type of source, such as "camera".
+	Unpublished    EventKind = "unpublished"     // Detail: the type of source.
+	Muted          EventKind = "muted"           // Detail: the type of source.
+	Unmuted        EventKind = "unmuted"         // Detail: the type of source.
+	MutedByServer  EventKind = "muted_by_server" // A host or the server API has caused the Muted that follows. Detail: the type of source.
+	Refusal        EventKind = "refusal"         // It is the only event of a refused join. Detail: what the client was told.
 	Disconnected   EventKind = "disconnected"
 	Reconnected    EventKind = "reconnected"     // The client has resumed its signalling at the same node.
 	NetworkChanged EventKind = "network_changed" // Its media comes from another address.
@@ -94,7 +96,7 @@ const (
 	// NodeLost means that a node which had participants of the room has failed. At is when it was last heard. Detail: that node.
 	NodeLost EventKind = "node_lost"
 	// Outage means that nothing came from the client from At on. It is written when it is over, so it follows later entries, and may begin
-	// before its leg. Detail: NetworkChanged or NodeLost, if that is known to be the cause.
+	// before its leg. Detail: NetworkChanged, NodeLost or NeverConnected, if that is known to be the cause.
 	Outage  EventKind = "outage"
 	Ended   EventKind = "ended"   // It is the last of a leg. Detail: the Reason.
 	Dropped EventKind = "dropped" // The block has too many events, and lacks those that follow.

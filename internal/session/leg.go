@@ -36,6 +36,8 @@ type Leg struct {
 	Until  time.Time   `json:"until"`            // It is the end, or else the latest moment of which something is known.
 	Reason Reason      `json:"reason,omitempty"` // It is empty while the leg goes on, and stays so if its node fails.
 	Totals Totals      `json:"totals"`
+	// NodeFailed says that a leg without a Reason will get none. It is not stored: the node that reads the leg decides it.
+	NodeFailed bool `json:"node_failed,omitempty"`
 	// Revision counts the changes. Of two copies the one with the higher revision is the later.
 	Revision int64 `json:"revision"`
 }
@@ -51,6 +53,8 @@ const (
 	Replaced       Reason = "replaced"        // The same identity joined again.
 	Removed        Reason = "removed"         // A host or the server API removed it.
 	RoomEnded      Reason = "room_ended"
+	Suspended      Reason = "suspended" // The operator has suspended or deleted its project.
+	Refused        Reason = "refused"   // The join was refused, so the leg has no length.
 	NodeStopped    Reason = "node_stopped"
 	MovedOn        Reason = "moved" // The session goes on in another leg, or in another room.
 	Failed         Reason = "failed"

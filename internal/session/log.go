@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	maxTextBytes   = 64
-	maxBlockEvents = 60
+	maxTextBytes    = 64
+	maxRefusalBytes = 256
+	maxBlockEvents  = 60
 )
 
 // Log is a leg while it is written. It keeps the blocks that are not stored yet. No method blocks, and a nil Log ignores what it is given.
@@ -28,7 +29,7 @@ type Log struct {
 // NewLog begins a leg, of which Who, Node, Region and Began are set.
 func NewLog(leg Leg) *Log {
 	for _, text := range []*string{&leg.Name, &leg.Kind, &leg.Client.SDK, &leg.Client.Version, &leg.Client.OS, &leg.Client.Browser, &leg.Client.Network} {
-		*text = cut(*text)
+		*text = cut(*text, maxTextBytes)
 	}
 	leg.Began = exact(leg.Began)
 	leg.Until, leg.Revision = leg.Began, 1
@@ -49,7 +50,7 @@ func (l *Log) Sample(s Sample) {
 
 // Event adds an event.
 func (l *Log) Event(e Event) {
-	e.At, e.Detail, e.LastedMs = exact(e.At), cut(e.Detail), min(max(e.LastedMs, 0), maxValue)
+	e.At, e.Detail, e.LastedMs = exact(e.At), cut(e.Detail, maxTextBytes), min(max(e.LastedMs, 0), maxValue)
 	l.write(e.End(), func() {
 		switch {
 		case e.Kind == Outage:
@@ -74,6 +75,12 @@ func (l *Log) End(at time.Time, why Reason) {
 	if ended != nil {
 		ended()
 	}
+}
+
+// Refuse ends the leg at its beginning, with the text that the client got.
+func (l *Log) Refuse(at time.Time, text string) {
+	l.write(at, func() { l.open.event(Event{At: exact(at), Kind: Refusal, Detail: cut(text, maxRefusalBytes)}) })
+	l.End(at, Refused)
 }
 
 // write calls add with the lock held, unless the leg has ended.
@@ -130,6 +137,6 @@ func (l *Log) Stored(p Part) (done bool) {
 func exact(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()).UTC() }
 
 // cut returns the beginning of a text as valid UTF-8 without NUL, which PostgreSQL refuses.
-func cut(text string) string {
-	return strings.ReplaceAll(strings.ToValidUTF8(text[:min(len(text), maxTextBytes)], ""), "\x00", "")
+func cut(text string, most int) string {
+	return strings.ReplaceAll(strings.ToValidUTF8(text[:min(len(text), most)], ""), "\x00", "")
 }

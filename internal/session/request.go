@@ -82,6 +82,8 @@ type Group struct {
 
 	Legs   int64  `json:"legs"`
 	Totals Totals `json:"totals"`
+	// WithoutMedia counts the legs that were refused, or had only an outage.
+	WithoutMedia int64 `json:"without_media,omitempty"`
 }
 
 // ErrOff is the answer to a Request in a mesh that keeps no timelines.

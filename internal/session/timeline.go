@@ -29,6 +29,8 @@ type Stay struct {
 	Began  time.Time   `json:"began"`
 	Until  time.Time   `json:"until"`
 	Reason Reason      `json:"reason,omitempty"`
+	// NodeFailed says that the stay will get no Reason.
+	NodeFailed bool `json:"node_failed,omitempty"`
 }
 
 // Read joins parts to timelines, the earliest first.
@@ -54,7 +56,7 @@ func Read(parts []Part) []Timeline {
 func (t *Timeline) add(p *Part) {
 	t.Until, t.Reason = p.Until, p.Reason
 	t.Totals.Add(p.Totals)
-	t.Stays = append(t.Stays, Stay{p.Node, p.Region, p.Began, p.Until, p.Reason})
+	t.Stays = append(t.Stays, Stay{p.Node, p.Region, p.Began, p.Until, p.Reason, p.NodeFailed})
 	for _, b := range p.Blocks {
 		samples, events, err := b.Decode()
 		t.Samples, t.Events, t.Damaged = append(t.Samples, samples...), append(t.Events, events...), t.Damaged || err != nil

@@ -24,7 +24,7 @@ type Claims struct {
 	Grant      Grant           // permissions; zero if the token has none
 	SIP        json.RawMessage // grants of the telephony API; not interpreted
 	Agent      json.RawMessage // grants of the agent API; not interpreted
-	RoomConfig json.RawMessage // protojson RoomConfiguration, applied if the join creates the room
+	RoomConfig json.RawMessage // protojson RoomConfiguration, applied if the join creates the room; its agents also otherwise
 	RoomPreset string
 
 	Participant mesh.ParticipantID // in tokens that a node gives a participant for its next connection: its ID

@@ -2,6 +2,7 @@ package token
 
 import (
 	"crypto/rand"
+	"slices"
 	"strings"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -14,9 +15,14 @@ const (
 	keyRandomBytes = 12
 )
 
-// NewKey returns a new API key of a project, and its secret.
-func NewKey(p mesh.Project) (key, secret string) {
-	return mesh.NewID(keyPrefix + p.String() + "_"), rand.Text() + rand.Text()
+// NewKey returns a new API key of a project, and its secret. The key sorts after those that the project has, so that Keys.SignerFor, on nodes of any
+// release, keeps its choice.
+func NewKey(p mesh.Project, has ...string) (key, secret string) {
+	prefix, secret := keyPrefix+p.String()+"_", rand.Text()+rand.Text()
+	if len(has) == 0 {
+		return mesh.NewID(prefix), secret
+	}
+	return mesh.NewIDAfter(prefix, slices.Max(has)), secret
 }
 
 // ProjectOf returns the project of an API key.

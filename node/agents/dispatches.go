@@ -84,6 +84,13 @@ func (a *Agents) changeOwn(c *pb.Change) (dispatch.List, error) {
 			}
 		}
 		return l, nil
+	case len(c.GetSummon()) > 0:
+		for _, d := range dispatch.Parse(string(c.GetSummon())).Dispatches {
+			if err := p.summon(now, d); err != nil {
+				return dispatch.List{}, dispatch.ErrTooMuch
+			}
+		}
+		return dispatch.List{}, nil
 	case c.GetRemove() != "":
 		d, orders, ok := p.remove(now, c.GetRemove())
 		if !ok {

@@ -65,6 +65,10 @@ type task struct {
 	tries    int
 	left     bool      // the agent left by itself, or somebody removed it
 	gone     time.Time // since when the worker or its process is gone; zero while it works
+
+	deserted  bool               // everybody has left since the job began or was last summoned, so the agent may be about to leave
+	successor *dispatch.Dispatch // what a token has asked for while the job was about to end
+	summoned  time.Time          // when it did so
 }
 
 // taskKey identifies a job by its occasion.
@@ -154,6 +158,7 @@ func (p *plan) step(now time.Time, v view, m market) (orders []order, next time.
 func (p *plan) observe(now time.Time, v view) map[mesh.Identity]bool {
 	inRoom := make(map[mesh.Identity]bool, len(v.people))
 	since := make(map[mesh.ParticipantID]occasions, len(v.people))
+	wasOccupied := p.occupied
 	p.occupied = false
 	for i := range v.people {
 		who := &v.people[i]
@@ -173,6 +178,11 @@ func (p *plan) observe(now time.Time, v view) map[mesh.Identity]bool {
 			}
 		}
 		since[who.ID] = o
+	}
+	if wasOccupied && !p.occupied {
+		for _, t := range p.tasks {
+			t.deserted = t.state == taken || t.state == present || t.state == leaving
+		}
 	}
 	p.since, p.started = since, true
 	return inRoom

@@ -333,3 +333,53 @@ func TestPick(t *testing.T) {
 	require.Zero(t, honest.strike(now, "5"))
 	require.True(t, honest.reliable(now, "new"))
 }
+
+// A caller hangs up and calls again at any moment of its agent's departure. The room gets exactly one new job.
+func TestSummonsAroundTheEndOfAJob(t *testing.T) {
+	for moment := range 4 {
+		s := newScene(t, named(t, "desk"), group{kind: dispatch.ForRoom, agent: "desk"})
+		var offers []order
+		step := func(d time.Duration) {
+			for _, o := range s.step(d) {
+				if o.what == orderOffer {
+					offers = append(offers, o)
+					s.take(o, "AW_1")
+					s.join("agent", "agent")
+				}
+			}
+		}
+		call := func(who mesh.Identity) {
+			d := dispatch.New("desk", s.now)
+			d.Metadata = string(who)
+			require.NoError(t, s.plan.summon(s.now, d))
+			s.join(who, "standard")
+			step(0)
+		}
+		call("ada")
+		step(time.Minute)
+		require.Len(t, offers, 1)
+		s.leave("ada", true)
+		step(0)
+		for i, next := range []func(){
+			func() { s.leave("agent", true) },
+			func() { s.plan.reported(s.now, offers[0].job.ID, "AW_1", newsDone) },
+			func() { step(time.Hour) },
+			func() {},
+		} {
+			if i == moment {
+				call("bob")
+			}
+			next()
+			step(time.Second)
+		}
+		call("carol")
+		step(time.Minute)
+		require.Len(t, offers, 2, "moment %d", moment)
+		require.Equal(t, "bob", offers[1].dispatch.Metadata)
+		require.NotEqual(t, offers[0].job.ID, offers[1].job.ID)
+
+		s.leave("agent", true)
+		step(time.Minute)
+		require.Len(t, offers, 2, "an agent that finishes while its callers stay is not replaced")
+	}
+}

@@ -97,6 +97,7 @@ func (p *plan) again(now time.Time, t *task, why string) {
 func (p *plan) end(now time.Time, t *task, why string) {
 	t.state, t.due, t.job.Ended, t.job.Error = ended, time.Time{}, stamp(now), why
 	p.changed = true
+	p.replace(now, t)
 }
 
 // took notes the answer to an offer. It returns false if the job is no longer needed and has to be stopped.

@@ -125,7 +125,7 @@ func (a *API) routes() http.Handler {
 		handle(sessionsRoute, "sessions", get, false, a.auditedSessions(a.listSessions))
 		handle(reportRoute, "sessions", get, false, a.auditedSessions(a.reportRoom))
 		handle(sessionRoute, "sessions", get, false, a.auditedSessions(a.showSession))
-		handle(overviewRoute, "sessions", get, false, a.requireSessionAccess(a.sessionOverview)) // It names nobody.
+		handle(overviewRoute, "sessions", get, false, a.sessionOverview) // It names nobody.
 	}
 	if a.deps.Manager != nil {
 		handle(projectsRoute, "projects", []string{http.MethodGet, http.MethodHead, http.MethodPost}, false, byMethod(map[string]http.HandlerFunc{
@@ -255,7 +255,7 @@ func (a *API) requireStatusAccess(h http.HandlerFunc) http.HandlerFunc {
 // requireAdmin restricts a handler to requests with the admin token.
 func (a *API) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if !a.hasAdminToken(r) {
+		if !a.HasAdminToken(r) {
 			a.refuseStranger(w)
 			return
 		}
@@ -273,9 +273,10 @@ func (a *API) refuseStranger(w http.ResponseWriter) {
 }
 
 // MayReadStatus reports whether a request would get /v1/status.
-func (a *API) MayReadStatus(r *http.Request) bool { return a.cfg.OpenStatus || a.hasAdminToken(r) }
+func (a *API) MayReadStatus(r *http.Request) bool { return a.cfg.OpenStatus || a.HasAdminToken(r) }
 
-func (a *API) hasAdminToken(r *http.Request) bool {
+// HasAdminToken reports whether a request is the operator's.
+func (a *API) HasAdminToken(r *http.Request) bool {
 	raw, ok := token.Bearer(r)
 	got, want := sha256.Sum256([]byte(raw)), sha256.Sum256([]byte(a.cfg.AdminToken)) // equal lengths, so the time of the comparison reveals nothing
 	return ok && a.cfg.AdminToken != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1

@@ -32,7 +32,7 @@ var audited = map[string]auditCase{
 		audit.Entry{Project: "blog", Actor: "admin", Action: audit.ProjectCreate, Object: "project/blog", Change: "key/mpk_blog_…"},
 	},
 	"PATCH /v1/projects/{id}": {
-		"/v1/projects/shop", `{"name":"private"}`, audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectUpdate, Object: "project/shop", Change: "name"},
+		"/v1/projects/shop", `{"name":"Shop"}`, audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectUpdate, Object: "project/shop", Change: "name", Values: &audit.Values{"name": {New: "Shop"}}},
 	},
 	"DELETE /v1/projects/{id}": {"/v1/projects/shop", "", audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectDelete, Object: "project/shop"}},
 	"POST /v1/projects/{id}/keys": {
@@ -163,7 +163,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 					want.Object, want.Change = "", "" // the request was not decoded
 				}
 				if want.Project != mesh.DefaultProject { // Only the path was read.
-					want.Project, want.Change = mesh.DefaultProject, ""
+					want.Project, want.Change, want.Values = mesh.DefaultProject, "", nil
 					want.Object = cmp.Or(map[string]string{audit.ProjectCreate: "mesh", audit.KeyAdd: "project/shop"}[want.Action], want.Object)
 				}
 			}

@@ -147,7 +147,7 @@ func (a *API) EdgeQueryOf(r *http.Request) (q EdgeQuery, err error) {
 }
 
 func (a *API) mayNameAddress(r *http.Request) bool {
-	return a.cfg.AllowFakeAddress || a.hasAdminToken(r)
+	return a.cfg.AllowFakeAddress || a.HasAdminToken(r)
 }
 
 func (a *API) rank(r *http.Request, q EdgeQuery) EdgeList {

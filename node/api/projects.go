@@ -25,7 +25,8 @@ const (
 // ProjectInfo is a project without its secrets.
 type ProjectInfo struct {
 	project.Project
-	Keys []ProjectKey `json:"keys"`
+	Keys     []ProjectKey `json:"keys"`
+	Warnings []string     `json:"warnings,omitempty"` // They are about its settings, in the mesh as it is now.
 }
 
 // ProjectKey is an API key. Only the answer that creates it has its secret.
@@ -122,6 +123,9 @@ func (a *API) projectInfo(p *project.Project) *ProjectInfo {
 	}
 	for _, key := range info.Project.Keys {
 		info.Keys = append(info.Keys, ProjectKey{Key: key})
+	}
+	if a.deps.ProjectWarnings != nil && !p.State.Gone() {
+		info.Warnings = a.deps.ProjectWarnings(&p.Settings)
 	}
 	return info
 }

@@ -445,3 +445,25 @@ func TestViewsShowRoomsWithTheirProjects(t *testing.T) {
 	p.want(http.StatusNotFound, adminToken, "GET /debug/rooms/"+url.PathEscape(string(ours)))
 	p.want(http.StatusNotFound, adminToken, "GET /v1/mesh?project=none")
 }
+
+func TestAddedKeyDoesNotTakeOverSigning(t *testing.T) {
+	p := newProjectsAPI(t, nil)
+	signer := func() string {
+		keys := token.Keys{}
+		for _, k := range p.manager.Current().Get("shop").Keys {
+			keys[k.ID] = k.Secret
+		}
+		key, _ := keys.SignerFor("shop", "")
+		return key
+	}
+	keys := []string{shopKey}
+	for round := range 500 {
+		keys = append(keys, p.made(adminToken, "POST /v1/projects/shop/keys").Key.ID)
+		require.Equal(t, keys[0], signer(), "round %d", round)
+		if len(keys) == 4 {
+			i := round % len(keys)
+			p.want(http.StatusNoContent, adminToken, "DELETE /v1/projects/shop/keys/"+keys[i])
+			keys = slices.Delete(keys, i, i+1)
+		}
+	}
+}

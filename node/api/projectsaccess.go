@@ -61,7 +61,7 @@ func (c caller) sees(id mesh.Project) bool {
 }
 
 func (a *API) callerOf(r *http.Request) caller {
-	if a.hasAdminToken(r) {
+	if a.HasAdminToken(r) {
 		return caller{role: operator, actor: actorAdmin}
 	}
 	if !hasProjectToken(r) {

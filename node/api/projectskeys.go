@@ -13,8 +13,12 @@ import (
 
 // This file has the routes that make and withdraw a project's credentials. Only the answer that makes a secret has it.
 
-func newKey(id mesh.Project, name string) project.Key {
-	key, secret := token.NewKey(id)
+func newKey(id mesh.Project, name string, has ...project.Key) project.Key {
+	ids := make([]string, len(has))
+	for i, k := range has {
+		ids[i] = k.ID
+	}
+	key, secret := token.NewKey(id, ids...)
 	return project.Key{ID: key, Secret: secret, Name: name, Created: time.Now().UTC().Truncate(time.Second)}
 }
 
@@ -25,8 +29,9 @@ func (a *API) addKey(c *projectChange) error {
 	if _, err := c.decode(&asked); err != nil {
 		return err
 	}
-	key := newKey(c.id, asked.Name)
+	var key project.Key
 	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
+		key = newKey(c.id, asked.Name, p.Keys...)
 		p.Keys = append(p.Keys, key)
 		return nil
 	})

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -38,6 +39,26 @@ func (e editable) object() (o jsonObject) {
 	text, _ := json.Marshal(e) // Its numbers have come from JSON, so none is NaN.
 	_ = json.Unmarshal(text, &o)
 	return o
+}
+
+// withoutSecrets returns a copy for the audit log. A URL keeps only its origin, since the rest often is a credential.
+func (e editable) withoutSecrets() editable {
+	s := &e.Settings
+	for _, secret := range s.Secrets() {
+		*secret = ""
+	}
+	urls := []*string{&s.Push.APNs.URL, &s.Push.FCM.URL}
+	s.Webhooks = slices.Clone(s.Webhooks)
+	for i := range s.Webhooks {
+		urls = append(urls, &s.Webhooks[i].URL)
+	}
+	for _, text := range urls {
+		u, err := url.Parse(*text)
+		if *text = ""; err == nil && u.Host != "" {
+			*text = u.Scheme + "://" + u.Host
+		}
+	}
+	return e
 }
 
 // decode reads the body into a struct, and also returns it as an object. No body is an empty object. An unknown field is an error, since it may be a
@@ -75,6 +96,7 @@ func (a *API) patchProject(c *projectChange) error {
 		return err
 	}
 	c.describe(changedFields(nil, patch, ""), asked.State)
+	var values audit.Values
 	p, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
 		if asked.Version != nil && *asked.Version != p.Version {
 			return &refusal{http.StatusConflict, "the project was changed after it was read", "nothing was changed; look at it, and try again"}
@@ -93,18 +115,23 @@ func (a *API) patchProject(c *projectChange) error {
 		}
 		keepSecrets(&after.Settings, &before.Settings)
 		c.describe(changedFields(before.object(), after.object(), ""), after.State)
+		values = changedFields(before.withoutSecrets().object(), after.withoutSecrets().object(), "")
 		p.Name, p.State, p.Limits, p.Settings = after.Name, after.State, after.Limits, after.Settings
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	if len(values) > 0 { // A refused request is logged without them, since a secret may have been put into the wrong field.
+		c.entry.Values = &values
+	}
 	writeJSON(c.response, http.StatusOK, ProjectAnswer{Project: a.projectInfo(p)})
 	return nil
 }
 
 // describe puts the names of the changed fields into the audit log. A change of the state is an action of its own.
-func (c *projectChange) describe(fields []string, state project.State) {
+func (c *projectChange) describe(changed audit.Values, state project.State) {
+	fields := slices.Sorted(maps.Keys(changed))
 	action, ok := map[project.State]string{project.Suspended: audit.ProjectSuspend, project.Active: audit.ProjectResume}[state]
 	if i := slices.Index(fields, "state"); ok && i >= 0 {
 		fields = slices.Delete(fields, i, i+1)
@@ -144,8 +171,9 @@ func mergePatch(target, patch any) any {
 	return merged
 }
 
-// changedFields returns the paths of the values that differ between two objects, sorted: "limits.rooms".
-func changedFields(before, after jsonObject, prefix string) (paths []string) {
+// changedFields returns the values that differ between two objects, by their paths: "limits.rooms".
+func changedFields(before, after jsonObject, prefix string) audit.Values {
+	changed := audit.Values{}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -154,10 +182,10 @@ func changedFields(before, after jsonObject, prefix string) (paths []string) {
 		innerBefore, _ := was.(jsonObject)
 		innerAfter, _ := is.(jsonObject)
 		if innerBefore != nil || innerAfter != nil {
-			paths = append(paths, changedFields(innerBefore, innerAfter, prefix+name+".")...)
+			maps.Copy(changed, changedFields(innerBefore, innerAfter, prefix+name+"."))
 		} else if had != has || !reflect.DeepEqual(was, is) {
-			paths = append(paths, prefix+name)
+			changed[prefix+name] = audit.Value{Old: was, New: is}
 		}
 	}
-	return paths
+	return changed
 }

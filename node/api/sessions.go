@@ -101,13 +101,31 @@ func (a *API) showSession(w http.ResponseWriter, r *http.Request, in mesh.Projec
 	a.writeSessions(w, detail, err)
 }
 
-func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request, in mesh.Project) {
+// allProjects stands for them in ?project=.
+const allProjects = "-"
+
+func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Get("project") != allProjects {
+		a.requireSessionAccess(func(w http.ResponseWriter, r *http.Request, in mesh.Project) { a.writeOverview(w, r, in.String(), in) })(w, r)
+	} else if a.authorize(w, r, a.callerOf(r), operator) {
+		var all []mesh.Project
+		for _, p := range a.deps.Projects.Current().All() {
+			all = append(all, p.ID)
+		}
+		a.writeOverview(w, r, allProjects, all...)
+	}
+}
+
+func (a *API) writeOverview(w http.ResponseWriter, r *http.Request, name string, of ...mesh.Project) {
 	hours, ok := parseCount(r.URL.Query().Get("hours"), 24, report.MaxHours)
 	if !ok {
 		writeError(w, http.StatusBadRequest, "hours is not a number from 1 to 2160", "write hours=24 for a day, or hours=168 for a week")
 		return
 	}
-	overview, err := a.sessions.Overview(r.Context(), in, time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
+	overview, err := a.sessions.OverviewOf(r.Context(), of, time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
+	if err == nil {
+		overview.Project = name
+	}
 	a.writeSessions(w, overview, err)
 }
 

@@ -109,6 +109,7 @@ func (r *room) follow(o Ownership) {
 	if !r.over() && r.misplaced(o) {
 		r.leaveMisplaced(pinOf(o))
 	}
+	adopted := !r.claim.known && !r.wantsOwner()
 	was, meta := r.currentRole(), r.mergeEntry(o)
 	r.claim.owner, r.claim.known, r.claim.missing = o, true, false
 	r.claim.failures, r.claim.nextCallAt = 0, time.Time{}
@@ -134,6 +135,9 @@ func (r *room) follow(o Ownership) {
 			r.d.metrics.takeovers.Inc()
 		}
 		r.sequencer.begin()
+		if adopted && r.d.arbiter.Deleted(o.ID) { // a claim was repeated after the deletion, or the owner failed in the middle of that
+			r.dissolve()
+		}
 	} else {
 		r.attachment.begin()
 	}

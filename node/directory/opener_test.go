@@ -46,6 +46,22 @@ func TestRoomDeletedBeforeItHasAnOwner(t *testing.T) {
 	})
 }
 
+// A claim whose answer was lost is repeated, and may reach the table after its room was deleted.
+func TestRepeatedClaimReopensNoDeletedRoom(t *testing.T) {
+	withCluster(t, abc, func(c *testMesh) {
+		a := c.nodes["a"]
+		m, err := a.Create(c.t.Context(), mesh.Room{Name: call, EmptyTimeout: time.Hour})
+		require.NoError(t, err)
+		first, _ := a.Lookup(call)
+		require.NoError(t, a.EndRoom(c.t.Context(), call))
+		_, err = a.ClaimWith(c.t.Context(), call, m.ID, m.CreatedAt, first.Settings)
+		require.NoError(t, err)
+		c.pass(5 * time.Second)
+		_, open := a.Lookup(call)
+		require.False(t, open)
+	})
+}
+
 // A node that the ownership table has not reached yet finds a new room also across an ocean.
 func TestRoomDeletedRightAfterItsCreation(t *testing.T) {
 	withCluster(t, abc, func(c *testMesh) {

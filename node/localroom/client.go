@@ -7,6 +7,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -30,6 +31,9 @@ func (s client) Unsubscribed(id mesh.SourceID) {
 }
 
 func (s client) Muted(id mesh.SourceID, muted bool) {
+	if source, ok := s.record.Source(id); ok && muted && !source.Muted {
+		s.noteNow(session.MutedByServer, sourceNames[source.Type])
+	}
 	if s.conn != nil {
 		s.conn.SendMute(id, muted)
 	}

@@ -8,7 +8,8 @@
 //	            room (effects) ◀─── Room ───▶ directory     cascade ─QUIC─▶ other nodes
 //
 // Package room determines the updates and sources that each participant gets; this package sends them. join.go describes how a client joins,
-// media.go how a source reaches a subscriber on another node.
+// media.go how a source reaches a subscriber on another node, subscribed.go how its publisher learns of that, and dismissed.go how a client that
+// was offline learns that its session was ended.
 //
 // # Entry points
 //
@@ -17,6 +18,7 @@
 //   - Registry.JoinPeer, JoinRecorder, Enter: for the other kinds of participants.
 //   - Registry.Find, All; Room.View: the state of rooms. Room.Connected, Session.Move, Registry.ServeHandover: clients that move to other nodes.
 //   - Deps.Timeline, Deps.Noted, Registry.NodeFailed: what happens to each client (timeline.go).
+//   - Registry.NoteRefusal: a refused join as a session (refusal.go).
 //   - Registry.Tally: what each project uses of this node.
 //   - Room.Movable, Session.Relocate: clients that move to a nearer edge.
 //

@@ -46,6 +46,9 @@ var errRoomBusy = &signal.RefusedError{Status: http.StatusServiceUnavailable, Te
 
 // Check reports whether Join would refuse a client now.
 func (g *Registry) Check(ctx context.Context, req signal.JoinRequest) error {
+	if err := g.refuseDismissed(req); err != nil && !req.Reconnect { // A resume gets a leave message.
+		return err
+	}
 	return refusal(g.deps.Directory.MayJoin(ctx, req.Room, newcomerOf(req)))
 }
 

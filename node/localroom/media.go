@@ -86,6 +86,8 @@ func (g *Registry) MediaFor(_ mesh.NodeID, room mesh.RoomName, id mesh.SourceID)
 	if s.media == nil || s.room != room {
 		return nil, false
 	}
-	g.toRoom(s.room, func(r *Room) { r.apply(r.state.RemoteSubscriber(id)) })
+	if !g.allSendNotices() {
+		g.subscribedElsewhere(id)
+	}
 	return s.media, true
 }

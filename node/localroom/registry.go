@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/cascade/upstream"
@@ -57,6 +58,8 @@ type Deps struct {
 	Seated func(mesh.RoomName, mesh.Identity) (left func())
 	// Expels is called every second for each participant, and reports whether its token has ceased to hold. It must not block or keep req. It may be nil.
 	Expels func(req *signal.JoinRequest) (signal.LeaveReason, bool)
+	// Suspended reports whether a project is suspended or deleted. It must not block. It may be nil.
+	Suspended func(mesh.Project) bool
 	// Silences reports whether a participant may publish no sound. It is called like Expels, and for each new source. It may be nil.
 	Silences func(req *signal.JoinRequest) (silenced, known bool)
 	// Measured is called every few seconds for each participant whose media is up. It must not block or keep p. It may be nil.
@@ -90,8 +93,13 @@ type Registry struct {
 	metrics   *metrics
 	media     publishedMedia
 
+	subscribed   *cluster.Feed[subscribedNotice]         // It is nil without Deps.Cluster.
+	askDismissal *cluster.Method[sessionName, dismissal] // It is nil without Deps.Cluster.
+	dismissals   *lru.Cache[sessionName, dismissal]
+
 	protocols requestedProtocols
 	failures  failures
+	refusals  refusalLimits
 	tallies   tallies
 
 	mu    sync.Mutex
@@ -101,7 +109,8 @@ type Registry struct {
 
 // New returns a registry without rooms. Call Use before its other methods.
 func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) *Registry {
-	g := &Registry{cfg: cfg, log: log, rooms: map[mesh.RoomName]*Room{}}
+	g := &Registry{cfg: cfg, log: log, refusals: newRefusalLimits(), rooms: map[mesh.RoomName]*Room{}}
+	g.dismissals, _ = lru.New[sessionName, dismissal](maxDismissals) // It fails only for a size of 0.
 	g.metrics = newMetrics(reg, g)
 	return g
 }
@@ -111,6 +120,11 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) *Registry {
 func (g *Registry) Use(deps Deps) {
 	g.deps = deps
 	g.serveHandovers()
+	if deps.Cluster != nil {
+		s := deps.Cluster.Service("participants", cluster.Limits{RequestBytes: 64 << 10, AnswerBytes: 1 << 10, Parallel: 256, WindowBytes: 64 << 10})
+		g.serveSubscribed(s)
+		g.serveDismissals(s)
+	}
 }
 
 // acquire returns the room of a join, and opens it on this node if necessary. The join's settings apply only if the room is new in the whole

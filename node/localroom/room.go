@@ -212,7 +212,7 @@ func (r *Room) apply(effects []room.Effect) {
 		case room.SubscriptionPostponed:
 			r.whenReady(e.To, func(s *Session) { s.reportPostponed(e.Source) })
 		case room.FirstSubscriber:
-			r.sendTo(e.Publisher, func(c *signal.Conn) { c.SendTrackSubscribed(e.Source) })
+			r.announceSubscriber(e)
 		case room.RoomChanged:
 			r.broadcast(e.To, signal.BroadcastRoomUpdate(e.Room, r.counts()))
 		}

@@ -165,6 +165,8 @@ func (s *seat) attach(publisher mesh.Participant, source mesh.Source) {
 	}
 	if !s.subscribe(publisher, source.ID, s.codecFor(publisher, source)) {
 		s.room.log.Warn("source without media", "source", source.ID, "participant", publisher.ID)
+	} else if s.room.sessions[s.record.ID] == nil { // Without a client it has nothing to negotiate.
+		s.room.apply(s.room.state.Receives(s.record.ID, source.ID))
 	}
 }
 
@@ -284,6 +286,7 @@ func (s *seat) leave(reason signal.LeaveReason) {
 func (s *seat) end(reason signal.LeaveReason) {
 	if client := s.room.sessions[s.record.ID]; client != nil { // while it still has its subscriptions
 		client.endTimeline(reason)
+		client.noteDismissal(reason)
 		s.place.returns = s.place.returns || client.askedToMove
 	}
 	s.ended = true

@@ -61,21 +61,21 @@ var errForeignParticipant = &signal.RefusedError{
 }
 
 // TakeOver returns a session for a client whose participant is on another node, or nil if there is none. The client resumes, or joins with the
-// token that it got for its next connection. The errors are those of signal.Joiner.
+// token that it got for its next connection. The errors are those of signal.Joiner, and *DismissedError.
 func (g *Registry) TakeOver(ctx context.Context, req signal.JoinRequest) (*Session, error) {
-	id := req.ParticipantID
-	if !req.Reconnect {
-		id = req.Claims.Participant
-	}
+	id := continuedBy(req).Participant
 	if isOldToken(req) {
 		g.metrics.resumes.WithLabelValues(resumeOldToken).Inc()
 		g.log.Info("session not resumed: the token belongs to an earlier one", "room", req.Room, "participant", req.Identity)
 		return nil, nil
 	}
-	if id == "" || !g.deps.Directory.Knows(req.Room) {
-		return nil, nil
+	if err := g.refuseDismissed(req); err != nil || id == "" {
+		return nil, err
 	}
-	r := g.acquire(ctx, &req)
+	if !g.deps.Directory.Knows(req.Room) {
+		return nil, g.refuseDismissedElsewhere(ctx, req)
+	}
+	r, asking := g.acquire(ctx, &req), ctx
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 	record, ok := r.handle.Find(ctx, id)
@@ -91,6 +91,9 @@ func (g *Registry) TakeOver(ctx context.Context, req signal.JoinRequest) (*Sessi
 	s, err := g.takeOver(r, req, record, ok)
 	if s == nil {
 		g.release(r)
+	}
+	if !ok {
+		return nil, g.refuseDismissedElsewhere(asking, req)
 	}
 	return s, err
 }

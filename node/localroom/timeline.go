@@ -97,7 +97,7 @@ func (s *Session) beginTimeline() {
 	t, g := &s.timeline, s.room.rooms
 	t.began, t.sources = time.Now(), map[mesh.SourceID]notedSource{}
 	if g.deps.Timeline != nil {
-		t.log = g.deps.Timeline(session.Leg{Who: s.describe(), Node: g.cfg.Node, Region: g.cfg.Region, Began: t.began})
+		t.log = g.deps.Timeline(session.Leg{Who: describe(&s.req, &s.record), Node: g.cfg.Node, Region: g.cfg.Region, Began: t.began})
 	}
 	if t.moved {
 		s.noteNow(session.Moved, string(t.former))
@@ -113,10 +113,10 @@ func (s *Session) beginTimeline() {
 }
 
 // describe takes the user from the token, because a client may change its attributes. A guest has chosen those of its token, too.
-func (s *Session) describe() session.Who {
-	c, claims := &s.req.Client, s.req.Claims
+func describe(req *signal.JoinRequest, p *mesh.Participant) session.Who {
+	c, claims := &req.Client, req.Claims
 	who := session.Who{
-		Session: s.record.ID, Room: s.req.Room, Identity: s.record.Identity, Name: s.record.Name, Kind: s.record.Kind,
+		Session: p.ID, Room: req.Room, Identity: p.Identity, Name: p.Name, Kind: p.Kind,
 		Client: session.Client{SDK: c.SDK, Version: c.Version, OS: c.OS, Browser: c.Browser, Network: c.Network},
 	}
 	if claims.Guest == "" {
@@ -176,6 +176,9 @@ func (s *Session) endTimeline(reason signal.LeaveReason) {
 	if t.open() {
 		s.takeSample()
 		s.findOutages(now, true)
+		if s.unconnected(now) && t.outages.latest.Kind == "" && s.expectsMedia() {
+			s.noteOutage(t.began, now, session.EventKind(session.NeverConnected))
+		}
 		why := s.reasonFor(reason, now)
 		s.note(session.Event{At: now, Kind: session.Ended, Detail: string(why)})
 		t.log.End(now, why)
@@ -183,8 +186,17 @@ func (s *Session) endTimeline(reason signal.LeaveReason) {
 	t.ended = true
 }
 
+// unconnected reports whether the client's media has had time to connect, and never has.
+func (s *Session) unconnected(now time.Time) bool {
+	return s.timeline.connectedAt.IsZero() && s.endpoint != nil && now.Sub(s.timeline.began) > connectTime
+}
+
+// expectsMedia is false for a client that may only publish and has not tried to: its SDK connects no media until it does.
+func (s *Session) expectsMedia() bool {
+	return s.record.Permission.CanSubscribe || len(s.announced.pending)+len(s.record.Sources) > 0
+}
+
 func (s *Session) reasonFor(reason signal.LeaveReason, now time.Time) session.Reason {
-	unconnected := s.timeline.connectedAt.IsZero() && s.endpoint != nil && now.Sub(s.timeline.began) > connectTime
 	switch reason {
 	case signal.LeaveDuplicateIdentity:
 		return session.Replaced
@@ -193,12 +205,15 @@ func (s *Session) reasonFor(reason signal.LeaveReason, now time.Time) session.Re
 	case signal.LeaveParticipantRemoved:
 		return session.Removed
 	case signal.LeaveRoomDeleted, signal.LeaveRoomClosed:
+		if suspended := s.room.rooms.deps.Suspended; suspended != nil && suspended(s.room.name.Project()) {
+			return session.Suspended
+		}
 		return session.RoomEnded
 	case signal.LeaveMigration:
 		return session.MovedOn
 	case signal.LeaveClientInitiated, signal.LeaveSignalClose, signal.LeaveConnectionTimeout, signal.LeaveMediaFailure:
 		switch {
-		case unconnected:
+		case s.unconnected(now):
 			return session.NeverConnected
 		case reason == signal.LeaveClientInitiated:
 			return session.Left

@@ -204,6 +204,9 @@ func (s *Sender) Activate(now time.Duration) {
 	s.catchUp(now)
 }
 
+// Active reports whether Activate has begun to send.
+func (s *Sender) Active() bool { return s.active.Load() }
+
 // RefreshPicture requests a keyframe for a client that may have missed the first one.
 func (s *Sender) RefreshPicture() {
 	s.mu.Lock()

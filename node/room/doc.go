@@ -3,7 +3,7 @@
 //
 //	signal ── Attach, Upsert, Subscribe, Remove ─▶ ┌──────┐ ─▶ []Effect: Attach · Detach · ParticipantsChanged · …
 //	directory ── Upsert, Remove, SetMeta ────────▶ │ Room │
-//	cascade ── RemoteSubscriber ─────────────────▶ └──────┘ ─▶ Visible, Wanted, Subscribers, …
+//	media ── Receives, RemoteSubscriber ─────────▶ └──────┘ ─▶ Visible, Wanted, Subscribers, …
 //
 // Effects have to be executed in order. A source is detached before clients learn of its end, and attached after they learn of it, because they
 // discard media of participants they do not know.
@@ -16,7 +16,8 @@
 //
 // # Entry points
 //
-// [New], [Room.Attach], [Room.Upsert], [Room.Remove], [Room.Subscribe], [Room.SetMeta], [Room.RemoteSubscriber], [Room.Flush], and the queries in view.go.
+// [New], [Room.Attach], [Room.Upsert], [Room.Remove], [Room.Subscribe], [Room.SetMeta], [Room.Receives], [Room.RemoteSubscriber],
+// [Room.Flush], and the queries in view.go.
 //
 // # Goroutines
 //

@@ -52,7 +52,7 @@ type SubscriptionPostponed struct {
 	Source mesh.SourceID
 }
 
-// FirstSubscriber tells a local participant that one of its sources has its first subscriber.
+// FirstSubscriber tells a participant, who may be on another node, that one of its sources has its first subscriber.
 type FirstSubscriber struct {
 	Publisher mesh.ParticipantID
 	Source    mesh.SourceID

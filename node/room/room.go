@@ -29,7 +29,7 @@ type Room struct {
 	byID       map[mesh.ParticipantID]*member
 	byIdentity map[mesh.Identity]*member
 	publishers map[mesh.SourceID]*member // the publisher of each source
-	subscribed map[mesh.SourceID]bool    // sources that have had a subscriber on any node
+	subscribed map[mesh.SourceID]bool    // sources whose FirstSubscriber was announced
 
 	index
 

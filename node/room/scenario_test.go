@@ -47,6 +47,8 @@ func perform(t *testing.T, r *Room, f []string) []Effect {
 			ids = append(ids, mesh.SourceID(s))
 		}
 		return r.Subscribe(mesh.ParticipantID(f[1]), ids, f[0] == "subscribe")
+	case "receives":
+		return r.Receives(mesh.ParticipantID(f[1]), mesh.SourceID(f[2]))
 	case "meta":
 		v, err := strconv.ParseUint(strings.TrimPrefix(f[1], "v="), 10, 64)
 		require.NoError(t, err)

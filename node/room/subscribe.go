@@ -30,13 +30,22 @@ func (r *Room) Subscribe(subscriber mesh.ParticipantID, sources []mesh.SourceID,
 	return r.finish(&c)
 }
 
-// RemoteSubscriber records that another node subscribed to a source of a local participant.
-func (r *Room) RemoteSubscriber(source mesh.SourceID) []Effect {
-	c := changes{}
-	if pub := r.publishers[source]; pub != nil {
-		r.recordSubscriber(&c, pub, source)
+// Receives records that a local participant can receive a source to which it is subscribed. A hidden participant does not count.
+func (r *Room) Receives(subscriber mesh.ParticipantID, source mesh.SourceID) []Effect {
+	if m := r.byID[subscriber]; m == nil || !m.subscriptions[source] || m.record.Permission.Hidden {
+		return nil
 	}
-	return r.finish(&c)
+	return r.RemoteSubscriber(source)
+}
+
+// RemoteSubscriber records that a source has a subscriber on another node.
+func (r *Room) RemoteSubscriber(source mesh.SourceID) []Effect {
+	pub := r.publishers[source]
+	if pub == nil || r.subscribed[source] {
+		return nil
+	}
+	r.subscribed[source] = true
+	return []Effect{FirstSubscriber{Publisher: pub.record.ID, Source: source}}
 }
 
 // reconcileSubscribers updates the subscriptions of all local participants to pub's sources.
@@ -99,17 +108,6 @@ func (r *Room) reconcileSource(c *changes, sub, pub *member, id mesh.SourceID) {
 		sub.subscriptions[id] = true
 		src, _ := pub.record.Source(id)
 		c.attaches = append(c.attaches, Attach{Subscriber: sub.record.ID, Publisher: pub.record, Source: *src})
-		r.recordSubscriber(c, pub, id)
-	}
-}
-
-func (r *Room) recordSubscriber(c *changes, pub *member, id mesh.SourceID) {
-	if r.subscribed[id] {
-		return
-	}
-	r.subscribed[id] = true
-	if pub.local {
-		c.notices = append(c.notices, FirstSubscriber{Publisher: pub.record.ID, Source: id})
 	}
 }
 

@@ -25,6 +25,7 @@ type subscription struct {
 	boundAt      time.Duration
 	resumed      bool // the client had the source from another node, and its picture was not refreshed yet
 	paused       bool // as last reported to the client
+	reported     bool // a SendingHandler was told that the source is sent
 	codecRefused bool // the Handler was told that the client does not support the codec
 }
 
@@ -165,6 +166,10 @@ func (e *Endpoint) activateSenders() {
 			continue
 		}
 		s.sender.Activate(e.sfm.now())
+		if h, ok := e.h.(SendingHandler); ok && !s.reported && !s.codecRefused && s.sender.Active() {
+			s.reported = true
+			h.Sending(s.Source.ID)
+		}
 		if s.resumed {
 			s.resumed = false
 			for _, after := range refreshResumed {

@@ -133,6 +133,13 @@ type Handler interface {
 	StateChanged(s State)
 }
 
+// SendingHandler is a Handler that also learns when media begins to flow to its client.
+type SendingHandler interface {
+	Handler
+	// Sending reports, once for each subscription, that it is negotiated and the connection is up.
+	Sending(id mesh.SourceID)
+}
+
 // Paused says whether a source is paused for a client for lack of bandwidth.
 type Paused struct {
 	Publisher mesh.ParticipantID

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
@@ -499,6 +500,7 @@ func TestPatientClientGetsBothPongsAtOnce(t *testing.T) {
 		conn.SendJoin(JoinResponse{Patient: true})
 		c.recv()
 		for range 3 {
+			synctest.Wait() // a writer that is still awake would take the pong along
 			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: 1}})
 			time.Sleep(100 * time.Millisecond)
 			require.EqualValues(t, max(1, f.metric(t, "messages_total", "out", "pong_resp")), f.metric(t, "messages_total", "out", "pong"), "only the first is sent alone")

@@ -144,13 +144,23 @@ func RefuseWithLeave(reason LeaveReason, action LeaveAction) Session {
 	return &leavingSession{reason: reason, action: action}
 }
 
+// ResumeAndDisconnect returns a Session that accepts a resume, and then tells the client to disconnect. livekit-client takes a leave message that
+// comes first for a failed attempt, whatever its action, and joins again.
+func ResumeAndDisconnect(reason LeaveReason) Session {
+	return &leavingSession{resumes: true, reason: reason, action: ActionDisconnect}
+}
+
 type leavingSession struct {
 	noopSession
-	reason LeaveReason
-	action LeaveAction
+	resumes bool
+	reason  LeaveReason
+	action  LeaveAction
 }
 
 func (l *leavingSession) Attach(c *Conn) {
+	if l.resumes {
+		c.SendReconnect(ReconnectResponse{})
+	}
 	c.SendLeave(l.reason, l.action)
 	c.Close(CloseNormal, "")
 }

@@ -36,6 +36,7 @@ type event struct {
 
 	will        *event  // ends what this event begins; nil if there is none, or another process has announced it
 	subject     Subject // set in a will
+	nameChecked bool    // earlierRooms has run for it
 	seemedEnded bool    // Deps.Ended has named the subject last time; only checkWills uses it
 
 	copies    []mesh.NodeID // They may have a copy, and learn of the delivery.

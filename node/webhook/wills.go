@@ -20,6 +20,7 @@ import (
 //	an event with its ID is delivered    │ it is dropped
 //	Deps.Ended names it twice in a row   │ it is executed: queued for the receivers
 //	the end of its room is next to go    │ likewise, ahead of that
+//	so is the beginning of a later room  │ likewise, if Deps.Ended names it once
 
 const (
 	// willsURL stands for the queue of a project's wills. Release fc90cf29 has no such receiver, and takes none of its events.
@@ -27,8 +28,7 @@ const (
 	willsHost = "(wills)"
 
 	willInterval = 5 * time.Second // between two calls of Deps.Ended; longer than a new owner needs to hear from the edges
-	maxUncopied  = time.Minute     // until a node that is cut off sends a beginning although no other node has the will
-	maxUnwritten = time.Second     // until the only node of a mesh does so although its disk has not taken the will
+	maxUncopied  = time.Minute     // until a beginning is sent although no other node, or a lone node's disk, has taken the will
 )
 
 // Subject is a room, or one visit of a participant to it.
@@ -62,12 +62,12 @@ func (w *Webhooks) willsOf(name mesh.RoomName) []*event {
 
 // awaitsWill reports whether an event has to wait, because its will would not outlive this process yet. The caller holds mu.
 func (w *Webhooks) awaitsWill(e *event) bool {
-	will, age := e.will, time.Since(e.created)
-	if will == nil || will.removed || will.home != w.self || will.keeper != "" || age > maxUncopied {
+	will := e.will
+	if will == nil || will.removed || will.home != w.self || will.keeper != "" || time.Since(e.created) > maxUncopied {
 		return false
 	}
 	alone := len(w.homes(e.room.name, e.regions)) == 0 && w.deps.Joined()
-	return !alone || will.place.size == 0 && age < maxUnwritten
+	return !alone || will.place.size == 0
 }
 
 // queued reports whether an event with the ID of another waits for any receiver. The caller holds mu.
@@ -92,8 +92,12 @@ func (w *Webhooks) dropWills(e *event) {
 	}
 }
 
-// willsBefore returns the wills that have to be executed before an event is sent, because that ends their room. The caller holds mu.
+// willsBefore returns the wills that have to be executed before an event is sent, because that ends their room or reuses its name.
+// The caller holds mu.
 func (w *Webhooks) willsBefore(e *event) (due []*event) {
+	if e.will != nil {
+		return w.earlierRooms(e)
+	}
 	wills := w.willsOf(e.room.name)
 	i := slices.IndexFunc(wills, func(will *event) bool { return will.subject.Participant == "" && will.id == e.id })
 	if i < 0 {
@@ -107,10 +111,27 @@ func (w *Webhooks) willsBefore(e *event) (due []*event) {
 	return due
 }
 
+// earlierRooms returns, once, the wills of the rooms that had the name of the one that an event begins. It compares times, because a restored
+// mesh counts its epochs anew. The caller holds mu.
+func (w *Webhooks) earlierRooms(e *event) (wills []*event) {
+	if e.will.subject.Participant != "" || e.nameChecked {
+		return nil
+	}
+	e.nameChecked = true
+	for _, will := range w.willsOf(e.room.name) {
+		if will.subject.Participant == "" && will.subject != e.will.subject && will.created.Before(e.will.created) && !w.queued(will) {
+			wills = append(wills, will)
+		}
+	}
+	return wills
+}
+
 // executeBefore executes wills in the place of an attempt to deliver an event, and puts them ahead of that.
 func (w *Webhooks) executeBefore(ctx context.Context, e *event, wills []*event) {
 	for _, will := range wills {
-		w.execute(ctx, will, position{e.at.epoch, e.at.number - 1})
+		if e.will == nil || w.deps.Ended(ctx, e.room.name, []Subject{will.subject})[will.subject] { // A beginning proves no end.
+			w.execute(ctx, will, position{e.at.epoch, e.at.number - 1})
+		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

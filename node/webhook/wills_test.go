@@ -3,6 +3,8 @@ package webhook
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -80,6 +82,38 @@ func TestNoBeginningIsSentAheadOfItsWill(t *testing.T) {
 				require.Subset(t, got, []int{1, 2, 3, 4}, after)
 			}
 		})
+	}
+}
+
+func TestLoneNodeSendsNoBeginningAheadOfItsDisk(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "unusable")
+		require.NoError(t, os.WriteFile(dir, nil, 0o600))
+		h := newHooks(t)
+		h.start("a", dir).begin()
+		time.Sleep(maxUncopied / 2)
+		require.Empty(t, h.app.all("red"))
+		time.Sleep(maxUncopied)
+		require.Equal(t, []int{1, 2}, h.app.all("red"), "a broken disk only delays events")
+	})
+}
+
+// A restored mesh counts its epochs from the start.
+func TestRoomEndsBeforeItsNameIsUsedAgain(t *testing.T) {
+	for _, ended := range []bool{true, false} {
+		for _, epoch := range []uint64{0, 2} {
+			testbubble.Run(t, func(t *testing.T) {
+				h := newHooks(t)
+				h.startAll("abc")
+				h.nodes["a"].begin()
+				time.Sleep(time.Second)
+				h.start("a", h.nodes["a"].kill())
+				h.ended.Store(ended)
+				h.nodes["a"].Begin(redEvent(epoch, 5), redEvent(epoch, 6), Subject{Room: "RM_2"})
+				time.Sleep(willInterval)
+				require.Equal(t, map[bool][]int{true: {1, 2, 3, 4, 5}, false: {1, 2, 5}}[ended], h.app.all("red"))
+			})
+		}
 	}
 }
 

@@ -139,6 +139,13 @@ func (l *Log[V]) Flush(ctx context.Context) error {
 	return l.err
 }
 
+// Err returns the error of the latest write.
+func (l *Log[V]) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
 // Compact is Flush, and also removes all former values from the file.
 func (l *Log[V]) Compact(ctx context.Context) error {
 	l.mu.Lock()

@@ -635,6 +635,7 @@ type Change struct {
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	Add           []byte                 `protobuf:"bytes,2,opt,name=add,proto3" json:"add,omitempty"`       // as Outcome.list, with one dispatch
 	Remove        string                 `protobuf:"bytes,3,opt,name=remove,proto3" json:"remove,omitempty"` // ID of a dispatch
+	Summon        []byte                 `protobuf:"bytes,4,opt,name=summon,proto3" json:"summon,omitempty"` // as Outcome.list: the agents of a joining participant's token, of which the room needs one job each
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -690,6 +691,13 @@ func (x *Change) GetRemove() string {
 	return ""
 }
 
+func (x *Change) GetSummon() []byte {
+	if x != nil {
+		return x.Summon
+	}
+	return nil
+}
+
 var File_meridian_agents_v1_agents_proto protoreflect.FileDescriptor
 
 const file_meridian_agents_v1_agents_proto_rawDesc = "" +
@@ -739,11 +747,12 @@ const file_meridian_agents_v1_agents_proto_rawDesc = "" +
 	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x12\n" +
 	"\x04gone\x18\x04 \x01(\bR\x04gone\x12\x16\n" +
 	"\x06status\x18\x05 \x01(\rR\x06status\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error\"F\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\"^\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x10\n" +
 	"\x03add\x18\x02 \x01(\fR\x03add\x12\x16\n" +
-	"\x06remove\x18\x03 \x01(\tR\x06removeB\xca\x01\n" +
+	"\x06remove\x18\x03 \x01(\tR\x06remove\x12\x16\n" +
+	"\x06summon\x18\x04 \x01(\fR\x06summonB\xca\x01\n" +
 	"\x16com.meridian.agents.v1B\vAgentsProtoP\x01Z9github.com/meridian-sfu/meridian/internal/meshpb/agentspb\xa2\x02\x03MAX\xaa\x02\x12Meridian.Agents.V1\xca\x02\x12Meridian\\Agents\\V1\xe2\x02\x1eMeridian\\Agents\\V1\\GPBMetadata\xea\x02\x14Meridian::Agents::V1b\x06proto3"
 
 var (

@@ -58,6 +58,7 @@ type Measured struct {
 
 // Overview compares a period with the equally long one before it. In each list the rows that got worse come first.
 type Overview struct {
+	Project    string    `json:"project,omitempty"` // It is "-" for all.
 	From       time.Time `json:"from"`
 	To         time.Time `json:"to"`
 	BeforeFrom time.Time `json:"before_from"`
@@ -82,4 +83,6 @@ type Figures struct {
 	Minutes  float64 `json:"minutes"`
 	MOS      float64 `json:"mos"` // 0 if nothing was measured
 	BadShare float64 `json:"bad_share"`
+	// WithoutMedia counts the sessions that were refused, or whose media never connected.
+	WithoutMedia int64 `json:"without_media,omitempty"`
 }

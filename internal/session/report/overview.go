@@ -44,28 +44,35 @@ const (
 
 // Overview compares the period of a length that ends now with the one before it. The error may be ErrBusy.
 func (r *Reader) Overview(ctx context.Context, project mesh.Project, length time.Duration, now time.Time) (*Overview, error) {
-	leave, err := reading{r, project}.enter(ctx)
+	return r.OverviewOf(ctx, []mesh.Project{project}, length, now)
+}
+
+// OverviewOf is Overview for the sum of one or more projects. It takes the turn of the first.
+func (r *Reader) OverviewOf(ctx context.Context, projects []mesh.Project, length time.Duration, now time.Time) (*Overview, error) {
+	leave, err := reading{r, projects[0]}.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
 	o := &Overview{From: now.Add(-length), To: now, BeforeFrom: now.Add(-2 * length)}
-	current, err := r.ask(ctx, &session.Request{Project: project, Sum: &session.Period{From: o.From, To: o.To}})
-	if err != nil {
-		return nil, err
-	}
-	before, err := r.ask(ctx, &session.Request{Project: project, Sum: &session.Period{From: o.BeforeFrom, To: o.From}})
-	if err != nil {
-		return nil, err
+	var found [2][]session.Group
+	for _, project := range projects {
+		for i, period := range [...]session.Period{nowPeriod: {From: o.From, To: o.To}, beforePeriod: {From: o.BeforeFrom, To: o.From}} {
+			answer, err := r.ask(ctx, &session.Request{Project: project, Sum: &period})
+			if err != nil {
+				return nil, err
+			}
+			found[i] = append(found[i], answer.Groups...)
+		}
 	}
 	var total comparison
 	regions, networks, sdks, versions := comparisons{}, comparisons{}, comparisons{}, comparisons{}
-	for period, groups := range [...][]session.Group{nowPeriod: current.Groups, beforePeriod: before.Groups} {
+	for period, groups := range found {
 		for _, g := range groups {
 			sdk, version := sdks.of(g.SDK), versions.of(versionName(&g))
 			version.family = sdk
 			for _, c := range [...]*comparison{&total, regions.of(string(g.Region)), networks.of(g.Network), sdk, version} {
-				c.sums[period].add(sum{g.Legs, g.Totals})
+				c.sums[period].add(sum{g.Legs, g.WithoutMedia, g.Totals})
 			}
 		}
 	}
@@ -81,18 +88,19 @@ func versionName(g *session.Group) string {
 }
 
 type sum struct {
-	legs   int64
-	totals session.Totals
+	legs, withoutMedia int64
+	totals             session.Totals
 }
 
 func (s *sum) add(o sum) {
 	s.legs += o.legs
+	s.withoutMedia += o.withoutMedia
 	s.totals.Add(o.totals)
 }
 
 func (s *sum) figures() Figures {
 	minutes := float64(s.totals.MeasuredMs+s.totals.OutageMs) / float64(time.Minute.Milliseconds())
-	return Figures{Sessions: s.legs, Minutes: minutes, MOS: s.totals.MOS(), BadShare: s.totals.BadShare()}
+	return Figures{Sessions: s.legs, WithoutMedia: s.withoutMedia, Minutes: minutes, MOS: s.totals.MOS(), BadShare: s.totals.BadShare()}
 }
 
 // The indexes of comparison.sums.

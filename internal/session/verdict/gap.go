@@ -51,12 +51,15 @@ func (r *room) gapsOf(m *member) []*gap {
 			continue
 		}
 		g := &gap{span: e.span, of: m, node: m.stayAt(e.from).node, back: m}
-		if e.detail == string(session.NodeLost) {
+		switch {
+		case e.detail == string(session.NodeLost):
 			g.is = nodeGone
 			if lost, ok := m.firstEvent(session.NodeLost, e.start()); ok { // The outage may be noted in a new session.
 				g.node = r.node(mesh.NodeID(lost.detail))
 			}
-		} else if e.detail == string(session.NetworkChanged) || touches(m.changes, e.wider(slack)) {
+		case e.detail == string(session.NeverConnected):
+			g.is = noMedia
+		case e.detail == string(session.NetworkChanged) || touches(m.changes, e.wider(slack)):
 			g.is = newNetwork
 		}
 		gaps, silent = append(gaps, g), append(silent, e.span)
@@ -79,6 +82,8 @@ func unended(s, next *stay) *gap {
 		if next.length() >= 2*unstored {                     // A node that works would have stored the end by now.
 			g.is |= nodeGone
 		}
+	} else if s.nodeFailed { // Nothing proves that its media flowed any longer.
+		g.span, g.is = span{s.to, s.to}, g.is|nodeGone
 	}
 	return g
 }

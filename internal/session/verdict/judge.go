@@ -24,6 +24,7 @@ func Judge(timelines []session.Timeline) []Verdict {
 	for _, n := range r.nodes {
 		r.judgeCrowds(n)
 	}
+	r.judgeLimits()
 	r.judgeRest()
 
 	slices.SortStableFunc(r.findings, func(a, b *finding) int { return cmp.Compare(a.from, b.from) })
@@ -79,6 +80,10 @@ func newRoom(timelines []session.Timeline) *room {
 	})
 	people := map[mesh.Identity]*person{}
 	for _, t := range sorted {
+		if t.Reason == session.Refused { // It has never been in the room.
+			r.judgeRefusal(t)
+			continue
+		}
 		m := r.newMember(t)
 		if m.person = people[t.Identity]; m.person == nil || t.Identity == "" {
 			m.person = &person{}

@@ -21,6 +21,7 @@ type member struct {
 
 	microphone, camera, screen source
 	paused, changes            []span // when video was paused for it, and the moments at which its network changed
+	limited                    []span // when its project's limit of the bit rate paused video for it
 }
 
 // stay is a leg of a member.
@@ -31,6 +32,7 @@ type stay struct {
 	region     mesh.Region
 	reason     session.Reason
 	lastSample millis // the end of its last sample, or else its beginning
+	nodeFailed bool
 }
 
 type event struct {
@@ -61,7 +63,7 @@ func (r *room) newMember(t *session.Timeline) *member {
 	}
 	for _, s := range stays {
 		n, from := r.node(s.Node), at(s.Began)
-		st := &stay{span{from, max(from, at(s.Until))}, m, n, s.Region, s.Reason, from}
+		st := &stay{span{from, max(from, at(s.Until))}, m, n, s.Region, s.Reason, from, s.NodeFailed}
 		m.stays, n.stays, n.region = append(m.stays, st), append(n.stays, st), s.Region
 	}
 	slices.SortStableFunc(m.stays, func(a, b *stay) int { return cmp.Compare(a.from, b.from) })
@@ -93,7 +95,11 @@ func (m *member) readEvents() {
 		m.paused = m.paused[1:]
 	}
 	m.paused = slices.DeleteFunc(m.paused, func(s span) bool {
-		return slices.ContainsFunc(m.events, func(e event) bool { return e.from == s.from && e.detail == session.ProjectLimit })
+		limited := slices.ContainsFunc(m.events, func(e event) bool { return e.from == s.from && e.detail == session.ProjectLimit })
+		if limited {
+			m.limited = append(m.limited, span{s.from, max(s.from, min(s.to, m.lastStay().to))})
+		}
+		return limited
 	})
 }
 

@@ -37,5 +37,7 @@ const (
 	Link          Cause = "link"
 	BusyNode      Cause = "busy_node"
 	FailedNode    Cause = "failed_node"
+	Limit         Cause = "limit" // A project has reached its limit of the bit rate.
+	Refused       Cause = "refused"
 	Unknown       Cause = "unknown"
 )

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/userinput"
+	"github.com/meridian-sfu/meridian/node/sfm/description"
+)
+
+// projectWarnings is api.Deps.ProjectWarnings. Such settings are not refused, because a region or a database may be about to follow.
+func (n *Node) projectWarnings(s *project.Settings) (warnings []string) {
+	known := append(n.regions.all(), string(n.cfg.Region))
+	slices.Sort(known)
+	known = slices.Compact(known)
+	for _, region := range s.Regions {
+		if slices.Contains(known, string(region)) {
+			continue
+		}
+		hint := "its regions are " + strings.Join(known, ", ")
+		if meant := userinput.Nearest(string(region), known); meant != "" {
+			hint = "did you mean " + meant + "?"
+		}
+		warnings = append(warnings, fmt.Sprintf("settings.regions: this mesh has no region %s, so joins can fail: %s", region, hint))
+	}
+	if pin, err := pinOfRegions(s.Regions); len(s.Regions) > 0 && err == nil && n.cfg.Sessions.Store {
+		if inside, err := n.storesInside(pin); err == nil && !inside {
+			hint := "if it is inside, name its region in sessions.database_region"
+			if keeper := n.calls.SessionsNode(); keeper != "" {
+				hint = fmt.Sprintf("add the region of node %s, which keeps it", keeper)
+			}
+			warnings = append(warnings, "settings.regions: the project's timelines are not stored, because the database is outside these regions: "+hint)
+		}
+	}
+	isOpus := func(mime string) bool { return strings.EqualFold(mime, description.MimeOpus) }
+	if len(s.Codecs) > 0 && !slices.ContainsFunc(s.Codecs, isOpus) {
+		warnings = append(warnings, "settings.codecs: browsers and apps cannot publish a microphone: add "+description.MimeOpus)
+	}
+	return warnings
+}
