@@ -23,7 +23,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -133,6 +133,10 @@ test-browser: build web/node_modules/.package-lock.json ## run the rest of the b
 test-clients: build web/node_modules/.package-lock.json ## pack and install the client libraries, and test them with one set of scenarios; needs micromamba
 	@scripts/need chromium faketime
 	scripts/test-clients
+	clients/react-native/check
+
+test-model: build ## let users with several devices act at random through the TypeScript library; SEEDS=500 for more than 12 sequences
+	MERIDIAN_SEEDS=$(or $(SEEDS),12) scripts/test-clients --only '^model' typescript
 
 test-sdks: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-lock.json ## test LiveKit's SDKs on one node and on three, with a short chaos run of the native one
 	@scripts/need chromium ffmpeg netns

@@ -30,7 +30,7 @@ export class Proxy {
     Object.assign(this.rules, rules)
     for (const inbox of this.#inboxes) {
       inbox.silent ||= silence
-      if (rules.down) inbox.close()
+      if (rules.down || rules.losesAnswers) inbox.close()
     }
   }
 
@@ -40,7 +40,7 @@ export class Proxy {
   }
 
   async #request(req, res) {
-    const { down, far, replaceOwnKey } = this.rules
+    const { down, far, losesAnswers, replaceOwnKey } = this.rules
     if (down) return res.destroy()
     if (far && req.url === '/readyz') return
     let body = (await buffer(req)).toString()
@@ -48,12 +48,13 @@ export class Proxy {
     const headers = Object.entries(req.headers).filter(([name]) => ['authorization', 'content-type', 'idempotency-key'].includes(name))
     const answer = await fetch(new URL(req.url, this.node), { method: req.method, headers, body: body || undefined })
     let text = this.#replaceKey(await answer.text())
+    if (losesAnswers) return res.destroy()
     if (req.url.startsWith('/v1/edges')) text = JSON.stringify({ edges: this.edges, client: { network: `network of ${this.edges[0].http}` } })
     res.writeHead(answer.status, { 'content-type': answer.headers.get('content-type') ?? 'text/plain', connection: 'close' }).end(text)
   }
 
   #upgrade(req, phone) {
-    if (this.rules.down) return phone.destroy()
+    if (this.rules.down || this.rules.losesAnswers) return phone.destroy()
     const node = connect(this.node.port, this.node.hostname)
     const inbox = { close: () => [phone, node].forEach((socket) => socket.destroy()) }
     this.#inboxes.add(inbox)

@@ -21,18 +21,20 @@ export class Run {
     this.variables = { ...nodes, service: scenario.service, address: scenario.service && mesh.address(scenario.service) }
   }
 
-  async play() {
+  /** Plays the scenario's steps, and then more, which may take further ones. */
+  async play(more) {
     let at = 'the start'
     try {
-      for (const [name, spec] of Object.entries(this.scenario.phones)) await this.#create(name, spec)
+      for (const [name, spec] of Object.entries(this.scenario.phones)) await this.create(name, spec)
       await Promise.all(Object.entries(this.scenario.phones).map(([name, spec]) => spec.user && spec.start !== false && this.#start(name)))
       for (const step of this.scenario.steps) {
         at = JSON.stringify(step)
         const { as, ...rest } = expand(step, this.variables)
-        const result = await this.#take(rest)
+        const result = await this.take(rest)
         if (as) this.variables[as] = result
       }
       at = 'the end'
+      await more?.()
       for (const { states } of Object.values(this.phones)) states.forEach(checkLock)
     } catch (err) {
       const states = Object.entries(this.phones).map(([name, phone]) => `${name} (${phone.library}): ${JSON.stringify(phone.states.at(-1), brief)}`)
@@ -43,12 +45,13 @@ export class Run {
     }
   }
 
-  async #create(name, { user, at = 'us-east', tokens = ['valid'], provider, proxy, storage = name, clock, knowsUser, region, encryption }) {
+  async create(name, { user, at = 'us-east', tokens = ['valid'], tokenHangs, provider, proxy, storage = name, clock, knowsUser, region, encryption }) {
     const { mesh, variables } = this
     this.phones[name] = this.driverOf(Object.keys(this.scenario.phones).indexOf(storage), clock).phone()
     const id = user && (variables[user] = `${user}+ü ${this.id}`) // An ID needs escaping in a URL, and is longer in bytes than in characters.
     let node = mesh.region(at)
-    if (proxy) node = this.proxies[name] = await Proxy.to(node)
+    if (proxy === 'same') node = this.proxies[`${storage}_far`] ?? this.proxies[storage]
+    else if (proxy) node = this.proxies[name] = await Proxy.to(node)
     if (proxy === 'two') {
       const far = (this.proxies[`${name}_far`] = await Proxy.to(mesh.region('ap-south')))
       far.set({ far: true })
@@ -57,27 +60,27 @@ export class Run {
     }
     const signed = id && tokens.map((kind) => tokenOf({ sub: id, name: user[0].toUpperCase() + user.slice(1) }, kind))
     variables[name] = { tokens: signed }
-    const options = { urls: [node.http], storage: `${this.id} ${storage}`, tokens: signed, provider: provider && mesh.provider, user: knowsUser && id, region, encryption }
-    await this.#take({ phone: name, do: 'create', ...options })
+    const options = { urls: [node.http], storage: `${this.id} ${storage}`, tokens: signed, tokenHangs, provider: provider && mesh.provider, user: knowsUser ? id : undefined, region, encryption }
+    await this.take({ phone: name, do: 'create', ...options })
   }
 
   async #start(phone) {
-    await this.#take({ phone, do: 'start' })
-    await this.#take({ phone, state: { status: 'online' } })
+    await this.take({ phone, do: 'start' })
+    await this.take({ phone, state: { status: 'online' } })
   }
 
-  #take(step) {
+  take(step) {
     const phone = this.phones[step.phone]
     if (step.do) return this.#command(step)
-    if (step.state) return this.#until(() => matches(step.state, phone.states.at(-1)) && phone.states.at(-1))
+    if (step.state) return this.until(() => matches(step.state, phone.states.at(-1)) && phone.states.at(-1))
     if (step.never) return assert.ok(!phone.states.some((state) => matches(step.never, state)), 'it had such a state')
-    if (step.message) return this.#until(() => phone.messages.find((m) => m.type === step.message))
-    if (step.together) return Promise.all(step.together.map((s) => this.#take(s)))
-    if (step.agree) return this.#until(() => sharedKey(step.agree.map((name) => this.phones[name].states.at(-1)), step.unlike))
-    if (step.agreeEarly) return this.#until(() => earlyKey(step.agreeEarly.map((name) => this.phones[name].states.at(-1))))
+    if (step.message) return this.until(() => phone.messages.find((m) => m.type === step.message))
+    if (step.together) return Promise.all(step.together.map((s) => this.take(s)))
+    if (step.agree) return this.until(() => sharedKey(step.agree.map((name) => this.phones[name].states.at(-1)), step.unlike))
+    if (step.agreeEarly) return this.until(() => earlyKey(step.agreeEarly.map((name) => this.phones[name].states.at(-1))))
     if (step.set) return this.proxies[step.proxy].set(step.set)
-    if (step.sees) return this.#until(() => matches(step.sees, this.proxies[step.proxy].seen) && this.proxies[step.proxy].seen)
-    if (step.push) return this.#until(() => this.mesh.pushes.find((payload) => matches(step.push, typeof payload === 'string' ? JSON.parse(payload) : (payload.meridian ?? payload))))
+    if (step.sees) return this.until(() => matches(step.sees, this.proxies[step.proxy].seen) && this.proxies[step.proxy].seen)
+    if (step.push) return this.until(() => this.mesh.pushes.find((payload) => matches(step.push, typeof payload === 'string' ? JSON.parse(payload) : (payload.meridian ?? payload))))
     if (step.backend) return this.#backend(step)
     if (step.joins) return this.#joins(step.joins)
     if (step.kill) return process.kill(this.mesh.region(step.kill).pid, 'SIGKILL')
@@ -88,7 +91,7 @@ export class Run {
     let answer
     void this.phones[phone].send(command).then((a) => (answer = a))
     if (wait === false) return undefined
-    await this.#until(() => answer)
+    await this.until(() => answer)
     assert.equal(answer.error?.code, error, `the answer is ${JSON.stringify(answer)}`)
     assert.ok(result === undefined || matches(result, answer.result), `the result is ${JSON.stringify(answer.result)}`)
     return answer.result
@@ -102,10 +105,10 @@ export class Run {
 
   /** Asks the edge of a connection whether an SDK could join with it. */
   #joins({ url, token }) {
-    return this.#until(async () => (await fetch(`${url.replace(/^ws/, 'http')}/rtc/validate?access_token=${token}`)).ok)
+    return this.until(async () => (await fetch(`${url.replace(/^ws/, 'http')}/rtc/validate?access_token=${token}`)).ok)
   }
 
-  async #until(look) {
+  async until(look) {
     for (const deadline = performance.now() + patienceMs; performance.now() < deadline; await sleep(20)) {
       for (const phone of Object.values(this.phones)) assert.ifError(phone.failure())
       const found = await look()

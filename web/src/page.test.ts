@@ -64,6 +64,9 @@ describe('problems', () => {
     expect(p.title).toMatch(/camera/i)
     expect(p.text.length).toBeGreaterThan(20)
   })
+  it.each(['NotAllowedError', 'NotFoundError'])('does not offer to join after %s in a running call', (name) => {
+    expect([false, true].map((inCall) => deviceProblem('microphone', { name }, inCall).text.includes('join'))).toEqual([true, false])
+  })
   it('tries another edge unless the token was rejected', () => {
     expect(worthAnotherEdge({ name: 'ConnectionError', reason: 0, status: 401 })).toBe(false)
     expect(worthAnotherEdge({ name: 'ConnectionError', reason: 1 })).toBe(true)

@@ -14,20 +14,22 @@ export interface Problem {
 
 export type Device = 'camera' | 'microphone'
 
-/** The message for an error of getUserMedia. */
-export function deviceProblem(device: Device, err: unknown): Problem {
+/** The message for an error of getUserMedia. Before a call, the user can also join without the device. */
+export function deviceProblem(device: Device, err: unknown, inCall = false): Problem {
   const name = (err as { name?: string } | null)?.name ?? ''
   const camera = device === 'camera'
   switch (name) {
     case 'NotAllowedError':
     case 'PermissionDeniedError':
     case 'SecurityError':
+      if (inCall) return { title: camera ? t('Camera is blocked') : t('Microphone is blocked'), text: t('Allow it in the site settings next to the address bar, then switch it on again.') }
       return camera
         ? { title: t('Camera is blocked'), text: t('Allow the camera in the site settings next to the address bar, then try again. You can also join without it.') }
         : { title: t('Microphone is blocked'), text: t('Allow the microphone in the site settings next to the address bar, then try again. You can also join without it.') }
     case 'NotFoundError':
     case 'DevicesNotFoundError':
     case 'OverconstrainedError':
+      if (inCall) return { title: camera ? t('No camera found') : t('No microphone found'), text: t('Connect one, then switch it on again.') }
       return camera
         ? { title: t('No camera found'), text: t('Connect one and try again, or join without it: you will still see everybody.') }
         : { title: t('No microphone found'), text: t('Connect one and try again, or join without it: you will still hear everybody.') }

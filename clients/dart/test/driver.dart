@@ -40,6 +40,8 @@ extension on Fields {
 
   bool flag(String name) => this[name] == true;
 
+  Admission? get admission => Admission.values.asNameMap()[this['admission']];
+
   List<String>? texts(String name) => switch (this[name]) {
     final String one => [one],
     final many => (many as List<Object?>?)?.cast(),
@@ -52,7 +54,9 @@ Future<Null> create(Fields c) async {
   TokenSource? token;
   if (c.texts('tokens') case final tokens?) {
     var at = 0;
-    token = ({required renew}) => tokens.elementAtOrNull(renew ? ++at : at);
+    var asked = 0;
+    token = ({required renew}) =>
+        c.flag('tokenHangs') && asked++ == 0 ? Completer<String?>().future : tokens.elementAtOrNull(renew ? ++at : at);
   }
   if (c['provider'] case final Fields p) {
     final provider = ProviderTokens(urls: urls, storage: storage);
@@ -105,7 +109,13 @@ Future<Object?> run(Phone phone, Fields c) async {
     case 'call':
       await phone.call(c.texts('to')!, video: c.flag('video'), metadata: c.text('metadata'));
     case 'join':
-      await phone.join(c.text('code')!, name: c.text('name'));
+      await phone.join(c.text('code')!, name: c.text('name'), muted: c.flag('muted'));
+    case 'joinCall':
+      await phone.joinCall(c.text('call')!, muted: c['muted'] as bool?);
+    case 'setMuted':
+      phone.setMuted(c.flag('muted'));
+    case 'connectionLost':
+      await phone.connectionLost();
     case 'prepare':
       await phone.prepare();
     case 'answer':
@@ -152,8 +162,16 @@ Future<Object?> run(Phone phone, Fields c) async {
     case 'history':
       return (await phone.api.history()).calls.map(recordJson).toList();
     case 'createLink':
-      final link = await phone.api.createLink(title: c.text('title'), call: c.text('call'));
-      return {'id': link.id, 'code': link.code};
+      return linkJson(
+        await phone.api.createLink(
+          title: c.text('title'),
+          call: c.text('call'),
+          hosts: c.texts('hosts'),
+          admission: c.admission,
+        ),
+      );
+    case 'changeLink':
+      return linkJson(await phone.api.changeLink(c.text('link')!, hosts: c.texts('hosts'), admission: c.admission));
     case 'withdrawLink':
       await phone.api.withdrawLink(c.text('link')!);
     case 'checkLink':
@@ -188,9 +206,11 @@ Fields stateJson(PhoneState s) => {
   'user': s.user,
   if (s.call case final call?) 'call': callJson(call),
   'waiting': s.waiting.map(recordJson).toList(),
-  if (s.ended case EndedCall(:final reason, :final record, :final error))
+  'joinable': s.joinable.map(recordJson).toList(),
+  if (s.ended case EndedCall(:final reason, :final moved, :final record, :final error))
     'ended': {
       'reason': wire(reason),
+      'moved': moved,
       'record': recordJson(record),
       if (error != null) 'error': {'code': wire(error.code)},
     },
@@ -206,6 +226,7 @@ Fields callJson(CurrentCall call) => {
     OutgoingCall(:final connection) => {'phase': 'outgoing', 'connection': connectionJson(connection)},
     ActiveCall(:final connection) => {'phase': 'active', 'connection': connectionJson(connection)},
   },
+  'muted': call.muted,
   'record': recordJson(call.record),
   'encryption': encryptionJson(call.encryption),
 };
@@ -229,6 +250,7 @@ Fields? recordJson(Call? r) => r == null
     : {
         'id': r.id,
         'state': wire(r.state),
+        'version': r.version,
         'from': r.from,
         'video': r.video,
         'metadata': r.metadata,
@@ -242,11 +264,15 @@ Fields invitationJson(Invitation i) => {
   'name': i.name,
   'state': wire(i.state),
   'left_at': i.leftAt?.toIso8601String(),
+  'leg': i.leg,
+  'dropped': i.dropped,
   'host': i.host,
   'guest': i.guest,
   'kept_muted': i.keptMuted,
   'hand_raised_at': i.handRaisedAt?.toIso8601String(),
 };
+
+Fields linkJson(MeetingLink l) => {'id': l.id, 'code': l.code, 'hosts': l.hosts, 'admission': wire(l.admission)};
 
 Fields? connectionJson(Connection? c) => c == null ? null : {'url': c.url, 'token': c.token};
 

@@ -62,19 +62,29 @@ public class Api internal constructor(private val mesh: Mesh) {
     }
 
     /** Makes a link to a meeting of the user, or into a running [call]. */
-    public suspend fun createLink(title: String? = null, call: String? = null, expiresIn: Duration? = null): Link {
-        val body = mapOf("title" to title, "call" to call, "expires_in_s" to expiresIn?.inWholeSeconds)
+    public suspend fun createLink(
+        title: String? = null,
+        call: String? = null,
+        expiresIn: Duration? = null,
+        hosts: List<String>? = null,
+        admission: Link.Admission? = null,
+    ): Link {
+        val body = mapOf("title" to title, "call" to call, "expires_in_s" to expiresIn?.inWholeSeconds, "hosts" to hosts, "admission" to admission)
         return mesh.request(Request("POST", "/v1/links", body = body, once = true), ::linkIn)
     }
 
     /** Returns the user's links that still work, newest first. */
     public suspend fun links(): List<Link> = mesh.request(Request("GET", "/v1/links")) { it.children("links").map(::linkIn) }
 
+    /** Changes the co-hosts of a link, or who comes in without waiting. What is null stays. */
+    public suspend fun changeLink(id: String, hosts: List<String>? = null, admission: Link.Admission? = null): Link =
+        mesh.request(Request("PUT", "/v1/links/${escape(id)}", body = mapOf("hosts" to hosts, "admission" to admission)), ::linkIn)
+
     /** Withdraws a link, and turns away those who wait by it. */
     public suspend fun withdrawLink(id: String): Unit = mesh.request(Request("DELETE", "/v1/links/${escape(id)}")) {}
 
     /** Returns what the code of a link leads to. */
     public suspend fun checkLink(code: String): Meeting = mesh.request(Request("POST", "/v1/meeting/check", body = mapOf("link" to code), open = true)) {
-        Meeting(it.text("title"), it.required("host_name"), it.flag("running"))
+        Meeting(it.text("title"), it.required("host_name"), it.flag("running"), it.flag("open"))
     }
 }

@@ -30,7 +30,7 @@ public data class Call(
     val cause: Cause? = null,
     /** Grows with every change. */
     val version: Long = 0,
-    /** It has or had a link, so it goes on while a signed-in user is alone in it. */
+    /** It has or had a link, so it goes on while anybody is in it. */
     val meeting: Boolean = false,
     /** Of a meeting. */
     val title: String? = null,
@@ -92,6 +92,12 @@ public data class Invitation(
     /** A host does not let them unmute. */
     val keptMuted: Boolean = false,
     val handRaisedAt: Instant? = null,
+    /** Stands for the part of that device in the call. It changes when the call moves. */
+    val leg: String? = null,
+    /** The user has left without hanging up, and can come back. */
+    val dropped: Boolean = false,
+    /** Has made the link with which the call was started. */
+    val owner: Boolean = false,
 ) {
     public enum class State { RINGING, WAITING, ACCEPTED, DECLINED, MISSED, BUSY, CANCELLED, UNKNOWN }
 
@@ -157,7 +163,7 @@ private fun invitationIn(f: Fields) = Invitation(
     round = f.long("round") ?: 0, rangAt = f.time("rang_at"), ringsUntil = f.time("rings_until"), decidedAt = f.time("decided_at"), leftAt = f.time("left_at"),
     deviceTag = f.text("device_tag"), identity = f.text("identity"), publicKey = f.text("public_key")?.ifEmpty { null }, host = f.flag("host"),
     guest = f.flag("guest"), removed = f.flag("removed"), keptMuted = f.flag("kept_muted"), handRaisedAt = f.time("hand_raised_at"),
-    barred = f.flag("barred"), link = f.text("link"), askedAt = f.time("asked_at"),
+    barred = f.flag("barred"), link = f.text("link"), askedAt = f.time("asked_at"), leg = f.text("leg"), dropped = f.flag("dropped"), owner = f.flag("owner"),
 )
 
 private fun qualityIn(f: Fields) = Quality(

@@ -27,11 +27,14 @@ internal class Installation(
     /** Returns the slot with what the phone needs to return to its call. */
     fun callOf(user: String) = slot(user, "call")
 
+    fun outboxOf(user: String) = slot(user, "outbox")
+
     suspend fun forget(user: String) {
         val keys = keysOf(user)
         orNull { withContext(worker) { keys.delete(user) } }
         slot(user, "known").write(null)
         callOf(user).write(null)
+        outboxOf(user).write(null)
     }
 
     private fun keysOf(user: String) = appKeys?.takeUnless { guest } ?: StoredKeys(slot(user, "key"))

@@ -9,19 +9,26 @@ import kotlinx.coroutines.job
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.withTimeoutOrNull
 
-/** It is confined to the dispatcher of the mesh. [id] is null until the mesh has named the call, and [shown] is what the line shows until then. */
+/**
+ * It is confined to the dispatcher of the mesh. [id] is null until the mesh has named the call, and [shown] is what the line shows until then. [leg] is
+ * null if an earlier release of the library has taken the call.
+ */
 internal class Line(
     private val mesh: Mesh,
     private val identity: Identity,
     private val owner: Owner,
     private val shown: CurrentCall,
     var id: String?,
+    val leg: String?,
     private val early: EarlyKey?,
 ) {
     interface Owner {
         /** A guest has an ID only after joining. */
         val user: String
         fun changed()
+
+        /** Sends a hang-up until a node confirms it, and returns the job of the first try. */
+        fun tell(id: String?, verb: String, body: Map<String, Any?>): Job
 
         /** Is called once. */
         fun ended(line: Line, end: EndedCall)
@@ -32,7 +39,12 @@ internal class Line(
 
     /** The mesh has given the call, or a place in its waiting room, to this device. */
     var held = false
+    var muted = shown.muted
+        private set
     private var record = shown.record
+
+    /** How the mesh named this device when it gave it the call. */
+    private var tag: String? = null
     private var encryption: CallEncryption? = null
     private var beginning = false
     private var connecting: Job? = null
@@ -44,12 +56,12 @@ internal class Line(
         get() = CurrentCall(
             phase = if (connection == null) phase else if (record?.state == Call.State.RINGING) Phase.OUTGOING else Phase.ACTIVE,
             record = record, to = if (record == null) shown.to else emptyList(), prepare = shown.prepare, connection = connection,
-            encryption = encryption?.state ?: identity.expected(record, owner.user, early),
+            encryption = encryption?.state ?: identity.expected(record, owner.user, early), muted = muted,
         )
 
     /** Sends a request that takes a call, with what it must say of this device. Throws [ApiException]. */
     suspend fun ask(path: String, body: Map<String, Any?>, once: Boolean = true): Grant {
-        val introduction = mapOf("device" to identity.id, "public_key" to identity.key?.publicKey)
+        val introduction = mapOf("device" to identity.id, "leg" to leg, "public_key" to identity.key?.publicKey)
         return mesh.request(Request("POST", path, mapOf("region" to mesh.region), body + introduction, once), ::Grant)
     }
 
@@ -59,6 +71,7 @@ internal class Line(
         if (closed && !held) tell("leave").join() // The user hung up before the mesh gave the call to this device.
         if (closed) return
         held = true
+        tag = tag ?: grant.call.invitationOf(owner.user)?.deviceTag
         beginning = true
         try {
             update(latest?.let { newer(grant.call, it) } ?: grant.call)
@@ -72,7 +85,7 @@ internal class Line(
     /** Accepts the call. The device that has it may ask again, and gets a new token. Throws [ApiException]. */
     suspend fun accept(options: Map<String, Any?> = mapOf("keep_other_calls" to true)) {
         val grant = ask(callPath(id.orEmpty(), "accept"), options, once = false)
-        if (grant.token == null && grant.call.invitationOf(owner.user)?.isIn == true) {
+        if (grant.token == null && grant.call.invitationOf(owner.user)?.let { it.isIn && !isReplaced(it) } == true) {
             throw ApiException(ErrorCode.UNAVAILABLE, "the node has named no edge for the call", "try again")
         }
         begin(grant)
@@ -83,16 +96,23 @@ internal class Line(
         if (closed) return
         val call = newer(record, next).also { record = it }
         val own = call.invitationOf(owner.user)
+        muted = muted || (held && own?.keptMuted == true)
         when {
             !held -> {} // The answer to the request decides.
-            own?.state == Invitation.State.WAITING -> phase = Phase.WAITING
-            own?.isIn != true -> close(endReason(call, owner.user, taken = true))
+            own == null || (own.state != Invitation.State.WAITING && !own.isIn) -> close(endReason(call, owner.user, taken = true))
+            isReplaced(own) -> close(EndReason.ANSWERED_ELSEWHERE, moved = true)
+            own.state == Invitation.State.WAITING -> phase = Phase.WAITING
             else -> {
                 if (connection == null && !beginning) connect()
                 encrypt(call)
             }
         }
         if (!closed) owner.changed()
+    }
+
+    fun mute(on: Boolean) {
+        muted = on || record?.invitationOf(owner.user)?.keptMuted == true
+        owner.changed()
     }
 
     /** Sends a request about the call, and takes its result. Throws [ApiException]. */
@@ -107,6 +127,14 @@ internal class Line(
     /** Leaves, cancels or declines, and returns the job that tells the mesh. A device that does not hold the call must not end it for one that does. */
     fun hangUp(reason: EndReason = EndReason.LEFT): Job? = (if (closed || id == null) null else tell(if (held) "leave" else "decline")).also { close(reason) }
 
+    /** Leaves so that the user can come back. */
+    fun drop(): Job? = if (!held || leg == null || closed) hangUp(EndReason.FAILED) else tell("leave", dropped = true).also { close(EndReason.FAILED) }
+
+    /** Takes back a request whose answer was lost, in case it has reached the mesh. */
+    fun retract() {
+        tell("leave")
+    }
+
     fun fail(error: ApiException) {
         val reason = when (error.code) {
             ErrorCode.ANSWERED_ELSEWHERE -> EndReason.ANSWERED_ELSEWHERE
@@ -115,15 +143,18 @@ internal class Line(
             ErrorCode.NOT_RINGING -> if (held) EndReason.ENDED else EndReason.MISSED
             else -> EndReason.FAILED
         }
-        close(reason, error)
+        close(reason, error, moved = held && error.code == ErrorCode.ANSWERED_ELSEWHERE)
     }
 
     /** Ends the line on this device only. */
-    fun close(reason: EndReason, error: ApiException? = null) {
+    fun close(reason: EndReason, error: ApiException? = null, moved: Boolean = false) {
         if (closed) return
         scope.cancel()
-        owner.ended(this, EndedCall(reason, record, error))
+        owner.ended(this, EndedCall(reason, record, error, moved))
     }
+
+    /** A device with an earlier release of the library has no leg, and a node of an earlier release shows none. */
+    private fun isReplaced(own: Invitation) = if (own.leg != null) own.leg != leg else tag != null && own.deviceTag != tag
 
     private fun encrypt(call: Call) {
         val current = encryption ?: CallEncryption(call, owner.user, identity, scope, { act("key", it) }, owner::changed, early)
@@ -149,6 +180,8 @@ internal class Line(
         }
     }
 
-    /** If the mesh does not get this, it notices by itself that the device has gone. */
-    private fun tell(verb: String) = mesh.scope.launch { orNull { mesh.request(Request("POST", callPath(id.orEmpty(), verb))) {} } }
+    private fun tell(verb: String, dropped: Boolean? = null): Job {
+        val round = record?.invitationOf(owner.user)?.round.takeIf { verb == "decline" }
+        return owner.tell(id, verb, mapOf("device" to identity.id, "leg" to leg, "round" to round, "dropped" to dropped))
+    }
 }

@@ -3,7 +3,9 @@ package meridian.client
 
 import java.net.URLEncoder
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.delay
+import kotlinx.coroutines.launch
 
 internal class Request(
     val method: String,
@@ -45,6 +47,11 @@ internal class Mesh(
         urlOf(url, "")
     }
     private var list = EdgeList()
+    private val known = Slot(storage, "meridian.nodes")
+
+    /** The nodes of the last run, until one has given the present list. Those that other URLs have led to may belong to another mesh, and must get no token. */
+    private var former = emptyList<String>()
+    private val recalled = scope.launch(start = CoroutineStart.LAZY) { former = known.read()?.takeIf { it.texts("urls") == seeds }?.texts("nodes").orEmpty() }
 
     /** The URL of the node that is asked now, without a slash at its end. */
     var base = seeds[0]
@@ -65,6 +72,8 @@ internal class Mesh(
         val next = if (region == null) answer else EdgeList(answer.edges)
         probe.measure(next)
         list = next
+        former = emptyList()
+        scope.launch { known.write(mapOf("urls" to seeds, "nodes" to bases())) }
         return true
     }
 
@@ -94,6 +103,7 @@ internal class Mesh(
             if (request.body != null) put("Content-Type", "application/json")
             if (request.once) put("Idempotency-Key", randomId())
         }
+        recalled.join()
         val own = !request.open && request.token == null
         val token = if (own) tokens.get() else request.token
         try {
@@ -137,7 +147,7 @@ internal class Mesh(
         return transport.within(TIMEOUT_MS, request)
     }
 
-    private fun bases() = (edges.map { edge -> urlOf(edge.http?.takeIf { it.startsWith("http") } ?: edge.url, "") } + seeds).distinct()
+    private fun bases() = (edges.map { edge -> urlOf(edge.http?.takeIf { it.startsWith("http") } ?: edge.url, "") } + seeds + former).distinct()
 }
 
 internal fun bearer(token: String?): Map<String, String> = if (token == null) emptyMap() else mapOf("Authorization" to "Bearer $token")

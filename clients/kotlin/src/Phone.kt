@@ -18,9 +18,9 @@ import kotlinx.coroutines.launch
  * [call] or [join] hangs up. Cancelling any other function ends only the wait for it, and the mesh may still do what was asked.
  *
  * @param urls the mesh's name, or the URLs of some nodes. The phone learns the others from the first that answers. A wrong one is an IllegalArgumentException.
- * @param storage keeps the device's ID and key, the keys that it has seen, and the current call.
+ * @param storage keeps the device's ID and key, the keys and nodes that it has seen, the current call, and hang-ups that wait.
  * @param token without it the phone is a guest's, and can only join meetings.
- * @param user the user's ID. Without it the phone asks the mesh, which needs the network and the mesh's database.
+ * @param user the user's ID. Without it the phone asks the mesh, and is offline while that or its database is away.
  * @param device the same for the life of the installation. Default: a random one, which is kept in the storage.
  * @param region edges of this region come first. Default: the nearest.
  * @param keys keeps a user's key pair. Default: the storage, which always keeps that of a guest.
@@ -52,8 +52,9 @@ public class Phone(
     public val messages: SharedFlow<InboxMessage> = session.messages.asSharedFlow()
 
     /**
-     * Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in. It does not wait for the inbox. The
-     * functions for calls and pushes start the phone themselves. It throws only if `user` is missing, and the mesh does not tell.
+     * Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in. It does not wait for the inbox,
+     * and keeps trying without a network. The functions for calls and pushes start the phone themselves. It throws only if `user` is missing, and the
+     * mesh refuses the token.
      */
     public suspend fun start(): Unit = detached { session.start() }
 
@@ -89,13 +90,21 @@ public class Phone(
 
     /** Rings one or more users. It returns when the call is outgoing or has ended. */
     public suspend fun call(to: List<String>, video: Boolean = false, metadata: String? = null): Unit =
-        take(CurrentCall(Phase.DIALING, to = to.toList())) { it.ask("/v1/calls", mapOf("to" to to, "video" to video, "metadata" to metadata)) }
+        take({ session.dial(CurrentCall(Phase.DIALING, to = to.toList())) }) {
+            it.ask("/v1/calls", mapOf("to" to to, "video" to video, "metadata" to metadata))
+        }
 
     /**
      * Asks to come into the meeting behind the [code] of a link. A guest gives a [name]. It returns when the user waits or is in, which may be long if the
-     * host has not come.
+     * host has not come. If the user is in the meeting on another device, it moves here.
      */
-    public suspend fun join(code: String, name: String? = null): Unit = take(CurrentCall(Phase.JOINING)) { session.knock(it, code, name) }
+    public suspend fun join(code: String, name: String? = null, muted: Boolean = false): Unit =
+        take({ session.dial(CurrentCall(Phase.JOINING, muted = muted)) }) { session.knock(it, code, name) }
+
+    /** Brings one of [PhoneState.joinable] to this device. By default the microphone begins muted, except in a call of two. */
+    public suspend fun joinCall(id: String, muted: Boolean? = null): Unit = take({ session.dialInto(id.lowercase(), muted) }) {
+        it.ask(callPath(id.lowercase(), "accept"), mapOf("move" to true, "keep_other_calls" to true))
+    }
 
     /**
      * Asks the caller of the incoming call for a key, which then appears in the call's encryption. It is for an app that connects while it rings, whose
@@ -109,8 +118,19 @@ public class Phone(
      */
     public suspend fun answer(id: String? = null, prepared: Boolean = false): Unit = detached { session.answer(id?.lowercase(), prepared) }
 
-    /** Ends the current call in any phase: it declines, cancels or leaves. With the [id] of a call that rings, it declines that one. It does not throw. */
+    /**
+     * Ends the current call in any phase: it declines, cancels or leaves. With the [id] of a call that rings, it declines that one. Without a network,
+     * the mesh is told when that is back. It does not throw.
+     */
     public suspend fun hangUp(id: String? = null): Unit = detached { session.hangUp(id?.lowercase()) }
+
+    /** Tell the phone when the SDK has given up on the room. The call ends here as failed, and is joinable if the others go on. It does not throw. */
+    public suspend fun connectionLost(): Unit = detached { session.connectionLost() }
+
+    /** Sets [CurrentCall.muted]: for the user's button, for that of the system, and when the SDK reports that a host has muted the user. */
+    public fun setMuted(muted: Boolean) {
+        scope.launch { session.setMuted(muted) }
+    }
 
     /** Returns a new connection to the current call, at the best edge that answers, for an SDK that has lost its edge. */
     public suspend fun reconnect(): Connection = detached { session.reconnect() }
@@ -148,11 +168,11 @@ public class Phone(
     private suspend fun act(verb: String, vararg body: Pair<String, Any?>) = scope.confined { session.held().act(verb, body.toMap().ifEmpty { null }) }
 
     /** The request outlives a caller who is cancelled, because only its answer names the call that must be left. */
-    private suspend fun take(shown: CurrentCall, request: suspend (Line) -> Grant?) {
+    private suspend fun take(dial: suspend () -> Line, request: suspend (Line) -> Grant?) {
         var line: Line? = null
         try {
             scope.confined {
-                val taken = session.dial(shown).also { line = it }
+                val taken = dial().also { line = it }
                 detached { session.take(taken, request) }
             }
         } catch (e: CancellationException) {

@@ -10,6 +10,8 @@ private const val LATE_MS = 2000L
 private const val MAX_DISMISSED = 100
 
 internal class Ring(var record: Call, val round: Long) {
+    /** Every try to answer has the same one, because the mesh may have taken an earlier try. */
+    val leg = randomId()
     var prepare: Connection? = null
     var timer: Job? = null
 

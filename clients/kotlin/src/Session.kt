@@ -29,6 +29,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     val messages = MutableSharedFlow<InboxMessage>(extraBufferCapacity = 256, onBufferOverflow = BufferOverflow.DROP_OLDEST)
     private val guest = installation.guest
     private val rings = Rings(mesh.scope) { endRing(it, EndReason.MISSED) }
+    private val outbox = Outbox(mesh, { user }) { if (it == null) changed() else learn(it) }
 
     /** The latest state of the latest calls. */
     private val calls = LinkedHashMap<String, Call>()
@@ -45,10 +46,27 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     private var inbox: Inbox? = null
     private var line: Line? = null
     private var catchingUp: Job? = null
+    private var nextStart: Job? = null
+    private var startFailures = 0
+
+    /** Set while a guest has a part in a meeting. */
+    private var visit: Guest? = null
+
+    /** What the slot for the call has. */
+    private var kept: Map<*, *>? = null
 
     private val isFinal get() = status == Status.SIGNED_OUT || status == Status.ERASED
 
     suspend fun start() {
+        try {
+            begin()
+        } catch (e: ApiException) {
+            if (!e.isTemporary) throw e
+        }
+    }
+
+    /** Is [start], but also throws if the phone could not learn the user's ID for now. */
+    private suspend fun begin() {
         if (isFinal) return
         val starting = started?.takeUnless { it.isCancelled } ?: running.async { open() }.also { started = it }
         try {
@@ -72,7 +90,9 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     }
 
     fun networkChanged() {
+        if (identity == null && status == Status.OFFLINE) running.launch { orNull { begin() } }
         inbox?.reconnect()
+        running.launch { outbox.flush() }
     }
 
     fun setAway(away: Boolean) {
@@ -86,9 +106,9 @@ internal class Session(private val mesh: Mesh, private val installation: Install
 
     suspend fun handlePush(push: Push): PushResult {
         try {
-            start()
+            begin()
             if (push.user != user || identity == null) return PushResult.OVER
-            if (push.type != Push.Type.RING || rings[push.callId] == null) confirm(push.callId)
+            confirm(push.callId) // An app that has slept may still show a ring that is over.
         } catch (e: ApiException) {
             return if (push.type == Push.Type.RING && e.code != ErrorCode.UNAUTHORIZED) PushResult.UNKNOWN else PushResult.OVER
         }
@@ -96,34 +116,43 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     }
 
     /** Returns the line for a call that [take] will ask for. */
-    suspend fun dial(shown: CurrentCall): Line {
+    suspend fun dial(shown: CurrentCall, id: String? = null): Line {
         val identity = ready()
         if (line != null) throw ApiException(ErrorCode.IN_CALL, "this device is in a call", "hang up first")
-        return newLine(identity, shown)
+        return newLine(identity, shown, id, randomId())
+    }
+
+    /** Is [dial] for a call that runs. */
+    suspend fun dialInto(id: String, muted: Boolean?): Line {
+        val record = calls[id]
+        return dial(CurrentCall(Phase.JOINING, record, muted = muted ?: (record == null || record.meeting || record.invitations.size > 2)), id)
     }
 
     /** Takes a call by a request, which returns null if the user has hung up before. */
     suspend fun take(line: Line, request: suspend (Line) -> Grant?) {
+        outbox.flush() // Whom the user has hung up on would be busy.
         val grant = try {
-            request(line) ?: return
+            (if (line.closed) null else request(line)) ?: return
         } catch (e: ApiException) {
+            val lost = e.code in setOf(ErrorCode.UNREACHABLE, ErrorCode.UNAVAILABLE, ErrorCode.IN_PROGRESS)
+            if (!guest && lost && (line.closed || line.phase == Phase.DIALING)) line.retract()
             line.fail(e)
             throw e
         }
         val id = grant.call.id
-        if (!line.closed) {
-            grant.guest?.let(::becomeGuest)
-            keep(mapOf("id" to id, "guest" to grant.guest?.user, "guest_token" to grant.guest?.token))
-        } else if (grant.guest != null) {
-            orNull { mesh.request(Request("POST", callPath(id, "leave"), token = grant.guest.token)) {} }
-            return
+        if (grant.guest != null) {
+            if (line.closed) return outbox.add(HangUp(id, "leave", token = grant.guest.token)).join()
+            becomeGuest(grant.guest)
         }
         line.begin(grant, calls[id])
     }
 
     /** Asks to come into a meeting, until its host has come. */
     suspend fun knock(line: Line, code: String, name: String?): Grant? {
-        if (guest) mesh.tokens.use(null)
+        if (guest) {
+            endVisit()
+            mesh.tokens.use(null)
+        }
         var failures = 0
         while (!line.closed) {
             try {
@@ -154,7 +183,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
         val ring = (if (id != null) rings[id] else rings.all.firstOrNull().takeIf { line == null })
             ?: throw ApiException(ErrorCode.NOT_RINGING, "no such call rings", "it has ended, or was answered on another device")
         line?.hangUp()
-        val line = newLine(identity, CurrentCall(Phase.JOINING, ring.record, prepare = ring.prepare), ring.record.id, ring.early)
+        val line = newLine(identity, CurrentCall(Phase.JOINING, ring.record, prepare = ring.prepare), ring.record.id, ring.leg, ring.early)
         try {
             line.accept(mapOf("prepared" to prepared))
         } catch (e: ApiException) {
@@ -172,9 +201,18 @@ internal class Session(private val mesh: Mesh, private val installation: Install
             if (ring != null) rings.dismiss(ring.record, user)
             line.hangUp()?.join()
         } else if (wanted != null) {
+            val told = outbox.add(HangUp(wanted, "decline", ring?.run { mapOf("device" to identity?.id, "leg" to leg, "round" to round) }.orEmpty()))
             if (ring != null) endRing(ring.record, EndReason.LEFT)
-            orNull { mesh.request(Request("POST", callPath(wanted, "decline"))) {} }
+            told.join()
         }
+    }
+
+    suspend fun connectionLost() {
+        line?.drop()?.join()
+    }
+
+    fun setMuted(muted: Boolean) {
+        line?.mute(muted)
     }
 
     suspend fun reconnect(): Connection {
@@ -195,11 +233,16 @@ internal class Session(private val mesh: Mesh, private val installation: Install
 
     fun held(): Line = line?.takeIf { it.held } ?: throw ApiException(ErrorCode.NOT_IN_CALL, "this device is in no call", "start, answer or join one first")
 
+    override fun tell(id: String?, verb: String, body: Map<String, Any?>) = outbox.add(HangUp(id, verb, body, visit?.token))
+
     override fun changed() {
+        val joinable = joinable()
+        if (visit != null && line == null && joinable.isEmpty()) endVisit()
+        keepCall()
         val ringing = rings.all.filter { it.record.id != line?.id }
         val ring = ringing.firstOrNull().takeIf { line == null }
         val incoming = ring?.run { CurrentCall(Phase.INCOMING, record, prepare = prepare, encryption = identity?.expected(record, user, early) ?: Encryption()) }
-        state.value = PhoneState(status, user.ifEmpty { null }, incoming ?: line?.view, ringing.filter { it !== ring }.map { it.record }, ended)
+        state.value = PhoneState(status, user.ifEmpty { null }, incoming ?: line?.view, ringing.filter { it !== ring }.map { it.record }, ended, joinable)
     }
 
     override fun ended(line: Line, end: EndedCall) {
@@ -208,32 +251,55 @@ internal class Session(private val mesh: Mesh, private val installation: Install
         ended = end
         // The inbox may not have said yet that the ring was answered.
         if (line.held && end.record?.invitationOf(user)?.state != Invitation.State.RINGING) rings[end.record?.id]?.let { rings.dismiss(it.record, user) }
-        keep(null)
-        if (guest) {
-            closeInbox()
-            status = Status.STOPPED
-        }
+        // A line that the mesh has ended by a refusal has only a record from before.
+        val stale = end.reason == EndReason.ENDED && end.record?.invitationOf(user)?.isIn == true
+        if (stale) calls.remove(line.id) else if (line.held) end.record?.let(::remember)
         changed()
     }
 
+    private fun joinable() = calls.values.filter { call ->
+        val own = call.invitationOf(user)
+        call.state == Call.State.ACTIVE && call.id != line?.id && own != null && (own.isIn || own.dropped) && !outbox.ends(call, own)
+    }.sortedByDescending { it.id }
+
     private suspend fun ready(): Identity {
-        if (identity == null) start()
+        if (identity == null) begin()
         return identity ?: throw ApiException(ErrorCode.SIGNED_OUT, "the phone has stopped", if (isFinal) "make a new Phone" else "start it again")
     }
 
     private suspend fun open() {
+        nextStart?.cancel()
         val located = running.launch { mesh.locate() }
-        if (!guest && user.isEmpty()) user = api.me().id
+        if (!guest && user.isEmpty()) identify()
         val loaded = installation.load(user)
-        val kept = installation.callOf(user).read()
+        val call = installation.callOf(user).read()
+        val unsent = installation.outboxOf(user).read()
         currentCoroutineContext().ensureActive()
         identity = loaded
-        val asGuest = kept?.let(::guestIn)
-        val resumed = kept?.text("id")?.takeIf { !guest || asGuest != null }?.let { newLine(loaded, CurrentCall(Phase.JOINING), it) }
+        outbox.open(installation.outboxOf(user), unsent)
+        kept = call?.all
+        val asGuest = call?.let(::guestIn).also { visit = it }
+        val resumed = call?.text("id")?.takeIf { !guest || asGuest != null }?.let {
+            newLine(loaded, CurrentCall(Phase.JOINING, muted = call.all["muted"] != false), it, call.text("leg"))
+        }
         resumed?.held = true
         if (guest && resumed != null) mesh.tokens.use(asGuest?.token)
         located.join()
+        running.launch { outbox.flush() }
         if (!guest) openInbox() else if (resumed?.closed == false) asGuest?.let(::becomeGuest)
+    }
+
+    /** Asks the mesh for the user's ID. If it cannot tell now, the phone is offline and starts again later. */
+    private suspend fun identify() {
+        try {
+            user = api.me().id
+            startFailures = 0
+        } catch (e: ApiException) {
+            status = if (e.isTemporary) Status.OFFLINE else if (status == Status.OFFLINE && e.code == ErrorCode.UNAUTHORIZED) Status.SIGNED_OUT else Status.STOPPED
+            if (e.isTemporary) nextStart = running.after(pauseAfter(startFailures++)) { running.launch { orNull { begin() } } }
+            changed()
+            throw e
+        }
     }
 
     private fun openInbox() {
@@ -250,9 +316,25 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     }
 
     private fun becomeGuest(guest: Guest) {
+        visit = guest
         user = guest.user
         mesh.tokens.use(guest.token)
         openInbox()
+    }
+
+    /** Ends a guest's part in a meeting. The phone can join the next. */
+    private fun endVisit() {
+        closeInbox()
+        visit = null
+        status = Status.STOPPED
+        calls.clear()
+    }
+
+    /** A guest's token ends with its call. */
+    private fun guestTokenEnded() {
+        calls.clear()
+        line?.close(EndReason.ENDED)
+        changed()
     }
 
     private fun shutDown(next: Status) {
@@ -261,7 +343,10 @@ internal class Session(private val mesh: Mesh, private val installation: Install
         running.cancel()
         running = mesh.scope.child()
         mesh.probe.stop()
+        outbox.stop()
         rings.clear()
+        calls.clear()
+        visit = null
         status = next
         line = null
         started = null
@@ -271,17 +356,17 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     }
 
     private fun inboxChanged(state: Inbox.State) {
-        if (guest && state == Inbox.State.SIGNED_OUT) {
-            line?.close(EndReason.ENDED) // The guest's call is over. The phone can join another.
-            return
-        }
+        if (guest && state == Inbox.State.SIGNED_OUT) return guestTokenEnded()
         if (state == Inbox.State.SIGNED_OUT || state == Inbox.State.ERASED) {
             mesh.scope.launch { installation.forget(user) }
             return shutDown(if (state == Inbox.State.ERASED) Status.ERASED else Status.SIGNED_OUT)
         }
         status = if (state == Inbox.State.OPEN) Status.ONLINE else Status.OFFLINE
         changed()
-        if (state == Inbox.State.OPEN) running.launch { mesh.refresh() }
+        if (state == Inbox.State.OPEN) {
+            running.launch { outbox.flush() }
+            running.launch { mesh.refresh() }
+        }
         // After a refusal, the answer to catchUp tells whether the token is the cause.
         if (state == Inbox.State.OPEN || (state == Inbox.State.REFUSED && catchingUp?.isActive != true)) {
             catchingUp?.cancel()
@@ -293,7 +378,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     private suspend fun catchUp() {
         var failures = 0
         while (true) {
-            val before = rings.all.map { it.record.id } + listOfNotNull(line?.takeIf { it.held }?.id)
+            val before = rings.all.map { it.record.id } + joinable().map { it.id } + listOfNotNull(line?.takeIf { it.held }?.id)
             try {
                 val live = api.history(live = true).calls
                 for (call in live.asReversed()) learn(call)
@@ -301,7 +386,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
             } catch (e: ApiException) {
                 if (e.code == ErrorCode.UNAUTHORIZED) {
                     // A call goes on without the user's token.
-                    if (guest) line?.close(EndReason.ENDED) else if (line?.connection == null) shutDown(Status.SIGNED_OUT)
+                    if (guest) guestTokenEnded() else if (line?.connection == null) shutDown(Status.SIGNED_OUT)
                     return
                 }
             }
@@ -317,8 +402,10 @@ internal class Session(private val mesh: Mesh, private val installation: Install
         } catch (e: ApiException) {
             val unknown = e.code == ErrorCode.NO_CALL || e.code == ErrorCode.INVALID
             if (!unknown && (listed || e.code != ErrorCode.DATABASE_AWAY)) throw e
+            calls.remove(id)
             rings[id]?.let { endRing(it.record, EndReason.MISSED) }
             if (unknown) line?.takeIf { it.held && it.id == id }?.close(EndReason.ENDED)
+            changed()
         }
     }
 
@@ -342,15 +429,19 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     /** Takes a state of any call of the user. */
     private fun learn(next: Call, ringsForMs: Long? = null) {
         if (identity == null) return
-        val call = newer(calls.remove(next.id), next)
-        calls[call.id] = call
-        if (calls.size > MAX_REMEMBERED) calls.remove(calls.keys.first())
+        val call = remember(next)
         val own = call.invitationOf(user)
-        if (own?.state == Invitation.State.RINGING) rings.add(call, own, ringsForMs)
+        if (own?.state == Invitation.State.RINGING && !outbox.ends(call, own)) rings.add(call, own, ringsForMs)
         else if (rings[call.id] != null) endRing(call, endReason(call, user, taken = false))
         val taken = line?.takeIf { it.id == call.id }
         if (taken != null) taken.update(call) else takeEarlyKey(call)
         changed()
+    }
+
+    /** Returns the latest state of the call. */
+    private fun remember(next: Call) = newer(calls.remove(next.id), next).also {
+        calls[it.id] = it
+        if (calls.size > MAX_REMEMBERED) calls.remove(calls.keys.first())
     }
 
     private fun takeEarlyKey(call: Call) {
@@ -370,13 +461,19 @@ internal class Session(private val mesh: Mesh, private val installation: Install
         changed()
     }
 
-    private fun newLine(identity: Identity, shown: CurrentCall, id: String? = null, early: EarlyKey? = null) = Line(mesh, identity, this, shown, id, early).also {
-        line = it
-        if (id != null && !guest) keep(mapOf("id" to id))
-        changed()
-    }
+    private fun newLine(identity: Identity, shown: CurrentCall, id: String?, leg: String?, early: EarlyKey? = null) =
+        Line(mesh, identity, this, shown, id, leg, early).also {
+            line = it
+            changed()
+        }
 
-    private fun keep(call: Map<String, Any?>?) {
+    /** Stores what the next start needs to return to the call. */
+    private fun keepCall() {
+        val call = line?.takeIf { it.id != null && (!guest || visit != null) }?.run {
+            mapOf("id" to id, "leg" to leg, "muted" to muted, "guest" to visit?.user, "guest_token" to visit?.token)
+        }
+        if (identity == null || call == kept) return
+        kept = call
         val slot = installation.callOf(user)
         mesh.scope.launch { slot.write(call) }
     }

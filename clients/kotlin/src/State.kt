@@ -11,6 +11,8 @@ public data class PhoneState(
     val waiting: List<Call> = emptyList(),
     /** How the last call that was current has ended. */
     val ended: EndedCall? = null,
+    /** The running calls that [Phone.joinCall] brings to this device: the user is in them on another one, or has dropped out. */
+    val joinable: List<Call> = emptyList(),
 ) {
     /**
      * ONLINE while the inbox is open, and OFFLINE while the phone tries to open it. SIGNED_OUT and ERASED are final. A guest's phone is STOPPED outside
@@ -22,7 +24,7 @@ public data class PhoneState(
 /**
  * ```
  * DIALING → OUTGOING → ACTIVE          a call that this device starts
- * INCOMING → JOINING → ACTIVE          a call that it answers, or returns to after a restart
+ * INCOMING → JOINING → ACTIVE          a call that it answers, takes with joinCall, or returns to after a restart
  * JOINING → EARLY → WAITING → ACTIVE   a meeting: EARLY until its host has come, and WAITING until a host admits the user
  * ```
  */
@@ -40,10 +42,12 @@ public data class CurrentCall(
     /** Set in the phases OUTGOING and ACTIVE. */
     val connection: Connection? = null,
     val encryption: Encryption = Encryption(),
+    /** The microphone is to be off. Only [Phone.setMuted] turns it on again, so the app can apply this after every change and every reconnection. */
+    val muted: Boolean = false,
 )
 
-/** The end of a call. No two are equal, so that a collector sees each. */
-public class EndedCall(public val reason: EndReason, public val record: Call? = null, public val error: ApiException? = null) {
+/** The end of a call. No two are equal, so that a collector sees each. [moved] says that this device had the call, and another of the user has taken it. */
+public class EndedCall(public val reason: EndReason, public val record: Call? = null, public val error: ApiException? = null, public val moved: Boolean = false) {
     override fun toString(): String = "EndedCall(reason=$reason, call=${record?.id}, error=${error?.code})"
 }
 
@@ -67,7 +71,7 @@ public enum class EndReason {
     /** The user has not answered a ring. */
     MISSED,
 
-    /** The user has answered on another device. */
+    /** The user has answered on another device, or has moved the call there. */
     ANSWERED_ELSEWHERE,
 
     /** A host has put the user out. */
@@ -79,7 +83,7 @@ public enum class EndReason {
     /** The phone requires encryption, which the call lacks. */
     UNENCRYPTED,
 
-    /** It has an error, unless the mesh has lost the call. */
+    /** It has an error, unless the mesh has lost the call or the user has dropped out. */
     FAILED,
 }
 
@@ -90,6 +94,7 @@ internal fun endReason(call: Call, user: String, taken: Boolean): EndReason {
     return when {
         own?.removed == true -> if (accepted) EndReason.REMOVED else EndReason.DENIED
         !taken -> if (accepted) EndReason.ANSWERED_ELSEWHERE else if (own?.state == Invitation.State.DECLINED) EndReason.LEFT else EndReason.MISSED
+        own?.dropped == true -> EndReason.FAILED
         call.outcome == Call.Outcome.DECLINED -> EndReason.DECLINED
         call.outcome == Call.Outcome.BUSY -> EndReason.BUSY
         call.outcome == Call.Outcome.FAILED -> EndReason.FAILED

@@ -4,6 +4,10 @@ package meridian.client
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Deferred
 import kotlinx.coroutines.async
+import kotlinx.coroutines.withTimeout
+
+/** A source that takes longer is asked again. */
+private const val DEADLINE_MS = 10_000L
 
 /** Gets a user's token, as from the app's backend. [ProviderTokens] is one. */
 public fun interface TokenSource {
@@ -34,7 +38,8 @@ internal class Tokens(private var source: TokenSource?, private val scope: Corou
 
     private fun ask(renew: Boolean) = scope.async {
         val token = try {
-            source?.token(renew)
+            val answer = scope.async { source?.token(renew) } // It goes on after the deadline.
+            withTimeout(DEADLINE_MS) { answer.await() }
         } catch (e: Exception) {
             throw e as? ApiException ?: ApiException(ErrorCode.UNREACHABLE, "the app could not get a token: ${e.message}", cause = e)
         }

@@ -37,12 +37,25 @@ public data class Person(val user: String, val name: String)
 public data class CallPage(val calls: List<Call>, val next: String?)
 
 /** A link to a meeting, or into one [call]. Whoever has its [code] may ask to come in. A node's page opens it at `/#join=CODE`. */
-public data class Link(val id: String, val code: String, val title: String?, val call: String?, val createdAt: Instant?, val expiresAt: Instant?) {
+public data class Link(
+    val id: String,
+    val code: String,
+    val title: String?,
+    val call: String?,
+    val createdAt: Instant?,
+    val expiresAt: Instant?,
+    /** The users who host its meetings besides its owner. */
+    val hosts: List<String> = emptyList(),
+    val admission: Admission = Admission.HOSTS,
+) {
+    /** Who comes in without waiting. USERS are all who are signed in. */
+    public enum class Admission { HOSTS, USERS, ANYBODY, UNKNOWN }
+
     override fun toString(): String = "Link(id=$id, title=$title, call=$call, expiresAt=$expiresAt)"
 }
 
-/** What a link leads to. */
-public data class Meeting(val title: String?, val hostName: String, val running: Boolean)
+/** What a link leads to. If it is [open], a guest is seen and heard without a host's decision. */
+public data class Meeting(val title: String?, val hostName: String, val running: Boolean, val open: Boolean = false)
 
 /** The [receipt] of an erasure. [recordings] still have the user. Erase again while there are [webhookEventsWaiting] or [nodesNotReached]. */
 public data class Erasure(
@@ -71,7 +84,10 @@ internal fun userIn(f: Fields) = User(
     f.children("devices").map { Device(it.required("id"), it.choice<Device.Service>("service")) },
 )
 
-internal fun linkIn(f: Fields) = Link(f.required("id"), f.required("code"), f.text("title"), f.text("call"), f.time("created_at"), f.time("expires_at"))
+internal fun linkIn(f: Fields) = Link(
+    f.required("id"), f.required("code"), f.text("title"), f.text("call"), f.time("created_at"), f.time("expires_at"), f.texts("hosts"),
+    f.choice<Link.Admission>("admission") ?: Link.Admission.HOSTS,
+)
 
 internal fun erasureIn(f: Fields) =
     Erasure(f.required("receipt"), f.time("erased_at"), f.texts("recordings"), f.long("webhook_events_waiting") ?: 0, f.texts("nodes_not_reached"))

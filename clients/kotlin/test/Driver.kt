@@ -9,6 +9,7 @@ import kotlin.system.exitProcess
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.asCoroutineDispatcher
+import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.launch
 import meridian.client.*
 
@@ -38,6 +39,7 @@ private suspend fun perform(c: Fields): Any? {
     if (c.text("do") == "create") return create(c)
     val phone = phones.getValue(c.required("phone"))
     val users = c.texts("users").takeIf { c.all["users"] != null }
+    val hosts = c.texts("hosts").takeIf { c.all["hosts"] != null }
     return when (val verb = c.text("do")) {
         "start" -> phone.start()
         "stop" -> phone.stop()
@@ -47,7 +49,10 @@ private suspend fun perform(c: Fields): Any? {
         "endForAll" -> phone.endForAll()
         "setAway" -> phone.setAway(c.flag("away"))
         "call" -> phone.call(c.texts("to"), c.flag("video"), c.text("metadata"))
-        "join" -> phone.join(c.required("code"), c.text("name"))
+        "join" -> phone.join(c.required("code"), c.text("name"), c.flag("muted"))
+        "joinCall" -> phone.joinCall(c.required("call"), c.all["muted"] as? Boolean)
+        "setMuted" -> phone.setMuted(c.flag("muted"))
+        "connectionLost" -> phone.connectionLost()
         "prepare" -> phone.prepare()
         "answer" -> phone.answer(c.text("call"))
         "hangUp" -> phone.hangUp(c.text("call"))
@@ -69,7 +74,8 @@ private suspend fun perform(c: Fields): Any? {
         "demoToken" -> phone.api.demoToken(c.required("user"))
         "me" -> phone.api.me().run { mapOf("id" to id, "devices" to devices.map { mapOf("id" to it.id, "service" to it.service) }) }
         "history" -> phone.api.history().calls.map(::json)
-        "createLink" -> phone.api.createLink(c.text("title"), c.text("call")).run { mapOf("id" to id, "code" to code) }
+        "createLink" -> json(phone.api.createLink(c.text("title"), c.text("call"), hosts = hosts, admission = c.choice<Link.Admission>("admission")))
+        "changeLink" -> json(phone.api.changeLink(c.required("link"), hosts, c.choice<Link.Admission>("admission")))
         "withdrawLink" -> phone.api.withdrawLink(c.required("link"))
         "checkLink" -> phone.api.checkLink(c.required("code")).run { mapOf("title" to title, "host_name" to hostName, "running" to running) }
         else -> error("unknown command $verb")
@@ -81,9 +87,11 @@ private suspend fun create(c: Fields) {
     val urls = c.texts("urls")
     val storage = storages.getOrPut(c.required("storage")) { MemoryStorage() }
     val tokens = ArrayDeque(c.texts("tokens"))
+    var hangs = c.flag("tokenHangs")
     val source = c.child("provider")?.let { p ->
         ProviderTokens(urls, storage).apply { signIn(p.required("code"), p.required("redirectUri"), p.required("codeVerifier")) }
     } ?: TokenSource { renew ->
+        if (hangs.also { hangs = false }) awaitCancellation()
         if (renew) tokens.removeFirstOrNull()
         tokens.firstOrNull()
     }.takeIf { c.all["tokens"] != null }
@@ -106,14 +114,14 @@ private fun addressIn(f: Fields): PushAddress = when (f.text("service")) {
 
 private fun json(state: PhoneState) = with(state) {
     mapOf(
-        "status" to status, "user" to user, "call" to call?.let(::json), "waiting" to waiting.map(::json),
-        "ended" to ended?.run { mapOf("reason" to reason, "record" to record?.let(::json), "error" to error?.let { mapOf("code" to it.code) }) },
+        "status" to status, "user" to user, "call" to call?.let(::json), "waiting" to waiting.map(::json), "joinable" to joinable.map(::json),
+        "ended" to ended?.run { mapOf("reason" to reason, "moved" to moved, "record" to record?.let(::json), "error" to error?.let { mapOf("code" to it.code) }) },
     )
 }
 
 private fun json(call: CurrentCall) = with(call) {
     mapOf(
-        "phase" to phase, "to" to to.ifEmpty { null }, "record" to record?.let(::json), "prepare" to prepare?.let(::json), "connection" to connection?.let(::json),
+        "phase" to phase, "muted" to muted, "to" to to.ifEmpty { null }, "record" to record?.let(::json), "prepare" to prepare?.let(::json), "connection" to connection?.let(::json),
         "encryption" to with(encryption) {
             mapOf(
                 "status" to status, "reason" to reason, "users" to users, "code" to code, "newDevices" to newDevices, "sendWith" to sendWith, "plain" to plain,
@@ -123,16 +131,18 @@ private fun json(call: CurrentCall) = with(call) {
     )
 }
 
+private fun json(link: Link) = with(link) { mapOf("id" to id, "code" to code, "hosts" to hosts, "admission" to admission) }
+
 private fun json(connection: Connection) = mapOf("url" to connection.url, "token" to connection.token)
 
 private fun json(call: Call) = with(call) {
     mapOf(
-        "id" to id, "state" to state, "from" to from, "video" to video, "metadata" to metadata, "title" to title, "locked" to locked, "outcome" to outcome,
+        "id" to id, "state" to state, "version" to version, "from" to from, "video" to video, "metadata" to metadata, "title" to title, "locked" to locked, "outcome" to outcome,
         "askers" to askers.map { mapOf("user" to it.user, "public_key" to it.publicKey, "sealed" to it.sealed) }.takeIf { it.isNotEmpty() },
         "invitations" to invitations.map {
             mapOf(
                 "user" to it.user, "name" to it.name, "state" to it.state, "left_at" to it.leftAt?.toString(), "host" to it.host, "guest" to it.guest,
-                "kept_muted" to it.keptMuted, "hand_raised_at" to it.handRaisedAt?.toString(),
+                "kept_muted" to it.keptMuted, "hand_raised_at" to it.handRaisedAt?.toString(), "leg" to it.leg, "dropped" to it.dropped,
             )
         },
     )

@@ -86,7 +86,7 @@ fun Suite.phones(scratch: File) {
         collector.cancel()
     }
     virtual("phone: cancelling call() leaves the call that the mesh names afterwards") { time ->
-        val mesh = FakeMesh { if (it.url.endsWith("/v1/calls")) HttpResponse(201, OUTGOING).also { delay(1000) } else null }
+        val mesh = FakeMesh { if (it.url.endsWith("/v1/calls")) HttpResponse(201, OUTGOING).also { delay(1000) } else HttpResponse(200, OUTGOING).takeIf { _ -> it.method == "POST" } }
         val phone = mesh.phone(time).online()
         same(null, withTimeoutOrNull(500) { phone.call(listOf("alice")) })
         delay(1)

@@ -1,7 +1,7 @@
 // The routes of the calls API that keep no state on the device. Every method throws ApiError.
 import { Mesh } from './mesh.js'
 import { Tokens, type TokenSource } from './tokens.js'
-import type { AppInfo, Call, Erasure, Link, Measured, Meeting, Presence, Settings, User } from './types.js'
+import type { AppInfo, Call, Erasure, Link, LinkRules, Measured, Meeting, Presence, Settings, User } from './types.js'
 
 export const callPath = (id: string, verb = '') => `/v1/calls/${encodeURIComponent(id)}${verb && `/${verb}`}`
 
@@ -63,12 +63,17 @@ export class Api {
   }
 
   /** Makes a link to a meeting of the user, or with call into that running call. */
-  createLink(terms: { title?: string; call?: string; expires_in_s?: number } = {}): Promise<Link> {
+  createLink(terms: { title?: string; call?: string; expires_in_s?: number } & LinkRules = {}): Promise<Link> {
     return this.mesh.request('POST', '/v1/links', { body: terms, once: true })
   }
 
   async links(): Promise<Link[]> {
     return (await this.mesh.request<{ links: Link[] }>('GET', '/v1/links')).links
+  }
+
+  /** What is missing in rules stays. */
+  changeLink(id: string, rules: LinkRules): Promise<Link> {
+    return this.mesh.request('PUT', `/v1/links/${encodeURIComponent(id)}`, { body: rules })
   }
 
   async withdrawLink(id: string): Promise<void> {

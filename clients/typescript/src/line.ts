@@ -4,8 +4,9 @@ import { CallEncryption, type EncryptionDeps, expected } from './encryption.js'
 import { ApiError, isTemporary } from './errors.js'
 import { pauseAfter } from './inbox.js'
 import type { Connection, Mesh } from './mesh.js'
+import type { HangUp } from './outbox.js'
 import { type CurrentCall, type EndedCall, endReason, newer, type Phase } from './state.js'
-import { type Call, invitationOf, isIn } from './types.js'
+import { type Call, type Invitation, invitationOf, isIn } from './types.js'
 
 export interface LineDeps extends Pick<EncryptionDeps, 'device' | 'known' | 'required' | 'early'> {
   mesh: Mesh
@@ -13,34 +14,51 @@ export interface LineDeps extends Pick<EncryptionDeps, 'device' | 'known' | 'req
   /** A guest has an ID only after joining. */
   user(): string
   changed(): void
+  /** Sends a hang-up until a node confirms it. It resolves after the first try. */
+  tell(hangUp: HangUp): Promise<void>
   /** Called once. */
   ended(end: EndedCall): void
 }
 
+/** How a line begins. id is missing until the mesh has named the call, and leg if an earlier release of the library has taken it. */
+export interface Beginning extends Pick<CurrentCall, 'phase' | 'to' | 'prepare' | 'record' | 'muted'> {
+  id?: string
+  leg?: string
+}
+
 export class Line {
+  phase: Phase
+  id?: string
+  muted: boolean
   record?: Call
   connection?: Connection
   closed = false
   /** The mesh has given the call, or a place in its waiting room, to this device. */
   held = false
+  /** How the mesh named this device when it gave it the call. */
+  private tag?: string
   private encryption?: CallEncryption
   private connecting = false
   private failures = 0
   private timer?: ReturnType<typeof setTimeout>
 
-  /** id is missing until the mesh has named the call. */
-  constructor(private readonly deps: LineDeps, public phase: Phase, public id?: string, private readonly shown: Pick<CurrentCall, 'to' | 'prepare'> = {}) {}
+  constructor(private readonly deps: LineDeps, readonly beginning: Beginning) {
+    this.phase = beginning.phase
+    this.id = beginning.id
+    this.record = beginning.record // An app that saw the call without it would drop the connection that it has prepared.
+    this.muted = beginning.muted ?? false
+  }
 
   get view(): CurrentCall {
-    const { record, connection, deps } = this
+    const { record, connection, muted, deps, beginning } = this
     const phase = !connection ? this.phase : record?.state === 'ringing' ? 'outgoing' : 'active'
     const encryption = this.encryption?.state ?? expected(record, { ...deps, user: deps.user() })
-    return { phase, record, connection, encryption, to: record ? undefined : this.shown.to, prepare: this.shown.prepare }
+    return { phase, record, connection, encryption, muted, to: record ? undefined : beginning.to, prepare: beginning.prepare }
   }
 
   /** What a request that takes a call says of this device. */
   get introduction() {
-    return { device: this.deps.deviceId, public_key: this.deps.device?.publicKey }
+    return { device: this.deps.deviceId, leg: this.beginning.leg, public_key: this.deps.device?.publicKey }
   }
 
   /** Takes the answer to a request that starts, accepts or joins the call. latest is the same call from the inbox, which may have been faster. */
@@ -49,6 +67,7 @@ export class Line {
     const { held } = this
     this.id = answer.id
     this.held = true
+    this.tag ??= invitationOf(answer, this.deps.user())?.device_tag
     if (this.closed) return held ? undefined : this.tell('leave') // The user hung up before the mesh gave the call to this device.
     this.connecting = true
     this.update(latest ? newer(withoutTokens(answer), latest) : withoutTokens(answer))
@@ -62,7 +81,8 @@ export class Line {
   async accept(options: { prepared?: boolean; keep_other_calls?: boolean } = { keep_other_calls: true }): Promise<void> {
     const { mesh } = this.deps
     const answer = await mesh.request<Call>('POST', callPath(this.id!, 'accept'), { query: { region: mesh.region }, body: { ...this.introduction, ...options } })
-    if (!answer.participant_token && isIn(invitationOf(answer, this.deps.user()))) throw new ApiError('unavailable', 'the node has named no edge for the call', 'try again')
+    const own = invitationOf(answer, this.deps.user())
+    if (!answer.participant_token && isIn(own) && !this.isReplaced(own!)) throw new ApiError('unavailable', 'the node has named no edge for the call', 'try again')
     await this.begin(answer)
   }
 
@@ -73,13 +93,20 @@ export class Line {
     const user = this.deps.user()
     const own = invitationOf(record, user)
     if (!this.held) return this.deps.changed() // The answer to the request decides.
-    if (own?.state === 'waiting') this.phase = 'waiting'
-    else if (!isIn(own)) return this.close({ reason: endReason(record, user, true) })
+    if (!own || (own.state !== 'waiting' && !isIn(own))) return this.close({ reason: endReason(record, user, true) })
+    if (this.isReplaced(own)) return this.close({ reason: 'answered_elsewhere', moved: true })
+    this.muted ||= own.kept_muted ?? false
+    if (own.state === 'waiting') this.phase = 'waiting'
     else {
       this.encrypt(record, user)
       if (!this.connection) void this.connect()
     }
     if (!this.closed) this.deps.changed()
+  }
+
+  setMuted(muted: boolean): void {
+    this.muted = muted || Boolean(this.record && invitationOf(this.record, this.deps.user())?.kept_muted)
+    this.deps.changed()
   }
 
   /** Sends a request about the call, and takes its result. Throws ApiError. */
@@ -95,10 +122,23 @@ export class Line {
     return told
   }
 
+  /** Leaves so that the user can come back. Never rejects. */
+  drop(): Promise<void> {
+    if (!this.held || !this.beginning.leg) return this.hangUp('failed')
+    const told = this.closed ? Promise.resolve() : this.tell('leave', true)
+    this.close({ reason: 'failed' })
+    return told
+  }
+
+  /** Takes back a request whose answer was lost, in case it has reached the mesh. */
+  retract(): void {
+    void this.tell('leave')
+  }
+
   fail(err: unknown): void {
     const error = err instanceof ApiError ? err : undefined
     const reasons = { answered_elsewhere: 'answered_elsewhere', removed: 'removed', ended: 'ended', no_call: 'ended', not_ringing: this.held ? 'ended' : 'missed' } as const
-    this.close({ reason: reasons[error?.code as keyof typeof reasons] ?? 'failed', error })
+    this.close({ reason: reasons[error?.code as keyof typeof reasons] ?? 'failed', error, moved: (this.held && error?.code === 'answered_elsewhere') || undefined })
   }
 
   /** Ends the line on this device only. */
@@ -108,6 +148,11 @@ export class Line {
     clearTimeout(this.timer)
     this.encryption?.stop()
     this.deps.ended({ ...end, record: this.record })
+  }
+
+  /** A device with an earlier release of the library has no leg, and a node of an earlier release shows none. */
+  private isReplaced({ leg, device_tag }: Invitation): boolean {
+    return leg ? leg !== this.beginning.leg : this.tag !== undefined && device_tag !== this.tag
   }
 
   private encrypt(record: Call, user: string): void {
@@ -132,9 +177,9 @@ export class Line {
     }
   }
 
-  /** If the mesh does not get this, it notices by itself that the device has gone. */
-  private async tell(verb: 'leave' | 'decline'): Promise<void> {
-    await this.deps.mesh.request('POST', callPath(this.id!, verb)).catch(() => undefined)
+  private tell(verb: HangUp['verb'], dropped?: true): Promise<void> {
+    const round = verb === 'decline' && this.record ? invitationOf(this.record, this.deps.user())?.round : undefined
+    return this.deps.tell({ id: this.id, verb, body: { device: this.deps.deviceId, leg: this.beginning.leg, round, dropped } })
   }
 }
 

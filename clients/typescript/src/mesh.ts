@@ -2,7 +2,7 @@
 import { type Edge, type EdgeList, firstReady, listIn, listRequest, request, urlOf } from './edges.js'
 import { ApiError, hasCode } from './errors.js'
 import { byFigures, measure } from './probe.js'
-import { randomId } from './storage.js'
+import { randomId, type Slot } from './storage.js'
 import type { Tokens } from './tokens.js'
 import type { Refusal } from './types.js'
 
@@ -19,6 +19,14 @@ export interface Request {
   once?: boolean
   /** The route takes no token. */
   open?: boolean
+  /** A token in place of the user's. */
+  token?: string
+}
+
+/** The nodes that some URLs have led to. Those of other URLs may belong to another mesh, and must get no token. */
+export interface KnownNodes {
+  urls: string
+  nodes: string[]
 }
 
 /** A node needs up to six seconds to find the successor of a node that has failed. */
@@ -39,8 +47,11 @@ export class Mesh {
   base: string
   private readonly seeds: string[]
   private list: EdgeList = { edges: [] }
+  /** The nodes of the last run, until one has given the present list. */
+  private former: string[] = []
+  private recalled?: Promise<void>
 
-  constructor(urls: string | string[], readonly tokens: Tokens, readonly region?: string) {
+  constructor(urls: string | string[], readonly tokens: Tokens, readonly region?: string, private readonly known?: Slot<KnownNodes>) {
     this.seeds = [urls].flat().map(baseOf)
     const wrong = this.seeds[0] === undefined ? '' : this.seeds.find((url) => !/^https?:\/\/[^/]/.test(url))
     if (wrong !== undefined) throw new TypeError(`"${wrong}" is not the URL of a node: write it as https://call.example.org`)
@@ -65,6 +76,8 @@ export class Mesh {
     const next = this.region ? { edges: list.edges } : list
     await measure(next)
     this.list = next
+    this.former = []
+    void this.known?.write({ urls: this.seeds.join(' '), nodes: this.bases() })
     return true
   }
 
@@ -89,15 +102,17 @@ export class Mesh {
   }
 
   /** Sends a request, to one node after the other until one decides it, and returns its JSON. A refused token is renewed once. Throws ApiError. */
-  async request<T>(method: string, path: string, { query, body, once, open }: Request = {}): Promise<T> {
+  async request<T>(method: string, path: string, { query, body, once, open, token: given }: Request = {}): Promise<T> {
     const text = body && JSON.stringify(body)
     const headers = { ...(text && { 'Content-Type': 'application/json' }), ...(once && { 'Idempotency-Key': randomId() }) }
     const keepalive = method !== 'GET' && (text?.length ?? 0) < maxKeepaliveBytes // lets a call be left while its page closes
     const send = (token?: string) =>
       this.send<T>(path + queryOf(query), { method, body: text, keepalive, headers: { ...headers, ...(token && { Authorization: `Bearer ${token}` }) } })
-    const token = open ? undefined : await this.tokens.get()
+    await (this.recalled ??= this.recall())
+    if (open || given) return send(given)
+    const token = await this.tokens.get()
     return send(token).catch(async (err: ApiError) => {
-      const next = err.status === 401 && !open ? await this.tokens.renew(token) : undefined
+      const next = err.status === 401 ? await this.tokens.renew(token) : undefined
       if (!next || next === token) throw err
       return send(next)
     })
@@ -122,8 +137,13 @@ export class Mesh {
     throw problem
   }
 
+  private async recall(): Promise<void> {
+    const kept = await this.known?.read()
+    if (kept?.urls === this.seeds.join(' ') && Array.isArray(kept.nodes)) this.former = kept.nodes.filter((url) => typeof url === 'string')
+  }
+
   private bases(): string[] {
-    return [...new Set([...this.edges.map((e) => baseOf(/^https?:/.test(e.http ?? '') ? e.http! : e.url)), ...this.seeds])]
+    return [...new Set([...this.edges.map((e) => baseOf(/^https?:/.test(e.http ?? '') ? e.http! : e.url)), ...this.seeds, ...this.former])]
   }
 }
 

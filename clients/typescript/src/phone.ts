@@ -5,25 +5,26 @@ import { type EarlyKey, expected, openEarly } from './encryption.js'
 import { ApiError, hasCode, isTemporary } from './errors.js'
 import { Inbox, type InboxEvents, pauseAfter, type SocketClass } from './inbox.js'
 import { DeviceKey, KnownDevices } from './keys.js'
-import { Line, type LineDeps } from './line.js'
+import { type Beginning, Line, type LineDeps } from './line.js'
 import { type Connection, Mesh } from './mesh.js'
+import { type HangUp, Outbox } from './outbox.js'
 import { readPush } from './push.js'
 import { Rings } from './rings.js'
-import { type CurrentCall, type EndedCall, endReason, newer, type Phase, type PhoneState } from './state.js'
+import { type CurrentCall, type EndedCall, endReason, newer, type PhoneState } from './state.js'
 import { defaultStorage, randomId, Slot, type Storage } from './storage.js'
 import { Tokens, type TokenSource } from './tokens.js'
-import { type Call, type InboxMessage, invitationOf, type PushAddress } from './types.js'
+import { type Call, type InboxMessage, invitationOf, isIn, type PushAddress } from './types.js'
 
 export interface PhoneOptions {
   /** The mesh's name, or the URLs of some nodes. The phone learns the others from the first that answers. */
   urls: string | string[]
   /** Without it the phone is a guest's, and can only join meetings. */
   token?: TokenSource
-  /** The user's ID. Without it the phone asks the mesh, which needs its database. */
+  /** The user's ID. Without it the phone asks the mesh, and is offline while that or its database is away. */
   user?: string
   /** The same for the life of the installation. Default: a random one, which is kept in storage. */
   device?: string
-  /** Keeps the device's ID and key, and the keys that it has seen. Default: localStorage, or else memory. */
+  /** Keeps the device's ID and key, the keys and nodes that it has seen, and hang-ups that wait. Default: localStorage, or else memory. */
   storage?: Storage
   /** Keeps the current call, so that start returns to it. Default: storage. A page gives sessionStorage, so that only its own tab does. */
   callStorage?: Storage
@@ -38,6 +39,8 @@ export interface PhoneOptions {
 /** What a phone needs to return to its call. */
 interface Kept {
   id: string
+  leg?: string
+  muted?: boolean
   guest?: { user: string; token: string }
 }
 
@@ -51,12 +54,13 @@ export class Phone {
   private readonly mesh: Mesh
   private readonly storage: Storage
   private readonly Socket: SocketClass
+  private readonly outbox: Outbox
   private readonly rings = new Rings((call) => this.endRing(call, 'missed'))
   /** The latest state of the latest calls. */
   private readonly calls = new Map<string, Call>()
   private readonly listeners = new Set<(state: PhoneState) => void>()
   private readonly readers = new Set<(message: InboxMessage) => void>()
-  private current: PhoneState = { status: 'stopped', waiting: [] }
+  private current: PhoneState = { status: 'stopped', waiting: [], joinable: [] }
   private status: PhoneState['status'] = 'stopped'
   private user: string
   private away = false
@@ -68,13 +72,21 @@ export class Phone {
   private running = new AbortController()
   private inbox?: Inbox
   private line?: Line
-  private catchUpTimer?: ReturnType<typeof setTimeout>
+  private guest?: Kept['guest']
+  /** What the slot for the call has, as JSON. */
+  private keptText?: string
+  private startFailures = 0
+  /** For the next try to start, or to catch up. */
+  private timer?: ReturnType<typeof setTimeout>
 
   /** Throws TypeError for a wrong option. */
   constructor(private readonly options: PhoneOptions) {
-    this.mesh = new Mesh(options.urls, new Tokens(options.token), options.region)
+    const storage = options.storage ?? defaultStorage()
+    // A guest leaves nothing behind that would outlast the call's storage.
+    this.storage = options.token ? storage : (options.callStorage ?? storage)
+    this.mesh = new Mesh(options.urls, new Tokens(options.token), options.region, new Slot(this.storage, 'meridian.nodes'))
     this.api = new Api(this.mesh)
-    this.storage = options.storage ?? defaultStorage()
+    this.outbox = new Outbox(this.mesh, () => this.user, (call) => (call ? this.learn(call) : this.show()))
     this.user = options.user ?? ''
     this.Socket = options.WebSocket ?? globalThis.WebSocket
     if (!this.Socket) throw new TypeError('this platform has no WebSocket: pass that of the package ws as the option WebSocket')
@@ -97,14 +109,14 @@ export class Phone {
   }
 
   /**
-   * Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in. It does not wait for the inbox. The
-   * methods for calls start the phone themselves. Throws ApiError only if the option user is missing, and the mesh does not tell.
+   * Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in. It does not wait for the inbox,
+   * and keeps trying without a network. The methods for calls start the phone themselves. Throws ApiError only if the option user is missing, and the
+   * mesh refuses the token.
    */
-  start(): Promise<void> {
-    return (this.started ??= this.open().catch((err: unknown) => {
-      this.started = undefined
-      throw err
-    }))
+  async start(): Promise<void> {
+    await this.ready().catch((err: unknown) => {
+      if (!isTemporary(err)) throw err
+    })
   }
 
   /** Closes the inbox. It does not hang up: the next start returns to the call, if that comes before the mesh misses the device. */
@@ -123,7 +135,9 @@ export class Phone {
 
   /** Tell the phone when the system reports another network. In a browser it notices by itself. */
   networkChanged(): void {
+    if (!this.device && this.status === 'offline') this.ready().catch(() => undefined)
     this.inbox?.reconnect()
+    void this.outbox.flush()
   }
 
   /** Tell the phone when the app goes to the background, and when it returns. In a browser it notices by itself. */
@@ -150,11 +164,9 @@ export class Phone {
     const push = readPush(payload)
     if (!push) return 'over'
     try {
-      await this.start()
+      await this.ready()
       if (push.user !== this.user) return 'over'
-      const known = this.rings.get(push.callId)
-      if (push.type === 'ring' && known) return 'ringing'
-      await this.confirm(push.callId)
+      await this.confirm(push.callId) // An app that has slept may still show a ring that is over.
     } catch (err) {
       return push.type === 'ring' && !hasCode(err, 'unauthorized') ? 'unknown' : 'over'
     }
@@ -164,17 +176,20 @@ export class Phone {
   /** Rings one or more users. It resolves when the call is outgoing or has ended. Throws ApiError. */
   async call(to: string | string[], { video = false, metadata }: { video?: boolean; metadata?: string } = {}): Promise<void> {
     const users = [to].flat()
-    await this.take('dialing', { to: users }, (line) =>
+    await this.take({ phase: 'dialing', to: users }, (line) =>
       this.mesh.request('POST', '/v1/calls', { query: { region: this.mesh.region }, body: { to: users, video, metadata, ...line.introduction }, once: true }))
   }
 
   /**
    * Asks to come into the meeting behind the code of a link. A guest gives a name. It resolves when the user waits or is in, which may be long if the
-   * host has not come. Throws ApiError.
+   * host has not come. If the user is in the meeting on another device, it moves here. Throws ApiError.
    */
-  async join(code: string, { name }: { name?: string } = {}): Promise<void> {
-    await this.take('joining', {}, async (line) => {
-      if (!this.options.token) this.mesh.tokens.use(undefined)
+  async join(code: string, { name, muted }: { name?: string; muted?: boolean } = {}): Promise<void> {
+    await this.take({ phase: 'joining', muted }, async (line) => {
+      if (!this.options.token) {
+        this.endVisit()
+        this.mesh.tokens.use(undefined)
+      }
       for (let failures = 0; !line.closed; ) {
         try {
           const request = { query: { region: this.mesh.region }, body: { link: code, name, ...line.introduction }, once: true }
@@ -189,6 +204,14 @@ export class Phone {
         await new Promise((resolve) => setTimeout(resolve, earlyMs * (1 + Math.random()) + pauseAfter(failures)))
       }
     })
+  }
+
+  /** Brings one of the joinable calls to this device. The microphone begins muted, except in a call of two. Throws ApiError. */
+  async joinCall(id: string, { muted }: { muted?: boolean } = {}): Promise<void> {
+    const record = this.calls.get((id = id.toLowerCase()))
+    muted ??= !record || record.meeting === true || record.invitations.length > 2
+    await this.take({ phase: 'joining', id, record, muted }, (line) =>
+      this.mesh.request('POST', callPath(id, 'accept'), { query: { region: this.mesh.region }, body: { ...line.introduction, move: true, keep_other_calls: true }, once: true }))
   }
 
   /**
@@ -208,14 +231,14 @@ export class Phone {
    * connected with prepare of the ring. If no node answers, the call goes on ringing. Throws ApiError.
    */
   async answer({ id, prepared = false }: { id?: string; prepared?: boolean } = {}): Promise<void> {
-    if (!this.device) await this.start()
+    if (!this.device) await this.ready()
     const wanted = id?.toLowerCase()
     if (wanted && wanted !== this.line?.id && !this.rings.get(wanted)) await this.confirm(wanted) // The user may answer a push before the inbox is open.
     if (wanted && wanted === this.line?.id) return // The system's call screen and the app may both answer.
     const ring = wanted ? this.rings.get(wanted) : this.line ? undefined : this.rings.all[0]
     if (!ring) throw new ApiError('not_ringing', 'no such call rings', 'it has ended, or was answered on another device')
     void this.line?.hangUp()
-    const line = this.newLine('joining', ring.record.id, { prepare: ring.prepare }, ring.record, ring.early)
+    const line = this.newLine({ phase: 'joining', id: ring.record.id, leg: ring.leg, prepare: ring.prepare, record: ring.record }, ring.early)
     try {
       await line.accept({ prepared })
     } catch (err) {
@@ -225,7 +248,10 @@ export class Phone {
     }
   }
 
-  /** Ends the current call in any phase: it declines, cancels or leaves. With the ID of a call that rings, it declines that one. Never rejects. */
+  /**
+   * Ends the current call in any phase: it declines, cancels or leaves. With the ID of a call that rings, it declines that one. Without a network,
+   * the mesh is told when that is back. Never rejects.
+   */
   async hangUp(id?: string): Promise<void> {
     const wanted = id?.toLowerCase() ?? (this.line ? this.line.id : this.rings.all[0]?.record.id)
     const ring = wanted === undefined ? undefined : this.rings.get(wanted)
@@ -233,8 +259,20 @@ export class Phone {
       if (ring) this.rings.dismiss(ring.record, this.user)
       return this.line.hangUp()
     }
+    const body = ring ? { device: this.device?.deviceId, leg: ring.leg, round: invitationOf(ring.record, this.user)?.round } : {}
+    const told = wanted && this.outbox.add({ id: wanted, verb: 'decline', body })
     if (ring) this.endRing(ring.record, 'left')
-    if (wanted) await this.mesh.request('POST', callPath(wanted, 'decline')).catch(() => undefined)
+    await told
+  }
+
+  /** Tell the phone when the SDK has given up on the room. The call ends here as failed, and is joinable if the others go on. Never rejects. */
+  async connectionLost(): Promise<void> {
+    await this.line?.drop()
+  }
+
+  /** Sets muted of the current call: for the user's button, for that of the system, and when the SDK reports that a host has muted the user. */
+  setMuted(muted: boolean): void {
+    this.line?.setMuted(muted)
   }
 
   /** Returns a new connection to the current call, at the best edge that answers, for an SDK that has lost its edge. Throws ApiError. */
@@ -300,32 +338,62 @@ export class Phone {
     await this.held().act('end')
   }
 
+  /** Is start, but also throws if the phone could not learn the user's ID for now. */
+  private ready(): Promise<void> {
+    return (this.started ??= this.open())
+  }
+
   private async open(): Promise<void> {
     const { options, storage } = this
+    this.running.abort()
+    clearTimeout(this.timer)
     const { signal } = (this.running = new AbortController())
+    if (typeof document !== 'undefined') {
+      addEventListener('online', () => this.networkChanged(), { signal })
+      document.addEventListener('visibilitychange', () => this.setAway(document.hidden), { signal })
+    }
     const located = this.mesh.locate()
-    if (options.token && !this.user) this.user = (await this.api.me()).id
-    // A guest leaves nothing behind that would outlast the call's storage.
-    const callStorage = options.callStorage ?? storage
-    const [home, prefix] = options.token ? [storage, `meridian.user.${this.user}`] : [callStorage, 'meridian.guest']
-    const [id, key] = [new Slot<string>(home, `${prefix}.device`), new Slot<JsonWebKey>(home, `${prefix}.key`)]
-    const [seen, kept] = [new Slot<[string, string][]>(home, `${prefix}.known`), new Slot<Kept>(callStorage, `${prefix}.call`)]
+    if (options.token && !this.user) await this.identify(signal)
+    const prefix = options.token ? `meridian.user.${this.user}` : 'meridian.guest'
+    const [id, key] = [new Slot<string>(storage, `${prefix}.device`), new Slot<JsonWebKey>(storage, `${prefix}.key`)]
+    const [seen, kept] = [new Slot<[string, string][]>(storage, `${prefix}.known`), new Slot<Kept>(options.callStorage ?? storage, `${prefix}.call`)]
+    const unsent = new Slot<HangUp[]>(storage, `${prefix}.outbox`)
     const deviceId = options.device ?? (await id.read()) ?? randomId()
-    const [device, call] = await Promise.all([
-      options.encryption === 'off' ? undefined : DeviceKey.load(key).catch(() => undefined), kept.read(), options.device ?? id.write(deviceId),
+    const [device, call, hangUps] = await Promise.all([
+      options.encryption === 'off' ? undefined : DeviceKey.load(key).catch(() => undefined), kept.read(), unsent.read(), options.device ?? id.write(deviceId),
     ])
     if (signal.aborted) return
-    const forget = () => Promise.all([key, seen, kept].map((slot) => slot.write(undefined)))
+    const forget = () => Promise.all([key, seen, kept, unsent].map((slot) => slot.write(undefined)))
     this.device = { deviceId, device, known: new KnownDevices(seen), required: options.encryption === 'required', kept, forget }
+    this.outbox.open(unsent, hangUps)
+    this.keptText = JSON.stringify(call)
     const returns = typeof call?.id === 'string' && Boolean(options.token ?? call.guest)
-    if (returns) this.newLine('joining', call.id).held = true
+    if (returns) {
+      this.guest = call.guest
+      this.newLine({ phase: 'joining', id: call.id, leg: call.leg, muted: call.muted !== false }).held = true
+    }
     await located
     if (signal.aborted) return
+    void this.outbox.flush()
     if (options.token) this.openInbox()
     else if (returns && this.line) this.becomeGuest(call.guest!)
-    if (typeof document === 'undefined') return
-    addEventListener('online', () => this.networkChanged(), { signal })
-    document.addEventListener('visibilitychange', () => this.setAway(document.hidden), { signal })
+  }
+
+  /** Asks the mesh for the user's ID. If it cannot tell now, the phone is offline and starts again later. Throws ApiError. */
+  private async identify(signal: AbortSignal): Promise<void> {
+    try {
+      this.user = (await this.api.me()).id
+      this.startFailures = 0
+    } catch (err) {
+      if (signal.aborted) throw err
+      if (isTemporary(err)) {
+        this.started = undefined
+        this.status = 'offline'
+        this.timer = setTimeout(() => void this.ready().catch(() => undefined), pauseAfter(this.startFailures++))
+        this.show()
+      } else this.shutDown(this.status === 'offline' && hasCode(err, 'unauthorized') ? 'signed_out' : 'stopped')
+      throw err
+    }
   }
 
   private openInbox(): void {
@@ -336,20 +404,38 @@ export class Phone {
     this.show()
   }
 
-  private becomeGuest({ user, token }: NonNullable<Kept['guest']>): void {
-    this.user = user
-    this.mesh.tokens.use(token)
+  private becomeGuest(guest: NonNullable<Kept['guest']>): void {
+    this.guest = guest
+    this.user = guest.user
+    this.mesh.tokens.use(guest.token)
     this.openInbox()
+  }
+
+  /** Ends a guest's part in a meeting. The phone can join the next. */
+  private endVisit(): void {
+    this.inbox?.stop()
+    this.inbox = this.guest = undefined
+    this.status = 'stopped'
+    this.calls.clear()
+  }
+
+  /** A guest's token ends with its call. */
+  private guestTokenEnded(): void {
+    this.calls.clear()
+    this.line?.close({ reason: 'ended' })
+    this.show()
   }
 
   private shutDown(status: PhoneState['status']): void {
     const { line } = this
     this.running.abort()
     this.inbox?.stop()
+    this.outbox.stop()
     this.rings.clear()
-    clearTimeout(this.catchUpTimer)
+    this.calls.clear()
+    clearTimeout(this.timer)
     this.status = status
-    this.inbox = this.line = undefined
+    this.inbox = this.line = this.guest = undefined
     if (status === 'stopped') this.started = this.device = undefined
     line?.close({ reason: 'left' })
     this.show()
@@ -357,21 +443,21 @@ export class Phone {
 
   private inboxChanged(state: Parameters<InboxEvents['state']>[0]): void {
     if (state === 'signed_out' || state === 'erased') {
-      if (!this.options.token) return this.line?.close({ reason: 'ended' }) // A guest's token ends with its call, and the phone can join the next.
+      if (!this.options.token) return this.guestTokenEnded()
       this.shutDown(state)
       return void this.device?.forget()
     }
     this.status = state === 'open' ? 'online' : 'offline'
     this.show()
-    if (state === 'open') void this.mesh.refresh()
+    if (state === 'open') void Promise.all([this.outbox.flush(), this.mesh.refresh()])
     if (state !== 'closed') void this.catchUp() // After a refusal, its answer tells whether the token is the cause.
   }
 
   /** Learns what has happened while the inbox was closed. The inbox does not repeat what this device has acknowledged before a restart. */
   private async catchUp(failures = 0): Promise<void> {
     const { inbox } = this
-    clearTimeout(this.catchUpTimer)
-    const before = [...this.rings.all.map((r) => r.record.id), ...(this.line?.held ? [this.line.id!] : [])]
+    clearTimeout(this.timer)
+    const before = [...this.rings.all.map((r) => r.record.id), ...this.current.joinable.map((c) => c.id), ...(this.line?.held ? [this.line.id!] : [])]
     try {
       const { calls } = await this.api.history({ live: true })
       if (inbox !== this.inbox) return
@@ -380,9 +466,9 @@ export class Phone {
     } catch (err) {
       if (inbox !== this.inbox) return
       if (!hasCode(err, 'unauthorized')) {
-        clearTimeout(this.catchUpTimer)
-        if (this.status === 'online') this.catchUpTimer = setTimeout(() => void this.catchUp(failures + 1), pauseAfter(failures + 2))
-      } else if (!this.options.token) this.line?.close({ reason: 'ended' })
+        clearTimeout(this.timer)
+        if (this.status === 'online') this.timer = setTimeout(() => void this.catchUp(failures + 1), pauseAfter(failures + 2))
+      } else if (!this.options.token) this.guestTokenEnded()
       else if (!this.line?.connection) this.shutDown('signed_out') // A call goes on without the user's token.
     }
   }
@@ -394,8 +480,10 @@ export class Phone {
     } catch (err) {
       if (!hasCode(err, 'no_call', 'invalid', ...over)) throw err
       const ring = this.rings.get(id)
+      this.calls.delete(id)
       if (ring) this.endRing(ring.record, 'missed')
       if (this.line?.held && this.line.id === id && hasCode(err, 'no_call', 'invalid')) this.line.close({ reason: 'ended' })
+      this.show()
     }
   }
 
@@ -415,15 +503,21 @@ export class Phone {
   /** Takes a state of any call of the user. */
   private learn(next: Call, ringsForMs?: number): void {
     if (!this.device || this.running.signal.aborted) return
-    const call = newer(this.calls.get(next.id), { ...next, recordings_token: undefined })
-    this.calls.delete(call.id)
-    if (this.calls.set(call.id, call).size > maxRemembered) this.calls.delete(this.calls.keys().next().value!)
+    const call = this.remember({ ...next, recordings_token: undefined })
     const own = invitationOf(call, this.user)
-    if (own?.state === 'ringing') this.rings.add(call, own, ringsForMs)
+    if (own?.state === 'ringing' && !this.outbox.ends(call, own)) this.rings.add(call, own, ringsForMs)
     else if (this.rings.get(call.id)) this.endRing(call, endReason(call, this.user, false))
     if (this.line?.id === call.id) this.line.update(call)
     else void this.takeEarlyKey(call)
     this.show()
+  }
+
+  /** Returns the latest state of the call. */
+  private remember(next: Call): Call {
+    const call = newer(this.calls.get(next.id), next)
+    this.calls.delete(call.id)
+    if (this.calls.set(call.id, call).size > maxRemembered) this.calls.delete(this.calls.keys().next().value!)
+    return call
   }
 
   private async takeEarlyKey(call: Call): Promise<void> {
@@ -442,48 +536,62 @@ export class Phone {
   }
 
   /** Takes a call by a request. It returns undefined if the user has hung up before. */
-  private async take(phase: Phase, shown: Pick<CurrentCall, 'to'>, request: (line: Line) => Promise<Call | undefined>): Promise<void> {
-    if (!this.device) await this.start()
+  private async take(beginning: Beginning, request: (line: Line) => Promise<Call | undefined>): Promise<void> {
+    if (!this.device) await this.ready()
     if (!this.device || this.running.signal.aborted) throw new ApiError('signed_out', 'the phone has stopped', 'make a new Phone')
     if (this.line) throw new ApiError('in_call', 'this device is in a call', 'hang up first')
-    const line = this.newLine(phase, undefined, shown)
+    const line = this.newLine({ ...beginning, leg: randomId() })
     try {
-      const call = await request(line)
+      if (!this.outbox.empty) await this.outbox.flush() // Whom the user has hung up on would be busy.
+      const call = line.closed ? undefined : await request(line)
       if (!call) return
       const guest = call.guest && call.guest_token ? { user: call.guest, token: call.guest_token } : undefined
-      if (guest && line.closed) return void (await new Mesh(this.mesh.base, new Tokens(guest.token)).request('POST', callPath(call.id, 'leave')).catch(() => undefined))
+      if (guest && line.closed) return await this.outbox.add({ id: call.id, verb: 'leave', body: {}, token: guest.token })
       if (guest) this.becomeGuest(guest)
-      if (!line.closed) void this.device?.kept.write({ id: call.id, guest })
       await line.begin(call, this.calls.get(call.id))
     } catch (err) {
+      if (this.options.token && hasCode(err, 'unreachable', 'unavailable', 'in_progress') && (line.closed || line.phase === 'dialing')) line.retract()
       line.fail(err)
       throw err
     }
   }
 
-  private newLine(phase: Phase, id?: string, shown?: Pick<CurrentCall, 'to' | 'prepare'>, record?: Call, early?: EarlyKey): Line {
-    const { kept } = this.device!
+  private newLine(beginning: Beginning, early?: EarlyKey): Line {
+    const { guest } = this
     const ended = (end: EndedCall) => {
       if (this.line !== line) return
       this.line = undefined
       this.ended = end
+      // A line that the mesh has ended by a refusal has only a record from before.
+      const stale = end.record && end.reason === 'ended' && isIn(invitationOf(end.record, this.user))
+      if (stale) this.calls.delete(line.id!)
+      else if (end.record && line.held) this.remember(end.record)
       // The inbox may not have said yet that the ring was answered.
       const ring = line.held && end.record && invitationOf(end.record, this.user)?.state !== 'ringing' && this.rings.get(end.record.id)
       if (ring) this.rings.dismiss(ring.record, this.user)
-      void kept.write(undefined)
-      if (!this.options.token) {
-        this.inbox?.stop()
-        this.inbox = undefined
-        this.status = 'stopped'
-      }
       this.show()
     }
-    const line = new Line({ ...this.device!, early, mesh: this.mesh, user: () => this.user, changed: () => this.show(), ended }, phase, id, shown)
-    line.record = record // An app that saw the call without it would drop the connection that it has prepared.
+    const tell = (hangUp: HangUp) => this.outbox.add({ ...hangUp, token: (this.guest ?? guest)?.token })
+    const line = new Line({ ...this.device!, early, mesh: this.mesh, user: () => this.user, changed: () => this.show(), tell, ended }, beginning)
     this.line = line
-    if (id && this.options.token) void kept.write({ id })
     this.show()
     return line
+  }
+
+  /** Stores what the next start needs to return to the call. */
+  private keepCall(): void {
+    const { line, guest } = this
+    const call = line?.id && (this.options.token ?? guest) ? { id: line.id, leg: line.beginning.leg, muted: line.muted, guest } : undefined
+    if (!this.device || this.running.signal.aborted || JSON.stringify(call) === this.keptText) return
+    this.keptText = JSON.stringify(call)
+    void this.device.kept.write(call)
+  }
+
+  private joinable(): Call[] {
+    return [...this.calls.values()].filter((call) => {
+      const own = invitationOf(call, this.user)
+      return call.state === 'active' && call.id !== this.line?.id && own && (isIn(own) || own.dropped) && !this.outbox.ends(call, own)
+    }).sort((a, b) => (a.id < b.id ? 1 : -1))
   }
 
   private held(): Line {
@@ -492,17 +600,20 @@ export class Phone {
   }
 
   private async devicePath(): Promise<string> {
-    await this.start()
+    await this.ready()
     if (!this.device) throw new ApiError('signed_out', 'the phone has stopped', 'start it again')
     return `/v1/devices/${encodeURIComponent(this.device.deviceId)}`
   }
 
   private show(): void {
+    const joinable = this.joinable()
+    if (this.guest && !this.line && !joinable[0]) this.endVisit()
+    this.keepCall()
     const { line, status, user, device } = this
     const rings = this.rings.all.filter((r) => r.record.id !== line?.id)
     const ring = line ? undefined : rings.shift()
     const call: CurrentCall | undefined = ring ? { phase: 'incoming', record: ring.record, prepare: ring.prepare, encryption: expected(ring.record, { ...device!, user, early: ring.early }) } : line?.view
-    const next = { status, user: user || undefined, call, waiting: rings.map((r) => r.record), ended: this.ended }
+    const next = { status, user: user || undefined, call, waiting: rings.map((r) => r.record), joinable, ended: this.ended }
     if (JSON.stringify(next) === JSON.stringify(this.current)) return
     this.current = next
     for (const listener of [...this.listeners]) notify(listener, this.current)

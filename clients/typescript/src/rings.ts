@@ -1,10 +1,13 @@
 // The calls that ring for the user. Nothing here reads the device's clock: the mesh says what rings, and for how long.
 import type { EarlyKey } from './encryption.js'
 import type { Connection } from './mesh.js'
+import { randomId } from './storage.js'
 import { type Call, type Invitation, invitationOf } from './types.js'
 
 export interface Ring {
   record: Call
+  /** Every try to answer has the same one, because the mesh may have taken an earlier try. */
+  leg: string
   prepare?: Connection
   /** This device has asked for an early key. */
   asked?: boolean
@@ -38,7 +41,7 @@ export class Rings {
     if (known && known.round === own.round) known.record = record
     else if (!this.dismissed.includes(`${record.id} ${own.round}`)) {
       this.remove(record.id)
-      this.rings.set(record.id, { record, round: own.round, timer: setTimeout(() => this.expired(record), (forMs || 0) + lateMs) })
+      this.rings.set(record.id, { record, leg: randomId(), round: own.round, timer: setTimeout(() => this.expired(record), (forMs || 0) + lateMs) })
     }
   }
 

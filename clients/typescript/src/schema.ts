@@ -66,7 +66,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Answer a ring
+         * Answer a ring, or move a call to this device
          * @description 409 with the code `answered_elsewhere` if another device was first. A device that names itself may ask again, and gets a new token.
          */
         post: operations["acceptCall"];
@@ -94,7 +94,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** End the ring on all devices of the user */
+        /**
+         * End the ring on all devices of the user
+         * @description If the `leg` has answered in the meantime, it leaves.
+         */
         post: operations["declineCall"];
         delete?: never;
         options?: never;
@@ -146,7 +149,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Hang up, whatever the state of the call */
+        /**
+         * Hang up, whatever the state of the call
+         * @description With `leg` it ends only that leg, so it does nothing if the call has moved to another device or rings anew.
+         */
         post: operations["leaveCall"];
         delete?: never;
         options?: never;
@@ -555,7 +561,11 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        put?: never;
+        /**
+         * Change the co-hosts of a link, or who comes in without waiting
+         * @description What is missing stays. People who are in the call or wait are not affected.
+         */
+        put: operations["changeLink"];
         post?: never;
         /** Withdraw a link, and turn away those who wait by it */
         delete: operations["withdrawLink"];
@@ -595,7 +605,7 @@ export interface paths {
         put?: never;
         /**
          * Ask to come into a meeting
-         * @description The link's owner comes in at once, and starts the call if it does not run. Anybody else gets an invitation in the state `waiting`, or 409 with the code `not_started`, and then asks again. A request without a token is that of a guest, who gets `guest` and `guest_token`.
+         * @description The link's hosts and those whom it admits come in at once, and start the call if they are signed in. Anybody else gets an invitation in the state `waiting`, or 409 with the code `not_started`, and then asks again. With `leg`, a user who is in the meeting or has `dropped` moves it to this device. A request without a token is that of a guest, who gets `guest` and `guest_token`.
          */
         post: operations["joinByLink"];
         delete?: never;
@@ -705,7 +715,7 @@ export interface paths {
         post?: never;
         /**
          * Erase a user
-         * @description The calls stay in the history of the others, without the user's ID and name, and without their metadata. 409 while the user is in a call.
+         * @description The calls stay in the history of the others, without the user's ID and name, and without their metadata. 409 while the user is in a call. An operator with the admin token names the project, which may be suspended.
          */
         delete: operations["eraseUser"];
         options?: never;
@@ -839,6 +849,15 @@ export interface components {
         PublicKey: string;
         /** @description A call's key that only one device can open, in base64url without padding. */
         Sealed: string;
+        /** @description A random ID that a device makes each time it takes a call, and sends with `device` in all requests about it. */
+        Leg: string;
+        /** @description Users who host the link's meetings besides its owner. */
+        CoHosts: components["schemas"]["ID"][];
+        /**
+         * @description Who comes in without waiting; `users` are all who are signed in. Default: `hosts`.
+         * @enum {string}
+         */
+        Admission: "hosts" | "users" | "anybody";
         Link: {
             id: string;
             /** @description Whoever has it may ask to come in. It names its project. A node's page opens it at `/#join=CODE`. */
@@ -848,12 +867,16 @@ export interface components {
             call?: string;
             created_at: components["schemas"]["Time"];
             expires_at: components["schemas"]["Time"];
+            hosts?: components["schemas"]["CoHosts"];
+            admission?: components["schemas"]["Admission"];
         };
         Meeting: {
             title?: string;
             /** @description Empty if the link's owner has no name. */
             host_name: string;
             running: boolean;
+            /** @description The link admits anybody, so a guest is seen and heard without a host's decision. */
+            open?: boolean;
         };
         Refusal: {
             status: number;
@@ -894,7 +917,7 @@ export interface components {
             cause?: "not_connected" | "connection_lost" | "nodes_lost" | "suspended";
             /** @description Grows with every change. */
             version: number;
-            /** @description It has or had a link, so it goes on while a signed-in user is alone in it. */
+            /** @description It has or had a link, so it goes on while anybody is in it. */
             meeting?: boolean;
             /** @description Of a meeting. */
             title?: string;
@@ -937,7 +960,7 @@ export interface components {
             /** @enum {string} */
             state: "ringing" | "waiting" | "accepted" | "declined" | "missed" | "busy" | "cancelled";
             invited_by?: string;
-            /** @description How often the user was invited. */
+            /** @description How often the user was invited, or has come back. */
             round?: number;
             rang_at?: components["schemas"]["Time"];
             rings_until?: components["schemas"]["Time"];
@@ -945,8 +968,14 @@ export interface components {
             left_at?: components["schemas"]["Time"];
             /** @description Stands for the device that accepted. */
             device_tag?: string;
+            /** @description That of the device, until the call ends. If it is not a device's own, the call has moved. */
+            leg?: string;
+            /** @description The user has left without hanging up, and can come back with `move`. Only until the call ends. */
+            dropped?: boolean;
             /** @description Of the user's participant in the room. */
             identity?: string;
+            /** @description Has made the link with which the call was started. */
+            owner?: boolean;
             public_key?: components["schemas"]["PublicKey"];
             host?: boolean;
             /** @description Came by a link without signing in, and chose the name. */
@@ -1250,6 +1279,7 @@ export interface operations {
                     video?: boolean;
                     metadata?: components["schemas"]["Metadata"];
                     device?: components["schemas"]["ID"];
+                    leg?: components["schemas"]["Leg"];
                     public_key?: components["schemas"]["PublicKey"];
                 };
             };
@@ -1302,11 +1332,14 @@ export interface operations {
             content: {
                 "application/json": {
                     device?: components["schemas"]["ID"];
+                    leg?: components["schemas"]["Leg"];
                     public_key?: components["schemas"]["PublicKey"];
                     /** @description The device has connected with `prepare` of the ring. That connection gets its permissions. */
                     prepared?: boolean;
                     /** @description The user stays in the calls that they are in. Without it, the user leaves them. */
                     keep_other_calls?: boolean;
+                    /** @description Takes the call from another device of the user, or brings back a user who has `dropped`. It needs `device`. */
+                    move?: boolean;
                 };
             };
         };
@@ -1332,7 +1365,16 @@ export interface operations {
             };
             cookie?: never;
         };
-        requestBody?: never;
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /** @description That of the invitation which the user has declined. A later ring goes on. */
+                    round?: number;
+                    device?: components["schemas"]["ID"];
+                    leg?: components["schemas"]["Leg"];
+                };
+            };
+        };
         responses: {
             200: components["responses"]["Call"];
             503: components["responses"]["Refusal"];
@@ -1378,7 +1420,16 @@ export interface operations {
             };
             cookie?: never;
         };
-        requestBody?: never;
+        requestBody?: {
+            content: {
+                "application/json": {
+                    device?: components["schemas"]["ID"];
+                    leg?: components["schemas"]["Leg"];
+                    /** @description The leg has lost the room, so the user may come back. */
+                    dropped?: boolean;
+                };
+            };
+        };
         responses: {
             200: components["responses"]["Call"];
             503: components["responses"]["Refusal"];
@@ -1827,12 +1878,48 @@ export interface operations {
                     call?: string;
                     /** @description Default: 30 days. At most a year. */
                     expires_in_s?: number;
+                    hosts?: components["schemas"]["CoHosts"];
+                    admission?: components["schemas"]["Admission"];
                 };
             };
         };
         responses: {
             /** @description The link. */
             201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Link"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    changeLink: {
+        parameters: {
+            query?: {
+                /** @description The user for whom a backend acts. */
+                user?: components["parameters"]["User"];
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    hosts?: components["schemas"]["CoHosts"];
+                    admission?: components["schemas"]["Admission"];
+                };
+            };
+        };
+        responses: {
+            /** @description The link. */
+            200: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -1921,6 +2008,7 @@ export interface operations {
                     /** @description A guest needs one. */
                     name?: string;
                     device: components["schemas"]["ID"];
+                    leg?: components["schemas"]["Leg"];
                     public_key?: components["schemas"]["PublicKey"];
                 };
             };
@@ -2172,7 +2260,10 @@ export interface operations {
     };
     eraseUser: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
             header?: never;
             path: {
                 /** @description `me`, or any user for a backend. */

@@ -12,6 +12,8 @@ interface Kept {
 
 export class ProviderTokens {
   private readonly kept: Slot<Kept>
+  /** A refresh token may work only once, so all who ask during a renewal share it. */
+  private renewal?: Promise<string | undefined>
 
   /** Without a project, users sign in at the provider of the default one. Each project needs a storage of its own. */
   constructor(private readonly urls: string | string[], storage: Storage = defaultStorage(), private readonly project?: string) {
@@ -34,8 +36,12 @@ export class ProviderTokens {
 
   /** Is the option token of a Phone. */
   readonly token = async (renew: boolean): Promise<string | undefined> => {
+    if (!renew) return (await this.kept.read())?.id_token
+    return (this.renewal ??= this.renew().finally(() => (this.renewal = undefined)))
+  }
+
+  private async renew(): Promise<string | undefined> {
     const kept = await this.kept.read()
-    if (!renew) return kept?.id_token
     if (!kept?.refresh_token) return undefined
     try {
       const next = await this.ask({ grant_type: 'refresh_token', refresh_token: kept.refresh_token })

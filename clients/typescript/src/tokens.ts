@@ -7,6 +7,9 @@ import { ApiError } from './errors.js'
  */
 export type TokenSource = string | ((renew: boolean) => string | undefined | Promise<string | undefined>)
 
+/** A source that takes longer is asked again. */
+const deadlineMs = 10_000
+
 export class Tokens {
   private current?: Promise<string | undefined>
 
@@ -31,10 +34,17 @@ export class Tokens {
 
   private ask(renew: boolean): Promise<string | undefined> {
     const { source } = this
-    const asked = (async () => (typeof source === 'function' ? source(renew) : source))().catch((err: unknown) => {
+    const asked = (async () => (typeof source === 'function' ? inTime(source(renew)) : source))().catch((err: unknown) => {
       if (this.current === asked) this.current = undefined
       throw err instanceof ApiError ? err : new ApiError('unreachable', `the app could not get a token: ${err instanceof Error ? err.message : String(err)}`)
     })
     return (this.current = asked)
   }
+}
+
+function inTime<T>(answer: T | Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`no answer within ${deadlineMs / 1000} s`)), deadlineMs)
+    void Promise.resolve(answer).then(resolve, reject).finally(() => clearTimeout(timer))
+  })
 }

@@ -8,6 +8,7 @@ export type Erasure = Schemas['Erasure']
 export type InboxMessage = Schemas['InboxMessage']
 export type Invitation = Schemas['Invitation']
 export type Link = Schemas['Link']
+export type LinkRules = Pick<Link, 'hosts' | 'admission'>
 export type Measured = Schemas['Measured']
 export type Meeting = Schemas['Meeting']
 export type Presence = Schemas['Presence']

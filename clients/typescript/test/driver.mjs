@@ -9,11 +9,12 @@ const storages = new Map()
 const problem = (err) => ({ code: err instanceof ApiError ? err.code : 'other', message: err.message })
 const write = (line) => console.log(JSON.stringify(line, (_, value) => (value instanceof Error ? problem(value) : value)))
 
-async function create({ phone: name, urls, storage: storageName, tokens, provider, user, region, encryption }) {
+async function create({ phone: name, urls, storage: storageName, tokens, tokenHangs, provider, user, region, encryption }) {
   const items = storages.get(storageName) ?? storages.set(storageName, new Map()).get(storageName)
   const storage = { getItem: async (key) => items.get(key), setItem: async (key, value) => items.set(key, value), removeItem: async (key) => items.delete(key) }
   let at = 0
-  let token = tokens && ((renew) => tokens[renew ? ++at : at])
+  let asked = 0
+  let token = tokens && ((renew) => (tokenHangs && asked++ === 0 ? new Promise(() => {}) : tokens[renew ? ++at : at]))
   if (provider) {
     const source = new ProviderTokens(urls, storage)
     await source.signIn(provider)
@@ -34,7 +35,10 @@ const commands = {
   networkChanged: (p) => p.networkChanged(),
   setAway: (p, c) => p.setAway(c.away),
   call: (p, c) => p.call(c.to, { video: c.video, metadata: c.metadata }),
-  join: (p, c) => p.join(c.code, { name: c.name }),
+  join: (p, c) => p.join(c.code, { name: c.name, muted: c.muted }),
+  joinCall: (p, c) => p.joinCall(c.call, { muted: c.muted }),
+  setMuted: (p, c) => p.setMuted(c.muted),
+  connectionLost: (p) => p.connectionLost(),
   prepare: (p) => p.prepare(),
   answer: (p, c) => p.answer({ id: c.call }),
   hangUp: (p, c) => p.hangUp(c.call),
@@ -56,7 +60,8 @@ const commands = {
   demoToken: (p, c) => p.api.demoToken(c.user),
   me: (p) => p.api.me(),
   history: async (p) => (await p.api.history()).calls,
-  createLink: (p, c) => p.api.createLink({ title: c.title, call: c.call }),
+  createLink: (p, c) => p.api.createLink({ title: c.title, call: c.call, hosts: c.hosts, admission: c.admission }),
+  changeLink: (p, c) => p.api.changeLink(c.link, { hosts: c.hosts, admission: c.admission }),
   withdrawLink: (p, c) => p.api.withdrawLink(c.link),
   checkLink: (p, c) => p.api.checkLink(c.code),
 }

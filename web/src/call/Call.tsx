@@ -45,7 +45,7 @@ interface Props {
 export default function Call({ session, onEnded, phone, meeting: given }: Props) {
   const s = useSyncExternalStore(session.subscribe, session.getSnapshot)
   const [panel, setPanel] = useState<Panel>()
-  const [lastRead, setLastRead] = useState(0)
+  const [lastRead, setLastRead] = useState(session.req.chat?.at(-1)?.id ?? 0)
   const [captionsOn, setCaptionsOn] = useState(false)
   const [toast, say] = useToast()
   const meeting = useMeeting(given, session, say)

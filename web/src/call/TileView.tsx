@@ -1,8 +1,8 @@
 import { type CSSProperties, memo, useEffect, useRef } from 'react'
-import { regionLabel } from '../edges'
 import { language, t } from '../i18n'
 import { hue, initials } from '../names'
 import { HandIcon, MicOffIcon } from '../ui/icons'
+import { useFit } from './fit'
 import type { Inspector } from './inspect'
 import type { Quality, Tile } from './view'
 
@@ -14,8 +14,9 @@ export const TileView = memo(
   function TileView({ tile, hand, inspect }: { tile: Tile; hand: number; inspect: Inspector }) {
     const { name } = tile
     const label = tile.screen ? (tile.local ? t('Your screen') : t('{name}’s screen', { name })) : tile.local ? t('{name} (you)', { name }) : name
+    const { ref, whole, toggle } = useFit(!tile.local && !tile.screen && Boolean(tile.track ?? tile.direct))
     return (
-      <article className="tile" data-identity={tile.identity} data-local={tile.local} data-screen={tile.screen} data-speaking={tile.speaking} data-muted={!tile.micOn} data-video={Boolean(tile.track ?? tile.direct)} aria-label={label}>
+      <article ref={ref} className="tile" data-whole={whole} data-identity={tile.identity} data-local={tile.local} data-screen={tile.screen} data-speaking={tile.speaking} data-muted={!tile.micOn} data-video={Boolean(tile.track ?? tile.direct)} aria-label={label}>
         {tile.track ? (
           <Video tile={tile} inspect={inspect} />
         ) : !tile.direct && (
@@ -25,7 +26,7 @@ export const TileView = memo(
         )}
         {tile.direct && <DirectVideo stream={tile.direct} />}
         {tile.paused && <span className="tile-paused">{t('Video returns when the connection allows')}</span>}
-        {tile.region && !tile.screen && <span className="tile-region" title={regionLabel(tile.region)}>{tile.region}</span>}
+        {toggle && <button type="button" className="tile-fit" aria-label={whole ? t('Fill the tile with {name}', { name }) : t('Show all of {name}’s video', { name })} onClick={toggle} />}
         {hand > 0 && <Hand place={hand} />}
         <footer className="tile-foot">
           <span className="tile-name">

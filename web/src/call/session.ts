@@ -36,6 +36,8 @@ export interface JoinRequest {
   key?: string
   /** In a call between users: its encryption at the start. setEncryption takes the later states. */
   encryption?: Encryption
+  /** The chat so far, if the page returns to the call. */
+  chat?: ChatEntry[]
   edges: Edge[]
   camera?: string
   microphone?: string
@@ -121,8 +123,7 @@ export class Session {
   private phase: Phase = 'connecting'
   private problem?: Problem
   private readonly notices = new Map<Subject, Problem>()
-  private chat: ChatEntry[] = []
-  private nextChatId = 1
+  private chat: ChatEntry[]
   private grant?: Grant
   private edge?: Candidate
   private readonly cipher: Cipher
@@ -132,6 +133,7 @@ export class Session {
   private connecting = false
 
   constructor(readonly req: JoinRequest) {
+    this.chat = req.chat ?? []
     this.wantMic = req.microphoneOn && req.access?.microphone !== false
     this.wantCamera = req.cameraOn && req.access?.camera !== false
     this.cipher = cipherFor(req, () => this.changed())
@@ -438,7 +440,7 @@ export class Session {
   private deviceFailed(device: Device, err: unknown): void {
     if (device === 'camera') this.wantCamera = false
     else this.wantMic = false
-    if (MediaDeviceFailure.getFailure(err) || err instanceof Error) this.notify(device, deviceProblem(device, err))
+    if (MediaDeviceFailure.getFailure(err) || err instanceof Error) this.notify(device, deviceProblem(device, err, true))
   }
 
   // ---- events
@@ -503,7 +505,7 @@ export class Session {
   }
 
   private addChat(entry: Pick<ChatEntry, 'from' | 'local' | 'text'>): void {
-    this.chat = [...this.chat, { ...entry, id: this.nextChatId++, at: new Date() }].slice(-maxChatEntries)
+    this.chat = [...this.chat, { ...entry, id: (this.chat.at(-1)?.id ?? 0) + 1, at: new Date() }].slice(-maxChatEntries)
     this.changed()
   }
 

@@ -6,7 +6,7 @@ import type { Setup } from '../lobby/useSetup'
 import type { Params } from '../params'
 import { Line, phoneOptions } from '../phone/line'
 import { tabStorage } from '../phone/tab'
-import type { Problem } from '../problems'
+import { endProblem, type Problem } from '../problems'
 import { Splash } from '../ui/Splash'
 import { MeetingLobby, Outside } from './MeetingLobby'
 import { Waiting } from './Waiting'
@@ -44,7 +44,7 @@ function open({ region, video, codec, singlePeerConnection }: Params, code: stri
 
 export default function GuestMeeting({ params, code }: { params: Params; code: string }) {
   const [{ line, ready }] = useState(() => open(params, code))
-  const { call, session, ended } = useSyncExternalStore(line.subscribe, line.getSnapshot)
+  const { call, session, ended, joinable } = useSyncExternalStore(line.subscribe, line.getSnapshot)
   const [found, setFound] = useState<{ meeting?: Meeting; problem?: Problem }>()
   /** The end that the user has seen. Asking again checks the link anew. */
   const [seen, setSeen] = useState<{ ended?: unknown }>()
@@ -60,6 +60,15 @@ export default function GuestMeeting({ params, code }: { params: Params; code: s
   const leave = () => line.hangUp()
   if (call && session) return <Suspense fallback={<Splash />}><Call session={session} phone={{ title, onLeave: leave }} meeting={{ client: line.client, call }} /></Suspense>
   if (call) return <Waiting call={call} title={title} onLeave={leave} />
+
+  const [running] = joinable
+  if (running) {
+    const rejoin = () => {
+      tabStorage.setItem(askedKey, JSON.stringify({ code }))
+      line.client.joinCall(running.id).catch(() => undefined) // The line's state has the error.
+    }
+    return <Outside problem={{ ...endProblem(undefined)!, retry: true }} again={t('Rejoin')} onAgain={rejoin} />
+  }
 
   const again = () => {
     setFound(undefined)

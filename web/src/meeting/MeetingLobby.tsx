@@ -40,15 +40,15 @@ export function MeetingLobby({ meeting, name: given, onAsk }: Props) {
             <span>{t('Your name')}</span>
             <input value={name} dir={name ? 'auto' : undefined} onChange={(e) => setName(e.target.value)} placeholder={t('How others see you')} autoComplete="name" maxLength={64} required pattern=".*\S.*" enterKeyHint="go" data-testid="name" />
           </label>
-          <button type="submit" className="button primary join" data-testid="join">{t('Ask to join')}</button>
-          <p className="fineprint">{t('Nobody sees or hears you until a host lets you in.')}</p>
+          <button type="submit" className="button primary join" data-testid="join">{meeting.open ? t('Join') : t('Ask to join')}</button>
+          <p className="fineprint">{meeting.open ? t('You come in without waiting for a host.') : t('Nobody sees or hears you until a host lets you in.')}</p>
         </form>
       </main>
     </div>
   )
 }
 
-export function Outside({ problem, onAgain }: { problem: Problem; onAgain(): void }) {
+export function Outside({ problem, again = t('Ask to join again'), onAgain }: { problem: Problem; again?: string; onAgain(): void }) {
   return (
     <main className="ended">
       <div className="ended-card" role="alert" data-testid="outside">
@@ -57,7 +57,7 @@ export function Outside({ problem, onAgain }: { problem: Problem; onAgain(): voi
         <p>{problem.text}</p>
         {problem.retry && (
           <div className="ended-actions">
-            <button type="button" className="button primary" onClick={onAgain} autoFocus data-testid="rejoin">{t('Ask to join again')}</button>
+            <button type="button" className="button primary" onClick={onAgain} autoFocus data-testid="rejoin">{again}</button>
           </div>
         )}
       </div>

@@ -4,7 +4,7 @@ import { ClockIcon } from '../ui/icons'
 
 /** The screen from asking to join until being in: the phases joining, early and waiting. */
 export function Waiting({ call, title = call.record?.title, onLeave }: { call: CurrentCall; title?: string; onLeave(): void }) {
-  const [heading, text] = call.phase === 'early' ? [t('The host is not here yet'), t('Keep this page open. The host is asked to let you in as soon as the meeting starts.')]
+  const [heading, text] = call.phase === 'early' ? [t('The host is not here yet'), t('Keep this page open. You join, or a host is asked to let you in, as soon as the meeting starts.')]
     : call.phase === 'waiting' ? [t('Waiting to be let in'), t('The host knows that you are here. Nobody sees or hears you yet.')]
     : [t('Joining…'), '']
   return (

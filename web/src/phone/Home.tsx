@@ -1,12 +1,13 @@
 // The screens between calls. A phone shows one at a time; a wide window shows the recent calls beside the others.
+import { type Call, invitationOf } from '@meridian/client'
 import { useEffect, useState } from 'react'
 import { plural, t } from '../i18n'
 import { scoped } from '../project'
 import { Avatar } from '../ui/Avatar'
 import { Count } from '../ui/Count'
 import { useBack } from '../ui/back'
-import { BellIcon, CameraIcon, ClockIcon, CloseIcon, DialIcon, Logo, PeopleIcon, SettingsIcon } from '../ui/icons'
-import { isMissed, statusLabels } from './describe'
+import { BellIcon, CameraIcon, ClockIcon, CloseIcon, DialIcon, Logo, PeopleIcon, PhoneIcon, SettingsIcon } from '../ui/icons'
+import { isMissed, othersOf, ringsOrIsIn, statusLabels, titleOf } from './describe'
 import { Dial } from './Dial'
 import { Meetings } from './Meetings'
 import { People } from './People'
@@ -72,6 +73,7 @@ export function Home({ phone, state: s, hidden }: { phone: Phone; state: PhoneSt
           <Avatar id={user} name={name} status={status} />
         </button>
       </header>
+      <div className="home-running">{s.joinable.map((call) => <Joinable key={call.id} phone={phone} call={call} />)}</div>
       <main className="home-main">
         <div className="pane pane-chosen">
           {tab === 'people' && s.me && phone.pushState === 'off' && !askedForPush && (
@@ -98,6 +100,20 @@ export function Home({ phone, state: s, hidden }: { phone: Phone; state: PhoneSt
           )
         })}
       </nav>
+    </div>
+  )
+}
+
+/** A running call that the user is in on another device, or has dropped out of. */
+function Joinable({ phone, call }: { phone: Phone; call: Call }) {
+  const { user } = phone.account
+  const title = titleOf(call, othersOf(call, user).filter(ringsOrIsIn))
+  const dropped = invitationOf(call, user)?.dropped
+  return (
+    <div className="note" role="status" data-testid="joinable">
+      <PhoneIcon size={20} />
+      <span>{dropped ? t('{title}: the call goes on without you.', { title }) : t('{title}: you are in this call on another device.', { title })}</span>
+      <button type="button" className="button small primary" onClick={() => void phone.joinCall(call)}>{dropped ? t('Rejoin') : t('Move here')}</button>
     </div>
   )
 }

@@ -1,5 +1,5 @@
 // The user's links to meetings.
-import type { Link } from '@meridian/client'
+import type { Link, LinkRules as Rules } from '@meridian/client'
 import { type FormEvent, useEffect, useState } from 'react'
 import { t } from '../i18n'
 import { meetingLink } from '../meeting/link'
@@ -8,7 +8,9 @@ import { CameraIcon } from '../ui/icons'
 import { Choice } from '../ui/options'
 import { Sheet } from '../ui/Sheet'
 import { dateAndTime, messageOf, when } from './describe'
+import { LinkRules } from './LinkRules'
 import type { Phone, PhoneState } from './phone'
+import { Picker } from './Picker'
 
 const day = 24 * 3600
 const lifetimes = [[3600, t('1 hour')], [day, t('1 day')], [7 * day, t('1 week')], [30 * day, t('30 days')], [365 * day, t('1 year')]] as const
@@ -16,7 +18,8 @@ const lifetimes = [[3600, t('1 hour')], [day, t('1 day')], [7 * day, t('1 week')
 const titleOf = (link: Link) => link.title || (link.call ? t('Link into a call') : t('Meeting'))
 const validity = (link: Link, format = dateAndTime) => (link.call ? t('Works until that call ends') : t('Works until {time}', { time: format(link.expires_at) }))
 
-export function Meetings({ phone, state: { connected } }: { phone: Phone; state: PhoneState }) {
+export function Meetings({ phone, state }: { phone: Phone; state: PhoneState }) {
+  const { connected } = state
   const [list, setList] = useState<{ links?: Link[]; problem?: string }>({})
   const [open, setOpen] = useState<Link | 'new'>()
   const [changes, setChanges] = useState(0)
@@ -49,7 +52,7 @@ export function Meetings({ phone, state: { connected } }: { phone: Phone; state:
       </ul>
       {open && (
         <Sheet title={open === 'new' ? t('New meeting link') : <bdi>{titleOf(open)}</bdi>} onClose={() => setOpen(undefined)} testid="link">
-          {open === 'new' ? <NewLink phone={phone} onMade={changed} /> : <LinkView phone={phone} link={open} onStart={() => start(open)} onWithdrawn={changed} />}
+          {open === 'new' ? <NewLink phone={phone} onMade={changed} /> : <LinkView phone={phone} state={state} link={open} onStart={() => start(open)} onChanged={changed} />}
         </Sheet>
       )}
     </section>
@@ -75,7 +78,9 @@ function NewLink({ phone, onMade }: { phone: Phone; onMade(link: Link): void }) 
   )
 }
 
-function LinkView({ phone, link, onStart, onWithdrawn }: { phone: Phone; link: Link; onStart(): void; onWithdrawn(): void }) {
+/** onChanged gets no link once it is withdrawn. */
+function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; state: PhoneState; link: Link; onStart(): void; onChanged(link?: Link): void }) {
+  const [picking, setPicking] = useState(false)
   const [confirming, setConfirming] = useState(false)
   const url = meetingLink(location.href, link.code)
   const copy = async () => {
@@ -88,9 +93,23 @@ function LinkView({ phone, link, onStart, onWithdrawn }: { phone: Phone; link: L
   }
   const withdraw = () => phone.attempt(async () => {
     await phone.client.api.withdrawLink(link.id)
-    onWithdrawn()
+    onChanged()
     phone.say(t('The link works no more.'))
   })
+  const change = (rules: Rules) => phone.attempt(async () => onChanged(await phone.client.api.changeLink(link.id, rules)))
+  if (picking) {
+    const { hosts = [] } = link
+    return (
+      <Picker phone={phone} state={state} except={hosts} onPick={(users) => void change({ hosts: [...hosts, ...users] }).then((done) => setPicking(!done))}>
+        {(disabled) => (
+          <>
+            <button type="button" className="button" onClick={() => setPicking(false)}>{t('Cancel')}</button>
+            <button type="submit" className="button primary" disabled={disabled}>{t('Make co-hosts')}</button>
+          </>
+        )}
+      </Picker>
+    )
+  }
   return (
     <div className="sheet-stack">
       <label className="field"><span>{validity(link)}</span><input dir="ltr" value={url} readOnly onFocus={(e) => e.target.select()} data-testid="link-url" /></label>
@@ -98,6 +117,7 @@ function LinkView({ phone, link, onStart, onWithdrawn }: { phone: Phone; link: L
         <button type="button" className="button" onClick={() => void copy()} autoFocus>{t('Copy link')}</button>
         {'share' in navigator && <button type="button" className="button" onClick={() => void navigator.share({ title: titleOf(link), url }).catch((err: Error) => (err.name === 'AbortError' ? undefined : copy()))}>{t('Share')}</button>}
       </div>
+      <LinkRules link={link} state={state} onChange={(rules) => void change(rules)} onAddHosts={() => setPicking(true)} />
       <button type="button" className="button primary" onClick={onStart}><CameraIcon size={20} />{t('Start the meeting')}</button>
       {confirming && <p className="panel-hint" role="alert">{t('Nobody can come in by this link any more, and those who wait are turned away. This cannot be undone.')}</p>}
       <button type="button" className={confirming ? 'button destructive' : 'button caution'} onClick={() => (confirming ? void withdraw() : setConfirming(true))}>

@@ -66,8 +66,9 @@ export function summary(call: Call, user: string): string {
 }
 
 /** What the user is told when a call is over. An end that the user has chosen needs no words. */
-export function endText({ reason, record, error, problem }: NonNullable<LineState['ended']>, user: string): string | undefined {
+export function endText({ reason, record, error, moved, problem }: NonNullable<LineState['ended']>, user: string): string | undefined {
   const name = record ? names(othersOf(record, user)) : ''
+  if (moved) return t('The call has moved to another device.')
   if (problem?.retry) return problem.title
   if (error && reason !== 'removed') return messageOf(error)
   switch (reason) {

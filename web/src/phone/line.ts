@@ -1,6 +1,7 @@
 // Binds the current call of the library's Phone to a Session, for users and for guests.
-import type { Connection, CurrentCall, EndedCall, Phone, PhoneOptions } from '@meridian/client'
+import type { Call, Connection, CurrentCall, EndedCall, Phone, PhoneOptions } from '@meridian/client'
 import type { JoinRequest, Session } from '../call/session'
+import type { ChatEntry } from '../call/view'
 import type { Edge, Grant } from '../edges'
 import { t } from '../i18n'
 import { loadPrefs } from '../prefs'
@@ -15,6 +16,7 @@ export type Wanted = Pick<JoinRequest, 'cameraOn' | 'microphoneOn'>
 
 export interface LineState {
   call?: CurrentCall
+  joinable: Call[]
   /** Set while the user is in the call's room, or on the way there. */
   session?: Session
   /** How the last call has ended. problem is set if its session failed. Each end is a new object. */
@@ -33,6 +35,7 @@ export function phoneOptions({ key }: MediaOptions): PhoneOptions {
 /** A room closes a moment before or after the inbox says why. */
 const reasonWithinMs = 2000
 const wantedKey = 'meridian.wanted'
+const chatKey = 'meridian.chat'
 
 export const grantOf = ({ url, token, edges, network }: Connection): Grant => ({ server_url: url, participant_token: token, edges: edges as Edge[], network })
 
@@ -42,13 +45,15 @@ interface Bound {
   /** False while the session is only connected for a ring. */
   entered: boolean
   encryption: CurrentCall['encryption']
+  /** The chat as it is kept for a reload. */
+  chat?: ChatEntry[]
   /** Gets the first connection of a session that was opened before it. */
   connect?(connection: Connection): void
   timer?: ReturnType<typeof setTimeout>
 }
 
 export class Line {
-  private state: LineState = {}
+  private state: LineState = { joinable: [] }
   private readonly listeners = new Set<() => void>()
   private readonly stopped = new AbortController()
   /** The page is being left. The next one may return to the call. */
@@ -139,10 +144,11 @@ export class Line {
 
   private follow(): void {
     if (this.hidden || this.stopped.signal.aborted) return
-    const { call, ended } = this.client.state
+    const { call, joinable, ended } = this.client.state
     const justEnded = ended !== this.lastEnd
     this.lastEnd = ended
     if (justEnded || this.bound?.id !== call?.record?.id) this.release()
+    if (justEnded && ended?.reason !== 'failed') tabStorage.removeItem(chatKey)
     if (call && !this.sessions) this.load()
     if (call && !this.bound) this.bind(call)
     const { bound } = this
@@ -155,7 +161,7 @@ export class Line {
         return this.follow()
       }
     }
-    this.state = { call, session: bound?.entered ? bound.session : undefined, ended: justEnded ? ended && { ...ended, problem: this.problem } : this.state.ended }
+    this.state = { call, joinable, session: bound?.entered ? bound.session : undefined, ended: justEnded ? ended && { ...ended, problem: this.problem } : this.state.ended }
     if (justEnded) this.problem = undefined
     for (const listener of [...this.listeners]) listener()
   }
@@ -174,7 +180,7 @@ export class Line {
     const identity = this.client.state.user!
     const name = record.invitations.find((i) => i.user === identity)?.name || identity
     const { camera, microphone } = loadPrefs()
-    const session = new this.sessions({ ...this.options, ...wanted(), room: record.room, identity, name, edges: [], camera, microphone, encryption, grant })
+    const session = new this.sessions({ ...this.options, ...wanted(), room: record.room, identity, name, edges: [], camera, microphone, encryption, grant, chat: chatOf(record.id) })
     const bound: Bound = (this.bound = { id: record.id, session, entered, encryption, connect })
     session.subscribe(() => this.sessionChanged(bound))
     void (entered ? session.start() : session.prepare(record.video))
@@ -183,11 +189,12 @@ export class Line {
 
   private sessionChanged(bound: Bound): void {
     if (bound !== this.bound || !bound.entered) return
-    const { phase, problem } = bound.session.getSnapshot()
+    const { phase, problem, chat } = bound.session.getSnapshot()
+    if (chat[0] && chat !== bound.chat) tabStorage.setItem(chatKey, JSON.stringify({ id: bound.id, chat: (bound.chat = chat) }))
     if (phase !== 'ended') return this.want(bound.session.wanted)
     bound.timer ??= setTimeout(() => {
       this.problem = problem
-      this.hangUp()
+      void (problem?.connection ? this.client.connectionLost() : this.client.hangUp())
     }, problem && !problem.retry ? reasonWithinMs : 0)
   }
 
@@ -204,3 +211,9 @@ export class Line {
 }
 
 const wanted = (): Wanted => ({ cameraOn: false, microphoneOn: false, ...(JSON.parse(tabStorage.getItem(wantedKey) ?? '{}') as Partial<Wanted>) })
+
+/** Returns what this tab has seen of a call's chat, before a reload or a lost connection. */
+function chatOf(id: string): ChatEntry[] {
+  const kept = JSON.parse(tabStorage.getItem(chatKey) ?? '{}') as { id?: string; chat: ChatEntry[] }
+  return kept.id === id ? kept.chat.map((entry) => ({ ...entry, at: new Date(entry.at) })) : []
+}

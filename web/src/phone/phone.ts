@@ -8,7 +8,7 @@ import { Line, type LineState, type MediaOptions, phoneOptions, type Wanted } fr
 import { notify, pushState, shareToken, subscribe, wantsToAnswer } from './push'
 import { signOutAtProvider, tokenOf } from './signin'
 
-export interface PhoneState extends Pick<LineState, 'call' | 'session'> {
+export interface PhoneState extends Pick<LineState, 'call' | 'joinable' | 'session'> {
   connected: boolean
   me?: User
   presence: Record<string, Presence>
@@ -34,7 +34,7 @@ type Part = 'user' | 'presence' | 'history'
 export class Phone {
   readonly client: Client
   private readonly line: Line
-  private state: PhoneState = { connected: false, presence: {}, waiting: [] }
+  private state: PhoneState = { connected: false, presence: {}, waiting: [], joinable: [] }
   /** For each request for presence that is under way, what the inbox has reported since it began. */
   private readonly presenceSince = new Set<Presence[]>()
   /** The timers of the parts that failed to load. */
@@ -76,13 +76,20 @@ export class Phone {
 
   // ---- calls
 
-  /** A failure of these three ends the call, and its end tells the user. */
+  /** A failure of these four ends the call, and its end tells the user. */
   async call(to: string[], video: boolean): Promise<void> {
     await this.begin({ cameraOn: video, microphoneOn: true }, () => this.client.call(to, { video }))
   }
 
   async join(code: string, wanted: Wanted): Promise<void> {
     await this.begin(wanted, () => this.client.join(code))
+  }
+
+  /** The camera begins off, and the microphone as the library says: the user may have turned them off on the other device. */
+  async joinCall({ id }: Call): Promise<void> {
+    const joined = this.begin({ cameraOn: false, microphoneOn: false }, () => this.client.joinCall(id))
+    this.line.want({ cameraOn: false, microphoneOn: this.client.state.call?.muted === false })
+    await joined
   }
 
   async answer(camera: boolean, id?: string): Promise<void> {
@@ -171,13 +178,13 @@ export class Phone {
   private follow(): void {
     if (this.stopped.signal.aborted) return
     const { status, waiting } = this.client.state
-    const { call, session, ended } = this.line.getSnapshot()
+    const { call, joinable, session, ended } = this.line.getSnapshot()
     if (status === 'erased' || status === 'signed_out') {
       if (!this.leaving) this.end(status === 'erased' ? t('Your account was erased.') : t('This device was signed out. Please sign in again.'))
       return
     }
     const opened = status === 'online' && !this.state.connected
-    this.set({ connected: status === 'online', call, session, waiting })
+    this.set({ connected: status === 'online', call, joinable, session, waiting })
     if (opened) void this.refresh()
     if (call?.record) this.remember(call.record)
     if (ended && ended !== this.lastEnd) {

@@ -51,6 +51,9 @@ final class User {
   final List<({String id, String? service})> devices;
 }
 
+/// Who comes in by a link without waiting. [users] are all who are signed in.
+enum Admission { hosts, users, anybody, unknown }
+
 /// A link to a meeting, or into a running call.
 final class MeetingLink {
   MeetingLink.fromJson(Map<String, Object?> json) : this._(Json(json));
@@ -60,6 +63,8 @@ final class MeetingLink {
       code = json.text('code') ?? '',
       title = json.text('title'),
       call = json.text('call'),
+      hosts = json.texts('hosts'),
+      admission = json.choice('admission', Admission.values, .unknown) ?? .hosts,
       createdAt = json.time('created_at'),
       expiresAt = json.time('expires_at');
 
@@ -71,6 +76,10 @@ final class MeetingLink {
 
   /// The ID of the call that the link leads into.
   final String? call;
+
+  /// The users who host its meetings besides its owner.
+  final List<String> hosts;
+  final Admission admission;
   final DateTime? createdAt;
   final DateTime? expiresAt;
 }
@@ -82,11 +91,15 @@ final class Meeting {
   Meeting._(Json json)
     : title = json.text('title'),
       hostName = json.text('host_name') ?? '',
-      running = json.flag('running');
+      running = json.flag('running'),
+      open = json.flag('open');
 
   final String? title;
   final String hostName;
   final bool running;
+
+  /// Whether a guest is seen and heard without a host's decision.
+  final bool open;
 }
 
 /// The receipt for the erasure of a user.

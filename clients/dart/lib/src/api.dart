@@ -99,14 +99,34 @@ final class Api {
   }
 
   /// Makes a link to a meeting of the user, or into the running call with the ID [call].
-  Future<MeetingLink> createLink({String? title, String? call, Duration? expiresIn}) async {
-    final body = {'title': ?title, 'call': ?call, 'expires_in_s': ?expiresIn?.inSeconds};
+  Future<MeetingLink> createLink({
+    String? title,
+    String? call,
+    Duration? expiresIn,
+    List<String>? hosts,
+    Admission? admission,
+  }) async {
+    final body = {
+      'title': ?title,
+      'call': ?call,
+      'expires_in_s': ?expiresIn?.inSeconds,
+      'hosts': ?hosts,
+      'admission': ?admission?.name,
+    };
     return MeetingLink.fromJson((await _mesh.request('POST', '/v1/links', body: body, once: true)).fields);
   }
 
   /// Returns the user's links that still work, newest first.
   Future<List<MeetingLink>> links() async =>
       (await _mesh.request('GET', '/v1/links')).objects('links', MeetingLink.fromJson);
+
+  /// Changes the co-hosts of a link, or who comes in without waiting. What is null stays.
+  Future<MeetingLink> changeLink(String id, {List<String>? hosts, Admission? admission}) async {
+    final body = {'hosts': ?hosts, 'admission': ?admission?.name};
+    return MeetingLink.fromJson(
+      (await _mesh.request('PUT', '/v1/links/${Uri.encodeComponent(id)}', body: body)).fields,
+    );
+  }
 
   /// Withdraws a link, and turns away those who wait by it.
   Future<void> withdrawLink(String id) async {

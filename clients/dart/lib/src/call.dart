@@ -96,7 +96,7 @@ final class Call with Value {
   /// Grows with every change.
   final int version;
 
-  /// Whether the call has or had a link, and so goes on while a signed-in user is alone in it.
+  /// Whether the call has or had a link, and so goes on while anybody is in it.
   final bool meeting;
 
   /// The title of a meeting.
@@ -150,9 +150,13 @@ final class Invitation {
       ringsUntil = json.time('rings_until'),
       decidedAt = json.time('decided_at'),
       leftAt = json.time('left_at'),
+      deviceTag = json.text('device_tag'),
+      leg = json.text('leg'),
+      dropped = json.flag('dropped'),
       identity = json.text('identity'),
       publicKey = json.text('public_key') ?? '',
       host = json.flag('host'),
+      owner = json.flag('owner'),
       guest = json.flag('guest'),
       removed = json.flag('removed'),
       barred = json.flag('barred'),
@@ -174,12 +178,24 @@ final class Invitation {
   final DateTime? decidedAt;
   final DateTime? leftAt;
 
+  /// Stands for the device that has the call.
+  final String? deviceTag;
+
+  /// Stands for the part of that device in the call. It changes when the call moves.
+  final String? leg;
+
+  /// Whether the user has left without hanging up, and can come back.
+  final bool dropped;
+
   /// The identity of the user's participant in the room.
   final String? identity;
 
   /// The key of the user's device, or empty if that device cannot encrypt.
   final String publicKey;
   final bool host;
+
+  /// Whether the user has made the link with which the call was started.
+  final bool owner;
 
   /// Whether the person came by a link without signing in, and chose the name.
   final bool guest;

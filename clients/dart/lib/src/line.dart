@@ -15,25 +15,39 @@ import 'state.dart';
 /// Where a line stands until it has a connection.
 enum Stage { dialing, joining, early, waiting }
 
-/// `user` is a function because a guest has an ID only after joining. `ended` is called once.
+/// `user` is a function because a guest has an ID only after joining. `tell` sends a hang-up until a node
+/// confirms it, and completes after the first try. `ended` is called once.
 typedef LineOwner = ({
   Mesh mesh,
   Device device,
   String Function() user,
   void Function() changed,
+  Future<void> Function(String? id, String verb, Map<String, Object?> body) tell,
   void Function(Line line, EndedCall end) ended,
 });
 
 final class Line {
   /// A line that answers a [ring] shows that ring's call from its first state.
-  Line(this._owner, this.stage, {this.id, this.to = const [], Ring? ring})
-    : prepare = ring?.prepare,
-      _early = ring?.early,
-      _record = ring?.record;
+  Line(
+    this._owner,
+    this.stage, {
+    required this.leg,
+    this.id,
+    this.to = const [],
+    this.muted = false,
+    Ring? ring,
+    Call? record,
+  }) : prepare = ring?.prepare,
+       _early = ring?.early,
+       _record = record ?? ring?.record;
 
   final List<String> to;
   final Connection? prepare;
   Stage stage;
+  bool muted;
+
+  /// Is null if an earlier release of the library has taken the call.
+  final String? leg;
 
   /// Is null until the mesh has named the call.
   String? id;
@@ -46,6 +60,9 @@ final class Line {
   final LineOwner _owner;
   final EarlyKey? _early;
   Call? _record;
+
+  /// How the mesh named this device when it gave it the call.
+  String? _tag;
   CallEncryption? _encryption;
   bool _connecting = false;
   int _failures = 0;
@@ -60,22 +77,25 @@ final class Line {
         record: record,
         connection: connection,
         encryption: encryption,
+        muted: muted,
       ),
       (_, final record?, final connection?) => ActiveCall(
         record: record,
         connection: connection,
         encryption: encryption,
+        muted: muted,
       ),
-      (.waiting, final record?, _) => WaitingCall(record: record, encryption: encryption),
-      (.dialing, _, _) => DialingCall(to: to, encryption: encryption),
-      (.early, _, _) => EarlyCall(encryption: encryption),
-      _ => JoiningCall(record: _record, prepare: prepare, encryption: encryption),
+      (.waiting, final record?, _) => WaitingCall(record: record, encryption: encryption, muted: muted),
+      (.dialing, _, _) => DialingCall(to: to, encryption: encryption, muted: muted),
+      (.early, _, _) => EarlyCall(encryption: encryption, muted: muted),
+      _ => JoiningCall(record: _record, prepare: prepare, encryption: encryption, muted: muted),
     };
   }
 
   /// What a request that takes a call says of this device.
   Map<String, Object?> get introduction => {
     'device': _owner.device.id,
+    'leg': ?leg,
     'public_key': ?_owner.device.keyring.key?.publicKey,
   };
 
@@ -86,6 +106,7 @@ final class Line {
     final wasHeld = held;
     id = call.id;
     held = true;
+    _tag ??= call.invitationOf(_owner.user())?.deviceTag;
     if (closed) return wasHeld ? null : _tell('leave'); // The user hung up before the answer came.
     _connecting = true;
     update(latest == null ? call : newer(call, latest));
@@ -134,15 +155,21 @@ final class Line {
     final user = _owner.user();
     final own = record.invitationOf(user);
     if (!held) return _owner.changed(); // The answer to the request decides.
-    if (own?.state == .waiting) {
+    if (own == null || (own.state != .waiting && !own.isIn)) return close(endReason(record, user, taken: true));
+    if (_isReplaced(own)) return close(.answeredElsewhere, moved: true);
+    muted |= own.keptMuted;
+    if (own.state == .waiting) {
       stage = .waiting;
-    } else if (own == null || !own.isIn) {
-      return close(endReason(record, user, taken: true));
     } else {
       _encrypt(record, user);
       if (connection == null) _connect();
     }
     if (!closed) _owner.changed();
+  }
+
+  void mute({required bool on}) {
+    muted = on || (_record?.invitationOf(_owner.user())?.keptMuted ?? false);
+    _owner.changed();
   }
 
   /// Sends a request about the call, and takes its result. Throws [ApiException].
@@ -163,25 +190,43 @@ final class Line {
     await told;
   }
 
+  /// Leaves so that the user can come back.
+  Future<void> drop() async {
+    if (!held || leg == null || closed) return hangUp(.failed);
+    final told = _tell('leave', dropped: true);
+    close(.failed);
+    await told;
+  }
+
+  /// Takes back a request whose answer was lost, in case it has reached the mesh.
+  void retract() => unawaited(_tell('leave'));
+
   void fail(Object cause) {
     final error = cause is ApiException ? cause : null;
-    close(switch (error?.code) {
-      .answeredElsewhere => .answeredElsewhere,
-      .removed => .removed,
-      .ended || .noCall => .ended,
-      .notRinging => held ? .ended : .missed,
-      _ => .failed,
-    }, error);
+    close(
+      switch (error?.code) {
+        .answeredElsewhere => .answeredElsewhere,
+        .removed => .removed,
+        .ended || .noCall => .ended,
+        .notRinging => held ? .ended : .missed,
+        _ => .failed,
+      },
+      error: error,
+      moved: held && error?.code == .answeredElsewhere,
+    );
   }
 
   /// Ends the line on this device only.
-  void close(EndReason reason, [ApiException? error]) {
+  void close(EndReason reason, {ApiException? error, bool moved = false}) {
     if (closed) return;
     closed = true;
     _timer?.cancel();
     _encryption?.stop();
-    _owner.ended(this, EndedCall(reason, record: _record, error: error));
+    _owner.ended(this, EndedCall(reason, record: _record, error: error, moved: moved));
   }
+
+  /// A device with an earlier release of the library has no leg, and a node of an earlier release shows none.
+  bool _isReplaced(Invitation own) => own.leg != null ? own.leg != leg : _tag != null && own.deviceTag != _tag;
 
   void _encrypt(Call record, String user) {
     final keyring = _owner.device.keyring;
@@ -213,5 +258,8 @@ final class Line {
     });
   }
 
-  Future<void> _tell(String verb) => _mesh.tell('POST', callPath(id!, verb));
+  Future<void> _tell(String verb, {bool? dropped}) {
+    final round = verb == 'decline' ? _record?.invitationOf(_owner.user())?.round : null;
+    return _owner.tell(id, verb, {'device': _owner.device.id, 'leg': ?leg, 'round': ?round, 'dropped': ?dropped});
+  }
 }

@@ -43,6 +43,7 @@ final class Mesh {
       throw ArgumentError("name the mesh, or one of its nodes, as in Uri.parse('https://call.example.org')", 'urls');
     base = _seeds.first;
     _probe = Probe(http, Figures(Slot(storage ?? MemoryStorage(), 'meridian.edges')));
+    _known = Slot(storage ?? MemoryStorage(), 'meridian.nodes');
   }
 
   final Tokens tokens;
@@ -55,6 +56,14 @@ final class Mesh {
   late final Probe _probe;
   EdgeList _list = (edges: const [], network: '');
   bool _active = false;
+  late final Slot _known;
+
+  /// The nodes of the last run, until one has given the present list. Those that other URLs have led to may belong to
+  /// another mesh, and must get no token.
+  List<String> _former = const [];
+  late final Future<void> _recalled = _known.read().then((stored) {
+    if (Json.of(stored) case final json? when json.text('urls') == _seeds.join(' ')) _former = json.texts('nodes');
+  });
 
   static String _seed(Uri url) {
     if (const {'http', 'https', 'ws', 'wss'}.contains(url.scheme) &&
@@ -79,7 +88,7 @@ final class Mesh {
   }
 
   /// The URLs of all known nodes, best first.
-  List<String> get bases => {...edges.map((e) => e.base), ..._seeds}.toList();
+  List<String> get bases => {...edges.map((e) => e.base), ..._seeds, ..._former}.toList();
 
   /// Gets the list of edges, measures them, and turns to the best.
   Future<void> locate() async {
@@ -99,6 +108,8 @@ final class Mesh {
     await _probe.measure(next);
     if (!_active) _probe.cancel();
     _list = next;
+    _former = const [];
+    _known.write({'urls': _seeds.join(' '), 'nodes': bases}).ignore();
     return true;
   }
 
@@ -127,8 +138,8 @@ final class Mesh {
 
   /// Sends a request to one node after the other until one decides it. A refused token is renewed once.
   ///
-  /// A request that would take effect twice if it were repeated needs [once]. An [open] route takes no token.
-  /// Throws [ApiException].
+  /// A request that would take effect twice if it were repeated needs [once]. An [open] route takes no token,
+  /// and [token] takes the place of the user's. Throws [ApiException].
   Future<Json> request(
     String method,
     String path, {
@@ -136,6 +147,7 @@ final class Mesh {
     Map<String, Object?>? body,
     bool once = false,
     bool open = false,
+    String? token,
   }) async {
     final fields = encodeFields(query);
     final target = fields.isEmpty ? path : '$path?$fields';
@@ -143,22 +155,15 @@ final class Mesh {
     final headers = {if (text != null) 'Content-Type': 'application/json', if (once) 'Idempotency-Key': randomId()};
     Future<Json> send(String? token) =>
         _send(method, target, {...headers, if (token != null) 'Authorization': 'Bearer $token'}, text);
-    final token = open ? null : await tokens.get();
+    await _recalled;
+    if (open || token != null) return send(token);
+    token = await tokens.get();
     try {
       return await send(token);
     } on ApiException catch (error) {
-      final next = error.status == 401 && !open ? await tokens.renew(token) : null;
+      final next = error.status == 401 ? await tokens.renew(token) : null;
       if (next == null || next == token) rethrow;
       return send(next);
-    }
-  }
-
-  /// Sends a request whose failure changes nothing for the user.
-  Future<void> tell(String method, String path) async {
-    try {
-      await request(method, path);
-    } on ApiException {
-      // The mesh notices by itself that a device has gone, and a ring runs out.
     }
   }
 

@@ -10,6 +10,7 @@ import 'json.dart';
 import 'line.dart';
 import 'mesh.dart';
 import 'message.dart';
+import 'outbox.dart';
 import 'primitives.dart';
 import 'push.dart';
 import 'rings.dart';
@@ -37,8 +38,9 @@ final class Phone {
   ///
   /// * [urls] are the mesh's name, or some of its nodes. The phone learns the others from the first that answers.
   /// * Without [token] the phone is a guest's, and can only [join] meetings.
-  /// * Without [user], the user's ID, the phone asks the mesh for it, which needs the mesh's database.
-  /// * [storage] keeps the device's ID and key, the keys that it has seen, and its call. The default is memory.
+  /// * Without [user], the user's ID, the phone asks the mesh for it, and is offline while that or its database is away.
+  /// * [storage] keeps the device's ID and key, the keys and nodes that it has seen, its call, and hang-ups that wait.
+  ///   The default is memory.
   /// * [deviceId] is the same for the life of the installation. The default is a random one, which is stored.
   /// * Edges of [region] come first. The default is the nearest.
   /// * Without [crypto] the device cannot encrypt, and everybody in its calls is told so.
@@ -74,6 +76,7 @@ final class Phone {
   final _changes = StreamController<PhoneState>.broadcast();
   final _messages = StreamController<InboxMessage>.broadcast();
   late final _rings = Rings((call) => _endRing(call, .missed));
+  late final _outbox = Outbox(_mesh, () => _user, (call) => call == null ? _show() : _learn(call));
 
   /// The latest state of the latest calls, oldest first.
   final _calls = <String, Call>{};
@@ -91,7 +94,13 @@ final class Phone {
   Device? _device;
   Inbox? _inbox;
   Line? _line;
-  Timer? _catchUpTimer;
+
+  /// Is set while a guest has a part in a meeting.
+  Guest? _visit;
+  int _startFailures = 0;
+
+  /// For the next try to start, or to catch up.
+  Timer? _timer;
 
   /// The present state.
   PhoneState get state => _state;
@@ -107,9 +116,9 @@ final class Phone {
 
   /// Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in.
   ///
-  /// It does not wait for the inbox. It throws only if the phone has to ask for the user's ID, and the mesh does not
-  /// tell. The methods for calls start the phone themselves.
-  Future<void> start() => _started ??= _open(_run);
+  /// It does not wait for the inbox, and keeps trying without a network. It throws only if the phone has to ask for the
+  /// user's ID, and the mesh refuses the token. The methods for calls start the phone themselves.
+  Future<void> start() => _begin().onError<ApiException>((_, _) {}, test: (error) => error.isTemporary);
 
   /// Closes the inbox. It does not hang up: the next [start] returns to the call, if that comes before the mesh
   /// misses the device.
@@ -136,7 +145,9 @@ final class Phone {
   /// Tell the phone when the system reports another network.
   void networkChanged() {
     _mesh.http.reset();
+    if (_device == null && _status == .offline) _begin().ignore();
     _inbox?.reconnect();
+    unawaited(_outbox.flush());
   }
 
   /// Whether the app is in the background. Set it when that changes: contacts see it, and the phone checks its inbox.
@@ -161,9 +172,9 @@ final class Phone {
   /// clock wrong. It starts the phone, and never throws.
   Future<PushResult> handlePush(Push push) async {
     try {
-      await start();
+      await _begin();
       if (push.user != _user) return .over;
-      if (push.type != .ring || _rings[push.callId] == null) await _confirm(push.callId);
+      await _confirm(push.callId); // An app that has slept may still show a ring that is over.
     } on ApiException catch (error) {
       return push.type == .ring && error.code != .unauthorized ? .unknown : .over;
     }
@@ -172,16 +183,20 @@ final class Phone {
 
   /// Rings one or more users. It completes when the call is outgoing or has ended.
   Future<void> call(List<String> to, {bool video = false, String? metadata}) =>
-      _take(.dialing, List.unmodifiable(to), (line) {
+      _take(.dialing, to: List.unmodifiable(to), (line) {
         final body = {'to': line.to, 'video': video, 'metadata': ?metadata, ...line.introduction};
         return _mesh.request('POST', '/v1/calls', query: {'region': _mesh.region}, body: body, once: true);
       });
 
   /// Asks to come into the meeting behind the [code] of a link. A guest gives a [name].
   ///
-  /// It completes when the user waits or is in, which may be long if the host has not come.
-  Future<void> join(String code, {String? name}) => _take(.joining, const [], (line) async {
-    if (_isGuest) _mesh.tokens.use(null);
+  /// It completes when the user waits or is in, which may be long if the host has not come. If the user is in the
+  /// meeting on another device, it moves here.
+  Future<void> join(String code, {String? name, bool muted = false}) => _take(.joining, muted: muted, (line) async {
+    if (_isGuest) {
+      _endVisit();
+      _mesh.tokens.use(null);
+    }
     final body = {'link': code, 'name': ?name, ...line.introduction};
     for (var failures = 0; !line.closed;) {
       try {
@@ -197,6 +212,17 @@ final class Phone {
     }
     return null;
   });
+
+  /// Brings one of [PhoneState.joinable] to this device. By default the microphone begins muted, except in a call of
+  /// two.
+  Future<void> joinCall(String id, {bool? muted}) {
+    final record = _calls[id = id.toLowerCase()];
+    muted ??= record == null || record.meeting || record.invitations.length > 2;
+    return _take(.joining, id: id, muted: muted, (line) {
+      final body = {...line.introduction, 'move': true, 'keep_other_calls': true};
+      return _mesh.request('POST', callPath(id, 'accept'), query: {'region': _mesh.region}, body: body, once: true);
+    });
+  }
 
   /// Asks the caller of the incoming call for a key, which then appears in the call's encryption. It is for an app
   /// that connects while it rings, whose SDK can then decrypt from the moment of the answer. It never throws.
@@ -218,7 +244,7 @@ final class Phone {
   /// [prepared] says that the device has connected with [IncomingCall.prepare]. If no node answers, the call goes on
   /// ringing.
   Future<void> answer({String? id, bool prepared = false}) async {
-    if (_device == null) await start();
+    if (_device == null) await _begin();
     final wanted = id?.toLowerCase();
     // The user may answer a push before the inbox is open.
     if (wanted != null && wanted != _line?.id && _rings[wanted] == null) await _confirm(wanted);
@@ -232,7 +258,7 @@ final class Phone {
       );
     }
     unawaited(_line?.hangUp());
-    final line = _newLine(.joining, id: ring.record.id, ring: ring);
+    final line = _newLine(.joining, leg: ring.leg, id: ring.record.id, ring: ring);
     try {
       await line.accept({'prepared': prepared});
     } on ApiException catch (error) {
@@ -243,7 +269,8 @@ final class Phone {
   }
 
   /// Ends the current call in any phase: it declines, cancels or leaves. With the [id] of a call that rings, it
-  /// declines that one, also on a phone that has not started. It never throws.
+  /// declines that one, also on a phone that has not started. Without a network, the mesh is told when that is back.
+  /// It never throws.
   Future<void> hangUp({String? id}) async {
     final line = _line;
     final wanted = id?.toLowerCase() ?? (line != null ? line.id : _rings.all.firstOrNull?.record.id);
@@ -252,9 +279,23 @@ final class Phone {
       if (ring != null) _rings.dismiss(ring.record, _user);
       return line.hangUp();
     }
+    if (wanted == null) return;
+    final body = {
+      if (ring != null) ...{'device': _device?.id, 'leg': ring.leg, 'round': ?ring.record.invitationOf(_user)?.round},
+    };
+    final told = _outbox.add(HangUp(wanted, 'decline', body: body));
     if (ring != null) _endRing(ring.record, .left);
-    if (wanted != null) await _mesh.tell('POST', callPath(wanted, 'decline'));
+    await told;
   }
+
+  /// Tell the phone when the SDK has given up on the room. The call ends here as failed, and is joinable if the others
+  /// go on. It never throws.
+  Future<void> connectionLost() async => _line?.drop();
+
+  /// Sets [CurrentCall.muted]: for the user's button, for that of the system, and when the SDK reports that a host has
+  /// muted the user.
+  // ignore: avoid_positional_boolean_parameters
+  void setMuted(bool muted) => _line?.mute(on: muted);
 
   /// Returns a new connection to the current call, at the best edge that answers, for an SDK that has lost its edge.
   Future<Connection> reconnect() async => _held.reconnect();
@@ -300,30 +341,67 @@ final class Phone {
 
   Device _stored() => Device(_storage, _isGuest ? 'meridian.guest' : 'meridian.user.$_user');
 
+  /// Is [start], but also throws if the phone could not learn the user's ID for now.
+  Future<void> _begin() => _started ??= _open(_run);
+
   Future<void> _open(int run) async {
+    _timer?.cancel();
     _mesh.active = true;
     final located = _mesh.locate();
-    try {
-      if (!_isGuest && _user.isEmpty) _user = (await api.me()).id;
-    } on ApiException {
-      if (run == _run) stop();
-      rethrow;
-    }
+    if (!_isGuest && _user.isEmpty) await _identify(run);
     final device = _stored();
     await device.load(id: _settings.id, crypto: _settings.crypto, strict: _settings.strict);
-    final kept = await device.keptCall();
+    final (kept, unsent) = await (device.keptCall(), device.outbox.read()).wait;
     if (run != _run) return;
     _device = device;
+    _outbox.open(device.outbox, unsent);
     final guest = _isGuest ? kept?.guest : null;
     if (guest != null) _becomeGuest(guest);
-    if (kept != null && (!_isGuest || guest != null)) _newLine(.joining, id: kept.id).held = true;
+    if (kept != null && (!_isGuest || guest != null))
+      _newLine(.joining, leg: kept.leg, id: kept.id, muted: kept.muted).held = true;
     await located;
-    if (run == _run && (!_isGuest || (guest != null && _line?.id == kept?.id))) _openInbox(device);
+    if (run != _run) return;
+    unawaited(_outbox.flush());
+    if (!_isGuest || (guest != null && _line?.id == kept?.id)) _openInbox(device);
+  }
+
+  /// Asks the mesh for the user's ID. If it cannot tell now, the phone is offline and starts again later.
+  Future<void> _identify(int run) async {
+    try {
+      _user = (await api.me()).id;
+      _startFailures = 0;
+    } on ApiException catch (error) {
+      if (run != _run) rethrow;
+      if (error.isTemporary) {
+        _started = null;
+        _status = .offline;
+        _timer = Timer(pauseAfter(_startFailures++), () => _begin().ignore());
+        _show();
+      } else {
+        _shutDown(_status == .offline && error.code == .unauthorized ? .signedOut : .stopped);
+      }
+      rethrow;
+    }
   }
 
   void _becomeGuest(Guest guest) {
+    _visit = guest;
     _user = guest.user;
     _mesh.tokens.use(guest.token);
+  }
+
+  /// Ends a guest's part in a meeting. The phone can join the next.
+  void _endVisit() {
+    _closeInbox(.stopped);
+    _visit = null;
+    _calls.clear();
+  }
+
+  /// A guest's token ends with its call.
+  void _guestTokenEnded() {
+    _calls.clear();
+    _line?.close(.ended);
+    _show();
   }
 
   void _openInbox(Device device) {
@@ -336,7 +414,7 @@ final class Phone {
   void _closeInbox(PhoneStatus status) {
     _inbox?.stop();
     _inbox = null;
-    _catchUpTimer?.cancel();
+    _timer?.cancel();
     _status = status;
   }
 
@@ -344,7 +422,10 @@ final class Phone {
     final line = _line;
     _run++;
     _closeInbox(status);
+    _outbox.stop();
     _rings.clear();
+    _calls.clear();
+    _visit = null;
     _mesh.active = false;
     _line = null;
     _device = null;
@@ -357,13 +438,13 @@ final class Phone {
 
   void _inboxChanged(InboxState state) {
     if (state == .signedOut || state == .erased) {
-      if (_isGuest) return _line?.close(.ended); // A guest's token ends with the call.
+      if (_isGuest) return _guestTokenEnded();
       _shutDown(state == .erased ? .erased : .signedOut);
       return unawaited(_forget());
     }
     _status = state == .open ? .online : .offline;
     _show();
-    if (state == .open) unawaited(_mesh.refresh());
+    if (state == .open) unawaited((_outbox.flush(), _mesh.refresh()).wait);
     if (state != .closed) unawaited(_catchUp()); // After a refusal, its answer tells whether the token is the cause.
   }
 
@@ -371,8 +452,12 @@ final class Phone {
   /// before a restart.
   Future<void> _catchUp([int failures = 0]) async {
     final inbox = _inbox;
-    _catchUpTimer?.cancel();
-    final before = {..._rings.all.map((r) => r.record.id), if (_line case Line(held: true, :final id?)) id};
+    _timer?.cancel();
+    final before = {
+      ..._rings.all.map((r) => r.record.id),
+      ..._state.joinable.map((c) => c.id),
+      if (_line case Line(held: true, :final id?)) id,
+    };
     try {
       final calls = (await api.history(live: true)).calls;
       if (inbox != _inbox) return;
@@ -381,11 +466,10 @@ final class Phone {
     } on ApiException catch (error) {
       if (inbox != _inbox) return;
       if (error.code != .unauthorized) {
-        _catchUpTimer?.cancel();
-        if (_status == .online)
-          _catchUpTimer = Timer(pauseAfter(failures + 2), () => unawaited(_catchUp(failures + 1)));
+        _timer?.cancel();
+        if (_status == .online) _timer = Timer(pauseAfter(failures + 2), () => unawaited(_catchUp(failures + 1)));
       } else if (_isGuest) {
-        _line?.close(.ended);
+        _guestTokenEnded();
       } else if (_line?.connection == null) {
         _shutDown(.signedOut); // A call goes on without the user's token.
       }
@@ -400,8 +484,10 @@ final class Phone {
     } on ApiException catch (error) {
       final unknown = error.code == .noCall || error.code == .invalid;
       if (!unknown && !(notLive && error.code == .databaseAway)) rethrow;
+      _calls.remove(id);
       if (_rings[id] case final ring?) _endRing(ring.record, .missed);
       if (_line case final line? when unknown && line.held && line.id == id) line.close(.ended);
+      _show();
     }
   }
 
@@ -424,16 +510,22 @@ final class Phone {
   /// Takes a state of any call of the user.
   void _learn(Call next, {Duration? ringsFor}) {
     if (_device == null) return;
-    final call = newer(_calls.remove(next.id), next.recordingsToken == null ? next : Call.fromJson(next.toJson()));
-    _calls[call.id] = call;
-    if (_calls.length > _maxRemembered) _calls.remove(_calls.keys.first);
-    if (call.invitationOf(_user) case final own? when own.state == .ringing) {
+    final call = _remember(next.recordingsToken == null ? next : Call.fromJson(next.toJson()));
+    if (call.invitationOf(_user) case final own? when own.state == .ringing && !_outbox.ends(call, own)) {
       _rings.add(call, own, ringsFor);
     } else if (_rings[call.id] != null) {
       _endRing(call, endReason(call, _user, taken: false));
     }
     _line?.id == call.id ? _line?.update(call) : unawaited(_takeEarlyKey(call));
     _show();
+  }
+
+  /// Returns the latest state of the call.
+  Call _remember(Call next) {
+    final call = newer(_calls.remove(next.id), next);
+    _calls[call.id] = call;
+    if (_calls.length > _maxRemembered) _calls.remove(_calls.keys.first);
+    return call;
   }
 
   Future<void> _takeEarlyKey(Call call) async {
@@ -452,60 +544,100 @@ final class Phone {
   }
 
   /// Takes a call by a [request], which returns null if the user has hung up before.
-  Future<void> _take(Stage stage, List<String> to, Future<Json?> Function(Line line) request) async {
+  Future<void> _take(
+    Stage stage,
+    Future<Json?> Function(Line line) request, {
+    String? id,
+    List<String> to = const [],
+    bool muted = false,
+  }) async {
     final device = _device ?? await _running();
     if (_line != null) throw const ApiException(.inCall, 'this device is in a call', hint: 'hang up first');
-    final line = _newLine(stage, to: to);
+    final line = _newLine(stage, leg: randomId(), id: id, to: to, muted: muted, record: _calls[id]);
     try {
-      final answer = await request(line);
+      if (!_outbox.isEmpty) await _outbox.flush(); // Whom the user has hung up on would be busy.
+      final answer = line.closed ? null : await request(line);
       if (answer == null) return;
-      final id = answer.text('id') ?? '';
-      Guest? guest;
       if ((answer.text('guest'), answer.text('guest_token')) case (final user?, final token?)) {
-        if (line.closed)
-          return await Mesh([Uri.parse(_mesh.base)], Tokens()..use(token)).tell('POST', callPath(id, 'leave'));
-        _becomeGuest(guest = (user: user, token: token));
+        if (line.closed) return await _outbox.add(HangUp(answer.text('id'), 'leave', token: token));
+        _becomeGuest((user: user, token: token));
         _openInbox(device);
       }
-      if (!line.closed) device.keepCall(id, guest);
-      await line.begin(answer, _calls[id]);
+      await line.begin(answer, _calls[answer.text('id')]);
     } on Object catch (error) {
+      if (error case ApiException(
+        code: .unreachable || .unavailable || .inProgress,
+      ) when !_isGuest && (line.closed || stage == .dialing))
+        line.retract();
       line.fail(error);
       rethrow;
     }
   }
 
-  Line _newLine(Stage stage, {String? id, List<String> to = const [], Ring? ring}) {
+  Line _newLine(
+    Stage stage, {
+    required String? leg,
+    String? id,
+    List<String> to = const [],
+    bool muted = false,
+    Ring? ring,
+    Call? record,
+  }) {
     final device = _device ?? (throw _notRunning);
-    final owner = (mesh: _mesh, device: device, user: () => _user, changed: _show, ended: _lineEnded);
-    final line = _line = Line(owner, stage, id: id, to: to, ring: ring);
-    if (id != null && !_isGuest) device.keepCall(id);
+    final owner = (mesh: _mesh, device: device, user: () => _user, changed: _show, tell: _tell, ended: _lineEnded);
+    final line = _line = Line(owner, stage, leg: leg, id: id, to: to, muted: muted, ring: ring, record: record);
     _show();
     return line;
   }
+
+  Future<void> _tell(String? id, String verb, Map<String, Object?> body) =>
+      _outbox.add(HangUp(id, verb, body: body, token: _visit?.token));
 
   void _lineEnded(Line line, EndedCall end) {
     if (_line != line) return;
     _line = null;
     _ended = end;
-    _device?.keepCall(null);
     // The inbox may not have said yet that the ring was answered.
     if (_rings[line.id] case final ring? when line.held && end.record?.invitationOf(_user)?.state != .ringing)
       _rings.dismiss(ring.record, _user);
-    if (_isGuest) _closeInbox(.stopped);
+    if (end.record case final record?) {
+      // A line that the mesh has ended by a refusal has only a record from before.
+      if (end.reason == .ended && (record.invitationOf(_user)?.isIn ?? false)) {
+        _calls.remove(record.id);
+      } else if (line.held) {
+        _remember(record);
+      }
+    }
     _show();
   }
+
+  List<Call> _joinable() => [
+    for (final call in _calls.values)
+      if (call.invitationOf(_user) case final own? when own.isIn || own.dropped)
+        if (call.state == .active && call.id != _line?.id && !_outbox.ends(call, own)) call,
+  ]..sort((a, b) => b.id.compareTo(a.id));
 
   static const _notRunning = ApiException(.signedOut, 'the phone has stopped', hint: 'sign in, and make a new Phone');
 
   Future<Device> _running() async {
-    await start();
+    await _begin();
     return _device ?? (throw _notRunning);
   }
 
   Future<String> _devicePath() async => '/v1/devices/${Uri.encodeComponent((await _running()).id)}';
 
   void _show() {
+    final joinable = _joinable();
+    if (_visit != null && _line == null && joinable.isEmpty) _endVisit();
+    _device?.keepCall(switch (_line) {
+      Line(:final id?, :final leg, :final muted) when !_isGuest || _visit != null => (
+        id: id,
+        leg: leg,
+        muted: muted,
+        guest: _visit,
+      ),
+      _ => null,
+    });
     final rings = _rings.all.where((r) => r.record.id != _line?.id).toList();
     final ring = _line == null && rings.isNotEmpty ? rings.removeAt(0) : null;
     final next = PhoneState(
@@ -519,6 +651,7 @@ final class Phone {
               encryption: expected(ring.record, _user, _device!.keyring, ring.early),
             ),
       waiting: List.unmodifiable(rings.map((r) => r.record)),
+      joinable: List.unmodifiable(joinable),
       ended: _ended,
     );
     if (next == _state) return;

@@ -4,6 +4,7 @@ import 'dart:async';
 import 'call.dart';
 import 'encryption.dart';
 import 'mesh.dart';
+import 'storage.dart';
 
 /// The mesh says when a ring is over. A device that has lost the mesh stops so much later.
 const _late = Duration(seconds: 2);
@@ -14,6 +15,9 @@ final class Ring {
 
   Call record;
   Connection? prepare;
+
+  /// Every try to answer has the same one, because the mesh may have taken an earlier try.
+  final String leg = randomId();
 
   /// This device has asked for an early key.
   bool asked = false;

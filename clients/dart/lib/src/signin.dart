@@ -41,10 +41,16 @@ final class ProviderTokens {
   Future<void> signOut() => _kept.write(null);
 
   /// Is a [TokenSource].
-  Future<String?> token({required bool renew}) async {
+  Future<String?> token({required bool renew}) async => renew
+      ? (_renewal ??= _renew().whenComplete(() => _renewal = null))
+      : Json.of(await _kept.read())?.text('id_token');
+
+  /// A refresh token may work only once, so all who ask during a renewal share it.
+  Future<String?>? _renewal;
+
+  Future<String?> _renew() async {
     final kept = Json.of(await _kept.read());
     final (idToken, refreshToken) = (kept?.text('id_token'), kept?.text('refresh_token'));
-    if (!renew) return idToken;
     if (refreshToken == null) return null;
     _Grant? next;
     try {

@@ -25,7 +25,14 @@ enum PhoneStatus {
 
 /// All that a phone shows. A state never changes: each change is a new one.
 final class PhoneState with Value {
-  const PhoneState({this.status = .stopped, this.user, this.call, this.waiting = const [], this.ended});
+  const PhoneState({
+    this.status = .stopped,
+    this.user,
+    this.call,
+    this.waiting = const [],
+    this.joinable = const [],
+    this.ended,
+  });
 
   final PhoneStatus status;
 
@@ -38,11 +45,15 @@ final class PhoneState with Value {
   /// The other calls that ring.
   final List<Call> waiting;
 
+  /// The running calls that `Phone.joinCall` brings to this device: the user is in them on another one, or has dropped
+  /// out.
+  final List<Call> joinable;
+
   /// How the last call that was current has ended. Each end is a new object.
   final EndedCall? ended;
 
   @override
-  List<Object?> get parts => [status, user, call, waiting, ended];
+  List<Object?> get parts => [status, user, call, waiting, joinable, ended];
 
   @override
   String toString() => 'PhoneState(${status.name}, call: $call, ended: $ended)';
@@ -54,15 +65,19 @@ final class PhoneState with Value {
 /// * A call that it answers: [IncomingCall], [JoiningCall], [ActiveCall].
 /// * A meeting: [JoiningCall], [EarlyCall], [WaitingCall], [JoiningCall], [ActiveCall].
 sealed class CurrentCall with Value {
-  const CurrentCall({required this.encryption});
+  const CurrentCall({required this.encryption, this.muted = false});
 
   final Encryption encryption;
+
+  /// Whether the microphone is to be off. Only `Phone.setMuted` turns it on again, so the app can apply this after
+  /// every change and every reconnection.
+  final bool muted;
 
   /// The call as the mesh has it. It is null until the mesh has answered.
   Call? get record => null;
 
   @override
-  List<Object?> get parts => [record, encryption];
+  List<Object?> get parts => [record, encryption, muted];
 
   @override
   String toString() => '$runtimeType(${record?.id ?? ''})';
@@ -70,7 +85,7 @@ sealed class CurrentCall with Value {
 
 /// The phone asks the mesh to ring some users.
 final class DialingCall extends CurrentCall {
-  const DialingCall({required this.to, required super.encryption});
+  const DialingCall({required this.to, required super.encryption, super.muted});
 
   final List<String> to;
 
@@ -94,7 +109,7 @@ final class IncomingCall extends CurrentCall {
 
 /// The phone asks to come into a call, or returns to it after a restart.
 final class JoiningCall extends CurrentCall {
-  const JoiningCall({this.record, this.prepare, required super.encryption});
+  const JoiningCall({this.record, this.prepare, required super.encryption, super.muted});
 
   @override
   final Call? record;
@@ -108,12 +123,12 @@ final class JoiningCall extends CurrentCall {
 
 /// The host of a meeting has not come yet.
 final class EarlyCall extends CurrentCall {
-  const EarlyCall({required super.encryption});
+  const EarlyCall({required super.encryption, super.muted});
 }
 
 /// The user waits until a host admits them.
 final class WaitingCall extends CurrentCall {
-  const WaitingCall({required this.record, required super.encryption});
+  const WaitingCall({required this.record, required super.encryption, super.muted});
 
   @override
   final Call record;
@@ -121,7 +136,7 @@ final class WaitingCall extends CurrentCall {
 
 /// A call whose room the app should be in.
 sealed class ConnectedCall extends CurrentCall {
-  const ConnectedCall({required this.record, required this.connection, required super.encryption});
+  const ConnectedCall({required this.record, required this.connection, required super.encryption, super.muted});
 
   @override
   final Call record;
@@ -133,12 +148,12 @@ sealed class ConnectedCall extends CurrentCall {
 
 /// The others are being rung.
 final class OutgoingCall extends ConnectedCall {
-  const OutgoingCall({required super.record, required super.connection, required super.encryption});
+  const OutgoingCall({required super.record, required super.connection, required super.encryption, super.muted});
 }
 
 /// The call runs.
 final class ActiveCall extends ConnectedCall {
-  const ActiveCall({required super.record, required super.connection, required super.encryption});
+  const ActiveCall({required super.record, required super.connection, required super.encryption, super.muted});
 }
 
 /// Why a call is over for this device.
@@ -161,7 +176,7 @@ enum EndReason {
   /// The ring ended before the user answered.
   missed,
 
-  /// Another device of the user has answered.
+  /// Another device of the user has answered, or has taken the call.
   answeredElsewhere,
 
   /// A host has put the user out.
@@ -173,19 +188,22 @@ enum EndReason {
   /// The phone requires encryption, which the call lacks.
   unencrypted,
 
-  /// A request has failed, or the mesh has lost the call.
+  /// A request has failed, the mesh has lost the call, or the user has dropped out.
   failed,
 }
 
 /// The end of a call.
 final class EndedCall {
-  const EndedCall(this.reason, {this.record, this.error});
+  const EndedCall(this.reason, {this.record, this.error, this.moved = false});
 
   final EndReason reason;
   final Call? record;
 
   /// The refusal that has ended the call, if one has.
   final ApiException? error;
+
+  /// Whether this device had the call, and another one of the user has taken it.
+  final bool moved;
 
   @override
   String toString() => 'EndedCall(${reason.name})';
@@ -202,6 +220,7 @@ EndReason endReason(Call call, String user, {required bool taken}) {
       _ => .missed,
     };
   }
+  if (own != null && own.dropped) return .failed;
   return switch (call.outcome) {
     .declined => .declined,
     .busy => .busy,

@@ -8,6 +8,9 @@ import 'errors.dart';
 /// It returns null if the user is signed out, and throws if it cannot tell now.
 typedef TokenSource = FutureOr<String?> Function({required bool renew});
 
+/// A source that takes longer is asked again.
+const _deadline = Duration(seconds: 10);
+
 final class Tokens {
   Tokens([this._source]);
 
@@ -32,7 +35,9 @@ final class Tokens {
 
   Future<String?> _ask({required bool renew}) {
     late final Future<String?> asked;
-    asked = Future<String?>.sync(() => _source?.call(renew: renew)).then(_check).catchError((Object error) {
+    asked = Future<String?>.sync(() => _source?.call(renew: renew)).timeout(_deadline).then(_check).catchError((
+      Object error,
+    ) {
       if (_current == asked) _current = null;
       throw error is ApiException ? error : ApiException(.unreachable, 'the app could not get a token: $error');
     });

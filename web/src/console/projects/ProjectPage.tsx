@@ -1,5 +1,6 @@
 // One project: what it uses now, its rooms, keys, limits, settings and usage. Its administrator gets it without what only the operator may do.
 import { useCallback, useEffect, useRef, useState } from 'react'
+import { AlertIcon } from '../../ui/icons'
 import { fetchJSON } from '../answer'
 import { asText } from '../format'
 import { Pending, useGated } from '../gate'
@@ -60,6 +61,7 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
           <Keys project={project} readOnly={readOnly} onChanged={changed} />
           {!own && <Card title="Limits"><FieldsForm what="limits" groups={limitGroups} project={project} onSaved={changed} /></Card>}
           <Card title="Settings">
+            {project.warnings?.map((warning) => <div key={warning} className="problem mild" role="note"><AlertIcon /><div>{warning}</div></div>)}
             {id === defaultId && <p className="console-hint">This project has its retention, webhooks, identity provider and push services in the configuration files.</p>}
             {own ? <FieldsList groups={settings} project={project} /> : <FieldsForm what="settings" groups={settings} project={project} onSaved={changed} />}
           </Card>

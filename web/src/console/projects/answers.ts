@@ -34,6 +34,8 @@ export interface Project {
   limits: Limits
   /** fields.ts names its parts. */
   settings: object
+  /** About settings that are valid, but will hardly do what is meant. */
+  warnings?: string[]
 }
 
 export interface List {

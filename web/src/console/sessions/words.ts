@@ -8,12 +8,12 @@ const lookUp = (words: Record<string, string>, key: string) => (Object.hasOwn(wo
 
 const reasons = {
   left: 'Left', connection_lost: 'Lost the connection', never_connected: 'Media never connected', replaced: 'Replaced by a new join', removed: 'Removed',
-  room_ended: 'The room ended', node_stopped: 'The node stopped', moved: 'Moved on', failed: 'Failed',
+  room_ended: 'The room ended', node_stopped: 'The node stopped', moved: 'Moved on', failed: 'Failed', suspended: 'The project was suspended', refused: 'Refused',
 }
 
 const causes = {
   upload: 'Upload', download: 'Download', connection: 'Connection', device: 'Device', network_change: 'Network change', link: 'Link between regions',
-  busy_node: 'Busy node', failed_node: 'Failed node', unknown: 'Unknown cause',
+  busy_node: 'Busy node', failed_node: 'Failed node', limit: "The project's limit", refused: 'Refused join', unknown: 'Unknown cause',
 }
 
 export const causeText = (cause: string) => lookUp(causes, cause)
@@ -39,6 +39,8 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
     case 'published': return `Published the ${source}`
     case 'unpublished': return `Stopped the ${source}`
     case 'muted': return `Muted the ${source}`
+    case 'muted_by_server': return `A host or the server API muted the ${source}`
+    case 'refusal': return `Refused: ${asText(detail)}`
     case 'unmuted': return `Unmuted the ${source}`
     case 'disconnected': return 'Disconnected'
     case 'reconnected': return 'Reconnected'
@@ -54,7 +56,7 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
   }
 }
 
-const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'dropped']
+const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'dropped', 'refusal']
 const badEnds = ['connection_lost', 'never_connected', 'node_stopped', 'failed']
 
 export const isTrouble = (e: SessionEvent) => (e.kind === 'ended' ? badEnds.includes(e.detail ?? '') : troubles.includes(e.kind))
