@@ -362,12 +362,12 @@ func TestLeaderStopsThoughNothingCommits(t *testing.T) {
 
 func TestReturningFollowerCatchesUpAtOnce(t *testing.T) {
 	inFleet(t, "partition", "abc", func(t *testing.T, f *fleet) {
-		for range 3 {
+		for phase := time.Duration(0); phase < maxFollowBackoff; phase += maxFollowBackoff / 5 {
 			f.mesh.split(1, "c")
 			require.NoError(t, f.put("a", 5*time.Second))
-			time.Sleep(45 * time.Second)
+			time.Sleep(30*time.Second + phase)
 			f.mesh.split(0, "c")
-			time.Sleep(time.Second)
+			time.Sleep(700 * time.Millisecond)
 			require.NotZero(t, f.up["c"].Record(fmt.Sprint(f.puts)))
 		}
 	})

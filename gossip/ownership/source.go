@@ -47,8 +47,10 @@ func (o *Ownership) sourceLoop(ctx context.Context) {
 				backoff = o.cfg.StatusInterval / 4
 			}
 		}
-		if !wait.For(ctx, backoff) {
-			return
+		for until := time.Now().Add(backoff); time.Now().Before(until) && !o.usable(r); { // The backoff is for peers alone.
+			if !wait.For(ctx, o.cfg.StatusInterval/4) {
+				return
+			}
 		}
 		backoff = min(2*backoff, maxFollowBackoff)
 	}
