@@ -103,6 +103,7 @@ func (r *rig) adjust(u *Upload) {
 func (r *rig) begin() *Upload {
 	u, err := r.spool.Begin(r.config, leg)
 	require.NoError(r, err)
+	pass(0) // Otherwise the upload's first round may or may not see the files that the test creates.
 	r.adjust(u)
 	return u
 }
