@@ -44,6 +44,7 @@ type stream struct {
 	Kind     string
 	Gap, Age float64 // longest time between two frames, and time since the latest
 	Twice    int
+	Outages  [][2]float64 // start and end of each gap over longGap, in Unix milliseconds
 }
 
 type caller struct {

@@ -26,6 +26,8 @@ type Config struct {
 	Hold   time.Duration // how long a fault lasts that does not end by itself
 	Nice   int           // scheduling priority of all programs
 	Logs   string        // folder for the logs of nodes and browsers; empty: they are not kept
+	// Diagnose compares the mesh's verdicts with the gaps that the callers measure.
+	Diagnose bool
 
 	Key, Secret string   // API key; the secret is also the admin token
 	Browser     []string // the command of web/e2e/stamped.mjs, or with Native that of test/sdk/native.mjs
@@ -71,6 +73,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Native && c.Peer {
 		errs = append(errs, errors.New("--peer is measured with browsers: leave out --native"))
+	}
+	if c.Diagnose && c.Peer {
+		errs = append(errs, errors.New("--diagnose needs Meridian's timelines: leave out --peer"))
 	}
 	if len(c.Faults) == 0 || c.Trials < 1 {
 		errs = append(errs, errors.New("at least one fault and one trial are needed"))

@@ -20,6 +20,7 @@
 //   - Every participant has one event for joining, and one for leaving that is not early. Further pairs are allowed only if callers saw somebody leave.
 //   - Every call that was accepted rings once. Every recording completes once, with its file in the bucket; on a full disk it fails once.
 //   - At the end no node has rooms, participants or flows, or many more goroutines than during the first call.
+//   - With Config.Diagnose, each gap over two seconds lies in a verdict, nine in ten in one that names the fault, and a call without a fault has none.
 //
 // # Verdicts
 //

@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
+	"github.com/meridian-sfu/meridian/internal/session/verdict"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -30,6 +31,9 @@ type Fault struct {
 	mend      func(context.Context, *trial) error // after the callers have left; may be nil
 	bounds    []bound
 	native    []bound // those of a native run; nil if it does not have the fault
+
+	verdicts []verdict.Cause // the right causes of a long gap
+	anyNode  bool            // it hits other nodes than the victim
 }
 
 // Faults returns all faults. The victim is the node of the callers at home, and owns the room.
@@ -38,26 +42,29 @@ func Faults() []Fault {
 	moved := []bound{{"sound", movedAudio, 99, 100}, {"pictures", movedVideo, 99, 300}}
 	healed := []bound{{"whole", wholeAgain, 100, 5000}}
 	sound := func(most float64) []bound { return []bound{{"sound", plainAudio, 95, most}} }
+	failed, link := []verdict.Cause{verdict.FailedNode}, []verdict.Cause{verdict.Link}
+	stalled := []verdict.Cause{verdict.FailedNode, verdict.BusyNode}
 	return []Fault{
-		{Name: "kill", Text: "SIGKILL for the victim", anyServer: true, cause: kill, mend: restart, bounds: lost, native: sound(3000)},
-		{Name: "vanish", Text: "the victim's machine is gone, and answers nothing", anyServer: true, cause: vanish, mend: restart, bounds: lost[1:]},
-		{Name: "pause", Text: "SIGSTOP for the victim, and SIGCONT", cause: pause, bounds: lost[1:]},
-		{Name: "halves", Text: "two halves of the mesh cannot reach each other; two callers are in each", prepare: placeInHalves, cause: halves, bounds: healed},
-		{Name: "isolate", Text: "the victim reaches its callers, but no node", cause: isolate, bounds: healed},
-		{Name: "one-way", Text: "nothing gets from the victim to another node", cause: oneWay, bounds: healed},
-		{Name: "loss", Text: "the victim's paths to other nodes lose a fifth of the packets", cause: loss},
-		{Name: "quorum", Text: "most voters are killed, and a fifth caller joins", prepare: placeBesideVoters, cause: loseQuorum, bounds: healed},
-		{Name: "storm", Text: "all nodes are killed and started, one a second", cause: storm},
+		{Name: "kill", Text: "SIGKILL for the victim", anyServer: true, cause: kill, verdicts: failed, mend: restart, bounds: lost, native: sound(3000)},
+		{Name: "vanish", Text: "the victim's machine is gone, and answers nothing", anyServer: true, cause: vanish, verdicts: failed, mend: restart, bounds: lost[1:]},
+		{Name: "pause", Text: "SIGSTOP for the victim, and SIGCONT", cause: pause, verdicts: stalled, bounds: lost[1:]},
+		{Name: "halves", Text: "two halves of the mesh cannot reach each other; two callers are in each", prepare: placeInHalves, cause: halves, verdicts: link, bounds: healed},
+		{Name: "isolate", Text: "the victim reaches its callers, but no node", cause: isolate, verdicts: link, bounds: healed},
+		{Name: "one-way", Text: "nothing gets from the victim to another node", cause: oneWay, verdicts: link, bounds: healed},
+		{Name: "loss", Text: "the victim's paths to other nodes lose a fifth of the packets", cause: loss, verdicts: link},
+		{Name: "quorum", Text: "most voters are killed, and a fifth caller joins", prepare: placeBesideVoters, cause: loseQuorum, verdicts: failed, anyNode: true, bounds: healed},
+		{Name: "storm", Text: "all nodes are killed and started, one a second", cause: storm, verdicts: failed, anyNode: true},
 		{Name: "full-disk", Text: "the victim's disk is full", cause: fullDisk},
 		{Name: "slow-disk", Text: "the victim's disk takes up to two seconds for a write", cause: slowDisk},
 		{Name: "clock", Text: "the victim's clock jumps an hour ahead or back, and returns", cause: jumpClock},
 		{Name: "drain", Text: "the victim drains", cause: drain, mend: undrain, brief: true, bounds: moved, native: sound(500)},
 		{Name: "crowd", Text: "the victim drains with 50 participants, of whom 8 only listen and 40 have no media", gather: gatherCrowd, cause: drainCrowd, mend: dismissCrowd, brief: true, bounds: moved},
-		{Name: "upgrade", Text: "each node in turn gets SIGTERM, and starts anew", prepare: downgrade, cause: upgrade, brief: true, bounds: moved, native: sound(500)},
+		{Name: "upgrade", Text: "each node in turn gets SIGTERM, and starts anew", prepare: downgrade, cause: upgrade, verdicts: failed, anyNode: true, brief: true, bounds: moved, native: sound(500)},
 		{
-			Name: "address", Text: "the callers at home get another address", anyServer: true, prepare: firstNetwork, cause: readdress,
+			Name: "address", Text: "the callers at home get another address", anyServer: true, prepare: firstNetwork, cause: readdress, verdicts: []verdict.Cause{verdict.NetworkChange},
 			bounds: []bound{{"helper", helperMedia, 95, 1500}, {"plain SDK", plainMedia, 95, 3500}}, native: sound(3500),
 		},
+		{Name: noFault, Text: "nothing goes wrong: the baseline", cause: func(ctx context.Context, t *trial) error { return wait.Sleep(ctx, 3*t.Hold) }},
 	}
 }
 

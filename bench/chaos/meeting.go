@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/session/verdict"
 	"github.com/meridian-sfu/meridian/internal/testnet"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -209,31 +207,16 @@ func (m *meeting) play(ctx context.Context, s Scene) (Played, error) {
 
 // fetch waits until the database has everybody's timeline up to now, and adds the verdicts and timelines to the report.
 func (m *meeting) fetch(ctx context.Context, report *VerdictReport) error {
-	get := func(path string, into any) error {
-		return m.people[bob].node.request(ctx, http.MethodGet, "/v1/sessions/"+path, m.Secret, "", into)
-	}
-	var found struct {
-		Sessions []session.Timeline
-		Verdicts []verdict.Verdict
-	}
 	end := time.Now()
-	err := until(ctx, storedWithin, func() error {
-		found.Sessions, found.Verdicts = nil, nil
-		if err := get("report?room="+meetingRoom, &found); err != nil {
+	return until(ctx, storedWithin, func() (err error) {
+		if report.Verdicts, report.Timelines, err = m.people[bob].node.fetchDiagnosis(ctx, meetingRoom); err != nil {
 			return err
 		}
 		for _, p := range m.people {
-			if !slices.ContainsFunc(found.Sessions, func(t session.Timeline) bool { return t.Identity == p.name && t.Until.After(end) }) {
+			if !slices.ContainsFunc(report.Timelines, func(t session.Timeline) bool { return t.Identity == p.name && t.Until.After(end) }) {
 				return fmt.Errorf("the timeline of %s does not reach the end of the call", p.name)
 			}
 		}
 		return nil
 	})
-	report.Verdicts = found.Verdicts
-	for _, summary := range found.Sessions {
-		var one struct{ Session session.Timeline }
-		err = errors.Join(err, get(string(summary.Session), &one))
-		report.Timelines = append(report.Timelines, one.Session)
-	}
-	return err
 }

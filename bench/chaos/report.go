@@ -35,6 +35,8 @@ type Trial struct {
 	LastMissing string `json:"last_missing,omitempty"` // what kept the call from being whole sooner
 
 	FalseStarts []string `json:"false_starts,omitempty"` // why the callers had to join again before the fault
+
+	Diagnosis *Diagnosis `json:"diagnosis,omitempty"` // with Config.Diagnose
 }
 
 // Report is the result of a run.
@@ -156,6 +158,7 @@ func WriteTable(w io.Writer, reports ...Report) error {
 			r.name, len(r.trials), helper, r.spread(plainMedia), r.spread(othersMedia), r.spread(newOwner), cmp.Or(r.spread(wholeAgain), "0"), r.kept(), r.spread(stall), r.missed())
 	}
 	writeNativeTable(&b, native)
+	writeDiagnosisTable(&b, reports)
 	for _, r := range reports {
 		if r.Beside != nil {
 			falseStarts := 0

@@ -104,6 +104,9 @@ func (r *run) trials(ctx context.Context, report *Report, progress func(done, to
 	if !r.Peer {
 		report.Beside, report.Violations = r.conclude(ctx)
 	}
+	if r.Diagnose && wait.For(ctx, storedAfter) {
+		report.Violations = append(report.Violations, r.diagnose(ctx, report.Trials)...)
+	}
 	return ctx.Err()
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/internal/machine"
 	"github.com/meridian-sfu/meridian/bench/stage"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -31,6 +32,8 @@ const (
 	secondOther
 	late // joins during some faults
 )
+
+func identityOf(who int) mesh.Identity { return mesh.Identity(fmt.Sprint("caller-", who)) }
 
 func isCaller(identity string) bool { return strings.HasPrefix(identity, "caller-") }
 
@@ -86,6 +89,9 @@ func (r *run) trial(ctx context.Context, number int, s step) (Trial, error) {
 	stall, _ := r.watchdog.Stalls(began, time.Now())
 	t.Stall = milliseconds(stall)
 	t.evaluate(before, after)
+	if r.Diagnose {
+		t.Diagnosis = &Diagnosis{Room: t.room, Outages: after.outages()}
+	}
 	t.Violations = append(t.Violations, r.owners.takeConflicts()...)
 	leaving := time.Now()
 	if _, err := r.askBoth(ctx, command{Do: "leave"}); err != nil {
@@ -147,7 +153,7 @@ func (t *trial) meet(ctx context.Context) error {
 }
 
 func (t *trial) join(ctx context.Context, b *browser, who int, n *node) error {
-	jwt, err := stage.Token(t.Key, t.Secret, t.room, fmt.Sprint("caller-", who), true, true)
+	jwt, err := stage.Token(t.Key, t.Secret, t.room, string(identityOf(who)), true, true)
 	if err != nil {
 		return err
 	}

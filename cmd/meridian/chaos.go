@@ -78,6 +78,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	fl := cmd.Flags()
 	fl.IntVar(&f.Trials, "trials", f.Trials, "trials of each fault; with --random, of all together")
 	fl.BoolVar(&f.Random, "random", false, "draw the fault of each trial")
+	fl.BoolVar(&f.Diagnose, "diagnose", false, "also require that the mesh's verdicts explain each gap over 2 s")
 	fl.Uint64Var(&f.Seed, "seed", 0, "repeats the faults, victims and delays of an earlier run (default: random)")
 	fl.IntVar(&f.Nodes, "nodes", f.Nodes, "number of nodes, in up to three regions")
 	fl.DurationVar(&f.RTT, "rtt", f.RTT, "round trip between nodes; callers have half of it")

@@ -34,10 +34,13 @@ setInterval(() => {
   camera.captureFrame(new lk.VideoFrame(picture.fill(128).fill(220, bar, bar + width), width, height, lk.VideoBufferType.I420))
 }, 1000 / rate)
 
+/** The start and end of a gap that lasts until now, if it is over two seconds. */
+const outage = (gap) => (gap > 2000 ? [[Date.now() - gap, Date.now()]] : [])
+
 function arrived(to, from, kind) {
   const [key, now] = [`${to} ${from} ${kind}`, performance.now()]
-  const { gap = 0, last = now } = streams.get(key) ?? {}
-  streams.set(key, { to, from, kind, gap: Math.max(gap, now - last), last: now })
+  const { gap = 0, outages = [], last = now } = streams.get(key) ?? {}
+  streams.set(key, { to, from, kind, gap: Math.max(gap, now - last), outages: [...outages, ...outage(now - last)], last: now })
 }
 
 /** Notes what a track brings until the returned reader is cancelled. */
@@ -86,8 +89,8 @@ const commands = {
 async function obey(command) {
   const detail = await commands[command.do](command)
   const now = performance.now()
-  const flowing = [...streams.values()].map(({ to, from, kind, gap, last }) => ({ to, from, kind, gap: Math.max(gap, now - last), age: now - last }))
-  if (command.restart) for (const s of streams.values()) s.gap = 0
+  const flowing = [...streams.values()].map(({ to, from, kind, gap, outages, last }) => ({ to, from, kind, gap: Math.max(gap, now - last), outages: [...outages, ...outage(now - last)], age: now - last }))
+  if (command.restart) for (const s of streams.values()) Object.assign(s, { gap: 0, outages: [] })
   return {
     detail,
     streams: flowing,

@@ -4,8 +4,9 @@
  *
  * A room needs rtcConfig: { caller: NUMBER, encodedInsertableStreams: true }, or Chromium bypasses the transforms. With discards: true it decodes nothing.
  * window.watchPictures(to, from, track) observes a received video. window.streams(restart) returns
- * [{ to, from, kind, gap, age, twice }]: the longest time between two frames since the last restart, the time since the latest, and the number of
- * frames that came again under another timestamp, except runs of pictures, which nodes replay to restore a video. window.forgetStreams() clears the list.
+ * [{ to, from, kind, gap, outages, age, twice }]: the longest time between two frames since the last restart, the start and end of each gap over 2 s,
+ * the time since the latest frame, and the number of frames that came again under another timestamp, except runs of pictures, which nodes
+ * replay to restore a video. window.forgetStreams() clears the list.
  */
 export function defineStamps() {
   const worker = new Worker(URL.createObjectURL(new Blob([`(${work})()`], { type: 'text/javascript' })))
@@ -49,12 +50,14 @@ export function defineStamps() {
     let sent = 0
     const stream = (to, from, kind) => {
       const key = `${to} ${from} ${kind}`
-      if (!streams.has(key)) streams.set(key, { to, from, kind, gap: 0, twice: 0, repeated: 0, seen: new Set(), copies: new Set() })
+      if (!streams.has(key)) streams.set(key, { to, from, kind, gap: 0, outages: [], twice: 0, repeated: 0, seen: new Set(), copies: new Set() })
       return streams.get(key)
     }
+    const outage = (gap) => (gap > 2000 ? [[Date.now() - gap, Date.now()]] : [])
     const arrived = (s) => {
       const now = performance.now()
       s.gap = Math.max(s.gap, now - (s.last ?? now))
+      s.outages.push(...outage(now - (s.last ?? now)))
       s.last = now
     }
 
@@ -105,8 +108,8 @@ export function defineStamps() {
       if (forget) streams.clear()
       const flowing = [...streams.values()].filter((s) => s.last)
       const age = (s) => performance.now() - s.last
-      reply.postMessage(flowing.map((s) => ({ to: s.to, from: s.from, kind: s.kind, gap: Math.max(s.gap, age(s)), age: age(s), twice: s.twice })))
-      if (restart) for (const s of flowing) Object.assign(s, { gap: 0, twice: 0 })
+      reply.postMessage(flowing.map((s) => ({ to: s.to, from: s.from, kind: s.kind, gap: Math.max(s.gap, age(s)), outages: [...s.outages, ...outage(age(s))], age: age(s), twice: s.twice })))
+      if (restart) for (const s of flowing) Object.assign(s, { gap: 0, outages: [], twice: 0 })
     }
   }
 }
