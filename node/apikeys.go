@@ -22,7 +22,8 @@ const keysInterval = 5 * time.Second
 
 // keyRing has the valid API keys: those of the configuration, and those that the mesh has made for projects. It is safe for concurrent use.
 type keyRing struct {
-	all atomic.Pointer[token.Keys]
+	all    atomic.Pointer[token.Keys]
+	signer atomic.Value // string: the key that signs webhooks by default
 
 	mu               sync.Mutex
 	configured, made token.Keys // guarded by mu
@@ -99,6 +100,7 @@ func (n *Node) rereadKeys() error {
 	}
 	n.log.Info("API keys changed", "keys", len(next), "previous", len(before))
 	n.auditKeys(before, next)
+	n.keepSigner()
 	return nil
 }
 

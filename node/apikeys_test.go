@@ -19,7 +19,7 @@ func TestAPIKeysReload(t *testing.T) {
 	var kept strings.Builder
 	log, err := audit.New("a", &kept, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
-	n := &Node{log: slog.New(slog.DiscardHandler), audit: log}
+	n := &Node{log: slog.New(slog.DiscardHandler), audit: log, cfg: Config{DataDir: t.TempDir()}}
 	old := token.Keys{oldKey: secret}
 	n.keys.setConfigured(old)
 	next := token.Keys{oldKey: secret, "new": secret + "2"}
@@ -46,4 +46,26 @@ func TestAPIKeysReload(t *testing.T) {
 	require.Contains(t, kept.String(), `"action":"key.add","object":"key/new"`)
 	require.Contains(t, kept.String(), `"action":"key.remove","object":"key/`+oldKey)
 	require.NotContains(t, kept.String(), secret)
+}
+
+func TestWebhookSignerStaysUntilItIsRemoved(t *testing.T) {
+	dir := t.TempDir()
+	signerAfterStart := func(named string, keys ...string) string {
+		n := &Node{log: slog.New(slog.DiscardHandler), cfg: Config{DataDir: dir}}
+		all := token.Keys{}
+		for _, key := range keys {
+			all[key] = "secret of " + key
+		}
+		n.keys.setConfigured(all)
+		n.loadSigner()
+		key, secret := n.webhookSigner(named)
+		require.Equal(t, all[key], secret)
+		return key
+	}
+	require.Equal(t, "m", signerAfterStart("", "m", "z"))
+	require.Equal(t, "m", signerAfterStart("", "b", "m", "z"))
+	require.Equal(t, "z", signerAfterStart("z", "b", "m", "z"))
+	require.Equal(t, "z", signerAfterStart("z", "b", "m"), "no other key stands in for one that a receiver names")
+	require.Equal(t, "b", signerAfterStart("", "b", "z"))
+	require.Equal(t, "b", signerAfterStart("", "a", "b", "m"))
 }

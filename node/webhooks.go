@@ -25,7 +25,7 @@ import (
 )
 
 // Webhook is a URL of an application that gets the events of rooms, and the API key whose secret signs them. Without a key it is the alphabetically
-// first one.
+// first one at the node's first start, until that is removed.
 type Webhook = webhook.Receiver
 
 // maxWebhooks limits the receivers, since each gets every event.
@@ -46,20 +46,14 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 	wc := webhook.DefaultConfig()
 	wc.Receivers, wc.Dir = n.cfg.Webhooks, filepath.Join(n.cfg.DataDir, "webhooks")
 	wc.Networks = n.cfg.Media.Recording.WebhookNetworks
+	n.loadSigner()
 	n.webhooks, err = webhook.New(wc, webhook.Deps{
 		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects, Ended: n.endedSubjects, Execute: n.executeWill,
 		Draining: func(id mesh.NodeID) bool {
 			m, listed := n.gossip.Lookup(id)
 			return !listed || m.Draining
 		},
-		Signer: func(key string) (string, string) {
-			keys := n.apiKeys()
-			if _, known := keys[key]; key != "" && !known { // removed since the start
-				return key, ""
-			}
-			return keys.SignerFor(mesh.DefaultProject, key)
-		},
-		Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
+		Signer: n.webhookSigner, Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
 	}, n.log, reg)
 	n.observers.Add(n.sendWebhook)
 	n.onDelete("webhooks", func(ctx context.Context, p mesh.Project) error {

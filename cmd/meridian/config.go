@@ -252,7 +252,7 @@ type fileConfig struct {
 type webhookSection struct {
 	// The URL that gets each event as a `POST`. Required.
 	URL string `yaml:"url"`
-	// The API key that signs the events. Default: the first key by name.
+	// The API key that signs the events. Adding a key does not change the default on a node that has run. Default: the first key by name.
 	Key string `yaml:"key"`
 }
 
