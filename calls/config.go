@@ -144,5 +144,7 @@ type Participant struct {
 	Waiting  bool   // connected while it rings: hidden, and without the permission to subscribe
 	Helper   bool   // an agent or a recorder, which keeps no call alive
 
+	Connecting bool // has joined by signalling, and its media has not come up yet
+
 	Outsider call.Outsider // what it is if it has no invitation; empty if the others are not told of it
 }

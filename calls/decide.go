@@ -176,6 +176,9 @@ func (s *Service) changeLocked(e *entry, change func(*changing)) {
 	if next.refused || next.Version == old.Version && !takesOver {
 		return
 	}
+	if next.State == call.Ended && old.State != call.Ended {
+		next.Fail(s.failureLocked(e, next.EndedAt))
+	}
 	r := &call.Record{Call: next.Call, Node: string(s.self), Epoch: old.Epoch}
 	if takesOver {
 		r.Epoch++

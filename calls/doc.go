@@ -27,6 +27,7 @@
 // crossing.go joins two calls in opposite directions, repeat.go recognises a repeated request, and milestones.go carries the backend's events over a
 // takeover. restart.go keeps the calls of a mesh of one node over a restart. Times are those of the mesh (clock.go).
 // keys.go passes on the keys of end-to-end encryption. quality.go collects what nodes measure of a call's users, with their outages.
+// outcome.go decides whether a call has failed.
 //
 // The database also has the timelines of the sessions in all rooms (sessions.go). A mesh that needs it for nothing else depends on no node for it
 // (interim.go).
@@ -46,7 +47,7 @@
 // # Entry points
 //
 // [New], [Service.Run], [Service.Of], [Service.DeleteProject]. Package calls/api calls the other methods.
-// The node reports rooms with [Service.RoomChanged], [Service.Measured] and
+// The node reports rooms with [Service.RoomChanged], [Service.Refused], [Service.Measured] and
 // [Service.Noted], and asks [Service.Allows] and [Service.Expels] who may be in them, and [Service.Silences] who may not be heard. It stores and
 // reads timelines with [Service.Sessions].
 //

@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -16,7 +17,7 @@ import (
 
 const (
 	lookInterval  = 20 * time.Second // besides the looks that events of the room cause
-	lookAgain     = 2 * time.Second  // while somebody is missing
+	lookAgain     = 2 * time.Second  // while somebody is missing, or has no media
 	maxLooks      = 64               // in progress
 	closeInterval = 5 * time.Second  // at which the owner of a room checks that its call goes on
 	roomTimeout   = 5 * time.Second
@@ -34,14 +35,21 @@ type roomWatch struct {
 	// unsureUntil is when the room's owner is sure to know of the latest early news. The room is looked into at each tick until then.
 	unsureUntil time.Time
 	users       map[string]attendance // by the identity of the participant
+
+	used     bool     // somebody has joined, if only by signalling
+	hadMedia []string // the users whose media has been up
+	hadGuest bool     // the same of anybody without an invitation
 }
 
 type attendance struct {
 	came, hungUp bool
-	missingSince time.Time // zero while it is in the room
+	missingSince time.Time  // zero while it is in the room
+	up           bool       // it is in the room, and its media has connected
+	downSince    time.Time  // first look that found it without media; zero while up
+	refused      call.Cause // why its latest join was refused, until one succeeds
 }
 
-// roomNews tells the node of a call that somebody came into its room, or left.
+// roomNews tells the node of a call that somebody came into its room, left it, or was refused.
 type roomNews struct {
 	Call     string `json:"call"`
 	Identity string `json:"identity"`
@@ -49,6 +57,8 @@ type roomNews struct {
 	HungUp   bool   `json:"hung_up,omitempty"`
 	Early    bool   `json:"early,omitempty"` // It is not from the room's owner, who may not know of it yet.
 	Hops     int    `json:"hops,omitempty"`
+
+	Refused call.Cause `json:"refused,omitempty"`
 }
 
 func (e *entry) watch() *roomWatch {
@@ -63,6 +73,18 @@ func (e *entry) guests() int {
 		return 0
 	}
 	return e.room.guests
+}
+
+func (w *roomWatch) noteMedia(user string) {
+	w.used, w.hadMedia = true, withAll(w.hadMedia, []string{user})
+}
+
+// holder returns the invitation of the user who is in the call under an identity, or nil.
+func (e *entry) holder(identity string) *call.Invitation {
+	if i := e.record.UserOf(identity); i != nil && i.In() && i.Identity == identity {
+		return i
+	}
+	return nil
 }
 
 // lost reports whether the node of a call misses a participant in its room that has not hung up.
@@ -96,11 +118,22 @@ func (s *Service) passRoomNewsLocked(n *roomNews) {
 		}
 	case e.node() != s.self:
 		pass(e.node())
+	case n.Refused != "":
+		if e.holder(n.Identity) != nil && !e.watch().users[n.Identity].up {
+			a := e.room.users[n.Identity]
+			a.refused = n.Refused
+			e.room.users[n.Identity] = a
+		}
 	default:
 		w := e.watch()
 		if a := w.users[n.Identity]; len(w.users) < 4*call.MaxUsers {
-			a.came, a.hungUp = a.came || n.Came, n.HungUp
+			if a.hungUp, a.up = n.HungUp, n.Came; n.Came {
+				a = attendance{came: true, up: true}
+			}
 			w.users[n.Identity] = a
+		}
+		if i := e.holder(n.Identity); i != nil && n.Came {
+			w.noteMedia(i.User)
 		}
 		if n.Early {
 			w.unsureUntil = s.Now().Add(reportTakes)
@@ -179,6 +212,7 @@ func (s *Service) enforceLocked(e *entry, present []Participant) {
 		case p.User == "":
 			if own := r.Of(p.Identity); !p.Helper && (own == nil || !own.In()) {
 				guests++
+				e.room.hadGuest = e.room.hadGuest || !p.Connecting
 			}
 		case r.Allows(call.Bearer{Identity: p.Identity, User: p.User, Waiting: p.Waiting}, token.Join) != nil:
 			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.Remove(ctx, r.Room, p.Identity) })
@@ -191,27 +225,33 @@ func (s *Service) enforceLocked(e *entry, present []Participant) {
 
 // noteMissingLocked takes users out of the call who have been missing in its room for too long. Without a quorum this node may be the one that is cut off.
 func (s *Service) noteMissingLocked(e *entry, present []Participant) {
-	w, now, there := e.room, s.Now(), map[string]bool{}
+	w, now, there := e.room, s.Now(), map[string]Participant{}
 	for _, p := range present {
-		there[p.Identity] = true
+		there[p.Identity], w.used = p, true
 	}
 	for _, i := range e.record.Invitations {
 		a := w.users[i.Identity]
-		switch {
+		switch p, found := there[i.Identity]; {
 		case !i.In():
 			continue
-		case there[i.Identity]:
-			a = attendance{came: true}
+		case found && p.Connecting:
+			a = attendance{came: true, downSince: cmp.Or(a.downSince, now)}
+		case found:
+			a = attendance{came: true, up: true}
+			w.noteMedia(i.User)
 		case e.record.State == call.Ringing && !a.came && !a.hungUp: // The caller need not join before the answer.
 			continue
 		case a.missingSince.IsZero() || !s.cluster.Quorum():
-			a.missingSince = now
+			a.missingSince, a.up, a.downSince = now, false, cmp.Or(a.downSince, now)
 		}
-		if w.users[i.Identity] = a; a.missingSince.IsZero() {
+		if w.users[i.Identity] = a; a.up {
 			continue
 		}
 		if soon := now.Add(lookAgain); soon.Before(w.next) {
 			w.next = soon
+		}
+		if a.missingSince.IsZero() {
+			continue
 		}
 		if patience, cause := a.verdict(); now.Sub(a.missingSince) >= patienceFor(&e.record.Call, i.User, patience) {
 			s.changeLocked(e, func(c *changing) { c.refused = c.Drop(i.User, cause, w.guests, now) != nil })

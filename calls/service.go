@@ -49,6 +49,7 @@ type Service struct {
 	moved          chan struct{} // It has an element after nodes have come or gone.
 
 	rings, requests, searches *ratelimit.Keyed[string] // by user
+	refusals                  *ratelimit.Keyed[string] // by call and identity
 
 	links *linkLimits
 
@@ -116,6 +117,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 func newService(ctx context.Context, cfg Config, deps Deps, c *cluster.Cluster, log *slog.Logger) *Service {
 	s := &Service{
 		cfg: cfg, deps: deps, log: log, cluster: c, self: c.Self(), board: newBoard(), journal: newJournal(), moved: make(chan struct{}, 1),
+		refusals: ratelimit.NewKeyed[string](ratelimit.Per(3, 3*time.Second), maxCalls),
 		rings:    ratelimit.NewKeyed[string](ratelimit.Per(cfg.RingsPerMinute, time.Minute), maxPeoplePerNode),
 		searches: ratelimit.NewKeyed[string](ratelimit.Per(searchBurst, searchPeriod), maxPeoplePerNode),
 		requests: ratelimit.NewKeyed[string](ratelimit.Per(requestBurst, requestPeriod), maxPeoplePerNode),
@@ -273,6 +275,7 @@ func (s *Service) sweep(now time.Time) {
 	s.forgetPeopleLocked(now)
 	s.forgetReservationsLocked()
 	s.rings.Sweep(time.Now())
+	s.refusals.Sweep(time.Now())
 	s.requests.Sweep(time.Now())
 	s.links.sweep(time.Now())
 	s.adoptUnstoredLocked(now)

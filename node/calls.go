@@ -23,6 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/node/localroom"
+	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
@@ -155,6 +156,17 @@ func (n *Node) noteInCall(room mesh.RoomName, p *mesh.Participant, e session.Eve
 	}
 }
 
+// noteRefusalInCall passes on that a join has failed with a refusal. A client whose resume is refused joins anew.
+func (n *Node) noteRefusalInCall(ctx context.Context, req *signal.JoinRequest, err error) {
+	switch refused, ok := errors.AsType[*signal.RefusedError](err); {
+	case !ok || req.Reconnect:
+	case refused.Status == http.StatusTooManyRequests:
+		n.calls.Refused(ctx, req.Claims, call.LimitReached)
+	default:
+		n.calls.Refused(ctx, req.Claims, call.JoinRefused)
+	}
+}
+
 // removeFromCall is calls.Service.Remove for a room of any project.
 func (n *Node) removeFromCall(ctx context.Context, room mesh.RoomName, id mesh.Identity) ([]mesh.Identity, error) {
 	if of := n.calls.Of(room.Project()); of != nil {
@@ -194,6 +206,7 @@ func (r callRooms) Participants(ctx context.Context, room string) ([]calls.Parti
 	for i, p := range people {
 		out[i] = calls.Participant{
 			Identity: string(p.Identity), User: p.Attributes[mesh.UserAttribute], Helper: p.Helper(), Waiting: p.Ringing(), Outsider: outsiderOf(&p),
+			Connecting: p.State != mesh.StateActive,
 		}
 	}
 	return out, err

@@ -48,7 +48,8 @@ func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
 }
 
 // Join admits a participant, or finds the session of a client that resumes.
-func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session, error) {
+func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (_ signal.Session, err error) {
+	defer func() { n.noteRefusalInCall(ctx, &req, err) }()
 	if err := n.passGate(ctx, &req); err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (signal.Session
 		return signal.RefuseWithLeave(signal.LeaveStateMismatch, signal.ActionReconnect), nil
 	}
 	var s *localroom.Session
-	err := n.admit(ctx, &req, func() (err error) {
+	err = n.admit(ctx, &req, func() (err error) {
 		s, err = n.rooms.Join(ctx, req)
 		return err
 	})

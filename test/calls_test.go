@@ -20,8 +20,8 @@ import (
 )
 
 type callAnswer struct {
-	ID, Room, Outcome string
-	Token             string `json:"participant_token"`
+	ID, Room, Outcome, Cause string
+	Token                    string `json:"participant_token"`
 }
 
 func userToken(t *testing.T, user string) string {

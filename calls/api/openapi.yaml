@@ -648,7 +648,7 @@ components:
         ended_at: { $ref: '#/components/schemas/Time' }
         changed_at: { $ref: '#/components/schemas/Time' }
         outcome: { type: string, enum: [completed, failed, missed, declined, busy, cancelled, merged] }
-        cause: { type: string, enum: [not_connected, connection_lost, nodes_lost, suspended] }
+        cause: { type: string, enum: [not_connected, connection_lost, nodes_lost, suspended, limit_reached, join_refused, node_failed] }
         version: { type: integer, description: Grows with every change. }
         meeting: { type: boolean, description: 'It has or had a link, so it goes on while anybody is in it.' }
         title: { type: string, description: Of a meeting. }

@@ -50,10 +50,13 @@ type Cause string
 
 // The causes.
 const (
-	NotConnected   Cause = "not_connected"   // a user accepted, but never came into the room
+	NotConnected   Cause = "not_connected"   // a user accepted, but their media never connected
 	ConnectionLost Cause = "connection_lost" // a user vanished from the room without hanging up
 	NodesLost      Cause = "nodes_lost"      // all nodes that knew the call stopped
 	Suspended      Cause = "suspended"       // its project was suspended or deleted
+	LimitReached   Cause = "limit_reached"   // a user's join was refused with status 429
+	JoinRefused    Cause = "join_refused"    // a user's join was refused for another reason
+	NodeFailed     Cause = "node_failed"     // a user's node failed, and the user reached no other
 )
 
 // Call is a room with invited users. Its JSON is that of the database and between nodes, and after ForUser or ForBackend that of the API: fields
@@ -76,7 +79,8 @@ type Call struct {
 	ChangedAt  time.Time `json:"changed_at"`
 	Outcome    Outcome   `json:"outcome,omitempty"`
 	Cause      Cause     `json:"cause,omitempty"`
-	Version    uint32    `json:"version"` // grows with every change
+	HungUp     bool      `json:"hung_up,omitempty"` // failed, but ended by a user and not by a timeout
+	Version    uint32    `json:"version"`           // grows with every change
 
 	Key        Key         `json:"key,omitzero"`
 	SealedKeys []SealedKey `json:"sealed_keys,omitempty"` // one for each user who is in the call, or none; replaced, never changed

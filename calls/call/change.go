@@ -215,6 +215,17 @@ func (c *Call) End(outcome Outcome, cause Cause, now time.Time) {
 	}
 }
 
+// Fail corrects the outcome of a call that has just ended, unless cause is empty. An end that has nothing to do with a connection stays as it is.
+func (c *Call) Fail(cause Cause) {
+	switch {
+	case cause == "":
+	case c.Outcome == Completed, c.Outcome == Outcome(Cancelled):
+		c.Outcome, c.Cause, c.HungUp = Failed, cause, true
+	case c.Cause == NotConnected, c.Cause == ConnectionLost:
+		c.Cause = cause
+	}
+}
+
 // Erase removes the ID and name of a user who is neither in the call nor rung by it, and the metadata, which may name the user. The others keep the
 // call in their history. It may be repeated.
 func (c *Call) Erase(user string) {

@@ -22,7 +22,7 @@ func (c *Call) AppendFields(b []byte) []byte {
 	o = o.time(`],"started_at":`, c.StartedAt).optionalTime(`,"answered_at":`, c.AnsweredAt).optionalTime(`,"ended_at":`, c.EndedAt)
 	o = o.time(`,"changed_at":`, c.ChangedAt).optionalText(`,"outcome":`, string(c.Outcome)).optionalText(`,"cause":`, string(c.Cause))
 	o = o.optionalText(`,"metadata":`, c.Metadata).optionalText(`,"metadata_by":`, c.MetadataBy)
-	o = o.keys(c)
+	o = o.optionalFlag(`,"hung_up":`, c.HungUp).keys(c)
 	o = o.optionalFlag(`,"meeting":`, c.Meeting).optionalText(`,"title":`, c.Title).optionalText(`,"link":`, c.Link).optionalFlag(`,"locked":`, c.Locked)
 	for n, id := range c.Links {
 		o = o.element(`,"links":[`, n).text("", id)

@@ -5,9 +5,8 @@ package call
 func Reconcile(lost, won *Call) (c Call, changed bool) {
 	lostAnswered, wonAnswered := !lost.AnsweredAt.IsZero(), !won.AnsweredAt.IsZero()
 	// A node that is cut off also ends calls by a timeout, which no user was promised.
-	hungUp := lost.State == Ended && lost.Outcome != Failed && lost.Outcome != Outcome(Missed)
-	timedOut := won.Outcome == Failed || won.Outcome == Outcome(Missed)
-	if changed = lostAnswered && !wonAnswered || lostAnswered == wonAnswered && hungUp && (won.State != Ended || timedOut); !changed {
+	hungUp := lost.State == Ended && !lost.timedOut()
+	if changed = lostAnswered && !wonAnswered || lostAnswered == wonAnswered && hungUp && (won.State != Ended || won.timedOut()); !changed {
 		return won.Clone(), false
 	}
 	if c = lost.Clone(); won.State == Ended {
@@ -22,4 +21,8 @@ func Reconcile(lost, won *Call) (c Call, changed bool) {
 	}
 	c.Version = max(c.Version, won.Version) + 1
 	return c, true
+}
+
+func (c *Call) timedOut() bool {
+	return c.Outcome == Failed && !c.HungUp || c.Outcome == Outcome(Missed)
 }

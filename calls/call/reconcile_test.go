@@ -15,6 +15,7 @@ func TestReconcileKeepsAnswersAndEndsAndSettles(t *testing.T) {
 		{State: Active, AnsweredAt: at},
 		{State: Ended, AnsweredAt: at, Outcome: Completed},
 		{State: Ended, AnsweredAt: at, Outcome: Failed},
+		{State: Ended, AnsweredAt: at, Outcome: Failed, HungUp: true},
 		{State: Ended, Outcome: Failed},
 		{State: Ended, Outcome: Outcome(Missed)},
 		{State: Ended, Outcome: Outcome(Declined)},
@@ -24,7 +25,7 @@ func TestReconcileKeepsAnswersAndEndsAndSettles(t *testing.T) {
 		for _, won := range versions {
 			c, _ := Reconcile(&lost, &won)
 			require.Equal(t, lost.AnsweredAt.IsZero() && won.AnsweredAt.IsZero(), c.AnsweredAt.IsZero())
-			if won.State == Ended || lost.Outcome == Completed {
+			if won.State == Ended || lost.Outcome == Completed || lost.HungUp {
 				require.Equal(t, Ended, c.State)
 			} else if won.State == Active {
 				require.Equal(t, Active, c.State, "only a hang-up ends a call that goes on")

@@ -5,7 +5,7 @@ import "slices"
 // ForBackend returns the call as a backend sees it: without what only nodes need.
 func (c *Call) ForBackend() *Call {
 	v := *c
-	v.SealedKeys, v.Askers = nil, nil
+	v.SealedKeys, v.Askers, v.HungUp = nil, nil, false
 	v.Requests, v.RegionShown, v.Links, v.Quiet = nil, false, nil, 0
 	if i := c.Of(c.From); i != nil && !i.Host { // The caller is a host without the flag.
 		v.Invitations = slices.Clone(c.Invitations)

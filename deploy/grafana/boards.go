@@ -99,7 +99,7 @@ var boards = []board{
 		graph("Answer rate", "percentunit", "Answered calls of those that started, in the whole mesh.",
 			query{"answered", "sum(" + rate("meridian_calls_answered_total", "") + ") / clamp_min(sum(" + rate("meridian_calls_started_total", "") + "), 1e-9)"}),
 		graph("Calls by outcome", "ops", "", query{"{{outcome}}", "sum by (outcome) (" + rate("meridian_calls_ended_total", "outcome") + ")"}),
-		graph("Failed calls by cause", "ops", "not_connected: a user accepted, but never reached the room. connection_lost: a user vanished without hanging up.",
+		graph("Failed calls by cause", "ops", "not_connected: media never connected. connection_lost, node_failed: a user vanished. limit_reached, join_refused: a join was refused.",
 			query{"{{cause}}", "sum by (cause) (" + rate("meridian_calls_failed_total", "cause") + ")"}),
 		graph("Opinion score by region", "short", "Mean over the participants of calls that ended: 4 is good. 0 without calls.", meanScore("region")),
 		graph("Opinion score by network", "short", "The same, by the kind of network that clients name.", meanScore("network")),

@@ -48,7 +48,7 @@ public data class Call(
 ) {
     public enum class State { RINGING, ACTIVE, ENDED, UNKNOWN }
     public enum class Outcome { COMPLETED, FAILED, MISSED, DECLINED, BUSY, CANCELLED, MERGED, UNKNOWN }
-    public enum class Cause { NOT_CONNECTED, CONNECTION_LOST, NODES_LOST, SUSPENDED, UNKNOWN }
+    public enum class Cause { NOT_CONNECTED, CONNECTION_LOST, NODES_LOST, SUSPENDED, LIMIT_REACHED, JOIN_REFUSED, NODE_FAILED, UNKNOWN }
     public enum class Outsider { RECORDING, AGENT, PARTICIPANT, UNKNOWN }
 
     /** The latest key of a call, which the device of the user [by] has sealed for this one. */

@@ -914,7 +914,7 @@ export interface components {
             /** @enum {string} */
             outcome?: "completed" | "failed" | "missed" | "declined" | "busy" | "cancelled" | "merged";
             /** @enum {string} */
-            cause?: "not_connected" | "connection_lost" | "nodes_lost" | "suspended";
+            cause?: "not_connected" | "connection_lost" | "nodes_lost" | "suspended" | "limit_reached" | "join_refused" | "node_failed";
             /** @description Grows with every change. */
             version: number;
             /** @description It has or had a link, so it goes on while anybody is in it. */

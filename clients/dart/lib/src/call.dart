@@ -11,7 +11,7 @@ enum CallState { ringing, active, ended, unknown }
 enum CallOutcome { completed, failed, missed, declined, busy, cancelled, merged, unknown }
 
 /// Why a call has failed.
-enum FailureCause { notConnected, connectionLost, nodesLost, suspended, unknown }
+enum FailureCause { notConnected, connectionLost, nodesLost, suspended, limitReached, joinRefused, nodeFailed, unknown }
 
 /// Where one user's part in a call stands.
 enum InvitationState { ringing, waiting, accepted, declined, missed, busy, cancelled, unknown }
