@@ -47,7 +47,7 @@ export function CallDetails({ phone, call, onClose }: { phone: Phone; call: Call
           <div><dt>{call.video ? t('Video call') : t('Voice call')}</dt><dd>{outcomeOf(call, user)}</dd></div>
           <div><dt>{t('When')}</dt><dd>{dateAndTime(call.started_at)}</dd></div>
           {seconds !== undefined && <div><dt>{t('Length')}</dt><dd>{clock(seconds)}</dd></div>}
-          {more.quality && <div><dt>{t('Quality')}</dt><dd>{qualityText(more.quality.mos)}</dd></div>}
+          {more.quality && call.outcome !== 'failed' && <div><dt>{t('Quality')}</dt><dd>{qualityText(more.quality.mos)}</dd></div>}
           {outageSeconds > 0 && <div><dt>{t('Time without connection')}</dt><dd>{clock(outageSeconds)}</dd></div>}
         </dl>
         {more.problem && <p className="problem" role="alert">{more.problem}</p>}

@@ -15,6 +15,23 @@ describe('a call in words', () => {
     expect(summary(record, 'bob')).toBe('Removed by a host · 1:15')
   })
 
+  it.each([
+    ['not_connected', 'Could not connect'],
+    ['limit_reached', 'Service limit reached'],
+    ['join_refused', 'Refused by the server'],
+    ['node_failed', 'Server failure · 0:12'],
+    ['nodes_lost', 'Server failure · 0:12'],
+    ['suspended', 'Service suspended · 0:12'],
+    ['connection_lost', 'Connection lost · 0:12'],
+    ['of a later release', 'Failed · 0:12'],
+  ])('says why a call has failed: %s', (cause, text) => {
+    expect(summary(callWith({ state: 'accepted', left_at: at(22) }, { outcome: 'failed', cause: cause as Call['cause'] }), 'bob')).toBe(text)
+  })
+
+  it('does not report the loss of a connection that never was', () => {
+    expect(endText({ reason: 'failed', record: callWith({}, { outcome: 'failed', cause: 'not_connected' }) }, 'bob')).toBe('Could not connect')
+  })
+
   it('is silent about an end that the user has chosen, but not about a failure', () => {
     expect(endText({ reason: 'left' }, 'bob')).toBeUndefined()
     expect(endText({ reason: 'left', problem: { title: 'No connection', text: '', retry: true } }, 'bob')).toBe('No connection')

@@ -43,7 +43,12 @@ export function secondsIn(call: Call, i: Invitation | undefined): number | undef
   return Math.max(0, Date.parse(i.left_at) - Math.max(Date.parse(call.answered_at), Date.parse(i.decided_at ?? call.answered_at))) / 1000
 }
 
-const unanswered: Record<string, string> = { missed: t('No answer'), declined: t('Declined'), busy: t('Busy'), cancelled: t('Cancelled'), failed: t('Failed') }
+const unanswered: Record<string, string> = { missed: t('No answer'), declined: t('Declined'), busy: t('Busy'), cancelled: t('Cancelled') }
+
+const failedJoins: Record<string, string> = { not_connected: t('Could not connect'), limit_reached: t('Service limit reached'), join_refused: t('Refused by the server') }
+const failures: Record<string, string> = {
+  ...failedJoins, connection_lost: t('Connection lost'), node_failed: t('Server failure'), nodes_lost: t('Server failure'), suspended: t('Service suspended'),
+}
 
 /** What became of a call, for one of its users. */
 export function outcomeOf(call: Call, user: string): string {
@@ -55,14 +60,15 @@ export function outcomeOf(call: Call, user: string): string {
   if (own?.state === 'ringing' || call.state === 'ringing') return t('Ringing')
   if (own?.state !== 'accepted') return t('Cancelled')
   if (!own.left_at) return t('In progress')
+  if (call.outcome === 'failed') return failures[call.cause ?? ''] ?? t('Failed')
   if (!call.answered_at) return unanswered[call.outcome ?? ''] ?? t('Ended')
-  return call.outcome === 'failed' ? t('Connection lost') : call.link ? t('Meeting') : call.from === user ? t('Outgoing') : t('Incoming')
+  return call.link ? t('Meeting') : call.from === user ? t('Outgoing') : t('Incoming')
 }
 
 /** The outcome, with the time that the user was in the call. */
 export function summary(call: Call, user: string): string {
   const seconds = secondsIn(call, invitationOf(call, user))
-  return seconds === undefined ? outcomeOf(call, user) : `${outcomeOf(call, user)} · ${clock(seconds)}`
+  return seconds === undefined || failedJoins[call.cause ?? ''] ? outcomeOf(call, user) : `${outcomeOf(call, user)} · ${clock(seconds)}`
 }
 
 /** What the user is told when a call is over. An end that the user has chosen needs no words. */
@@ -80,7 +86,7 @@ export function endText({ reason, record, error, moved, problem }: NonNullable<L
     case 'answered_elsewhere': return t('Answered on another device.')
     case 'removed': return t('A host has removed you from the call.')
     case 'denied': return told(endOf({ reason, record }))
-    case 'failed': return t('The connection was lost.')
+    case 'failed': return failedJoins[record?.cause ?? ''] ?? t('The connection was lost.')
     default: return t('The call has ended.')
   }
 }
