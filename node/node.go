@@ -222,7 +222,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Gate: n.gate, Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn, ProjectNow: n.projectNow, ProjectWarnings: n.projectWarnings, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, Drain: &api.Drainer{
+	deps := api.Deps{Gate: n.gate, Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn, ProjectNow: n.projectNow, ProjectWarnings: n.projectWarnings, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, SessionsNotStored: n.sessionsNotStored, Drain: &api.Drainer{
 		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
 	}}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {

@@ -25,14 +25,8 @@ func (n *Node) projectWarnings(s *project.Settings) (warnings []string) {
 		}
 		warnings = append(warnings, fmt.Sprintf("settings.regions: this mesh has no region %s, so joins can fail: %s", region, hint))
 	}
-	if pin, err := pinOfRegions(s.Regions); len(s.Regions) > 0 && err == nil && n.cfg.Sessions.Store {
-		if inside, err := n.storesInside(pin); err == nil && !inside {
-			hint := "if it is inside, name its region in sessions.database_region"
-			if keeper := n.calls.SessionsNode(); keeper != "" {
-				hint = fmt.Sprintf("add the region of node %s, which keeps it", keeper)
-			}
-			warnings = append(warnings, "settings.regions: the project's timelines are not stored, because the database is outside these regions: "+hint)
-		}
+	if why := n.sessionsNotStored(s); why != "" {
+		warnings = append(warnings, "settings.regions: "+why)
 	}
 	isOpus := func(mime string) bool { return strings.EqualFold(mime, description.MimeOpus) }
 	if len(s.Codecs) > 0 && !slices.ContainsFunc(s.Codecs, isOpus) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/journal"
 	"github.com/meridian-sfu/meridian/internal/trace"
@@ -60,6 +61,10 @@ func (n *Node) askSessions(ctx context.Context, r *session.Request) (*session.Re
 	if !n.cfg.Sessions.Store {
 		return nil, session.ErrOff
 	}
+	if r.Sum != nil {
+		r = new(*r)
+		r.StaleBefore = time.Now().Add(-storedWithin)
+	}
 	found, err := n.calls.Sessions(ctx, r)
 	if err == nil {
 		for i := range found.Parts {
@@ -101,6 +106,22 @@ func (n *Node) storesInside(pin mesh.Pin) (bool, error) {
 	default:
 		return false, fmt.Errorf("node %s keeps the database, and is not in the mesh", keeper)
 	}
+}
+
+// sessionsNotStored is api.Deps.SessionsNotStored.
+func (n *Node) sessionsNotStored(s *project.Settings) string {
+	pin, err := pinOfRegions(s.Regions)
+	if len(s.Regions) == 0 || err != nil || !n.cfg.Sessions.Store {
+		return ""
+	}
+	if inside, err := n.storesInside(pin); err != nil || inside {
+		return ""
+	}
+	hint := "if it is inside, name its region in sessions.database_region"
+	if keeper := n.calls.SessionsNode(); keeper != "" {
+		hint = fmt.Sprintf("add the region of node %s, which keeps it", keeper)
+	}
+	return "the project's timelines are not stored, because the database is outside the regions to which it is pinned: " + hint
 }
 
 // expiresSessions is journal.Deps.Expires. It chooses the node with the SQLite file, or any one with PostgreSQL.

@@ -38,9 +38,13 @@ func TestDiagnosisOfANodeThatFailsWithoutWitnesses(t *testing.T) {
 		join(t, us, "r", "alice", personOptions{}).gets(t, join(t, us, "r", "bob", personOptions{}))
 		time.Sleep(30 * time.Second)
 		require.Empty(t, diagnosis[report.Room](t, keeper, "/report?room=r").Verdicts, "while the call goes on")
+		require.Empty(t, diagnosis[report.List](t, keeper, "?bad=true").Sessions)
+		require.NotContains(t, keeper.asOperator(t, http.MethodGet, "/v1/sessions/overview", ""), "node_failed")
 		kill(t, us)
 		time.Sleep(20 * time.Second)
 		require.Equal(t, []string{"failed_node: Node us-east in us-east failed; alice and bob did not come back"}, verdictTexts(diagnosis[report.Room](t, keeper, "/report?room=r")))
+		require.Len(t, diagnosis[report.List](t, keeper, "?bad=true").Sessions, 2)
+		require.Contains(t, keeper.asOperator(t, http.MethodGet, "/v1/sessions/overview", ""), `"node_failed":2`)
 	})
 }
 
@@ -58,7 +62,7 @@ func TestDiagnosisOfMediaThatNeverConnects(t *testing.T) {
 		require.Equal(t, []string{"connection: bob's media never connected"}, verdictTexts(diagnosis[report.Room](t, n, "/report?room=r")))
 		bob := diagnosis[report.List](t, n, "?user=bob").Sessions[0]
 		require.Equal(t, [2]float64{1, 1}, [2]float64{bob.MOS, bob.BadShare})
-		require.Contains(t, n.asOperator(t, http.MethodGet, "/v1/sessions/overview", ""), `"without_media":1`)
+		require.Contains(t, n.asOperator(t, http.MethodGet, "/v1/sessions/overview", ""), `"never_connected":1`)
 	})
 }
 

@@ -42,6 +42,19 @@ func TestOperatorErasesAUserOfASuspendedProject(t *testing.T) {
 	})
 }
 
+func TestSearchSaysWhyAPinnedProjectHasNoTimelines(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startProjectMesh(t, func(c *node.Config) { c.Calls.DatabaseNode = "us-east" }, "us-east", "eu-west")[0]
+		n.newApplication(t, "shop")
+		for _, target := range []string{"/v1/sessions?project=shop", "/v1/sessions/report?room=r&project=shop"} {
+			n.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"settings":{"regions":["eu-west"]}}`)
+			require.Regexp(t, `"not_stored":"[^"]*database is outside[^"]*node us-east`, n.asOperator(t, http.MethodGet, target, ""))
+			n.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"settings":{"regions":["us-east"]}}`)
+			require.NotContains(t, n.asOperator(t, http.MethodGet, target, ""), "not_stored")
+		}
+	})
+}
+
 func TestOperatorIsWarnedOfSettingsThatCannotWork(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := startProjectMesh(t, func(c *node.Config) { c.Calls.DatabaseNode = "us-east" }, "us-east", "eu-west")[0]

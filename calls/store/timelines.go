@@ -38,7 +38,7 @@ func (sc scope) timelines(ctx context.Context, r *timeline.Request) (*timeline.R
 		err = sc.findParts(ctx, r.Find, out)
 	}
 	if err == nil && r.Sum != nil {
-		out.Groups, err = sc.sumLegs(ctx, *r.Sum)
+		err = sc.sumLegs(ctx, *r.Sum, r.StaleBefore, out)
 	}
 	if err == nil && !before.IsZero() {
 		var more bool
@@ -87,8 +87,9 @@ func groupTexts(l *timeline.Leg) []any {
 	return []any{&l.Region, &l.Client.Network, &l.Client.SDK, &l.Client.Version}
 }
 
+// detailTexts ends with the two that detailsTail reads. A row of an earlier release lacks the last.
 func detailTexts(l *timeline.Leg) []any {
-	return []any{&l.Name, &l.Kind, &l.Client.OS, &l.Client.Browser, &l.Node, &l.Reason}
+	return []any{&l.Name, &l.Kind, &l.Client.OS, &l.Client.Browser, &l.Node, &l.Reason, &l.Limited}
 }
 
 // legRow returns values that both engines accept, whatever the leg has.

@@ -102,6 +102,8 @@ func someLegs() (all []timeline.Part) {
 		p := part(pick("bob", "Bob", "bob#1", "bobby"), time.Duration(r.IntN(20))*time.Hour+time.Duration(i%2)*time.Millisecond, lasts)
 		p.Session, p.Room, p.User, p.Call = mesh.ParticipantID(fmt.Sprint(pick("a", "B", "c"), i)), mesh.RoomName(pick("r", "s")), pick("", "bob", "eve"), pick("", "c")
 		p.Region, p.Client.Version, p.Blocks = mesh.Region(pick("eu", "us")), pick("", "1"), nil
+		p.Reason = []timeline.Reason{"", timeline.Left, timeline.Refused, timeline.NeverConnected, timeline.NodeStopped}[i%5]
+		p.Limited, p.Name, p.Totals.OutageMs = i%3 == 0, `,"refused",true]`, int64(i%4)
 		all = append(all, p)
 	}
 	slices.SortFunc(all, func(a, b timeline.Part) int {
@@ -154,9 +156,7 @@ func TestFindAndSumAgreeWithAScan(t *testing.T) {
 				for _, p := range legs {
 					if period.Overlaps(p.Began, p.Began) && p.Region == g.Region && p.Client.Version == g.Version {
 						g.Legs++
-						if p.Totals.MeasuredMs == 0 && (p.Totals.OutageMs > 0 || p.Until.Equal(p.Began) && p.Revision > 2) {
-							g.WithoutMedia++
-						}
+						g.Failures.Add(p.Failures(), 1)
 						g.Totals.Add(p.Totals)
 					}
 				}
@@ -166,6 +166,23 @@ func TestFindAndSumAgreeWithAScan(t *testing.T) {
 			}
 			require.Equal(t, want, d.do(Request{Sessions: &timeline.Request{Sum: &period}}).Sessions.Groups, "%+v", period)
 		}
+	})
+}
+
+func TestSumGivesStaleLegs(t *testing.T) {
+	legs, before := someLegs(), t0.Add(12*time.Hour)
+	want := slices.DeleteFunc(slices.Clone(legs), func(p timeline.Part) bool { return p.Reason != "" || !p.Until.Before(before) })
+	engines(t, func(t *testing.T, d db) {
+		d.write(legs...)
+		require.Empty(t, d.do(Request{Sessions: &timeline.Request{Sum: new(timeline.Period)}}).Sessions.Parts)
+		sum := Request{Sessions: &timeline.Request{Sum: new(timeline.Period), StaleBefore: before}}
+		got := d.do(sum).Sessions
+		require.ElementsMatch(t, want, got.Parts)
+
+		d.exec(`UPDATE session_legs SET details = replace(details, ',false]', ']')`) // as an earlier release writes them
+		old := d.do(sum).Sessions
+		require.Equal(t, got.Groups, old.Groups)
+		require.ElementsMatch(t, want, old.Parts)
 	})
 }
 

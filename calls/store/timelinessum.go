@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"regexp"
 	"slices"
 	"time"
 
@@ -18,25 +19,41 @@ const (
 	slicesPerRound = 50
 	// Clients choose the names of groups. The legs of further groups are summed up in one without names.
 	maxGroups = 10_000
+	// maxStaleLegs keeps an answer near answerBytes.
+	maxStaleLegs = 5000
 )
 
-// groupSum is a Group whose names are still as they are stored.
+// groupSum is a part of a Group whose legs ended alike. Its names are still as they are stored.
 type groupSum struct {
-	key          string
-	legs         int64
-	withoutMedia int64
-	totals       timeline.Totals
+	key, tail   string
+	first, last int64 // range of the slice
+	oldest      int64 // least until
+	legs        int64
+	totals      timeline.Totals
 }
 
-func (sc scope) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Group, error) {
+// detailsTail reads the reason and Limited from the end of the column details. The engines have no JSON functions in common.
+var detailsTail = regexp.MustCompile(`,"(\w*)"(?:,(true|false))?\]$`)
+
+// typical returns a leg with the failures that each leg of the sum had.
+func (g *groupSum) typical() *timeline.Leg {
+	l := &timeline.Leg{Reason: timeline.Left, Totals: g.totals}
+	if m := detailsTail.FindStringSubmatch(g.tail); m != nil {
+		l.Reason, l.Limited = timeline.Reason(m[1]), m[2] == "true"
+	}
+	return l
+}
+
+func (sc scope) sumLegs(ctx context.Context, p timeline.Period, staleBefore time.Time, out *timeline.Response) error {
 	var first, last int64
 	if err := sc.do(ctx, kindReadTimelines, "", func(s *session) error {
 		s.beginnings(p, &first, &last)
 		return nil
 	}); err != nil {
-		return nil, err
+		return err
 	}
 	var groups []timeline.Group
+	var stale [][2]int64 // slices that have stale legs
 	index := map[string]int{}
 	for width := max(minSlice.Milliseconds(), (last-first)/maxSlices); first <= last; first += width * slicesPerRound {
 		var sums []groupSum
@@ -47,7 +64,7 @@ func (sc scope) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Grou
 			}
 			return nil
 		}); err != nil {
-			return nil, err
+			return err
 		}
 		for _, sum := range sums {
 			if _, known := index[sum.key]; !known && len(groups) >= maxGroups {
@@ -61,14 +78,37 @@ func (sc scope) sumLegs(ctx context.Context, p timeline.Period) ([]timeline.Grou
 			}
 			g := &groups[index[sum.key]]
 			g.Legs += sum.legs
-			g.WithoutMedia += sum.withoutMedia
 			g.Totals.Add(sum.totals)
+			leg := sum.typical()
+			g.Failures.Add(leg.Failures(), sum.legs)
+			if leg.Reason == "" && sum.oldest < millis(staleBefore) {
+				stale = append(stale, [2]int64{sum.first, sum.last})
+			}
 		}
 	}
 	slices.SortFunc(groups, func(a, b timeline.Group) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Network, b.Network), cmp.Compare(a.SDK, b.SDK), cmp.Compare(a.Version, b.Version))
 	})
-	return groups, nil
+	out.Groups = groups
+	return sc.addStaleLegs(ctx, slices.Compact(stale), staleBefore, out)
+}
+
+// addStaleLegs appends the open legs that began in some slices, and were last updated before a time.
+func (sc scope) addStaleLegs(ctx context.Context, began [][2]int64, before time.Time, out *timeline.Response) error {
+	for i := 0; i < len(began) && len(out.Parts) < maxStaleLegs; i++ {
+		var legs []timeline.Part
+		if err := sc.do(ctx, kindReadTimelines, "", func(s *session) error {
+			legs = nil // an earlier attempt may have left results
+			w := where{}.and(`project = ? AND began >= ? AND began <= ? AND until < ?`, s.projectColumn(), began[i][0], began[i][1], millis(before))
+			w = w.and(`(details LIKE '%,""]' OR details LIKE '%,"",false]' OR details LIKE '%,"",true]')`)
+			s.legs(&legs, w, `began`, maxStaleLegs-len(out.Parts))
+			return nil
+		}); err != nil {
+			return err
+		}
+		out.Parts = append(out.Parts, legs...)
+	}
+	return nil
 }
 
 // beginnings finds when the first and the last leg of a period began. Without any, last is less than first.
@@ -82,15 +122,15 @@ func (s *session) beginnings(p timeline.Period, first, last *int64) {
 		[]any{s.projectColumn(), millisUp(p.From), to, s.projectColumn(), millisUp(p.From), to}, []any{first, last}, func() error { return nil })
 }
 
-// sumSlice appends the sums of the legs that began from first to last. A refused one has no length, and unlike one that has only just
-// begun, it has a second event.
+// sumSlice appends the sums of the legs that began from first to last. The tail has a part of the node's name, so it is left out for the usual end.
 func (s *session) sumSlice(sums *[]groupSum, first, last int64) {
-	var g groupSum
+	g := groupSum{first: first, last: last}
 	t := &g.totals
-	s.each(`SELECT group_key, COUNT(*), CAST(SUM(measured_ms) AS BIGINT), CAST(SUM(bad_ms) AS BIGINT), CAST(SUM(outage_ms) AS BIGINT), SUM(score),
-		COUNT(CASE WHEN measured_ms = 0 AND (outage_ms > 0 OR until = began AND revision > 2) THEN 1 END)
-		FROM session_legs WHERE project = ? AND began >= ? AND began <= ? GROUP BY group_key`,
-		[]any{s.projectColumn(), first, last}, []any{&g.key, &g.legs, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score, &g.withoutMedia}, func() error {
+	s.each(`SELECT group_key,
+		CASE WHEN details LIKE '%"left",false]' THEN '' WHEN length(details) > 25 THEN substr(details, length(details) - 24) ELSE details END,
+		COUNT(*), CAST(SUM(measured_ms) AS BIGINT), CAST(SUM(bad_ms) AS BIGINT), CAST(SUM(outage_ms) AS BIGINT), SUM(score), MIN(until)
+		FROM session_legs WHERE project = ? AND began >= ? AND began <= ? GROUP BY 1, 2, (measured_ms = 0 AND outage_ms > 0)`,
+		[]any{s.projectColumn(), first, last}, []any{&g.key, &g.tail, &g.legs, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score, &g.oldest}, func() error {
 			*sums = append(*sums, g)
 			return nil
 		})

@@ -91,6 +91,8 @@ type sessionSearch struct {
 	Reports []report.Room `json:"reports,omitempty"` // With --at: of the first maxReports rooms in the list.
 
 	user, room, call string
+	filter           report.Filter
+	namesLeft        bool // no name like user was found, but not all sessions were compared
 	period           session.Period
 	at               time.Time
 	limit            int
@@ -117,6 +119,7 @@ Outside of dev a node requires its admin token (http.admin_token): use --admin-t
 project's administrators opens the sessions of that project.`,
 		Example: `  meridian sessions --user alice --at 14:02
   meridian sessions --room standup --since 7d
+  meridian sessions --bad --since 1h
   meridian sessions report --room standup --project shop
   meridian sessions show PA_7hQk2mXw9TzB --from 14:00 --to 14:05
   meridian sessions overview`,
@@ -127,11 +130,10 @@ project's administrators opens the sessions of that project.`,
 			if s.period, s.at, err = times.parse(time.Now()); err != nil {
 				return err
 			}
-			params := map[string]string{"user": s.user, "room": s.room, "call": s.call, "limit": strconv.Itoa(s.limit), "after": after}
-			if err := flags.ask(cmd.Context(), "", params, s.period, &s.List); err != nil {
+			if err := s.find(cmd.Context(), &flags, after); err != nil {
 				return err
 			}
-			if !s.at.IsZero() && cmp.Or(s.user, s.room, s.call) != "" {
+			if !s.at.IsZero() && cmp.Or(s.user, s.filter.Search, s.room, s.call) != "" {
 				if err := s.addReports(cmd.Context(), &flags); err != nil {
 					return err
 				}
@@ -146,7 +148,9 @@ project's administrators opens the sessions of that project.`,
 		return usageError("%s: unexpected %q: name a person with --user, a room with --room, a node with --url, or a session with '%[1]s show'", cmd.CommandPath(), args[0])
 	})
 	f := cmd.Flags()
-	f.StringVar(&s.user, "user", "", "only the sessions of this user ID or identity")
+	f.StringVar(&s.user, "user", "", "only the sessions of this user ID or identity; if there is none, as --search")
+	f.StringVar(&s.filter.Search, "search", "", "only the sessions whose display name, identity, user or room contains this text")
+	f.BoolVar(&s.filter.Bad, "bad", false, "only bad sessions: 2 % bad time, refused, never connected, dropped, paused by a limit, or on a failed node")
 	f.StringVar(&s.room, "room", "", "only the sessions in this room")
 	f.StringVar(&s.call, "call", "", "only the sessions of the call with this ID")
 	times.add(cmd, aroundUsage)
@@ -154,6 +158,37 @@ project's administrators opens the sessions of that project.`,
 	f.StringVar(&after, "after", "", "continue a list behind this cursor, which its last page has named")
 	cmd.AddCommand(newSessionsReportCommand(), newSessionsShowCommand(), newSessionsOverviewCommand())
 	return cmd
+}
+
+// find fills the list. A user who has no session is taken for a part of a display name.
+func (s *sessionSearch) find(ctx context.Context, flags *sessionFlags, after string) (err error) {
+	page := func(user string, filter report.Filter) (list report.List, err error) {
+		params := map[string]string{"user": user, "search": filter.Search, "room": s.room, "call": s.call, "limit": strconv.Itoa(s.limit), "after": after}
+		if filter.Bad {
+			params["bad"] = "true"
+		}
+		err = flags.ask(ctx, "", params, s.period, &list)
+		// A node of an earlier release ignores the filter.
+		list.Sessions = slices.DeleteFunc(list.Sessions, func(one report.Summary) bool { return !filter.Keeps(&one) })
+		return list, err
+	}
+	s.List, err = page(s.user, s.filter)
+	if err != nil || s.user == "" || len(s.Sessions) > 0 || cmp.Or(s.Next, after, s.filter.Search) != "" {
+		return err
+	}
+	if s.filter.Bad {
+		if good, err := page(s.user, report.Filter{}); err != nil || len(good.Sessions) > 0 {
+			return err
+		}
+	}
+	byName := report.Filter{Bad: s.filter.Bad, Search: s.user}
+	list, err := page("", byName)
+	if len(list.Sessions) > 0 {
+		s.List, s.user, s.filter = list, "", byName
+	} else {
+		s.namesLeft = list.Next != ""
+	}
+	return err
 }
 
 // addReports asks for the reports of the first rooms in the list. If a room is so large that its report lacks the user, that of the user's session
@@ -168,7 +203,7 @@ func (s *sessionSearch) addReports(ctx context.Context, flags *sessionFlags) err
 		if err := flags.ask(ctx, "/report", map[string]string{"room": found.Room}, s.period, &r); err != nil {
 			return err
 		}
-		if s.user != "" && !slices.ContainsFunc(r.Sessions, func(p report.Participant) bool { return p.Session == found.Session }) {
+		if cmp.Or(s.user, s.filter.Search) != "" && !slices.ContainsFunc(r.Sessions, func(p report.Participant) bool { return p.Session == found.Session }) {
 			var d report.Detail
 			if err := flags.ask(ctx, "/"+url.PathEscape(string(found.Session)), nil, s.period, &d); err != nil {
 				return err
@@ -229,7 +264,8 @@ func newSessionsShowCommand() *cobra.Command {
 		Use:   "show ID",
 		Short: "Show the samples and events of one session, and the verdicts that concern it",
 		Long: `Up is from the client to its node, and down from the node to the client. The path is the worst way between regions by which its media came. Loss is
-counted before repair. 'meridian sessions' lists the IDs, and its help says how times are written.`,
+counted before repair. 'meridian sessions' lists the IDs, and its help says how times are written. Without --project, the operator
+finds the session in any project.`,
 		Example: `  meridian sessions show PA_7hQk2mXw9TzB
   meridian sessions show PA_7hQk2mXw9TzB --at 14:02`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -241,6 +277,7 @@ counted before repair. 'meridian sessions' lists the IDs, and its help says how 
 			if err := flags.ask(cmd.Context(), "/"+url.PathEscape(args[0]), nil, period, &d); err != nil {
 				return err
 			}
+			flags.project = cmp.Or(flags.project, d.Project)
 			return flags.print(cmd, &d, func(t *sessionText) { t.detail(&d) })
 		},
 	}

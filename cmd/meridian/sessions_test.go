@@ -18,6 +18,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/session/verdict"
@@ -51,7 +52,7 @@ func serveSessions(t *testing.T, legs ...session.Part) func(args ...string) (str
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	ask := func(ctx context.Context, r *session.Request) (*session.Response, error) {
-		out, err := db.Do(ctx, &store.Request{Sessions: r})
+		out, err := db.Do(ctx, &store.Request{Project: r.Project, Sessions: r})
 		if err != nil {
 			return nil, err
 		}
@@ -67,6 +68,7 @@ func serveSessions(t *testing.T, legs ...session.Part) func(args ...string) (str
 		Status:   func(context.Context) api.Status { return api.Status{} },
 		Mesh:     func(context.Context, mesh.RoomName) (api.Mesh, error) { return api.Mesh{}, nil },
 		Sessions: ask,
+		Projects: project.NewTable(&project.Project{ID: "shop", State: project.Active}),
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
 	server := httptest.NewServer(a.Handler())
@@ -142,6 +144,79 @@ func TestFromAComplaintToTheVerdict(t *testing.T) {
 	_, err := sessions("show", "PA_X")
 	require.ErrorContains(t, err, "no such session")
 	require.NotContains(t, err.Error(), "older release")
+}
+
+// troubledLegs returns a good session of the project shop, and one for each kind of bad session.
+func troubledLegs() []session.Part {
+	began := time.Now().Add(-time.Hour)
+	who := func(id string) session.Who {
+		return session.Who{Session: mesh.ParticipantID("PA_" + id), Room: mesh.Project("shop").Room("r"), Identity: mesh.Identity(id)}
+	}
+	legs := []session.Part{legOf(who("good"), began, time.Minute, false), legOf(who("lossy"), began, 5*time.Minute, true)}
+	for id, write := range map[string]func(*session.Log){
+		"refused":     func(l *session.Log) { l.Refuse(began, "the room is full") },
+		"unconnected": func(l *session.Log) { l.End(began.Add(time.Minute), session.NeverConnected) },
+		"stopped":     func(l *session.Log) { l.End(began.Add(time.Minute), session.NodeStopped) },
+		"limited": func(l *session.Log) {
+			l.Event(session.Event{At: began, Kind: session.Paused, Detail: session.ProjectLimit})
+			l.End(began.Add(time.Minute), session.Left)
+		},
+	} {
+		log := session.NewLog(session.Leg{Who: who(id), Began: began})
+		write(log)
+		p, _ := log.Pending()
+		legs = append(legs, p)
+	}
+	return legs
+}
+
+func TestSessionsListsBadOnesAlone(t *testing.T) {
+	sessions := serveSessions(t, troubledLegs()...)
+	first, err := sessions("--bad", "--project", "shop", "--limit", "3")
+	require.NoError(t, err)
+	next := suggested(t, first)
+	second, err := sessions(next[len(next)-1]...)
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)^Bad sessions.*PA_unconnected.*PA_stopped.*PA_refused.*PA_lossy.*PA_limited[^\n]*video paused`, first+second)
+	require.NotContains(t, first+second, "PA_good")
+}
+
+func TestSessionsOverviewCountsFailures(t *testing.T) {
+	out, err := serveSessions(t, troubledLegs()...)("overview", "--project", "-")
+	require.NoError(t, err)
+	require.Regexp(t, `\nPROJECT .*REFUSED +NO MEDIA +LIMITED +NODE FAILED *\nshop +6 .* 1 +1 +1 +1 *\n`, out)
+}
+
+func TestSessionsShowNeedsNoProject(t *testing.T) {
+	sessions := serveSessions(t, troubledLegs()...)
+	out, err := sessions("show", "PA_good")
+	require.NoError(t, err)
+	require.Contains(t, out, "Project: shop")
+	out, err = sessions(suggested(t, out)[0]...)
+	require.NoError(t, err)
+	require.Contains(t, out, "PA_lossy")
+	_, err = sessions("show", "PA_good", "--project", "default")
+	require.ErrorContains(t, err, "no such session")
+}
+
+func TestSessionsFindsADisplayName(t *testing.T) {
+	sessions := serveSessions(t,
+		legOf(session.Who{Session: "PA_A", Room: "r", Identity: "u1", Name: "Zoë Adler"}, meetingBegan, time.Minute, false),
+		legOf(session.Who{Session: "PA_B", Room: "r", Identity: "u12", Name: "Zoe Berg"}, meetingBegan, 5*time.Minute, true),
+	)
+	out, err := sessions("--user", "zoe", "--limit", "1")
+	require.NoError(t, err)
+	require.Contains(t, out, "PA_B")
+	next := suggested(t, out)
+	for _, args := range [][]string{next[len(next)-1], {"--user", "Zoë Adler"}, {"--user", "u1"}} {
+		out, err = sessions(args...)
+		require.NoError(t, err)
+		require.Contains(t, out, "PA_A", args)
+		require.NotContains(t, out, "PA_B", args)
+	}
+	out, err = sessions("--user", "u1", "--bad")
+	require.NoError(t, err)
+	require.Contains(t, out, "No bad session of u1", "an exact identity is not taken for a part of another")
 }
 
 func TestComplaintInALargeRoom(t *testing.T) {

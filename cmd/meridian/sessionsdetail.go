@@ -15,6 +15,9 @@ import (
 func (t *sessionText) detail(d *report.Detail) {
 	s := &d.Session
 	t.line("Session %s of %s in room %s", nameCell(s.Session), whoCell(&s.Who), chosenName(s.Room))
+	if d.Project != "" {
+		t.line("Project: %s", chosenName(d.Project))
+	}
 	c := s.Client
 	if said := slices.DeleteFunc([]string{s.Kind, c.SDK, c.Version, c.Browser, c.OS, c.Network}, func(s string) bool { return s == "" }); len(said) > 0 {
 		t.line("Client: %s", chosenNames(said))

@@ -17,20 +17,25 @@ import (
 // This file prints a list of sessions, the report of a room, and the overview.
 
 func (t *sessionText) search(s *sessionSearch) {
-	what, filters := "", []string{shellFlag("user", s.user), shellFlag("room", s.room), shellFlag("call", s.call)}
-	for _, part := range [...][2]string{{" of ", s.user}, {" in room ", s.room}, {" in call ", s.call}} {
+	what, filters := "", []string{shellFlag("user", s.user), shellFlag("search", s.filter.Search), shellFlag("room", s.room), shellFlag("call", s.call)}
+	for _, part := range [...][2]string{{" of ", s.user}, {" matching ", s.filter.Search}, {" in room ", s.room}, {" in call ", s.call}} {
 		if part[1] != "" {
 			what += part[0] + chosenName(part[1])
 		}
 	}
+	none, some := "No session", "Sessions"
+	if s.filter.Bad {
+		none, some, filters = "No bad session", "Bad sessions", append(filters, "--bad")
+	}
+	t.notStored(s.NotStored)
 	timed := s.period != session.Period{}
 	if timed {
 		what += " " + t.period(s.period.From, s.period.To)
 	}
 	if len(s.Sessions) == 0 && s.Next == "" {
-		t.line("No session%s was found.", what)
-		if s.user != "" {
-			t.line("--user takes a user ID or an identity exactly as the token has it, not the name that others see.")
+		t.line("%s%s was found.", none, what)
+		if s.namesLeft {
+			t.line("Display names were compared in the latest sessions only: give a time, or page through all with --search.")
 		}
 		if timed {
 			t.next("Search at any time", filters...)
@@ -42,17 +47,21 @@ func (t *sessionText) search(s *sessionSearch) {
 	if !timed && len(s.Sessions) > 0 {
 		what += ", with times in " + zoneText(s.Sessions[0].Began.In(t.zone))
 	}
-	t.line("Sessions%s", what)
+	t.line("%s%s", some, what)
 	t.line("")
 	rows := [][]string{{"SESSION", "BEGAN", "LASTED", "ROOM", "WHO", "REGION", "MOS", "BAD", "ENDED"}}
 	for i := range s.Sessions {
 		one := &s.Sessions[i]
 		rows = append(rows, []string{
 			nameCell(one.Session), one.Began.In(t.zone).Format(time.DateTime), one.Until.Sub(one.Began).Round(time.Second).String(), nameCell(one.Room),
-			whoCell(&one.Who), regionsCell(one.Stays), mosCell(one.MOS), badCell(one.MOS, one.BadShare), endCell(lastEnd(one.Stays, one.Reason)),
+			whoCell(&one.Who), regionsCell(one.Stays), mosCell(one.MOS), badCell(one.MOS, one.BadShare), outcomeCell(one),
 		})
 	}
-	t.table(rows)
+	if len(s.Sessions) > 0 {
+		t.table(rows)
+	} else {
+		t.line("None is among the sessions that this page has examined.")
+	}
 	for i := range s.Reports {
 		t.line("")
 		t.room(&s.Reports[i])
@@ -70,6 +79,12 @@ func (t *sessionText) search(s *sessionSearch) {
 	}
 }
 
+func (t *sessionText) notStored(why string) {
+	if why != "" {
+		t.line("Warning: %s.", why)
+	}
+}
+
 // afterSearch names the commands that lead on from the first session of a list.
 func (t *sessionText) afterSearch(s *sessionSearch) {
 	first := &s.Sessions[0]
@@ -80,6 +95,7 @@ func (t *sessionText) afterSearch(s *sessionSearch) {
 }
 
 func (t *sessionText) report(r *report.Room, call string) {
+	t.notStored(r.NotStored)
 	if len(r.Sessions) == 0 {
 		t.line("No session was found there at that time.")
 		t.next("Search at any time", cmp.Or(shellFlag("call", call), shellFlag("room", r.Room)))
@@ -188,9 +204,9 @@ func (t *sessionText) overview(o *report.Overview) {
 	for _, list := range []struct {
 		heading string
 		rows    []report.Row
-	}{{"ALL", []report.Row{o.Total}}, {"REGION", o.Regions}, {"NETWORK", o.Networks}, {"SDK", o.SDKs}, {"VERSION", o.Versions}} {
+	}{{"ALL", []report.Row{o.Total}}, {"PROJECT", o.Projects}, {"REGION", o.Regions}, {"NETWORK", o.Networks}, {"SDK", o.SDKs}, {"VERSION", o.Versions}} {
 		if len(list.rows) > 0 {
-			rows = append(rows, nil, []string{list.heading, "SESSIONS", "BEFORE", "MINUTES", "MOS", "BEFORE", "BAD", "BEFORE", ""})
+			rows = append(rows, nil, []string{list.heading, "SESSIONS", "BEFORE", "MINUTES", "MOS", "BEFORE", "BAD", "BEFORE", "REFUSED", "NO MEDIA", "LIMITED", "NODE FAILED", ""})
 		}
 		for _, r := range list.rows {
 			var name []string
@@ -204,20 +220,22 @@ func (t *sessionText) overview(o *report.Overview) {
 			}
 			rows = append(rows, []string{
 				strings.Join(name, " "), fmt.Sprint(r.Now.Sessions), fmt.Sprint(r.Before.Sessions), fmt.Sprintf("%.0f", r.Now.Minutes),
-				mosCell(r.Now.MOS), mosCell(r.Before.MOS), badCell(r.Now.MOS, r.Now.BadShare), badCell(r.Before.MOS, r.Before.BadShare), mark,
+				mosCell(r.Now.MOS), mosCell(r.Before.MOS), badCell(r.Now.MOS, r.Now.BadShare), badCell(r.Before.MOS, r.Before.BadShare),
+				fmt.Sprint(r.Now.Refused), fmt.Sprint(r.Now.NeverConnected), fmt.Sprint(r.Now.Limited), fmt.Sprint(r.Now.NodeFailed), mark,
 			})
 		}
 	}
 	t.table(rows)
 	t.line("")
-	if now, before := o.Total.Now.WithoutMedia, o.Total.Before.WithoutMedia; now+before > 0 {
-		t.line("Refused, or media never connected: %d sessions, and %d before.", now, before)
+	if f := o.Total.Before.Failures; f != o.Total.Now.Failures {
+		t.line("In the period before: %d refused, %d without media, %d limited, %d on a failed node.", f.Refused, f.NeverConnected, f.Limited, f.NodeFailed)
 	}
 	if worse == 0 {
-		t.line("Nothing got worse by more than chance explains.")
+		t.line("Nothing got worse in MOS or bad time by more than chance explains.")
 	}
 	if o.Project != "-" { // A list is of one project.
 		t.next("The sessions of this time", t.periodFlags(session.Period{From: o.From}))
+		t.next("The bad ones alone", "--bad", t.periodFlags(session.Period{From: o.From}))
 	}
 }
 
@@ -246,6 +264,19 @@ func lastEnd(stays []session.Stay, stored session.Reason) session.Reason {
 		return "node failed"
 	}
 	return stored
+}
+
+// outcomeCell says how a session ended, and which failures neither that nor its score shows.
+func outcomeCell(s *report.Summary) string {
+	end := lastEnd(s.Stays, s.Reason)
+	text := endCell(end)
+	if s.Failures.NodeFailed > 0 && end == s.Reason && end != session.NodeStopped {
+		text += " (after a failover)"
+	}
+	if s.Failures.Limited > 0 {
+		text += " (video paused by a limit)"
+	}
+	return text
 }
 
 func endCell(why session.Reason) string {

@@ -38,6 +38,8 @@ type Leg struct {
 	Totals Totals      `json:"totals"`
 	// NodeFailed says that a leg without a Reason will get none. It is not stored: the node that reads the leg decides it.
 	NodeFailed bool `json:"node_failed,omitempty"`
+	// Limited says that the project's bit rate limit paused video at some time.
+	Limited bool `json:"limited,omitempty"`
 	// Revision counts the changes. Of two copies the one with the higher revision is the later.
 	Revision int64 `json:"revision"`
 }

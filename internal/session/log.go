@@ -52,6 +52,7 @@ func (l *Log) Sample(s Sample) {
 func (l *Log) Event(e Event) {
 	e.At, e.Detail, e.LastedMs = exact(e.At), cut(e.Detail, maxTextBytes), min(max(e.LastedMs, 0), maxValue)
 	l.write(e.End(), func() {
+		l.leg.Limited = l.leg.Limited || e.Kind == Paused && e.Detail == ProjectLimit
 		switch {
 		case e.Kind == Outage:
 			l.leg.Totals.OutageMs += int64(e.LastedMs)

@@ -25,6 +25,8 @@ type Request struct {
 	Find *Query `json:"find,omitempty"`
 	// Sum gives Response.Groups.
 	Sum *Period `json:"sum,omitempty"`
+	// StaleBefore makes Sum also give, in Response.Parts, the open legs that were last updated before it. The reader decides if their nodes failed.
+	StaleBefore time.Time `json:"stale_before,omitzero"`
 	// Expire deletes some of the legs and blocks that ended before it, and gives Response.More.
 	Expire time.Time `json:"expire,omitzero"`
 	// Delete deletes some of the legs and blocks of any age, and gives Response.More. It is refused for the default project.
@@ -82,8 +84,8 @@ type Group struct {
 
 	Legs   int64  `json:"legs"`
 	Totals Totals `json:"totals"`
-	// WithoutMedia counts the legs that were refused, or had only an outage.
-	WithoutMedia int64 `json:"without_media,omitempty"`
+	// Failures lacks the legs that a failed node left open: see Request.StaleBefore.
+	Failures Failures `json:"failures,omitzero"`
 }
 
 // ErrOff is the answer to a Request in a mesh that keeps no timelines.

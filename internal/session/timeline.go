@@ -20,6 +20,8 @@ type Timeline struct {
 	Samples []Sample  `json:"samples,omitempty"`
 	Events  []Event   `json:"events,omitempty"`
 	Damaged bool      `json:"damaged,omitempty"` // A block could not be read to its end.
+
+	Failures Failures `json:"failures,omitzero"`
 }
 
 // Stay is where and when a leg was.
@@ -56,6 +58,7 @@ func Read(parts []Part) []Timeline {
 func (t *Timeline) add(p *Part) {
 	t.Until, t.Reason = p.Until, p.Reason
 	t.Totals.Add(p.Totals)
+	t.Failures.Add(p.Failures(), 1)
 	t.Stays = append(t.Stays, Stay{p.Node, p.Region, p.Began, p.Until, p.Reason, p.NodeFailed})
 	for _, b := range p.Blocks {
 		samples, events, err := b.Decode()

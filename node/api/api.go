@@ -124,7 +124,7 @@ func (a *API) routes() http.Handler {
 	if a.deps.Sessions != nil {
 		handle(sessionsRoute, "sessions", get, false, a.auditedSessions(a.listSessions))
 		handle(reportRoute, "sessions", get, false, a.auditedSessions(a.reportRoom))
-		handle(sessionRoute, "sessions", get, false, a.auditedSessions(a.showSession))
+		handle(sessionRoute, "sessions", get, false, a.findSession)
 		handle(overviewRoute, "sessions", get, false, a.sessionOverview) // It names nobody.
 	}
 	if a.deps.Manager != nil {

@@ -31,6 +31,8 @@ type Deps struct {
 	ProjectNow func(context.Context, mesh.Project) (ProjectNow, error)
 	// ProjectWarnings returns what is valid in a project's settings, but will hardly do what is meant. Nil: answers have no warnings.
 	ProjectWarnings func(*project.Settings) []string
+	// SessionsNotStored returns why a project with these settings gets no timelines, or nothing if it does. Nil: answers give no reason.
+	SessionsNotStored func(*project.Settings) string
 	// ProjectUsage returns what a project has used from the day of first to that of last, or with nil what all have. It fills Complete and Usage, without
 	// the names. Its error is ErrUsageOff if none is stored. Nil: the usage of projects is not served.
 	ProjectUsage func(ctx context.Context, id *mesh.Project, first, last time.Time) (ProjectUsage, error)

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,7 +89,10 @@ type projectsAPI struct {
 func newProjectsAPI(t *testing.T, change func(*Config)) *projectsAPI {
 	p := &projectsAPI{stub: newStub(), t: t}
 	p.rooms, p.manager = roomsOfProjects{}, newFakeManager()
+	var mu sync.Mutex
 	p.sessions = func(_ context.Context, r *session.Request) (*session.Response, error) {
+		mu.Lock()
+		defer mu.Unlock()
 		p.asked = append(p.asked, r)
 		return &session.Response{}, nil
 	}
@@ -399,7 +403,7 @@ func TestSessionsOfAProject(t *testing.T) {
 		require.Contains(t, p.want(http.StatusOK, c.bearer, "GET /v1/sessions/report?room=r"+c.query), `"room":"r"`)
 		require.Equal(t, strings.Join([]string{c.want.String(), c.actor, audit.SessionRead, "room/r,,ok"}, ","), p.lastLine())
 		require.Equal(t, c.want.Room("r"), p.asked[0].Find.Room)
-		for _, target := range []string{"?", "/PA_A?", "/overview?"} {
+		for _, target := range []string{"?", "?bad=true&search=a", "/overview?"} {
 			p.send(c.bearer, "GET /v1/sessions"+target+c.query)
 		}
 		require.GreaterOrEqual(t, len(p.asked), 4)
@@ -410,6 +414,26 @@ func TestSessionsOfAProject(t *testing.T) {
 	p.want(http.StatusUnauthorized, "", "GET /v1/sessions?project=shop")
 	p.want(http.StatusUnauthorized, "mpa_shop_FORMER", "GET /v1/sessions")
 	p.want(http.StatusNotFound, adminToken, "GET /v1/sessions?project=none")
+}
+
+func TestOnlyTheOperatorFindsASessionInAnyProject(t *testing.T) {
+	p := newProjectsAPI(t, nil)
+	p.sessions = func(_ context.Context, r *session.Request) (*session.Response, error) {
+		who := session.Who{Session: mesh.ParticipantID("PA_" + r.Project.String()), Room: r.Project.Room("r")}
+		if !slices.Contains(r.Find.Sessions, who.Session) {
+			return &session.Response{}, nil
+		}
+		return &session.Response{Parts: []session.Part{{Leg: session.Leg{Who: who}}}}, nil
+	}
+	p.api, _ = newTestAPI(t, p.stub, func(c *Config) { c.OpenStatus, c.TokenPolicy = true, TokensOpen })
+	require.Contains(t, p.want(http.StatusOK, adminToken, "GET /v1/sessions/PA_shop"), `"project":"shop"`)
+	require.Equal(t, "shop,admin,"+audit.SessionRead+",session/PA_shop,,ok", p.lastLine())
+	p.want(http.StatusOK, adminToken, "GET /v1/sessions/PA_default")
+	p.want(http.StatusOK, shopToken, "GET /v1/sessions/PA_shop")
+	none := p.want(http.StatusNotFound, adminToken, "GET /v1/sessions/PA_none")
+	for bearer, target := range map[string]string{adminToken: "PA_shop?project=default", shopToken: "PA_default", "": "PA_shop"} {
+		require.Equal(t, none, p.want(http.StatusNotFound, bearer, "GET /v1/sessions/"+target))
+	}
 }
 
 func TestViewsShowRoomsWithTheirProjects(t *testing.T) {

@@ -62,8 +62,28 @@ func (a *API) listSessions(w http.ResponseWriter, r *http.Request, in mesh.Proje
 			return
 		}
 	}
-	list, err := a.sessions.List(r.Context(), in, q)
+	bad, err := strconv.ParseBool(cmp.Or(params.Get("bad"), "false"))
+	if err != nil {
+		writeError(w, http.StatusBadRequest, "bad is not true or false", "write bad=true for bad sessions alone, or leave it out for all")
+		return
+	}
+	filter := report.Filter{Bad: bad, Search: params.Get("search")}
+	if filter.Search != "" && !isName(filter.Search) {
+		writeError(w, http.StatusBadRequest, "search is not a part of a name", "a name has at most 256 bytes of UTF-8")
+		return
+	}
+	list, err := a.sessions.List(r.Context(), in, q, filter)
+	if err == nil {
+		list.NotStored = a.notStored(in)
+	}
 	a.writeSessions(w, list, err)
+}
+
+func (a *API) notStored(in mesh.Project) string {
+	if a.deps.SessionsNotStored == nil {
+		return ""
+	}
+	return a.deps.SessionsNotStored(&a.deps.Projects.Current().Of(in).Settings)
 }
 
 func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project) {
@@ -84,7 +104,35 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project
 		return
 	}
 	room, err := a.sessions.Room(r.Context(), in, q, at, time.Now().UTC().Truncate(time.Millisecond))
+	if err == nil {
+		room.NotStored = a.notStored(in)
+	}
 	a.writeSessions(w, room, err)
+}
+
+// findSession serves one session. If the operator names no project, the request goes on as if it named the session's, also in the audit log.
+func (a *API) findSession(w http.ResponseWriter, r *http.Request) {
+	show, params, id := a.showSession, r.URL.Query(), r.PathValue("id")
+	if all := a.projectIDs(); len(all) > 1 && params.Get("project") == "" && isName(id) && a.callerOf(r).role == operator {
+		if in, err := a.sessions.Locate(r.Context(), all, mesh.ParticipantID(id)); err != nil {
+			show = func(w http.ResponseWriter, _ *http.Request, _ mesh.Project) { a.writeSessions(w, nil, err) }
+		} else {
+			params.Set("project", in.String())
+			r = r.Clone(r.Context())
+			r.URL.RawQuery = params.Encode()
+		}
+	}
+	a.auditedSessions(show)(w, r)
+}
+
+// projectIDs returns the projects that can have sessions, the default one first.
+func (a *API) projectIDs() (all []mesh.Project) {
+	for _, p := range a.deps.Projects.Current().All() {
+		if !p.State.Gone() {
+			all = append(all, p.ID)
+		}
+	}
+	return all
 }
 
 func (a *API) showSession(w http.ResponseWriter, r *http.Request, in mesh.Project) {
@@ -98,6 +146,9 @@ func (a *API) showSession(w http.ResponseWriter, r *http.Request, in mesh.Projec
 		return
 	}
 	detail, err := a.sessions.Session(r.Context(), in, mesh.ParticipantID(id), q.Period)
+	if err == nil {
+		detail.Project = string(in)
+	}
 	a.writeSessions(w, detail, err)
 }
 
@@ -108,11 +159,7 @@ func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Get("project") != allProjects {
 		a.requireSessionAccess(func(w http.ResponseWriter, r *http.Request, in mesh.Project) { a.writeOverview(w, r, in.String(), in) })(w, r)
 	} else if a.authorize(w, r, a.callerOf(r), operator) {
-		var all []mesh.Project
-		for _, p := range a.deps.Projects.Current().All() {
-			all = append(all, p.ID)
-		}
-		a.writeOverview(w, r, allProjects, all...)
+		a.writeOverview(w, r, allProjects, a.projectIDs()...)
 	}
 }
 

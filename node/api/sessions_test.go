@@ -118,6 +118,7 @@ func TestSessionsRefuseBadInput(t *testing.T) {
 		"?limit=0":   "from 1 to 200",
 		"?limit=201": "from 1 to 200",
 		"?limit=all": "from 1 to 200",
+		"?bad=very":  "bad is not true or false",
 		"?after=x":   "not the cursor",
 		"?rom=r":     `did you mean "room"`,
 		"?user=%ff":  "user is not a name",

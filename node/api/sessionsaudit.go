@@ -33,7 +33,7 @@ func (a *API) auditedSessions(h projectHandler) http.HandlerFunc {
 			e.Project = id
 		}
 		params := r.URL.Query()
-		key := sha256.Sum256(fmt.Appendf(nil, "%q", []string{e.Actor, e.Project.String(), name, e.Address, e.Outcome, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user")}))
+		key := sha256.Sum256(fmt.Appendf(nil, "%q", []string{e.Actor, e.Project.String(), name, e.Address, e.Outcome, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user"), params.Get("search")}))
 		if a.sessionReads.Allow(key, 1, time.Now()) {
 			a.deps.Audit(e)
 		}

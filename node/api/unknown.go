@@ -21,7 +21,7 @@ var parameters = map[string][]string{
 	"/v1/mesh":                  {"room", "project"},
 	"/debug/rooms/{name...}":    {"project"},
 	"/v1/drain":                 {"within"},
-	sessionsRoute:               {"room", "user", "call", "from", "to", "limit", "after", "project"},
+	sessionsRoute:               {"room", "user", "call", "search", "bad", "from", "to", "limit", "after", "project"},
 	reportRoute:                 {"room", "call", "from", "to", "at", "project"},
 	sessionRoute:                {"from", "to", "project"},
 	overviewRoute:               {"hours", "project"},

@@ -12,12 +12,15 @@ type Summary struct {
 	session.Timeline         // It has no samples and no events.
 	MOS              float64 `json:"mos"` // 0 if nothing was measured
 	BadShare         float64 `json:"bad_share"`
+	Bad              bool    `json:"bad,omitempty"` // passes Filter.Bad
 }
 
 // List is a page of sessions, the latest first.
 type List struct {
 	Sessions []Summary `json:"sessions"`
 	Next     string    `json:"next,omitempty"` // the cursor of the next page, if there is one
+	// NotStored says why the project's new sessions are not stored, if they are not.
+	NotStored string `json:"not_stored,omitempty"`
 }
 
 // Window is the time that an answer covers.
@@ -35,6 +38,8 @@ type Room struct {
 	Window
 	Sessions []Participant     `json:"sessions"` // the earliest first
 	Verdicts []verdict.Verdict `json:"verdicts"` // They overlap the window, and may name sessions outside it.
+	// NotStored is as in List.
+	NotStored string `json:"not_stored,omitempty"`
 }
 
 // Participant is a session with its events in a window.
@@ -45,6 +50,7 @@ type Participant struct {
 
 // Detail describes what happened to one session.
 type Detail struct {
+	Project string `json:"project,omitempty"` // empty for the default project
 	Window
 	Session  Measured          `json:"session"`
 	Verdicts []verdict.Verdict `json:"verdicts"` // those that it caused or suffered from
@@ -63,6 +69,7 @@ type Overview struct {
 	To         time.Time `json:"to"`
 	BeforeFrom time.Time `json:"before_from"`
 	Total      Row       `json:"total"`
+	Projects   []Row     `json:"projects,omitempty"` // only in the sum of several, and only those with sessions
 	Regions    []Row     `json:"regions"`
 	Networks   []Row     `json:"networks"`
 	SDKs       []Row     `json:"sdks"`
@@ -83,6 +90,5 @@ type Figures struct {
 	Minutes  float64 `json:"minutes"`
 	MOS      float64 `json:"mos"` // 0 if nothing was measured
 	BadShare float64 `json:"bad_share"`
-	// WithoutMedia counts the sessions that were refused, or whose media never connected.
-	WithoutMedia int64 `json:"without_media,omitempty"`
+	session.Failures
 }

@@ -9,11 +9,13 @@
 //
 // # Goroutines
 //
-// None, and callers pass the time. A Reader is safe for concurrent use. It makes two reports or overviews at once, and a further one waits for up to
+// Up to eight while a call asks about several projects. Callers pass the time.
+// A Reader is safe for concurrent use. It makes two reports or overviews at once, and a further one waits for up to
 // three seconds. Only the default project gets both.
 //
 // # Units and limits
 //
-// A page has at most 200 sessions. A report covers at most 12 hours. Of the 5,000 latest legs in them it reads at most 200 sessions, with 200 hours
-// between them, and shows 20,000 events. A list of an overview has at most 50 rows, and one for the rest.
+// A page has at most 200 sessions. With a Filter it examines at most 2,000 legs.
+// A report covers at most 12 hours. Of the 5,000 latest legs in them it reads at most 200 sessions, with 200 hours
+// between them, and shows 20,000 events. A list of an overview has at most 50 rows, and one for the rest; that of projects has all.
 package report

@@ -22,18 +22,23 @@ const (
 const (
 	// spareLegs are read beyond the limit of a page, so that one round fills it although some sessions have moved.
 	spareLegs = 50
-	// maxRounds ends a page early where sessions have very many legs.
+	// maxRounds ends a page early where sessions have very many legs, or few pass the filter.
 	maxRounds = 4
 )
 
-// List returns up to q.Limit sessions that have a leg which q finds, each with all its legs. The limit is 1 to MaxLimit.
+// List returns up to q.Limit sessions that have a leg which q finds and pass the filter, each with all its legs. The limit is 1 to MaxLimit.
 //
-// A session has the place of its earliest leg in the period. That place stays when the session moves, so it is on exactly one page.
-func (r *Reader) List(ctx context.Context, project mesh.Project, q session.Query) (*List, error) {
+// A session has the place of its earliest leg in the period. That place stays when the session moves, so it is on exactly one page. A page
+// that has a next one may be short, or empty.
+func (r *Reader) List(ctx context.Context, project mesh.Project, q session.Query, filter Filter) (*List, error) {
 	in := reading{r, project}
 	list := &List{Sessions: []Summary{}}
+	perRound := q.Limit + spareLegs
+	if filter != (Filter{}) {
+		perRound = session.MaxLegs
+	}
 	for range maxRounds {
-		legs, more, err := in.find(ctx, q, q.Limit+spareLegs)
+		legs, more, err := in.find(ctx, q, perRound)
 		if err != nil {
 			return nil, err
 		}
@@ -48,7 +53,9 @@ func (r *Reader) List(ctx context.Context, project mesh.Project, q session.Query
 			leg := &legs[i]
 			earlier := func(s session.Stay) bool { return s.Began.Before(leg.Began) && q.Overlaps(s.Began, s.Until) }
 			if t, found := whole[leg.Session]; found && !slices.ContainsFunc(t.Stays, earlier) {
-				list.Sessions = append(list.Sessions, summarize(t))
+				if s := summarize(t); filter.Keeps(&s) {
+					list.Sessions = append(list.Sessions, s)
+				}
 			}
 			q.After, list.Next = positionOf(leg), fmt.Sprintf("%d.%s", leg.Began.UnixMilli(), leg.Session)
 		}

@@ -12,7 +12,7 @@ import (
 // pages returns each session of all pages as its ID and the number of its stays. It calls between after each page.
 func pages(t *testing.T, d *database, q session.Query, between func()) (all []string) {
 	for {
-		list, err := d.reader().List(t.Context(), "", q)
+		list, err := d.reader().List(t.Context(), "", q, Filter{})
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(list.Sessions), q.Limit)
 		for _, s := range list.Sessions {
@@ -73,12 +73,31 @@ func TestAPageTakesTwoQueries(t *testing.T) {
 	for i := range 300 {
 		d.add(fmt.Sprint("S", i), 0, 2, samples(0, 1, 4), samples(1, 2, 2))
 	}
-	list, err := d.reader().List(t.Context(), "", session.Query{Limit: MaxLimit})
+	list, err := d.reader().List(t.Context(), "", session.Query{Limit: MaxLimit}, Filter{})
 	require.NoError(t, err)
 	require.Len(t, list.Sessions, MaxLimit)
 	require.Equal(t, 2, d.queries)
 	require.InDelta(t, 3, list.Sessions[0].MOS, 1e-9)
 	require.InDelta(t, 0.5, list.Sessions[0].BadShare, 1e-9)
+}
+
+func TestFilterJudgesWholeSessionsInBoundedPages(t *testing.T) {
+	var d database
+	d.add("A", 0, 1, samples(0, 1, 4))
+	d.add("A", 1, 2, samples(1, 2, 2))
+	for i := range maxRounds * session.MaxLegs {
+		d.add(fmt.Sprint("S", i), 5, 6)
+	}
+	q := session.Query{Limit: 5}
+	list, err := d.reader().List(t.Context(), "", q, Filter{Bad: true})
+	require.NoError(t, err)
+	require.Empty(t, list.Sessions)
+	q.After, err = ParseCursor(list.Next)
+	require.NoError(t, err)
+	list, err = d.reader().List(t.Context(), "", q, Filter{Bad: true})
+	require.NoError(t, err)
+	require.Len(t, list.Sessions, 1)
+	require.Empty(t, list.Next)
 }
 
 func TestBadCursors(t *testing.T) {

@@ -55,29 +55,40 @@ func (r *Reader) OverviewOf(ctx context.Context, projects []mesh.Project, length
 	}
 	defer leave()
 	o := &Overview{From: now.Add(-length), To: now, BeforeFrom: now.Add(-2 * length)}
-	var found [2][]session.Group
-	for _, project := range projects {
-		for i, period := range [...]session.Period{nowPeriod: {From: o.From, To: o.To}, beforePeriod: {From: o.BeforeFrom, To: o.From}} {
-			answer, err := r.ask(ctx, &session.Request{Project: project, Sum: &period})
-			if err != nil {
-				return nil, err
-			}
-			found[i] = append(found[i], answer.Groups...)
-		}
-	}
 	var total comparison
-	regions, networks, sdks, versions := comparisons{}, comparisons{}, comparisons{}, comparisons{}
-	for period, groups := range found {
-		for _, g := range groups {
-			sdk, version := sdks.of(g.SDK), versions.of(versionName(&g))
-			version.family = sdk
-			for _, c := range [...]*comparison{&total, regions.of(string(g.Region)), networks.of(g.Network), sdk, version} {
-				c.sums[period].add(sum{g.Legs, g.WithoutMedia, g.Totals})
+	byProject, regions, networks, sdks, versions := comparisons{}, comparisons{}, comparisons{}, comparisons{}, comparisons{}
+	for period, p := range [...]session.Period{nowPeriod: {From: o.From, To: o.To}, beforePeriod: {From: o.BeforeFrom, To: o.From}} {
+		answers, err := r.askEach(ctx, projects, session.Request{Sum: &p})
+		if err != nil {
+			return nil, err
+		}
+		for i, answer := range answers {
+			for _, g := range slices.Concat(answer.Groups, abandoned(answer.Parts)) {
+				sdk, version := sdks.of(g.SDK), versions.of(versionName(&g))
+				version.family = sdk
+				for _, c := range [...]*comparison{&total, byProject.of(projects[i].String()), regions.of(string(g.Region)), networks.of(g.Network), sdk, version} {
+					c.sums[period].add(sum{g.Legs, g.Failures, g.Totals})
+				}
 			}
 		}
 	}
 	o.Total, o.Regions, o.Networks, o.SDKs, o.Versions = total.row("total"), regions.rows(), networks.rows(), sdks.rows(), versions.rows()
+	if len(projects) > 1 {
+		o.Projects = byProject.sorted()
+	}
 	return o, nil
+}
+
+// abandoned returns a group for each stale leg whose node has failed. It has only that failure, because the database has counted the rest.
+func abandoned(stale []session.Part) (groups []session.Group) {
+	for i := range stale {
+		if l := &stale[i]; l.NodeFailed {
+			groups = append(groups, session.Group{
+				Region: l.Region, Network: l.Client.Network, SDK: l.Client.SDK, Version: l.Client.Version, Failures: session.Failures{NodeFailed: 1},
+			})
+		}
+	}
+	return groups
 }
 
 func versionName(g *session.Group) string {
@@ -88,19 +99,20 @@ func versionName(g *session.Group) string {
 }
 
 type sum struct {
-	legs, withoutMedia int64
-	totals             session.Totals
+	legs     int64
+	failures session.Failures
+	totals   session.Totals
 }
 
 func (s *sum) add(o sum) {
 	s.legs += o.legs
-	s.withoutMedia += o.withoutMedia
+	s.failures.Add(o.failures, 1)
 	s.totals.Add(o.totals)
 }
 
 func (s *sum) figures() Figures {
 	minutes := float64(s.totals.MeasuredMs+s.totals.OutageMs) / float64(time.Minute.Milliseconds())
-	return Figures{Sessions: s.legs, WithoutMedia: s.withoutMedia, Minutes: minutes, MOS: s.totals.MOS(), BadShare: s.totals.BadShare()}
+	return Figures{Sessions: s.legs, Failures: s.failures, Minutes: minutes, MOS: s.totals.MOS(), BadShare: s.totals.BadShare()}
 }
 
 // The indexes of comparison.sums.
@@ -150,8 +162,8 @@ func (all comparisons) of(name string) *comparison {
 	return all[name]
 }
 
-// rows returns first the rows that got worse, and among equals first those with the most minutes.
-func (all comparisons) rows() []Row {
+// sorted returns first the rows that got worse, and among equals first those with the most minutes.
+func (all comparisons) sorted() []Row {
 	var worse, rest []Row
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if r := all[name].row(name); r.Worse {
@@ -167,6 +179,12 @@ func (all comparisons) rows() []Row {
 		})
 		rows = append(rows, some...)
 	}
+	return rows
+}
+
+// rows is sorted, with one row for all beyond maxRows.
+func (all comparisons) rows() []Row {
+	rows := all.sorted()
 	if len(rows) <= maxRows {
 		return rows
 	}

@@ -47,7 +47,7 @@ func TestOverview(t *testing.T) {
 	require.Equal(t, []string{"unknown"}, names(o.Networks))
 	require.Equal(t, []string{"js", "go", "unknown"}, names(o.SDKs))
 	require.Equal(t, []string{"js 2!", "js 1", "go unknown", "unknown"}, names(o.Versions))
-	require.Equal(t, Row{"us", Figures{100, 1000, 3.5, 0, 0}, Figures{100, 1000, 4.25, 0, 0}, true}, o.Regions[0])
+	require.Equal(t, Row{"us", figures(100, 1000, 3.5, 0), figures(100, 1000, 4.25, 0), true}, o.Regions[0])
 	require.EqualValues(t, 1050, o.Total.Now.Sessions)
 	require.False(t, o.Total.Worse)
 }
@@ -60,7 +60,7 @@ func TestOverviewIsBounded(t *testing.T) {
 	rows := overviewOf(t, nil, groups).Versions
 	require.Len(t, rows, maxRows+1)
 	require.Equal(t, "js real", rows[0].Name)
-	require.Equal(t, Row{Name: others, Now: Figures{951, 9510, 4, 0, 0}}, rows[maxRows])
+	require.Equal(t, Row{Name: others, Now: figures(951, 9510, 4, 0)}, rows[maxRows])
 }
 
 func TestWorse(t *testing.T) {
@@ -68,16 +68,20 @@ func TestWorse(t *testing.T) {
 		before, now Figures
 		worse       bool
 	}{
-		"a clear drop":              {Figures{20, 200, 4.3, 0, 0}, Figures{20, 200, 3.8, 0, 0}, true},
-		"better":                    {Figures{20, 200, 3.8, 0.3, 0}, Figures{20, 200, 4.3, 0, 0}, false},
-		"few sessions now":          {Figures{500, 5000, 4.3, 0, 0}, Figures{9, 200, 2, 0.9, 0}, false},
-		"few sessions before":       {Figures{9, 200, 4.3, 0, 0}, Figures{500, 5000, 2, 0.9, 0}, false},
-		"few minutes":               {Figures{20, 200, 4.3, 0, 0}, Figures{20, 5, 2, 0.9, 0}, false},
-		"one bad session in twenty": {Figures{20, 200, 4.3, 0, 0}, Figures{20, 200, 4.15, 0.05, 0}, false},
-		"the same share of many":    {Figures{2000, 20_000, 4.3, 0, 0}, Figures{2000, 20_000, 4.15, 0.05, 0}, true},
-		"a drop that may be chance": {Figures{10, 200, 4.3, 0, 0}, Figures{10, 200, 4, 0, 0}, false},
-		"certain, but too small":    {Figures{1e6, 1e7, 4.3, 0.01, 0}, Figures{1e6, 1e7, 4.2, 0.02, 0}, false},
+		"a clear drop":              {figures(20, 200, 4.3, 0), figures(20, 200, 3.8, 0), true},
+		"better":                    {figures(20, 200, 3.8, 0.3), figures(20, 200, 4.3, 0), false},
+		"few sessions now":          {figures(500, 5000, 4.3, 0), figures(9, 200, 2, 0.9), false},
+		"few sessions before":       {figures(9, 200, 4.3, 0), figures(500, 5000, 2, 0.9), false},
+		"few minutes":               {figures(20, 200, 4.3, 0), figures(20, 5, 2, 0.9), false},
+		"one bad session in twenty": {figures(20, 200, 4.3, 0), figures(20, 200, 4.15, 0.05), false},
+		"the same share of many":    {figures(2000, 20_000, 4.3, 0), figures(2000, 20_000, 4.15, 0.05), true},
+		"a drop that may be chance": {figures(10, 200, 4.3, 0), figures(10, 200, 4, 0), false},
+		"certain, but too small":    {figures(1e6, 1e7, 4.3, 0.01), figures(1e6, 1e7, 4.2, 0.02), false},
 	} {
 		require.Equal(t, c.worse, c.now.worseThan(c.before), name)
 	}
+}
+
+func figures(sessions int64, minutes, mos, badShare float64) Figures {
+	return Figures{Sessions: sessions, Minutes: minutes, MOS: mos, BadShare: badShare}
 }

@@ -32,7 +32,7 @@ func TestAnswersAreThoseOfTheDefaultProject(t *testing.T) {
 			require.NoError(t, err)
 			all = append(all, answer)
 		}
-		add(r.List(t.Context(), project, session.Query{Limit: 9}))
+		add(r.List(t.Context(), project, session.Query{Limit: 9}, Filter{}))
 		add(r.Room(t.Context(), project, session.Query{Room: project.Room("r")}, time.Time{}, t0))
 		add(r.Room(t.Context(), project, session.Query{Room: project.Room("empty")}, time.Time{}, t0))
 		add(r.Session(t.Context(), project, "A", session.Period{}))

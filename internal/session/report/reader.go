@@ -3,8 +3,11 @@ package report
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
@@ -15,6 +18,8 @@ const (
 	// maxAtOnce bounds the memory and the processor time that reports take from media.
 	maxAtOnce = 2
 	maxWait   = 3 * time.Second
+	// projectsAtOnce hides the RTT to the database when a question is about all projects.
+	projectsAtOnce = 8
 	// These bound one search.
 	maxPages = 10
 	maxLegs  = maxPages * session.MaxLegs
@@ -26,7 +31,7 @@ var (
 	ErrNoSession = errors.New("no such session")
 )
 
-// Reader reads timelines from a database. Each of its methods sees one project.
+// Reader reads timelines from a database. Each of its methods sees only the projects that it is given.
 type Reader struct {
 	ask   func(context.Context, *session.Request) (*session.Response, error)
 	judge func([]session.Timeline) []verdict.Verdict
@@ -71,6 +76,36 @@ func (r reading) enter(ctx context.Context) (leave func(), _ error) {
 	}
 }
 
+// askEach sends a request for each project, and returns the answers in their order.
+func (r *Reader) askEach(ctx context.Context, projects []mesh.Project, request session.Request) ([]*session.Response, error) {
+	answers := make([]*session.Response, len(projects))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(projectsAtOnce)
+	for i, project := range projects {
+		own := request
+		own.Project = project
+		g.Go(func() (err error) {
+			answers[i], err = r.ask(ctx, &own)
+			return err
+		})
+	}
+	return answers, g.Wait()
+}
+
+// Locate returns the first of some projects that has a session. The error may be ErrNoSession.
+func (r *Reader) Locate(ctx context.Context, projects []mesh.Project, id mesh.ParticipantID) (mesh.Project, error) {
+	for some := range slices.Chunk(projects, projectsAtOnce) {
+		answers, err := r.askEach(ctx, some, session.Request{Find: &session.Query{Sessions: []mesh.ParticipantID{id}, Limit: 1}})
+		if err != nil {
+			return "", err
+		}
+		if i := slices.IndexFunc(answers, func(a *session.Response) bool { return len(a.Parts) > 0 }); i >= 0 {
+			return some[i], nil
+		}
+	}
+	return "", ErrNoSession
+}
+
 // find returns the first legs of a query, and whether it has more.
 func (r reading) find(ctx context.Context, q session.Query, most int) (legs []session.Part, more bool, _ error) {
 	for {
@@ -102,5 +137,5 @@ func positionOf(leg *session.Part) *session.Position {
 
 func summarize(t session.Timeline) Summary {
 	t.Samples, t.Events = nil, nil
-	return Summary{Timeline: t, MOS: t.Totals.MOS(), BadShare: t.Totals.BadShare()}
+	return Summary{Timeline: t, MOS: t.Totals.MOS(), BadShare: t.Totals.BadShare(), Bad: isBad(&t)}
 }
