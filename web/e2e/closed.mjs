@@ -13,11 +13,11 @@ export function expiredToken(room, identity) {
   return signedToken({ sub: identity, exp: Math.floor(Date.now() / 1000) - 3600, video: { roomJoin: true, room } })
 }
 
-/** A token with claims that `meridian token` does not offer, signed with the key of `meridian dev`. */
-export function signedToken(claims) {
+/** A token with claims that `meridian token` does not offer, signed by default with the key of `meridian dev`. */
+export function signedToken(claims, secret = 'devsecret-devsecret-devsecret-32ch') {
   const encode = (v) => Buffer.from(JSON.stringify(v)).toString('base64url')
   const body = `${encode({ alg: 'HS256', typ: 'JWT' })}.${encode({ iss: 'devkey', ...claims })}`
-  return `${body}.${createHmac('sha256', 'devsecret-devsecret-devsecret-32ch').update(body).digest('base64url')}`
+  return `${body}.${createHmac('sha256', secret).update(body).digest('base64url')}`
 }
 
 /**

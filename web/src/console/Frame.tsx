@@ -24,7 +24,7 @@ export function Frame({ view, route: { project }, live, children }: { view: View
         {access.token && <button type="button" className="button small" onClick={access.lock}>Lock</button>}
       </header>
       <main className="console-main">
-        {view === 'sessions' && <ProjectChoice project={project} then={{ sessions: '' }} />}
+        {view === 'sessions' && <ProjectChoice project={project} then={{ sessions: '', alone: '1' }} />}
         {children}
       </main>
     </div>

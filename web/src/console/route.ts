@@ -9,6 +9,8 @@ const keys = [
   'sessions', // the search for this person, room or call; empty for anybody
   'day', // the local day to search, such as 2026-12-29
   'hours', // the period of the overview
+  'alone', // the overview is of the default project, not of all
+  'bad', // only bad sessions are listed
   'meeting', // the time axis of a meeting in this room
   'at', // a moment of that meeting; without it the latest
   'from', 'to', // a part of that meeting, to be loaded alone

@@ -12,6 +12,7 @@ import { FieldsForm, FieldsList } from './FieldsForm'
 import { AdminToken, Keys } from './Keys'
 import { useKnown } from './known'
 import { Lifecycle } from './Lifecycle'
+import { loadCells, loadLabels, useJoins } from './load'
 import { Card, dayText, State } from './parts'
 import { Usage } from './Usage'
 import { patienceMs } from './useChange'
@@ -46,7 +47,7 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
         <div className="console-title project-title">
           <h2 id="project-title" ref={title} tabIndex={-1}><bdi>{titleOf(project ?? { id })}</bdi></h2>
           {project && <State project={project} />}
-          {exists && <a className="button small" href={hashOf({ project: inRoutes, sessions: '' })}>Its sessions</a>}
+          {exists && <a className="button small" href={hashOf({ project: inRoutes, sessions: '', alone: '1' })}>Its sessions</a>}
         </div>
         <Pending answer={{ ...answer, current: Boolean(project) }} waiting="Reading the project…" />
         {project && <p className="console-hint">ID: {project.id}{project.created && ` · created on ${dayText(project.created)}`}</p>}
@@ -73,28 +74,10 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
   )
 }
 
-const gauges = [['participants', 'Participants'], ['rooms', 'Open rooms'], ['recordings', 'Running recordings'], ['mbit', 'Mbit/s']] as const
-
-const figure = (n: number) => n.toLocaleString('en', { maximumFractionDigits: 1 })
-
-function Now({ project: { limits }, now }: Detail) {
-  return (
-    <dl className="facts large project-now">
-      {gauges.map(([key, label]) => {
-        const [used, limit] = [now?.[key], limits[key]]
-        return (
-          <div key={key}>
-            <dt>{label}</dt>
-            <dd>
-              {used === undefined ? '–' : figure(used)} <small>{limit ? `of ${limit.toLocaleString('en')}` : 'no limit'}</small>
-              {limit && used !== undefined ? <meter min={0} max={limit} high={0.9 * limit} optimum={0} value={used} aria-hidden="true" /> : null}
-            </dd>
-          </div>
-        )
-      })}
-      <div><dt>Requests a second</dt><dd><small>{limits.requests ? `up to ${figure(limits.requests)}` : 'no limit'}</small></dd></div>
-    </dl>
-  )
+function Now(detail: Detail) {
+  const { id } = detail.project
+  const cells = loadCells(detail, useJoins(id)(id))
+  return <dl className="facts large">{loadLabels.map((label, i) => <div key={label}><dt>{label}</dt><dd>{cells[i]}</dd></div>)}</dl>
 }
 
 const firstRooms = 20

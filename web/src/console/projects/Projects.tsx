@@ -1,42 +1,60 @@
 // The views of projects: the operator's list, and the page of one.
-import type { FormEvent } from 'react'
-import { Pending } from '../gate'
+import { useCallback, type FormEvent } from 'react'
+import { fetchJSON } from '../answer'
+import { Pending, useGated } from '../gate'
 import { go, hashOf, type Route } from '../route'
 import { Table } from '../tables'
 import type { Polled } from '../usePoll'
-import { allId, titleOf, type Created } from './answers'
-import { entryOf, limitGroups } from './fields'
+import { allId, pathOf, titleOf, type Created, type Detail, type Project } from './answers'
 import { useKnown } from './known'
+import { loadCells, loadLabels, useJoins } from './load'
 import { Card, State } from './parts'
 import { ProjectPage } from './ProjectPage'
 import { useReveal } from './Secrets'
 import { Usage } from './Usage'
-import { useChange } from './useChange'
+import { patienceMs, useChange } from './useChange'
 import '../../styles/projects.css'
 
 export default function Projects({ route, list }: { route: Route; list: Polled<unknown> }) {
   const { projects, own } = useKnown()
   const id = own ?? route.projects
   if (id) return <ProjectPage key={id} id={id} route={route} />
-  const limits = limitGroups.flatMap((g) => g.fields)
   return (
     <>
       <Card title="Projects">
         <Pending answer={{ ...list, current: projects.length > 0 }} waiting="Reading the projects…" />
-        <p className="console-hint">The figures are limits. Open a project to see what it uses.</p>
-        <Table
-          label="Projects" empty="" head={['Project', 'ID', 'State', ...limits.map((f) => f.label)]}
-          rows={projects.map((p) => ({
-            key: p.id,
-            cells: [
-              <a key="p" className="console-link" href={hashOf({ projects: p.id })}><bdi>{titleOf(p)}</bdi></a>,
-              p.id, <State key="s" project={p} />, ...limits.map((f) => String(entryOf(p, f)) || 'No limit'),
-            ],
-          }))}
-        />
+        {projects.length > 0 && <ProjectTable projects={projects} />}
       </Card>
       {projects.length > 0 && <><Create /><Usage id={allId} route={route} /></>}
     </>
+  )
+}
+
+// Each project's use is a request to every node, so a long list is loaded in batches, and only once.
+const atOnce = 4
+const isShort = (use: Map<string, unknown>) => use.size <= 20
+
+function ProjectTable({ projects }: { projects: Project[] }) {
+  const ids = projects.map((p) => p.id).join()
+  const use = useGated(useCallback(async (token: string, signal: AbortSignal) => {
+    const found = new Map<string, Detail['now']>()
+    for (const left = ids.split(','); left.length > 0;) {
+      await Promise.all(left.splice(0, atOnce).map(async (id) => found.set(id, (await fetchJSON<Detail>(pathOf(id), token, signal, fetch, patienceMs)).now)))
+    }
+    return found
+  }, [ids]), isShort)
+  const joinsOf = useJoins(allId)
+  return (
+    <Table
+      label="Projects" empty="" head={['Project', 'ID', 'State', ...loadLabels]}
+      rows={projects.map((p) => ({
+        key: p.id,
+        cells: [
+          <a key="p" className="console-link" href={hashOf({ projects: p.id })}><bdi>{titleOf(p)}</bdi></a>,
+          p.id, <State key="s" project={p} />, ...loadCells({ project: p, now: use.value?.get(p.id) }, joinsOf(p.id)),
+        ],
+      }))}
+    />
   )
 }
 

@@ -47,6 +47,6 @@ describe('requests', () => {
   })
   it('for sessions name the chosen project', async () => {
     const ask = asker('', new AbortController().signal, async (url) => Response.json(url), 'shop')
-    expect(await ask('/report', { room: 'a' })).toBe('v1/sessions/report?room=a&project=shop')
+    expect(await ask('/report', { room: 'a' })).toBe('v1/sessions/report?project=shop&room=a')
   })
 })

@@ -12,7 +12,7 @@ import { People } from './People'
 import { Person } from './Person'
 import { dayText, distance, iso, lengthText, middleOf, minute, minuteText, momentOf, stretchOf, stretchText, viewAround, viewOf, zoneText, zoomOf, type Stretch } from './time'
 import { Pending, useAnswer } from './useAnswer'
-import { causeText, goesOn } from './words'
+import { causeText, goesOn, missingText } from './words'
 
 type Loaded = Report & { live: boolean }
 
@@ -45,7 +45,7 @@ export function Meeting({ route }: { route: Route }) {
         </div>
         {whole && <p className="meeting-sum">{dayText(whole.from)}, {stretchText(whole)} {zoneText(whole.from)} · {lengthText(whole.to - whole.from)} · {count(lanes.length, 'participant')}</p>}
         <Pending answer={answer} waiting="Reading the timelines…" />
-        {answer.value && !report && <p className="console-hint" role="status">No session of this room was found. A new session takes a moment to appear, and old ones are deleted.</p>}
+        {answer.value && !report && <p className="console-hint" role="status">No session of this room was found. {missingText(answer.value.not_stored)}</p>}
         {report?.incomplete && (
           <Incomplete hint={report.hint}>
             {view && route.zoom && <a className="button small" href={hashOf({ ...route, from: iso(view.from), to: iso(view.to), zoom: undefined })}>Load only the time in view</a>}

@@ -6,7 +6,11 @@ export interface Stay {
   region: string
   began: string
   until: string
+  node_failed?: boolean
 }
+
+/** Counts of stays. An absent one is 0. */
+export type Failures = Partial<Record<'refused' | 'never_connected' | 'limited' | 'node_failed', number>>
 
 export interface Summary {
   session: string
@@ -23,6 +27,8 @@ export interface Summary {
   reason?: string
   stays: Stay[]
   damaged?: boolean
+  failures?: Failures
+  bad?: boolean
   /** 0 if nothing was measured. */
   mos: number
   bad_share: number
@@ -82,18 +88,23 @@ interface Covered {
 export interface Report extends Covered {
   room: string
   sessions: Participant[]
+  not_stored?: string
 }
 
 export interface Detail extends Covered {
+  /** Absent for the default project. */
+  project?: string
   session: Participant & { samples: Sample[] }
 }
 
 export interface List {
   sessions: Summary[]
   next?: string
+  /** Why the project's new sessions are not stored. */
+  not_stored?: string
 }
 
-export interface Figures {
+export interface Figures extends Failures {
   sessions: number
   minutes: number
   mos: number
@@ -109,13 +120,15 @@ export interface Row {
 
 export interface Overview {
   total: Row
+  /** Only in the sum of several, and only those with sessions. */
+  projects?: Row[]
   regions: Row[]
   networks: Row[]
   sdks: Row[]
   versions: Row[]
 }
 
-/** Gets a route below /v1/sessions. It leaves out empty parameters, and throws as fetchJSON does. */
+/** Gets a route below /v1/sessions. It leaves out empty parameters, lets `project` replace the chosen one, and throws as fetchJSON does. */
 export type Ask = <T>(path: string, params: Record<string, string | undefined>) => Promise<T>
 
 /** A node gives up after ten seconds, and says why. */
@@ -123,7 +136,7 @@ const patienceMs = 15_000
 
 export function asker(token: string, signal: AbortSignal, fetcher: typeof fetch = fetch, project?: string): Ask {
   return (path, params) => {
-    const query = new URLSearchParams(Object.entries({ ...params, project }).flatMap(([key, value]) => (value ? [[key, value]] : [])))
+    const query = new URLSearchParams(Object.entries({ project, ...params }).flatMap(([key, value]) => (value ? [[key, value]] : [])))
     return fetchJSON(`v1/sessions${path}?${query}`, token, signal, fetcher, patienceMs)
   }
 }

@@ -4,7 +4,7 @@ import { foremost, lanesOf, marksOf, sessionAt, weightOf } from './lanes'
 import { periodOf, routeTo, search } from './search'
 import { charts, columnsOf, rangeText, spanAt, spansOf } from './series'
 import { iso, lengthText, minute, momentAt, ticks, timeText, viewAround, viewOf, zoomOf } from './time'
-import { endText, eventText, isTrouble } from './words'
+import { endText, eventText, failedText, goesOn, isTrouble } from './words'
 
 /** Returns the moment some seconds after 14:00 in the time zone of the test. */
 const at = (seconds: number) => new Date(2026, 11, 29, 14).getTime() + seconds * 1000
@@ -65,14 +65,28 @@ describe('the search', () => {
     const found = await search(ask, { sessions: 'alice', near: iso(at(120)) })
     expect([ids(found), found.more]).toEqual([['there', 'late', 'early'], true])
   })
-  it('compares names if nothing matches exactly', async () => {
-    const ask = node((p) => (p.user || p.room || p.call ? { sessions: [] } : p.after ? { sessions: [session('b', 0, 1, { name: 'Zoë Adler' })] } : { sessions: [session('a', 5, 6)], next: '2' }))
+  it('lets the node compare names if nothing matches exactly', async () => {
+    const ask = node((p) => (p.search !== 'zoe' ? { sessions: [] } : p.after ? { sessions: [session('b', 0, 1)] } : { sessions: [], next: '2' }))
     const found = await search(ask, { sessions: 'zoe' })
-    expect([ids(found), found.comparedOnly]).toEqual([['b'], undefined])
+    expect([ids(found), found.more]).toEqual([['b'], false])
   })
   it('stops comparing names, and says so', async () => {
-    const ask = node((p) => (p.user || p.room || p.call ? { sessions: [] } : { sessions: [session('a', 5, 6)], next: 'more' }))
-    expect(await search(ask, { sessions: 'zoe' })).toEqual({ sessions: [], more: false, comparedOnly: 5 })
+    expect(await search(node((p) => ({ sessions: [], next: p.search && 'more' })), { sessions: 'zoe' })).toEqual({ sessions: [], more: true })
+  })
+  it('lists bad sessions alone, also behind an empty page', async () => {
+    const ask = node((p) => (p.bad !== 'true' ? { sessions: [session('good', 0, 1)] } : p.after ? { sessions: [session('bad', 0, 1)] } : { sessions: [], next: '2' }))
+    for (const sessions of ['', 'alice']) expect(ids(await search(ask, { sessions, bad: '1' }))).toEqual(['bad'])
+  })
+  it('finds the ID of a session in any project that the token opens', async () => {
+    const ask = asker('', new AbortController().signal, async (url) => {
+      if (url === 'v1/sessions/PA_a?') return Response.json({ project: 'shop', session: session('PA_a', 0, 1) })
+      return String(url).startsWith('v1/sessions/') ? Response.json({ error: 'no such session' }, { status: 404 }) : Response.json({ sessions: [] })
+    }, 'bank')
+    expect(await search(ask, { sessions: 'PA_a' })).toMatchObject({ project: 'shop', sessions: [{ session: 'PA_a' }] })
+    expect(ids(await search(ask, { sessions: 'PA_b' }))).toEqual([])
+  })
+  it('passes on why timelines are not stored', async () => {
+    expect((await search(node(() => ({ sessions: [], not_stored: 'pinned' })), { sessions: 'zoe' })).notStored).toBe('pinned')
   })
   it('searches a whole local day, and ignores a time that is none', () => {
     expect(periodOf({ day: '2026-12-29' })).toEqual({ from: new Date(2026, 11, 29).getTime(), to: new Date(2026, 11, 30).getTime() })
@@ -143,6 +157,17 @@ describe('words', () => {
     [event(0, 'ended', { detail: 'constructor' }), 'constructor', false],
     [event(0, 'of_later_release', { detail: 'a\u202e' }), 'of later release: "a\\u202e"', false],
   ])('tell %j', (e, text, trouble) => expect([eventText(e), isTrouble(e)]).toEqual([text, trouble]))
+  it('name a failed node', () => {
+    const lost = session('a', 0, 60, { stays: [{ node: 'n', region: 'eu', began: iso(at(0)), until: iso(at(60)), node_failed: true }] })
+    expect([endText(lost, at(80)), goesOn(lost, at(80))]).toEqual(['The node failed', false])
+    const ended = event(0, 'ended', { detail: 'node_failed' })
+    expect([eventText(ended), isTrouble(ended)]).toEqual(['The node failed', true])
+  })
+  it('give failed connections as a share of the admitted joins', () => {
+    const figures = { sessions: 10, minutes: 1, mos: 4, bad_share: 0 }
+    expect(failedText({ ...figures, refused: 6, never_connected: 1 })).toMatch(/^25\b.*\(1\)$/)
+    expect(failedText({ ...figures, refused: 10 })).toBe('–')
+  })
   it('do not take the session of a failed node for one that goes on', () => {
     expect([70, 4000].map((now) => endText(session('a', 0, 60), at(now)))).toEqual(['Still there', 'No end was recorded'])
   })

@@ -1,6 +1,7 @@
 // Sessions, events and causes in words. A node of a later release may name kinds that are unknown here; they are shown as they come.
-import { asText, sourceLabel } from '../format'
-import type { SessionEvent, Summary } from './answers'
+import { sentence } from '../../edges'
+import { asText, percent, sourceLabel } from '../format'
+import type { Figures, SessionEvent, Summary } from './answers'
 import { lengthText, minute } from './time'
 
 const plain = (word: string) => asText(word.replaceAll('_', ' '))
@@ -9,6 +10,7 @@ const lookUp = (words: Record<string, string>, key: string) => (Object.hasOwn(wo
 const reasons = {
   left: 'Left', connection_lost: 'Lost the connection', never_connected: 'Media never connected', replaced: 'Replaced by a new join', removed: 'Removed',
   room_ended: 'The room ended', node_stopped: 'The node stopped', moved: 'Moved on', failed: 'Failed', suspended: 'The project was suspended', refused: 'Refused',
+  node_failed: 'The node failed',
 }
 
 const causes = {
@@ -24,8 +26,37 @@ export const regionsOf = (s: Summary) => [...new Set(s.stays.map((stay) => stay.
 /** A node stores what it has far more often than this. So a session without an end that is silent for longer was on a node that failed. */
 const silenceMs = 3 * minute
 
-export const goesOn = (s: Summary, now: number) => !s.reason && now - Date.parse(s.until) < silenceMs
-export const endText = (s: Summary, now: number) => (s.reason ? lookUp(reasons, s.reason) : goesOn(s, now) ? 'Still there' : 'No end was recorded')
+const reasonOf = (s: Summary) => s.reason ?? (s.stays.at(-1)?.node_failed ? 'node_failed' : undefined)
+
+export const goesOn = (s: Summary, now: number) => !reasonOf(s) && now - Date.parse(s.until) < silenceMs
+
+export function endText(s: Summary, now: number): string {
+  const reason = reasonOf(s)
+  return reason ? lookUp(reasons, reason) : goesOn(s, now) ? 'Still there' : 'No end was recorded'
+}
+
+/** Returns the failures of a session that neither its end nor its score shows. */
+export function failureNotes(s: Summary): string[] {
+  const failedOver = s.failures?.node_failed && !['node_failed', 'node_stopped'].includes(reasonOf(s) ?? '')
+  return [...(failedOver ? ['failover'] : []), ...(s.failures?.limited ? ['limited'] : [])]
+}
+
+/** Returns the share and the number of the admitted joins whose media never connected. */
+export function failedText({ sessions, refused = 0, never_connected: failed = 0 }: Figures): string {
+  return sessions > refused ? `${percent(failed / (sessions - refused))}${failed > 0 ? ` (${countText(failed)})` : ''}` : '–'
+}
+
+export const countText = (n = 0) => n.toLocaleString('en')
+
+export const failureFigures: [label: string, text: (f: Figures) => string][] = [
+  ['Refused joins', (f) => countText(f.refused)],
+  ['Failed connections', failedText],
+  ['Paused by a limit', (f) => countText(f.limited)],
+  ['On a failed node', (f) => countText(f.node_failed)],
+]
+
+/** Says why a session may be missing. */
+export const missingText = (notStored?: string) => (notStored ? sentence(notStored) : 'A new session takes a moment to appear, and old ones are deleted.')
 
 export function clientText({ client: c }: Summary): string {
   return [[c.sdk, c.version].filter(Boolean).join(' '), c.browser, c.os, c.network].flatMap((part) => (part ? [asText(part)] : [])).join(' · ')
@@ -57,6 +88,6 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
 }
 
 const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'dropped', 'refusal']
-const badEnds = ['connection_lost', 'never_connected', 'node_stopped', 'failed']
+const badEnds = ['connection_lost', 'never_connected', 'node_stopped', 'node_failed', 'failed']
 
 export const isTrouble = (e: SessionEvent) => (e.kind === 'ended' ? badEnds.includes(e.detail ?? '') : troubles.includes(e.kind))
