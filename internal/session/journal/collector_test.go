@@ -129,7 +129,7 @@ func TestRefusedRecordsAreNotRepeated(t *testing.T) {
 		b.with(func(w *world) { w.err = fmt.Errorf("%w: 401 Unauthorized", trace.ErrRefused) })
 		alice := b.join("standup", "alice")
 		talk(24*time.Second, alice)
-		require.Equal(t, 2, b.dropped(droppedRefused))
+		require.Equal(t, 3, b.dropped(droppedRefused))
 		require.Contains(t, b.Problem(time.Now()), "401 Unauthorized")
 		require.Equal(t, 1, b.logged.Count("cannot be written", "to=collector"))
 		b.with(func(w *world) { w.err = nil })

@@ -1,6 +1,6 @@
 // Package journal holds the timelines that a node writes, and gets them to the database and to an OpenTelemetry collector.
 //
-//	room ──▶ session.Log ── every 10 s, and at its end ─┬─▶ queue ── batches ──▶ database
+//	room ──▶ session.Log ── start, every 10 s, and end ─┬─▶ queue ── batches ──▶ database
 //	                                                    └─▶ queue ── batches ──▶ collector: a log record for each entry
 //
 // A queue has blocks, each with its leg. A block that has grown replaces its shorter copy, so a queue grows by what is measured, however long its

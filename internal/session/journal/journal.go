@@ -19,6 +19,7 @@ import (
 
 const (
 	collectInterval = 10 * time.Second
+	firstCollect    = 500 * time.Millisecond // so that a leg is found although its node fails early
 	stopWithin      = time.Second
 )
 
@@ -33,6 +34,7 @@ type Journal struct {
 	// mu also guards the queues, so that an erasure finds a block either in its log or in them.
 	mu      sync.Mutex
 	open    map[*leg]struct{} // guarded by mu
+	fresh   []*leg            // guarded by mu; opened within firstCollect
 	stopped bool              // guarded by mu
 }
 
@@ -98,7 +100,7 @@ func (j *Journal) Open(began session.Leg) *session.Log {
 	if j.stopped || j.deps.Projects.Current().Of(l.project).State.Gone() {
 		return nil
 	}
-	j.open[l] = struct{}{}
+	j.open[l], j.fresh = struct{}{}, append(j.fresh, l)
 	wait.Wake(j.opened)
 	return l.log
 }
@@ -156,21 +158,32 @@ func (j *Journal) Problem(now time.Time) string {
 	return strings.Join(problems, "; ")
 }
 
+// collectRegularly collects new legs soon, and all of them at intervals. It has no timer while no leg is open.
 func (j *Journal) collectRegularly(ctx context.Context) {
+	var first, regular <-chan time.Time
 	for {
+		var legs []*leg
 		select {
 		case <-j.opened:
+			if first == nil {
+				first = time.After(firstCollect)
+			}
+			if regular == nil {
+				regular = time.After(collectInterval)
+			}
+		case <-first:
+			j.mu.Lock()
+			legs, j.fresh, first = j.fresh, nil, nil
+			j.mu.Unlock()
+		case <-regular:
+			if legs, regular = j.openLegs(), nil; len(legs) > 0 {
+				regular = time.After(collectInterval)
+			}
 		case <-ctx.Done():
 			return
 		}
-		for wait.For(ctx, collectInterval) {
-			legs := j.openLegs()
-			if len(legs) == 0 {
-				break
-			}
-			for _, l := range legs {
-				j.collect(l)
-			}
+		for _, l := range legs {
+			j.collect(l)
 		}
 	}
 }

@@ -184,19 +184,19 @@ func TestOpenLegsAreWrittenRegularlyAndEndedOnesSoon(t *testing.T) {
 		b := start(t, DefaultConfig())
 		alice, bob, carol := b.join("standup", "alice"), b.join("standup", "bob"), b.join("standup", "carol")
 		talk(32*time.Second, alice)
-		require.Len(t, b.now().requests, 3)
-		require.Len(t, b.now().requests[2].Write, 1, "the others have not changed")
+		require.Len(t, b.now().requests, 4, "one at the start, and one every ten seconds")
+		require.Len(t, b.now().requests[3].Write, 1, "the others have not changed")
 		require.Len(t, b.stored()["alice"].Samples, 14)
 
 		bob.End(time.Now(), session.Left)
 		pass(gatherFor / 2)
 		carol.End(time.Now(), session.Removed)
 		pass(gatherFor / 2)
-		require.Len(t, b.now().requests, 4)
+		require.Len(t, b.now().requests, 5)
 		require.Equal(t, session.Left, b.stored()["bob"].Reason)
 		require.Equal(t, session.Removed, b.stored()["carol"].Reason)
 		require.Zero(t, b.waiting())
-		require.EqualValues(t, 7, testutil.ToFloat64(b.queues[0].metrics.written))
+		require.EqualValues(t, 8, testutil.ToFloat64(b.queues[0].metrics.written))
 	})
 }
 
