@@ -124,3 +124,36 @@ func TestDiagnosisSaysWhoDidIt(t *testing.T) {
 		require.Subset(t, eventTexts(got), []string{"muted_by_server microphone", "muted microphone", "ended suspended"})
 	})
 }
+
+// A partition is bad for as long as it lasts, although each side soon forgets the other's participants and then has good samples.
+func TestDiagnosisOfAPartition(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "eu-west", "us-east")
+		eu, us := nodes[0], nodes[1]
+		join(t, eu, "r", "alice", personOptions{}).gets(t, join(t, us, "r", "bob", personOptions{}))
+		time.Sleep(6 * time.Second)
+		from := time.Now()
+		us.cut(t, eu)
+		time.Sleep(25 * time.Second)
+		us.mend(t, eu)
+		to := time.Now()
+		time.Sleep(25 * time.Second)
+		got := diagnosis[report.Room](t, eu, "/report?room=r")
+		require.Len(t, got.Verdicts, 1, verdictTexts(got))
+		require.EqualValues(t, "link", got.Verdicts[0].Cause)
+		require.WithinDuration(t, from, got.Verdicts[0].From, 5*time.Second)
+		require.WithinRange(t, got.Verdicts[0].To, to, to.Add(10*time.Second))
+	})
+}
+
+// A session is found even if its node fails in its first seconds.
+func TestDiagnosisOfANodeThatFailsEarly(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "ap-south", "eu-west", "us-east")
+		join(t, nodes[2], "r", "alice", personOptions{})
+		time.Sleep(3 * time.Second)
+		kill(t, nodes[2])
+		time.Sleep(20 * time.Second)
+		require.Equal(t, []string{"failed_node: Node us-east in us-east failed; alice did not come back"}, verdictTexts(diagnosis[report.Room](t, nodes[0], "/report?room=r")))
+	})
+}

@@ -95,6 +95,8 @@ const (
 	Resumed        EventKind = "resumed"         // No video is paused any more.
 	// NodeLost means that a node which had participants of the room has failed. At is when it was last heard. Detail: that node.
 	NodeLost EventKind = "node_lost"
+	// NodeUnreachable repeats a NodeLost with its length, when that node is heard again or the leg ends.
+	NodeUnreachable EventKind = "node_unreachable"
 	// Outage means that nothing came from the client from At on. It is written when it is over, so it follows later entries, and may begin
 	// before its leg. Detail: NetworkChanged, NodeLost or NeverConnected, if that is known to be the cause.
 	Outage  EventKind = "outage"

@@ -33,6 +33,7 @@ type outages struct {
 	movedAt time.Time     // The client's address last changed then.
 	latest  session.Event // It is the latest outage.
 	lost    failure       // It is the latest that was noted.
+	away    []failure     // noted failures of nodes that have not been heard again
 }
 
 // findOutages notes the outages that are over, and writes the samples that no outage can overlap any more. With last the leg ends.
@@ -41,6 +42,7 @@ func (s *Session) findOutages(now time.Time, last bool) {
 	if t.former != "" {
 		s.followFormerNode(now, last)
 	}
+	s.followLostNodes(now, last)
 	if t.connectedAt.IsZero() || s.endpoint == nil {
 		return
 	}
@@ -141,7 +143,22 @@ func (s *Session) noteLostNode(node mesh.NodeID, heardAt time.Time) {
 	if t := &s.timeline; t.open() && t.outages.lost != (failure{node, heardAt}) {
 		t.outages.lost = failure{node, heardAt}
 		s.note(session.Event{At: heardAt, Kind: session.NodeLost, Detail: string(node)})
+		if !slices.ContainsFunc(t.outages.away, func(f failure) bool { return f.node == node }) {
+			t.outages.away = append(t.outages.away, t.outages.lost)
+		}
 	}
+}
+
+// followLostNodes notes how long nodes were unreachable. Samples do not show that, because a room drops the participants of a lost node.
+func (s *Session) followLostNodes(now time.Time, last bool) {
+	o := &s.timeline.outages
+	o.away = slices.DeleteFunc(o.away, func(f failure) bool {
+		over := last || !s.room.rooms.deps.Cluster.Gone(f.node)
+		if over {
+			s.note(session.Event{At: f.heardAt, Kind: session.NodeUnreachable, Detail: string(f.node), LastedMs: milliseconds(now.Sub(f.heardAt))})
+		}
+		return over
+	})
 }
 
 // NodeFailed notes the failure of another node in the sessions of the rooms that had participants there, and in those that come from it. It does not block.

@@ -79,7 +79,7 @@ func unended(s, next *stay) *gap {
 	if next != nil && next.from >= s.to-slack {
 		g.back, g.to = next.of, max(s.to, next.of.connected(next))
 		g.from = max(s.to, min(g.from, next.from-minOutage)) // SDKs mostly notice at once that their node is gone.
-		if next.length() >= 2*unstored {                     // A node that works would have stored the end by now.
+		if s.nodeFailed || next.length() >= 2*unstored {     // A node that works would have stored the end by now.
 			g.is |= nodeGone
 		}
 	} else if s.nodeFailed { // Nothing proves that its media flowed any longer.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/session"
 )
 
 // link is the regions at the two ends of a link, in the order of their names. Its two directions share a verdict.
@@ -33,7 +34,7 @@ func (r *room) judgeLinks() {
 	for _, n := range r.nodes {
 		for _, s := range n.cutOff {
 			if here := s.of.stayAt(s.from).region; !touches(r.nodeFault[n.region], s.span) && !touches(r.nodeFault[here], s.span) {
-				s.to += sampleSpan // No event tells when the two met again.
+				s.to = s.of.reached(n, s.from)
 				bad[between(n.region, here)] = append(bad[between(n.region, here)], s)
 			}
 		}
@@ -48,6 +49,19 @@ func (r *room) judgeLinks() {
 			r.report(f)
 		}
 	}
+}
+
+// reached returns when a session heard a node again that it had lost at a moment. Without the event it guesses the least.
+func (m *member) reached(n *node, lost millis) millis {
+	for _, e := range m.eventsFrom(lost) {
+		if e.from > lost {
+			break
+		}
+		if e.kind == session.NodeUnreachable && e.detail == string(n.id) {
+			return e.to
+		}
+	}
+	return lost + sampleSpan
 }
 
 // suspectLinks returns the links over which a session got something bad that no node explains. It marks the session's detours.

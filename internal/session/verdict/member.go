@@ -189,9 +189,13 @@ func (m *member) stayAt(t millis) *stay {
 	return m.stays[max(sort.Search(len(m.stays), func(i int) bool { return m.stays[i].from > t })-1, 0)]
 }
 
+func (m *member) eventsFrom(t millis) []event {
+	return m.events[sort.Search(len(m.events), func(i int) bool { return m.events[i].from >= t }):]
+}
+
 // firstEvent returns the first event of a kind that begins within a span.
 func (m *member) firstEvent(kind session.EventKind, within span) (event, bool) {
-	for _, e := range m.events[sort.Search(len(m.events), func(i int) bool { return m.events[i].from >= within.from }):] {
+	for _, e := range m.eventsFrom(within.from) {
 		if e.from > within.to {
 			break
 		}

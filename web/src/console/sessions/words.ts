@@ -80,6 +80,9 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
     case 'paused': return detail === 'project_limit' ? "Video paused at the project's limit of the bit rate" : 'Video paused for lack of bandwidth'
     case 'resumed': return 'Video resumed'
     case 'node_lost': return `The node ${asText(detail)} failed`
+    case 'node_unreachable': return `The node ${asText(detail)} was unreachable for ${lengthText(lasted_ms)}`
+    case 'no_codec': return `No ${asText(detail)} codec is enabled`
+    case 'publish_refused': return `Could not publish the ${plain(detail)}`
     case 'outage': return `Nothing came for ${lengthText(lasted_ms)}${detail && ` (${plain(detail)})`}`
     case 'ended': return lookUp(reasons, detail)
     case 'dropped': return 'Too many events: some that follow are missing'
@@ -87,7 +90,7 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
   }
 }
 
-const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'dropped', 'refusal']
+const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'dropped', 'refusal', 'publish_refused']
 const badEnds = ['connection_lost', 'never_connected', 'node_stopped', 'node_failed', 'failed']
 
 export const isTrouble = (e: SessionEvent) => (e.kind === 'ended' ? badEnds.includes(e.detail ?? '') : troubles.includes(e.kind))
