@@ -185,6 +185,7 @@ func (s *Session) connectMedia(events sfm.Handler, resumed *sfm.Resumed) error {
 		AdaptiveStream: s.req.AdaptiveStream,
 		PlainAudio:     strings.EqualFold(s.req.Client.Browser, "safari") || strings.EqualFold(s.req.Client.Browser, "firefox"), // these browsers do not play redundant audio
 		Pion:           s.req.Client.SDK == "go",
+		AbandonsMLines: s.req.Client.SDK == "js",
 		Resumed:        resumed,
 		OnlyTCP:        s.protocol == onlyTCP,
 		OneOffer:       s.offerOnly,

@@ -152,6 +152,9 @@ func (e *Endpoint) outgoingAnswer(
 	if err := parsed.UnmarshalString(answer.SDP); err != nil {
 		return "", nil, fmt.Errorf("sfm: own answer: %w", err)
 	}
+	if e.cfg.AbandonsMLines {
+		description.RejectAbandoned(&parsed, sections)
+	}
 	refused := e.codecs.Restrict(&parsed)
 	e.chooseCodecs(&parsed, sections)
 	e.chooseREDs(&parsed, sections)

@@ -163,6 +163,7 @@ type EndpointConfig struct {
 	Pion           bool     // the client is made of Pion and needs workarounds: see outgoing.keepSendonly and pionAnswerLead
 	OneOffer       bool     // the client makes one offer, in which every m-line it will ever have is: see oneoffer.go
 	OnlyTCP        bool     // the client gets no candidates for UDP, if the node has a port for TCP
+	AbandonsMLines bool     // the client never sends again on an m-line that it made inactive: see description.RejectAbandoned
 }
 
 // Subscribe describes a source that a client will receive.

@@ -35,6 +35,8 @@ type Section struct {
 	Codec                 string // MIME type of the first format that the node supports; empty without one
 	Rejected              bool
 	Ssrcs                 []media.DeclaredSSRC
+
+	tagged bool // first of the BUNDLE group
 }
 
 // declaredSSRCs returns the streams that an m-line declares.
@@ -102,12 +104,14 @@ func Parse(text string) (Remote, error) {
 	if err != nil {
 		return Remote{}, err
 	}
+	tag := bundleTag(&d)
 	for i, m := range d.MediaDescriptions {
 		changed = keepOneSSRC(m) || changed
 		changed = removeRepeatedRIDs(m) || changed
 		changed = removeUselessFormats(m) || changed
 		sections[i].Ssrcs = declaredSSRCs(m, sections[i].MID)
 		sections[i].Codec = preferredCodec(m)
+		sections[i].tagged = sections[i].MID == tag
 	}
 	if !changed {
 		return Remote{sections, text, nil, isPassive(&d)}, nil
@@ -396,16 +400,24 @@ func removeTransportCC(m *sdp.MediaDescription) {
 	})
 }
 
+// bundleTag returns the first MID of the BUNDLE group, or "".
+func bundleTag(d *sdp.SessionDescription) string {
+	group, _ := d.Attribute("group")
+	if f := strings.Fields(group); len(f) > 1 && f[0] == "BUNDLE" {
+		return f[1]
+	}
+	return ""
+}
+
 // takeCandidates removes the candidates from a client's description, so that they are checked like trickled ones. It
 // returns those of the m-line whose transport is shared by the bundle (RFC 8843 §7.2), and whether there were any.
 func takeCandidates(d *sdp.SessionDescription) (out []string, found bool) {
-	group, _ := d.Attribute("group")
-	tag := strings.Fields(group)
+	tag := bundleTag(d)
 	for i, m := range d.MediaDescriptions {
 		mid, _ := m.Attribute("mid")
 		shared := i == 0
-		if len(tag) > 1 && tag[0] == "BUNDLE" {
-			shared = mid == tag[1]
+		if tag != "" {
+			shared = mid == tag
 		}
 		m.Attributes = slices.DeleteFunc(m.Attributes, func(a sdp.Attribute) bool {
 			if !a.IsICECandidate() {
