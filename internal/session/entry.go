@@ -87,6 +87,8 @@ const (
 	Unmuted        EventKind = "unmuted"         // Detail: the type of source.
 	MutedByServer  EventKind = "muted_by_server" // A host or the server API has caused the Muted that follows. Detail: the type of source.
 	Refusal        EventKind = "refusal"         // It is the only event of a refused join. Detail: what the client was told.
+	PublishRefused EventKind = "publish_refused" // Detail: the type of source and the reason, such as "camera: not allowed".
+	NoCodec        EventKind = "no_codec"        // No codec is enabled for a kind of track that the client may publish. Detail: "audio" or "video".
 	Disconnected   EventKind = "disconnected"
 	Reconnected    EventKind = "reconnected"     // The client has resumed its signalling at the same node.
 	NetworkChanged EventKind = "network_changed" // Its media comes from another address.

@@ -1,10 +1,12 @@
 package localroom
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
@@ -14,6 +16,11 @@ type announced struct {
 	deferred []signal.AddTrack      // requests whose client ID belongs to a source that has not ended yet
 }
 
+// refusalNames has the reasons of session.PublishRefused. The text for the client is too long for an event.
+var refusalNames = map[signal.RequestReason]string{
+	signal.RequestNotAllowed: "not allowed", signal.RequestLimitExceeded: "too many tracks", signal.RequestUnsupportedType: "codec not enabled",
+}
+
 // AddTrack implements signal.Session.
 func (s *Session) AddTrack(a signal.AddTrack) { s.postReady(func() { s.addTrack(a) }) }
 
@@ -21,6 +28,9 @@ func (s *Session) AddTrack(a signal.AddTrack) { s.postReady(func() { s.addTrack(
 // is deferred until that one has ended: a page that republishes a camera announces it before its offer ends the first one.
 func (s *Session) addTrack(a signal.AddTrack) {
 	refuse := func(reason signal.RequestReason, why string) {
+		if reason != signal.RequestQueued {
+			s.noteNow(session.PublishRefused, sourceNames[a.Type]+": "+cmp.Or(refusalNames[reason], "invalid request"))
+		}
 		if s.conn != nil {
 			s.conn.SendRequestResponse(signal.RequestResponse{Reason: reason, Message: why, AddTrack: &a})
 		}
@@ -72,6 +82,18 @@ func (s *Session) addTrack(a signal.AddTrack) {
 	if s.conn != nil {
 		s.conn.SendTrackPublished(a.ClientID, source)
 	}
+}
+
+// noteMissingCodecs notes the kinds of track that only the codec settings keep a client from publishing. An SDK that checks its permission
+// refuses such a track itself, so the node never sees the attempt.
+func (s *Session) noteMissingCodecs() {
+	note := func(name string, kind mesh.MediaKind, types ...mesh.SourceType) {
+		if slices.ContainsFunc(types, s.record.Permission.MayPublish) && !s.endpoint.AdaptCodecs(&mesh.Source{Kind: kind}) {
+			s.noteNow(session.NoCodec, name)
+		}
+	}
+	note("audio", mesh.Audio, mesh.SourceMicrophone, mesh.SourceScreenShareAudio)
+	note("video", mesh.Video, mesh.SourceCamera, mesh.SourceScreenShare)
 }
 
 // addDeferred handles the request that was deferred until the source with this client ID had ended.

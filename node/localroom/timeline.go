@@ -106,6 +106,7 @@ func (s *Session) beginTimeline() {
 		}
 	} else {
 		s.noteNow(session.Joined, "")
+		s.room.whenReady(s.record.ID, (*Session).noteMissingCodecs)
 	}
 	if !t.connectedAt.IsZero() {
 		s.beginMedia()

@@ -21,6 +21,9 @@ type Broadcast struct {
 
 	once     sync.Once
 	messages []*sharedMessage
+
+	indexOnce  sync.Once
+	canPublish map[mesh.Identity]bool // index of records; see publishable.narrows
 }
 
 // BroadcastUpdate is Conn.SendUpdate for many clients.
@@ -50,7 +53,7 @@ func BroadcastConnectionQuality(list []ConnectionQuality) *Broadcast {
 
 // Send sends a broadcast to this client.
 func (c *Conn) Send(b *Broadcast) {
-	if b.records != nil && (b.rings || c.regions.active()) {
+	if b.records != nil && (b.rings || c.regions.active() || c.publishable.narrows(b)) {
 		c.SendUpdate(b.records)
 		return
 	}

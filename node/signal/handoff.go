@@ -54,7 +54,7 @@ type RoomMoved struct {
 func (c *Conn) SendRoomMoved(m RoomMoved, protocol int) {
 	if protocol > 15 {
 		c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_RoomMoved{RoomMoved: &livekit.RoomMovedResponse{
-			Room: c.cfg.room(&m.Room, RoomCounts{}), Token: m.Token, Participant: participantInfo(&m.Participant),
+			Room: c.cfg.room(&m.Room, RoomCounts{}), Token: m.Token, Participant: participantInfo(&c.publishable.narrow(m.Participant)[0]),
 		}}})
 	}
 	c.SendRefreshToken(m.Token) // the Go SDK does not keep the token of the message above

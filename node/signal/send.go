@@ -28,7 +28,7 @@ func (c *Conn) SendJoin(r JoinResponse) {
 	}
 	msg := &livekit.SignalResponse{Message: &livekit.SignalResponse_Join{Join: &livekit.JoinResponse{
 		Room:                 c.cfg.room(&r.Room, r.Counts),
-		Participant:          participantInfo(&r.Participant),
+		Participant:          participantInfo(&c.publishable.narrow(r.Participant)[0]),
 		OtherParticipants:    participantInfos(c.regions.pass(r.Others)),
 		ServerVersion:        info.Version,
 		IceServers:           iceServers(r.ICEServers),
@@ -59,7 +59,7 @@ func (c *Conn) SendReconnect(r ReconnectResponse) {
 
 // SendUpdate sends changed records of participants, which may include the client's own. Long lists are split over several messages.
 func (c *Conn) SendUpdate(ps []mesh.Participant) {
-	for _, msg := range updates(c.regions.pass(ps)) {
+	for _, msg := range updates(c.publishable.narrow(c.regions.pass(ps)...)) {
 		c.send(msg)
 	}
 }

@@ -96,7 +96,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request, req *JoinRequest
 	}
 	ws.SetReadLimit(-1) // readFrame enforces the limit
 	s.m.joins.WithLabelValues(joinOK).Inc()
-	c = newConn(&s.cfg, s.m, s.guard, ws, catch.conn, req.Client.SDK)
+	c = newConn(&s.cfg, s.m, s.guard, ws, catch.conn, req)
 	s.active.Go(func() { s.serve(c, req, session) }) // safe during a shutdown: this request is still counted in active
 }
 
