@@ -10,14 +10,10 @@ import (
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// This file remembers sessions that were ended for good. A client whose signalling was cut at that moment has not heard of it, and would join again
-// by itself. The session's node remembers it beyond the room's end, and other nodes ask the node that the client's token names.
+// This file refuses clients whose session was ended for good. One whose signalling was cut at that moment has not heard of it, and would join
+// again by itself. The session's node finds it in its departures, and other nodes ask the node that the client's token names.
 
-const (
-	dismissalMemory  = 5 * time.Minute // The SDKs give up reconnecting within about a minute.
-	maxDismissals    = 1 << 15
-	dismissalTimeout = time.Second
-)
+const dismissalTimeout = time.Second
 
 // DismissedError refuses to resume a session that was ended for good.
 type DismissedError struct{ Reason signal.LeaveReason }
@@ -39,33 +35,17 @@ type sessionName struct {
 // dismissal says why a session was ended. The zero value stands for one that was not, or is forgotten.
 type dismissal struct {
 	Reason signal.LeaveReason `json:"reason,omitempty"`
-	at     time.Time
 }
 
 func (g *Registry) serveDismissals(s *cluster.Service) {
 	g.askDismissal = cluster.NewMethod(s, "dismissal", dismissalTimeout, func(_ context.Context, _ mesh.NodeID, name *sessionName) (*dismissal, error) {
-		return &dismissal{Reason: g.dismissedHere(*name)}, nil
+		return &dismissal{Reason: g.departures.dismissal(*name)}, nil
 	})
-}
-
-// noteDismissal remembers the end of a client's session, if the client must not come back by itself.
-func (s *Session) noteDismissal(reason signal.LeaveReason) {
-	switch reason {
-	case signal.LeaveParticipantRemoved, signal.LeaveRoomDeleted, signal.LeaveDuplicateIdentity:
-		s.room.rooms.dismissals.Add(sessionName{s.room.name, s.record.Identity, s.record.ID}, dismissal{reason, time.Now()})
-	}
-}
-
-func (g *Registry) dismissedHere(name sessionName) signal.LeaveReason {
-	if d, ok := g.dismissals.Peek(name); ok && time.Since(d.at) < dismissalMemory {
-		return d.Reason
-	}
-	return signal.LeaveUnknown
 }
 
 // refuseDismissed returns an error if a request continues a session that was ended for good. It asks no other node.
 func (g *Registry) refuseDismissed(req signal.JoinRequest) error {
-	return dismissalError(req, g.dismissedHere(continuedBy(req)))
+	return dismissalError(req, g.departures.dismissal(continuedBy(req)))
 }
 
 // refuseDismissedElsewhere is refuseDismissed for a session of another node. If that node does not answer, the client may join again.

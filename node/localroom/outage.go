@@ -115,7 +115,7 @@ func (s *Session) findPredecessor() {
 		old.noteNow(session.NetworkChanged, "")
 	}
 	if t.former == "" {
-		t.former = cmp.Or(namesake.Node, s.req.Claims.Node, r.departures.lostAt(s.record.Identity))
+		t.former = cmp.Or(namesake.Node, s.req.Claims.Node, r.rooms.departures.lostAt(r.name, s.record.Identity))
 	}
 }
 

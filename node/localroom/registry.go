@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/cascade/upstream"
@@ -95,12 +94,12 @@ type Registry struct {
 
 	subscribed   *cluster.Feed[subscribedNotice]         // It is nil without Deps.Cluster.
 	askDismissal *cluster.Method[sessionName, dismissal] // It is nil without Deps.Cluster.
-	dismissals   *lru.Cache[sessionName, dismissal]
 
-	protocols requestedProtocols
-	failures  failures
-	refusals  refusalLimits
-	tallies   tallies
+	departures departures
+	protocols  requestedProtocols
+	failures   failures
+	refusals   refusalLimits
+	tallies    tallies
 
 	mu    sync.Mutex
 	rooms map[mesh.RoomName]*Room // guarded by mu
@@ -110,7 +109,6 @@ type Registry struct {
 // New returns a registry without rooms. Call Use before its other methods.
 func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) *Registry {
 	g := &Registry{cfg: cfg, log: log, refusals: newRefusalLimits(), rooms: map[mesh.RoomName]*Room{}}
-	g.dismissals, _ = lru.New[sessionName, dismissal](maxDismissals) // It fails only for a size of 0.
 	g.metrics = newMetrics(reg, g)
 	return g
 }
@@ -162,6 +160,7 @@ func (g *Registry) release(r *Room) {
 	last := r.users == 0
 	if last {
 		delete(g.rooms, r.name)
+		g.departures.closeRoom(r.name)
 	}
 	g.mu.Unlock()
 	if last {

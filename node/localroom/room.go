@@ -55,7 +55,6 @@ type Room struct {
 	rankPending    atomic.Bool                     // a microphone became loud since the speakers were last ranked
 
 	audience    audience
-	departures  departures
 	recording   recordingState
 	wasRecorded bool        // at the latest tick
 	recorders   []*Recorder // of this node
@@ -194,7 +193,7 @@ func (r *Room) apply(effects []room.Effect) {
 	for _, effect := range effects {
 		switch e := effect.(type) {
 		case room.ParticipantsChanged:
-			r.departures.add(e.Participants, time.Now())
+			r.rooms.departures.announce(r.name, e.Participants, time.Now())
 			r.sendSpeakers(r.speakers.Leave(e.Participants)) // before the update below: a client ignores speakers it no longer knows
 			r.broadcast(e.To, signal.BroadcastUpdate(e.Participants))
 		case room.Attach:
@@ -311,7 +310,6 @@ func (r *Room) shutdown() {
 
 // tick does periodic work: it ends sessions whose client did not return, refreshes tokens and rates connections.
 func (r *Room) tick(now time.Time) {
-	r.departures.expire(now)
 	if r.audience.recordersDue {
 		r.audience.recordersDue = false
 		r.wakeRecorders()

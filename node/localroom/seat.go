@@ -286,7 +286,7 @@ func (s *seat) leave(reason signal.LeaveReason) {
 func (s *seat) end(reason signal.LeaveReason) {
 	if client := s.room.sessions[s.record.ID]; client != nil { // while it still has its subscriptions
 		client.endTimeline(reason)
-		client.noteDismissal(reason)
+		s.room.rooms.departures.end(sessionName{s.room.name, s.record.Identity, s.record.ID}, reason, time.Now())
 		s.place.returns = s.place.returns || client.askedToMove
 	}
 	s.ended = true

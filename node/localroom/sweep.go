@@ -63,6 +63,7 @@ func (g *Registry) Run(ctx context.Context) error {
 		select {
 		case now := <-tick.C:
 			g.protocols.expire(now)
+			g.departures.expire(now)
 			ticks.begin(g.All(), tickInterval)
 			step()
 		case <-more.C:
