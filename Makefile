@@ -209,9 +209,10 @@ chaos: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-
 simulate: check-env ## check the guarantees under overlapping faults in virtual time: SEEDS seeds from SEED on, or one SCHEDULE
 	@scripts/simulate
 
-verdicts: build web/node_modules/.package-lock.json ## check the verdicts on ten clean minutes and six faults of a call in browsers; about 15 minutes
-	@scripts/need chromium netns
+verdicts: build web/node_modules/.package-lock.json ## check the verdicts on ten clean minutes and six faults of a call in browsers, and on the faults of 'make chaos'; about 30 minutes
+	@scripts/need chromium ffmpeg netns
 	bin/meridian bench verdicts --out bench/results/verdicts.json
+	bin/meridian chaos --diagnose --trials 2 --out bench/results/diagnosis.json
 
 fuzz: ## run every fuzz target for FUZZTIME, or those of the folders in FUZZ
 	scripts/fuzz $(FUZZTIME) $(FUZZ)

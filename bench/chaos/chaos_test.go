@@ -69,7 +69,7 @@ func TestViews(t *testing.T) {
 	whole := func() view {
 		return view{
 			Callers: []caller{{Caller: plain, ID: "x", Sees: []string{"y"}}, {Caller: firstOther, ID: "y", Sees: []string{"x"}}},
-			Streams: []stream{{1, 2, "audio", 700, 10, 0}, {1, 2, "video", 900, 10, 0}, {2, 1, "audio", 800, 10, 0}, {2, 1, "video", 60, 10, 0}},
+			Streams: []stream{{1, 2, "audio", 700, 10, 0, nil}, {1, 2, "video", 900, 10, 0, nil}, {2, 1, "audio", 800, 10, 0, nil}, {2, 1, "video", 60, 10, 0, nil}},
 		}
 	}
 	v := whole()

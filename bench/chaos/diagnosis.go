@@ -57,7 +57,7 @@ func (n *node) fetchDiagnosis(ctx context.Context, room string) ([]verdict.Verdi
 	for i, summary := range report.Sessions {
 		var one struct{ Session session.Timeline }
 		err = errors.Join(err, n.request(ctx, http.MethodGet, "/v1/sessions/"+string(summary.Session), n.run.Secret, "", &one))
-		report.Sessions[i] = one.Session
+		report.Sessions[i].Samples = one.Session.Samples
 	}
 	return report.Verdicts, report.Sessions, err
 }
