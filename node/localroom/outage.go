@@ -25,6 +25,10 @@ const (
 	lossDelay = time.Second
 	// failureMemory is how long after its node has failed a client counts as coming from there.
 	failureMemory = time.Minute
+	// orphanedFor is longer than a room keeps the participants of a node that has restarted.
+	orphanedFor = 10 * time.Second
+	// clockSkew is allowed between the clocks of two nodes.
+	clockSkew = 2 * time.Second
 )
 
 // outages is what a session has made of its client's silences.
@@ -114,8 +118,19 @@ func (s *Session) findPredecessor() {
 		old.timeline.outages.movedAt = time.Now()
 		old.noteNow(session.NetworkChanged, "")
 	}
-	if t.former == "" {
-		t.former = cmp.Or(namesake.Node, s.req.Claims.Node, r.rooms.departures.lostAt(r.name, s.record.Identity))
+	if t.former == "" && namesake.Node != "" {
+		s.comesFrom(&namesake)
+	} else if t.former == "" {
+		t.former = cmp.Or(s.req.Claims.Node, r.rooms.departures.lostAt(r.name, s.record.Identity))
+	}
+}
+
+// comesFrom takes the former node from the client's record in the room, which proves that the node has worked recently.
+func (s *Session) comesFrom(record *mesh.Participant) {
+	t, c := &s.timeline, s.room.rooms.deps.Cluster
+	t.former, t.formerUp = record.Node, record.JoinedAt.Add(-clockSkew)
+	if recently := time.Now().Add(-orphanedFor); c != nil && !c.Gone(record.Node) && recently.After(t.formerUp) {
+		t.formerUp = recently
 	}
 }
 
@@ -130,7 +145,7 @@ func (s *Session) followFormerNode(now time.Time, last bool) {
 	}
 	heardAt, failed := s.room.rooms.failures.lastHeard(t.former)
 	switch {
-	case failed && heardAt.Before(back) && t.began.Sub(heardAt) < failureMemory:
+	case failed && heardAt.After(t.formerUp) && heardAt.Before(back) && t.began.Sub(heardAt) < failureMemory:
 		s.noteLostNode(t.former, heardAt)
 		s.noteOutage(heardAt, back, session.NodeLost)
 		t.former = ""

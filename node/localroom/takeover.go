@@ -122,7 +122,8 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 		return refuse(resumeNewPeers, nil)
 	}
 	s := newSession(newSeat(r, req, nil))
-	s.record, s.timeline.former = record, record.Node
+	s.record = record
+	s.comesFrom(&record)
 	s.record.FirstNode = cmp.Or(record.FirstNode, record.Node)
 	s.timeline.moved = true
 	s.record.Version += directory.MoveVersions

@@ -18,8 +18,9 @@ import (
 
 // timeline is the state of a session's leg.
 type timeline struct {
-	former mesh.NodeID // The client was there before, or it is empty.
-	moved  bool        // It is the same participant as there.
+	former   mesh.NodeID // The client was there before, or it is empty.
+	moved    bool        // It is the same participant as there.
+	formerUp time.Time   // earlier failures of former were those of another process
 
 	began       time.Time // It is zero before the leg.
 	ended       bool
@@ -173,9 +174,10 @@ func (s *Session) tickTimeline(now time.Time) {
 
 // endTimeline ends the leg, unless it has ended.
 func (s *Session) endTimeline(reason signal.LeaveReason) {
-	t, now := &s.timeline, time.Now()
+	t := &s.timeline
 	if t.open() {
 		s.takeSample()
+		now := time.Now() // Only samples that have ended by now are written.
 		s.findOutages(now, true)
 		if s.unconnected(now) && t.outages.latest.Kind == "" && s.expectsMedia() {
 			s.noteOutage(t.began, now, session.EventKind(session.NeverConnected))
