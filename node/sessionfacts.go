@@ -38,6 +38,9 @@ func (n *Node) cpuTimeEach() time.Duration {
 // maxUnreported bounds the nodes that are gone and wait for reportFailures. More at once mean that this node is the one that is cut off.
 const maxUnreported = 64
 
+// unnoticedSilence is the longest silence after which a node does not yet count as gone.
+const unnoticedSilence = 2 * time.Second
+
 // reportFailures tells the rooms of the nodes that fail, until ctx ends. A node has not failed if it has drained or left the mesh, or if others
 // still hear it. One that has restarted has failed, although it is heard.
 func (n *Node) reportFailures(ctx context.Context) error {
@@ -61,7 +64,9 @@ func (n *Node) reportFailures(ctx context.Context) error {
 			return
 		}
 		g := gone{c.Node, n.cluster.LastHeard(c.Node), !n.cluster.Gone(c.Node)}
-		if !g.restarted {
+		if g.restarted { // It is the new process that was heard.
+			g.heardAt = g.heardAt.Add(-unnoticedSilence)
+		} else {
 			silent[c.Node] = m.Incarnation
 		}
 		select {

@@ -67,9 +67,7 @@ func (n *Node) askSessions(ctx context.Context, r *session.Request) (*session.Re
 	}
 	found, err := n.calls.Sessions(ctx, r)
 	if err == nil {
-		for i := range found.Parts {
-			found.Parts[i].NodeFailed = n.abandoned(&found.Parts[i].Leg)
-		}
+		n.markAbandoned(found.Parts)
 	}
 	return found, err
 }
@@ -81,10 +79,26 @@ const (
 	sampledWithin = 3 * time.Minute
 )
 
-// abandoned reports whether the node of a leg has failed before it could end it. That node is gone, or its next process does not go on with the leg.
-func (n *Node) abandoned(l *session.Leg) bool {
-	silence := time.Since(l.Until)
-	return l.Reason == "" && (silence > storedWithin && n.cluster.Gone(l.Node) || silence > sampledWithin && l.Totals.MeasuredMs > 0)
+// markAbandoned marks the legs whose node has failed before it could end them. That node is gone, or its next process does not go on with the
+// leg, or the client has long been in a later one.
+func (n *Node) markAbandoned(legs []session.Part) {
+	type client struct {
+		room     mesh.RoomName
+		identity mesh.Identity
+	}
+	rejoined := map[client]time.Time{}
+	for i := range legs {
+		l := &legs[i]
+		if c := (client{l.Room, l.Identity}); l.Reason != session.Refused && time.Since(l.Began) > storedWithin && l.Began.After(rejoined[c]) {
+			rejoined[c] = l.Began
+		}
+	}
+	for i := range legs {
+		l := &legs[i]
+		silence := time.Since(l.Until)
+		l.NodeFailed = l.Reason == "" && (silence > storedWithin && n.cluster.Gone(l.Node) || silence > sampledWithin && l.Totals.MeasuredMs > 0 ||
+			rejoined[client{l.Room, l.Identity}].After(l.Until))
+	}
 }
 
 // noteRefusal keeps a refused join as a session. Timelines follow the pin of an open room, so none is kept for a pinned room that is not open.

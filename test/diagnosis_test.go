@@ -157,3 +157,26 @@ func TestDiagnosisOfANodeThatFailsEarly(t *testing.T) {
 		require.Equal(t, []string{"failed_node: Node us-east in us-east failed; alice did not come back"}, verdictTexts(diagnosis[report.Room](t, nodes[0], "/report?room=r")))
 	})
 }
+
+// A node that is back at once has still failed, and that failure is no outage of those who join it later.
+func TestDiagnosisOfANodeThatRestarts(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, nil, "ap-south", "eu-west", "us-east")
+		keeper, us := nodes[0], nodes[2]
+		join(t, us, "r", "alice", personOptions{silent: true})
+		time.Sleep(3 * time.Second)
+		kill(t, us)
+		us = runNode(t, us.cfg)
+		time.Sleep(10 * time.Second)
+		join(t, us, "r", "alice", personOptions{silent: true})
+		join(t, keeper, "later", "carol", personOptions{silent: true})
+		join(t, us, "later", "bob", personOptions{silent: true})
+		time.Sleep(3 * time.Second)
+		join(t, keeper, "later", "bob", personOptions{silent: true})
+		time.Sleep(15 * time.Second)
+		got := verdictTexts(diagnosis[report.Room](t, keeper, "/report?room=r"))
+		require.Len(t, got, 1)
+		require.Contains(t, got[0], "failed_node: Node us-east in us-east failed; alice had no media for up to")
+		require.Empty(t, verdictTexts(diagnosis[report.Room](t, keeper, "/report?room=later")))
+	})
+}

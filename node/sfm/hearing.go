@@ -69,8 +69,13 @@ func (h *hearing) useAddress(client netip.Addr, now time.Time) {
 	switch {
 	case !h.client.IsValid():
 		h.firstPath = now
-	case client != h.client && now.Sub(h.firstPath) >= pairSettling:
+	case client != h.client && (now.Sub(h.firstPath) >= pairSettling || h.wasSilentLocked(now)):
 		h.MovedAt = now
 	}
 	h.client = client
+}
+
+// wasSilentLocked reports whether the first path has had a silence. ICE needs none to settle on a better pair.
+func (h *hearing) wasSilentLocked(now time.Time) bool {
+	return h.Past[len(h.Past)-1].From.After(h.firstPath) || h.Present.From.After(h.firstPath) && now.Sub(h.Present.From) >= MinSilence
 }

@@ -11,10 +11,11 @@ import (
 // gap is a time in which a person had no media.
 type gap struct {
 	span
-	of   *member
-	node *node   // where the person was before
-	back *member // the session that had media afterwards; nil if the person did not come back
-	is   gapKind
+	of     *member
+	node   *node   // where the person was before
+	back   *member // the session that had media afterwards; nil if the person did not come back
+	is     gapKind
+	proven millis // last stored sign of life, if the gap is guessed
 }
 
 type gapKind uint8
@@ -75,7 +76,7 @@ func (r *room) gapsOf(m *member) []*gap {
 
 // unended returns the gap after a stay without a reason. next is where the person went on, or nil.
 func unended(s, next *stay) *gap {
-	g := &gap{span: span{s.to + unstored, s.to + unstored}, of: s.of, node: s.node, is: guessed}
+	g := &gap{span: span{s.to + unstored, s.to + unstored}, of: s.of, node: s.node, is: guessed, proven: s.to}
 	if next != nil && next.from >= s.to-slack {
 		g.back, g.to = next.of, max(s.to, next.of.connected(next))
 		g.from = max(s.to, min(g.from, next.from-minOutage)) // SDKs mostly notice at once that their node is gone.
@@ -136,13 +137,20 @@ func (m *member) otherNetworkThan(o *member) bool {
 // absences joins the gaps of a person that follow each other, and lets them explain the symptoms around them. It leaves out those of a node.
 func (r *room) absences(p *person) []*gap {
 	gaps := slices.DeleteFunc(p.gaps, func(g *gap) bool { return g.is&(claimed|guessed) != 0 })
+	var silent []span
+	for _, g := range gaps {
+		silent = append(silent, g.span)
+	}
+	silent = union(silent)
 	for _, m := range p.sessions {
 		for _, change := range m.changes {
 			harmed := slices.ContainsFunc(during(m.points, change.wider(slack)), func(p *point) bool {
 				return p.shows&^p.explained&(upLoss|downLoss|downPaused|badScore) != 0
 			})
-			if harmed {
-				gaps = append(gaps, &gap{span: change, of: m, back: m, is: newNetwork})
+			// A client may send from its new address for seconds before it receives there.
+			before := span{change.from - sampleSpan, change.to}
+			if harmed || touches(silent, before) {
+				gaps = append(gaps, &gap{span: span{change.from - m.missed(before), change.to}, of: m, back: m, is: newNetwork})
 			} else {
 				m.explain(change, lingering)
 			}
@@ -160,6 +168,14 @@ func (r *room) absences(p *person) []*gap {
 		joined = append(joined, whole)
 	}
 	return joined
+}
+
+// missed estimates from its loss for how long a session has received nothing within a span.
+func (m *member) missed(s span) (sum millis) {
+	for _, p := range during(m.points, span{s.from, s.to + slack}) {
+		sum += millis(loss(&p.Down) * float64(p.length()))
+	}
+	return min(sum, s.length())
 }
 
 func (r *room) explainGap(g *gap) {

@@ -287,7 +287,7 @@ func TestOutages(t *testing.T) {
 			"a quick change of network", func(_ *scene, _, bob, _ *actor) {
 				bob.event(61, session.NetworkChanged, "").has(60, 61, upLoses(1), downLoses(1))
 			},
-			[]want{{60, 61, verdict.NetworkChange, "Bob", "Bob's network changed; media was lost for a moment", "*"}},
+			[]want{{60, 61, verdict.NetworkChange, "Bob", "Bob's network changed; media was back after * s", "*"}},
 		},
 		{
 			"a change of network with a new session", func(s *scene, _, bob, _ *actor) {
@@ -449,15 +449,6 @@ func TestNodesAndLinks(t *testing.T) {
 			[]want{{60, 75, verdict.FailedNode, "b", "Node b in us failed; Bob had no media for 15 s; Carol did not come back", "* Alice"}},
 		},
 		{
-			"a killed node without witnesses", func(s *scene, _, bob, carol *actor) {
-				s.only(bob, carol)
-				s.kill("b", 60)
-				s.join("Bob", "a", 63)
-				s.join("Carol", "a", 64)
-			},
-			[]want{{60, 64, verdict.FailedNode, "b", "Node b in us failed; *", "*"}},
-		},
-		{
 			"a killed node in a large room", func(s *scene, _, _, _ *actor) {
 				s.crowd(20, "b")
 				s.kill("b", 60)
@@ -497,4 +488,35 @@ func TestNodesAndLinks(t *testing.T) {
 			[]want{{60, 90, verdict.Upload, "Bob", "*", "*"}, {60, 90, verdict.Download, "Alice", "*", "*"}, {60, 90, verdict.Device, "Carol", "*", "*"}},
 		},
 	})
+}
+
+// A node that wakes up samples a client which has meanwhile failed over. That stall is not the new node's.
+func TestStallOfAFormerNode(t *testing.T) {
+	got := verdict.Judge([]session.Timeline{{
+		Who: session.Who{Session: "PA_a", Identity: "Alice"}, Began: second(0), Until: second(20), Reason: session.Left,
+		Stays: []session.Stay{
+			{Node: "a", Region: "eu", Began: second(0), Until: second(13), Reason: session.ConnectionLost},
+			{Node: "b", Region: "us", Began: second(8), Until: second(20), Reason: session.Left},
+		},
+		Samples: []session.Sample{{At: second(13), SpanMs: 8000, MOS: 1, Node: session.NodeLoad{StallMs: 6000}}},
+	}})
+	if len(got) != 1 || got[0].Cause != verdict.BusyNode || got[0].Node != "a" {
+		t.Errorf("want node a to be busy, got%s", describe(got))
+	}
+}
+
+// Nothing proves that media flowed after the last write of a node that nobody saw fail.
+func TestKilledNodeWithoutWitnesses(t *testing.T) {
+	for phase := 0.0; phase < 5; phase += 0.25 {
+		s, _, bob, carol := newScene(phase)
+		s.only(bob, carol)
+		s.kill("b", 60)
+		s.join("Bob", "a", 63)
+		s.join("Carol", "a", 64)
+		timelines := s.timelines()
+		w := want{timelines[0].Until.Sub(opening).Seconds(), 64, verdict.FailedNode, "b", "Node b in us failed; * had no media for up to *", "*"}
+		if got := verdict.Judge(timelines); len(got) != 1 || !w.matches(got[0]) || got[0].From.After(second(60)) {
+			t.Errorf("phase %v: want %+v, got%s", phase, w, describe(got))
+		}
+	}
 }

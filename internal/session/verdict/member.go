@@ -143,7 +143,7 @@ func (m *member) readSamples() {
 		if p.before = last; last != nil {
 			last.after = p
 		}
-		p.stay = m.stayAt(p.from + p.length()/2)
+		p.stay = m.stayAt(p.to - min(millis(p.SpanMs), maxSpan) + min(p.length()/2, rounding)) // A stalled node goes on with a leg beside the next.
 		p.stay.lastSample = p.to
 		last, kept, usualFPS = p, append(kept, p), max(usualFPS, min(p.Up.FPS, fullFPS))
 	}

@@ -46,7 +46,7 @@ func (r *room) judgeFailures(n *node) {
 func (r *room) judgeFailure(n *node, signs span, observers []stretch) {
 	var (
 		exact           []millis // estimates of the moment
-		guess, to       = doom, dawn
+		proven, to      = dawn, dawn
 		own, back, gone []*member
 		kinds           gapKind
 	)
@@ -60,7 +60,7 @@ func (r *room) judgeFailure(n *node, signs span, observers []stretch) {
 		g.is, kinds, own = g.is|claimed, kinds|g.is, append(own, g.of)
 		r.explainGap(g)
 		if g.is&guessed != 0 {
-			guess = min(guess, g.from)
+			proven = max(proven, g.proven)
 		} else if g.is&nodeGone != 0 {
 			exact = append(exact, g.from)
 		}
@@ -70,9 +70,11 @@ func (r *room) judgeFailure(n *node, signs span, observers []stretch) {
 			own, back, to = append(own, g.back), append(back, g.back), max(to, g.to)
 		}
 	}
-	from := min(guess, signs.to)
+	from := signs.to
 	if len(exact) > 0 {
 		from = median(exact)
+	} else if proven != dawn { // Without a witness, all time after the node's last write counts as bad.
+		from = min(from, proven)
 	}
 	f := &finding{span: span{from, max(from, to)}, cause: FailedNode, node: n.id, text: n.title() + " failed"}
 	r.explainNode(n, span{f.from, f.to + ghostTime})
@@ -84,7 +86,7 @@ func (r *room) judgeFailure(n *node, signs span, observers []stretch) {
 	}
 	around := f.wider(unstored + sampleSpan) // The node's last samples are missing.
 	if len(back) > 0 {
-		f.text += fmt.Sprintf("; %s had no media for %s%s", r.list(back, around), upTo(back), f.length())
+		f.text += fmt.Sprintf("; %s had no media for %s%s", r.list(back, around), upTo(len(exact) == 0 || len(peopleOf(back)) > 1), f.length())
 	}
 	if len(gone) > 0 {
 		f.text += "; " + r.list(gone, around) + " did not come back"
@@ -93,8 +95,8 @@ func (r *room) judgeFailure(n *node, signs span, observers []stretch) {
 	r.report(f)
 }
 
-func upTo(members []*member) string {
-	if len(peopleOf(members)) > 1 {
+func upTo(bound bool) string {
+	if bound {
 		return "up to "
 	}
 	return ""

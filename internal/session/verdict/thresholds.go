@@ -56,6 +56,8 @@ const (
 	sampleSpan millis = 5000
 	// maxSpan cuts the span of a damaged sample. A longer time without samples ends a stretch.
 	maxSpan millis = 60_000
+	// rounding is more than the error of a stored sample's start.
+	rounding millis = 300
 	// slack covers the lag of a client's feedback, and the difference between the clocks of two nodes.
 	slack millis = 2000
 	// minDose is the least time of a stretch, in which a sample counts up to twice if it is worse than the limit. One sample never reaches it.
