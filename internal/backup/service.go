@@ -153,9 +153,10 @@ func (m *Manifest) noteSwitch(withoutRecordings bool) {
 func (s *Service) noteAbsent(m *Manifest) {
 	absent := s.deps.Absent()
 	for _, id := range slices.Sorted(maps.Keys(absent)) {
-		if m.node(id) == nil {
+		what := "node " + string(id)
+		if m.node(id) == nil && !slices.ContainsFunc(m.LeftOut, func(o Omission) bool { return o.What == what }) {
 			m.LeftOut = append(m.LeftOut, Omission{
-				"node " + string(id), "it has not been in the mesh since " + absent[id].UTC().Format(time.DateTime) + " UTC: start it, or revoke it if it is gone for good",
+				what, "it has not been in the mesh since " + absent[id].UTC().Format(time.DateTime) + " UTC: start it, or revoke it if it is gone for good",
 				time.Since(absent[id]) < missedFor && !s.node.shares(),
 			})
 		}
