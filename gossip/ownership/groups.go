@@ -80,11 +80,21 @@ func (s standing) outlasts(young standing, now time.Time) bool {
 const (
 	foundedPrefix   = "RC_zz"
 	refoundedPrefix = "RC_11"
-	foundedDigits   = 9 // for the seconds since 1970 in hexadecimal
+	emptySuffix     = "_0" // of a refounded group that has got nothing from the lost one
+	foundedDigits   = 9    // for the seconds since 1970 in hexadecimal
 )
 
 func newClusterID(prefix string, now time.Time) string {
 	return fmt.Sprintf("%s%0*x%s", prefix, foundedDigits, max(now.Unix(), 0), mesh.NewID(""))
+}
+
+// Founded returns the second in which the group with an ID began with an empty table. It returns the zero time for a group that continues
+// a lost one, or that an early release founded.
+func Founded(id string) time.Time {
+	if strings.HasPrefix(id, refoundedPrefix) && !strings.HasSuffix(id, emptySuffix) {
+		return time.Time{}
+	}
+	return foundedAt(id)
 }
 
 // foundedAt returns when a group was founded. It returns the zero time for groups of earlier releases, which are older than any

@@ -100,7 +100,7 @@ func (o *Ownership) refoundFromLog() error {
 	if err := o.load(); err != nil {
 		return err
 	}
-	return o.replaceGroup(func(addresses raft.Transport) error {
+	return o.replaceGroup("", func(addresses raft.Transport) error {
 		return raft.RecoverCluster(o.raftConfig(), refoundingFSM{newFSM(func(error) {})}, o.store.logs, o.store.bolt, o.store.snapshots, addresses, o.alone())
 	})
 }
@@ -112,7 +112,11 @@ func (o *Ownership) refoundFromView() error {
 		return err
 	}
 	t := o.view.table()
-	return o.replaceGroup(func(addresses raft.Transport) error {
+	suffix := ""
+	if t.index == 0 {
+		suffix = emptySuffix
+	}
+	return o.replaceGroup(suffix, func(addresses raft.Transport) error {
 		sink, err := o.store.snapshots.Create(raft.SnapshotVersionMax, max(t.index, 1), 1, o.alone(), 1, addresses)
 		if err != nil {
 			return err
@@ -122,12 +126,12 @@ func (o *Ownership) refoundFromView() error {
 }
 
 // replaceGroup gives the store a new group ID, has its first snapshot written, and opens it again.
-func (o *Ownership) replaceGroup(write func(addresses raft.Transport) error) error {
+func (o *Ownership) replaceGroup(idSuffix string, write func(addresses raft.Transport) error) error {
 	founded := time.Now()
 	if earliest := foundedAt(o.clusterID()).Add(time.Second); founded.Before(earliest) { // the successor is the younger one, whatever the clocks say
 		founded = earliest
 	}
-	if err := o.store.setCluster(newClusterID(refoundedPrefix, founded)); err != nil { // first, so that two groups never have the same ID
+	if err := o.store.setCluster(newClusterID(refoundedPrefix, founded) + idSuffix); err != nil { // first, so that two groups never have the same ID
 		return err
 	}
 	_, addresses := raft.NewInmemTransport(raft.ServerAddress(o.self))
