@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/backup"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -22,8 +23,10 @@ func (c *Config) Stores() backup.Node {
 func (n *Node) buildBackups(prometheus.Registerer) error {
 	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
 		Cluster: n.cluster, Calls: n.calls, Absent: n.absentNodes, Rooms: n.openRooms, Reopen: n.reopenRoom,
+		Founded: ownership.Founded, UpdateRecord: records{n.ownership}.Update,
+		Record: func(key string) string { return n.ownership.Record(key).Data },
 		Mesh: func() string {
-			if s := n.ownership.Status(); s.Ready {
+			if s := n.ownership.Status(); s.Ready && n.ownership.CaughtUp() {
 				return s.ClusterID
 			}
 			return ""

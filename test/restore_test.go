@@ -337,10 +337,9 @@ func TestBackupUnderLoadRestoresWithSQLite(t *testing.T) {
 		cfg.DataDir = t.TempDir()
 		_, err = backup.Restore(t.Context(), bytes.NewReader(archive), new(cfg.Stores()), backup.Parts{Data: true})
 		require.NoError(t, err)
-		waiting := filepath.Join(cfg.DataDir, "restored-rooms.json")
-		require.FileExists(t, waiting)
+		require.FileExists(t, filepath.Join(cfg.DataDir, "restored-rooms.json"))
 		nodes[1] = runNode(t, cfg)
-		require.Eventually(t, func() bool { _, err := os.Stat(waiting); return err != nil }, patience(t), 100*time.Millisecond)
+		nodes[1].awaitRestoredRooms(t)
 		b.isIn(t, nodes)
 	})
 }
@@ -352,6 +351,80 @@ func TestBackupDoesNotMissAnEphemeralNode(t *testing.T) {
 		require.Eventually(t, func() bool { return len(nodes[0].gossip.Members()) == 1 }, patience(t), 100*time.Millisecond)
 		_, m := nodes[0].fetchBackup(t, func() {})
 		require.True(t, m.Complete(), m.LeftOut)
+	})
+}
+
+// awaitRestoredRooms waits until a node has opened or dropped the rooms of its backup.
+func (n *testNode) awaitRestoredRooms(t *testing.T) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		_, err := os.Stat(filepath.Join(n.cfg.DataDir, "restored-rooms.json"))
+		return err != nil
+	}, patience(t), 100*time.Millisecond)
+}
+
+// The ephemeral node is not restored, and another one is restored twice.
+func TestRoomsOfABackupComeBackOnce(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, func(c *node.Config) { c.Ephemeral = c.Region == "us-west" }, "us-east", "eu-west", "ap-south", "us-west")
+		for name, owner := range map[string]*testNode{"deleted": nodes[1], "of-ephemeral": nodes[3]} {
+			require.Eventually(t, func() bool {
+				_, err := owner.roomService().CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: name, EmptyTimeout: 3000})
+				_, known := nodes[0].ownership.Lookup(mesh.RoomName(name))
+				return err == nil && known
+			}, patience(t), 100*time.Millisecond)
+		}
+		archive, _ := nodes[0].fetchBackup(t, func() {})
+		for _, n := range nodes {
+			kill(t, n)
+		}
+		nodes = restoreMesh(t, archive, func(*node.Config) {})
+		for _, n := range nodes {
+			n.awaitRestoredRooms(t)
+		}
+		isOpen := func(name mesh.RoomName) bool {
+			return slices.ContainsFunc(nodes, func(n *testNode) bool { _, open := n.ownership.Lookup(name); return open })
+		}
+		assert.True(t, isOpen("of-ephemeral"), "the room of the ephemeral node is lost")
+		require.True(t, isOpen("deleted"))
+		require.Eventually(t, func() bool {
+			_, _ = nodes[0].roomService().DeleteRoom(t.Context(), &livekit.DeleteRoomRequest{Room: "deleted"})
+			return !isOpen("deleted") && len(nodes[0].ownership.Status().Voters) == 3
+		}, patience(t), 100*time.Millisecond)
+
+		kill(t, nodes[1])
+		require.Eventually(t, func() bool { return len(nodes[0].gossip.Members()) == 2 }, patience(t), 100*time.Millisecond)
+		cfg := nodes[1].cfg
+		cfg.DataDir = t.TempDir()
+		_, err := backup.Restore(t.Context(), bytes.NewReader(archive), new(cfg.Stores()), backup.Parts{Data: true})
+		require.NoError(t, err)
+		nodes[1] = runNode(t, cfg)
+		nodes[1].awaitRestoredRooms(t)
+		require.False(t, isOpen("deleted"), "the deleted room is back")
+	})
+}
+
+// A watcher's disk has only the ID and the voters of the lost group, which is then replaced from nothing.
+func TestRoomsComeBackBesideAWatcherOfTheLostMesh(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMeshWith(t, func(c *node.Config) { c.Ephemeral = c.Region == "eu-west" }, "us-east", "eu-west")
+		require.Eventually(t, func() bool {
+			_, err := nodes[0].roomService().CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: "standup", EmptyTimeout: 3000})
+			_, missing := os.Stat(filepath.Join(nodes[1].cfg.DataDir, "ownership", "group.json"))
+			return err == nil && missing == nil
+		}, patience(t), 100*time.Millisecond)
+		archive, _ := nodes[0].fetchBackup(t, func() {})
+		kill(t, nodes[0])
+		kill(t, nodes[1])
+		runNode(t, nodes[1].cfg)
+		cfg := nodes[0].cfg
+		cfg.DataDir, cfg.Mesh.Seeds = t.TempDir(), []string{nodes[1].cfg.Mesh.Listen.String()}
+		_, err := backup.Restore(t.Context(), bytes.NewReader(archive), new(cfg.Stores()), backup.Parts{Data: true})
+		require.NoError(t, err)
+		restored := runNode(t, cfg)
+		restored.awaitRestoredRooms(t)
+		_, open := restored.ownership.Lookup("standup")
+		require.True(t, open)
 	})
 }
 

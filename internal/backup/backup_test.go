@@ -357,12 +357,24 @@ func TestDatabaseChangesItsEngine(t *testing.T) {
 	require.Equal(t, rows, rowsOf(t, back.Database()))
 }
 
-func TestRoomsOfAMissingOwnerStayInTheirRegions(t *testing.T) {
-	m := &Manifest{Nodes: []NodeInfo{{ID: "eu-1", Region: "eu"}, {ID: "us-1", Region: "us"}}}
+func TestOnlyANewMeshTakesTheRoomsOfABackup(t *testing.T) {
+	before, made, after := time.Unix(1, 0), time.Unix(2, 0), time.Unix(3, 0)
+	for _, of := range []string{"old", ""} { // with and without a leader
+		k := restoredRooms{Mesh: of, Created: made}
+		require.True(t, k.areFor("new", after, progress{}))
+		require.False(t, k.areFor("old", before, progress{}))
+		require.False(t, k.areFor("refounded", time.Time{}, progress{}))
+		require.True(t, k.areFor("refounded", time.Time{}, progress{Backup: made}), "the restore goes on")
+		require.False(t, k.areFor("new", after, progress{Backup: before}), "it is from another backup")
+	}
+}
+
+func TestRestoredRoomsStayInTheirRegions(t *testing.T) {
 	lines := `{"name":"own","owner":"us-1"} {"name":"free","owner":"gone"} {"name":"pinned","owner":"gone","regions":"us"}`
-	for node, want := range map[mesh.NodeID][]mesh.RoomName{"eu-1": {"free"}, "us-1": {"own", "pinned"}} {
-		rooms, err := m.roomsFor(node, strings.NewReader(lines))
+	for region, want := range map[mesh.Region][]mesh.RoomName{"eu": {"own", "free"}, "us": {"own", "free", "pinned"}} {
+		rooms, otherPins, err := roomsFor(region, strings.NewReader(lines))
 		require.NoError(t, err)
+		require.Len(t, otherPins, 3-len(want))
 		var got []mesh.RoomName
 		for _, r := range rooms {
 			got = append(got, r.Name)

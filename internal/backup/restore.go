@@ -41,6 +41,7 @@ type restore struct {
 
 	info     *NodeInfo // nil unless the data folder is restored
 	rooms    []Room
+	pins     []string // of the rooms that this node may not open
 	database bool
 	storage  *storageRestore // nil unless files go there
 	present  *StorageInfo    // the storage whose files recording.storage has afterwards, or nil
@@ -101,7 +102,7 @@ func (r *restore) check(ctx context.Context, parts Parts) (err error) {
 	})
 	if err == nil && parts.Data {
 		if err = r.checkData(); err == nil {
-			r.rooms, err = r.Manifest.roomsFor(r.node.ID, &rooms)
+			r.rooms, r.pins, err = roomsFor(r.node.Region, &rooms)
 		}
 	}
 	if err == nil {
@@ -331,8 +332,8 @@ func writeFile(root *os.Root, name string, content io.Reader) error {
 
 func (r *restore) endData() error {
 	n := r.node
-	if len(r.rooms) > 0 {
-		text, err := json.Marshal(restoredRooms{r.Manifest.Mesh, r.rooms})
+	if r.Manifest.Rooms > 0 || r.Manifest.Mesh != "" { // Also without rooms, the mesh notes which backup it is from.
+		text, err := json.Marshal(restoredRooms{r.Manifest.Mesh, r.Manifest.Created, r.rooms})
 		if err == nil {
 			err = disk.Replace(n.path(roomsFile), text, 0o600)
 		}
@@ -344,6 +345,9 @@ func (r *restore) endData() error {
 		return err
 	}
 	r.say("restored the data folder of node %s into %s, with %d recordings and %d rooms", n.ID, n.DataDir, r.info.Recordings, len(r.rooms))
+	if len(r.pins) > 0 {
+		r.say("the rooms pinned to %s are not restored here, but with a node there, which may be an ephemeral one", some(r.pins))
+	}
 	if slices.Contains(r.info.Keys, "mesh-ca") && !hasFiles(n.path("mesh-ca")) {
 		r.say("warning: the backup lacks the mesh's CA. Put the folder mesh-ca back, or the node creates a new one, which no other node trusts")
 	}

@@ -101,26 +101,53 @@ func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error 
 
 // restoredRooms is the content of roomsFile.
 type restoredRooms struct {
-	Mesh  string `json:"mesh"` // of which the backup was made
-	Rooms []Room `json:"rooms"`
+	Mesh    string    `json:"mesh"`    // of which the backup was made; empty if that had no leader
+	Created time.Time `json:"created"` // identifies the backup; zero from release fc90cf29, which lists only the node's own rooms
+	Rooms   []Room    `json:"rooms"`
 }
 
-// roomsFor returns the rooms that a node opens again: those that it owned, and those of a missing owner if it is the first node within their pin.
-func (m *Manifest) roomsFor(id mesh.NodeID, lines io.Reader) (own []Room, _ error) {
+// progressKey names the record in Raft that has the progress.
+const progressKey = "restore"
+
+// progress says which rooms a restored mesh has opened, so that a later restore of a node does not undo their deletion.
+type progress struct {
+	Backup  time.Time     `json:"backup"`  // its Created
+	Regions []mesh.Region `json:"regions"` // All rooms that may be in one of these have been opened.
+}
+
+func parseProgress(data string) (p progress, err error) {
+	if data != "" {
+		err = json.Unmarshal([]byte(data), &p)
+	}
+	return p, err
+}
+
+// roomsFor returns the rooms that a node in a region may open, and the pins of the others. Owners do not count, because they may never return.
+func roomsFor(region mesh.Region, lines io.Reader) (rooms []Room, otherPins []string, _ error) {
 	for d := json.NewDecoder(lines); ; {
 		var r Room
 		if err := d.Decode(&r); errors.Is(err, io.EOF) {
-			return own, nil
+			return rooms, otherPins, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("%w: its rooms: %w", ErrDamaged, err)
+			return nil, nil, fmt.Errorf("%w: its rooms: %w", ErrDamaged, err)
 		}
-		if i := slices.IndexFunc(m.Nodes, func(n NodeInfo) bool { return r.Regions.Allows(n.Region) }); i >= 0 && m.node(r.Owner) == nil {
-			r.Owner = m.Nodes[i].ID
-		}
-		if r.Owner == id {
-			own = append(own, r)
+		if r.Regions.Allows(region) {
+			rooms = append(rooms, r)
+		} else if !slices.Contains(otherPins, string(r.Regions)) {
+			otherPins = append(otherPins, string(r.Regions))
 		}
 	}
+}
+
+// areFor reports whether a mesh takes its rooms from this backup. Any other has kept its rooms, and may have ended some since.
+func (k restoredRooms) areFor(id string, founded time.Time, p progress) bool {
+	switch {
+	case !p.Backup.IsZero():
+		return p.Backup.Equal(k.Created)
+	case k.Mesh == "":
+		return founded.After(k.Created)
+	}
+	return id != k.Mesh && !founded.IsZero()
 }
 
 // Run opens the rooms that a restore has left in the data folder, and then waits for the end of ctx.
@@ -132,7 +159,7 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// reopenRooms does nothing in the mesh of which the backup was made. That has kept its rooms, and may have ended some since.
+// reopenRooms opens the rooms of roomsFile that the mesh has not had yet, and removes that file.
 func (s *Service) reopenRooms(ctx context.Context) error {
 	var kept restoredRooms
 	text, err := os.ReadFile(s.node.path(roomsFile))
@@ -150,7 +177,12 @@ func (s *Service) reopenRooms(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	if id != kept.Mesh {
+	done, err := parseProgress(s.deps.Record(progressKey))
+	if err != nil {
+		return err
+	}
+	if kept.areFor(id, s.deps.Founded(id), done) {
+		kept.Rooms = slices.DeleteFunc(kept.Rooms, func(r Room) bool { return slices.ContainsFunc(done.Regions, r.Regions.Allows) })
 		var all errgroup.Group
 		all.SetLimit(reopenedAtOnce)
 		for _, r := range kept.Rooms {
@@ -159,17 +191,38 @@ func (s *Service) reopenRooms(ctx context.Context) error {
 		if err := all.Wait(); err != nil {
 			return err
 		}
+		if err := retry(ctx, func() error { return s.noteProgress(ctx, kept.Created) }); err != nil {
+			return err
+		}
 		s.log.Info("rooms of the backup opened", "rooms", len(kept.Rooms))
+	} else {
+		s.log.Info("rooms of the backup not opened: the mesh has kept its own")
 	}
 	return os.Remove(s.node.path(roomsFile))
 }
 
+func (s *Service) noteProgress(ctx context.Context, backup time.Time) error {
+	return s.deps.UpdateRecord(ctx, progressKey, func(data string) (string, error) {
+		p, err := parseProgress(data)
+		if err != nil || backup.IsZero() || slices.Contains(p.Regions, s.node.Region) {
+			return data, err
+		}
+		text, err := json.Marshal(progress{backup, append(p.Regions, s.node.Region)})
+		return string(text), err
+	})
+}
+
 func (s *Service) reopen(ctx context.Context, r Room) error {
+	if err := retry(ctx, func() error { return s.deps.Reopen(ctx, r.record()) }); err != nil {
+		return fmt.Errorf("room %q: %w", r.Name.LogValue(), err)
+	}
+	return nil
+}
+
+func retry(ctx context.Context, f func() error) error {
 	for attempt := 1; ; attempt++ {
-		if err := s.deps.Reopen(ctx, r.record()); err == nil {
-			return nil
-		} else if attempt == reopenAttempts || !wait.For(ctx, reopenRetry) {
-			return fmt.Errorf("room %q: %w", r.Name.LogValue(), err)
+		if err := f(); err == nil || attempt == reopenAttempts || !wait.For(ctx, reopenRetry) {
+			return err
 		}
 	}
 }

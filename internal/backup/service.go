@@ -33,8 +33,13 @@ type Deps struct {
 	Calls   *calls.Service
 	// Absent returns the former members that are neither ephemeral nor revoked, with the time when each was last seen.
 	Absent func() map[mesh.NodeID]time.Time
-	// Mesh returns the ID of the ownership group, or "" while that has no leader.
+	// Mesh returns the ID of the ownership group, or "" while that has no leader or this node has not caught up.
 	Mesh func() string
+	// Founded returns when a group began with no rooms. That is the zero time for one that continues another.
+	Founded func(mesh string) time.Time
+	// Record returns the data of a record in Raft, and UpdateRecord changes it atomically.
+	Record       func(key string) string
+	UpdateRecord func(ctx context.Context, key string, change func(string) (string, error)) error
 	// Rooms returns the open rooms of the mesh, and the names of those among them whose owner has not answered.
 	Rooms func(context.Context) ([]mesh.Room, map[mesh.RoomName]bool, error)
 	// Reopen creates a room, unless one of its name is open, or its project is gone.
