@@ -24,6 +24,7 @@ const keysInterval = 5 * time.Second
 type keyRing struct {
 	all    atomic.Pointer[token.Keys]
 	signer atomic.Value // string: the key that signs webhooks by default
+	stale  atomic.Bool  // the latest reload has failed
 
 	mu               sync.Mutex
 	configured, made token.Keys // guarded by mu
@@ -91,6 +92,7 @@ func (n *Node) rereadKeys() error {
 	if err == nil {
 		err = n.cfg.checkKeys(next)
 	}
+	n.keys.stale.Store(err != nil)
 	if err != nil {
 		return err
 	}

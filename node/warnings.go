@@ -37,6 +37,13 @@ func (n *Node) findWarnings(now time.Time) (list []warnings.Warning) {
 	if text := n.ownership.Warning(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Raft, Text: text})
 	}
+	if what := n.ownership.Stalled(); what != "" {
+		list = append(list, warnings.Warning{About: warnings.Quorum, Text: "the ownership group has no leader: this node waits for " + what})
+	}
+	if n.keys.stale.Load() { // without the error: /readyz is public, and a typo can make a secret the name of a key
+		text := "keys_file is not valid, so the previous API keys stay valid, removed ones too: correct the file; 'meridian check-config' says what is wrong"
+		list = append(list, warnings.Warning{About: warnings.APIKeys, Text: text, Urgent: true})
+	}
 	if text := n.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})
 	}

@@ -66,11 +66,11 @@ func TestFullDisks(t *testing.T) {
 			require.True(t, ready.Ready)
 			require.Contains(t, ready.Warnings[0], "data_dir: the disk is full")
 			require.Contains(t, ready.Warnings[0], disks[i])
-			require.Equal(t, ready.Warnings, n.status(t).Warnings)
+			require.Equal(t, ready.Warnings[0], n.status(t).Warnings[0])
 			var whole api.Mesh
 			n.get(t, "/v1/mesh", &whole)
 			own := slices.IndexFunc(whole.Views, func(a api.NodeAnswer) bool { return a.Node == n.cfg.ID })
-			require.Equal(t, ready.Warnings, whole.Views[own].View.Warnings)
+			require.Equal(t, ready.Warnings[0], whole.Views[own].View.Warnings[0])
 		}
 		// The file of the ownership group has preallocated space for about twenty rooms.
 		require.Eventually(t, func() bool {

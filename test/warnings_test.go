@@ -2,14 +2,18 @@ package test
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
@@ -47,5 +51,46 @@ func TestCertificateNotRenewed(t *testing.T) {
 		get("/v1/mesh", &whole)
 		require.Len(t, whole.Views, 1)
 		require.NotEmpty(t, whole.Views[0].View.Warnings)
+	})
+}
+
+// awaitWarning waits until /readyz has a text, or has it no more. The node must be ready then.
+func (n *testNode) awaitWarning(t *testing.T, text string, present bool) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		status, body := n.page(t, "/readyz")
+		return status == http.StatusOK && strings.Contains(body, text) == present
+	}, 2*time.Minute, time.Second, text) // virtual time
+}
+
+func TestRejectedKeysFileWarns(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		cfg := machines(t, "a")[0]
+		var repaired atomic.Bool
+		cfg.ReadKeys = func() (token.Keys, error) {
+			if repaired.Load() {
+				return cfg.Keys, nil
+			}
+			return nil, errors.New("b " + testSecret)
+		}
+		n := runReady(t, cfg)
+		n.awaitWarning(t, "keys_file", true)
+		_, metrics := n.page(t, "/metrics")
+		require.Regexp(t, `meridian_node_warning\{about="api_keys".*\} 2`, metrics)
+		require.NotContains(t, strings.Join(n.status(t).Warnings, ""), testSecret)
+		repaired.Store(true)
+		n.awaitWarning(t, "keys_file", false)
+	})
+}
+
+func TestNodeWithoutQuorumWarnsAndStaysReady(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		configs := machines(t, "a", "b", "c")
+		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])
+		requireOneMesh(t, 3, a, b, c)
+		kill(t, b, c)
+		a.awaitWarning(t, "waits for voters that are away", true)
+		runReady(t, configs[1])
+		a.awaitWarning(t, "no leader", false)
 	})
 }

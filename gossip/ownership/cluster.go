@@ -236,6 +236,17 @@ func (o *Ownership) setWaitsFor(what string) {
 	}
 }
 
+// Stalled returns Status.WaitsFor once the wait is long, so that an ordinary election does not count. It is empty otherwise.
+func (o *Ownership) Stalled() string {
+	o.mu.Lock()
+	long := o.waits.logged
+	o.mu.Unlock()
+	if !long {
+		return ""
+	}
+	return o.Status().WaitsFor
+}
+
 // waits is what a node without a leader waits for.
 type waits struct {
 	what   string // empty if it does not wait

@@ -27,9 +27,14 @@ const (
 	Timelines         = "timelines"
 	Projects          = "projects"
 	Raft              = "raft"
+	Quorum            = "quorum"
+	APIKeys           = "api_keys"
 )
 
-var subjects = []string{MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft}
+var subjects = []string{
+	MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft,
+	Quorum, APIKeys,
+}
 
 const (
 	interval  = 20 * time.Second
