@@ -282,11 +282,19 @@ func (s source) read() (c configuration, err error) {
 		return c, usageError("%s: %w", s.name(), err) // nothing was read, so missing keys need not be reported
 	}
 	errs := []error{err, c.file.override(os.Environ()), c.file.expandPaths()}
+	keyless := s.asClient && c.file.KeyFile != ""
+	if keyless {
+		c.file.KeyFile = ""
+	}
 	c.node, err = c.file.node()
 	c.node.Trace.URL = traceURL(c.file.Trace.OTLP, os.Getenv)
 	c.node.Sessions.URL = logsURL(c.file.Sessions.OTLP, os.Getenv)
 	c.node.AllowShortSecrets = c.translation != nil
-	switch err = errors.Join(append(errs, err, c.node.Validate(), leftFromExamples(&c.node))...); {
+	errs = append(errs, err)
+	if !keyless { // validation needs the keys
+		errs = append(errs, c.node.Validate(), leftFromExamples(&c.node))
+	}
+	switch err = errors.Join(errs...); {
 	case err != nil && c.translation != nil:
 		return c, usageError("%s, translated to the keys of a meridian.yaml:\n%w", s.name(), err)
 	case err != nil:

@@ -158,3 +158,13 @@ func TestTimelinesGoToNoCollectorUnasked(t *testing.T) {
 	t.Setenv("OTEL_SDK_DISABLED", "true")
 	require.Empty(t, logsURL("http://c:4318", os.Getenv))
 }
+
+func TestAskingANodeNeedsNoKeysFile(t *testing.T) {
+	for _, keys := range []string{"b secret", "b: short"} {
+		config := saved(t, "meridian.yaml", "node: {id: a, region: us-east}\ndata_dir: "+t.TempDir()+"\nkeys_file: "+saved(t, "keys.yaml", keys)+
+			"\nmesh: {listen: 127.0.0.1:7946, bootstrap: true}\nhttp: {listen: 127.0.0.1:7000, admin_token: sixteen-characters}\n")
+		c, err := (&nodeFlags{config: config}).adminClient()
+		require.NoError(t, err)
+		require.EqualValues(t, 7000, c.local.Port())
+	}
+}

@@ -67,11 +67,11 @@ func namesConfig(arg string) bool {
 func (f *nodeFlags) client() (*nodeClient, error) {
 	token := cmp.Or(f.adminToken, os.Getenv("MERIDIAN_ADMIN_TOKEN"))
 	if f.config != "" {
-		cfg, err := loadConfig(f.config)
+		c, err := source{file: f.config, asClient: true}.read()
 		if err != nil {
 			return nil, err
 		}
-		return newLocalClient(&cfg, cmp.Or(token, cfg.HTTP.AdminToken)), nil
+		return newLocalClient(&c.node, cmp.Or(token, c.node.HTTP.AdminToken)), nil
 	}
 	base, err := nodeURL(f.url)
 	return &nodeClient{http: http.DefaultClient, base: base, token: token}, err

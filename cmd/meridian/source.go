@@ -32,6 +32,9 @@ var errNoConfig = usageError("--config is missing: configuration file, a meridia
 type source struct {
 	file  string
 	flags map[string]string // those of LiveKit's server that were given
+
+	// asClient leaves keys_file unread, for commands that ask a running node: that outlives an invalid file.
+	asClient bool
 }
 
 // addFlags defines --config and the flags of LiveKit's server.

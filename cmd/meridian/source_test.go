@@ -38,7 +38,7 @@ func TestMigrateWritesWhatServeRuns(t *testing.T) {
 	file := saved(t, "livekit.yaml", installation)
 	secret := strings.Repeat("s", token.MinSecretLength)
 	t.Setenv("LIVEKIT_KEYS", "app: "+secret)
-	c, err := source{file, map[string]string{"node-ip": "10.0.0.7"}}.read()
+	c, err := source{file: file, flags: map[string]string{"node-ip": "10.0.0.7"}}.read()
 	require.NoError(t, err)
 	served := c.node
 	require.Equal(t, []any{uint16(7880), 50000, 7881, true, uint32(4), token.Keys{"app": secret}, "http://127.0.0.1:3000/hooks"}, []any{
