@@ -22,6 +22,9 @@ const (
 	maxRetry = time.Minute
 )
 
+// ErrOtherNode means that the certificate in the node's files has another node's name.
+var ErrOtherNode = errors.New("the files belong to another node")
+
 // Obtain makes sure that the node has a certificate, before there is a network: the one in its files, else one signed by its own
 // issuer, else one requested from the mesh with its join token. If waiting can help, it retries at growing intervals until ctx
 // ends, reading the token again each time. Its error says what is wrong and what to do.
@@ -42,6 +45,10 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 		return fmt.Errorf("%w: to get a new certificate create a token with 'meridian ca token' and name its file in mesh.join_token_file", err)
 	}
 	log.Info("joining the mesh", "node", cfg.Node, "reason", err.Error())
+	failure := "this node cannot join the mesh"
+	if errors.Is(err, ErrOtherNode) {
+		failure = err.Error() + ": correct node.id or data_dir\nunder the new name, " + failure
+	}
 	var logged logonce.Latest
 	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
 		err := cfg.join(ctx, log)
@@ -53,7 +60,7 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 			return fmt.Errorf("joining was stopped: %w", err)
 		}
 		if !errors.Is(err, errTemporary) {
-			return fmt.Errorf("this node cannot join the mesh: %w", err)
+			return fmt.Errorf("%s: %w", failure, err)
 		}
 		if logged.IsNew(err) {
 			log.Warn("could not join the mesh yet, retrying", "err", err)
@@ -69,7 +76,7 @@ func (c *Config) Usable() error {
 		return err
 	}
 	if id.NodeID() != c.Node {
-		return fmt.Errorf("%s is the certificate of node %q, but node.id is %q", c.CertFile, id.NodeID(), c.Node)
+		return fmt.Errorf("%w: %s is the certificate of node %q, but node.id is %q", ErrOtherNode, c.CertFile, id.NodeID(), c.Node)
 	}
 	if region := id.Region(); region != "" && region != c.Region {
 		return fmt.Errorf("%s is a certificate for the region %q, but node.region is %q", c.CertFile, region, c.Region)

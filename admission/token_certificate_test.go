@@ -8,6 +8,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
+	"log/slog"
 	"math/big"
 	"net/url"
 	"path/filepath"
@@ -63,6 +64,9 @@ func TestCertificateAsToken(t *testing.T) {
 		other := m.config("d")
 		other.TokenFile = cfg.TokenFile
 		require.ErrorContains(t, m.join(other), "was used already")
+
+		cfg.Node = "cc"
+		require.ErrorContains(t, Obtain(t.Context(), cfg, slog.New(slog.DiscardHandler)), `node "c", but node.id is "cc"`)
 	})
 }
 

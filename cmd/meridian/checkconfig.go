@@ -115,7 +115,7 @@ func (r *findings) checkStart(ctx context.Context, cfg node.Config) {
 	if r.createsCA {
 		cfg.Mesh.IssuerFile = ""
 	}
-	running, err := node.DryRunData(cfg)
+	running, err := checkData(cfg)
 	if err != nil {
 		r.bad("data_dir: %w", err)
 	}
@@ -140,6 +140,18 @@ func (r *findings) checkStart(ctx context.Context, cfg node.Config) {
 		}
 		r.bad("%w", err)
 	}
+}
+
+// checkData is node.DryRunData, and also fails if the running node is another one. Its Raft log is locked, so its certificate tells.
+func checkData(cfg node.Config) (running bool, err error) {
+	if running, err = node.DryRunData(cfg); !running {
+		return false, err
+	}
+	papers := cfg.Admission()
+	if err := papers.Usable(); errors.Is(err, admission.ErrOtherNode) {
+		return true, fmt.Errorf("%s is in use, and %w: correct node.id or data_dir", cfg.DataDir, err)
+	}
+	return true, nil
 }
 
 // checkSecret warns about a file with a secret that other users can read. Missing files are reported elsewhere.
@@ -215,6 +227,9 @@ func (r *findings) checkIdentity(cfg *node.Config) {
 	case !renews:
 		r.bad("mesh: %w", err)
 	default:
+		if errors.Is(err, admission.ErrOtherNode) {
+			r.warn("mesh.cert: %s: unless you are renaming the node, correct node.id or data_dir", err)
+		}
 		for key, name := range map[string]string{"mesh.ca": m.CAFile, "mesh.cert": m.CertFile, "mesh.key": m.KeyFile} { // the node writes these files
 			if dir := filepath.Dir(name); dir != filepath.Clean(cfg.DataDir) {
 				r.checkDir(key, dir)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
 
 	"github.com/meridian-sfu/meridian/admission"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -171,4 +172,39 @@ func TestCheckConfigMatchesServe(t *testing.T) {
 	left, err := filepath.Glob(filepath.Join(os.TempDir(), "meridian-check-*"))
 	require.NoError(t, err)
 	require.Empty(t, left, "nothing is left behind")
+}
+
+func TestDataDirOfAnotherNode(t *testing.T) {
+	dir := t.TempDir()
+	ca, err := meshnet.NewCA("test", time.Hour)
+	require.NoError(t, err)
+	cert, key, err := ca.Issue("n2", time.Hour)
+	require.NoError(t, err)
+	issuer, err := ca.NewIssuer("test", time.Hour)
+	require.NoError(t, err)
+	issuerPEM, err := issuer.PEM()
+	require.NoError(t, err)
+	for name, text := range map[string][]byte{"ca.crt": ca.CertPEM(), "node.crt": cert, "node.key": key, "issuer.pem": issuerPEM} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
+	}
+	config := saved(t, "meridian.yaml", "node: {id: n22, region: us-east}\ndata_dir: "+dir+"\nkeys: {app: "+strings.Repeat("s", 32)+
+		"}\nmesh: {listen: 127.0.0.1:0, advertise: 127.0.0.1:7946, bootstrap: true, issuer: "+filepath.Join(dir, "issuer.pem")+"}\n"+anyPorts)
+	t.Setenv("MERIDIAN_DATA_DIR", dir) // in place of the one that saved sets
+	const cause = `node "n2", but node.id is "n22"`
+
+	out, err := run("check-config", config)
+	require.NoError(t, err, "a node without a Raft log may be renamed")
+	require.Contains(t, out, cause)
+
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "ownership"), 0o700))
+	running, err := bbolt.Open(filepath.Join(dir, "ownership", "raft.db"), 0o600, nil)
+	require.NoError(t, err)
+	defer func() { _ = running.Close() }()
+	for _, command := range []string{"check-config", "serve"} {
+		_, err = run(command, config)
+		require.ErrorContains(t, err, cause, command)
+	}
+	kept, err := os.ReadFile(filepath.Join(dir, "node.crt"))
+	require.NoError(t, err)
+	require.Equal(t, cert, kept)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -72,7 +73,7 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 			if file.Audit.File != "" {
 				signal.Ignore(syscall.SIGHUP) // sent by tools that rotate logs; the file is reopened without it
 			}
-			if err := admission.Obtain(ctx, cfg.Admission(), log); err != nil {
+			if err := obtainCertificate(ctx, cfg, log); err != nil {
 				return err
 			}
 			cfg.Media.Recording.ComposeCommand = []string{executable(), "compose", "--job", "-"}
@@ -92,6 +93,17 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 	cmd.Flags().BoolVar(&tethered, "tethered", false, "stop when standard input ends (used by 'meridian dev')")
 	_ = cmd.Flags().MarkHidden("tethered")
 	return cmd
+}
+
+// obtainCertificate is admission.Obtain, but neither spends a token nor replaces another node's certificate in a folder that this node cannot use.
+func obtainCertificate(ctx context.Context, cfg node.Config, log *slog.Logger) error {
+	papers := cfg.Admission()
+	if errors.Is(papers.Usable(), admission.ErrOtherNode) {
+		if _, err := checkData(cfg); err != nil {
+			return fmt.Errorf("data_dir: %w", err)
+		}
+	}
+	return admission.Obtain(ctx, papers, log)
 }
 
 // visibleWriter escapes names chosen by users, which could otherwise move the cursor of a terminal that shows the log. The text

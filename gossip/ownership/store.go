@@ -164,7 +164,8 @@ func (s *store) load(log *slog.Logger) error {
 		return s.explain(path, err)
 	}
 	if owner != "" && owner != string(s.self) {
-		return fmt.Errorf("ownership: data folder %s belongs to node %s, this is %s: give each node a folder of its own, or "+remedy, s.dir, owner, s.self, s.dir)
+		return fmt.Errorf("ownership: data folder %s belongs to node %s, this is %s: correct node.id, give each node a folder of its own, or "+remedy,
+			s.dir, owner, s.self, s.dir)
 	}
 	s.cluster = id
 	index, err := s.checkSnapshots()
