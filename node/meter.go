@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"time"
 
@@ -44,6 +45,8 @@ func (n *Node) projectUsage(ctx context.Context, id *mesh.Project, first, last t
 	report, err := n.meter.Report(ctx, id, first, last)
 	if errors.Is(err, meter.ErrOff) {
 		err = api.ErrUsageOff
+	} else if err != nil && !n.ownership.Status().Ready {
+		err = fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	if err != nil {
 		return api.ProjectUsage{}, err

@@ -108,6 +108,9 @@ func Verify(keys Keys, raw string, now time.Time) (*Claims, error) {
 	switch {
 	case err == nil:
 		return w.claims(), nil
+	case errors.Is(err, ErrUnknownKey) && IsMade(w.Issuer):
+		return nil, fmt.Errorf("%w: %.64q: this node has no such key: sign with a current key of your project; if it is one, the node may have a wrong projects.seal_key",
+			ErrUnknownKey, w.Issuer)
 	case errors.Is(err, ErrUnknownKey):
 		return nil, fmt.Errorf("%w: %.64q: this mesh has no such key: sign with a key from its configuration, or a current key of your project", ErrUnknownKey, w.Issuer)
 	case errors.Is(err, jwt.ErrTokenExpired):

@@ -243,3 +243,12 @@ func FuzzVerify(f *testing.F) {
 		}
 	})
 }
+
+func TestUnknownKeyOfAProjectNamesTheSealKey(t *testing.T) {
+	key, made := NewKey("shop")
+	raw, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"iss": key}).SignedString([]byte(made))
+	require.NoError(t, err)
+	_, err = Verify(Keys{}, raw, time.Now())
+	require.ErrorIs(t, err, ErrUnknownKey)
+	require.ErrorContains(t, err, "projects.seal_key")
+}

@@ -34,7 +34,8 @@ type Deps struct {
 	// SessionsNotStored returns why a project with these settings gets no timelines, or nothing if it does. Nil: answers give no reason.
 	SessionsNotStored func(*project.Settings) string
 	// ProjectUsage returns what a project has used from the day of first to that of last, or with nil what all have. It fills Complete and Usage, without
-	// the names. Its error is ErrUsageOff if none is stored. Nil: the usage of projects is not served.
+	// the names. Its error is ErrUsageOff if none is stored, and wraps ErrUnavailable without a quorum.
+	// Nil: the usage of projects is not served.
 	ProjectUsage func(ctx context.Context, id *mesh.Project, first, last time.Time) (ProjectUsage, error)
 	// Admit returns a *project.Refusal if a request of a project is not served. Nil: all are.
 	Admit func(mesh.Project) error

@@ -73,6 +73,11 @@ func (a *API) showUsage(w http.ResponseWriter, r *http.Request, id *mesh.Project
 	case errors.Is(err, ErrUsageOff):
 		writeError(w, http.StatusConflict, err.Error(), "read the metrics meridian_project_…; to begin storing, create a project, or set calls.database or calls.database_node")
 		return
+	case errors.Is(err, ErrUnavailable):
+		a.log.Warn("usage not read", "err", err)
+		writeError(w, http.StatusServiceUnavailable, "the usage cannot be read: the mesh has no quorum",
+			"try again: the nodes keep counting, and 'meridian status' says what the node waits for")
+		return
 	case err != nil: // Its text may name nodes and addresses, which a project's administrator is not shown.
 		a.log.Warn("usage not read", "err", err)
 		writeError(w, http.StatusServiceUnavailable, "the database with the usage does not answer", "try again: the nodes keep counting, and the node's log has the cause")

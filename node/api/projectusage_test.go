@@ -93,6 +93,9 @@ func TestUsageRefusals(t *testing.T) {
 	away := newUsageAPI(t, errors.New("node eu-1 is down"))("shop/usage", shopUsageToken)
 	require.Equal(t, http.StatusServiceUnavailable, away.status)
 	require.NotContains(t, away.body, "eu-1")
+	leaderless := newUsageAPI(t, ErrUnavailable)("shop/usage", shopUsageToken)
+	require.Equal(t, http.StatusServiceUnavailable, leaderless.status)
+	require.Contains(t, leaderless.body, "no quorum")
 }
 
 func TestUsageIsOfThePresentMonthInUTC(t *testing.T) {
