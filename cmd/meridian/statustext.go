@@ -33,7 +33,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 	}
 	leader := string(s.Ownership.Leader)
 	if leader == "" {
-		leader = "none: running calls continue; changes of rooms and projects get 503, as does all at a node that has started since"
+		leader = "none"
 	}
 	voters := make([]string, len(s.Ownership.Voters))
 	for i, v := range s.Ownership.Voters {
@@ -42,6 +42,9 @@ func printStatus(out io.Writer, s *api.Status) error {
 	p("Ownership: leader %s, term %d, voters %s; this node is %s\n", leader, s.Ownership.Term, strings.Join(voters, " "), s.Ownership.State)
 	if s.Ownership.WaitsFor != "" {
 		p("It waits for %s\n", s.Ownership.WaitsFor)
+	}
+	if s.Ownership.Leader == "" {
+		p("Running calls continue. Changes of rooms and projects get 503. A node that starts is not ready until there is a leader.\n")
 	}
 
 	p("\nNODE\tREGION\tSTATE\tRTT\tPARTICIPANTS\tCPU\tURL\n")

@@ -35,3 +35,9 @@ func TestStatusShowsNamesAsText(t *testing.T) {
 	require.Contains(t, out.String(), "Zoë-🎈  ")
 	require.Contains(t, out.String(), "ada@example.org@eu-west-1 bob@us-east-1", "participants are sorted")
 }
+
+func TestStatusWithoutLeader(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, printStatus(&out, &api.Status{Ownership: api.OwnershipStatus{Term: 5, Voters: []mesh.NodeID{"a", "b"}, State: "voter", WaitsFor: "an election"}}))
+	require.Contains(t, out.String(), "Ownership: leader none, term 5, voters a b; this node is voter\nIt waits for an election\nRunning calls continue.")
+}
