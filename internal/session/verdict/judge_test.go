@@ -284,6 +284,10 @@ func TestOutages(t *testing.T) {
 			[]want{{60, 63, verdict.NetworkChange, "Bob", "Bob's network changed; media was back after 3 s", "Bob Alice Carol"}},
 		},
 		{
+			"a hang-up without network", func(_ *scene, _, bob, _ *actor) { bob.silent(60, 63.5, "").ends(63.6, session.Left) },
+			[]want{{60, 63, verdict.Connection, "Bob", "Bob's connection was lost", "*"}},
+		},
+		{
 			"a quick change of network", func(_ *scene, _, bob, _ *actor) {
 				bob.event(61, session.NetworkChanged, "").has(60, 61, upLoses(1), downLoses(1))
 			},
