@@ -38,6 +38,9 @@ func (f *sessionFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 
 // ask requests a route at or below /v1/sessions. It leaves out the parameters that are empty.
 func (f *sessionFlags) ask(ctx context.Context, path string, params map[string]string, p session.Period, into any) error {
+	if f.project == "-" && path != "/overview" {
+		return usageError("only 'meridian sessions overview' takes --project -: name one of the projects that it lists")
+	}
 	c, err := f.client()
 	if err != nil {
 		return err
@@ -71,7 +74,7 @@ func timeParameter(t time.Time) string {
 
 // print writes an answer as JSON, or else with the function text.
 func (f *sessionFlags) print(cmd *cobra.Command, answer any, text func(*sessionText)) error {
-	t := sessionText{zone: time.Local}
+	t := sessionText{zone: time.Local, project: f.project}
 	switch {
 	case f.config != "":
 		t.node = shellFlag("config", f.config)

@@ -136,6 +136,8 @@ func TestFromAComplaintToTheVerdict(t *testing.T) {
 	require.Contains(t, try(suggested(t, out)[0]...), "PA_A")
 
 	require.Contains(t, try("report", "--call", "none"), "No session was found")
+	require.Contains(t, try("--user", "nobody"), "--project names another")
+	require.Contains(t, try("--user", "PA_A"), "sessions show PA_A")
 	require.Contains(t, try("show", "PA_A"), `Client: "js\x1b[2J"`)
 	out = try("overview")
 	require.Regexp(t, `\neu-west +1 +0 +1 +4\.40 `, out)

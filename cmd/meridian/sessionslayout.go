@@ -17,6 +17,8 @@ type sessionText struct {
 	terminalText
 	zone *time.Location
 	node string // the flags that select the project and the node, for further commands
+
+	project string // as named by --project
 }
 
 func (t *sessionText) clock(at time.Time) string { return at.In(t.zone).Format(time.TimeOnly) }

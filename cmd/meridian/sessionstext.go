@@ -34,6 +34,10 @@ func (t *sessionText) search(s *sessionSearch) {
 	}
 	if len(s.Sessions) == 0 && s.Next == "" {
 		t.line("%s%s was found.", none, what)
+		t.otherProjects()
+		if id := cmp.Or(s.user, s.filter.Search); strings.HasPrefix(id, "PA_") {
+			t.next("The session with this ID", "show", shellWord(id))
+		}
 		if s.namesLeft {
 			t.line("Display names were compared in the latest sessions only: give a time, or page through all with --search.")
 		}
@@ -85,6 +89,12 @@ func (t *sessionText) notStored(why string) {
 	}
 }
 
+func (t *sessionText) otherProjects() {
+	if t.project == "" {
+		t.line("Only one project was searched: default, or that of an administrator's token. --project names another.")
+	}
+}
+
 // afterSearch names the commands that lead on from the first session of a list.
 func (t *sessionText) afterSearch(s *sessionSearch) {
 	first := &s.Sessions[0]
@@ -97,7 +107,8 @@ func (t *sessionText) afterSearch(s *sessionSearch) {
 func (t *sessionText) report(r *report.Room, call string) {
 	t.notStored(r.NotStored)
 	if len(r.Sessions) == 0 {
-		t.line("No session was found there at that time.")
+		t.line("No session was found there.")
+		t.otherProjects()
 		t.next("Search at any time", cmp.Or(shellFlag("call", call), shellFlag("room", r.Room)))
 		return
 	}
