@@ -87,6 +87,19 @@ func (e *entry) holder(identity string) *call.Invitation {
 	return nil
 }
 
+// noteRefusal keeps why a join was refused. That of a device that rings counts only if the user answers under its identity.
+func (e *entry) noteRefusal(identity string, why call.Cause) {
+	i := e.record.UserOf(identity)
+	rings := i != nil && i.State == call.Ringing && len(e.watch().users) < 4*call.MaxUsers
+	if !rings && e.holder(identity) == nil {
+		return
+	}
+	if a := e.watch().users[identity]; !a.up {
+		a.refused = why
+		e.room.users[identity] = a
+	}
+}
+
 // lost reports whether the node of a call misses a participant in its room that has not hung up.
 func (e *entry) lost(identity string) bool {
 	return e.room != nil && !e.room.users[identity].missingSince.IsZero() && !e.room.users[identity].hungUp
@@ -119,11 +132,7 @@ func (s *Service) passRoomNewsLocked(n *roomNews) {
 	case e.node() != s.self:
 		pass(e.node())
 	case n.Refused != "":
-		if e.holder(n.Identity) != nil && !e.watch().users[n.Identity].up {
-			a := e.room.users[n.Identity]
-			a.refused = n.Refused
-			e.room.users[n.Identity] = a
-		}
+		e.noteRefusal(n.Identity, n.Refused)
 	default:
 		w := e.watch()
 		if a := w.users[n.Identity]; len(w.users) < 4*call.MaxUsers {

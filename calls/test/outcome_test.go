@@ -115,3 +115,33 @@ func TestOutcomeFollowsTheEvidence(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusalDuringTheRing(t *testing.T) {
+	accepts := func(a *answered, body string) {
+		a.tokens["bob"] = a.c.as("bob").ok("POST", "/v1/calls/"+a.call.ID+"/accept", body).ParticipantToken
+	}
+	const prepared = `{"device":"phone","prepared":true}`
+	for _, c := range []struct {
+		name, want string
+		play       func(*answered)
+	}{
+		{"answered on that connection", "failed limit_reached", func(a *answered) { accepts(a, prepared); a.leaves("bob") }},
+		{"answered, and connected", "completed ", func(a *answered) { accepts(a, prepared); a.connects("bob") }},
+		{"answered on another device", "completed ", func(a *answered) { accepts(a, `{"device":"laptop","prepared":true}`) }},
+		{"declined", "declined ", func(a *answered) { a.c.as("bob").act(a.call.ID, "decline") }},
+		{"cancelled", "cancelled ", func(*answered) {}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			testbubble.Run(t, func(t *testing.T) {
+				m := newCluster(t)
+				alice, phone := m.b.as("alice"), m.c.as("bob").connect("phone")
+				started := alice.call("bob")
+				tokens := map[string]string{"alice": started.ParticipantToken, "bob": phone.next("ring").Prepare.ParticipantToken}
+				a := &answered{rated{cluster: m, call: started}, tokens}
+				c.play(a.connects("alice").refuses("bob"))
+				ended := alice.act(started.ID, "leave")
+				require.Equal(t, c.want, string(ended.Outcome)+" "+string(ended.Cause))
+			})
+		})
+	}
+}
