@@ -31,6 +31,7 @@ const (
 
 var (
 	errNoLink    = refusalOf(call.ErrNoLink)
+	errNotOwner  = &Refusal{http.StatusForbidden, "forbidden", "only the owner of a link changes or withdraws it", "ask the user who made the link"}
 	errManyLinks = &Refusal{http.StatusTooManyRequests, "too_many", fmt.Sprintf("the user has %d links", store.MaxLinks), "withdraw one: DELETE /v1/links/{id}"}
 	errOldLinks  = &Refusal{http.StatusServiceUnavailable, "unavailable", "the node with the calls database runs a release without hosts and admission", "upgrade that node"}
 )
@@ -166,13 +167,21 @@ func (s *Service) ChangeLink(ctx context.Context, user, id string, rules store.L
 	case err != nil:
 		return nil, errNoDatabase
 	case len(found.Links) == 0 || found.Links[0].User != user:
-		return nil, errNoLink
+		return nil, notOwnLink(found.Links, user)
 	case !follows(&found.Links[0], rules):
 		return nil, errOldLinks
 	case found.Unconfirmed:
 		return nil, errNoQuorum
 	}
 	return &found.Links[0], nil
+}
+
+// notOwnLink returns the refusal for a user who does not own a link. Only its co-hosts learn that it exists.
+func notOwnLink(found []store.Link, user string) error {
+	if len(found) > 0 && slices.Contains(found[0].Hosts.All(), user) {
+		return errNotOwner
+	}
+	return errNoLink
 }
 
 func isLinkID(id string) bool {
@@ -215,7 +224,7 @@ func (s *Service) WithdrawLink(ctx context.Context, user, id string) error {
 	case err != nil:
 		return errNoDatabase
 	case len(found.Links) == 0 || found.Links[0].User != user:
-		return errNoLink
+		return notOwnLink(found.Links, user)
 	}
 	// The call comes first, so that the request can be repeated if its node does not answer.
 	if running := cmp.Or(found.Links[0].Call, found.Links[0].Started); running != "" {

@@ -58,6 +58,9 @@ func TestOwnerChangesALink(t *testing.T) {
 		}
 
 		alice.ok("PUT", path, `{"hosts":["bob"]}`)
+		for _, method := range []string{"PUT", "DELETE"} {
+			require.Contains(t, bob.refused(403, "forbidden", method, path, `{"admission":"anybody"}`).text, "only the owner")
+		}
 		changed := decode[store.Link](t, alice.ok("PUT", path, `{"admission":"users"}`).text)
 		require.Equal(t, []any{[]string{"bob"}, store.AdmitUsers}, []any{changed.Hosts.All(), changed.Admission})
 		require.Equal(t, []store.Link{changed}, alice.links())
