@@ -696,6 +696,7 @@ components:
         rings_until: { $ref: '#/components/schemas/Time' }
         decided_at: { $ref: '#/components/schemas/Time' }
         left_at: { $ref: '#/components/schemas/Time' }
+        earlier_s: { type: integer, description: The seconds that a user who came back had been in the call before. }
         device_tag: { type: string, description: Stands for the device that accepted. }
         leg: { type: string, description: 'That of the device, until the call ends. If it is not a device''s own, the call has moved.' }
         dropped: { type: boolean, description: 'The user has left without hanging up, and can come back with `move`. Only until the call ends.' }

@@ -114,6 +114,7 @@ type Invitation struct {
 	RingsUntil time.Time `json:"rings_until,omitzero"`
 	DecidedAt  time.Time `json:"decided_at,omitzero"` // when it stopped ringing
 	LeftAt     time.Time `json:"left_at,omitzero"`
+	EarlierS   uint32    `json:"earlier_s,omitempty"` // seconds in the call in earlier rounds
 
 	PublicKey string `json:"public_key,omitempty"` // of the user's device, until the user leaves
 

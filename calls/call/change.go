@@ -70,7 +70,7 @@ func (c *Call) Invite(by string, to []Invitee, ringFor time.Duration, now time.T
 		}
 		*i = Invitation{
 			User: u.User, Name: u.Name, State: Ringing, By: by, Round: i.Round + 1, RangAt: now, RingsUntil: now.Add(ringFor),
-			Host: u.User == c.From || i.Owner, Owner: i.Owner, KeptMuted: i.KeptMuted,
+			Host: u.User == c.From || i.Owner, Owner: i.Owner, KeptMuted: i.KeptMuted, EarlierS: c.secondsIn(i, now),
 		}
 		if u.Busy {
 			i.State, i.DecidedAt, i.RingsUntil = Busy, now, time.Time{}

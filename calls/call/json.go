@@ -64,6 +64,9 @@ func (o object) invitation(i *Invitation) object {
 	if i.Round != 0 {
 		o = o.number(`,"round":`, i.Round)
 	}
+	if i.EarlierS != 0 {
+		o = o.number(`,"earlier_s":`, i.EarlierS)
+	}
 	o = o.optionalTime(`,"rang_at":`, i.RangAt).optionalTime(`,"rings_until":`, i.RingsUntil).optionalTime(`,"decided_at":`, i.DecidedAt)
 	o = o.optionalTime(`,"left_at":`, i.LeftAt).optionalText(`,"device_tag":`, i.Device).optionalText(`,"identity":`, i.Identity)
 	o = o.optionalText(`,"link":`, i.Link).optionalTime(`,"asked_at":`, i.AskedAt).optionalFlag(`,"host":`, i.Host).optionalFlag(`,"guest":`, i.Guest)

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 )
@@ -34,6 +35,7 @@ func (c *Call) Move(user string, to Leg, publicKey string, now time.Time) error 
 	case !i.seated() && c.seats() >= MaxUsers:
 		return ErrFull
 	default:
+		i.EarlierS = c.secondsIn(i, now)
 		i.Round, i.DecidedAt, i.LeftAt, i.Dropped = i.Round+1, now, time.Time{}, false
 		c.handOver(i, to, publicKey, now)
 	}
@@ -47,6 +49,15 @@ func (c *Call) handOver(i *Invitation, to Leg, publicKey string, now time.Time) 
 	i.Identity = c.PreparedIdentity(i.User, to.Device+"\n"+strconv.FormatInt(int64(c.Version), 10))
 	c.ChangedAt = latest(c.ChangedAt, i.DecidedAt)
 	c.noteLater(now)
+}
+
+// secondsIn returns for how long a user has been in the answered call, over all rounds.
+func (c *Call) secondsIn(i *Invitation, now time.Time) uint32 {
+	if i.State != Accepted || c.AnsweredAt.IsZero() {
+		return i.EarlierS
+	}
+	last := cmp.Or(i.LeftAt, now).Sub(latest(c.AnsweredAt, i.DecidedAt))
+	return i.EarlierS + uint32(max(0, last).Round(time.Second).Seconds())
 }
 
 func latest(a, b time.Time) time.Time {

@@ -90,3 +90,24 @@ func TestMeetingBelongsToTheOwnerOfItsLink(t *testing.T) {
 	require.NoError(t, c.Remove("alice", []string{"bob"}, 0, now))
 	require.ErrorIs(t, c.Join(first, now), ErrRemoved)
 }
+
+func TestEarlierTimeAddsUp(t *testing.T) {
+	after := func(seconds int) time.Time { return at(0).Add(time.Duration(seconds) * time.Second) }
+	c := start(t, "bob", "carol")
+	require.NoError(t, c.Accept("bob", "phone", false, after(5)))
+	require.NoError(t, c.Accept("carol", "phone", false, after(5)))
+	require.NoError(t, c.Drop("alice", ConnectionLost, 0, after(20)))
+	require.NoError(t, c.Move("alice", Leg{"phone", "1"}, "", after(30)))
+	require.NoError(t, c.Move("alice", Leg{"laptop", "2"}, "", after(35)))
+	require.EqualValues(t, 15, c.Of("alice").EarlierS, "from the answer until she dropped out")
+
+	require.NoError(t, c.Leave("alice", "", 0, after(42)))
+	require.NoError(t, c.Invite("bob", invitees("alice"), time.Minute, after(50)))
+	require.NoError(t, c.Accept("alice", "phone", false, after(55)))
+	require.EqualValues(t, 27, c.Of("alice").EarlierS)
+
+	require.NoError(t, c.AddLink("alice", visitor("alice").Link, "", after(56)))
+	require.NoError(t, c.Leave("alice", "", 0, after(58)))
+	require.NoError(t, c.Join(visitor("alice"), after(70)))
+	require.EqualValues(t, 30, c.Of("alice").EarlierS)
+}

@@ -167,6 +167,7 @@ func (c *Call) joinAnew(i *Invitation, v Visitor, host bool, now time.Time) erro
 	}
 	next, shown := c.admitted(v, now), i.User != "" && i.Visible()
 	next.Round, next.Owner, next.KeptMuted = i.Round+1, next.Owner || i.Owner, i.KeptMuted && !host
+	next.EarlierS = c.secondsIn(i, now)
 	if *i = next; enters {
 		c.keepHost()
 		c.note(now)

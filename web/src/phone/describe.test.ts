@@ -9,6 +9,11 @@ const callWith = (own: Partial<Invitation>, more: Partial<Call> = {}) => ({
 }) as Call
 
 describe('a call in words', () => {
+  it('counts the time before the user came back', () => {
+    const own = { state: 'accepted' as const, earlier_s: 15, decided_at: at(40), left_at: at(52) }
+    expect(summary(callWith(own), 'bob')).toBe('Incoming · 0:27')
+  })
+
   it('says that a host has removed the user, at once and later', () => {
     const record = callWith({ state: 'accepted', removed: true, decided_at: at(20), left_at: at(95) })
     expect(endText({ reason: 'removed', record, error: new ApiError('removed', 'removed') }, 'bob')).toBe('A host has removed you from the call.')

@@ -40,7 +40,7 @@ export function clock(seconds: number): string {
 /** Returns for how many seconds somebody was in a call, once they have left it. */
 export function secondsIn(call: Call, i: Invitation | undefined): number | undefined {
   if (!call.answered_at || i?.state !== 'accepted' || !i.left_at) return undefined
-  return Math.max(0, Date.parse(i.left_at) - Math.max(Date.parse(call.answered_at), Date.parse(i.decided_at ?? call.answered_at))) / 1000
+  return (i.earlier_s ?? 0) + Math.max(0, Date.parse(i.left_at) - Math.max(Date.parse(call.answered_at), Date.parse(i.decided_at ?? call.answered_at))) / 1000
 }
 
 const unanswered: Record<string, string> = { missed: t('No answer'), declined: t('Declined'), busy: t('Busy'), cancelled: t('Cancelled') }
