@@ -966,6 +966,8 @@ export interface components {
             rings_until?: components["schemas"]["Time"];
             decided_at?: components["schemas"]["Time"];
             left_at?: components["schemas"]["Time"];
+            /** @description The seconds that a user who came back had been in the call before. */
+            earlier_s?: number;
             /** @description Stands for the device that accepted. */
             device_tag?: string;
             /** @description That of the device, until the call ends. If it is not a device's own, the call has moved. */
