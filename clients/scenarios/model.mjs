@@ -211,6 +211,7 @@ export class Model {
   #checkStates(d, actions) {
     const unmutes = actions.some((a) => a.do === 'setMuted' && !a.muted)
     const returns = actions.some((a) => a.to === 'online')
+    const onlyMoves = actions.length > 0 && actions.every((a) => a.do === 'joinCall')
     const { states } = this.run.phones[d.phone]
     for (const state of states.slice(d.read)) {
       const leg = this.#legOf(d, state)
@@ -220,6 +221,8 @@ export class Model {
       if (!leg) continue
       assert.ok(state.call.muted || !partOf(state.call.record, d.user).kept_muted, `${d.name} is not muted although a host keeps it so`)
       assert.ok(state.call.muted || unmutes || d.mutedLeg !== leg, `${d.name} was unmuted`)
+      assert.ok(state.call.muted || !onlyMoves || d.lastLeg === leg, `${d.name} was unmuted by a move`)
+      d.lastLeg = leg
       d.mutedLeg = state.call.muted ? leg : undefined
     }
     d.read = states.length

@@ -101,7 +101,7 @@ public class Phone(
     public suspend fun join(code: String, name: String? = null, muted: Boolean = false): Unit =
         take({ session.dial(CurrentCall(Phase.JOINING, muted = muted)) }) { session.knock(it, code, name) }
 
-    /** Brings one of [PhoneState.joinable] to this device. By default the microphone begins muted, except in a call of two. */
+    /** Brings one of [PhoneState.joinable] to this device. By default the microphone begins muted. */
     public suspend fun joinCall(id: String, muted: Boolean? = null): Unit = take({ session.dialInto(id.lowercase(), muted) }) {
         it.ask(callPath(id.lowercase(), "accept"), mapOf("move" to true, "keep_other_calls" to true))
     }

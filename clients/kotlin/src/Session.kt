@@ -123,10 +123,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     }
 
     /** Is [dial] for a call that runs. */
-    suspend fun dialInto(id: String, muted: Boolean?): Line {
-        val record = calls[id]
-        return dial(CurrentCall(Phase.JOINING, record, muted = muted ?: (record == null || record.meeting || record.invitations.size > 2)), id)
-    }
+    suspend fun dialInto(id: String, muted: Boolean?): Line = dial(CurrentCall(Phase.JOINING, calls[id], muted = muted ?: true), id)
 
     /** Takes a call by a request, which returns null if the user has hung up before. */
     suspend fun take(line: Line, request: suspend (Line) -> Grant?) {

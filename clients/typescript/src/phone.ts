@@ -206,10 +206,9 @@ export class Phone {
     })
   }
 
-  /** Brings one of the joinable calls to this device. The microphone begins muted, except in a call of two. Throws ApiError. */
-  async joinCall(id: string, { muted }: { muted?: boolean } = {}): Promise<void> {
+  /** Brings one of the joinable calls to this device. By default the microphone begins muted. Throws ApiError. */
+  async joinCall(id: string, { muted = true }: { muted?: boolean } = {}): Promise<void> {
     const record = this.calls.get((id = id.toLowerCase()))
-    muted ??= !record || record.meeting === true || record.invitations.length > 2
     await this.take({ phase: 'joining', id, record, muted }, (line) =>
       this.mesh.request('POST', callPath(id, 'accept'), { query: { region: this.mesh.region }, body: { ...line.introduction, move: true, keep_other_calls: true }, once: true }))
   }

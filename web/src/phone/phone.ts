@@ -85,11 +85,9 @@ export class Phone {
     await this.begin(wanted, () => this.client.join(code))
   }
 
-  /** The camera begins off, and the microphone as the library says: the user may have turned them off on the other device. */
+  /** The camera and the microphone begin off: the user may have turned them off on the other device. */
   async joinCall({ id }: Call): Promise<void> {
-    const joined = this.begin({ cameraOn: false, microphoneOn: false }, () => this.client.joinCall(id))
-    this.line.want({ cameraOn: false, microphoneOn: this.client.state.call?.muted === false })
-    await joined
+    await this.begin({ cameraOn: false, microphoneOn: false }, () => this.client.joinCall(id))
   }
 
   async answer(camera: boolean, id?: string): Promise<void> {

@@ -213,12 +213,10 @@ final class Phone {
     return null;
   });
 
-  /// Brings one of [PhoneState.joinable] to this device. By default the microphone begins muted, except in a call of
-  /// two.
+  /// Brings one of [PhoneState.joinable] to this device. By default the microphone begins muted.
   Future<void> joinCall(String id, {bool? muted}) {
-    final record = _calls[id = id.toLowerCase()];
-    muted ??= record == null || record.meeting || record.invitations.length > 2;
-    return _take(.joining, id: id, muted: muted, (line) {
+    id = id.toLowerCase();
+    return _take(.joining, id: id, muted: muted ?? true, (line) {
       final body = {...line.introduction, 'move': true, 'keep_other_calls': true};
       return _mesh.request('POST', callPath(id, 'accept'), query: {'region': _mesh.region}, body: body, once: true);
     });
