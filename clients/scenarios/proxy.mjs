@@ -43,6 +43,7 @@ export class Proxy {
     const { down, far, losesAnswers, replaceOwnKey } = this.rules
     if (down) return res.destroy()
     if (far && req.url === '/readyz') return
+    if (this.rules.spoilsToken) req.headers.authorization = 'Bearer spoiled'
     let body = (await buffer(req)).toString()
     if (replaceOwnKey && req.method === 'POST') body = body.replace(/("public_key": ?")[\w-]+/, `$1${otherKey}`)
     const headers = Object.entries(req.headers).filter(([name]) => ['authorization', 'content-type', 'idempotency-key'].includes(name))

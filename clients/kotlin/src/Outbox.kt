@@ -14,6 +14,9 @@ internal class HangUp(val id: String?, val verb: String, val body: Map<String, A
 internal class Outbox(private val mesh: Mesh, private val user: () -> String, private val done: (Call?) -> Unit) {
     private var pending = emptyList<HangUp>()
 
+    /** The leaves whose token was refused. The mesh shows the user in those calls until it misses the device. */
+    private var refused = emptyList<HangUp>()
+
     /** Set while the phone runs. */
     private var slot: Slot? = null
     private var timer: Job? = null
@@ -44,7 +47,7 @@ internal class Outbox(private val mesh: Mesh, private val user: () -> String, pr
     suspend fun flush() = pending.map(::send).joinAll()
 
     /** Reports whether the user has ended their present part in a call, although the mesh does not show it yet. */
-    fun ends(call: Call, own: Invitation) = pending.any {
+    fun ends(call: Call, own: Invitation) = (pending + refused).any {
         when {
             own.state == Invitation.State.RINGING -> it.id == call.id && it.verb == "decline" && (it.body["round"] ?: own.round) == own.round
             it.body["dropped"] == true -> false
@@ -58,6 +61,7 @@ internal class Outbox(private val mesh: Mesh, private val user: () -> String, pr
             (hangUp.id ?: find(hangUp.body["leg"]))?.let { mesh.request(Request("POST", callPath(it, hangUp.verb), body = hangUp.body, token = hangUp.token), ::callIn) }
         } catch (e: ApiException) {
             if (e.isTemporary && e.code != ErrorCode.DATABASE_AWAY) return@launch retry() // Nodes ask the database only for a call that is over.
+            if (hangUp.verb == "leave" && e.code == ErrorCode.UNAUTHORIZED) refused = (refused + hangUp).takeLast(MAX_PENDING)
             null
         }
         failures = 0

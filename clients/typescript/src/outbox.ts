@@ -19,6 +19,8 @@ const maxPending = 100
 
 export class Outbox {
   private pending: HangUp[] = []
+  /** The leaves whose token was refused. The mesh shows the user in those calls until it misses the device. */
+  private refused: HangUp[] = []
   /** Set while the phone runs. */
   private slot?: Slot<HangUp[]>
   private timer?: ReturnType<typeof setTimeout>
@@ -57,7 +59,7 @@ export class Outbox {
 
   /** Reports whether the user has ended their present part in a call, although the mesh does not show it yet. */
   ends(call: Call, own: Invitation): boolean {
-    return this.pending.some(({ id, verb, body }) => {
+    return [...this.pending, ...this.refused].some(({ id, verb, body }) => {
       if (own.state === 'ringing') return id === call.id && verb === 'decline' && (body.round ?? own.round) === own.round
       return !body.dropped && (own.leg ? own.leg === body.leg : id === call.id && verb === 'leave')
     })
@@ -72,6 +74,7 @@ export class Outbox {
     } catch (err) {
       // Nodes ask the database only for a call that is over.
       if (isTemporary(err) && !hasCode(err, 'database_away')) return this.retry()
+      if (verb === 'leave' && hasCode(err, 'unauthorized')) this.refused = [hangUp, ...this.refused].slice(0, maxPending)
     }
     this.failures = 0
     this.keep(this.pending.filter((h) => h !== hangUp))

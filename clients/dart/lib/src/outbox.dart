@@ -34,6 +34,9 @@ final class Outbox {
   final void Function(Call? call) _done;
   List<HangUp> _pending = const [];
 
+  /// The leaves whose token was refused. The mesh shows the user in those calls until it misses the device.
+  List<HangUp> _refused = const [];
+
   /// Is set while the phone runs.
   Slot? _slot;
   Timer? _timer;
@@ -69,7 +72,7 @@ final class Outbox {
   Future<void> flush() => Future.wait(_pending.map(_send).toList());
 
   /// Whether the user has ended their present part in a call, although the mesh does not show it yet.
-  bool ends(Call call, Invitation own) => _pending.any((h) {
+  bool ends(Call call, Invitation own) => _pending.followedBy(_refused).any((h) {
     if (own.state == .ringing)
       return h.id == call.id && h.verb == 'decline' && (h.body['round'] ?? own.round) == own.round;
     if (h.body['dropped'] == true) return false;
@@ -86,6 +89,7 @@ final class Outbox {
     } on ApiException catch (error) {
       // Nodes ask the database only for a call that is over.
       if (error.isTemporary && error.code != .databaseAway) return _retry();
+      if (hangUp.verb == 'leave' && error.code == .unauthorized) _refused = [hangUp, ..._refused.take(_maxPending - 1)];
     }
     _failures = 0;
     _keep([..._pending.where((h) => h != hangUp)]);
