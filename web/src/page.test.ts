@@ -81,6 +81,7 @@ describe('problems', () => {
     ['the room is full', 'The call is full'],
     ['invalid token: token is expired', 'Your link has expired'],
     ['requested room does not exist', 'There is no such room'],
+    ['project shop has reached its limit of participants, 2 at once (limits.participants)', 'This service has reached a limit'],
     ['node is draining', 'The server is about to restart'],
   ])('has a message for "%s"', (message, title) => {
     // from livekit-client, and from /v1/edge or fetchRefusal

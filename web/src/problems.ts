@@ -98,6 +98,7 @@ export function joinProblem(err: unknown): Problem {
 
 /** Messages for rejections by a node, found by the text of its error. These texts are part of its API and do not change. */
 const refusals: [RegExp, Problem][] = [
+  [/has reached its limit/i, { title: t('This service has reached a limit'), text: t('Try again later, or ask its operator to raise the limit.') }],
   [/room is full/i, { title: t('The call is full'), text: t('Nobody else can join now. Try again when somebody has left, or ask the host to let more people in.') }],
   [/does not exist/i, { title: t('There is no such room'), text: t('Check the link, or ask the host to open the room.') }],
   [/draining|restart/i, { title: t('The server is about to restart'), text: t('It takes nobody in at the moment. Try again in a minute.') }],
