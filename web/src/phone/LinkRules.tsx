@@ -24,7 +24,7 @@ export function LinkRules({ link, state, onChange, onAddHosts }: { link: Link; s
         )
       })}
       <div className="option">
-        <span><small>{t('Co-hosts can start the meeting without you.')}</small></span>
+        <span><small>{t('Co-hosts can start the meeting without you.')} {t('Send them the link yourself.')}</small></span>
         <button type="button" className="button small" onClick={onAddHosts}>{t('Add co-hosts')}</button>
       </div>
     </div>
