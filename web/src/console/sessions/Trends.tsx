@@ -83,7 +83,8 @@ function Comparison({ route, overview, period }: { route: Route; overview: Overv
         ))}
       </div>
       <p className="console-hint">
-        “Was” is the figure of the {period} before. MOS runs from 1 to 4.5. Bad time is the share with a MOS under 3.1, or without a connection. A failed
+        {total.before.sessions > 0 && `“Was” is the figure of the ${period} before. `}
+        MOS runs from 1 to 4.5. Bad time is the share with a MOS under 3.1, or without a connection. A failed
         connection is an admitted join whose media never connected.
       </p>
     </>
