@@ -135,6 +135,7 @@ func (c *Call) AcceptOn(user string, leg Leg, prepared bool, now time.Time) erro
 		c.State, c.AnsweredAt = Active, now
 	}
 	c.settle("", 0, now)
+	c.ChangedAt = now // The answer has its own event.
 	return nil
 }
 
@@ -316,7 +317,24 @@ func (c *Call) end(outcome Outcome, cause Cause, now time.Time) {
 	c.State, c.Outcome, c.Cause, c.EndedAt = Ended, outcome, cause, now
 }
 
+// note counts a change. One that has the time of an answer would get no event, unless the call is a meeting.
 func (c *Call) note(now time.Time) {
+	if c.State == Active && !c.Meeting {
+		c.noteLater(now)
+	} else {
+		c.noteAt(now)
+	}
+}
+
+// noteLater notes a change at a time after the previous one. Events tells devices only of a change that is later than the last answer.
+func (c *Call) noteLater(now time.Time) {
+	if !now.After(c.ChangedAt) {
+		now = c.ChangedAt.Add(time.Millisecond)
+	}
+	c.noteAt(now)
+}
+
+func (c *Call) noteAt(now time.Time) {
 	c.reviewKeys()
 	c.Version++
 	c.ChangedAt, c.Quiet = now, 0

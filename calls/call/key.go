@@ -96,7 +96,7 @@ func (k *NewKey) Check() error {
 func (c *Call) SetPublicKey(user, key string, now time.Time) {
 	if i := c.Of(user); i != nil && key != "" && i.PublicKey != key && c.State != Ended {
 		i.PublicKey = key
-		c.note(now)
+		c.noteAt(latest(now, c.ChangedAt)) // It is a part of the change that brought the device in.
 	}
 }
 
@@ -206,14 +206,6 @@ func (c *Call) reviewKeys() {
 		c.Key.By, c.SealedKeys = "", nil
 		c.setEarlyKeys(nil)
 	}
-}
-
-// noteLater notes a change at a time after the previous one. Events tells devices only of a change that is later than the last answer.
-func (c *Call) noteLater(now time.Time) {
-	if !now.After(c.ChangedAt) {
-		now = c.ChangedAt.Add(time.Millisecond)
-	}
-	c.note(now)
 }
 
 // keys appends the fields of a call that this file is about.

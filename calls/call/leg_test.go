@@ -111,3 +111,21 @@ func TestEarlierTimeAddsUp(t *testing.T) {
 	require.NoError(t, c.Join(visitor("alice"), after(70)))
 	require.EqualValues(t, 30, c.Of("alice").EarlierS)
 }
+
+// Times are in milliseconds, so a change can have that of an answer.
+func TestChangeAtTheTimeOfAnAnswerIsAnnounced(t *testing.T) {
+	for name, change := range map[string]func(*Call) error{
+		"leave":   func(c *Call) error { return c.Leave("alice", "", 0, at(1)) },
+		"drop":    func(c *Call) error { return c.Drop("alice", ConnectionLost, 0, at(1)) },
+		"decline": func(c *Call) error { return c.Decline("carol", 0, at(1)) },
+		"invite":  func(c *Call) error { return c.Invite("alice", invitees("dora"), time.Minute, at(1)) },
+		"mute":    func(c *Call) error { return c.Mute("alice", nil, true, at(1)) },
+	} {
+		c := start(t, "bob", "carol")
+		require.NoError(t, c.AcceptOn("bob", Leg{"phone", "1"}, false, at(1)))
+		c.SetPublicKey("bob", "key", at(1))
+		require.Len(t, c.Events("bob"), 1, "the answer needs no update")
+		require.NoError(t, change(c))
+		require.Len(t, c.Events("bob"), 2, name)
+	}
+}
