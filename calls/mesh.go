@@ -49,7 +49,7 @@ type request struct {
 	WaitMs   int64          `json:"wait_ms,omitempty"` // It is how long the asker waits for the database, or 0 if it does not say.
 	Erase    string         `json:"erase,omitempty"`   // It is a user.
 	Logged   *logQuery      `json:"logged,omitempty"`
-	Room     *roomNews      `json:"room,omitempty"` // Release fc90cf29 ignores it.
+	Refusal  *roomNews      `json:"refusal,omitempty"` // Release fc90cf29 ignores it.
 
 	// The others are for the home of a user.
 	Query    *query     `json:"query,omitempty"`
@@ -237,9 +237,9 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		*a, err = s.forget(ctx, r.Erase)
 	case r.Logged != nil:
 		a.Unlogged = !s.hasLogged(ctx, r.Logged)
-	case r.Room != nil:
+	case r.Refusal != nil:
 		s.mu.Lock()
-		s.passRoomNewsLocked(r.Room)
+		s.passRoomNewsLocked(r.Refusal)
 		s.mu.Unlock()
 	case r.Query != nil:
 		a.Standings = s.answerQuery(peer, r.Query)

@@ -27,6 +27,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add(ring, `{"command":{"call":"1","verb":"accept","user":"bob"}}`)
 	f.Add(ring, `{"command":{"call":"1","verb":"invite","user":"alice","to":[{"user":""},{"user":""}]}}`)
 	f.Add(`{"calls":[null,{"id":"1","state":"ended","invitations":[{},{}]}],"users":[null,{}],"sessions":[{}],"stored":["1"]}`, `{"erase":"bob"}`)
+	f.Add(ring, `{"refusal":{"call":"1","identity":"bob","refused":"limit_reached"}}`)
 	f.Add(ring, `{"receipts":[{"event":"1:ring","user":"bob"}],"room":{"call":"1"}}`)
 	f.Add(`{"interest":{"user":"bob","devices":["1"],"first":true,"watches":true,"settings":{"id":"bob"}},"standing":{"id":"bob","erased":true}}`, ring)
 	f.Add(ring, `{"query":{"users":["bob",""],"live":true,"ended":-1,"caller":"bob","rings":-1,"after":{}}}`)

@@ -37,7 +37,7 @@ func (s *Service) Refused(ctx context.Context, c *token.Claims, why call.Cause) 
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()
-	_, _ = s.ask(ctx, node, &request{Room: &roomNews{Call: id, Identity: string(c.Identity), Refused: why}}) // Without it, the user is just missing.
+	_, _ = s.ask(ctx, node, &request{Refusal: &roomNews{Call: id, Identity: string(c.Identity), Refused: why}}) // Without it, the user is just missing.
 }
 
 // failureLocked returns why a call that ends now has failed, or "". e still has the record from before the end.
