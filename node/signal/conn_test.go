@@ -510,3 +510,15 @@ func TestPatientClientGetsBothPongsAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// The Go SDK sends such a leave before a full reconnect, and closes for good at a reply.
+func TestLeaveWithoutAReasonGetsNoReply(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		c, s, _ := newFixture(t).join(t)
+		c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Leave{Leave: &livekit.LeaveRequest{}}})
+		require.Equal(t, LeaveUnknown, s.next(t))
+		_, _, err := c.read()
+		require.Equal(t, websocket.StatusNormalClosure, websocket.CloseStatus(err))
+		require.NoError(t, s.waitClosed(t))
+	})
+}

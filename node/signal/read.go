@@ -47,7 +47,10 @@ func (c *Conn) readLoop(s Session) {
 			return
 		}
 		if leaves {
-			c.SendLeave(LeaveClientInitiated, ActionDisconnect)
+			// The Go SDK leaves without a reason before a full reconnect, which a reply would cancel.
+			if LeaveReason(req.GetLeave().GetReason()) != LeaveUnknown {
+				c.SendLeave(LeaveClientInitiated, ActionDisconnect)
+			}
 			c.Close(CloseNormal, "")
 			return
 		}
