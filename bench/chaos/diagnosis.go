@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/verdict"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -62,19 +63,21 @@ func (n *node) fetchDiagnosis(ctx context.Context, room string) ([]verdict.Verdi
 	return report.Verdicts, report.Sessions, err
 }
 
-// diagnose adds what the mesh says of each trial, and returns where that is wrong.
-func (r *run) diagnose(ctx context.Context, trials []Trial) (violations []string) {
-	for _, t := range trials {
-		d := t.Diagnosis
-		err := until(ctx, wholeWithin, func() (err error) {
-			d.Verdicts, d.Timelines, err = r.nodes[0].fetchDiagnosis(ctx, d.Room)
-			return err
-		})
+// diagnose adds what the mesh says of each trial. The trials from an error on have no Diagnosis.
+func (r *run) diagnose(ctx context.Context, trials []Trial) error {
+	err := wait.Sleep(ctx, storedAfter)
+	for i := range trials {
+		if d := trials[i].Diagnosis; err == nil {
+			err = until(ctx, wholeWithin, func() (err error) {
+				d.Verdicts, d.Timelines, err = r.nodes[0].fetchDiagnosis(ctx, d.Room)
+				return err
+			})
+		}
 		if err != nil {
-			return []string{err.Error()}
+			trials[i].Diagnosis = nil
 		}
 	}
-	return scoreOf(trials).violations()
+	return err
 }
 
 // explain returns the verdict on the sender or the receiver that covers most of an outage. It returns nil if all of them together leave out

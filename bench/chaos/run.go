@@ -50,7 +50,14 @@ func Run(ctx context.Context, cfg Config, progress func(done, total int, t Trial
 	if err := cfg.Validate(); err != nil {
 		return report, err
 	}
-	err = withMesh(ctx, cfg, cfg.topology(), func(ctx context.Context, r *run) error { return r.trials(ctx, &report, progress) })
+	err = withMesh(ctx, cfg, cfg.topology(), func(ctx context.Context, r *run) error {
+		err := r.trials(ctx, &report, progress)
+		if r.Diagnose { // also after a trial that could not be made
+			err = errors.Join(err, r.diagnose(ctx, report.Trials))
+			report.Violations = append(report.Violations, scoreOf(report.Trials).violations()...)
+		}
+		return err
+	})
 	return report, err
 }
 
@@ -103,9 +110,6 @@ func (r *run) trials(ctx context.Context, report *Report, progress func(done, to
 	}
 	if !r.Peer {
 		report.Beside, report.Violations = r.conclude(ctx)
-	}
-	if r.Diagnose && wait.For(ctx, storedAfter) {
-		report.Violations = append(report.Violations, r.diagnose(ctx, report.Trials)...)
 	}
 	return ctx.Err()
 }
