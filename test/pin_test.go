@@ -420,7 +420,8 @@ func TestNodeThatLearnsOfAPinTooLateGetsNothing(t *testing.T) {
 // Without a quorum no room has an entry, and the nodes of a room find each other.
 func TestPinHoldsWithoutAQuorum(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		nodes := startPinMesh(t, nil, "af-south", "ap-south", "ca-east", "eu-west", "eu-central", "us-east")
+		fiveFixed := func(c *node.Config) { c.Ephemeral = c.Region == "us-east" } // Of six fixed nodes, any five may vote.
+		nodes := startPinMesh(t, fiveFixed, "af-south", "ap-south", "ca-east", "eu-west", "eu-central", "us-east")
 		time.Sleep(30 * time.Second)
 		west, central, us := nodes[3], nodes[4], nodes[5]
 		kill(t, nodes[:3]...)
