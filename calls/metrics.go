@@ -84,7 +84,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 	for _, o := range call.Outcomes {
 		m.ended.WithLabelValues(string(o))
 	}
-	for _, c := range []call.Cause{call.NotConnected, call.ConnectionLost, call.Suspended, call.LimitReached, call.JoinRefused, call.NodeFailed} {
+	for _, c := range []call.Cause{call.NotConnected, call.ConnectionLost, call.Suspended, call.LimitReached, call.JoinRefused, call.NodeFailed, call.NodesLost} {
 		m.failed.WithLabelValues(string(c))
 	}
 	for _, service := range push.Services {

@@ -175,7 +175,9 @@ func (s *Service) endLeftover(ctx context.Context, id string) {
 	if head, _ := s.head(l.version); !changed && c.State == call.Ended && (head.Final || stored.Revision() != own.Revision()) {
 		return // Its webhooks are safe, or another node has ended it.
 	}
+	before := call.Record{Call: c}
 	c.End(call.Failed, call.NodesLost, c.ChangedAt)
+	s.metrics.count(&call.Record{Call: c}, &before)
 	s.overruleLocked(&c, max(own.Epoch, stored.Epoch), notes{Safe: l.Safe})
 }
 

@@ -81,6 +81,21 @@ func TestCallFailsAtAFullNode(t *testing.T) {
 	})
 }
 
+func TestCallOfAMeshThatWasDownIsCounted(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		require.Eventually(t, func() bool { return n.asUser(t, "bob", "PUT", "/v1/users/me", "").ID != "" }, patience(t), 100*time.Millisecond)
+		c := n.asUser(t, "alice", "POST", "/v1/calls", `{"to":["bob"]}`)
+		n.asUser(t, "bob", "POST", "/v1/calls/"+c.ID+"/accept", "")
+		n.stop()
+		time.Sleep(3 * time.Minute)
+		n = runNode(t, n.cfg)
+		time.Sleep(30 * time.Second)
+		require.Equal(t, "failed nodes_lost", n.asUser(t, "bob", "GET", "/v1/calls/"+c.ID, "").end())
+		require.EqualValues(t, 1, n.metric(t, `meridian_calls_failed_total{cause="nodes_lost"}`))
+	})
+}
+
 func TestCallFailsWithTheNodeOfAUser(t *testing.T) {
 	for name, decider := range map[string]int{"another node decides the call": 0, "that node decides the call": 1} {
 		t.Run(name, func(t *testing.T) {
