@@ -40,6 +40,10 @@ const (
 	// announceTime is how long an ephemeral node drains at least, for gossip to tell it which others do. A scale-in stops several at once, and
 	// they would leave their webhooks, calls and usage with each other.
 	announceTime = 3 * time.Second
+
+	// The node with the database waits noticeTime to learn that the whole mesh stops, and then up to lastWritesTime for the others.
+	noticeTime     = time.Second
+	lastWritesTime = 5 * time.Second
 )
 
 // drain is the progress of the node's drain.
@@ -121,6 +125,7 @@ func (n *Node) drainBeforeStop() {
 	if !n.drainStatus().Draining {
 		n.startDrain(n.cfg.DrainDeadline)
 	}
+	defer n.stopLast(time.Now())
 	defer n.handOverSeat(time.Now().Add(seatTimeout))
 	for {
 		s := n.drainStatus()
@@ -134,6 +139,21 @@ func (n *Node) drainBeforeStop() {
 			}
 			return // the remaining clients are told to reconnect when signalling shuts down
 		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// stopLast keeps the database of this node reachable while all other nodes stop, so that they can write their last timelines.
+func (n *Node) stopLast(began time.Time) {
+	hasClients := func(m mesh.NodeInfo) bool {
+		return m.ID != n.cfg.ID && m.Load.Participants > 0 && n.cluster.Alive(m.ID)
+	}
+	if n.calls.SessionsNode() != n.cfg.ID || !slices.ContainsFunc(n.gossip.Members(), hasClients) {
+		return
+	}
+	time.Sleep(noticeTime - time.Since(began))
+	deadline := time.Now().Add(lastWritesTime)
+	for time.Now().Before(deadline) && n.drainStatus().Refuges == 0 && slices.ContainsFunc(n.cluster.Others(), n.cluster.Alive) {
 		time.Sleep(20 * time.Millisecond)
 	}
 }

@@ -178,6 +178,32 @@ func TestNodeThatStopsWritesItsTimelines(t *testing.T) {
 	})
 }
 
+func TestMeshThatStopsAtOnceKeepsItsTimelines(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "ap-south", "eu-west", "us-east")
+		join(t, nodes[1], "standup", "alice", personOptions{silent: true})
+		join(t, nodes[2], "standup", "bob", personOptions{silent: true})
+		time.Sleep(8 * time.Second)
+		stoppedAt := time.Now()
+		var stopping sync.WaitGroup
+		for _, n := range nodes {
+			stopping.Go(n.stop)
+			time.Sleep(200 * time.Millisecond)
+		}
+		stopping.Wait()
+		for i, n := range nodes {
+			nodes[i] = runNode(t, n.cfg)
+		}
+		time.Sleep(15 * time.Second)
+		got := nodes[0].storedTimelines(t, "standup")
+		require.Len(t, got, 2)
+		for who, s := range got {
+			require.NotEmpty(t, s.Reason, who)
+			require.True(t, s.Until.After(stoppedAt), who)
+		}
+	})
+}
+
 func TestWHIPAndWHEPClientsHaveTimelines(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		n := startMesh(t, "us-east")[0]
