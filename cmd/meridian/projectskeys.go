@@ -53,8 +53,9 @@ func projectKeysWithdrawCommand(o *projectsOptions) *cobra.Command {
 		Use:        "withdraw KEY",
 		SuggestFor: []string{"remove", "rm", "delete", "revoke"},
 		Short:      "End an API key, and with it the tokens that it has signed",
-		Long:       "The key names its project. A key that a webhook names cannot be withdrawn, and a key of the configuration files is removed there.",
-		Example:    "  meridian projects keys withdraw mpk_shop_7hQk2mXw9TzB",
+		Long: `The key names its project. A key that a webhook names cannot be withdrawn, and a key of the configuration files is removed there.
+Webhooks that name no key are signed with the project's first: let their receivers accept the next one before you withdraw it.`,
+		Example: "  meridian projects keys withdraw mpk_shop_7hQk2mXw9TzB",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := token.ProjectOf(args[0])
 			if err := o.ask(cmd.Context(), http.MethodDelete, "/"+id.String()+"/keys/"+url.PathEscape(args[0]), nil, nil); err != nil {
