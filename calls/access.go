@@ -131,6 +131,22 @@ func (s *Service) Expels(c *token.Claims, identity mesh.Identity) (out, ended bo
 	return err != nil && !errors.Is(err, call.ErrUnanswered) && !errors.Is(err, errForgotten), errors.Is(err, call.ErrEnded)
 }
 
+// Moved reports whether the user of a participant is in the call on another device. It does not block.
+func (s *Service) Moved(c *token.Claims, identity mesh.Identity) bool {
+	id, ok := callOf(c.Grant.Room)
+	if s = s.Of(c.Project); !ok || s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.calls[id]
+	if e == nil {
+		return false
+	}
+	i := e.record.Of(bearerOf(c, identity).User)
+	return i != nil && i.In() && i.Identity != string(identity)
+}
+
 // judge decides by what this node knows now.
 func (s *Service) judge(id string, b call.Bearer, use token.Use) error {
 	s.mu.Lock()

@@ -117,6 +117,8 @@ func (n *Node) suspended(id mesh.Project) bool {
 	return n.projects.Current().Of(id).State != project.Active
 }
 
+func (n *Node) replaced(req *signal.JoinRequest) bool { return n.calls.Moved(req.Claims, req.Identity) }
+
 // expels is localroom.Deps.Expels.
 func (n *Node) expels(req *signal.JoinRequest) (signal.LeaveReason, bool) {
 	if n.suspended(req.Room.Project()) {

@@ -51,10 +51,10 @@ func (n *Node) Check(ctx context.Context, req signal.JoinRequest) error {
 func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (_ signal.Session, err error) {
 	defer func() { n.noteRefusalInCall(ctx, &req, err) }()
 	if err := n.passGate(ctx, &req); err != nil {
-		return nil, err
+		return nil, n.noteRefusal(&req, err)
 	}
 	if err := n.keepInside(ctx, &req); err != nil {
-		return nil, err
+		return nil, n.noteRefusal(&req, err)
 	}
 	if err := n.allowJoin(ctx, req); err != nil {
 		return nil, err
@@ -73,10 +73,10 @@ func (n *Node) Join(ctx context.Context, req signal.JoinRequest) (_ signal.Sessi
 		}
 	}
 	if n.drain.active.Load() { // a resume too: the session may be on the node this client was forwarded to
-		return nil, n.redirect(ctx, req)
+		return nil, n.noteRefusal(&req, n.redirect(ctx, req))
 	}
 	if err := n.passOnIfFull(ctx, req); err != nil {
-		return nil, err
+		return nil, n.noteRefusal(&req, err)
 	}
 	if s, err := n.rooms.TakeOver(ctx, req); err != nil {
 		if dismissed, ok := errors.AsType[*localroom.DismissedError](err); ok {

@@ -60,7 +60,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	n.rooms.Use(localroom.Deps{
 		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.apiKeys, ICEServers: n.iceServers, Left: n.turn.Revoke,
 		Seated: n.holdParticipant, Expels: n.expels, Silences: n.silences, Measured: n.rateCall, Outcome: n.health.Outcome, Learn: n.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
-		Way: n.way, CPUTime: n.cpuTimeEach, Timeline: n.openTimeline, Noted: n.noteInCall, Suspended: n.suspended,
+		Way: n.way, CPUTime: n.cpuTimeEach, Timeline: n.openTimeline, Noted: n.noteInCall, Suspended: n.suspended, Replaced: n.replaced,
 	})
 	return nil
 }

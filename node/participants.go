@@ -13,7 +13,7 @@ import (
 
 // admit applies the node's rules for new participants of any kind, and calls join if they let one in.
 func (n *Node) admit(ctx context.Context, req *signal.JoinRequest, join func() error) (err error) {
-	defer func() { n.noteRefusal(req, err) }()
+	defer func() { err = n.noteRefusal(req, err) }()
 	release, err := n.quota.Take(ctx, n.placesFor(req)...) // first, so that a refused join takes no turn from another project
 	if err != nil {
 		return joinRefusal(err)
@@ -56,7 +56,7 @@ func (e entrance) Enter(ctx context.Context, r participant.Request, p participan
 		return nil, err
 	}
 	if err := e.n.refuseIfFull(req); err != nil {
-		return nil, err
+		return nil, e.n.noteRefusal(&req, err)
 	}
 	err = e.n.admit(ctx, &req, func() (err error) {
 		seat, err = e.n.rooms.Enter(ctx, req, p)

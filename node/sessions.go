@@ -101,11 +101,14 @@ func (n *Node) markAbandoned(legs []session.Part) {
 	}
 }
 
-// noteRefusal keeps a refused join as a session. Timelines follow the pin of an open room, so none is kept for a pinned room that is not open.
-func (n *Node) noteRefusal(req *signal.JoinRequest, err error) {
-	if refused, ok := errors.AsType[*signal.RefusedError](err); ok && n.pinOf(req.Room).Within(req.RoomConfig.Regions) {
-		n.rooms.NoteRefusal(req, refused.Text)
+// noteRefusal keeps a join as a session if err refuses it, and returns err. A join whose pin is invalid is not kept, because no region may store it.
+func (n *Node) noteRefusal(req *signal.JoinRequest, err error) error {
+	if refused, ok := errors.AsType[*signal.RefusedError](err); ok && !req.Reconnect {
+		if pin, invalid := n.pinFor(req.Room, req.RoomConfig.Regions); invalid == nil {
+			n.rooms.NoteRefusal(req, pin, refused.Text)
+		}
 	}
+	return err
 }
 
 // storesInside is journal.Deps.Inside.

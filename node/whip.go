@@ -48,7 +48,7 @@ var (
 func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
 	req, err := n.signal.Admit(r)
 	if err == nil && r.Method == http.MethodPost { // The other methods belong to a running session.
-		err = n.passGate(r.Context(), &req)
+		err = n.noteRefusal(&req, n.passGate(r.Context(), &req))
 	}
 	if err == nil {
 		err = n.keepInside(r.Context(), &req)
@@ -141,7 +141,7 @@ func (p whipParticipant) ICEServers() (out []whip.ICEServer) {
 // Join implements whip.Guest.
 func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) (whip.Participant, error) {
 	if err := g.node.refuseIfFull(g.req); err != nil {
-		return nil, whipRefusal(err)
+		return nil, whipRefusal(g.node.noteRefusal(&g.req, err))
 	}
 	terms := localroom.PeerTerms{Watch: g.watch}
 	for _, m := range media {

@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
+	"github.com/meridian-sfu/meridian/node"
 )
 
 // diagnosis asks a route below /v1/sessions as the operator.
@@ -106,6 +107,43 @@ func TestDiagnosisOfRefusedJoins(t *testing.T) {
 	})
 }
 
+// A full node's refusal is kept too, unless the room would be pinned away from the database.
+func TestDiagnosisOfAFullMesh(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startProjectMesh(t, func(c *node.Config) { c.Limits.Participants = 1 }, "eu-west", "us-east")
+		keeper, us := nodes[0], nodes[1]
+		join(t, keeper, "one", "alice", personOptions{silent: true})
+		join(t, us, "two", "bob", personOptions{silent: true})
+		time.Sleep(5 * time.Second)
+		for room, pin := range map[string]string{"free": "", "inside": "eu-west,us-east", "outside": "us-east"} {
+			us.refusesJoin(t, pinnedToken(t, room, "carol", pin), http.StatusServiceUnavailable)
+		}
+		time.Sleep(5 * time.Second)
+		for _, room := range []string{"free", "inside"} {
+			require.Equal(t, []string{"refused: carol was refused: this node is full (limits.participants): try again later"},
+				verdictTexts(diagnosis[report.Room](t, keeper, "/report?room="+room)))
+		}
+		require.Len(t, diagnosis[report.List](t, keeper, "?user=carol").Sessions, 2)
+	})
+}
+
+func TestDiagnosisOfACallThatMoves(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		require.Eventually(t, func() bool { return eu.asUser(t, "bob", "PUT", "/v1/users/me", "").ID != "" }, patience(t), 100*time.Millisecond)
+		c := us.asUser(t, "alice", "POST", "/v1/calls", `{"to":["bob"]}`)
+		joinWith(t, us, c.Token, "alice", personOptions{silent: true})
+		for _, body := range []string{`{"device":"laptop","leg":"1"}`, `{"device":"phone","leg":"2","move":true}`} {
+			joinWith(t, eu, eu.asUser(t, "bob", "POST", "/v1/calls/"+c.ID+"/accept", body).Token, "bob", personOptions{silent: true})
+			time.Sleep(5 * time.Second)
+		}
+		bob := diagnosis[report.List](t, us, "?user=bob").Sessions
+		require.Len(t, bob, 2)
+		require.Equal(t, session.Replaced, bob[1].Reason)
+	})
+}
+
 // A timeline says that it was the server which muted a participant, and that its project was suspended.
 func TestDiagnosisSaysWhoDidIt(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
@@ -143,6 +181,10 @@ func TestDiagnosisOfAPartition(t *testing.T) {
 		require.EqualValues(t, "link", got.Verdicts[0].Cause)
 		require.WithinDuration(t, from, got.Verdicts[0].From, 5*time.Second)
 		require.WithinRange(t, got.Verdicts[0].To, to, to.Add(10*time.Second))
+		require.Len(t, got.Sessions, 2)
+		for _, s := range got.Sessions {
+			require.InDelta(t, 30_000, s.Totals.BadMs, 10_000, s.Identity)
+		}
 	})
 }
 

@@ -40,6 +40,8 @@ type Leg struct {
 	NodeFailed bool `json:"node_failed,omitempty"`
 	// Limited says that the project's bit rate limit paused video at some time.
 	Limited bool `json:"limited,omitempty"`
+	// Pin is the one that the room would have had, for a join that did not open it. It is not stored.
+	Pin mesh.Pin `json:"-"`
 	// Revision counts the changes. Of two copies the one with the higher revision is the later.
 	Revision int64 `json:"revision"`
 }
@@ -52,7 +54,7 @@ const (
 	Left           Reason = "left"            // The client said that it leaves.
 	ConnectionLost Reason = "connection_lost" // The client went silent, and did not resume in time.
 	NeverConnected Reason = "never_connected" // Its signalling worked, but its media never did.
-	Replaced       Reason = "replaced"        // The same identity joined again.
+	Replaced       Reason = "replaced"        // The same identity joined again, or the call moved to another device.
 	Removed        Reason = "removed"         // A host or the server API removed it.
 	RoomEnded      Reason = "room_ended"
 	Suspended      Reason = "suspended" // The operator has suspended or deleted its project.

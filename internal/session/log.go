@@ -48,6 +48,25 @@ func (l *Log) Sample(s Sample) {
 	})
 }
 
+// Totals returns the totals so far.
+func (l *Log) Totals() Totals {
+	if l == nil {
+		return Totals{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leg.Totals
+}
+
+// BadSince makes all that was measured since an earlier result of Totals count as bad, with the score 1. The samples stay as they are.
+func (l *Log) BadSince(earlier Totals, now time.Time) {
+	l.write(now, func() {
+		t := &l.leg.Totals
+		span := t.MeasuredMs - earlier.MeasuredMs
+		t.BadMs, t.Score = max(t.BadMs, earlier.BadMs+span), min(t.Score, earlier.Score+float64(span))
+	})
+}
+
 // Event adds an event.
 func (l *Log) Event(e Event) {
 	e.At, e.Detail, e.LastedMs = exact(e.At), cut(e.Detail, maxTextBytes), min(max(e.LastedMs, 0), maxValue)

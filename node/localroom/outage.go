@@ -27,6 +27,8 @@ const (
 	failureMemory = time.Minute
 	// orphanedFor is longer than a room keeps the participants of a node that has restarted.
 	orphanedFor = 10 * time.Second
+	// mergeTime is longer than the two sides of a room need to merge after a partition.
+	mergeTime = 15 * time.Second
 	// clockSkew is allowed between the clocks of two nodes.
 	clockSkew = 2 * time.Second
 )
@@ -38,6 +40,16 @@ type outages struct {
 	latest  session.Event // It is the latest outage.
 	lost    failure       // It is the latest that was noted.
 	away    []failure     // noted failures of nodes that have not been heard again
+	cuts    []cut         // failures that may turn out to be partitions
+}
+
+// cut is the failure of a node that may have kept its clients, whose media this session then lacked.
+type cut struct {
+	failure
+	totals session.Totals // of the leg when the node was lost
+	goneAt time.Time      // the node was last found gone then
+	// elsewhere has the sources that came from other nodes when the node returned. Their senders may move back to it, but were not missing.
+	elsewhere map[mesh.SourceID]bool
 }
 
 // findOutages notes the outages that are over, and writes the samples that no outage can overlap any more. With last the leg ends.
@@ -47,6 +59,7 @@ func (s *Session) findOutages(now time.Time, last bool) {
 		s.followFormerNode(now, last)
 	}
 	s.followLostNodes(now, last)
+	s.followCuts(now)
 	if t.connectedAt.IsZero() || s.endpoint == nil {
 		return
 	}
@@ -160,6 +173,7 @@ func (s *Session) noteLostNode(node mesh.NodeID, heardAt time.Time) {
 		s.note(session.Event{At: heardAt, Kind: session.NodeLost, Detail: string(node)})
 		if !slices.ContainsFunc(t.outages.away, func(f failure) bool { return f.node == node }) {
 			t.outages.away = append(t.outages.away, t.outages.lost)
+			t.outages.cuts = append(t.outages.cuts, cut{failure: t.outages.lost, totals: t.log.Totals()})
 		}
 	}
 }
@@ -174,6 +188,41 @@ func (s *Session) followLostNodes(now time.Time, last bool) {
 		}
 		return over
 	})
+}
+
+// followCuts counts the time of a partition as bad, once the session receives somebody again who was on the other side throughout.
+func (s *Session) followCuts(now time.Time) {
+	t := &s.timeline
+	kept := t.outages.cuts[:0]
+	for _, c := range t.outages.cuts {
+		if s.room.rooms.deps.Cluster.Gone(c.node) {
+			c.goneAt, c.elsewhere = now, nil
+		} else if now.Sub(c.goneAt) > mergeTime {
+			continue
+		} else if s.receivesAgain(&c) {
+			t.log.BadSince(c.totals, now)
+			continue
+		}
+		kept = append(kept, c)
+	}
+	t.outages.cuts = kept
+}
+
+// receivesAgain reports whether the session has an unmuted source of a participant who has been on the node since before the cut.
+func (s *Session) receivesAgain(c *cut) bool {
+	if c.elsewhere == nil {
+		c.elsewhere = map[mesh.SourceID]bool{}
+	}
+	for id := range s.media {
+		switch p, source, ok := s.room.state.Publisher(id); {
+		case !ok:
+		case p.Node != c.node:
+			c.elsewhere[id] = true
+		case !source.Muted && !c.elsewhere[id] && p.JoinedAt.Before(c.heardAt):
+			return true
+		}
+	}
+	return false
 }
 
 // NodeFailed notes the failure of another node in the sessions of the rooms that had participants there, and in those that come from it. It does not block.

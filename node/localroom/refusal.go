@@ -27,7 +27,7 @@ func newRefusalLimits() refusalLimits {
 }
 
 // NoteRefusal writes the timeline of a join that was refused with a text. It does not block.
-func (g *Registry) NoteRefusal(req *signal.JoinRequest, text string) {
+func (g *Registry) NoteRefusal(req *signal.JoinRequest, pin mesh.Pin, text string) {
 	now := time.Now()
 	if g.deps.Timeline == nil || !g.refusals.ofPerson.Allow(sessionName{Room: req.Room, Identity: req.Identity}, 1, now) ||
 		!g.refusals.ofProject.Allow(req.Room.Project(), 1, now) {
@@ -36,5 +36,5 @@ func (g *Registry) NoteRefusal(req *signal.JoinRequest, text string) {
 	who := describe(req, &mesh.Participant{
 		ID: mesh.ParticipantID(mesh.NewID("PA_")), Identity: req.Identity, Name: req.Claims.Name, Kind: cmp.Or(req.Claims.Kind, "standard"),
 	})
-	g.deps.Timeline(session.Leg{Who: who, Node: g.cfg.Node, Region: g.cfg.Region, Began: now}).Refuse(now, text)
+	g.deps.Timeline(session.Leg{Who: who, Node: g.cfg.Node, Region: g.cfg.Region, Began: now, Pin: pin}).Refuse(now, text)
 }

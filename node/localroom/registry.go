@@ -57,6 +57,8 @@ type Deps struct {
 	Seated func(mesh.RoomName, mesh.Identity) (left func())
 	// Expels is called every second for each participant, and reports whether its token has ceased to hold. It must not block or keep req. It may be nil.
 	Expels func(req *signal.JoinRequest) (signal.LeaveReason, bool)
+	// Replaced reports whether another device of a participant's user has taken its place. It must not block or keep req. It may be nil.
+	Replaced func(req *signal.JoinRequest) bool
 	// Suspended reports whether a project is suspended or deleted. It must not block. It may be nil.
 	Suspended func(mesh.Project) bool
 	// Silences reports whether a participant may publish no sound. It is called like Expels, and for each new source. It may be nil.

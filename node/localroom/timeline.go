@@ -206,6 +206,9 @@ func (s *Session) reasonFor(reason signal.LeaveReason, now time.Time) session.Re
 	case signal.LeaveServerShutdown:
 		return session.NodeStopped
 	case signal.LeaveParticipantRemoved:
+		if replaced := s.room.rooms.deps.Replaced; replaced != nil && replaced(&s.req) {
+			return session.Replaced
+		}
 		return session.Removed
 	case signal.LeaveRoomDeleted, signal.LeaveRoomClosed:
 		if suspended := s.room.rooms.deps.Suspended; suspended != nil && suspended(s.room.name.Project()) {

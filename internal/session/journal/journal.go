@@ -93,7 +93,8 @@ func (j *Journal) Open(began session.Leg) *session.Log {
 	if len(j.queues) == 0 {
 		return nil
 	}
-	l := &leg{log: session.NewLog(began), who: began.Who, project: began.Room.Project(), pin: j.deps.Pin(began.Room)}
+	l := &leg{log: session.NewLog(began), who: began.Who, project: began.Room.Project(), pin: began.Pin}
+	l.narrow(j.deps.Pin(began.Room))
 	l.log.Ended = func() { j.collect(l) }
 	j.mu.Lock()
 	defer j.mu.Unlock()
