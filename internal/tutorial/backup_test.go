@@ -49,7 +49,7 @@ func TestBackup(t *testing.T) {
 	}
 	whole()
 
-	const backUp, restore, onlyDatabase = "How do I make a backup?", "How do I restore a whole mesh?", "How do I restore only the calls database?"
+	const backUp, restore, onlyDatabase = "Making a backup", "Restoring a whole mesh", "Restoring only the calls database"
 	r.follow(m.us.machine, backUp)
 	r.follow(m.eu.machine, backUp)
 
@@ -81,13 +81,13 @@ func TestBackup(t *testing.T) {
 	for _, s := range []*server{m.us, m.eu} {
 		old[s] = s.running()
 		require.NoError(t, os.Symlink(testneed.Meridian(t), filepath.Join(s.home, "meridian")))
-		r.follow(s.machine, "How do I upgrade?")
+		r.follow(s.machine, "Rolling upgrade")
 		m.together()
 		require.False(t, os.SameFile(old[s], s.running()), "the node runs the new program")
 	}
 	whole()
 	for _, s := range []*server{m.us, m.eu} {
-		r.follow(s.machine, "How do I go back to the previous release?")
+		r.follow(s.machine, "Rollback")
 		m.together()
 		require.True(t, os.SameFile(old[s], s.running()), "the node runs the old program")
 	}
@@ -110,7 +110,7 @@ func TestBackup(t *testing.T) {
 	m.us.run("lose the database", "systemctl stop meridian; rm -r /var/lib/meridian/calls; systemctl start meridian", "")
 	m.together()
 	m.us.until("the node says so", `meridian status --url "$NODE_URL"`, "…\n…the calls database is missing…\n…")
-	r.follow(m.us.machine, "What if the calls database is missing?")
+	r.follow(m.us.machine, "Missing calls database")
 	m.hasUser("alice", false)
 }
 
@@ -123,7 +123,7 @@ func TestMoveToPostgres(t *testing.T) {
 	m.eu.env = append(m.eu.env, "MERIDIAN_CALLS_DATABASE="+database)
 	m.eu.run("a running node is refused", "meridian calls copy --config /etc/meridian/meridian.yaml 2>&1 || echo refused", "…a node is running…\nrefused")
 
-	open(t, "backup.md", aboutPostgres).follow(m.eu.machine, "How do I move from SQLite to PostgreSQL?")
+	open(t, "backup.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
 
 	db, err := store.Open(t.Context(), store.Config{Postgres: database})
 	require.NoError(t, err)
