@@ -164,7 +164,9 @@ export class Model {
         if (this.#legOf(d)) this.#holders.set(this.#legOf(d), d)
         d.heldLeg = this.#state(d).call && (this.#legOf(d) ?? d.heldLeg) // After a reload without a network, a device has its call but no record of it.
       }
-      problem = still ? this.devices.map((d) => this.#disagreement(d)).find(Boolean) : 'the mesh does not stand still'
+      // The node that is asked here may lag behind the one whose answer was lost, and no device shows that answer.
+      const lags = this.calls.some((c) => this.devices.some((d) => this.run.proxies[d.name].lost.get(c.id) > c.version))
+      problem = still && !lags ? this.devices.map((d) => this.#disagreement(d)).find(Boolean) : 'the mesh does not stand still'
       return !problem
     }).catch((err) => assert.fail(`${problem ?? err.message}\nthe mesh has ${JSON.stringify(this.calls.map(({ id, state, invitations }) => ({ id, state, invitations })))}`))
     for (const { id, invitations } of this.calls) {

@@ -13,6 +13,8 @@ export class Proxy {
   rules = {}
   /** The edges that the phone is told of. */
   edges = []
+  /** By call: the latest version in an answer that the phone did not get. */
+  lost = new Map()
   #inboxes = new Set()
 
   static async to(node) {
@@ -49,7 +51,12 @@ export class Proxy {
     const headers = Object.entries(req.headers).filter(([name]) => ['authorization', 'content-type', 'idempotency-key'].includes(name))
     const answer = await fetch(new URL(req.url, this.node), { method: req.method, headers, body: body || undefined })
     let text = this.#replaceKey(await answer.text())
-    if (losesAnswers) return res.destroy()
+    if (losesAnswers) {
+      const json = text.includes('"invitations"') ? JSON.parse(text) : {}
+      const { id, version } = json.call ?? json
+      if (version > (this.lost.get(id) ?? 0)) this.lost.set(id, version)
+      return res.destroy()
+    }
     if (req.url.startsWith('/v1/edges')) text = JSON.stringify({ edges: this.edges, client: { network: `network of ${this.edges[0].http}` } })
     res.writeHead(answer.status, { 'content-type': answer.headers.get('content-type') ?? 'text/plain', connection: 'close' }).end(text)
   }
