@@ -195,11 +195,12 @@ func (s *Session) followCuts(now time.Time) {
 	t := &s.timeline
 	kept := t.outages.cuts[:0]
 	for _, c := range t.outages.cuts {
-		if s.room.rooms.deps.Cluster.Gone(c.node) {
+		switch {
+		case s.room.rooms.deps.Cluster.Gone(c.node):
 			c.goneAt, c.elsewhere = now, nil
-		} else if now.Sub(c.goneAt) > mergeTime {
+		case now.Sub(c.goneAt) > mergeTime:
 			continue
-		} else if s.receivesAgain(&c) {
+		case s.receivesAgain(&c):
 			t.log.BadSince(c.totals, now)
 			continue
 		}
