@@ -212,7 +212,8 @@ simulate: check-env ## check the guarantees under overlapping faults in virtual 
 verdicts: build web/node_modules/.package-lock.json ## check the verdicts on ten clean minutes and six faults of a call in browsers, and on the faults of 'make chaos'; about 30 minutes
 	@scripts/need chromium ffmpeg netns
 	bin/meridian bench verdicts --out bench/results/verdicts.json
-	bin/meridian chaos --diagnose --trials 2 --out bench/results/diagnosis.json
+	bin/meridian chaos --diagnose --trials 2 --out bench/results/diagnosis.json \
+		storm address pause kill vanish halves isolate one-way loss quorum full-disk slow-disk clock drain upgrade none
 
 fuzz: ## run every fuzz target for FUZZTIME, or those of the folders in FUZZ
 	scripts/fuzz $(FUZZTIME) $(FUZZ)
