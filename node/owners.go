@@ -126,7 +126,15 @@ func tombstoneOf(id mesh.RoomID) (key, tombstone string) {
 }
 
 // records adapts the records of package ownership to revocation.Table.
-type records struct{ table *ownership.Ownership }
+type records struct{ table recordTable }
+
+// recordTable is what records needs of an *ownership.Ownership.
+type recordTable interface {
+	CaughtUp() bool
+	Put(ctx context.Context, r ownership.Record) error
+	Record(key string) ownership.Record
+	Records() (all []ownership.Record, known bool, changed <-chan struct{})
+}
 
 // Update implements revocation.Table.
 func (r records) Update(ctx context.Context, key string, change func(string) (string, error)) error {
@@ -144,8 +152,10 @@ func (r records) Update(ctx context.Context, key string, change func(string) (st
 
 // Read implements revocation.Table.
 func (r records) Read(each func(key, data string)) (caughtUp bool, changed <-chan struct{}) {
+	// The channel has to predate CaughtUp, whose change it reports, and the records have to follow it.
+	_, _, changed = r.table.Records()
 	caughtUp = r.table.CaughtUp()
-	all, _, changed := r.table.Records()
+	all, _, _ := r.table.Records()
 	for _, record := range all {
 		each(record.Key, record.Data)
 	}
