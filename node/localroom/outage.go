@@ -39,7 +39,6 @@ type outages struct {
 	movedAt time.Time     // The client's address last changed then.
 	latest  session.Event // It is the latest outage.
 	lost    failure       // It is the latest that was noted.
-	away    []failure     // noted failures of nodes that have not been heard again
 	cuts    []cut         // failures that may turn out to be partitions
 }
 
@@ -48,6 +47,7 @@ type cut struct {
 	failure
 	totals session.Totals // of the leg when the node was lost
 	goneAt time.Time      // the node was last found gone then
+	noted  bool           // the timeline says how long the node was unreachable
 	// elsewhere has the sources that came from other nodes when the node returned. Their senders may move back to it, but were not missing.
 	elsewhere map[mesh.SourceID]bool
 }
@@ -58,8 +58,7 @@ func (s *Session) findOutages(now time.Time, last bool) {
 	if t.former != "" {
 		s.followFormerNode(now, last)
 	}
-	s.followLostNodes(now, last)
-	s.followCuts(now)
+	s.followCuts(now, last)
 	if t.connectedAt.IsZero() || s.endpoint == nil {
 		return
 	}
@@ -171,32 +170,25 @@ func (s *Session) noteLostNode(node mesh.NodeID, heardAt time.Time) {
 	if t := &s.timeline; t.open() && t.outages.lost != (failure{node, heardAt}) {
 		t.outages.lost = failure{node, heardAt}
 		s.note(session.Event{At: heardAt, Kind: session.NodeLost, Detail: string(node)})
-		if !slices.ContainsFunc(t.outages.away, func(f failure) bool { return f.node == node }) {
-			t.outages.away = append(t.outages.away, t.outages.lost)
+		if !slices.ContainsFunc(t.outages.cuts, func(c cut) bool { return c.node == node && !c.noted }) {
 			t.outages.cuts = append(t.outages.cuts, cut{failure: t.outages.lost, totals: t.log.Totals()})
 		}
 	}
 }
 
-// followLostNodes notes how long nodes were unreachable. Samples do not show that, because a room drops the participants of a lost node.
-func (s *Session) followLostNodes(now time.Time, last bool) {
-	o := &s.timeline.outages
-	o.away = slices.DeleteFunc(o.away, func(f failure) bool {
-		over := last || !s.room.rooms.deps.Cluster.Gone(f.node)
-		if over {
-			s.note(session.Event{At: f.heardAt, Kind: session.NodeUnreachable, Detail: string(f.node), LastedMs: milliseconds(now.Sub(f.heardAt))})
-		}
-		return over
-	})
-}
-
-// followCuts counts the time of a partition as bad, once the session receives somebody again who was on the other side throughout.
-func (s *Session) followCuts(now time.Time) {
+// followCuts notes how long nodes were unreachable, which samples do not show because a room drops the participants of a lost node. It counts
+// that time as bad once the session receives somebody again who was on the other side throughout.
+func (s *Session) followCuts(now time.Time, last bool) {
 	t := &s.timeline
 	kept := t.outages.cuts[:0]
 	for _, c := range t.outages.cuts {
+		gone := s.room.rooms.deps.Cluster.Gone(c.node)
+		if !c.noted && (last || !gone) {
+			c.noted = true
+			s.note(session.Event{At: c.heardAt, Kind: session.NodeUnreachable, Detail: string(c.node), LastedMs: milliseconds(now.Sub(c.heardAt))})
+		}
 		switch {
-		case s.room.rooms.deps.Cluster.Gone(c.node):
+		case gone:
 			c.goneAt, c.elsewhere = now, nil
 		case now.Sub(c.goneAt) > mergeTime:
 			continue
