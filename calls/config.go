@@ -90,7 +90,7 @@ type Deps struct {
 	Raft Raft
 	// Voters returns the number of Raft's voters, as far as this node knows. Nil: one.
 	Voters func() int
-	// OwnedRooms returns the rooms of all projects that this node owns. Nil: only the node of a call closes its room.
+	// OwnedRooms returns the rooms of all projects that this node owns, or inherits from a failed owner. Nil: only the node of a call closes its room.
 	OwnedRooms func() []mesh.RoomName
 
 	// Projects has the projects of the mesh. Nil: only the default one.

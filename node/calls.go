@@ -56,7 +56,7 @@ func (n *Node) ownedRoomNames() (names []mesh.RoomName) {
 			names = append(names, r.Room.Name)
 		}
 	}
-	return names
+	return append(names, n.directory.Orphans()...)
 }
 
 // callsDeps returns what the calls of a project need. Their names are plain, and get their project here.

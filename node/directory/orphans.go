@@ -96,19 +96,40 @@ func (d *Directory) unopenedLocked() (rooms []mesh.RoomName) {
 	return rooms
 }
 
-// adoptAll takes over the rooms whose home this node is.
-func (d *Directory) adoptAll(ctx context.Context, rooms []mesh.RoomName) {
+// Orphans returns the rooms of failed owners that this node will take over unless they return.
+func (d *Directory) Orphans() (rooms []mesh.RoomName) {
+	if !d.cluster.Quorum() {
+		return nil
+	}
+	d.mu.Lock()
+	if len(d.entries.gone) > 0 {
+		for name, owner := range d.entries.owner {
+			if _, gone := d.entries.gone[owner]; gone && !d.alive(owner) {
+				rooms = append(rooms, name)
+			}
+		}
+	}
+	d.mu.Unlock()
+	return d.homedHere(rooms)
+}
+
+// homedHere filters rooms in place for those whose home this node is.
+func (d *Directory) homedHere(rooms []mesh.RoomName) []mesh.RoomName {
 	if len(rooms) == 0 {
-		return
+		return nil
 	}
 	nodes := slices.DeleteFunc(slices.Clone(d.cluster.Live()), func(id mesh.NodeID) bool { return id != d.self && !d.alive(id) })
+	return slices.DeleteFunc(rooms, func(name mesh.RoomName) bool {
+		o, _ := d.deps.Owners.Lookup(name)
+		return !slices.Contains(cluster.HomesAmong(d.cluster.Among(pinOf(o), nodes), string(name), 1), d.self)
+	})
+}
+
+// adoptAll takes over the rooms whose home this node is.
+func (d *Directory) adoptAll(ctx context.Context, rooms []mesh.RoomName) {
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentAdoptions)
-	for _, name := range rooms {
-		o, _ := d.deps.Owners.Lookup(name)
-		if !slices.Contains(cluster.HomesAmong(d.cluster.Among(pinOf(o), nodes), string(name), 1), d.self) {
-			continue
-		}
+	for _, name := range d.homedHere(rooms) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()

@@ -16,7 +16,7 @@ import (
 const (
 	noticeWithin = 20 * time.Second // a node notices that its leader has stopped
 	endWithin    = 4 * time.Minute  // all that began has ended
-	closeWithin  = 90 * time.Second // a call's room closes after the call; an empty one whose owner is gone is first adopted, which takes up to 80 s
+	closeWithin  = 45 * time.Second // a call's room closes after the call
 )
 
 func (r *run) status(ctx context.Context, n *node) (s api.Status, ok bool) {
