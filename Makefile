@@ -144,9 +144,9 @@ test-sdks: build web/node_modules/.package-lock.json test/sdk/node_modules/.pack
 	rm -f web/test-results/sdks.jsonl
 	cd test/sdk && npm run --silent test && $(NO_NETNS) npm run --silent chaos
 
-conformance: test-sdks ## test LiveKit's SDKs, and write the results into docs/compatibility.md
+conformance: test-sdks ## test LiveKit's SDKs, and write the results into docs/apps/compatibility.md
 	node test/sdk/table.mjs >web/test-results/sdks.md
-	scripts/put-table sdks web/test-results/sdks.md docs/compatibility.md
+	scripts/put-table sdks web/test-results/sdks.md docs/apps/compatibility.md
 
 lint: check-env $(TOOLS)/$(GOLANGCI) $(TOOLS)/$(BUF) ## run golangci-lint (with gofumpt and the analyzers of go vet) and buf lint
 	GOGC=200 $(TOOLS)/$(GOLANGCI) run --build-tags long ./...
@@ -169,28 +169,28 @@ clips: ## generate the video and audio of bench/load (needs libvpx-dev and libop
 
 bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under the same load; about 5 minutes on an idle machine
 	scripts/bench-peers $(TOOLS)/$(PEER) bench/results
-	scripts/put-table bench-peers bench/results/table.md docs/performance.md
+	scripts/put-table bench-peers bench/results/table.md docs/planning/performance.md
 
 bench-audience: build $(TOOLS)/$(PEER) ## compare the largest audience of one room in Meridian and another server; about 10 minutes
 	bin/meridian bench audience --peer $(TOOLS)/$(PEER)
 	bin/meridian bench audience --peer $(TOOLS)/$(PEER) --media --hidden
 
-bench-edges: build ## replay the choice of edges, and replace its tables and picture in docs/edges.md; some seconds
+bench-edges: build ## replay the choice of edges, and replace its tables and picture in docs/operations/edges.md; some seconds
 	mkdir -p bench/results
 	bin/meridian bench edges --figure docs/images/edges.svg >bench/results/edges.md
-	scripts/put-table bench-edges bench/results/edges.md docs/edges.md
+	scripts/put-table bench-edges bench/results/edges.md docs/operations/edges.md
 
 bench-scenes: build $(TOOLS)/$(PEER) ## compare Meridian and another server for browsers with little bandwidth; about 6 minutes
 	@scripts/need chromium netns
 	mkdir -p bench/results
 	bin/meridian bench scenes --peer $(TOOLS)/$(PEER) --out bench/results/scenes.json >bench/results/scenes.md
-	scripts/put-table bench-scenes bench/results/scenes.md docs/performance.md
+	scripts/put-table bench-scenes bench/results/scenes.md docs/planning/performance.md
 	@cat bench/results/scenes.md
 
 bench-call: build $(TOOLS)/$(PEER) ## compare calls over bad paths through Meridian and another server; about an hour
 	@scripts/need chromium netns
 	scripts/bench-call $(TOOLS)/$(PEER) bench/results
-	scripts/put-table bench-call bench/results/call.md docs/performance.md
+	scripts/put-table bench-call bench/results/call.md docs/planning/performance.md
 
 bench-join: build $(TOOLS)/$(PEER) ## compare how soon people see each other through Meridian and another server; about 8 minutes
 	@scripts/need chromium netns
@@ -199,7 +199,7 @@ bench-join: build $(TOOLS)/$(PEER) ## compare how soon people see each other thr
 	bin/meridian bench join --peer $(TOOLS)/$(PEER) --rtt 100ms --rounds 1 --out bench/results/join-regions.json >/dev/null
 	bin/meridian bench join --peer $(TOOLS)/$(PEER) --rounds 1 --meetings 5 --people 3 --lines 720 --screen 1080 --stay 6s --out bench/results/join-weak.json >/dev/null
 	bin/meridian bench join --show bench/results/join.json bench/results/join-regions.json bench/results/join-weak.json >bench/results/join.md
-	scripts/put-table bench-join bench/results/join.md docs/performance.md
+	scripts/put-table bench-join bench/results/join.md docs/planning/performance.md
 
 chaos: build web/node_modules/.package-lock.json test/sdk/node_modules/.package-lock.json ## cause every fault 30 times under a running call, in browsers and in a native SDK; about four hours
 	@scripts/need chromium ffmpeg netns

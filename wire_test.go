@@ -32,7 +32,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/reference"
 )
 
-const wireDoc = "docs/wire.md"
+const wireDoc = "docs/reference/wire.md"
 
 // wireFiles are the schemas of all messages that nodes exchange on streams.
 var wireFiles = []protoreflect.FileDescriptor{

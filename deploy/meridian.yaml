@@ -39,7 +39,7 @@ http:                        # for clients, applications and scrapers
   listen: ""                 # default with tls: port 443, without: 7880
   url: ""                    # how clients reach this node, such as wss://us-east-1.example.org, or ws://{public}:7880 for the found address; default: the first of acme.domains, or this node's name in dns.zone
   tls:                       # browsers allow camera and microphone only on pages served over TLS
-    mode: acme               # acme: certificates from a certificate authority; files: your own; plain: a proxy in front does TLS (docs/proxies.md)
+    mode: acme               # acme: certificates from a certificate authority; files: your own; plain: a proxy in front does TLS (docs/operations/proxies.md)
     cert: ""                 # mode files: the certificate chain (PEM); reloaded when it changes
     key: ""                  # mode files: its key (PEM)
     redirect: ""             # address that redirects plain HTTP to https://; default with http-01: port 80, otherwise none
@@ -68,7 +68,7 @@ media:
   exclude: []                # without addresses: interfaces and networks of this machine that clients do not get, such as wg*, 10.8.0.0/16
   include_loopback: false    # offer 127.0.0.1 to clients; for development
 
-turn:                        # relays clients whose network allows only web traffic, on http.listen (docs/configure.md)
+turn:                        # relays clients whose network allows only web traffic, on http.listen (docs/operations/configure.md)
   enabled:                   # default: true unless http.tls.mode is plain
   host: ""                   # a name of this node only, if http.url leads to several; default: that of http.url
   udp_port: 0                # TURN over UDP as well, such as 443; 0: off
@@ -93,12 +93,12 @@ rooms:                       # defaults, which a room's own settings override
   speakers: 5                # heard at the same time; in rooms with more microphones, nodes exchange only the audio of likely speakers
   remote_unmute: false       # true: the server API may unmute participants' microphones and cameras; the same on all nodes
 
-# Receivers of all events of rooms, participants and tracks, signed as LiveKit signs them; the same on all nodes (docs/webhooks.md). An entry:
+# Receivers of all events of rooms, participants and tracks, signed as LiveKit signs them; the same on all nodes (docs/apps/webhooks.md). An entry:
 #   - url: https://app.example.org/hooks
 #     key: app               # the API key that signs; default: the first by name
 webhooks: []
 
-calls:                       # ringing, presence and history (docs/calls.md); the same on all nodes
+calls:                       # ringing, presence and history (docs/apps/calls.md); the same on all nodes
   database: ""               # postgres://user:password@host:5432/meridian; empty: an SQLite file in data_dir of one node
   database_node: ""          # the node with that file; empty: the mesh chooses one when it first needs it, and remembers it
   ring_for: 45s
@@ -107,7 +107,7 @@ calls:                       # ringing, presence and history (docs/calls.md); th
   directory: false           # users find strangers by name too, except those who show their presence to nobody
   keep_history: 90d          # calls and their quality; 0: for ever
   keep_users: 365d           # a user or device after its last use; 0: for ever
-  push:                      # for devices that are not connected (docs/push.md); Web Push and UnifiedPush need nothing
+  push:                      # for devices that are not connected (docs/apps/push.md); Web Push and UnifiedPush need nothing
     contact: ""              # an https URL or e-mail address at which push services reach you; empty: this node's URL
     web_push_key: ""         # private VAPID key in base64url; empty: one that the calls database keeps
     hosts: []                # of endpoints besides the known services, such as https://ntfy.example.org
@@ -129,7 +129,7 @@ auth:                        # how users of calls prove themselves, besides by a
     user_claim: sub          # the claim that is the user's ID
   demo_users: {}             # anybody may sign in as these, such as {alice: us-east}; for development
 
-recording:                   # docs/recording.md; the same on all nodes
+recording:                   # docs/apps/recording.md; the same on all nodes
   storage:                   # one that all nodes reach; without one, each node keeps its recordings in data_dir/recordings
     folder: ""
     key: ""                  # encrypts at rest: openssl rand -hex 32
@@ -171,14 +171,14 @@ log:
   level: info                # debug, info, warn, error
   format: text               # text or json
 
-audit:                       # a JSON line for each administrative action: who, what, when, from which address (docs/security.md)
+audit:                       # a JSON line for each administrative action: who, what, when, from which address (docs/operations/security.md)
   file: ""                   # path; reopened after rotation; empty: the node's log, with "msg":"audit"
 
-projects:                    # several applications on one mesh (docs/projects.md); the same on all nodes
+projects:                    # several applications on one mesh (docs/operations/projects.md); the same on all nodes
   seal_key: ""               # seals their secrets: openssl rand -hex 32; empty: there is only the project "default"
-  old_seal_key: ""           # also opens them, while the key is being replaced (docs/security.md)
+  old_seal_key: ""           # also opens them, while the key is being replaced (docs/operations/security.md)
 
-sessions:                    # a timeline of each participant's connection (docs/sessions.md); the same on all nodes, except otlp
+sessions:                    # a timeline of each participant's connection (docs/operations/sessions.md); the same on all nodes, except otlp
   store: true                # in the database of calls; false: no more are stored, and the stored ones expire
   keep: 7d
   database_region: ""        # where the PostgreSQL of calls.database stands; empty: it gets no timelines of pinned rooms

@@ -37,7 +37,7 @@ import (
 
 const proxyName = "call.example.org" // the name in the examples
 
-// TestProxies runs the examples of docs/proxies.md in front of a real node, on their own ports. Clients with a long token can join,
+// TestProxies runs the examples of docs/operations/proxies.md in front of a real node, on their own ports. Clients with a long token can join,
 // calls carry media, and the node knows the clients' addresses.
 func TestProxies(t *testing.T) {
 	t.Parallel()

@@ -44,7 +44,7 @@
 //
 // # Cost of a packet
 //
-// On the machine of docs/performance.md, single packets that leave on schedule cost both nodes together 35 µs each over
+// On the machine of docs/planning/performance.md, single packets that leave on schedule cost both nodes together 35 µs each over
 // Meridian's link, 70 µs as QUIC datagrams, and 29 µs over plain UDP (meridian bench trunk --bare --rate 20M --duration 20s).
 // Most of that is the cost of waking up. The target of 6 µs is met only by continuous packets: see BenchmarkTrunk in cascade/test.
 //

@@ -30,7 +30,7 @@
 //
 // # Accuracy
 //
-// On the machine of docs/performance.md, while other programs use it, a delay of 75 ms comes out as 75.06 to 76.6 ms (p99).
+// On the machine of docs/planning/performance.md, while other programs use it, a delay of 75 ms comes out as 75.06 to 76.6 ms (p99).
 // A loss of 2 % comes out as 1.93 %, one of 5 % in bursts of 4 as 5.72 %, and a rate of 10 Mbit/s as 10.00
 // (go test -v -run Accuracy -bench Accuracy ./bench/wan). The router needs 17 % of a core for 30,000 packets a second.
 //

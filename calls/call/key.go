@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// This file passes the keys of docs/encryption.md between devices. Nodes cannot open them.
+// This file passes the keys of docs/apps/encryption.md between devices. Nodes cannot open them.
 
 const (
 	maxSealed = 256 // characters of one sealed key

@@ -257,7 +257,7 @@ func TestPasswordIsNotShown(t *testing.T) {
 
 // BenchmarkJournal writes ended calls as a node does, a hundred in each transaction.
 //
-// On the machine of docs/performance.md, SQLite stores 16,000 calls a second, and PostgreSQL 11,000
+// On the machine of docs/planning/performance.md, SQLite stores 16,000 calls a second, and PostgreSQL 11,000
 // (go test ./calls/store -bench Journal).
 func BenchmarkJournal(b *testing.B) {
 	for name, open := range map[string]func(*testing.B) (*Store, error){

@@ -83,7 +83,7 @@ func (x *trunk) settle(onTheWay int) {
 // of both sides with that of the kernel, and how often a thread gave up the processor. BenchmarkPace in
 // internal/meshnet measures the pacing alone, and BenchmarkDirect there the same without a cascade.
 //
-// On the machine of docs/performance.md, a packet takes these µs:
+// On the machine of docs/planning/performance.md, a packet takes these µs:
 //
 //	as fast as possible     2.8 directly, 29.0 as a QUIC DATAGRAM
 //	a frame a millisecond  11.3 directly, 44.7 as a QUIC DATAGRAM

@@ -45,7 +45,7 @@ the faults are ` + strings.Join(chaos.NativeFaults(), ", ") + `. That needs the 
 
 Prints the longest gap in sound or pictures as p50/p95/maximum in ms, and the bounds that were missed. Ends with an error if something was lost, came twice or leaked,
 or the call did not recover. A trial takes about 10 s; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun, ip, nft, ffmpeg, Node, Chromium
-and the packages of web/ ('make chaos' installs them); the disks need loop devices and mkfs.ext4, --peer needs redis-server. docs/reliability.md explains the table.`,
+and the packages of web/ ('make chaos' installs them); the disks need loop devices and mkfs.ext4, --peer needs redis-server. docs/planning/reliability.md explains the table.`,
 		Example: `  meridian chaos kill --trials 5
   meridian chaos --native --trials 5
   meridian chaos --random --trials 100 --seed 7 --logs logs

@@ -25,7 +25,7 @@ func newChaosRandomCommand() *cobra.Command {
 		Short: "Check that a mesh keeps what it acknowledges, under overlapping faults",
 		Long: `Starts 1 to 9 nodes in network namespaces, and uses rooms, projects, calls and recordings through their APIs. Meanwhile nodes crash, pause,
 drain, lose or fill their disks, are cut off and are replaced. The seed chooses all of that. Every answer is checked against the table of
-guarantees in docs/reliability.md. After the faults all nodes must agree, and nothing may be left over.
+guarantees in docs/planning/reliability.md. After the faults all nodes must agree, and nothing may be left over.
 
 A seed takes one to five minutes. One that fails prints what was broken and a shortened schedule, and the command ends with an error.
 Needs Linux, root, /dev/net/tun and ip.`,

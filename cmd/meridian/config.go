@@ -56,7 +56,7 @@ type fileConfig struct {
 		// The UDP address and port for other nodes.
 		Listen string `yaml:"listen"`
 		// The address and port at which other nodes reach this one. Set it unless `mesh.listen` has a single address. With `public` or
-		// `public:PORT` the node [finds its public address](../configure.md#what-if-the-node-is-behind-a-nat), and follows it when it changes.
+		// `public:PORT` the node [finds its public address](../operations/configure.md#what-if-the-node-is-behind-a-nat), and follows it when it changes.
 		// Default: `mesh.listen`.
 		Advertise string `yaml:"advertise"`
 		// Nodes through which this one joins the mesh, as `host:port`. One of them must be reachable. The node also remembers the nodes that
@@ -89,7 +89,7 @@ type fileConfig struct {
 		// One-way delays to other nodes by their mesh address, for experiments on one machine: `{"127.0.0.1:7891": 40ms}`.
 		Delays map[string]string `yaml:"emulated_delays"`
 	} `yaml:"mesh"`
-	// The server for clients, backends and Prometheus. [Configure a node](../configure.md) helps to choose a certificate.
+	// The server for clients, backends and Prometheus. [Configure a node](../operations/configure.md) helps to choose a certificate.
 	HTTP struct {
 		// The TCP address and port for HTTP and WebSockets. Default: `0.0.0.0:443` with TLS, else `0.0.0.0:7880`.
 		Listen string `yaml:"listen"`
@@ -169,12 +169,12 @@ type fileConfig struct {
 		// Offers 127.0.0.1 to clients. For development only.
 		IncludeLoopback bool `yaml:"include_loopback"`
 	} `yaml:"media"`
-	// How the node [chooses an edge](../edges.md) for a client.
+	// How the node [chooses an edge](../operations/edges.md) for a client.
 	Geo geoSection `yaml:"geo"`
 	// Rules for rooms. A room can have its own timeouts and its own limit, from `CreateRoom` or from a token's `roomConfig`.
 	Rooms struct {
 		// Lets a join open its room. With `false` a client gets only into a room that `CreateRoom` has opened, unless its token has the grant
-		// `roomCreate` or comes from the [calls API](../calls.md). It is the same on all nodes.
+		// `roomCreate` or comes from the [calls API](../apps/calls.md). It is the same on all nodes.
 		AutoCreate *bool `yaml:"auto_create"`
 		// The codecs that clients may publish: `video/VP8`, `video/H264`, `video/VP9`, `video/AV1`, `video/H265`, `audio/opus`, `audio/PCMU`,
 		// `audio/PCMA`, and `audio/red` for redundant Opus. A browser that asks for another gets the first of the kind. It is the same on all
@@ -200,28 +200,28 @@ type fileConfig struct {
 	} `yaml:"rooms"`
 	// The receivers of all events of rooms, participants and tracks. The list is the same on all nodes, and each entry has the next two keys.
 	Webhooks []webhookSection `yaml:"webhooks"`
-	// Ringing, presence and history, which [Calls](../calls.md) describes. These keys are the same on all nodes.
+	// Ringing, presence and history, which [Calls](../apps/calls.md) describes. These keys are the same on all nodes.
 	Calls callsSection `yaml:"calls"`
 	// How users of the calls API sign in, besides with [access tokens](grants.md) of your backend.
 	Auth authSection `yaml:"auth"`
-	// Where and how rooms are recorded, which [Recording](../recording.md) describes. These keys are the same on all nodes.
+	// Where and how rooms are recorded, which [Recording](../apps/recording.md) describes. These keys are the same on all nodes.
 	Recording recordingSection `yaml:"recording"`
-	// How the secrets of [projects](../projects.md) are kept. These keys are the same on all nodes.
+	// How the secrets of [projects](../operations/projects.md) are kept. These keys are the same on all nodes.
 	Projects struct {
 		// The key that seals projects in Raft, on disk and in backups, with at least 32 characters. `openssl rand -hex 32` makes one. Without it
 		// there is only the project `default`. If it is lost, so are the API keys and credentials of all projects.
 		SealKey string `yaml:"seal_key"`
-		// A further key that opens projects, while you [replace the seal key](../security.md#replace-the-seal-key).
+		// A further key that opens projects, while you [replace the seal key](../operations/security.md#replace-the-seal-key).
 		OldSealKey string `yaml:"old_seal_key"`
 	} `yaml:"projects"`
-	// Where the [timeline of each session](../sessions.md) goes. These keys are the same on all nodes, except `sessions.otlp`.
+	// Where the [timeline of each session](../operations/sessions.md) goes. These keys are the same on all nodes, except `sessions.otlp`.
 	Sessions struct {
 		// Stores timelines in the database of `calls`. With `false` no more are stored or shown, and the stored ones expire.
 		Store *bool `yaml:"store"`
 		// How long a timeline is kept, at least 1h.
 		Keep *duration `yaml:"keep"`
 		// The region in which the PostgreSQL of `calls.database` stands. It gets the timelines of a
-		// [pinned room](../edges.md#pin-a-room-to-regions) only if the pin has this region.
+		// [pinned room](../operations/edges.md#pin-a-room-to-regions) only if the pin has this region.
 		DatabaseRegion string `yaml:"database_region"`
 		// The URL of a collector's OTLP/HTTP receiver, such as `http://collector.example:4318`. It gets the timelines of all rooms as log
 		// records, with the names of people. Default: none, also if traces have a collector.
@@ -234,7 +234,7 @@ type fileConfig struct {
 		// The form of a line: `text` or `json`. Default: `text`.
 		Format string `yaml:"format"`
 	} `yaml:"log"`
-	// The [audit log](../security.md), which has a line of JSON for each administrative action.
+	// The [audit log](../operations/security.md), which has a line of JSON for each administrative action.
 	Audit struct {
 		// The path of the audit log. The node opens it again after a rotation. Default: the node's log, with `"msg":"audit"`.
 		File string `yaml:"file"`

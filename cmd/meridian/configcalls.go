@@ -18,14 +18,14 @@ type callsSection struct {
 	RingsPerMinute *int `yaml:"rings_per_minute"`
 	// Lets two users who both allow it send media to each other without the mesh. They then learn each other's addresses.
 	Direct *bool `yaml:"direct"`
-	// Lets users [find everybody by name](../calls.md#find-people-by-name), except those who show their presence to nobody.
+	// Lets users [find everybody by name](../apps/calls.md#find-people-by-name), except those who show their presence to nobody.
 	Directory bool `yaml:"directory"`
 	// How long calls and their quality are kept, at least 1h. With 0 they are kept for ever.
 	KeepHistory *duration `yaml:"keep_history"`
 	// How long a user or device is kept after its last use, at least 2d. With 0 they are kept for ever.
 	KeepUsers *duration `yaml:"keep_users"`
 	Push      struct {
-		// An `https` URL or an e-mail address at which [push services](../push.md) can reach you. Default: this node's URL.
+		// An `https` URL or an e-mail address at which [push services](../apps/push.md) can reach you. Default: this node's URL.
 		Contact string `yaml:"contact"`
 		// The private VAPID key for Web Push, in base64url. Default: one that the calls database keeps.
 		WebPushKey string `yaml:"web_push_key"`
@@ -72,7 +72,7 @@ type authSection struct {
 		ClientID string `yaml:"client_id"`
 		// The claim of an ID token that is the user's ID. Default: `sub`.
 		UserClaim string `yaml:"user_claim"`
-		// The client's secret, for a [provider that wants one](../sign-in.md), such as Google. It stays on the nodes.
+		// The client's secret, for a [provider that wants one](../apps/sign-in.md), such as Google. It stays on the nodes.
 		ClientSecret string `yaml:"client_secret"`
 	} `yaml:"oidc"`
 	// Users as whom anybody may sign in, each with a region: `{alice: us-east}`. For development only.

@@ -12,7 +12,7 @@
 //
 // # Entry points
 //
-// [New], [Log.Run], [Log.Add], [Log.Erase]. Actions are the constants of this package; docs/security.md explains each (verified by a test).
+// [New], [Log.Run], [Log.Add], [Log.Erase]. Actions are the constants of this package; docs/operations/security.md explains each (verified by a test).
 //
 // # Goroutines
 //

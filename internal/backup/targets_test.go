@@ -74,7 +74,7 @@ func TestEachStorageIsRestoredOrNamed(t *testing.T) {
 	}
 }
 
-// The keys are unpacked as docs/backup.md says.
+// The keys are unpacked as docs/operations/backup.md says.
 func TestKeysOfANodeJoinTheBackupOfTheMesh(t *testing.T) {
 	testneed.Programs(t, "tar")
 	used, n := usedNode(t), emptyNode(t)

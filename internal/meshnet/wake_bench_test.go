@@ -21,7 +21,7 @@ type rawCall func(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err uni
 // datagram, which the reader receives. The variants sleep and nanosleep (in the kernel) only sleep: subtract them from the others.
 // It reports the processor time including the kernel's, and how often a thread gave up the processor.
 //
-// On the machine of docs/performance.md a round takes 62 to 68 µs with raw system calls, which this package uses. It takes 74 to
+// On the machine of docs/planning/performance.md a round takes 62 to 68 µs with raw system calls, which this package uses. It takes 74 to
 // 107 µs with regular ones, and 85 to 110 µs with a thread that is blocked in the read.
 func BenchmarkWake(b *testing.B) {
 	b.Run("sleep", func(b *testing.B) { benchWakes(b, func() { time.Sleep(time.Millisecond) }) })

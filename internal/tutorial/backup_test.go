@@ -28,12 +28,12 @@ http: {listen: "%[2]s:7880", url: "ws://%[2]s:7880", tls: {mode: plain}, admin_t
 
 func aboutPostgres(section string) bool { return strings.Contains(section, "PostgreSQL") }
 
-// TestBackup follows docs/backup.md on a mesh of two nodes that has users, a recording and a revoked token. Between the sections it
+// TestBackup follows docs/operations/backup.md on a mesh of two nodes that has users, a recording and a revoked token. Between the sections it
 // destroys what the next one has to bring back.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	testneed.Programs(t, "curl", "tar", "setpriv", "runuser", "flock")
-	r := open(t, "backup.md", func(section string) bool { return !aboutPostgres(section) })
+	r := open(t, "operations/backup.md", func(section string) bool { return !aboutPostgres(section) })
 	m := startMesh(t)
 	r.machines["laptop"] = m.laptop
 	m.addUser("alice")
@@ -123,7 +123,7 @@ func TestMoveToPostgres(t *testing.T) {
 	m.eu.env = append(m.eu.env, "MERIDIAN_CALLS_DATABASE="+database)
 	m.eu.run("a running node is refused", "meridian calls copy --config /etc/meridian/meridian.yaml 2>&1 || echo refused", "…a node is running…\nrefused")
 
-	open(t, "backup.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
+	open(t, "operations/backup.md", aboutPostgres).follow(m.eu.machine, "Migrating from SQLite to PostgreSQL")
 
 	db, err := store.Open(t.Context(), store.Config{Postgres: database})
 	require.NoError(t, err)

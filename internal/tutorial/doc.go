@@ -1,4 +1,4 @@
-// Package tutorial tests the pages that a reader follows step by step: those in docs/tutorials, and docs/backup.md. Its tests take the
+// Package tutorial tests the pages that a reader follows step by step: those in docs/tutorials, and docs/operations/backup.md. Its tests take the
 // commands and files out of the Markdown, run them as they are written, and compare what they print with what the page shows.
 //
 // # Writing a page

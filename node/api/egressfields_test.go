@@ -24,7 +24,7 @@ import (
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
 
-// refusedEgressFields are refused wherever they stand. docs/recording.md lists them for users.
+// refusedEgressFields are refused wherever they stand. docs/apps/recording.md lists them for users.
 const refusedEgressFields = `
 	RoomCompositeEgressRequest.custom_base_url TemplateSource.custom_base_url StartEgressRequest.web
 	MediaSource.videos MediaSource.data EncodedFileOutput.file_type=MCAP FileOutput.file_type=MCAP

@@ -7,7 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// This file says how each SDK can move to another node. docs/clients.md cites the lines of their sources.
+// This file says how each SDK can move to another node. docs/apps/clients.md cites the lines of their sources.
 
 // onRust are the SDKs that wrap the one for Rust.
 var onRust = []string{"rust", "node", "python"}

@@ -183,7 +183,7 @@ func BenchmarkForward(b *testing.B) {
 // BenchmarkBursts encrypts the packets of a frame for 130 subscribers at once, with and without pauses. On a dedicated
 // machine both cost the same. On a shared one the difference is what its other users cost an idle node.
 //
-// With -cpu 1 on the machine of docs/performance.md, a packet takes 0.37 µs without pauses, and 0.62 to 0.67 µs after
+// With -cpu 1 on the machine of docs/planning/performance.md, a packet takes 0.37 µs without pauses, and 0.62 to 0.67 µs after
 // pauses of 4 ms. It takes 0.44 to 0.52 µs if another process keeps the processor busy, as in `make bench-peers`.
 func BenchmarkBursts(b *testing.B) {
 	const burst = 1000

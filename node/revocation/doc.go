@@ -24,5 +24,5 @@
 //
 // # References
 //
-// docs/wire.md; the file's format is in file.go.
+// docs/reference/wire.md; the file's format is in file.go.
 package revocation

@@ -23,5 +23,5 @@
 //
 // # References
 //
-// docs/wire.md.
+// docs/reference/wire.md.
 package survey

@@ -1,4 +1,4 @@
-// Collects the results of all suites for docs/compatibility.md.
+// Collects the results of all suites for docs/apps/compatibility.md.
 import { appendFileSync, mkdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 

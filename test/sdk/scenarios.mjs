@@ -1,5 +1,5 @@
 // What applications do with livekit-client. The scenarios run in a page (people.mjs) with three participants: on one node, and on three.
-// The first item is a row of docs/compatibility.md, whose text is the second.
+// The first item is a row of docs/apps/compatibility.md, whose text is the second.
 import { bytes, camera, eventually, expect, frames, microphone, never, next, sleep, sound, text } from './people.mjs'
 
 /** Has alice's SDK simulate a failure, and waits until the others see and hear her again. */

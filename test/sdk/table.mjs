@@ -1,4 +1,4 @@
-// Prints the table of docs/compatibility.md from the results of the suites.
+// Prints the table of docs/apps/compatibility.md from the results of the suites.
 import { readFileSync } from 'node:fs'
 import { results } from './results.mjs'
 import { scenarios } from './scenarios.mjs'

@@ -156,7 +156,7 @@ func TestInvalidSymbolsAreSolvedOnce(t *testing.T) {
 // BenchmarkWorst measures the most expensive datagram of each kind, while it is allowed and when the allowance is used
 // up.
 //
-// On the machine of docs/performance.md, the worst datagram of a malicious node takes 199 µs while its allowance
+// On the machine of docs/planning/performance.md, the worst datagram of a malicious node takes 199 µs while its allowance
 // lasts, and 50 µs afterwards. The repair of 5 % of loss in bursts at 100 Mbit/s needs a fifth of the allowance.
 func BenchmarkWorst(b *testing.B) {
 	for name, frame := range worstFrames() {

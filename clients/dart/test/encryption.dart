@@ -1,4 +1,4 @@
-// The rules of docs/encryption.md in virtual time, also against a node that withholds, replaces or repeats keys.
+// The rules of docs/apps/encryption.md in virtual time, also against a node that withholds, replaces or repeats keys.
 import 'package:meridian_client/meridian_client.dart';
 import 'package:meridian_client/src/encryption.dart';
 import 'package:meridian_client/src/json.dart';

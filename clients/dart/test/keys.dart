@@ -1,4 +1,4 @@
-// The format of docs/encryption.md, against RFC 9180 and the vectors that all libraries share.
+// The format of docs/apps/encryption.md, against RFC 9180 and the vectors that all libraries share.
 import 'dart:convert';
 import 'dart:io';
 import 'dart:typed_data';

@@ -1,4 +1,4 @@
-// HPKE, the format of docs/encryption.md, and what a device does when the mesh withholds or replays keys.
+// HPKE, the format of docs/apps/encryption.md, and what a device does when the mesh withholds or replays keys.
 package meridian.client.test
 
 import java.io.File

@@ -1,4 +1,4 @@
-// Writes clients/scenarios/vectors.json from docs/encryption.md and RFC 9180, with node:crypto alone. It shares no code with any library, and its
+// Writes clients/scenarios/vectors.json from docs/apps/encryption.md and RFC 9180, with node:crypto alone. It shares no code with any library, and its
 // keys are fixed, so that it always writes the same.
 import { createCipheriv, createECDH, createHash, createHmac } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -61,5 +61,5 @@ const calls = [
   },
 ].map(vector)
 
-const about = 'Test vectors of docs/encryption.md, written by clients/typescript/scripts/vectors.mjs. Bytes are in base64url. These keys are public: use them in tests only.'
+const about = 'Test vectors of docs/apps/encryption.md, written by clients/typescript/scripts/vectors.mjs. Bytes are in base64url. These keys are public: use them in tests only.'
 writeFileSync(new URL('../../scenarios/vectors.json', import.meta.url), `${JSON.stringify({ about, devices, calls }, null, 2)}\n`)

@@ -1,4 +1,4 @@
-// The encryption of one call on this device, by the rules of docs/encryption.md. It believes no claim of a node: it follows from the roster and
+// The encryption of one call on this device, by the rules of docs/apps/encryption.md. It believes no claim of a node: it follows from the roster and
 // from the keys that open.
 import { codeOf, type DeviceKey, type FrameKey, type KnownDevices, randomKey, ringSize, Roster } from './keys.js'
 import { type Call, type Invitation, invitationOf } from './types.js'

@@ -17,7 +17,7 @@ variable "database" {
 }
 
 variable "push" {
-  description = "Push to devices that are not connected (docs/push.md). `apns.key` is the text of Apple's .p8 file, `fcm.credentials` that of a Firebase service account's JSON key. Web Push needs nothing."
+  description = "Push to devices that are not connected (docs/apps/push.md). `apns.key` is the text of Apple's .p8 file, `fcm.credentials` that of a Firebase service account's JSON key. Web Push needs nothing."
   type = object({
     contact      = optional(string)
     hosts        = optional(list(string))
@@ -43,7 +43,7 @@ variable "push" {
 }
 
 variable "oidc" {
-  description = "The OpenID Connect provider with which users sign in (docs/sign-in.md)."
+  description = "The OpenID Connect provider with which users sign in (docs/apps/sign-in.md)."
   type = object({
     issuer        = string
     client_id     = string
@@ -64,7 +64,7 @@ variable "oidc" {
 }
 
 variable "webhooks" {
-  description = "Receivers of events (docs/webhooks.md). `key` is the API key that signs, by default the first."
+  description = "Receivers of events (docs/apps/webhooks.md). `key` is the API key that signs, by default the first."
   type        = list(object({ url = string, key = optional(string) }))
   default     = []
   nullable    = false

@@ -2,7 +2,7 @@
 export type {}
 declare const self: ServiceWorkerGlobalScope
 
-/** A push message (docs/push.md), or the same from a page that is hidden. */
+/** A push message (docs/apps/push.md), or the same from a page that is hidden. */
 interface Message {
   type: 'ring' | 'answered' | 'ended' | 'missed'
   call_id: string

@@ -1,4 +1,4 @@
-// Package sim tests the table of guarantees in docs/reliability.md: it runs a workload against a whole mesh under overlapping faults, and
+// Package sim tests the table of guarantees in docs/planning/reliability.md: it runs a workload against a whole mesh under overlapping faults, and
 // checks the history.
 //
 //	seed ─▶ Schedule ─▶ faults ───▶ World: nodes in virtual time (this package's tests), or processes (package chaos)

@@ -1,4 +1,4 @@
-// The format of docs/encryption.md: a device's key, the roster of a call with its code, and the sealing of a call's key.
+// The format of docs/apps/encryption.md: a device's key, the roster of a call with its code, and the sealing of a call's key.
 import 'dart:convert';
 import 'dart:typed_data';
 

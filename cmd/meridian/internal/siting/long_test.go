@@ -8,7 +8,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testneed"
 )
 
-// docs/plan.md has the figures that this test logs.
+// docs/planning/plan.md has the figures that this test logs.
 func TestManyChoicesAreNearTheBestOfAllSets(t *testing.T) {
 	testneed.WithoutRace(t)
 	compareWithAllSets(t, 200, 18, 12)

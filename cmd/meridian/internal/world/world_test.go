@@ -36,7 +36,7 @@ func TestTheRoundTripsArePossible(t *testing.T) {
 	}
 }
 
-// Each measured round trip is estimated from a table that has neither of its ends. docs/plan.md has the figures that this test logs.
+// Each measured round trip is estimated from a table that has neither of its ends. docs/planning/plan.md has the figures that this test logs.
 func TestEstimatesAgreeWithMeasurements(t *testing.T) {
 	var all, near, byDistance []float64
 	for i, a := range Regions() {
