@@ -103,7 +103,7 @@ test-scenes: build web/node_modules/.package-lock.json ## test a call over three
 
 test-tutorial: check-env web/node_modules/.package-lock.json ## follow the tutorial that needs npm and a browser
 	@scripts/need chromium
-	$(GO) test -count=1 -timeout 30m -tags long -run WebApp ./internal/tutorial
+	$(GO) test -count=1 -timeout 30m -tags long -run WebApp ./test/tutorial
 
 LONG_TESTS = $(filter-out ./deploy/helm/%,$(wildcard ./*/long_*test.go ./*/*/long_*test.go ./*/*/*/long_*test.go ./*/*/*/*/long_*test.go))
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/goapi"
-	"github.com/meridian-sfu/meridian/internal/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/goapi"
+	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 )
 
 const (
@@ -23,7 +23,7 @@ func TestAPIKeepsTheRelease(t *testing.T) {
 	api, err := goapi.Load(t.Context(), ".")
 	require.NoError(t, err)
 	if os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" {
-		const head = "# The exported Go API of a release, written by scripts/promise. Package internal/goapi explains the lines.\n"
+		const head = "# The exported Go API of a release, written by scripts/promise. Package internal/testkit/goapi explains the lines.\n"
 		require.NoError(t, os.WriteFile(apiListing, []byte(head+api.Listing()), 0o644))
 	}
 

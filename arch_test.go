@@ -16,118 +16,118 @@ import (
 const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/rtpstream", "internal/videoheader", "internal/srtp", "internal/token", "internal/udpbatch", "internal/gather", "internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/congestion", "internal/dispatch", "internal/wait", "internal/logonce", "internal/workers", "internal/prefetch", "internal/ratelimit", "internal/overload", "internal/metric", "internal/session", "internal/project"}
+var leaves = []string{"internal/mesh", "internal/media/rtpstream", "internal/media/videoheader", "internal/media/srtp", "internal/token", "internal/media/udpbatch", "node/internal/gather", "node/internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/media/congestion", "node/internal/dispatch", "internal/wait", "internal/logonce", "calls/internal/workers", "internal/media/prefetch", "internal/ratelimit", "internal/overload", "internal/metric", "internal/session", "internal/project"}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here, and
 // a part in ARCHITECTURE.md.
 var allowed = map[string][]string{
-	"":                          {},
-	"cmd/meridian":              {"node", "node/api", "node/certificate", "node/turn", "internal/backup", "internal/session/report", "internal/session/verdict", "calls/store", "admission", "internal/meshnet", "internal/livekitconfig", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/probe", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "internal/usage", "cmd/meridian/internal/observed", "cmd/meridian/internal/servicecost", "cmd/meridian/internal/audience", "cmd/meridian/internal/surge", "cmd/meridian/internal/replay", "cmd/meridian/internal/siting", "cmd/meridian/internal/tfconfig", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos"},
-	"bench/load":                {},
-	"bench/churn":               {"bench/internal/problems", "bench/internal/ask", "bench/load"},
-	"bench/rooms":               {"bench/internal/problems", "bench/internal/ask"},
-	"bench/plan":                {"bench/internal/problems"},
-	"bench/calibrate":           {"bench/internal/ask", "bench/load", "bench/plan"},
-	"bench/stage":               {"bench/internal/child", "bench/internal/machine", "bench/wan"},
-	"bench/scenes":              {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testnet"},
-	"bench/call":                {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testnet"},
-	"bench/join":                {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testnet"},
-	"bench/probe":               {"bench/stage", "bench/wan", "internal/testnet"},
-	"bench/rehearsal":           {"bench/internal/ask", "bench/wan", "internal/testnet", "geo"},
-	"bench/trunk":               {"bench/internal/problems", "bench/internal/child", "bench/internal/machine", "cascade", "internal/meshnet", "internal/testnet"},
-	"node":                      {"node/*", "internal/backup", "internal/project/registry", "internal/project/quota", "internal/participant", "internal/publicaddr", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "internal/nearest", "internal/usage", "internal/project/meter", "internal/session/journal", "internal/cluster", "internal/meshnet", "internal/testnet", "web"},
-	"internal/backup":           {"calls", "calls/call", "calls/store", "recording", "recording/compose", "recording/storage", "internal/cluster"},
-	"node/signal":               {},
-	"node/api":                  {"geo", "internal/session/report", "recording", "recording/compose", "recording/storage", "recording/timeline"},
-	"node/certificate":          {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
-	"node/localroom":            {"internal/cluster", "internal/nearest", "internal/participant", "node/signal", "node/room", "node/directory", "node/sfm", "node/sfm/handover", "cascade/upstream"},
-	"node/room":                 {},
-	"node/reachability":         {"internal/cluster", "internal/meshnet", "internal/meshpb/knockpb"},
-	"node/directory":            {"node/directory/*", "internal/cluster", "internal/meshnet", "internal/meshpb/directorypb"},
-	"node/knock":                {"node/reachability"},
-	"node/warnings":             {"node/api"},
-	"node/revocation":           {"internal/cluster", "internal/meshnet", "internal/meshpb/revocationpb"},
-	"node/health":               {},
-	"node/whip":                 {},
-	"node/survey":               {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
-	"node/webhook":              {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
-	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb"},
-	"node/sfm":                  {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
-	"node/media":                {"node/media/*", "node/sfm/bwe", "node/transport"},
-	"node/media/layers":         {"node/sfm/bwe"},
-	"node/media/loss":           {},
-	"node/sfm/bwe":              {},
-	"node/transport":            {},
-	"node/turn":                 {},
-	"node/limits":               {},
-	"cascade":                   {"cascade/internal/*", "internal/meshnet", "internal/meshpb/cascadepb"},
-	"cascade/route":             {},
-	"cascade/upstream":          {"cascade", "cascade/route"},
-	"gossip":                    {"internal/meshnet", "internal/meshpb/gossippb"},
-	"gossip/ownership":          {"internal/meshnet", "internal/meshpb/ownershippb"},
-	"admission":                 {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
-	"geo":                       {},
-	"geo/mkdb":                  {"geo"},
-	"internal/nearest":          {"geo", "internal/cluster"},
-	"geo/nameserver":            {"geo"},
-	"deploy":                    {},
-	"deploy/grafana":            {},
-	"deploy/helm":               {},
-	"deploy/sbom":               {},
-	"internal/usage":            {},
-	"internal/session":          {},
-	"internal/project/quota":    {"internal/cluster"},
-	"internal/project/registry": {"gossip/ownership", "internal/cluster"},
-	"internal/project/meter":    {"calls/store", "internal/cluster"},
-	"internal/project":          {},
-	"internal/audit":            {},
-	"internal/trace":            {},
-	"internal/mesh":             {},
-	"internal/participant":      {},
-	"internal/rtpstream":        {},
-	"internal/srtp":             {},
-	"internal/rawtcp":           {},
-	"internal/token":            {},
-	"internal/udpbatch":         {},
-	"internal/gather":           {},
-	"internal/disk":             {},
-	"internal/osprocess":        {},
-	"internal/congestion":       {},
-	"internal/dispatch":         {},
-	"internal/gctuning":         {},
-	"internal/userinput":        {},
-	"internal/wait":             {},
-	"internal/logonce":          {},
-	"internal/workers":          {},
-	"internal/prefetch":         {},
-	"internal/overload":         {},
-	"internal/ratelimit":        {},
-	"internal/metric":           {},
-	"internal/meshnet":          {},
-	"internal/testnet":          {},
-	"internal/netns":            {},
-	"internal/testhosts":        {"internal/netns", "internal/meshnet", "internal/testneed"},
-	"internal/testacme":         {},
-	"internal/testscript":       {},
-	"internal/tutorial":         {},
-	"internal/reference":        {},
-	"internal/goapi":            {},
-	"internal/testneed":         {"internal/netns"},
-	"bench/wan":                 {"bench/internal/machine", "internal/testnet", "internal/netns"},
-	"bench/soak":                {"bench/internal/problems", "cascade", "internal/meshnet", "internal/testnet"},
-	"bench/failover":            {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testnet"},
-	"bench/fairness":            {"bench/internal/problems", "bench/internal/child", "bench/trunk", "bench/wan", "internal/testnet"},
-	"web":                       {},
-	"test":                      {},
-	"test/stored":               {},
+	"":                            {},
+	"cmd/meridian":                {"node", "node/api", "node/certificate", "node/turn", "node/backup", "internal/session/report", "internal/session/verdict", "calls/store", "admission", "internal/meshnet", "cmd/internal/livekitconfig", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/probe", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "internal/usage", "cmd/meridian/internal/observed", "cmd/meridian/internal/servicecost", "cmd/meridian/internal/audience", "cmd/meridian/internal/surge", "cmd/meridian/internal/replay", "cmd/meridian/internal/siting", "cmd/meridian/internal/tfconfig", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos"},
+	"bench/load":                  {},
+	"bench/churn":                 {"bench/internal/problems", "bench/internal/ask", "bench/load"},
+	"bench/rooms":                 {"bench/internal/problems", "bench/internal/ask"},
+	"bench/plan":                  {"bench/internal/problems"},
+	"bench/calibrate":             {"bench/internal/ask", "bench/load", "bench/plan"},
+	"bench/stage":                 {"bench/internal/child", "bench/internal/machine", "bench/wan"},
+	"bench/scenes":                {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/call":                  {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/join":                  {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/probe":                 {"bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/rehearsal":             {"bench/internal/ask", "bench/wan", "internal/testkit/testnet", "geo"},
+	"bench/trunk":                 {"bench/internal/problems", "bench/internal/child", "bench/internal/machine", "cascade", "internal/meshnet", "internal/testkit/testnet"},
+	"node":                        {"node/*", "node/backup", "node/internal/registry", "node/internal/quota", "internal/participant", "node/internal/publicaddr", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "geo/nearest", "internal/usage", "node/internal/meter", "node/internal/journal", "internal/cluster", "internal/meshnet", "internal/testkit/testnet", "web"},
+	"node/backup":                 {"calls", "calls/call", "calls/store", "recording", "recording/compose", "recording/storage", "internal/cluster"},
+	"node/signal":                 {},
+	"node/api":                    {"geo", "internal/session/report", "recording", "recording/compose", "recording/storage", "recording/timeline"},
+	"node/certificate":            {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
+	"node/localroom":              {"internal/cluster", "geo/nearest", "internal/participant", "node/signal", "node/room", "node/directory", "node/sfm", "node/sfm/handover", "cascade/upstream"},
+	"node/room":                   {},
+	"node/reachability":           {"internal/cluster", "internal/meshnet", "internal/meshpb/knockpb"},
+	"node/directory":              {"node/directory/*", "internal/cluster", "internal/meshnet", "internal/meshpb/directorypb"},
+	"node/knock":                  {"node/reachability"},
+	"node/warnings":               {"node/api"},
+	"node/revocation":             {"internal/cluster", "internal/meshnet", "internal/meshpb/revocationpb"},
+	"node/health":                 {},
+	"node/whip":                   {},
+	"node/survey":                 {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
+	"node/webhook":                {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
+	"node/agents":                 {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb"},
+	"node/sfm":                    {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
+	"node/media":                  {"node/media/*", "node/sfm/bwe", "node/transport"},
+	"node/media/layers":           {"node/sfm/bwe"},
+	"node/media/loss":             {},
+	"node/sfm/bwe":                {},
+	"node/transport":              {},
+	"node/turn":                   {},
+	"node/limits":                 {},
+	"cascade":                     {"cascade/internal/*", "internal/meshnet", "internal/meshpb/cascadepb"},
+	"cascade/route":               {},
+	"cascade/upstream":            {"cascade", "cascade/route"},
+	"gossip":                      {"internal/meshnet", "internal/meshpb/gossippb"},
+	"gossip/ownership":            {"internal/meshnet", "internal/meshpb/ownershippb"},
+	"admission":                   {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
+	"geo":                         {},
+	"geo/mkdb":                    {"geo"},
+	"geo/nearest":                 {"geo", "internal/cluster"},
+	"geo/nameserver":              {"geo"},
+	"deploy":                      {},
+	"deploy/grafana":              {},
+	"deploy/helm":                 {},
+	"deploy/sbom":                 {},
+	"internal/usage":              {},
+	"internal/session":            {},
+	"node/internal/quota":         {"internal/cluster"},
+	"node/internal/registry":      {"gossip/ownership", "internal/cluster"},
+	"node/internal/meter":         {"calls/store", "internal/cluster"},
+	"internal/project":            {},
+	"internal/audit":              {},
+	"internal/trace":              {},
+	"internal/mesh":               {},
+	"internal/participant":        {},
+	"internal/media/rtpstream":    {},
+	"internal/media/srtp":         {},
+	"node/internal/rawtcp":        {},
+	"internal/token":              {},
+	"internal/media/udpbatch":     {},
+	"node/internal/gather":        {},
+	"internal/disk":               {},
+	"internal/osprocess":          {},
+	"internal/media/congestion":   {},
+	"node/internal/dispatch":      {},
+	"internal/gctuning":           {},
+	"internal/userinput":          {},
+	"internal/wait":               {},
+	"internal/logonce":            {},
+	"calls/internal/workers":      {},
+	"internal/media/prefetch":     {},
+	"internal/overload":           {},
+	"internal/ratelimit":          {},
+	"internal/metric":             {},
+	"internal/meshnet":            {},
+	"internal/testkit/testnet":    {},
+	"internal/testkit/netns":      {},
+	"internal/testkit/testhosts":  {"internal/testkit/netns", "internal/meshnet", "internal/testkit/testneed"},
+	"internal/testkit/testacme":   {},
+	"internal/testkit/testscript": {},
+	"test/tutorial":               {},
+	"internal/testkit/reference":  {},
+	"internal/testkit/goapi":      {},
+	"internal/testkit/testneed":   {"internal/testkit/netns"},
+	"bench/wan":                   {"bench/internal/machine", "internal/testkit/testnet", "internal/testkit/netns"},
+	"bench/soak":                  {"bench/internal/problems", "cascade", "internal/meshnet", "internal/testkit/testnet"},
+	"bench/failover":              {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testkit/testnet"},
+	"bench/fairness":              {"bench/internal/problems", "bench/internal/child", "bench/trunk", "bench/wan", "internal/testkit/testnet"},
+	"web":                         {},
+	"test":                        {},
+	"test/stored":                 {},
 
-	"internal/session/journal": {},
+	"node/internal/journal":    {},
 	"internal/session/verdict": {},
 	"internal/session/report":  {"internal/session/verdict"},
 
 	"cmd/meridian/internal/surge":    {"bench/load", "bench/rings"},
 	"cmd/meridian/internal/audience": {"bench/load"},
-	"cmd/meridian/internal/replay":   {"geo", "internal/nearest", "cmd/meridian/internal/world"},
+	"cmd/meridian/internal/replay":   {"geo", "geo/nearest", "cmd/meridian/internal/world"},
 	"cmd/meridian/internal/siting":   {"geo", "bench/plan", "cmd/meridian/internal/world"},
 	"cmd/meridian/internal/tfconfig": {"bench/plan"},
 	"cmd/meridian/internal/world":    {"geo"},
@@ -151,9 +151,9 @@ var allowed = map[string][]string{
 	"cascade/internal/work":     {},
 	"cascade/internal/wire":     {"cascade/internal/stats", "internal/meshpb/cascadepb"},
 
-	"bench/internal/testnode":     {"node", "internal/meshnet", "internal/testneed"},
-	"internal/testbubble":         {"internal/testnet"},
-	"internal/testbubble/pionnet": {"internal/testnet"},
+	"bench/internal/testnode":             {"node", "internal/meshnet", "internal/testkit/testneed"},
+	"internal/testkit/testbubble":         {"internal/testkit/testnet"},
+	"internal/testkit/testbubble/pionnet": {"internal/testkit/testnet"},
 
 	"calls":       {"calls/call", "calls/internal/denylist", "calls/internal/wal", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster"},
 	"calls/api":   {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
@@ -168,10 +168,10 @@ var allowed = map[string][]string{
 	"calls/internal/denylist": {"calls/user"},
 	"calls/internal/wal":      {},
 
-	"bench/rings":       {"bench/load", "internal/testpush"},
-	"internal/testdb":   {"internal/testneed"},
-	"internal/testlog":  {},
-	"internal/testpush": {},
+	"bench/rings":               {"bench/load", "internal/testkit/testpush"},
+	"internal/testkit/testdb":   {"internal/testkit/testneed"},
+	"internal/testkit/testlog":  {},
+	"internal/testkit/testpush": {},
 
 	"recording":                   {"internal/cluster", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
 	"bench/record":                {"bench/internal/ask", "bench/load", "recording/storage", "recording/timeline", "recording/track"},
@@ -185,20 +185,20 @@ var allowed = map[string][]string{
 	"bench/internal/ask":          {},
 	"bench/internal/problems":     {},
 	"bench/internal/machine":      {},
-	"bench/chaos":                 {"bench/chaos/internal/sim", "bench/internal/machine", "bench/stage", "bench/wan", "internal/session/verdict", "internal/testnet", "internal/tests3", "node/api"},
-	"bench/chaos/internal/sim":    {"internal/testnet", "node/api"},
+	"bench/chaos":                 {"bench/chaos/internal/sim", "bench/internal/machine", "bench/stage", "bench/wan", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
+	"bench/chaos/internal/sim":    {"internal/testkit/testnet", "node/api"},
 	"recording/timeline":          {},
 	"recording/storage":           {},
 	"recording/track":             {},
-	"internal/videoheader":        {},
-	"internal/tests3":             {},
+	"internal/media/videoheader":  {},
+	"internal/testkit/tests3":     {},
 
 	"internal/cluster":             {"internal/meshnet", "internal/meshpb/clusterpb"},
-	"internal/cluster/clustertest": {"internal/cluster", "internal/meshnet", "internal/testnet", "internal/testbubble", "internal/testlog"},
+	"internal/testkit/clustertest": {"internal/cluster", "internal/meshnet", "internal/testkit/testnet", "internal/testkit/testbubble", "internal/testkit/testlog"},
 	"internal/meshpb/clusterpb":    {},
 
-	"internal/livekitconfig": {},
-	"internal/publicaddr":    {},
+	"cmd/internal/livekitconfig": {},
+	"node/internal/publicaddr":   {},
 
 	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
 	"node/directory/roster":     {},
@@ -223,40 +223,40 @@ var allowed = map[string][]string{
 // exclusive lists the packages that may import a large dependency outside tests, with the reason for choosing it. Its version is in
 // go.mod.
 var exclusive = map[string][]string{
-	"github.com/pion/":                {"node/sfm", "node/sfm/description", "node/sfm/handover", "node/media", "node/transport", "node/turn", "internal/publicaddr", "bench/load", "internal/videoheader", "recording/compose/broadcast", "internal/testbubble/pionnet", "bench/chaos/internal/sim"}, // the only complete WebRTC in Go; test clients need it, too
-	"github.com/pion/webrtc/":         {"node/sfm", "bench/load", "recording/compose/broadcast", "internal/testbubble/pionnet", "bench/chaos/internal/sim"},                                                                                                                                          // negotiates; media does not pass through it
-	"github.com/pion/turn/":           {"node/turn", "bench/load"},                                                                                                                                                                                                                                   // the TURN server of the same family, with a replaceable relay
-	"google.golang.org/grpc":          {"internal/cluster"},                                                                                                                                                                                                                                          // deadlines, cancellation and flow control on any stream; the trace exporter links it already
-	"github.com/quic-go/":             {"internal/meshnet"},                                                                                                                                                                                                                                          // has DATAGRAM frames, and several ALPNs on one socket; x/net/quic has no DATAGRAMs
-	"github.com/livekit/":             {"node/signal", "node/api", "node/agents", "internal/dispatch", "bench/load", "bench/chaos/internal/sim"},                                                                                                                                                     // LiveKit's own client messages: copies would become outdated; 18 MB of the program
-	"github.com/hashicorp/memberlist": {"gossip"},                                                                                                                                                                                                                                                    // SWIM with a replaceable transport
-	"github.com/hashicorp/serf":       {"gossip"},                                                                                                                                                                                                                                                    // Vivaldi coordinates as a small pure package
-	"github.com/hashicorp/raft":       {"gossip/ownership"},                                                                                                                                                                                                                                          // has a replaceable transport and a log on disk; with etcd's Raft we would have to write both
-	"github.com/oschwald/":            {"geo", "geo/mkdb"},                                                                                                                                                                                                                                           // reads the databases that operators have
-	"github.com/maxmind/":             {"geo", "geo/mkdb"},                                                                                                                                                                                                                                           // the only writer of the format
-	"github.com/spf13/":               {"cmd/meridian"},                                                                                                                                                                                                                                              // subcommands, help and completion
-	"github.com/miekg/dns":            {"geo/nameserver"},                                                                                                                                                                                                                                            // parses, packs and serves
-	"github.com/mholt/acmez":          {"node/certificate"},                                                                                                                                                                                                                                          // ACME with renewal information. autocert has no DNS-01; with certmagic every node would order the same certificate
-	"github.com/letsencrypt/":         {"internal/testacme"},                                                                                                                                                                                                                                         // Let's Encrypt's test server as a library
-	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast", "bench/chaos/internal/sim"},                                                                                                            // takes a context; gorilla's needs a lock and deadlines
-	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "internal/livekitconfig"},                                                                                                                                                                                              // the maintained successor of yaml.v3, strict
-	"golang.org/x/time":               {"internal/ratelimit"},                                                                                                                                                                                                                                        // the Go project's own rate limiter
-	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "calls/internal/wal", "bench/rings"},                                                                                                                                                                              // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
-	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                                                  // a cache of a fixed size; Raft's libraries use it too
-	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                                            // checks algorithms strictly
-	"modernc.org/":                    {"calls/store"},                                                                                                                                                                                                                                               // SQLite without a C compiler
-	"github.com/jackc/":               {"calls/store", "internal/testdb"},                                                                                                                                                                                                                            // the maintained driver of PostgreSQL
-	"github.com/pressly/":             {"calls/store"},                                                                                                                                                                                                                                               // migrates both from the same embedded files
-	"github.com/coreos/go-oidc":       {"calls/auth"},                                                                                                                                                                                                                                                // discovery, keys and checks of OpenID Connect, as Kubernetes uses them
-	"github.com/go-jose/":             {"calls/auth"},                                                                                                                                                                                                                                                // keys and signatures of ID tokens; go-oidc uses it too
-	"github.com/sideshow/":            {"calls/push"},                                                                                                                                                                                                                                                // the usual client of APNs
-	"github.com/SherClockHolmes/":     {"calls/push"},                                                                                                                                                                                                                                                // encrypts and signs Web Push
-	"github.com/minio/":               {"recording/storage"},                                                                                                                                                                                                                                         // speaks to all services that have the API of S3
-	"github.com/at-wat/":              {"recording/track"},                                                                                                                                                                                                                                           // writes the headers of Matroska
-	"github.com/bluenviron/":          {"recording/compose", "recording/compose/ffmpeg", "recording/compose/broadcast"},                                                                                                                                                                              // MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
-	"github.com/datarhei/gosrt":       {"recording/compose/broadcast"},                                                                                                                                                                                                                               // the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
-	"golang.org/x/image":              {"recording/compose/canvas"},                                                                                                                                                                                                                                  // draws names without installed fonts
-	"go.opentelemetry.io/":            {"internal/trace"},                                                                                                                                                                                                                                            // the protocol of trace collectors, with retries and batches
+	"github.com/pion/":                {"node/sfm", "node/sfm/description", "node/sfm/handover", "node/media", "node/transport", "node/turn", "node/internal/publicaddr", "bench/load", "internal/media/videoheader", "recording/compose/broadcast", "internal/testkit/testbubble/pionnet", "bench/chaos/internal/sim"}, // the only complete WebRTC in Go; test clients need it, too
+	"github.com/pion/webrtc/":         {"node/sfm", "bench/load", "recording/compose/broadcast", "internal/testkit/testbubble/pionnet", "bench/chaos/internal/sim"},                                                                                                                                                     // negotiates; media does not pass through it
+	"github.com/pion/turn/":           {"node/turn", "bench/load"},                                                                                                                                                                                                                                                      // the TURN server of the same family, with a replaceable relay
+	"google.golang.org/grpc":          {"internal/cluster"},                                                                                                                                                                                                                                                             // deadlines, cancellation and flow control on any stream; the trace exporter links it already
+	"github.com/quic-go/":             {"internal/meshnet"},                                                                                                                                                                                                                                                             // has DATAGRAM frames, and several ALPNs on one socket; x/net/quic has no DATAGRAMs
+	"github.com/livekit/":             {"node/signal", "node/api", "node/agents", "node/internal/dispatch", "bench/load", "bench/chaos/internal/sim"},                                                                                                                                                                   // LiveKit's own client messages: copies would become outdated; 18 MB of the program
+	"github.com/hashicorp/memberlist": {"gossip"},                                                                                                                                                                                                                                                                       // SWIM with a replaceable transport
+	"github.com/hashicorp/serf":       {"gossip"},                                                                                                                                                                                                                                                                       // Vivaldi coordinates as a small pure package
+	"github.com/hashicorp/raft":       {"gossip/ownership"},                                                                                                                                                                                                                                                             // has a replaceable transport and a log on disk; with etcd's Raft we would have to write both
+	"github.com/oschwald/":            {"geo", "geo/mkdb"},                                                                                                                                                                                                                                                              // reads the databases that operators have
+	"github.com/maxmind/":             {"geo", "geo/mkdb"},                                                                                                                                                                                                                                                              // the only writer of the format
+	"github.com/spf13/":               {"cmd/meridian"},                                                                                                                                                                                                                                                                 // subcommands, help and completion
+	"github.com/miekg/dns":            {"geo/nameserver"},                                                                                                                                                                                                                                                               // parses, packs and serves
+	"github.com/mholt/acmez":          {"node/certificate"},                                                                                                                                                                                                                                                             // ACME with renewal information. autocert has no DNS-01; with certmagic every node would order the same certificate
+	"github.com/letsencrypt/":         {"internal/testkit/testacme"},                                                                                                                                                                                                                                                    // Let's Encrypt's test server as a library
+	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast", "bench/chaos/internal/sim"},                                                                                                                               // takes a context; gorilla's needs a lock and deadlines
+	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "cmd/internal/livekitconfig"},                                                                                                                                                                                                             // the maintained successor of yaml.v3, strict
+	"golang.org/x/time":               {"internal/ratelimit"},                                                                                                                                                                                                                                                           // the Go project's own rate limiter
+	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "calls/internal/wal", "bench/rings"},                                                                                                                                                                                                 // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
+	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                                                                     // a cache of a fixed size; Raft's libraries use it too
+	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                                                               // checks algorithms strictly
+	"modernc.org/":                    {"calls/store"},                                                                                                                                                                                                                                                                  // SQLite without a C compiler
+	"github.com/jackc/":               {"calls/store", "internal/testkit/testdb"},                                                                                                                                                                                                                                       // the maintained driver of PostgreSQL
+	"github.com/pressly/":             {"calls/store"},                                                                                                                                                                                                                                                                  // migrates both from the same embedded files
+	"github.com/coreos/go-oidc":       {"calls/auth"},                                                                                                                                                                                                                                                                   // discovery, keys and checks of OpenID Connect, as Kubernetes uses them
+	"github.com/go-jose/":             {"calls/auth"},                                                                                                                                                                                                                                                                   // keys and signatures of ID tokens; go-oidc uses it too
+	"github.com/sideshow/":            {"calls/push"},                                                                                                                                                                                                                                                                   // the usual client of APNs
+	"github.com/SherClockHolmes/":     {"calls/push"},                                                                                                                                                                                                                                                                   // encrypts and signs Web Push
+	"github.com/minio/":               {"recording/storage"},                                                                                                                                                                                                                                                            // speaks to all services that have the API of S3
+	"github.com/at-wat/":              {"recording/track"},                                                                                                                                                                                                                                                              // writes the headers of Matroska
+	"github.com/bluenviron/":          {"recording/compose", "recording/compose/ffmpeg", "recording/compose/broadcast"},                                                                                                                                                                                                 // MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
+	"github.com/datarhei/gosrt":       {"recording/compose/broadcast"},                                                                                                                                                                                                                                                  // the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
+	"golang.org/x/image":              {"recording/compose/canvas"},                                                                                                                                                                                                                                                     // draws names without installed fonts
+	"go.opentelemetry.io/":            {"internal/trace"},                                                                                                                                                                                                                                                               // the protocol of trace collectors, with retries and batches
 }
 
 // goFile is what the tests of the architecture know of a file, for whichever platform it is built.
@@ -412,7 +412,7 @@ func TestProgramImportsNoTesting(t *testing.T) {
 
 // streamUsers may open and accept streams of the mesh. Every other package reaches a node through package cluster.
 var streamUsers = []string{
-	"internal/meshnet", "internal/cluster", "internal/cluster/clustertest",
+	"internal/meshnet", "internal/cluster", "internal/testkit/clustertest",
 	"cascade", "gossip", "gossip/ownership", // Media, membership and Raft are below the cluster.
 	"calls/peers", // No node uses it.
 }

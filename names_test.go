@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meridian-sfu/meridian/internal/goapi"
+	"github.com/meridian-sfu/meridian/internal/testkit/goapi"
 )
 
 // facing are the packages that read what applications send, and write what they get.
-var facing = []string{"./node", "./node/api", "./node/signal", "./node/whip", "./node/localroom", "./calls", "./calls/api", "./internal/dispatch"}
+var facing = []string{"./node", "./node/api", "./node/signal", "./node/whip", "./node/localroom", "./calls", "./calls/api", "./node/internal/dispatch"}
 
 // qualifiedIn lists the functions there that may turn a room's name into a string or back, and why.
 var qualifiedIn = []string{

@@ -29,7 +29,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshpb/revocationpb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
 	"github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
-	"github.com/meridian-sfu/meridian/internal/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 )
 
 const wireDoc = "docs/reference/wire.md"

@@ -7,9 +7,9 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/receiver"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Timing of demands, keyframe requests and changes between flows.

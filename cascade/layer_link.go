@@ -8,8 +8,8 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/layers"
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Parameters for what is set aside for repair.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/layers"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // flowLimit decides which part of a flow is sent: the demand of the peer, as far as the link can carry it.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Limits of the packets that are sent at once to a peer that starts an encoding.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/loss"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Reception counts how media has come from a node, over all links to it. The difference of two readings describes the time between them.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // relay notes that flow f passes on a source of another node, if it does. The path that this node sends upstream then

@@ -30,8 +30,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/internal/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 

@@ -8,7 +8,7 @@
 //
 // Open reads a GeoIP2, GeoLite2 or DB-IP City database, or the embedded one if no path is given. OpenFile also reloads the file
 // when it changes, while File.Run runs. Lookup and Rank are safe for concurrent use and keep no state. Rank is pure. What the
-// mesh has learned of a client's network, and the operator's rules, come from package internal/nearest as part of the Query.
+// mesh has learned of a client's network, and the operator's rules, come from package geo/nearest as part of the Query.
 //
 // The embedded database (edge.mmdb.gz, created by `make geodb`, see mkdb) maps an address to the nearest of a few dozen large
 // cities, which is sufficient for ranking. The license of its source requires showing Attribution with the results.

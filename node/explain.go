@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/geo"
-	"github.com/meridian-sfu/meridian/internal/nearest"
+	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 

@@ -18,11 +18,11 @@ import (
 
 	"github.com/meridian-sfu/meridian/geo/nameserver"
 	"github.com/meridian-sfu/meridian/internal/overload"
-	"github.com/meridian-sfu/meridian/internal/rawtcp"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/certificate"
+	"github.com/meridian-sfu/meridian/node/internal/rawtcp"
 	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/turn"

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/geo"
-	"github.com/meridian-sfu/meridian/internal/nearest"
+	"github.com/meridian-sfu/meridian/geo/nearest"
 )
 
 var dublin = geo.Place{Latitude: 53.35, Longitude: -6.26}

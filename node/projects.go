@@ -14,7 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/project/registry"
+	"github.com/meridian-sfu/meridian/node/internal/registry"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
 )
 
 // This file connects the finder of the public address with its witnesses, and with everything that holds the address.

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/metric"
-	"github.com/meridian-sfu/meridian/internal/nearest"
 )
 
 // The reason is looked for once in each reasonInterval, because that costs as much as the ranking.

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // roomsAPI implements the server API's methods for rooms. The directory forwards them to the owners of the rooms.

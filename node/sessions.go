@@ -12,8 +12,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/session/journal"
 	"github.com/meridian-sfu/meridian/internal/trace"
+	"github.com/meridian-sfu/meridian/node/internal/journal"
 	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/warnings"
 )

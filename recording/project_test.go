@@ -16,7 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/tests3"
+	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
 	"github.com/meridian-sfu/meridian/recording/compose"
 	"github.com/meridian-sfu/meridian/recording/storage"
 	"github.com/meridian-sfu/meridian/recording/timeline"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 	"github.com/meridian-sfu/meridian/recording/track"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testdb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 	"github.com/meridian-sfu/meridian/node"
 )
 

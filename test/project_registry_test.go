@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/backup"
 	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/node/backup"
 )
 
 // openRoomsAt returns the names of an application's rooms, with their metadata.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
-	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // HomeAddr and AwayAddr are the addresses of the servers. Each place has its own network, so any port is free.

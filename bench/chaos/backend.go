@@ -14,7 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/tests3"
+	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )

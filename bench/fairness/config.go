@@ -6,7 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/trunk"
-	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Controls are the congestion controls that a Config may choose for TCP. The kernel must have them.

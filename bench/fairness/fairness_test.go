@@ -14,8 +14,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/trunk"
 	"github.com/meridian-sfu/meridian/bench/wan"
-	"github.com/meridian-sfu/meridian/internal/testneed"
-	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // nodeEnv makes this test program a node process.

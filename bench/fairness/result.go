@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/trunk"
-	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // Result is the result of one run.

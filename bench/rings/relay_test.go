@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/store"
-	"github.com/meridian-sfu/meridian/internal/testdb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
 
 func TestRelayLeadsToTheDatabase(t *testing.T) {

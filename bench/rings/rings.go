@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/testpush"
+	"github.com/meridian-sfu/meridian/internal/testkit/testpush"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 

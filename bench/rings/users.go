@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testpush"
+	"github.com/meridian-sfu/meridian/internal/testkit/testpush"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // A sender has adapted to a bottleneck when its traffic fits for settledTime.

@@ -3,7 +3,7 @@ package trunk
 import (
 	"encoding/binary"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // stamp is written in the last bytes of every packet, for the receiver.

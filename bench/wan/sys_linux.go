@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meridian-sfu/meridian/internal/netns"
+	"github.com/meridian-sfu/meridian/internal/testkit/netns"
 )
 
 const tunPath = "/dev/net/tun"

@@ -31,6 +31,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/calls/internal/workers"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -38,7 +39,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
-	"github.com/meridian-sfu/meridian/internal/workers"
 )
 
 const (

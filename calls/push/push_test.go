@@ -26,8 +26,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testpush"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testpush"
 )
 
 const callID = "01900000-0000-7000-8000-000000000000"

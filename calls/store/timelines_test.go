@@ -18,7 +18,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/testdb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
 
 // part returns a leg of a person that begins some time after t0, with a block for each five minutes.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
-	"github.com/meridian-sfu/meridian/internal/testdb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
 
 const maxBytesPerHour = 20_000

@@ -23,12 +23,12 @@ import (
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/audit"
-	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testnet"
-	"github.com/meridian-sfu/meridian/internal/testpush"
+	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testpush"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/store"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 )
 
 var someUsage = []store.UsageRow{{UsageKey: store.UsageKey{Day: "2026-12-01", Project: "shop", Region: "eu", Counter: "A"}, Used: store.Used{Pushes: 3}}}

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // microphone sends 32 kbit/s of audio without pause, with the audio level of speech or of background noise.

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/meridian-sfu/meridian/internal/backup"
+	"github.com/meridian-sfu/meridian/node/backup"
 )
 
 // listBackup prints what a backup has and lacks. It returns an error if the backup is incomplete.

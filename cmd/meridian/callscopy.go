@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/calls/store"
-	"github.com/meridian-sfu/meridian/internal/backup"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/node/backup"
 )
 
 func newCallsCommand() *cobra.Command {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cmd/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/disk"
-	"github.com/meridian-sfu/meridian/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
 )

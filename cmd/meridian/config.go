@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/livekitconfig"
+	"github.com/meridian-sfu/meridian/cmd/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"

@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/internal/disk"
-	"github.com/meridian-sfu/meridian/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/internal/livekitconfig"
+	"github.com/meridian-sfu/meridian/cmd/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 )
 
 // allCommands returns every command, with those commands and flags that cobra adds when the program runs.

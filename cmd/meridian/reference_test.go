@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 )
 
 // The files reference_*_test.go enumerate what the program offers to people. Each enumeration serves up to two tests.

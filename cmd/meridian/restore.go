@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meridian-sfu/meridian/internal/backup"
+	"github.com/meridian-sfu/meridian/node/backup"
 )
 
 func newRestoreCommand() *cobra.Command {

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meridian-sfu/meridian/internal/livekitconfig"
+	"github.com/meridian-sfu/meridian/cmd/internal/livekitconfig"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 

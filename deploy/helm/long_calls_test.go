@@ -18,8 +18,8 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testhosts"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // TestPodsCarryCalls runs a mesh of three regions, one for each value of network, on machines behind a NAT. A second mesh has only hostNetwork.

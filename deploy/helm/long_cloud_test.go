@@ -15,7 +15,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testhosts"
+	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 )
 
 const (

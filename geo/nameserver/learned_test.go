@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/geo"
-	"github.com/meridian-sfu/meridian/internal/nearest"
+	"github.com/meridian-sfu/meridian/geo/nearest"
 )
 
 func TestAnswersFollowTheQuery(t *testing.T) {

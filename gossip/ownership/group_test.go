@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testlog"
+	"github.com/meridian-sfu/meridian/internal/testkit/testlog"
 )
 
 // testNode is a running Ownership on a memMesh.

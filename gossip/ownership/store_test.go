@@ -23,7 +23,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 func testDeps(m *memMesh) Deps {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 )
 
 func TestCommitWaitsForNewHomesWhenTheHoldersFail(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // errSocketFull: the socket's send buffer is full.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Rooms are the rooms of a mesh, as one node lets participants into them.

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
 	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // This file changes the dispatches of any room, on behalf of the server API.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // advance takes the next step of one job.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // This file keeps the list of dispatches in the room's record up to date.

@@ -8,9 +8,9 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // This file executes the plans of the rooms that this node owns.

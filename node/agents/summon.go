@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // This file gives a room one job of each agent that the token of a joining participant names.

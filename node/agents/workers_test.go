@@ -11,9 +11,9 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // A worker at any node serves any room. When it dies, a worker of another node gets the job.

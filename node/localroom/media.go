@@ -3,8 +3,8 @@ package localroom
 import (
 	"sync"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // This file serves sources to other nodes. A source reaches a subscriber on another node in these steps:

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/upstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/sfm"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/sfm"

@@ -3,8 +3,8 @@ package media
 import (
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/media/layers"
 	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/pion/rtcp"
 
-	"github.com/meridian-sfu/meridian/internal/prefetch"
-	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
 

@@ -3,10 +3,10 @@ package media
 import (
 	"encoding/binary"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/srtp"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 

@@ -15,10 +15,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/srtp"
-	"github.com/meridian-sfu/meridian/internal/testneed"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 

@@ -3,7 +3,7 @@ package media
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // This file handles redundant audio (RED, RFC 2198): each packet repeats the previous one, so a single loss is

@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/rtcp"
 
-	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 )
 
 // minRTCPBytes is the size of the shortest RTCP packet with an SSRC.

@@ -11,9 +11,9 @@ import (
 	pion "github.com/pion/srtp/v3"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/srtp"
 )
 
 // rtcpBench is a client that receives a video and encrypts its RTCP like stock clients.

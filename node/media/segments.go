@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/srtp"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // This file decides which of a client's packets leave as one message (UDP GSO). A message costs the system about the same, however

@@ -7,8 +7,8 @@ import (
 	"github.com/pion/rtp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 

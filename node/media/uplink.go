@@ -11,10 +11,10 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/sdp/v3"
 
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/prefetch"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/media/loss"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/gather"
+	"github.com/meridian-sfu/meridian/node/internal/gather"
 	"github.com/meridian-sfu/meridian/node/media/loss"
 	"github.com/meridian-sfu/meridian/node/transport"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/testscript"
+	"github.com/meridian-sfu/meridian/internal/testkit/testscript"
 )
 
 // TestScenarios runs testdata/*.txt. Each line is an operation; the lines after it that begin with "> " are its expected effects, in order.

@@ -1,6 +1,6 @@
 package sfm
 
-import "github.com/meridian-sfu/meridian/internal/rtpstream"
+import "github.com/meridian-sfu/meridian/internal/media/rtpstream"
 
 // maxCommands is how many commands may wait for an endpoint. It is far more than a well-behaved client and room cause.
 const maxCommands = 1024

@@ -3,7 +3,7 @@ package sfm
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // demandTracker delays falling demand but reports rising demand at once, so that resizing a window does not stop and

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 	"github.com/meridian-sfu/meridian/node/media"
 	"github.com/meridian-sfu/meridian/node/media/layers"
 	"github.com/meridian-sfu/meridian/node/sfm/description"

@@ -15,7 +15,7 @@ import (
 	"github.com/pion/dtls/v3/pkg/protocol/handshake"
 	"github.com/pion/webrtc/v4"
 
-	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/node/sfm/handover"
 )
 

@@ -26,8 +26,8 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/srtp"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 )
 
 // overheard passes what arrives on a connection to an exporter, like the node's sockets.

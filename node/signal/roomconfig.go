@@ -8,8 +8,8 @@ import (
 
 	"github.com/livekit/protocol/livekit"
 
-	agents "github.com/meridian-sfu/meridian/internal/dispatch"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	agents "github.com/meridian-sfu/meridian/node/internal/dispatch"
 )
 
 // readRoomConfig decodes the room settings in a token, which apply if the participant is the first in the room. It refuses settings for

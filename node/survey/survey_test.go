@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
-	"github.com/meridian-sfu/meridian/internal/cluster/clustertest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 )
 
 var discard = slog.New(slog.DiscardHandler)

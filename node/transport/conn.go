@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
 )
 
 // maxKeptPaths bounds the paths of a client from before an ICE restart on which its media is still received.

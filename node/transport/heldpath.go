@@ -8,7 +8,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // holdPathFor is how long a path is held for a client that restarts ICE. It is about as long as the client's consent to

@@ -7,7 +7,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // Each offered address has a local one, at which its packets arrive: itself, or another one behind a NAT. A client that

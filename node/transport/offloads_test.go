@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // A gauge and one line in the log show that UDP segmentation is missing, whether the system lacks it from the start or

@@ -3,8 +3,8 @@ package transport
 import (
 	"encoding/binary"
 
-	"github.com/meridian-sfu/meridian/internal/prefetch"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // ReportsKey is the key of RTCP in Conn.WorkingSets. The key of RTP is its SSRC.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/prefetch"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 func TestWorkingSetsOfABatch(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/gather"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
+	"github.com/meridian-sfu/meridian/node/internal/gather"
 )
 
 // readRetryDelay is the pause after a socket has returned an error.

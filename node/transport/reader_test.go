@@ -9,8 +9,8 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/gather"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
+	"github.com/meridian-sfu/meridian/node/internal/gather"
 )
 
 // Sockets are read in the same way with and without quiet sockets: packets after a pause, and those that follow at

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // Some clients reach the node only through its TURN server. Their packets go to and from the media port inside this process:

@@ -11,8 +11,8 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // socketWriteTimeout is how long a write waits for room in a socket. All clients of a worker share the socket, so a

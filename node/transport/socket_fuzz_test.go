@@ -10,7 +10,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/udpbatch"
+	"github.com/meridian-sfu/meridian/internal/media/udpbatch"
 )
 
 // FuzzStranger sends arbitrary packets to the media port. Only packets that name an ICE session reach it.

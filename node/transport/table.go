@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/meridian-sfu/meridian/internal/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
 )
 
 // tableShards is the number of parts of a table. A change copies one part: some ten entries with 10,000 clients.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pion/ice/v4"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Bounds on the state of one client.

@@ -13,8 +13,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
-	"github.com/meridian-sfu/meridian/internal/testbubble"
-	"github.com/meridian-sfu/meridian/internal/testnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // requests returns how many requests about webhooks a node has made of others.

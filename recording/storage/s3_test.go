@@ -13,7 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/tests3"
+	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
 )
 
 // Cloudflare R2, "Multipart upload": all parts except the last one must be the same size.

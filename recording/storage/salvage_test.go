@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/tests3"
+	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
 )
 
 func TestNodeNeverReturns(t *testing.T) {

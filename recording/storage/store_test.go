@@ -19,7 +19,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/tests3"
+	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
 )
 
 var storeKinds = []string{"link", "link key", "bucket", "bucket key"}

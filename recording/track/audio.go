@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Static payload types (RFC 3551 §6).

@@ -3,8 +3,8 @@ package track
 import (
 	"bytes"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/videoheader"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/videoheader"
 )
 
 // depacketizer turns the packets of a whole picture into a frame. It is pure.

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testneed"
-	"github.com/meridian-sfu/meridian/internal/videoheader"
+	"github.com/meridian-sfu/meridian/internal/media/videoheader"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // readIVF returns the frames of one of the load generator's clips. Each of their pictures refers to the keyframe alone.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // How many packets wait for a Flush at most: eight seconds of video at 2.5 Mbit/s, ten seconds of audio in packets of 20 ms.

@@ -3,7 +3,7 @@ package track
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // A stream's offset approaches its target gradually, so that sound has neither holes nor overlaps.

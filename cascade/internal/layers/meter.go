@@ -3,7 +3,7 @@ package layers
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Parameters for the measurement of layer rates.

@@ -1,6 +1,6 @@
 package layers
 
-import "github.com/meridian-sfu/meridian/internal/rtpstream"
+import "github.com/meridian-sfu/meridian/internal/media/rtpstream"
 
 // MaxWithheld is how many packets of a stream are withheld in a row. The count in the next packet fits an octet, and
 // the receiver always sees less than half a cycle of sequence numbers.

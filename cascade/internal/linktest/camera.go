@@ -3,8 +3,8 @@ package linktest
 import (
 	"sync"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Camera is a source for which the test writes packets.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Publisher is a client that sends VP8 in simulcast with three temporal layers each. It sends keyframes only on

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Screen is a sink that keeps packets.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 func TestRateLogFindsWhenAPacketLeft(t *testing.T) {

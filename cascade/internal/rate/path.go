@@ -3,7 +3,7 @@ package rate
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // Sample is a report, with what this side knows about the packet that it names.

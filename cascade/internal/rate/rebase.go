@@ -3,7 +3,7 @@ package rate
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // A path may become longer for good. Its delay then looks like a queue that does not drain.

@@ -3,7 +3,7 @@ package rate
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // In a queue shared with other flows, the estimate changes like the congestion window of TCP (RFC 5681, RFC 9438): it

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Limits of how often header contexts are proposed.

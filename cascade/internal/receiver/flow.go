@@ -3,7 +3,7 @@ package receiver
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Flow takes the packets of one source that arrive on a link. Its methods never block.

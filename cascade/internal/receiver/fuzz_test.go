@@ -9,7 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // FuzzReceive passes datagrams to the receiving half of a link. There must be no panic, and no packet may contain bytes

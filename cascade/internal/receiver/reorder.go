@@ -6,7 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/loss"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Limits for holding packets. They suffice for packets that were overtaken on another lane, but not for those that

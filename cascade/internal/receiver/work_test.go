@@ -14,8 +14,8 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // halfLink is a link without lanes that gets the most expensive input.

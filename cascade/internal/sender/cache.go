@@ -6,7 +6,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Limits of what can be sent again on a link: one second of media. On a long path, the second request for a packet may

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Audio is sent again up to fec.MaxCopies times, each time later than a burst of losses lasts. Audio packets are short,

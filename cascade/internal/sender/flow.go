@@ -6,7 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/layers"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // keyframeTime is how long the packets of one keyframe may take to leave.

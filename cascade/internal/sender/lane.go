@@ -6,7 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/carrier"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Limits of a lane.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // A mark is a numbered packet without media. The peer's reports name the latest numbered packet, and padding has no

@@ -11,7 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // All places where packets wait between the sink of a flow and the lanes, and for how long: live media waits no longer

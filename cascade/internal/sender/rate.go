@@ -8,7 +8,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Constants for the use of rate.Control by a link.

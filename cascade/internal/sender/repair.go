@@ -6,8 +6,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/cascade/internal/fec"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // Limits of repair that is sent before the peer requests anything.

@@ -7,7 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/layers"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // queueSlots is how many packets of one class may wait, whatever their size.

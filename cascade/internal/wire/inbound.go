@@ -3,7 +3,7 @@ package wire
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Inbound is one parsed media, fragment or parity frame. It owns a reference to its packet.

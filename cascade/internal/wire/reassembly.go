@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // maxPartials bounds how many RTP packets may wait for their other half.

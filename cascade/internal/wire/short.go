@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/meridian-sfu/meridian/internal/rtpstream"
+import "github.com/meridian-sfu/meridian/internal/media/rtpstream"
 
 // shortSeq masks the part of a link sequence number that a short header holds. Half of its range, eight million
 // packets, is more than a link sends between two probes, which carry the whole number.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
 )
 
 // NoEncoding as a choice means that nothing is sent.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/testscript"
+	"github.com/meridian-sfu/meridian/internal/testkit/testscript"
 	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // Published tracks which encodings of a source are available, from the video layers allocation that its

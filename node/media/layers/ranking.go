@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/videoheader"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/videoheader"
 )
 
 const (

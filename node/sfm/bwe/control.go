@@ -3,7 +3,7 @@ package bwe
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // Parameters of the congestion control. Rates are relative to the estimate unless stated otherwise.

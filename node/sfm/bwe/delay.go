@@ -3,7 +3,7 @@ package bwe
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // baseDelay is the delay of a path without a queue. After a long pause it starts anew, because the clocks have drifted apart.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/prefetch"
+	"github.com/meridian-sfu/meridian/internal/media/prefetch"
 )
 
 // Packets are kept until feedback on them is no longer expected: for at least historyTime, but at most historyMaxPackets.

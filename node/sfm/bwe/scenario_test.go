@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // scenario is a client whose path changes, and the expected results.

@@ -3,7 +3,7 @@ package bwe
 import (
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // If other traffic keeps the queue filled whatever our rate, the estimate rises by some packets per round trip and falls by a factor after

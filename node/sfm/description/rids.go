@@ -6,7 +6,7 @@ import (
 
 	"github.com/pion/sdp/v3"
 
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // removeRepeatedRIDs removes repeated RIDs from an m-line (RFC 8851 §4 allows each once). Firefox on Windows repeats one,

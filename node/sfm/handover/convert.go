@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/handoverpb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/media"
 )
 

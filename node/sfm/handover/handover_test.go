@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/handoverpb"
-	"github.com/meridian-sfu/meridian/internal/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/srtp"
 	"github.com/meridian-sfu/meridian/node/media"
 )
 

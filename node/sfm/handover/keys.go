@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/meridian-sfu/meridian/internal/srtp"
+	"github.com/meridian-sfu/meridian/internal/media/srtp"
 )
 
 // RecordKeyBytes is the size of the key block of AES-128-GCM: two keys, and the fixed parts of two nonces.

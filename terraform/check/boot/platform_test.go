@@ -25,7 +25,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testdb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
 )
 

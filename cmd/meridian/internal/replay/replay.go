@@ -12,8 +12,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/meridian/internal/world"
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/nearest"
 )
 
 // Both kinds of noise have an exponential distribution with these means.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/meridian/internal/world"
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/nearest"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 func small() Config {

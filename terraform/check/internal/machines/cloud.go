@@ -26,7 +26,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testacme"
+	"github.com/meridian-sfu/meridian/internal/testkit/testacme"
 )
 
 const (

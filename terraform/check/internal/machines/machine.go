@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/netns"
-	"github.com/meridian-sfu/meridian/internal/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/netns"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // Machine is an instance that was booted.
