@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/livekit/protocol/agent"
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
@@ -58,4 +59,14 @@ func FuzzParse(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, text, again)
 	})
+}
+
+func TestDeploymentNamesAreLiveKits(t *testing.T) {
+	names := []string{"", "é\u00a0", strings.Repeat("a", 64), strings.Repeat("a", 65), strings.Repeat("é", 33)}
+	for b := range 256 {
+		names = append(names, string([]byte{'a', byte(b)}))
+	}
+	for _, name := range names {
+		require.Equal(t, agent.ValidateDeployment(name) == nil, checkDeployment(name) == nil, "%q", name)
+	}
 }

@@ -2,9 +2,10 @@ package dispatch
 
 import (
 	"fmt"
+	"strings"
 	"time"
+	"unicode"
 
-	"github.com/livekit/protocol/agent"
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -42,7 +43,7 @@ func FromProto(a interface {
 	if total := mesh.AttributesBytes(a.GetAttributes()); total > mesh.MaxAttributesBytes {
 		return Dispatch{}, fmt.Errorf("attributes have %d bytes, at most %d are allowed", total, mesh.MaxAttributesBytes)
 	}
-	if err := agent.ValidateDeployment(a.GetDeployment()); err != nil {
+	if err := checkDeployment(a.GetDeployment()); err != nil {
 		return Dispatch{}, err
 	}
 	d := New(a.GetAgentName(), now)
@@ -81,4 +82,18 @@ func (d Dispatch) Proto(room mesh.RoomName) *livekit.AgentDispatch {
 		out.State.Jobs = append(out.State.Jobs, job)
 	}
 	return out
+}
+
+// maxDeploymentBytes is LiveKit's limit for the name of a deployment.
+const maxDeploymentBytes = 64
+
+// checkDeployment accepts the names that LiveKit accepts. Its own validator would add 21 packages to the binary.
+func checkDeployment(name string) error {
+	if len(name) > maxDeploymentBytes {
+		return fmt.Errorf("deployment has %d bytes, at most %d are allowed", len(name), maxDeploymentBytes)
+	}
+	if i := strings.IndexFunc(name, func(r rune) bool { return r <= ' ' || r == '_' || r == unicode.MaxASCII }); i >= 0 {
+		return fmt.Errorf("deployment contains %q: use no underscores, spaces or control characters", name[i])
+	}
+	return nil
 }
