@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"time"
 
@@ -50,7 +49,8 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 		failure = err.Error() + ": correct node.id or data_dir\nunder the new name, " + failure
 	}
 	var logged logonce.Latest
-	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+	backoff := wait.Backoff{Min: minRetry, Max: maxRetry, Jitter: true}
+	for {
 		err := cfg.join(ctx, log)
 		if err == nil {
 			log.Info("joined the mesh", "node", cfg.Node)
@@ -65,7 +65,7 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 		if logged.IsNew(err) {
 			log.Warn("could not join the mesh yet, retrying", "err", err)
 		}
-		wait.For(ctx, pause/2+rand.N(pause)) // random, so that nodes started together do not retry in step
+		backoff.Wait(ctx)
 	}
 }
 

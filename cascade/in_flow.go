@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Timing of demands, keyframe requests and changes between flows.
@@ -94,13 +95,13 @@ type flowSwitch struct {
 // retryTimer spaces attempts, with exponential back-off.
 type retryTimer struct {
 	at      time.Duration // earliest time of the next attempt
-	backoff time.Duration
+	backoff wait.Backoff
 }
 
 // failed sets the time of the next attempt.
 func (r *retryTimer) failed(now time.Duration) {
-	r.backoff = min(max(retryMin, 2*r.backoff), retryMax)
-	r.at = now + r.backoff
+	r.backoff.Min, r.backoff.Max = retryMin, retryMax
+	r.at = now + r.backoff.Next()
 }
 
 var _ receiver.Flow = (*inFlow)(nil)
@@ -378,7 +379,8 @@ func (f *inFlow) keyframes(now time.Duration, want rtpstream.Demand) time.Durati
 // accepted notes that the peer will send the source.
 func (f *inFlow) accepted() {
 	if f.state == flowOpening {
-		f.state, f.retries.backoff = flowOpen, 0
+		f.state = flowOpen
+		f.retries.backoff.Reset()
 		f.refusals.Store(0)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // startLane starts dialLane. Called while the link runs.
@@ -18,7 +19,7 @@ func (l *link) startLane(index int) { l.wg.Go(func() { l.dialLane(index) }) }
 
 // dialLane keeps one lane connected while the link needs it.
 func (l *link) dialLane(index int) {
-	backoff := time.Duration(0)
+	backoff := wait.Backoff{Min: retryMin, Max: retryMax}
 	for l.ctx.Err() == nil && l.wantsLane(index) {
 		began := l.c.now()
 		ln, err := l.connectLane(index)
@@ -29,16 +30,12 @@ func (l *link) dialLane(index int) {
 				return
 			}
 			if l.c.now()-began >= linkProven {
-				backoff = 0
+				backoff.Reset()
 			}
 		} else if l.ctx.Err() == nil {
 			l.c.log.Debug("lane not opened", "node", l.peer.id, "err", err)
 		}
-		backoff = min(max(retryMin, 2*backoff), retryMax)
-		select {
-		case <-time.After(backoff):
-		case <-l.ctx.Done():
-		}
+		backoff.Wait(l.ctx)
 	}
 }
 

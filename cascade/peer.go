@@ -296,7 +296,7 @@ func (p *peer) signalStandbys() {
 // failedLocked schedules the next attempt to open a link. Cascade.mu is held.
 func (p *peer) failedLocked(now time.Duration, proven bool) {
 	if proven {
-		p.retries.backoff = 0
+		p.retries.backoff.Reset()
 	}
 	p.retries.failed(now)
 }

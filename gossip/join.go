@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 // to time, so that the parts of a healed partition find each other again.
 func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist) {
 	p := profiles[g.cfg.Profile]
-	backoff := p.retryMin
+	backoff := wait.Backoff{Min: p.retryMin, Max: p.retryMax, Jitter: true}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var reconnected time.Time
@@ -37,18 +38,17 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist) {
 			return
 		case <-timer.C:
 		}
-		wait := min(aloneCheckTime, p.reconnect)
+		pause := min(aloneCheckTime, p.reconnect)
 		switch alone := g.count() == 1; {
 		case alone && !g.attempt(ctx, m, g.candidates(ctx)) && g.count() == 1:
-			wait = backoff/2 + rand.N(backoff) // random, so that nodes started together do not retry in step
-			backoff = min(2*backoff, p.retryMax)
+			pause = backoff.Next()
 		case alone:
-			backoff = p.retryMin
+			backoff.Reset()
 		case time.Since(reconnected) >= p.reconnect:
 			g.attempt(ctx, m, g.candidates(ctx))
 			reconnected = time.Now()
 		}
-		timer.Reset(wait)
+		timer.Reset(pause)
 	}
 }
 

@@ -116,7 +116,7 @@ func (o *Ownership) call(ctx context.Context, c command) (answer, error) {
 	var last error
 	var hint mesh.NodeID
 	unsure := false // an earlier attempt may have been executed although its answer was lost
-	retry := minRetry
+	backoff := wait.Backoff{Min: minRetry, Max: maxRetry}
 	for attempt := 0; ; attempt++ {
 		a, err := o.attempt(ctx, c, hint, attempt)
 		switch {
@@ -140,13 +140,8 @@ func (o *Ownership) call(ctx context.Context, c command) (answer, error) {
 			}
 			last = err
 		}
-		pause := retry
-		if hint != "" && attempt < 3 {
-			pause = 0 // the answer names the leader: ask it at once
-		} else {
-			retry = min(2*retry, maxRetry)
-		}
-		if ctx.Err() != nil || !wait.For(ctx, pause) {
+		redirected := hint != "" && attempt < 3 // the answer names the leader: ask it at once
+		if ctx.Err() != nil || !redirected && !backoff.Wait(ctx) {
 			return answer{}, fmt.Errorf("%w: %w", errors.Join(ErrNoLeader, last), ctx.Err())
 		}
 	}

@@ -28,14 +28,14 @@ func (o *Ownership) sourceLoop(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	backoff := o.cfg.StatusInterval / 4
+	backoff := wait.Backoff{Min: o.cfg.StatusInterval / 4, Max: maxFollowBackoff}
 	for ctx.Err() == nil {
 		if o.clusterID() == "" { // nobody is asked yet
-			backoff = o.cfg.StatusInterval / 4
+			backoff.Reset()
 		}
 		if o.usable(r) {
 			o.followOwn(ctx, r)
-			backoff = o.cfg.StatusInterval / 4
+			backoff.Reset()
 			continue
 		}
 		if peer, ok := o.choosePeer(r); ok {
@@ -44,15 +44,14 @@ func (o *Ownership) sourceLoop(ctx context.Context) {
 				o.log.Debug("watch of a voter ended", "node", peer, "err", err)
 			}
 			if time.Since(start) > o.silence() {
-				backoff = o.cfg.StatusInterval / 4
+				backoff.Reset()
 			}
 		}
-		for until := time.Now().Add(backoff); time.Now().Before(until) && !o.usable(r); { // The backoff is for peers alone.
+		for until := time.Now().Add(backoff.Next()); time.Now().Before(until) && !o.usable(r); { // The backoff is for peers alone.
 			if !wait.For(ctx, o.cfg.StatusInterval/4) {
 				return
 			}
 		}
-		backoff = min(2*backoff, maxFollowBackoff)
 	}
 }
 

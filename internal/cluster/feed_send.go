@@ -193,10 +193,12 @@ func (o *outFeed[M]) abortLocked() {
 // run keeps a stream to the peer until the feed is idle.
 func (o *outFeed[M]) run() {
 	c, s := o.feed.cluster, o.feed.service
-	for pause, failing := firstRetry, time.Now(); ; pause = min(2*pause, maxRetry) {
+	backoff := wait.Backoff{Min: firstRetry, Max: maxRetry}
+	for failing := time.Now(); ; {
 		answered, err := o.connect()
 		if answered {
-			pause, failing = firstRetry, time.Now()
+			failing = time.Now()
+			backoff.Reset()
 		}
 		gone := c.Gone(o.peer)
 		o.mu.Lock()
@@ -214,7 +216,7 @@ func (o *outFeed[M]) run() {
 		}
 		o.mu.Unlock()
 		if !errors.Is(err, errIdle) {
-			o.pause(pause)
+			o.pause(backoff.Next())
 		}
 		o.mu.Lock()
 		if o.feed.cfg.Lossy && !errors.Is(err, errIdle) && !answered {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // claim contains the room's entry in the ownership table, as known to this node, and the state of its calls to the table.
@@ -20,9 +21,9 @@ type claim struct {
 	tookPart    bool      // this node has owned the room, or got its owner's snapshot
 	early       []early   // see fencing.go
 
-	calling    bool        // a call is in progress
-	nextCallAt time.Time   // earliest time of the next call
-	failures   int         // in a row
+	calling    bool      // a call is in progress
+	nextCallAt time.Time // earliest time of the next call
+	backoff    wait.Backoff
 	proposed   mesh.RoomID // ID for the room if this node becomes the owner
 	checkAt    time.Time
 	missing    bool // the latest check did not find the entry
@@ -66,16 +67,15 @@ func (c *claim) ask(now time.Time, call func(context.Context) (Ownership, error)
 		c.room.post(ctx, func() {
 			c.calling = false
 			if err != nil {
-				pause := min(c.room.d.cfg.Retry, 100*time.Millisecond<<min(c.failures, 8))
-				c.failures++
-				c.nextCallAt = time.Now().Add(jitter(pause))
+				c.nextCallAt = time.Now().Add(c.backoff.Next())
 				if o, ok := c.room.d.deps.Owners.Lookup(c.room.name); ok { // the entry may have changed meanwhile
 					c.room.follow(o)
 				}
 				c.room.d.log.Debug("call to the ownership table failed", "room", c.room.name, "err", err)
 				return
 			}
-			c.failures, c.nextCallAt = 0, time.Now().Add(jitter(c.room.d.cfg.Retry)) // reset by follow if the entry is new
+			c.backoff.Reset()
+			c.nextCallAt = time.Now().Add(jitter(c.room.d.cfg.Retry)) // reset by follow if the entry is new
 			c.room.follow(o)
 		})
 	})
@@ -112,7 +112,8 @@ func (r *room) follow(o Ownership) {
 	adopted := !r.claim.known && !r.wantsOwner()
 	was, meta := r.currentRole(), r.mergeEntry(o)
 	r.claim.owner, r.claim.known, r.claim.missing = o, true, false
-	r.claim.failures, r.claim.nextCallAt = 0, time.Time{}
+	r.claim.backoff.Reset()
+	r.claim.nextCallAt = time.Time{}
 	r.search = search{}
 	role := RoleEdge
 	if o.Node == r.d.self {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/directory/roster"
 )
 
@@ -134,6 +135,7 @@ func newRoom(d *Directory, name mesh.RoomName, meta mesh.Room) *room {
 		number: uint64(time.Since(d.began)) + 1, // higher than the numbers of an earlier room of this name in the same process
 	}
 	r.claim.room, r.sequencer.room, r.attachment.room = r, r, r
+	r.claim.backoff = wait.Backoff{Min: 100 * time.Millisecond, Max: d.cfg.Retry, Jitter: true}
 	r.announcer = newAnnouncer(r)
 	return r
 }

@@ -69,7 +69,7 @@ func (w *Webhooks) load() {
 			continue
 		}
 		w.number = max(w.number, s.Number)
-		e := s.event(r)
+		e := s.event(r.room(s.Room, &w.cfg))
 		e.size, e.place, e.loaded = s.size, s.at, true
 		w.insert(e)
 	}
@@ -79,9 +79,9 @@ func (w *Webhooks) load() {
 	}
 }
 
-func (s *storedEvent) event(r *receiver) *event {
+func (s *storedEvent) event(q *room) *event {
 	return &event{
-		key: s.Key, id: s.ID, room: r.room(s.Room), at: position{s.Epoch, s.Number}, name: s.Name, created: time.Unix(0, s.Created),
+		key: s.Key, id: s.ID, room: q, at: position{s.Epoch, s.Number}, name: s.Name, created: time.Unix(0, s.Created),
 		size: len(s.Body), body: s.Body, home: s.Home, to: s.To, regions: s.Regions, subject: s.Subject,
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // position orders the events of a room: by the owner that decided them, then by their number, which increases on each node.
@@ -67,13 +68,13 @@ type room struct {
 	retry    *time.Timer // until the next attempt; nil if none is planned
 	heldTill time.Time   // while another node takes over the events
 
-	failures int
-	problem  string // of the last attempt; empty after a success
-	silent   bool   // the last attempt got no answer
+	backoff wait.Backoff
+	problem string // of the last attempt; empty after a success
+	silent  bool   // the last attempt got no answer
 
 	takenBefore int         // receiver.taken at the last refusal
 	round       *time.Timer // until the rejected events are sent again; nil if that is not planned
-	rounds      int
+	rounds      wait.Backoff
 }
 
 // receiver is the queue of one receiver.
@@ -100,10 +101,14 @@ type receiver struct {
 // eventKey returns what identifies an event for this receiver among those for all receivers.
 func (r *receiver) eventKey(id string) string { return r.project.Qualify(r.URL + " " + id) }
 
-func (r *receiver) room(name mesh.RoomName) *room {
+func (r *receiver) room(name mesh.RoomName, cfg *Config) *room {
 	q := r.rooms[name]
 	if q == nil {
-		q = &room{receiver: r, name: name}
+		q = &room{
+			receiver: r, name: name,
+			backoff: wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax, Jitter: true},
+			rounds:  wait.Backoff{Min: cfg.RetryMax, Max: maxRoundPause},
+		}
 		r.rooms[name] = q
 	}
 	return q

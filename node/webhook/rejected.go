@@ -34,7 +34,7 @@ func (q *room) rejects(e *event, err error) bool {
 		return false
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired,
 		http.StatusInternalServerError: // a receiver that is broken or badly configured answers all events with these
-		if q.failures > 0 && q.takenBefore != q.receiver.taken {
+		if q.problem != "" && q.takenBefore != q.receiver.taken {
 			e.singledOut++
 		}
 		q.takenBefore = q.receiver.taken
@@ -50,15 +50,15 @@ func (w *Webhooks) setAside(q *room, e *event, err error) {
 		w.log.Warn("webhook event rejected, later ones pass it", "room", q.name, "event", e.name, "receiver", r.host, "err", err)
 	}
 	e.rejected, e.inRound = err.Error(), false
-	q.failures, q.problem, q.silent = 0, "", false
+	q.backoff.Reset()
+	q.problem, q.silent = "", false
 	if q.round != nil {
 		return
 	}
-	q.round = time.AfterFunc(min(maxRoundPause, w.cfg.RetryMax<<min(q.rounds, 16)), func() {
+	q.round = time.AfterFunc(q.rounds.Next(), func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		q.round = nil
-		q.rounds++
 		for _, e := range q.events {
 			e.inRound = e.rejected != ""
 		}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
@@ -156,7 +155,8 @@ func (w *Webhooks) deliver(ctx context.Context, e *event, to Receiver, client *h
 		w.metrics.requests.WithLabelValues(result).Inc()
 		w.remove(e)
 		w.dropWills(e)
-		q.failures, q.problem, q.silent = 0, "", false
+		q.backoff.Reset()
+		q.problem, q.silent = "", false
 		if !r.requested() { // whose events go to many servers, so that one says nothing of another
 			r.taken++
 		}
@@ -183,9 +183,7 @@ func (w *Webhooks) failed(q *room, result string, err error) {
 		w.log.Warn("webhook events wait", "receiver", r.host, "err", err)
 	}
 	r.problem = q.problem
-	pause := min(w.cfg.RetryMax, w.cfg.RetryMin<<min(q.failures, 16))
-	q.failures++
-	w.retryIn(q, pause/2+rand.N(pause/2+1))
+	w.retryIn(q, q.backoff.Next())
 }
 
 // recovered is called when a receiver has taken an event. Rooms that got no answer before need not wait any longer. The caller holds mu.

@@ -131,7 +131,7 @@ func (w *Webhooks) keep(home mesh.NodeID, m *pb.Event) *event {
 		return nil // this node's own events have priority
 	}
 	e := &event{
-		key: m.GetKey(), id: m.GetId(), room: r.room(name), at: position{m.GetAt().GetEpoch(), m.GetAt().GetNumber()}, name: m.GetName(),
+		key: m.GetKey(), id: m.GetId(), room: r.room(name, &w.cfg), at: position{m.GetAt().GetEpoch(), m.GetAt().GetNumber()}, name: m.GetName(),
 		created: time.Unix(0, m.GetCreated()), size: len(m.GetBody()), body: m.GetBody(), home: home, to: Receiver{m.GetRequestedUrl(), m.GetRequestedKey()},
 		regions: mesh.Pin(m.GetRegions()), subject: Subject{mesh.RoomID(m.GetRoomId()), mesh.ParticipantID(m.GetParticipant()), m.GetAbsences()},
 	}

@@ -193,7 +193,7 @@ func (w *Webhooks) add(r *receiver, e Event, complete func(*event)) {
 	}
 	w.number = max(w.number+1, uint64(time.Now().UnixNano())) // #nosec G115 -- after 1970
 	queued := &event{
-		key: string(w.self) + "-" + strconv.FormatUint(w.number, 36), id: e.ID, room: r.room(e.Room), at: position{e.Epoch, w.number},
+		key: string(w.self) + "-" + strconv.FormatUint(w.number, 36), id: e.ID, room: r.room(e.Room, &w.cfg), at: position{e.Epoch, w.number},
 		name: e.Name, created: time.Now(), size: len(e.Body), body: e.Body, home: w.self, regions: e.Regions,
 	}
 	complete(queued)

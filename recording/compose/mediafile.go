@@ -25,11 +25,12 @@ const (
 // patiently repeats what fails because the storage is away.
 func patiently(ctx context.Context, do func() error) error {
 	began := time.Now()
-	for pause := followPoll; ; pause = min(2*pause, 5*time.Second) {
+	backoff := wait.Backoff{Min: followPoll, Max: 5 * time.Second}
+	for {
 		if err := do(); !errors.Is(err, storage.ErrUnavailable) || time.Since(began) > storagePatience {
 			return err
 		}
-		if err := wait.Sleep(ctx, pause); err != nil {
+		if err := wait.Sleep(ctx, backoff.Next()); err != nil {
 			return err
 		}
 	}

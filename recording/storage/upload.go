@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path"
 	"path/filepath"
@@ -214,7 +213,8 @@ func (u *Upload) arrivedUntil(t time.Time) {
 
 // insist calls step until it succeeds, and reports whether it has before ctx ended. It logs the first failure and the recovery.
 func (u *Upload) insist(ctx context.Context, l lane, step func() error) bool {
-	for pause := firstBackoff; ; pause = min(2*pause, maxBackoff) {
+	backoff := wait.Backoff{Min: firstBackoff, Max: maxBackoff, Jitter: true}
+	for {
 		err := step()
 		if ctx.Err() != nil {
 			return false
@@ -233,7 +233,7 @@ func (u *Upload) insist(ctx context.Context, l lane, step func() error) bool {
 		if err == nil {
 			return true
 		}
-		if !wait.For(ctx, pause/2+rand.N(pause/2)) {
+		if !backoff.Wait(ctx) {
 			return false
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/carrier"
 	"github.com/meridian-sfu/meridian/cascade/internal/rate"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // measuredConn is a carrier.MediaConn with statistics, as those of meshnet are.
@@ -62,9 +63,10 @@ func (b *connBacklog) full() bool {
 
 // wait returns when the connection has room, or false when it or ctx has ended.
 func (b *connBacklog) wait(ctx context.Context, ln *Lane, clock func() time.Duration) bool {
-	for pause := 100 * time.Microsecond; b.full(); pause = min(2*pause, laneLook) {
+	backoff := wait.Backoff{Min: 100 * time.Microsecond, Max: laneLook}
+	for b.full() {
 		ln.blockedSince.CompareAndSwap(0, int64(clock()))
-		b.timer.Reset(pause)
+		b.timer.Reset(backoff.Next())
 		select {
 		case <-b.timer.C:
 		case <-ctx.Done():

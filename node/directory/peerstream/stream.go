@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
@@ -177,11 +177,13 @@ func (p *Stream) Up() bool {
 
 func (p *Stream) run(ctx context.Context) {
 	failing := time.Now()
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, p.cfg.Retry) {
+	backoff := wait.Backoff{Min: 50 * time.Millisecond, Max: p.cfg.Retry, Jitter: true}
+	for {
 		s, err := p.connect(ctx)
 		if err == nil {
 			err = p.pump(ctx, s)
-			failing, pause = time.Now(), 50*time.Millisecond
+			failing = time.Now()
+			backoff.Reset()
 		}
 		p.mu.Lock()
 		p.connected, p.abort = false, nil
@@ -198,10 +200,7 @@ func (p *Stream) run(ctx context.Context) {
 			return
 		}
 		p.mu.Unlock()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause/2 + rand.N(pause/2+1)): // 50 to 100 %
-		}
+		backoff.Wait(ctx)
 	}
 }
 
