@@ -52,7 +52,7 @@ func TestTwoMachines(t *testing.T) {
 	// The page says that the nodes find each other again.
 	first.start("meridian serve meridian.yaml")
 	second.start("meridian serve meridian.yaml")
-	r.follow(nil, "6. Look at the mesh")
+	r.follow(nil, "6. Check the mesh status")
 }
 
 func TestMoveOver(t *testing.T) {
@@ -65,7 +65,7 @@ func TestMoveOver(t *testing.T) {
 	connect(t, first, second)
 	r.machines = map[string]*machine{"second": second}
 
-	r.follow(first, "What you need", "1. Check the file", "2. Start the node", "3. Make a call")
+	r.follow(first, "Prerequisites", "1. Check the file", "2. Start the node", "3. Make a call")
 	r.interrupt("call", "first")
 	require.NoError(t, r.terminals["first"].err)
 	r.follow(first, "4. Write a meridian.yaml", "5. Add a second node")

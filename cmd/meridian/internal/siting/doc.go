@@ -1,5 +1,5 @@
 // Package siting decides where the regions of a mesh should be (`meridian plan --choose-regions`), and moves the calls of a scenario's
-// people to their nearest regions. docs/planning/plan.md#where-do-i-put-my-regions has the method and its accuracy.
+// people to their nearest regions. docs/planning/plan.md#region-placement has the method and its accuracy.
 //
 //	scenario ──▶ people ─────┐                      ┌─▶ calls by region ─▶ plan.Make ─▶ Choice ─▶ table, picture
 //	             people.go   ├─▶ round trips ─▶ sets┘   calls.go           choose.go              table.go, figure.go
