@@ -32,7 +32,7 @@ output "seal_key" {
 }
 
 output "ca" {
-  description = "The files of the CA's folder by name, for `meridian ca revoke --dir`."
+  description = "The files of the CA directory by name, for `meridian ca revoke --dir`."
   value       = { "ca.crt" = tls_self_signed_cert.ca.cert_pem, "ca.key" = tls_private_key.ca.private_key_pem_pkcs8 }
   sensitive   = true
 }

@@ -75,7 +75,7 @@ variable "labels" {
 }
 
 variable "check_quotas" {
-  description = "Refuse a plan that needs more addresses or processors than the project's quotas allow. It needs the service cloudquotas.googleapis.com."
+  description = "Refuse a plan that needs more addresses or vCPUs than the project's quotas allow. It needs the service cloudquotas.googleapis.com."
   type        = bool
   default     = false
   nullable    = false

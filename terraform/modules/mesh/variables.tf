@@ -47,7 +47,7 @@ variable "entry" {
 variable "regions" {
   description = <<-EOT
     Regions of the mesh. Clients see `name`; `location` is the cloud's name (`eu-west-1`, `europe-west1`, `fsn1`). `nodes` have fixed names, addresses
-    and disks; `edges` are added and removed with the load (aws and gcp). `size` is the cloud's machine type, `arch` its processor, and `capacity` the participants that a node takes (`limits.participants`). Coordinates are optional for the region
+    and disks; `edges` are added and removed with the load (aws and gcp). `size` is the cloud's machine type, `arch` its CPU architecture, and `capacity` the participants that a node takes (`limits.participants`). Coordinates are optional for the region
     names that Meridian knows (us-east, eu-west, ap-south, …).
   EOT
   type = list(object({
@@ -149,7 +149,7 @@ variable "voters" {
 }
 
 variable "binary" {
-  description = "Download of the program for each processor (`amd64`, `arm64`): URL of the binary or of a .tar.gz with it, and its SHA-256."
+  description = "Download of the binary for each CPU architecture (`amd64`, `arm64`): URL of the binary or of a .tar.gz with it, and its SHA-256."
   type        = map(object({ url = string, sha256 = string }))
 
   validation {
