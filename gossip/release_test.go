@@ -21,7 +21,7 @@ func TestTooOldReleaseIsRefused(t *testing.T) {
 		for _, n := range []*node{seed, joiner} {
 			_, member := n.Lookup("old")
 			require.False(t, member)
-			require.Regexp(t, "node old .* upgrade all nodes to fc90cf29 first", n.Status().Refusal)
+			require.Regexp(t, "node old .* upgrade all nodes to 0\\.3 first", n.Status().Refusal)
 		}
 
 		old.stop()

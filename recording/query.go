@@ -83,13 +83,13 @@ func (s *Service) collect(ctx context.Context, nodes []mesh.NodeID, q *Query) (_
 			deleted[id] = true
 		}
 		for _, r := range result.Answer.List {
-			deleted[r.ID] = deleted[r.ID] || r.deleted() // Release fc90cf29 lists a tombstone like a recording.
+			deleted[r.ID] = deleted[r.ID] || r.deleted() // Release 0.3 lists a tombstone like a recording.
 			if old, ok := latest[r.ID]; !ok || r.supersedes(&old) {
 				latest[r.ID] = r
 			}
 		}
 	}
-	// Release fc90cf29 deletes without a tombstone, which a copy may have missed.
+	// Release 0.3 deletes without a tombstone, which a copy may have missed.
 	maps.DeleteFunc(latest, func(id string, r Recording) bool { return deleted[id] || r.Ended() && hasNone[r.Node] })
 	list := slices.AppendSeq(make([]Recording, 0, len(latest)), maps.Values(latest))
 	slices.SortFunc(list, func(a, b Recording) int { return strings.Compare(b.Position(), a.Position()) })

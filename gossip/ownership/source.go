@@ -177,7 +177,7 @@ func (o *Ownership) followPeer(ctx context.Context, r *raft.Raft, peer mesh.Node
 		}
 		if g := f.GetGroup(); g != nil {
 			o.setRemote(g)
-			o.view.apply(cluster, batch{changes: []change{{index: sent}}}) // release fc90cf29 sends no frame for a command without effect
+			o.view.apply(cluster, batch{changes: []change{{index: sent}}}) // release 0.3 sends no frame for a command without effect
 			sent = g.GetIndex()
 		}
 		b, err := batchFromFrame(f, whole)

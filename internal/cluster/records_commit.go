@@ -133,7 +133,7 @@ func (r *Records[V]) hasStored(ctx context.Context, node mesh.NodeID, head Head)
 	}
 	found, err := r.stored.Call(ctx, node, &pb.Find{Place: head.Key})
 	if err != nil {
-		return errors.Is(err, ErrUnknown) // Release fc90cf29 lacks the method, and keeps its copies in memory.
+		return errors.Is(err, ErrUnknown) // Release 0.3 lacks the method, and keeps its copies in memory.
 	}
 	return r.takeFound(node, found, false).includes(head)
 }

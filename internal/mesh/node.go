@@ -2,7 +2,7 @@ package mesh
 
 import "net/netip"
 
-// Protocol is what nodes of this release announce. It grows when others have to know what a node can do. Release fc90cf29 has 0.
+// Protocol is what nodes of this release announce. It grows when others have to know what a node can do. Release 0.3 has 0.
 const Protocol = 1
 
 // NodeInfo is what a node announces about itself through gossip. Encoded, it has at most 512 bytes.

@@ -125,7 +125,7 @@ func TestDirectHeader(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, p, got)
 	}
-	require.Equal(t, []byte{0x99, 1, 2, 3, 4, 0xa, 0xb, 0xc}, appendDirect(nil, directPacket{kindChallenge, 0x0102_0304, 0xff0a_0b0c}), "as release d655461 writes it")
+	require.Equal(t, []byte{0x99, 1, 2, 3, 4, 0xa, 0xb, 0xc}, appendDirect(nil, directPacket{kindChallenge, 0x0102_0304, 0xff0a_0b0c}), "as release 0.2 writes it")
 	full := append(appendDirect(nil, directPacket{}), make([]byte, directTag)...)
 	for _, first := range []byte{0x80, 0x88, 0x90, 0x98 | 3, 0xa0, 0xbf, 0x40, 0x00, 0xff} {
 		full[0] = first

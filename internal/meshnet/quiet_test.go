@@ -106,7 +106,7 @@ func TestOtherConnectionsKeepTheShortTimeoutAtBothEnds(t *testing.T) {
 	})
 }
 
-// Release d655461 has the short timeout on all connections, and QUIC takes the shorter of both.
+// Release 0.2 has the short timeout on all connections, and QUIC takes the shorter of both.
 func TestUnusedConnectionStaysOpenIfThePeerHasTheShortTimeout(t *testing.T) {
 	withQuietPair(t, func(t *testing.T, p *quietPair) {
 		cfg := p.a.cfg.quic()

@@ -157,7 +157,7 @@ func (r *room) rejoined(reason int32) bool {
 }
 
 // endLate handles an end announced by the previous owner, whose entry has already been deleted. With tombstones, endIfDeleted has dealt with it,
-// unless that owner is of release fc90cf29.
+// unless that owner is of release 0.3.
 func (r *room) endLate(reason int32) {
 	switch {
 	case r.over(), r.d.arbiter.Deleted(r.claim.released.ID):

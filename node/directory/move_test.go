@@ -115,7 +115,7 @@ func TestParticipantMovesFromDeadOwner(t *testing.T) {
 	}
 }
 
-// The IDs of events depend on it, and a node of release fc90cf29 does not report it.
+// The IDs of events depend on it, and a node of release 0.3 does not report it.
 func TestFirstNodeIsKeptAcrossMoves(t *testing.T) {
 	withCluster(t, abc, func(c *testMesh) {
 		for i, id := range abc {

@@ -42,7 +42,7 @@ func (r *room) upsert(node mesh.NodeID, p mesh.Participant) {
 	if r.currentRole() == RoleOwner && !r.sequencer.admit(node, p) {
 		return
 	}
-	p.FirstNode = cmp.Or(present.FirstNode, p.FirstNode) // Nodes of release fc90cf29 neither set it nor pass it on.
+	p.FirstNode = cmp.Or(present.FirstNode, p.FirstNode) // Nodes of release 0.3 neither set it nor pass it on.
 	if moves {
 		p.FirstNode = cmp.Or(r.roster.Records[from][p.ID].FirstNode, p.FirstNode, from)
 		r.leaveNode(from, node, p)

@@ -7,7 +7,7 @@
 // revocations for the same participant the later one holds, so that lists merge in any order.
 //
 // Raft makes a revocation last, and the message to the members makes it act without a quorum. A node commits whatever it knows and Raft lacks. Its
-// file has the list for backups, and for release fc90cf29, whose nodes ask others for what they lack (exchange.go).
+// file has the list for backups, and for release 0.3, whose nodes ask others for what they lack (exchange.go).
 //
 // # Entry points
 //

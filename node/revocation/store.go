@@ -284,7 +284,7 @@ func (s *Store) Run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	s.fetchFromPartner(ctx) // Nodes of release fc90cf29 put nothing into the table.
+	s.fetchFromPartner(ctx) // Nodes of release 0.3 put nothing into the table.
 	close(s.caughtUp)
 	for expireAt := time.Now(); ; {
 		if now := time.Now(); now.After(expireAt) {

@@ -272,7 +272,7 @@ func TestRevocationIsCommittedLater(t *testing.T) {
 	})
 }
 
-// Nodes of release fc90cf29 have no table. What they have revoked gets there by another node, or by their file after their upgrade.
+// Nodes of release 0.3 have no table. What they have revoked gets there by another node, or by their file after their upgrade.
 func TestEarlierRevocationsReachTheTable(t *testing.T) {
 	for _, by := range []mesh.NodeID{"old", "new"} {
 		withCluster(t, func(c *stores) {

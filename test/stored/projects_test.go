@@ -11,7 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
-// This file makes and asks for what releases store since fc90cf29: a project, usage and timelines.
+// This file makes and asks for what nodes store since release 0.3: a project, usage and timelines.
 
 const (
 	adminToken = "only-for-tests-admin-only-for-tests"

@@ -35,7 +35,7 @@ const (
 	TypeContextVideo = 13 // a packet of video behind a short header, with a compressed RTP header
 	TypeContextAudio = 14 // the same of audio
 
-	retiredTypes = 1<<6 | 1<<9 // releases before d655461 sent blocks of parity with these types
+	retiredTypes = 1<<6 | 1<<9 // releases before 0.2 sent blocks of parity with these types
 
 	HeadBytes = 3 // octet and length
 )

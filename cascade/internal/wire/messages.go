@@ -11,7 +11,7 @@ import (
 // Version is the version of control messages and frames together.
 const Version = 1
 
-// Features are the extensions of that version that every node has, since release d655461. A greeting names them, because
+// Features are the extensions of that version that every node has, since release 0.2. A greeting names them, because
 // that release uses only what its peer names.
 const Features = uint32(cascadepb.Feature_FEATURE_FEC | cascadepb.Feature_FEATURE_RATE | cascadepb.Feature_FEATURE_WITHHELD |
 	cascadepb.Feature_FEATURE_COMPACT | cascadepb.Feature_FEATURE_LINK_STATE | cascadepb.Feature_FEATURE_SLIDING |

@@ -52,7 +52,7 @@ locals {
       "/usr/local/lib/meridian/install.conf" = local.install_conf[name]
     },
     contains(keys(local.nodes), name) ? {} : {
-      # node.ephemeral is a variable, because release fc90cf29 ignores an unknown variable but rejects an unknown key.
+      # node.ephemeral is a variable, because release 0.3 ignores an unknown variable but rejects an unknown key.
       "/etc/systemd/system/meridian.service.d/edge.conf" = "[Service]\nEnvironment=MERIDIAN_NODE_EPHEMERAL=true\n"
     },
     !local.nameserver || !contains(keys(local.nodes), name) ? {} : {

@@ -51,7 +51,7 @@ export function saveAccount(fields: Omit<Account, 'device'>): Account {
 export function forgetAccount(user: string): void {
   store(load().filter((a) => a.user !== user))
   try {
-    localStorage.removeItem(scoped(`meridian.recorded.${user}`)) // The page of release d655461 kept a call's token there.
+    localStorage.removeItem(scoped(`meridian.recorded.${user}`)) // The page of release 0.2 kept a call's token there.
   } catch {
     // blocked
   }

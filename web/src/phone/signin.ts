@@ -67,7 +67,7 @@ export async function tokenOf(account: Account, renew: boolean): Promise<string 
   return providerTokens().token(renew)
 }
 
-/** The page of release d655461 left the tokens to oidc-client-ts. */
+/** The page of release 0.2 left the tokens to oidc-client-ts. */
 async function takeEarlierTokens(): Promise<void> {
   const { oidc } = await appInfo()
   const name = `oidc.user:${oidc?.issuer}:${oidc?.client_id}`
