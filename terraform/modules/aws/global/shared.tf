@@ -11,7 +11,7 @@ variable "zone" {
 }
 
 variable "binary" {
-  description = "Download of the program for each processor: `{ amd64 = { url = \"https://…\", sha256 = \"…\" } }`."
+  description = "Download of the binary for each CPU architecture: `{ amd64 = { url = \"https://…\", sha256 = \"…\" } }`."
   type        = map(object({ url = string, sha256 = string }))
 }
 
@@ -194,7 +194,7 @@ output "seal_key" {
 }
 
 output "ca" {
-  description = "The files of the CA's folder by name, for `meridian ca revoke --dir`."
+  description = "The files of the CA directory by name, for `meridian ca revoke --dir`."
   value       = module.credentials.ca
   sensitive   = true
 }

@@ -1,5 +1,5 @@
 variable "check_quotas" {
-  description = "Refuse a plan that needs more addresses or processors than the project's quotas allow. It needs the service cloudquotas.googleapis.com."
+  description = "Refuse a plan that needs more addresses or vCPUs than the project's quotas allow. It needs the service cloudquotas.googleapis.com."
   type        = bool
   default     = false
 }
