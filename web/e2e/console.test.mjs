@@ -31,7 +31,7 @@ describe('the mesh console', () => {
     await page.goto(`${us.http}/console`)
     await page.getByLabel('Admin token').fill('not-the-token-of-this-mesh')
     await page.keyboard.press('Enter')
-    await page.getByRole('alert').getByText('This token does not open the console').waitFor()
+    await page.getByRole('alert').getByText('This token was rejected').waitFor()
     await page.getByLabel('Admin token').fill(token)
     await page.keyboard.press('Enter')
     await page.getByTestId('map').waitFor()
@@ -53,7 +53,7 @@ describe('the mesh console', () => {
     await detail.getByRole('row', { name: /Grace/ }).waitFor()
     await until('the map shows the paths of the room', () => page.locator('.map-flow').count())
     await explain(page, '41.33.0.7', room)
-    await page.getByRole('table', { name: 'Scores of the edges' }).getByRole('row', { name: /us-east-1/ }).waitFor()
+    await page.getByRole('table', { name: 'Edge scores' }).getByRole('row', { name: /us-east-1/ }).waitFor()
     assert.ok(asked.some((url) => url.endsWith(`client_ip=41.33.0.7&room=${room}`)))
     assert.ok(asked.length > 3 && asked.every((url) => !url.includes(token)), 'no URL contains the token')
 
@@ -66,7 +66,7 @@ describe('the mesh console', () => {
 
     await page.setViewportSize({ width: 1280, height: 1000 })
     process.kill(ap.pid, 'SIGKILL')
-    await until('the console shows the failed node', async () => /Down|In doubt/.test(await nodes.filter({ hasText: 'ap-south-1' }).innerText()))
+    await until('the console shows the failed node', async () => /Down|Degraded/.test(await nodes.filter({ hasText: 'ap-south-1' }).innerText()))
     await page.context().close()
   })
 })
@@ -105,8 +105,8 @@ describe('the console of a node with open status, behind a proxy', () => {
     await Promise.all([clientsFrom('41.33.0.7', 3), clientsFrom('10.9.0.1', 2), clientsFrom('192.168.0.1', 2)])
     const page = await openPage(browser.browser, { viewport: { width: 1440, height: 900 } })
     await page.goto(`${node.http}/console`)
-    const places = page.getByRole('table', { name: 'Where clients come from' })
-    for (const name of [/^Egypt, near .+ eu-west 3 [\d.]+ ms [\d,]+ km$/, /^<img src=x> office eu-west 2 [\d.]+ ms 7,2\d\d km$/, /^Unknown place eu-west 2 [\d.]+ ms –$/]) {
+    const places = page.getByRole('table', { name: 'Client locations' })
+    for (const name of [/^Egypt, near .+ eu-west 3 [\d.]+ ms [\d,]+ km$/, /^<img src=x> office eu-west 2 [\d.]+ ms 7,2\d\d km$/, /^Unknown location eu-west 2 [\d.]+ ms –$/]) {
       await places.getByRole('row', { name }).waitFor()
     }
     const map = page.getByTestId('map')

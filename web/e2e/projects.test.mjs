@@ -48,8 +48,8 @@ describe('projects in the console', () => {
     await press('Add a key')
     const key = await shownOnce('API key')
     await keys.getByRole('row', { name: `${key} <img src=y> key` }).waitFor()
-    await press(`Withdraw ${key}`)
-    await press('Yes, withdraw')
+    await press(`Revoke ${key}`)
+    await press('Yes, revoke')
     await keys.getByText(key).waitFor({ state: 'detached' })
 
     await page.getByRole('spinbutton', { name: 'Participants' }).fill('50')
@@ -60,7 +60,7 @@ describe('projects in the console', () => {
     await until('nothing is wider than a small phone', () => page.evaluate(() => document.documentElement.scrollWidth <= 320))
     await isAccessible(page)
 
-    await page.getByRole('link', { name: 'Its sessions' }).click()
+    await page.getByRole('link', { name: 'View sessions' }).click()
     await until('the sessions are those of the project', async () => (await page.getByRole('combobox', { name: 'Project' }).inputValue()) === 'shop')
     await page.getByRole('link', { name: 'Mesh', exact: true }).click()
 
@@ -74,8 +74,8 @@ describe('projects in the console', () => {
     assert.equal(await page.getByRole('button', { name: /Save|Suspend|Delete/ }).count(), 0)
     const [file] = await Promise.all([page.waitForEvent('download'), press('Download CSV')])
     assert.match(readFileSync(await file.path(), 'utf8'), /participant_minutes/)
-    await press('Replace the token')
-    await press('Yes, replace the token')
+    await press('Rotate the token')
+    await press('Yes, rotate the token')
     assert.notEqual(await shownOnce('Administrator’s token'), administrator)
     await page.getByRole('link', { name: 'Sessions', exact: true }).click()
     await page.getByText('No session began').waitFor()

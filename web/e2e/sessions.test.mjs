@@ -43,7 +43,7 @@ describe('sessions in the console', () => {
     const measured = page.getByRole('row').filter({ hasText: /MOS \d/ }).getByRole('link', { name })
     await measured.first().click()
     await page.getByRole('list', { name: 'Participants' }).getByRole('link', { name }).waitFor()
-    await page.getByRole('group', { name: 'Bit rate' }).locator('canvas').waitFor()
+    await page.getByRole('group', { name: 'Bitrate' }).locator('canvas').waitFor()
     await page.getByRole('list', { name: 'Events' }).getByRole('listitem').first().waitFor()
     assert.equal(await page.locator('main img').count(), 0)
     await isAccessible(page)

@@ -31,15 +31,15 @@ export function CallStatistics({ token, project }: { token: string; project?: st
 
   return (
     <section className="console-card" aria-labelledby="calls-title" data-testid="calls">
-      <h2 id="calls-title">Calls of the last 24 hours{project && ` in ${asText(project)}`}</h2>
-      {!answer ? null : 'error' in answer ? <p className="console-hint">Not known: {answer.error}.</p> : answer.calls === 0 ? <p className="console-hint">Nobody has rung anybody.</p> : (
+      <h2 id="calls-title">Calls in the last 24 hours{project && ` in ${asText(project)}`}</h2>
+      {!answer ? null : 'error' in answer ? <p className="console-hint">Unavailable: {answer.error}.</p> : answer.calls === 0 ? <p className="console-hint">No calls.</p> : (
         <>
           <p>
             {count(answer.calls, 'call')}, {percent(answer.answer_rate)} answered, {clock(answer.mean_seconds)} long on average: {list(answer.outcomes)}.
             {list(answer.failures) && ` Failed by cause: ${list(answer.failures)}.`}
           </p>
           <Table
-            label="Quality by region and network" empty="No quality was measured." head={['Region', 'Network', 'Participants', 'MOS', 'Outages', 'Loss', 'Jitter', 'Round trip', 'Freezes']}
+            label="Quality by region and network" empty="No quality was measured." head={['Region', 'Network', 'Participants', 'MOS', 'Outages', 'Loss', 'Jitter', 'RTT', 'Freezes']}
             rows={answer.quality.map((q) => ({
               key: `${q.region} ${q.network}`,
               cells: [q.region, q.network, q.participants, q.mos.toFixed(1), `${((q.outage_ms ?? 0) / 1000).toFixed(1)} s`, percent(q.loss), ms(q.jitter_ms), ms(q.delay_ms), q.freezes.toFixed(1)],

@@ -10,9 +10,9 @@ export function ClientPlaces({ picture: { places, leftOut, unreported } }: { pic
   const [all, setAll] = useState(false)
   return (
     <section className="console-card console-places" aria-labelledby="places-title">
-      <h2 id="places-title">Where clients come from</h2>
+      <h2 id="places-title">Client locations</h2>
       <Table
-        label="Where clients come from" empty="No node reports a client." head={['Place', 'Edge', 'Clients', 'Round trip', 'Distance']}
+        label="Client locations" empty="No node reports a client." head={['Location', 'Edge', 'Clients', 'RTT', 'Distance']}
         rows={places.slice(0, all ? undefined : firstRows).map((p) => ({
           key: p.id,
           cells: [p.name, p.region, p.clients, <span key="r" className="speed" data-speed={speedOf(p.rttMs)}>{ms(p.rttMs)}</span>, km(p.km)],
@@ -22,9 +22,9 @@ export function ClientPlaces({ picture: { places, leftOut, unreported } }: { pic
         <button type="button" className="button small" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show the slowest only' : `Show all ${places.length}`}</button>
       )}
       <p className="console-hint">
-        {places.length > 0 && 'The slowest come first. Round trips and distances are medians. '}
-        {places.some((p) => !p.at) && 'The map lacks clients of an unknown place: geo.networks can place them. '}
-        {leftOut > 0 && `Smaller places with ${count(leftOut, 'client')} are left out. `}
+        {places.length > 0 && 'The slowest come first. RTTs and distances are medians. '}
+        {places.some((p) => !p.at) && 'Clients with an unknown location are not on the map: set it in geo.networks. '}
+        {leftOut > 0 && `Smaller locations with ${count(leftOut, 'client')} are left out. `}
         {unreported.length > 0 && `Missing, because of an older release: the clients of ${unreported.join(', ')}.`}
       </p>
     </section>

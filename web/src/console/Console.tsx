@@ -76,7 +76,7 @@ function Views() {
   }, [optional]), Boolean)
   const { value, reload } = list
   const known = useMemo<Known>(() => ({ projects: value?.projects ?? [], own: value?.operator === false ? value.projects[0]?.id : undefined, reload }), [value, reload])
-  if (isOfProject(token) && !value) return <main className="splash"><Pending answer={list} waiting="Reading the project…" /></main>
+  if (isOfProject(token) && !value) return <main className="splash"><Pending answer={list} waiting="Loading the project…" /></main>
 
   const view = viewOf(route, !known.own)
   const shown = known.own ? { ...route, project: undefined } : route
@@ -109,10 +109,10 @@ function MeshView({ route }: { route: Route }) {
       {problem && (
         <div className="problem" role="alert">
           <AlertIcon />
-          <div><strong>The node does not answer.</strong> {mesh ? 'The page shows its last answer.' : ''} The page retries automatically. ({problem.message})</div>
+          <div><strong>The node is not responding.</strong> {mesh ? 'The page shows its last response.' : ''} The page retries automatically. ({problem.message})</div>
         </div>
       )}
-      {mesh ? <Overview mesh={mesh} token={access.token} project={project} room={room} ready={current} onRoom={(name) => go({ project, room: name || undefined })} /> : !problem && <p className="console-wait" role="status">Asking the mesh…</p>}
+      {mesh ? <Overview mesh={mesh} token={access.token} project={project} room={room} ready={current} onRoom={(name) => go({ project, room: name || undefined })} /> : !problem && <p className="console-wait" role="status">Querying the mesh…</p>}
       {mesh && <CallStatistics key={project} token={access.token} project={project} />}
     </Frame>
   )
@@ -143,8 +143,8 @@ function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; t
         <p className="visually-hidden" role="status">{down.length > 0 && `Down: ${down.join(', ')}`}</p>
         <Suspense fallback={<div className="map-frame" />}><WorldMap mesh={mesh} places={clients.places} paths={picture?.paths} /></Suspense>
         <p className="console-hint">
-          {picture ? `Shown bold: the paths of “${asText(room)}”. ` : ''}Asked {mesh.asked}; {mesh.leader ? `${mesh.leader} leads the ownership group` : 'the ownership group has no leader: calls go on, new rooms are provisional'}.
-          The tables below say the same as the map.
+          {picture ? `Shown bold: the paths of “${asText(room)}”. ` : ''}Reported by {mesh.asked}; {mesh.leader ? `${mesh.leader} is the Raft leader` : 'Raft has no leader: calls continue, new rooms are provisional'}.
+          The tables below have the same data as the map.
         </p>
         {clients.attributions.map((text) => <Attribution key={text} text={text} />)}
       </section>
@@ -165,7 +165,7 @@ function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; t
       <section className="console-card" aria-labelledby="links-title">
         <h2 id="links-title">Links</h2>
         <LinkTable links={mesh.links} />
-        <p className="console-hint">Two values are for the two directions. Loss is measured before and after repair. {mesh.links.length > 0 && `The longest round trip is ${ms(Math.max(...mesh.links.map((l) => l.directions[0].rttMs)))}.`}</p>
+        <p className="console-hint">Two values are for the two directions. Residual loss is what remains after FEC and NACK. {mesh.links.length > 0 && `The highest RTT is ${ms(Math.max(...mesh.links.map((l) => l.directions[0].rttMs)))}.`}</p>
       </section>
     </>
   )

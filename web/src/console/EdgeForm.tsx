@@ -43,7 +43,7 @@ export function EdgeForm({ token, project }: { token: string; project?: string }
   const shown = result?.question === question ? result : undefined
   return (
     <section className="console-card" aria-labelledby="edge-title" data-testid="edge-form">
-      <h2 id="edge-title">Which edge does a client get?</h2>
+      <h2 id="edge-title">Edge selection</h2>
       <form className="edge-form" onSubmit={ask}>
         <label className="login-field">
           <span>Address</span>
@@ -64,11 +64,11 @@ export function EdgeForm({ token, project }: { token: string; project?: string }
       {shown?.problem && (
         <div className="problem" role="alert">
           <AlertIcon />
-          <div><strong>No answer for this address.</strong> {sentence(shown.problem)}</div>
+          <div><strong>No result for this address.</strong> {sentence(shown.problem)}</div>
         </div>
       )}
       <div role="status">
-        {question && !shown && <p className="console-hint">Asking the node…</p>}
+        {question && !shown && <p className="console-hint">Querying the node…</p>}
         {shown?.answer && <Verdict question={shown.question} answer={shown.answer} />}
       </div>
       {shown?.answer && <Scores answer={shown.answer} />}
@@ -95,7 +95,7 @@ function Scores({ answer: { edges, why, attribution } }: { answer: Explanation }
   return (
     <>
       <Table
-        label="Scores of the edges" empty="" head={['Edge', 'Score', 'Path', 'Room', 'Load', 'Distance', 'Learned']}
+        label="Edge scores" empty="" head={['Edge', 'Score', 'Path', 'Room', 'Load', 'Distance', 'Learned']}
         rows={edges.map(({ node, score, ...e }) => ({
           key: node,
           cells: [
@@ -106,8 +106,8 @@ function Scores({ answer: { edges, why, attribution } }: { answer: Explanation }
         }))}
       />
       <p className="console-hint">
-        The score is the sum of path, room and load. The least wins, unless a rule or a trial names the region.
-        {why.network && ` The mesh learns for the network ${why.network}.`}
+        The score is the sum of path, room and load. The lowest wins, unless a rule or a trial names the region.
+        {why.network && ` The mesh learns RTTs for the network ${why.network}.`}
       </p>
       {attribution && <Attribution text={attribution} />}
     </>

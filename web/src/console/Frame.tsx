@@ -20,7 +20,7 @@ export function Frame({ view, route: { project }, live, children }: { view: View
         <nav className="console-tabs" aria-label="Views">
           {tabs.map(([name, label, route]) => <a key={name} href={hashOf(route)} aria-current={view === name ? 'page' : undefined}>{label}</a>)}
         </nav>
-        {live !== undefined && <p className="console-live" data-live={live}><span>{live ? 'Live' : 'Silent'}</span></p>}
+        {live !== undefined && <p className="console-live" data-live={live}><span>{live ? 'Live' : 'Offline'}</span></p>}
         {access.token && <button type="button" className="button small" onClick={access.lock}>Lock</button>}
       </header>
       <main className="console-main">

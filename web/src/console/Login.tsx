@@ -18,11 +18,11 @@ export function Login({ refused, onToken }: { refused: string; onToken(token: st
       >
         <Logo size={44} />
         <h1>Mesh console</h1>
-        <p>It shows every call of the mesh, so this node asks for its admin token: <code>http.admin_token</code> in its configuration. The token of a project’s administrator opens that project alone.</p>
+        <p>The console shows every call in the mesh, so it needs this node’s admin token: <code>http.admin_token</code> in its configuration. A project administrator’s token gives access to that project only.</p>
         {refused && (
           <div className="problem" role="alert" id="refused">
             <AlertIcon />
-            <div><strong>This token does not open the console.</strong> {sentence(refused)}</div>
+            <div><strong>This token was rejected.</strong> {sentence(refused)}</div>
           </div>
         )}
         <label className="login-field">

@@ -24,7 +24,7 @@ export function RoomDetail({ name, project, mesh, picture, onClose }: { name: st
         <>
           <p className="console-hint">
             {room.owner ? `Owned by ${room.owner} since epoch ${room.epoch}` : 'Provisional: no owner yet'}. {count(room.participants, 'participant')} on {count(room.nodes.length, 'node')}.
-            {silent > 0 && ` ${count(silent, 'node does', 'nodes do')} not answer: what they know is missing.`}
+            {silent > 0 && ` ${count(silent, 'node does', 'nodes do')} not respond, so this view is incomplete.`}
           </p>
           <h3>Paths</h3>
           {picture.paths.length === 0 ? <p className="console-hint">No media flows between nodes: all participants are on one node, or nobody subscribes.</p> : (
@@ -74,7 +74,7 @@ function People({ picture }: { picture: RoomPicture }) {
   return (
     <>
       <Table
-        label="Participants" empty="Nobody is in the room." head={['Participant', 'Node', 'Publishes', 'Gets', 'Loses', 'Connection']}
+        label="Participants" empty="Nobody is in the room." head={['Participant', 'Node', 'Publishes', 'Downlink', 'Loss', 'Connection']}
         rows={picture.people.map((p) => {
           const r = p.reception
           return {
@@ -82,10 +82,10 @@ function People({ picture }: { picture: RoomPicture }) {
             cells: [
               `${asText(p.name || p.identity)}${p.role ? ` (${p.role})` : ''}`,
               p.node,
-              p.sources.length === 0 ? 'nothing' : p.sources.map((s) => `${sourceLabel(s.type, s.kind)}${s.muted ? ' (muted)' : ''}, ${picture.watchers.get(s.id) ?? 0} watching`).join('; '),
+              p.sources.length === 0 ? 'nothing' : p.sources.map((s) => `${sourceLabel(s.type, s.kind)}${s.muted ? ' (muted)' : ''}, ${picture.watchers.get(s.id) ?? 0} subscribed`).join('; '),
               !r?.used_bps ? '–' : r.wish_bps && r.wish_bps > r.used_bps * 1.05 ? `${bits(r.used_bps)} of ${bits(r.wish_bps)}` : bits(r.used_bps),
               r ? percent(r.loss) : '–',
-              !r ? '–' : r.wish_bps && r.used_bps && r.used_bps < r.wish_bps * 0.95 ? <HealthBadge key="h" health="doubtful" why="too little bandwidth" /> : r.queue_ms >= 100 ? <HealthBadge key="h" health="doubtful" why={`${Math.round(r.queue_ms)} ms queue`} /> : <HealthBadge key="h" health="up" />,
+              !r ? '–' : r.wish_bps && r.used_bps && r.used_bps < r.wish_bps * 0.95 ? <HealthBadge key="h" health="doubtful" why="bandwidth-limited" /> : r.queue_ms >= 100 ? <HealthBadge key="h" health="doubtful" why={`${Math.round(r.queue_ms)} ms queue`} /> : <HealthBadge key="h" health="up" />,
             ],
           }
         })}

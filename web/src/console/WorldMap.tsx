@@ -49,7 +49,7 @@ export default function WorldMap({ mesh, places, paths }: { mesh: Mesh; places: 
   const lines = linesOf(mesh, stations)
   const regionOf = new Map(mesh.nodes.map((n) => [n.id, n.region]))
   const carrying = new Set(paths?.flatMap((p) => p.hops.map((h) => `${regionOf.get(h.from)} ${regionOf.get(h.to)}`)))
-  const words = `World map. ${stations.map((s) => `${s.region}: ${healthLabel[s.health]}`).join(', ')}. ${count(lines.length, 'link')} between regions. Clients in ${count(located.length, 'place')}.`
+  const words = `World map. ${stations.map((s) => `${s.region}: ${healthLabel[s.health]}`).join(', ')}. ${count(lines.length, 'link')} between regions. Clients in ${count(located.length, 'location')}.`
   return (
     <div className="map-frame" ref={box}>
       {width > 0 && (
@@ -100,7 +100,7 @@ export default function WorldMap({ mesh, places, paths }: { mesh: Mesh; places: 
       </ul>
       {located.length > 0 && (
         <ul className="map-legend" aria-hidden="true">
-          <li>Clients by round trip:</li>
+          <li>Clients by RTT:</li>
           {speeds.map((s) => (
             <li key={s} data-speed={s}><svg width="16" height="16" viewBox="-8 -8 16 16"><circle r="6" className="map-place" /></svg>{speedLabel[s]}</li>
           ))}

@@ -152,7 +152,7 @@ export interface FileAnswer {
 
 /** Asks the node that served the page. The token is in a header, never in the URL. Throws FetchError, or signal's reason. */
 export async function fetchJSON<T>(path: string, token: string, signal: AbortSignal | undefined, fetcher: typeof fetch, patienceMs = timeoutMs, { method, body, asFile }: Sending = {}): Promise<T> {
-  if (/[^\x21-\x7e]/.test(token)) throw new FetchError('token', 'An admin token has no spaces and no letters with accents.')
+  if (/[^\x21-\x7e]/.test(token)) throw new FetchError('token', 'An admin token has only ASCII characters, and no spaces.')
   let res: Response
   try {
     res = await fetcher(path, {
@@ -168,5 +168,5 @@ export async function fetchJSON<T>(path: string, token: string, signal: AbortSig
     throw new FetchError('silent', err instanceof Error ? err.message : String(err))
   }
   const { error, hint } = (await res.json().catch(() => ({}))) as { error?: string; hint?: string }
-  throw new FetchError(res.status === 401 ? 'token' : 'silent', [error, hint].filter(Boolean).join(': ') || `the node answers ${res.status}`, res.status)
+  throw new FetchError(res.status === 401 ? 'token' : 'silent', [error, hint].filter(Boolean).join(': ') || `the node returned status ${res.status}`, res.status)
 }

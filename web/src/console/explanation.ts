@@ -42,5 +42,5 @@ export function learnedText(l?: Learned): string {
   if (!l) return 'Nothing'
   const calls = count(Math.max(1, Math.round(l.calls)), 'call')
   const figures = `${ms(l.rtt_ms)}${l.spread_ms >= 1 ? ` ± ${Math.round(l.spread_ms)}` : ''}${l.loss > 0 ? `, ${percent(l.loss)} loss` : ''}`
-  return `${figures} from ${calls}${l.of_provider ? ' of its provider' : ''}${l.trusted ? '' : ', too few to overrule the map'}`
+  return `${figures} from ${calls}${l.of_provider ? ' of its provider' : ''}${l.trusted ? '' : ', too few to override GeoIP'}`
 }

@@ -1,7 +1,7 @@
 // Formatting of numbers and names.
 import type { Health } from './model'
 
-export const healthLabel: Record<Health, string> = { up: 'Up', doubtful: 'In doubt', down: 'Down' }
+export const healthLabel: Record<Health, string> = { up: 'Up', doubtful: 'Degraded', down: 'Down' }
 
 /** Returns a name chosen by users unchanged if all its characters are visible, otherwise in quotes with hidden characters escaped. */
 export function asText(name: string): string {
@@ -37,7 +37,7 @@ export function count(n: number, one: string, many = `${one}s`): string {
   return `${n} ${n === 1 ? one : many}`
 }
 
-const sources: Record<string, string> = { camera: 'camera', microphone: 'microphone', screen_share: 'screen', screen_share_audio: 'screen sound' }
+const sources: Record<string, string> = { camera: 'camera', microphone: 'microphone', screen_share: 'screen', screen_share_audio: 'screen audio' }
 
 export function sourceLabel(type: string, kind: string): string {
   return sources[type] ?? kind

@@ -40,8 +40,8 @@ export function useGated<T>(load: (token: string, signal: AbortSignal) => Promis
 }
 
 const usualTitles: Record<number, string> = {
-  400: 'The node does not understand this request.',
-  403: 'The node refuses this.',
+  400: 'The request is invalid.',
+  403: 'Permission denied.',
   404: 'Nothing was found.',
   409: 'This is not possible now.',
   429: 'The node is busy.',
@@ -52,8 +52,8 @@ export function Pending({ answer: { problem, current }, waiting, titles }: { ans
   if (!problem || problem.kind === 'token') return current ? null : <p className="console-pending" role="status"><span className="spinner" />{waiting}</p>
   const passes = ![400, 403, 404, 409].includes(problem.status)
   return (
-    <Problem title={titles?.[problem.status] ?? usualTitles[problem.status] ?? 'The node does not answer.'}>
-      {`${sentence(problem.message)}${current ? ' The page shows the last answer.' : ''}${passes ? ' The page retries automatically.' : ''}`}
+    <Problem title={titles?.[problem.status] ?? usualTitles[problem.status] ?? 'The node is not responding.'}>
+      {`${sentence(problem.message)}${current ? ' The page shows the last response.' : ''}${passes ? ' The page retries automatically.' : ''}`}
     </Problem>
   )
 }

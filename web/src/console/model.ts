@@ -89,7 +89,7 @@ function meshNode(n: NodeStatus, answer?: { problem?: string; view?: NodeView })
   const load = Math.min(1, Math.max(n.cpu, n.capacity > 0 ? n.participants / n.capacity : 0))
   const view = answer?.view
   if (view) return { ...n, load, people: peopleOf(n, view), view, health: 'up', why: '' } // it has just answered
-  const silent = answer?.problem ?? 'not asked yet'
+  const silent = answer?.problem ?? 'not queried yet'
   return { ...n, load, people: n.participants, health: n.state === 'alive' ? 'doubtful' : 'down', why: silent }
 }
 
@@ -135,12 +135,12 @@ function direction(from: string, to: string, sender?: LinkView, receiver?: LinkV
 function judge(views: LinkView[], directions: Direction[]): { health: Health; why: string } {
   const states = views.map((v) => v.state)
   if (states.every((s) => s === 'down')) return { health: 'down', why: 'no connection' }
-  if (states.includes('down')) return { health: 'doubtful', why: 'one side gets no answers' }
-  if (states.includes('suspect')) return { health: 'doubtful', why: 'answers are missing' }
+  if (states.includes('down')) return { health: 'doubtful', why: 'down in one direction' }
+  if (states.includes('suspect')) return { health: 'doubtful', why: 'probes are unanswered' }
   if (states.includes('connecting')) return { health: 'doubtful', why: 'connecting' }
-  if (directions.some((w) => w.residual >= badResidual)) return { health: 'doubtful', why: 'packets are lost after repair' }
-  if (directions.some((w) => w.queueMs >= badQueueMs)) return { health: 'doubtful', why: 'packets wait in a queue' }
-  if (views.some((v) => v.withheld_flows > 0)) return { health: 'doubtful', why: 'too little bandwidth for all flows' }
+  if (directions.some((w) => w.residual >= badResidual)) return { health: 'doubtful', why: 'residual packet loss' }
+  if (directions.some((w) => w.queueMs >= badQueueMs)) return { health: 'doubtful', why: 'queuing delay' }
+  if (views.some((v) => v.withheld_flows > 0)) return { health: 'doubtful', why: 'bandwidth-limited' }
   return { health: 'up', why: '' }
 }
 

@@ -17,7 +17,7 @@ describe('where clients come from', () => {
       node('me-1', { places: [{ ...cairo, rtt_ms: 172 }] }),
     ])
     expect(picture.places.map((p) => [p.name, p.region, p.clients, p.rttMs, p.at])).toEqual([
-      ['Egypt, near Cairo', 'me', 1, 172, [31, 30]], ['Egypt, near Cairo', 'eu', 7, 90, [31, 30]], ['Unknown place', 'eu', 2, 0, undefined],
+      ['Egypt, near Cairo', 'me', 1, 172, [31, 30]], ['Egypt, near Cairo', 'eu', 7, 90, [31, 30]], ['Unknown location', 'eu', 2, 0, undefined],
     ])
     expect(picture).toMatchObject({ leftOut: 5, attributions: ['DB-IP'], unreported: [] })
   })
@@ -46,7 +46,7 @@ describe('the explanation', () => {
   it('says what was learned from how many calls', () => {
     const l = { rtt_ms: 51, spread_ms: 3.2, loss: 0.012, calls: 13.6, trusted: true, of_provider: false }
     expect(learnedText(l)).toBe('51 ms ± 3, 1.2 % loss from 14 calls')
-    expect(learnedText({ ...l, spread_ms: 0, loss: 0, calls: 0.4, trusted: false })).toBe('51 ms from 1 call, too few to overrule the map')
+    expect(learnedText({ ...l, spread_ms: 0, loss: 0, calls: 0.4, trusted: false })).toBe('51 ms from 1 call, too few to override GeoIP')
     expect(learnedText({ ...l, of_provider: true })).toMatch(/14 calls of its provider$/)
     expect(learnedText()).toBe('Nothing')
   })

@@ -1,4 +1,4 @@
-// Where clients come from, as the nodes report it.
+// Client locations, as the nodes report them.
 import type { Origin } from './answer'
 import { asText } from './format'
 import type { MeshNode } from './model'
@@ -36,7 +36,7 @@ const countries = new Intl.DisplayNames('en', { type: 'region' })
 /** The city is only near the clients, and may be in another country. */
 export function placeName(p: Pick<Origin, 'known' | 'country' | 'city' | 'by_rule' | 'rule' | 'latitude' | 'longitude'>): string {
   if (p.by_rule) return p.rule ? asText(p.rule) : 'A rule of geo.networks'
-  if (!p.known) return 'Unknown place'
+  if (!p.known) return 'Unknown location'
   const country = /^[A-Z]{2}$/.test(p.country ?? '') ? countries.of(p.country!) : ''
   const near = p.city ? asText(p.city) : `${Math.abs(p.latitude)}° ${p.latitude < 0 ? 'S' : 'N'} ${Math.abs(p.longitude)}° ${p.longitude < 0 ? 'W' : 'E'}`
   return country ? `${country}, near ${near}` : `Near ${near}`

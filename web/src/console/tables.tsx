@@ -23,7 +23,7 @@ export function Table({ label, head, rows, empty }: { label: string; head: strin
 export function NodeTable({ nodes, leader }: { nodes: MeshNode[]; leader: string }) {
   return (
     <Table
-      label="Nodes" empty="No nodes." head={['Node', 'Health', 'Processor', 'Participants', 'Sends', 'Release']}
+      label="Nodes" empty="No nodes." head={['Node', 'Health', 'CPU', 'Participants', 'Egress', 'Version']}
       rows={nodes.map((n) => ({
         key: n.id,
         cells: [
@@ -47,7 +47,7 @@ const both = (l: MeshLink, show: (x: number) => string, pick: (w: MeshLink['dire
 export function LinkTable({ links }: { links: MeshLink[] }) {
   return (
     <Table
-      label="Links" empty="No links: nodes connect when a call or the ownership group needs it." head={['Link', 'Health', 'Round trip', 'Loss', 'After repair', 'Queue', 'Carries', 'Flows']}
+      label="Links" empty="No links: nodes connect when a call or Raft needs it." head={['Link', 'Health', 'RTT', 'Loss', 'Residual loss', 'Queue', 'Bitrate', 'Flows']}
       rows={links.map((l) => ({
         key: l.id,
         cells: [

@@ -18,7 +18,7 @@ export function Keys({ project: { id, keys }, readOnly, onChanged }: Props & { r
   const reveal = useReveal()
   const name = useRef<HTMLInputElement>(null)
   const adding = useChange('No key was added.')
-  const withdrawing = useChange('The key was not withdrawn.')
+  const withdrawing = useChange('The key was not revoked.')
   const add = (e: FormEvent<HTMLFormElement>) => {
     e.preventDefault()
     const form = e.currentTarget
@@ -42,7 +42,7 @@ export function Keys({ project: { id, keys }, readOnly, onChanged }: Props & { r
           key: k.id,
           cells: [
             k.id, <bdi key="n">{k.name ? asText(k.name) : '–'}</bdi>, dayText(k.created),
-            k.configured ? 'In the configuration files' : readOnly ? '–' : <Confirm key="w" label="Withdraw" name={`Withdraw ${k.id}`} warning="Tokens that this key has signed stop working." onConfirm={() => withdraw(k)} />,
+            k.configured ? 'In the configuration files' : readOnly ? '–' : <Confirm key="w" label="Revoke" name={`Revoke ${k.id}`} warning="Tokens that this key has signed stop working." onConfirm={() => withdraw(k)} />,
           ],
         }))}
       />
@@ -65,7 +65,7 @@ export function AdminToken({ project, onChanged }: Props) {
   const access = useAccess()
   const { own } = useKnown()
   const reveal = useReveal()
-  const { run, problem } = useChange('No token was made.')
+  const { run, problem } = useChange('No token was created.')
   const make = () => run(async (send) => {
     const { admin_token: token } = await send<{ admin_token: string }>(pathOf(project.id, 'admin-token'), { method: 'POST' })
     reveal({ title: 'The token is ready', token })
@@ -74,11 +74,11 @@ export function AdminToken({ project, onChanged }: Props) {
   })
   return (
     <Card title="Administrator’s token">
-      <p className="console-hint">It opens this console for this project alone: its rooms, sessions, keys and usage.{!project.admin_token && ' The project has none.'}</p>
+      <p className="console-hint">It gives console access to this project only: its rooms, sessions, keys and usage.{!project.admin_token && ' The project has none.'}</p>
       <div className="console-actions">
         {project.admin_token
-          ? <Confirm label="Replace the token" warning={`The present token stops working.${own ? ' This tab goes on with the new one.' : ''}`} onConfirm={make} />
-          : <button type="button" className="button small" onClick={make}>Make a token</button>}
+          ? <Confirm label="Rotate the token" warning={`The current token stops working.${own ? ' This tab switches to the new one.' : ''}`} onConfirm={make} />
+          : <button type="button" className="button small" onClick={make}>Create a token</button>}
       </div>
       {problem}
     </Card>

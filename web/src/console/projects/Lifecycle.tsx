@@ -22,7 +22,7 @@ export function Lifecycle({ project: { id, state }, onChanged }: { project: Proj
       <div className="console-actions">
         {state === 'suspended'
           ? <button type="button" className="button small" onClick={() => become('active')}>Resume</button>
-          : <Confirm label="Suspend" warning="Everybody is put out of the project’s rooms, and its requests are refused." onConfirm={() => become('suspended')} />}
+          : <Confirm label="Suspend" warning="The project’s participants are disconnected, and its requests are refused." onConfirm={() => become('suspended')} />}
       </div>
       {changing.problem}
       <form className="edge-form" onSubmit={remove}>
@@ -30,7 +30,7 @@ export function Lifecycle({ project: { id, state }, onChanged }: { project: Proj
           <span>To delete the project, type its ID: {id}</span>
           <input value={typed} onChange={(e) => setTyped(e.target.value)} aria-describedby="delete-hint" autoComplete="off" autoCapitalize="none" spellCheck={false} />
         </label>
-        <button type="submit" className="button danger" disabled={typed !== id} aria-disabled={deleting.busy || undefined}>Delete for good</button>
+        <button type="submit" className="button danger" disabled={typed !== id} aria-disabled={deleting.busy || undefined}>Delete permanently</button>
       </form>
       <p id="delete-hint" className="console-hint">This deletes its keys, users, calls, recordings and sessions, and cannot be undone. Its usage stays.</p>
       {deleting.problem}

@@ -47,9 +47,9 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
         <div className="console-title project-title">
           <h2 id="project-title" ref={title} tabIndex={-1}><bdi>{titleOf(project ?? { id })}</bdi></h2>
           {project && <State project={project} />}
-          {exists && <a className="button small" href={hashOf({ project: inRoutes, sessions: '', alone: '1' })}>Its sessions</a>}
+          {exists && <a className="button small" href={hashOf({ project: inRoutes, sessions: '', alone: '1' })}>View sessions</a>}
         </div>
-        <Pending answer={{ ...answer, current: Boolean(project) }} waiting="Reading the project…" />
+        <Pending answer={{ ...answer, current: Boolean(project) }} waiting="Loading the project…" />
         {project && <p className="console-hint">ID: {project.id}{project.created && ` · created on ${dayText(project.created)}`}</p>}
         {project?.state === 'suspended' && <p className="console-hint">Nobody can join, and requests with its keys are refused. Its data stays.</p>}
         {project && !exists && <p className="console-hint">{project.state === 'deleting' && 'The nodes are deleting its data. '}Only its usage stays.</p>}
@@ -89,7 +89,7 @@ function Rooms({ id, inRoutes }: { id: string; inRoutes?: string }) {
   const rooms = answer.value?.rooms.toSorted((a, b) => b.participants - a.participants)
   return (
     <Card title="Open rooms">
-      <Pending answer={{ ...answer, current: Boolean(rooms) }} waiting="Asking the mesh…" />
+      <Pending answer={{ ...answer, current: Boolean(rooms) }} waiting="Querying the mesh…" />
       {rooms && (
         <Table
           label="Open rooms" empty="No room is open." head={['Room', 'Participants', 'Publishers', 'Pinned to', 'Opened']}

@@ -22,7 +22,7 @@ export default function Projects({ route, list }: { route: Route; list: Polled<u
   return (
     <>
       <Card title="Projects">
-        <Pending answer={{ ...list, current: projects.length > 0 }} waiting="Reading the projects…" />
+        <Pending answer={{ ...list, current: projects.length > 0 }} waiting="Loading the projects…" />
         {projects.length > 0 && <ProjectTable projects={projects} />}
       </Card>
       {projects.length > 0 && <><Create /><Usage id={allId} route={route} /></>}

@@ -41,7 +41,7 @@ function Copyable({ label, value, say }: { label: string; value: string; say(tex
     } catch {
       // A page without HTTPS has no clipboard.
       field.current?.select()
-      say('The browser does not let the page copy. The text is selected: copy it yourself.')
+      say('The browser denied clipboard access. The text is selected: copy it yourself.')
     }
   }
   return (

@@ -26,7 +26,7 @@ export function Usage({ id, route }: { id: string; route: Route }) {
     return { month, ...(await fetchJSON<Used>(usagePath(id, month), token, signal, fetch, patienceMs)) }
   }, [id, month]), mayGrow)
   const rows = answer.value?.month === month ? answer.value.usage : undefined
-  const { run, busy, problem } = useChange('The file was not made.')
+  const { run, busy, problem } = useChange('The export failed.')
   const save = () => run(async (send) => {
     const { content, headers } = await send<FileAnswer>(`${usagePath(id, month)}&format=csv`, { asFile: true })
     download(content, `usage-${id === allId ? '' : `${id}-`}${month}${headers.get('Meridian-Usage-Complete') === 'false' ? '-incomplete' : ''}.csv`)
@@ -43,10 +43,10 @@ export function Usage({ id, route }: { id: string; route: Route }) {
         </div>
       )}
     >
-      <Pending answer={{ ...answer, current: Boolean(rows) }} waiting="Adding up…" titles={{ 409: 'Usage is not stored.', 503: 'The database does not answer.' }} />
+      <Pending answer={{ ...answer, current: Boolean(rows) }} waiting="Loading the usage…" titles={{ 409: 'Usage is not stored.', 503: 'The database is unavailable.' }} />
       {problem}
-      {rows && !answer.value?.complete && <Incomplete hint="Not every node has stored what it has counted, so the figures may still grow." />}
-      {rows && (rows.length === 0 ? <p className="console-hint">Nothing was counted in this month.</p> : <Sums rows={rows} month={month} ofAll={id === allId} />)}
+      {rows && !answer.value?.complete && <Incomplete hint="Not every node has flushed its counters, so the figures may still grow." />}
+      {rows && (rows.length === 0 ? <p className="console-hint">No usage in this month.</p> : <Sums rows={rows} month={month} ofAll={id === allId} />)}
     </Card>
   )
 }
@@ -85,7 +85,7 @@ function Sums({ rows, month, ofAll }: { rows: UsageRow[]; month: string; ofAll: 
       {table('Region', regions)}
       <button type="button" className="button small console-more" aria-expanded={showsDays} onClick={() => setShowsDays(!showsDays)}>{showsDays ? 'Hide the days' : 'Show each day'}</button>
       {showsDays && table('Day and region', grouped(inRegion ?? rows, (r) => `${r.day} ${r.region}`))}
-      <p className="console-hint">Days are in UTC. The figures here are rounded: write bills from the CSV.</p>
+      <p className="console-hint">Days are in UTC. The figures here are rounded: use the CSV for billing.</p>
     </div>
   )
 }

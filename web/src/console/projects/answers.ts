@@ -75,7 +75,7 @@ export interface UsageRow extends Figures {
 }
 
 export interface Used {
-  /** Every node has stored what it has counted. */
+  /** Every node has flushed its counters. */
   complete: boolean
   usage: UsageRow[]
 }

@@ -20,14 +20,14 @@ export interface Group {
 }
 
 export const limitGroups: Group[] = [{
-  title: 'Over the whole mesh',
-  hint: 'An empty field is no limit.',
+  title: 'Mesh-wide quotas',
+  hint: 'An empty field means no limit.',
   fields: [
     { path: 'limits.participants', label: 'Participants', kind: 'whole' },
     { path: 'limits.rooms', label: 'Open rooms', kind: 'whole' },
     { path: 'limits.recordings', label: 'Running recordings', kind: 'whole' },
     { path: 'limits.mbit', label: 'Mbit/s', kind: 'number' },
-    { path: 'limits.requests', label: 'Requests a second', kind: 'whole' },
+    { path: 'limits.requests', label: 'Requests per second', kind: 'whole' },
   ],
 }]
 
@@ -42,8 +42,8 @@ export const settingGroups: Group[] = [
     ],
   },
   {
-    title: 'Days to keep',
-    hint: 'An empty field means the time in the configuration files. Older data is deleted.',
+    title: 'Retention in days',
+    hint: 'An empty field means the retention in the configuration files. Older data is deleted.',
     configured: true,
     fields: [
       { path: 'settings.keep.history_days', label: 'Calls', kind: 'whole' },
@@ -70,7 +70,7 @@ export const settingGroups: Group[] = [
     ],
   },
   {
-    title: 'Push by APNs',
+    title: 'APNs push',
     hint: 'The signing key of an Apple developer account lets iPhones ring.',
     configured: true,
     fields: [
@@ -78,16 +78,16 @@ export const settingGroups: Group[] = [
       { path: 'settings.push.apns.key_id', label: 'Key ID', kind: 'text' },
       { path: 'settings.push.apns.team_id', label: 'Team ID', kind: 'text' },
       { path: 'settings.push.apns.topic', label: 'Topic', kind: 'text', placeholder: 'org.example.app' },
-      { path: 'settings.push.apns.url', label: 'URL in place of Apple’s', kind: 'text' },
+      { path: 'settings.push.apns.url', label: 'Custom APNs endpoint', kind: 'text' },
     ],
   },
   {
-    title: 'Push by FCM',
+    title: 'FCM push',
     hint: 'The service account of a Firebase project lets Android phones ring.',
     configured: true,
     fields: [
       { path: 'settings.push.fcm.credentials', label: 'Service account (.json)', kind: 'file', accept: '.json' },
-      { path: 'settings.push.fcm.url', label: 'URL in place of Google’s', kind: 'text' },
+      { path: 'settings.push.fcm.url', label: 'Custom FCM endpoint', kind: 'text' },
     ],
   },
 ]

@@ -10,7 +10,7 @@ const joinFigures = failureFigures.slice(0, 2)
 
 const figure = (n: number) => n.toLocaleString('en', { maximumFractionDigits: 1 })
 
-export const loadLabels = [...gauges.map(([, label]) => label), 'Requests a second', ...joinFigures.map(([label]) => `${label}, 24 h`)]
+export const loadLabels = [...gauges.map(([, label]) => label), 'Requests per second', ...joinFigures.map(([label]) => `${label}, 24 h`)]
 
 /** Returns a cell for each of loadLabels. What is unknown is a dash. */
 export function loadCells({ project: { limits }, now }: Detail, joins?: Figures) {

@@ -27,8 +27,8 @@ export function bytes(n: number): string {
 
 export const figures: { key: keyof Figures; label: string; text(n: number): string }[] = [
   { key: 'participant_minutes', label: 'Participant minutes', text: amount },
-  { key: 'bytes_in', label: 'From clients', text: bytes },
-  { key: 'bytes_out', label: 'To clients', text: bytes },
+  { key: 'bytes_in', label: 'Ingress', text: bytes },
+  { key: 'bytes_out', label: 'Egress', text: bytes },
   { key: 'recordings', label: 'Recordings', text: amount },
   { key: 'recording_minutes', label: 'Recorded minutes', text: amount },
   { key: 'pushes', label: 'Pushes', text: amount },

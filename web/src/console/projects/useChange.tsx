@@ -24,6 +24,6 @@ export function useChange(failed: string) {
       .catch((err: unknown) => (err instanceof FetchError && err.kind === 'token' ? access.refused(err.message) : setError(err)))
       .finally(() => setBusy((running.current = false)))
   }
-  const title = error instanceof FetchError && error.status === 0 ? 'The node did not answer, and may have done it or not.' : failed
+  const title = error instanceof FetchError && error.status === 0 ? 'The node did not respond. The change may or may not have been applied.' : failed
   return { run, busy, problem: error instanceof Error && <Problem title={title}>{sentence(error.message)}</Problem> }
 }

@@ -48,7 +48,7 @@ export function Axis({ whole, view, near, onView, children }: { whole: Stretch; 
             {tool('Zoom in', '+', length <= 10 * second, () => zoom(cursor ?? inView(near) ?? middle, length / 2))}
             {tool('Zoom out', '−', atStart && atEnd, () => zoom(middle, length * 2))}
             {tool('Later', '›', atEnd, () => zoom(middle + length / 2, length))}
-            {tool('All of the meeting', 'All', atStart && atEnd, () => onView(whole))}
+            {tool('All: the whole meeting', 'All', atStart && atEnd, () => onView(whole))}
           </div>
           <Track>
             <input

@@ -40,11 +40,11 @@ export function Meeting({ route }: { route: Route }) {
       <section className="console-card" aria-labelledby="meeting-title">
         <div className="console-title meeting-title">
           <h2 id="meeting-title" ref={title} tabIndex={-1}><bdi>{asText(room)}</bdi></h2>
-          {report?.live && (own ? <p className="console-live">Going on</p> : <a className="console-live" href={hashOf({ project, room })}>Going on: see its paths</a>)}
+          {report?.live && (own ? <p className="console-live">In progress</p> : <a className="console-live" href={hashOf({ project, room })}>In progress: view paths</a>)}
           <a className="button small" href={hashOf({ project, sessions: room })}>All sessions of this room</a>
         </div>
         {whole && <p className="meeting-sum">{dayText(whole.from)}, {stretchText(whole)} {zoneText(whole.from)} · {lengthText(whole.to - whole.from)} · {count(lanes.length, 'participant')}</p>}
-        <Pending answer={answer} waiting="Reading the timelines…" />
+        <Pending answer={answer} waiting="Loading the timelines…" />
         {answer.value && !report && <p className="console-hint" role="status">No session of this room was found. {missingText(answer.value.not_stored)}</p>}
         {report?.incomplete && (
           <Incomplete hint={report.hint}>
@@ -81,7 +81,7 @@ function Verdicts({ report: { verdicts, sessions, live }, whole, route }: { repo
   return (
     <>
       {near !== undefined && !nearest && <p className="verdicts-none">No bad stretch was found within {lengthText(nearMs)} of {minuteText(near)}.</p>}
-      <ul className="verdicts" aria-label="Verdicts">
+      <ul className="verdicts" aria-label="Diagnoses">
         {shown.map((v, i) => {
           const stretch = stretchOfVerdict(v)
           const length = stretch.to - stretch.from
@@ -98,7 +98,7 @@ function Verdicts({ report: { verdicts, sessions, live }, whole, route }: { repo
         })}
       </ul>
       {verdicts.length > firstVerdicts && (
-        <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${verdicts.length} verdicts`}</button>
+        <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${verdicts.length} diagnoses`}</button>
       )}
     </>
   )

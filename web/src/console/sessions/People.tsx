@@ -21,16 +21,16 @@ export function People({ lanes, view, route }: { lanes: Lane[]; view: Stretch; r
         <div className="lanes-more">
           <input type="search" aria-label="Find a participant" placeholder="Find a participant" value={filter} onChange={(e) => setFilter(e.target.value)} />
           {matching.length > firstLanes && <button type="button" className="button small" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${matching.length}`}</button>}
-          <span role="status">{shown.length} of {lanes.length} are shown{shown.length < matching.length && ': those with the most trouble'}.</span>
+          <span role="status">{shown.length} of {lanes.length} are shown{shown.length < matching.length && ': the most affected'}.</span>
         </div>
       )}
       <ul className="map-legend axis-legend" aria-hidden="true">
         <li><span><i className="lane-stay" /></span>In the room</li>
         <li><span><i className="band" data-kind="cause" /></span>Cause of a bad stretch</li>
-        <li><span><i className="band" data-kind="suffered" /></span>Suffered from it</li>
+        <li><span><i className="band" data-kind="suffered" /></span>Affected by it</li>
         <li><span><i className="band" data-kind="outage" /></span>Outage</li>
         <li><i className="mark" data-trouble="false" />Event</li>
-        <li><i className="mark" data-trouble="true" />Trouble</li>
+        <li><i className="mark" data-trouble="true" />Problem</li>
         <li className="axis-help">Drag to zoom.{!route.session && ' Choose a participant for charts.'}</li>
       </ul>
     </>
@@ -42,7 +42,7 @@ function LaneRow({ lane, view, route }: { lane: Lane; view: Stretch; route: Rout
   const s = open ?? lane.worst
   const stays = lane.sessions.map((s) => stretchOf(s.began, s.until))
   const bands = (kind: string) => lane.bands.filter((b) => b.kind === kind).length
-  const summary = `In the room from ${stays.map(stretchText).join(', and from ')}. Caused ${count(bands('cause'), 'bad stretch', 'bad stretches')}, suffered from ${bands('suffered')}, had ${count(bands('outage'), 'outage')}.`
+  const summary = `In the room from ${stays.map(stretchText).join(', and from ')}. Caused ${count(bands('cause'), 'bad stretch', 'bad stretches')}, was affected by ${bands('suffered')}, had ${count(bands('outage'), 'outage')}.`
   return (
     <li className="axis-row lane" data-open={Boolean(open)}>
       <a href={hashOf({ ...route, session: s.session })} aria-current={Boolean(open)} title={nameOf(s)}>

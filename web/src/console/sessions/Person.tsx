@@ -39,13 +39,13 @@ export function Person({ id, report, view, route }: { id: string; report: Report
       <div className="console-title meeting-title">
         <h3 id="person-title" ref={title} tabIndex={-1}><bdi>{known ? nameOf(known) : asText(id)}</bdi></h3>
         {joins.length > 1 && (
-          <nav className="console-tabs" aria-label="Joins of this person">
+          <nav className="console-tabs" aria-label="Sessions of this participant">
             {joins.map((s) => <a key={s.session} href={hashOf({ ...route, session: s.session })} aria-current={s.session === id}>Joined {timeText(Date.parse(s.began))}</a>)}
           </nav>
         )}
         <a className="icon-button" href={hashOf({ ...route, session: undefined })} aria-label="Close the charts"><CloseIcon /></a>
       </div>
-      <Pending answer={{ ...answer, current: Boolean(detail) }} waiting="Reading the samples…" />
+      <Pending answer={{ ...answer, current: Boolean(detail) }} waiting="Loading the samples…" />
       {detail && <Measurements project={route.project} detail={detail} view={view} saidIncomplete={report.incomplete} />}
     </section>
   )
@@ -60,14 +60,14 @@ function Measurements({ project, detail, view, saidIncomplete }: { project?: str
     <>
       <dl className="facts">
         <div><dt>Quality</dt><dd><Quality session={s} /></dd></div>
-        <div><dt>Stayed</dt><dd>{stretchText(stretchOf(s.began, s.until))}</dd></div>
+        <div><dt>In the room</dt><dd>{stretchText(stretchOf(s.began, s.until))}</dd></div>
         <div><dt>End</dt><dd>{endText(s, detail.now)}</dd></div>
         <div><dt>Node</dt><dd>{s.stays.map((stay) => stay.node).join(', then ')}</dd></div>
         <div><dt>Client</dt><dd>{clientText(s) || 'Unknown'}{s.kind !== 'standard' && ` (${asText(s.kind)})`}</dd></div>
         <div><dt>{s.user ? 'User' : 'Identity'}</dt><dd><a className="console-link" href={hashOf({ project, sessions: person })}><bdi>{asText(person)}</bdi></a></dd></div>
         <div><dt>Session</dt><dd>{asText(s.session)}</dd></div>
       </dl>
-      {s.damaged && <Incomplete hint="A part of this timeline is damaged, and could not be read." />}
+      {s.damaged && <Incomplete hint="A part of this timeline is corrupt, and could not be read." />}
       {detail.incomplete && !saidIncomplete && <Incomplete hint={detail.hint} />}
       {spans.length === 0 ? <p className="console-hint">This session has no samples{detail.live ? ' yet' : ' in this time'}.</p> : (
         <Suspense fallback={<p className="console-pending" role="status"><span className="spinner" />Loading the charts…</p>}>

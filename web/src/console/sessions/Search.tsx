@@ -30,7 +30,7 @@ export function SearchForm({ route }: { route: Route }) {
   }
   return (
     <section className="console-card" aria-labelledby="search-title">
-      <h2 id="search-title">Why was a call bad?</h2>
+      <h2 id="search-title">Call quality diagnosis</h2>
       <form ref={form} className="edge-form search-form" role="search" onSubmit={submit}>
         <label className="login-field">
           <span>Person, room, call or session</span>
@@ -84,7 +84,7 @@ export function Results({ route }: { route: Route }) {
       </p>
       {found && found.sessions.length > 0 && (
         <Table
-          label="Sessions" empty="" head={['Person', 'Room', 'Joined', 'Stayed', 'Quality', 'End', 'Region', 'Client']}
+          label="Sessions" empty="" head={['Person', 'Room', 'Joined', 'Duration', 'Quality', 'End', 'Region', 'Client']}
           rows={found.sessions.slice(0, all ? undefined : firstRows).map((s) => ({
             key: s.session,
             cells: [

@@ -22,7 +22,7 @@ export function Trends({ route }: { route: Route }) {
     <>
       <section className="console-card" aria-labelledby="trends-title">
         <div className="console-title">
-          <h2 id="trends-title">What got worse?</h2>
+          <h2 id="trends-title">Quality trends</h2>
           {several && (
             <nav className="console-tabs" aria-label="Scope">
               <a href={hashOf({ ...route, project: undefined, alone: undefined })} aria-current={all}>All projects</a>

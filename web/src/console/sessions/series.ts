@@ -27,34 +27,34 @@ export interface Chart {
 const bothWays = (of: (d: Direction) => number | null): Line[] => [{ label: 'Upload', of: (s) => of(s.up) }, { label: 'Download', of: (s) => of(s.down) }]
 const ofVideo = (of: (d: Direction) => number) => (d: Direction) => (d.layer > 0 || d.wanted > 0 ? of(d) : null)
 const percentOfSpan = (ms: number, s: Sample) => Math.min(100, (100 * ms) / Math.max(s.span_ms, 1))
-const noVideo = 'No video was sent or wanted.'
+const noVideo = 'No video was sent or requested.'
 const noPath = 'No media came from another node.'
 
 export const charts: Chart[] = [
   { title: 'Quality', unit: 'MOS', bottom: 1, top: 4.5, digits: 1, lines: [{ label: 'Score', of: (s) => s.mos || null }] },
   { title: 'Loss', unit: '%', top: 5, digits: 1, lines: bothWays((d) => d.loss * 100) },
-  { title: 'Round trip', unit: 'ms', top: 100, lines: [{ label: 'To the node', of: (s) => s.rtt_ms || null }] },
+  { title: 'RTT', unit: 'ms', top: 100, lines: [{ label: 'To the node', of: (s) => s.rtt_ms || null }] },
   { title: 'Jitter', unit: 'ms', top: 30, lines: bothWays((d) => (d.kbps > 0 ? d.jitter_ms : null)) },
-  { title: 'Bit rate', unit: 'kbit/s', top: 100, lines: bothWays((d) => d.kbps) },
+  { title: 'Bitrate', unit: 'kbit/s', top: 100, lines: bothWays((d) => d.kbps) },
   {
     title: 'Video layer', unit: '', top: 3, levels: ['none', 'low', 'medium', 'high'], empty: noVideo,
-    lines: [...bothWays(ofVideo((d) => d.layer)), { label: 'Wanted down', of: (s) => ofVideo((d) => d.wanted)(s.down) }],
+    lines: [...bothWays(ofVideo((d) => d.layer)), { label: 'Requested', of: (s) => ofVideo((d) => d.wanted)(s.down) }],
   },
-  { title: 'Frame rate', unit: 'per second', top: 30, empty: noVideo, lines: bothWays(ofVideo((d) => d.fps)) },
+  { title: 'Frame rate', unit: 'fps', top: 30, empty: noVideo, lines: bothWays(ofVideo((d) => d.fps)) },
   {
     title: 'Freezes', unit: '% of the time', top: 20, empty: noVideo,
     lines: (['up', 'down'] as const).map((way) => ({ label: way === 'up' ? 'Upload' : 'Download', of: (s) => ofVideo((d) => percentOfSpan(d.frozen_ms, s))(s[way]) })),
   },
-  { title: 'Path between regions', unit: 'ms', top: 100, note: pathsText, empty: noPath, lines: [{ label: 'Round trip', of: (s) => s.path?.rtt_ms || null }] },
+  { title: 'Inter-region path', unit: 'ms', top: 100, note: pathsText, empty: noPath, lines: [{ label: 'RTT', of: (s) => s.path?.rtt_ms || null }] },
   {
-    title: 'Loss on that path', unit: '%', top: 5, digits: 1, empty: noPath,
+    title: 'Inter-region loss', unit: '%', top: 5, digits: 1, empty: noPath,
     lines: [
-      { label: 'Before repair', of: (s) => (s.path ? s.path.loss * 100 : null) },
-      { label: 'After repair', of: (s) => (s.path ? s.path.unrepaired * 100 : null) },
+      { label: 'Before FEC and NACK', of: (s) => (s.path ? s.path.loss * 100 : null) },
+      { label: 'Residual', of: (s) => (s.path ? s.path.unrepaired * 100 : null) },
       { label: 'Time stalled', of: (s) => (s.path ? percentOfSpan(s.path.frozen_ms, s) : null) },
     ],
   },
-  { title: 'Load of the node', unit: '%', top: 100, lines: [{ label: 'Processor', of: (s) => s.node.cpu * 100 }, { label: 'Time stalled', of: (s) => percentOfSpan(s.node.stall_ms, s) }] },
+  { title: 'Node load', unit: '%', top: 100, lines: [{ label: 'CPU', of: (s) => s.node.cpu * 100 }, { label: 'Time stalled', of: (s) => percentOfSpan(s.node.stall_ms, s) }] },
 ]
 
 /** A sample with the time that it covers. */

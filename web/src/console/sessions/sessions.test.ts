@@ -140,7 +140,7 @@ describe('charts', () => {
   it('keep time in order when samples overlap', () => {
     expect(spansOf([sample(5), sample(5), sample(7)]).map(({ from, to }) => ({ from, to }))).toEqual([stretch(0, 5), stretch(5, 7)])
   })
-  it.each(['Round trip', 'Frame rate', 'Path between regions'])('do not draw an unknown figure as 0: %s', (title) => {
+  it.each(['RTT', 'Frame rate', 'Inter-region path'])('do not draw an unknown figure as 0: %s', (title) => {
     expect(new Set(columnsOf(chart(title), spans).slice(1).flat())).toEqual(new Set([null]))
   })
   it('sum up what is in view', () => {
@@ -152,8 +152,8 @@ describe('charts', () => {
 describe('words', () => {
   it.each([
     [event(0, 'muted', { detail: 'screen_share' }), 'Muted the screen', false],
-    [event(0, 'outage', { detail: 'network_changed', lasted_ms: 3200 }), 'Nothing came for 3.2 s (network changed)', true],
-    [event(0, 'ended', { detail: 'connection_lost' }), 'Lost the connection', true],
+    [event(0, 'outage', { detail: 'network_changed', lasted_ms: 3200 }), 'No packets for 3.2 s (network changed)', true],
+    [event(0, 'ended', { detail: 'connection_lost' }), 'Connection lost', true],
     [event(0, 'ended', { detail: 'constructor' }), 'constructor', false],
     [event(0, 'of_later_release', { detail: 'a\u202e' }), 'of later release: "a\\u202e"', false],
   ])('tell %j', (e, text, trouble) => expect([eventText(e), isTrouble(e)]).toEqual([text, trouble]))
@@ -169,6 +169,6 @@ describe('words', () => {
     expect(failedText({ ...figures, refused: 10 })).toBe('–')
   })
   it('do not take the session of a failed node for one that goes on', () => {
-    expect([70, 4000].map((now) => endText(session('a', 0, 60), at(now)))).toEqual(['Still there', 'No end was recorded'])
+    expect([70, 4000].map((now) => endText(session('a', 0, 60), at(now)))).toEqual(['Still in the room', 'No end was recorded'])
   })
 })

@@ -13,7 +13,7 @@ export function useAnswer<T>(load: (ask: Ask) => Promise<T>, changes?: (value: T
   return useGated(useCallback((token: string, signal: AbortSignal) => load(asker(token, signal, fetch, project)), [load, project]), changes)
 }
 
-const titles = { 409: 'Timelines are off.', 429: 'The node is busy with other reports.', 503: 'The database does not answer.' }
+const titles = { 409: 'Timelines are off.', 429: 'The node is busy with other reports.', 503: 'The database is unavailable.' }
 
 export function Pending(props: ComponentProps<typeof AnyPending>) {
   return <AnyPending titles={titles} {...props} />

@@ -8,14 +8,14 @@ const plain = (word: string) => asText(word.replaceAll('_', ' '))
 const lookUp = (words: Record<string, string>, key: string) => (Object.hasOwn(words, key) ? words[key]! : plain(key))
 
 const reasons = {
-  left: 'Left', connection_lost: 'Lost the connection', never_connected: 'Media never connected', replaced: 'Replaced by a new join', removed: 'Removed',
-  room_ended: 'The room ended', node_stopped: 'The node stopped', moved: 'Moved on', failed: 'Failed', suspended: 'The project was suspended', refused: 'Refused',
+  left: 'Left', connection_lost: 'Connection lost', never_connected: 'Media never connected', replaced: 'Replaced by a new join', removed: 'Removed',
+  room_ended: 'The room ended', node_stopped: 'The node stopped', moved: 'Moved', failed: 'Failed', suspended: 'The project was suspended', refused: 'Refused',
   node_failed: 'The node failed',
 }
 
 const causes = {
-  upload: 'Upload', download: 'Download', connection: 'Connection', device: 'Device', network_change: 'Network change', link: 'Link between regions',
-  busy_node: 'Busy node', failed_node: 'Failed node', limit: "The project's limit", refused: 'Refused join', unknown: 'Unknown cause',
+  upload: 'Upload', download: 'Download', connection: 'Connection', device: 'Device', network_change: 'Network change', link: 'Inter-region link',
+  busy_node: 'Overloaded node', failed_node: 'Failed node', limit: 'Project quota', refused: 'Refused join', unknown: 'Unknown cause',
 }
 
 export const causeText = (cause: string) => lookUp(causes, cause)
@@ -32,7 +32,7 @@ export const goesOn = (s: Summary, now: number) => !reasonOf(s) && now - Date.pa
 
 export function endText(s: Summary, now: number): string {
   const reason = reasonOf(s)
-  return reason ? lookUp(reasons, reason) : goesOn(s, now) ? 'Still there' : 'No end was recorded'
+  return reason ? lookUp(reasons, reason) : goesOn(s, now) ? 'Still in the room' : 'No end was recorded'
 }
 
 /** Returns the failures of a session that neither its end nor its score shows. */
@@ -68,22 +68,22 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
     case 'joined': return 'Joined'
     case 'connected': return `Media connected${detail && ` over ${plain(detail.toUpperCase())}`}`
     case 'published': return `Published the ${source}`
-    case 'unpublished': return `Stopped the ${source}`
+    case 'unpublished': return `Unpublished the ${source}`
     case 'muted': return `Muted the ${source}`
     case 'muted_by_server': return `A host or the server API muted the ${source}`
     case 'refusal': return `Refused: ${asText(detail)}`
     case 'unmuted': return `Unmuted the ${source}`
     case 'disconnected': return 'Disconnected'
     case 'reconnected': return 'Reconnected'
-    case 'network_changed': return 'Changed the network'
+    case 'network_changed': return 'Network changed'
     case 'moved': return `Moved to another node${detail && `, from ${asText(detail)}`}`
-    case 'paused': return detail === 'project_limit' ? "Video paused at the project's limit of the bit rate" : 'Video paused for lack of bandwidth'
+    case 'paused': return detail === 'project_limit' ? "Video paused at the project's bitrate limit" : 'Video paused for lack of bandwidth'
     case 'resumed': return 'Video resumed'
     case 'node_lost': return `The node ${asText(detail)} failed`
     case 'node_unreachable': return `The node ${asText(detail)} was unreachable for ${lengthText(lasted_ms)}`
     case 'no_codec': return `No ${asText(detail)} codec is enabled`
     case 'publish_refused': return `Could not publish the ${plain(detail)}`
-    case 'outage': return `Nothing came for ${lengthText(lasted_ms)}${detail && ` (${plain(detail)})`}`
+    case 'outage': return `No packets for ${lengthText(lasted_ms)}${detail && ` (${plain(detail)})`}`
     case 'ended': return lookUp(reasons, detail)
     case 'dropped': return 'Too many events: some that follow are missing'
     default: return `${plain(kind)}${detail && `: ${asText(detail)}`}`
