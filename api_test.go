@@ -16,9 +16,11 @@ const (
 	apiListing = "testdata/release/api.txt"
 	// apiWithdrawn has the lines of any release's listing that cannot be kept.
 	apiWithdrawn = "testdata/release/api-withdrawn.txt"
+	// apiNext has the exported names that the last release does not have.
+	apiNext = "testdata/api-next.txt"
 )
 
-// TestAPIKeepsTheRelease checks that programs written for a release still compile.
+// TestAPIKeepsTheRelease checks that programs written for a release still compile, and that the API grows only on purpose.
 func TestAPIKeepsTheRelease(t *testing.T) {
 	api, err := goapi.Load(t.Context(), ".")
 	require.NoError(t, err)
@@ -45,6 +47,18 @@ func TestAPIKeepsTheRelease(t *testing.T) {
 		}
 	}
 	require.Subset(t, found, withdrawn, "%s names something that works: remove the line", apiWithdrawn)
+
+	released := goapi.Names(readText(t, apiListing))
+	added := "# Exported names that the next release will promise. To rewrite this list: MERIDIAN_WRITE_API=1 go test -run TestAPI .\n"
+	for _, name := range goapi.Names(api.Listing()) {
+		if _, old := slices.BinarySearch(released, name); !old {
+			added += name + "\n"
+		}
+	}
+	if os.Getenv("MERIDIAN_WRITE_API") == "1" || os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" {
+		require.NoError(t, os.WriteFile(apiNext, []byte(added), 0o644))
+	}
+	require.Equal(t, readText(t, apiNext), added, "the exported API has changed: unexport the name, move it under internal/, or list it in %s", apiNext)
 }
 
 func readText(t *testing.T, name string) string {

@@ -3,6 +3,7 @@ package goapi
 import (
 	"go/types"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -62,6 +63,23 @@ func (a *API) Listing() string {
 		}
 	}
 	return b.String()
+}
+
+var memberLine = regexp.MustCompile(`^\t(?:promoted |pointer )?(?:field|method) (\w+)`)
+
+// Names returns the sorted names of a listing outside internal/, with fields and methods: bench/plan.Plan, bench/plan.Plan.Cost.
+func Names(listing string) (names []string) {
+	owner := ""
+	for line := range strings.Lines(listing) {
+		if m := memberLine.FindStringSubmatch(line); m != nil {
+			names = append(names, owner+"."+m[1])
+		} else if line[0] != '\t' && line[0] != '#' {
+			owner, _, _ = strings.Cut(line, " ")
+			names = append(names, owner)
+		}
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(names, isInternal)
 }
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }

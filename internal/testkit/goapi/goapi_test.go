@@ -258,3 +258,8 @@ r.F func()
 	_, err = Load(t.Context(), dir)
 	require.ErrorContains(t, err, "undefined: Missing")
 }
+
+func TestNames(t *testing.T) {
+	listing := "# head\nb.T type struct\n\tcomparable\n\tfield F int\n\tpointer method M(int)\nb/internal/c.U type struct\n\tfield G int\na.New func()\n"
+	require.Equal(t, []string{"a.New", "b.T", "b.T.F", "b.T.M"}, Names(listing))
+}
