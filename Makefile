@@ -23,7 +23,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -32,6 +32,7 @@ check-env:
 	@scripts/check-env go
 
 build: check-env web ## bin/meridian with the page inside
+	@[ -e bin/meridian ] || echo "meridian: downloading modules and compiling. A first build takes about 4 minutes on two cores."
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/meridian ./cmd/meridian
 
 run: build ## run a mesh of three regions on this machine, with a web page for calls
@@ -60,6 +61,9 @@ test/sdk/node_modules/.package-lock.json: test/sdk/package.json test/sdk/package
 	@scripts/check-env node
 	cd test/sdk && npm ci --no-audit --no-fund
 	@touch $@
+
+check: check-env ## lint and test what has changed since the last commit, or since BASE=COMMIT
+	@scripts/check $(BASE)
 
 test: ## run the linters, the Go tests, the page's unit tests and three scenes in a browser; any machine will do, however busy
 	@scripts/test
@@ -90,10 +94,10 @@ NO_NETNS := $(shell [ "$$(id -u)" = 0 ] || echo MERIDIAN_NO_NETNS=1)
 test-go: test-race test-sims ## run the Go tests of 'make test'
 
 test-race: check-env $(TOOLS)/$(GOTESTSUM) ## run Go tests with the race detector
-	@scripts/go-test $(TOOLS)/$(GOTESTSUM) race
+	@scripts/go-test $(TOOLS)/$(GOTESTSUM) race $(PACKAGES)
 
 test-sims: check-env $(TOOLS)/$(GOTESTSUM) ## run the Go tests that the race detector would slow down or falsify: simulations, and counts of allocations
-	@scripts/go-test $(TOOLS)/$(GOTESTSUM) plain
+	@scripts/go-test $(TOOLS)/$(GOTESTSUM) plain $(PACKAGES)
 
 test-allocs: test-sims
 
@@ -149,7 +153,7 @@ conformance: test-sdks ## test LiveKit's SDKs, and write the results into docs/a
 	scripts/put-table sdks web/test-results/sdks.md docs/apps/compatibility.md
 
 lint: check-env $(TOOLS)/$(GOLANGCI) $(TOOLS)/$(BUF) ## run golangci-lint (with gofumpt and the analyzers of go vet) and buf lint
-	GOGC=200 $(TOOLS)/$(GOLANGCI) run --build-tags long ./...
+	@scripts/lint $(TOOLS)/$(GOLANGCI) $(or $(PACKAGES),./...)
 	$(TOOLS)/$(BUF) lint
 
 fmt: $(TOOLS)/$(GOFUMPT) ## format the Go code
