@@ -9,6 +9,7 @@ ignore node_modules
 // server-sdk-go 2.20 builds only with LiveKit's fork of Pion, and 2.18 not with this livekit/protocol. 2.19 asks for Go 1.26.8.
 require (
 	github.com/KimMachineGun/automemlimit v0.7.5
+	github.com/cenkalti/backoff/v5 v5.0.3
 	github.com/coder/websocket v1.8.15
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/go-jose/go-jose/v4 v4.1.8
@@ -72,7 +73,6 @@ require (
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/bep/debounce v1.2.1 // indirect
 	github.com/boltdb/bolt v1.3.1 // indirect
-	github.com/cenkalti/backoff/v5 v5.0.3 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dennwc/iters v1.2.2 // indirect
 	github.com/fatih/color v1.19.0 // indirect

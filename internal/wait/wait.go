@@ -1,4 +1,4 @@
-// Package wait pauses a goroutine for as long as its context lasts, and wakes one that waits on a channel.
+// Package wait pauses a goroutine for as long as its context lasts, spaces retries, and wakes a goroutine that waits on a channel.
 package wait
 
 import (
