@@ -3,9 +3,11 @@ package store
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 )
 
 // Journal has what nodes write when the database is ready for it. No call or quality may be in it twice.
@@ -42,15 +44,15 @@ func (s *session) save(j *Journal) {
 	for _, r := range j.Calls {
 		answered, talked := int64(0), int64(0)
 		if !r.AnsweredAt.IsZero() {
-			answered, talked = 1, max(0, millis(r.EndedAt)-millis(r.AnsweredAt))
+			answered, talked = 1, max(0, sqldb.Millis(r.EndedAt)-sqldb.Millis(r.AnsweredAt))
 		}
 		record = (&call.Record{Call: *r.WithoutKeys(), Node: r.Node, Epoch: r.Epoch}).AppendRecord(record[:0])
 		calls = append(calls, []any{
-			s.projectColumn(), s.stored(r.ID), r.Revision(), millis(r.ChangedAt), string(r.Outcome), string(r.Cause), answered, talked, string(record),
+			s.ProjectColumn(), s.Stored(r.ID), r.Revision(), sqldb.Millis(r.ChangedAt), string(r.Outcome), string(r.Cause), answered, talked, string(record),
 		})
 		for _, i := range r.Invitations {
 			if i.User != "" && !i.Guest {
-				users = append(users, []any{s.projectColumn(), s.stored(i.User), s.stored(r.ID)})
+				users = append(users, []any{s.ProjectColumn(), s.Stored(i.User), s.Stored(r.ID)})
 			}
 		}
 	}
@@ -64,30 +66,30 @@ func (s *session) save(j *Journal) {
 			WHERE (excluded.answered, excluded.revision) > (calls.answered, calls.revision)`},
 		{users, `INSERT INTO call_users (project, user_id, call_id) VALUES %s ON CONFLICT DO NOTHING`},
 	} {
-		s.insert(table.statement, table.rows)
+		s.Insert(table.statement, table.rows)
 	}
 	s.saveQualities(j.Qualities)
 	for _, r := range j.Calls {
 		s.forgetReplaced(r)
 	}
 	for _, v := range j.Visits {
-		seen, read := millis(v.Seen), millis(v.ReadUntil)
-		s.exec(`UPDATE users SET seen_at = ?, used_at = ? WHERE id = ? AND seen_at < ?`, seen, seen, s.stored(v.User), seen)
-		s.exec(`UPDATE devices SET used_at = ?, read_until = CASE WHEN read_until < ? THEN ? ELSE read_until END WHERE user_id = ? AND id = ?`,
-			seen, read, read, s.stored(v.User), v.Device)
+		seen, read := sqldb.Millis(v.Seen), sqldb.Millis(v.ReadUntil)
+		s.Exec(`UPDATE users SET seen_at = ?, used_at = ? WHERE id = ? AND seen_at < ?`, seen, seen, s.Stored(v.User), seen)
+		s.Exec(`UPDATE devices SET used_at = ?, read_until = CASE WHEN read_until < ? THEN ? ELSE read_until END WHERE user_id = ? AND id = ?`,
+			seen, read, read, s.Stored(v.User), v.Device)
 	}
 }
 
 // calls appends the calls that a query selects, and their qualities if it asks for them.
 func (s *session) calls(q *Query, out *Response) {
-	query, args := `SELECT record FROM calls WHERE id = ?`, []any{s.stored(q.ID)}
-	ids, idArgs := `?`, []any{s.stored(q.ID)}
+	query, args := `SELECT record FROM calls WHERE id = ?`, []any{s.Stored(q.ID)}
+	ids, idArgs := `?`, []any{s.Stored(q.ID)}
 	if q.ID == "" {
-		owner, before := s.stored(q.User), s.stored(cmp.Or(q.Before, afterAllCalls))
+		owner, before := s.Stored(q.User), s.Stored(cmp.Or(q.Before, afterAllCalls))
 		from := ` FROM (SELECT call_id FROM call_users WHERE user_id = ? AND call_id < ? AND call_id > ? ORDER BY call_id DESC LIMIT ?) u
 			JOIN calls c ON c.id = u.call_id WHERE c.project = ?
 			AND c.changed_at > COALESCE((SELECT read_until FROM devices WHERE user_id = ? AND id = ?), 0)`
-		if args = []any{owner, before, s.stored(firstID(q.Since)), q.Limit, s.projectColumn(), owner, q.UnreadBy}; q.Key != "" {
+		if args = []any{owner, before, s.Stored(firstID(q.Since)), q.Limit, s.ProjectColumn(), owner, q.UnreadBy}; q.Key != "" {
 			from, args = from+` AND c.record LIKE ?`, append(args, `%"`+q.Key+`.%`)
 		}
 		query = `SELECT c.record` + from + ` ORDER BY c.id DESC`
@@ -95,11 +97,17 @@ func (s *session) calls(q *Query, out *Response) {
 	}
 	var record string
 	out.Calls = []call.Record{}
-	s.each(query, args, []any{&record}, func() error {
+	s.Each(query, args, []any{&record}, func() error {
 		out.Calls = append(out.Calls, call.Record{})
 		return json.Unmarshal([]byte(record), &out.Calls[len(out.Calls)-1])
 	})
 	if q.Qualities {
 		s.qualities(ids, idArgs, out)
 	}
+}
+
+// firstID returns a text that sorts before the IDs of all calls that started at t or later (RFC 9562 §5.7).
+func firstID(t time.Time) string {
+	ms := fmt.Sprintf("%012x", max(0, sqldb.Millis(t)))
+	return ms[:8] + "-" + ms[8:]
 }

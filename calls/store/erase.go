@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	timeline "github.com/meridian-sfu/meridian/internal/session"
 )
 
 // Erased counts what an erasure removed.
@@ -28,24 +28,18 @@ type Retention struct {
 	LinksBefore time.Time `json:"links_before,omitzero"` // by their expiry
 }
 
-// rowsPerTransaction keeps transactions short, so that others need not wait for long.
-const rowsPerTransaction = 200
-
 func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 	var count Erased
 	for more := true; more; {
 		before := count
-		err := sc.do(ctx, kindSweep, "", func(s *session) (err error) {
+		err := sc.do(ctx, sqldb.KindSweep, "", func(s *session) (err error) {
 			count = before // an earlier attempt may have counted
-			var legs []timeline.Part
-			s.askForLegs(&legs, &timeline.Query{Person: id, Limit: legsPerDelete}) // It shares the round trip that reads the calls.
+			eraseLegs := s.EraseLegs(id)
 			if more, err = s.eraseFromCalls(id, &count); err != nil {
 				return err
 			}
-			legs = inOrder(legs)
-			s.deleteLegs(legs[:legsWithin(legs, timeline.Period{}, timelineRows)], &count)
-			if more = more || len(legs) > 0; !more {
-				s.eraseUsers([]string{s.stored(id)}, &count)
+			if more = eraseLegs(&count.Timelines, &count.TimelineBlocks) || more; !more {
+				s.eraseUsers([]string{s.Stored(id)}, &count)
 			}
 			return nil
 		})
@@ -59,48 +53,48 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 
 func (s *session) eraseFromCalls(id string, count *Erased) (more bool, err error) {
 	var found Response
-	s.calls(&Query{User: id, Limit: rowsPerTransaction}, &found)
-	if err := s.send(); err != nil {
+	s.calls(&Query{User: id, Limit: sqldb.RowsPerTransaction}, &found)
+	if err := s.Send(); err != nil {
 		return false, err
 	}
 	for i := range found.Calls {
 		r := &found.Calls[i]
 		r.Erase(id)
 		// A call that goes on may have been written since it was read. Its node has erased the user before.
-		s.exec(`UPDATE calls SET revision = ?, record = ? WHERE id = ? AND revision < ?`, r.Revision(), encode(r), s.stored(r.ID), r.Revision())
-		s.count(&count.Qualities, `DELETE FROM qualities WHERE call_id = ? AND user_id = ?`, s.stored(r.ID), id)
-		s.count(&count.Calls, `DELETE FROM call_users WHERE user_id = ? AND call_id = ?`, s.stored(id), s.stored(r.ID))
+		s.Exec(`UPDATE calls SET revision = ?, record = ? WHERE id = ? AND revision < ?`, r.Revision(), sqldb.Encode(r), s.Stored(r.ID), r.Revision())
+		s.Count(&count.Qualities, `DELETE FROM qualities WHERE call_id = ? AND user_id = ?`, s.Stored(r.ID), id)
+		s.Count(&count.Calls, `DELETE FROM call_users WHERE user_id = ? AND call_id = ?`, s.Stored(id), s.Stored(r.ID))
 	}
-	return len(found.Calls) == rowsPerTransaction, nil
+	return len(found.Calls) == sqldb.RowsPerTransaction, nil
 }
 
 // eraseUsers takes the IDs as they are stored.
 func (s *session) eraseUsers(ids []string, count *Erased) {
-	s.count(&count.Users, `DELETE FROM users WHERE id IN `+list(len(ids)), arguments(ids)...)
-	s.count(&count.Devices, `DELETE FROM devices WHERE user_id IN `+list(len(ids)), arguments(ids)...)
-	s.exec(`DELETE FROM link_hosts WHERE user_id IN `+list(len(ids)), arguments(ids)...)
-	s.exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE user_id IN `+list(len(ids))+`)`, arguments(ids)...)
-	s.count(&count.Links, `DELETE FROM links WHERE user_id IN `+list(len(ids)), arguments(ids)...)
-	s.count(&count.Consents, `DELETE FROM consents WHERE user_id IN `+list(len(ids)), arguments(ids)...)
+	s.Count(&count.Users, `DELETE FROM users WHERE id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	s.Count(&count.Devices, `DELETE FROM devices WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	s.Exec(`DELETE FROM link_hosts WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	s.Exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE user_id IN `+sqldb.List(len(ids))+`)`, arguments(ids)...)
+	s.Count(&count.Links, `DELETE FROM links WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	s.Count(&count.Consents, `DELETE FROM consents WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 }
 
 // expire deletes some of what is too old, and writes some of the words of names that are missing.
 func (s *session) expire(r *Retention, out *Response) error {
-	const callsAtOnce = 10 * rowsPerTransaction
+	const callsAtOnce = 10 * sqldb.RowsPerTransaction
 	var calls, users []string
 	var unindexed []Named
-	if s.project == mesh.DefaultProject {
+	if s.Project == mesh.DefaultProject {
 		s.withoutWords(&unindexed)
 	}
 	if !r.CallsBefore.IsZero() {
 		w := s.ownCalls(`id`, "", firstID(r.CallsBefore))
-		s.ids(&calls, `SELECT id FROM calls WHERE `+w.text()+` ORDER BY id LIMIT ?`, w.with(callsAtOnce)...)
+		s.IDs(&calls, `SELECT id FROM calls WHERE `+w.Text()+` ORDER BY id LIMIT ?`, w.With(callsAtOnce)...)
 	}
-	unused := s.ownRows().and(`used_at < ?`, millis(r.UsersBefore))
+	unused := s.ownRows().And(`used_at < ?`, sqldb.Millis(r.UsersBefore))
 	if !r.UsersBefore.IsZero() {
-		s.texts(&users, `SELECT id FROM users WHERE `+unused.text()+` LIMIT ?`, unused.with(rowsPerTransaction)...)
+		s.Texts(&users, `SELECT id FROM users WHERE `+unused.Text()+` LIMIT ?`, unused.With(sqldb.RowsPerTransaction)...)
 	}
-	if err := s.send(); err != nil {
+	if err := s.Send(); err != nil {
 		return err
 	}
 	out.More = len(calls) == callsAtOnce || len(users) > 0
@@ -114,18 +108,26 @@ func (s *session) expire(r *Retention, out *Response) error {
 		}
 		for _, from := range []struct{ table, column string }{{"calls", "id"}, {"call_users", "call_id"}, {"qualities", "call_id"}} {
 			w := s.ownCalls(from.column, "", last)
-			s.exec(`DELETE FROM `+from.table+` WHERE `+w.text(), w.args...)
+			s.Exec(`DELETE FROM `+from.table+` WHERE `+w.Text(), w.Args...)
 		}
 	}
 	if len(users) > 0 {
 		s.eraseUsers(users, new(Erased))
 	}
 	if !r.UsersBefore.IsZero() && !out.More {
-		s.exec(`DELETE FROM devices WHERE `+unused.text(), unused.args...)
+		s.Exec(`DELETE FROM devices WHERE `+unused.Text(), unused.Args...)
 	}
 	for _, n := range unindexed {
 		s.setWords(n)
 	}
-	out.More = out.More || len(unindexed) == rowsPerTransaction
+	out.More = out.More || len(unindexed) == sqldb.RowsPerTransaction
 	return nil
+}
+
+func arguments(texts []string) []any {
+	out := make([]any, len(texts))
+	for i, t := range texts {
+		out[i] = t
+	}
+	return out
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 )
 
 // MaxLinks is the number of working links that a user can have.
@@ -81,11 +82,11 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 			return err
 		}
 	case r.Remove:
-		s.deleteLinks(`id = ? AND user_id = ?`, s.stored(r.ID), s.stored(r.User))
+		s.deleteLinks(`id = ? AND user_id = ?`, s.Stored(r.ID), s.Stored(r.User))
 	case r.Change != nil:
 		s.changeLink(r.ID, r.User, r.Change)
 	case r.Start != "":
-		s.exec(`UPDATE links SET started = ? WHERE id = ? AND started = ?`, r.Start, s.stored(r.ID), r.After)
+		s.Exec(`UPDATE links SET started = ? WHERE id = ? AND started = ?`, r.Start, s.Stored(r.ID), r.After)
 	}
 	if r.ID != "" {
 		s.readLinks(`links.id`, r.ID, now, &out.Links)
@@ -97,16 +98,16 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 
 func (s *session) addLink(l *Link, now time.Time) error {
 	var has []Link
-	s.deleteLinks(`user_id = ? AND (expires_at <= ? OR `+linkEnded+`)`, s.stored(l.User), millis(now))
+	s.deleteLinks(`user_id = ? AND (expires_at <= ? OR `+linkEnded+`)`, s.Stored(l.User), sqldb.Millis(now))
 	s.readLinks(`links.user_id`, l.User, now, &has)
-	if err := s.send(); err != nil {
+	if err := s.Send(); err != nil {
 		return err
 	}
 	repeated := func(o Link) bool { return o.ID == l.ID || l.Request != "" && o.Request.Key() == l.Request.Key() }
 	if len(has) < MaxLinks && !slices.ContainsFunc(has, repeated) {
-		s.exec(`INSERT INTO links (project, id, code, user_id, title, call_id, started, request, created_at, expires_at)
-			VALUES (?, ?, ?, ?, ?, ?, '', ?, ?, ?)`, s.projectColumn(), s.stored(l.ID), l.Code, s.stored(l.User), l.Title, s.stored(l.Call),
-			string(l.Request), millis(l.CreatedAt), millis(l.ExpiresAt))
+		s.Exec(`INSERT INTO links (project, id, code, user_id, title, call_id, started, request, created_at, expires_at)
+			VALUES (?, ?, ?, ?, ?, ?, '', ?, ?, ?)`, s.ProjectColumn(), s.Stored(l.ID), l.Code, s.Stored(l.User), l.Title, s.Stored(l.Call),
+			string(l.Request), sqldb.Millis(l.CreatedAt), sqldb.Millis(l.ExpiresAt))
 		if l.Hosts != "" || l.Admission != "" {
 			s.changeLink(l.ID, l.User, &LinkRules{l.Hosts.All(), l.Admission})
 		}
@@ -117,20 +118,20 @@ func (s *session) addLink(l *Link, now time.Time) error {
 // changeLink begins with the link's row, which locks it until its hosts are written.
 func (s *session) changeLink(id, owner string, r *LinkRules) {
 	const own = ` FROM links WHERE id = ? AND user_id = ?`
-	id, owner = s.stored(id), s.stored(owner)
-	s.exec(`UPDATE links SET admission = coalesce(nullif(?, ''), admission) WHERE id = ? AND user_id = ?`, string(r.Admission), id, owner)
+	id, owner = s.Stored(id), s.Stored(owner)
+	s.Exec(`UPDATE links SET admission = coalesce(nullif(?, ''), admission) WHERE id = ? AND user_id = ?`, string(r.Admission), id, owner)
 	if r.Hosts != nil {
-		s.exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id`+own+`)`, id, owner)
+		s.Exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id`+own+`)`, id, owner)
 	}
 	for _, host := range r.Hosts {
-		s.exec(`INSERT INTO link_hosts (link_id, user_id, project) SELECT id, CAST(? AS TEXT), project`+own, s.stored(host), id, owner)
+		s.Exec(`INSERT INTO link_hosts (link_id, user_id, project) SELECT id, CAST(? AS TEXT), project`+own, s.Stored(host), id, owner)
 	}
 }
 
 // deleteLinks deletes the links that meet a condition, with their hosts.
 func (s *session) deleteLinks(condition string, args ...any) {
-	s.exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE `+condition+`)`, args...)
-	s.exec(`DELETE FROM links WHERE `+condition, args...)
+	s.Exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE `+condition+`)`, args...)
+	s.Exec(`DELETE FROM links WHERE `+condition, args...)
 }
 
 // readLinks joins the users, because a node of an earlier release erases a user without the links.
@@ -138,21 +139,21 @@ func (s *session) readLinks(column, value string, now time.Time, into *[]Link) {
 	var l Link
 	var request, admission, link, host string
 	var created, expires int64
-	s.each(`SELECT links.id, code, user_id, users.name, title, call_id, started, request, created_at, expires_at, admission
+	s.Each(`SELECT links.id, code, user_id, users.name, title, call_id, started, request, created_at, expires_at, admission
 		FROM links JOIN users ON users.id = user_id WHERE `+column+` = ? AND coalesce(links.project, NULL) = ? AND expires_at > ? AND NOT `+linkEnded+` ORDER BY created_at DESC, links.id`,
-		[]any{s.stored(value), s.projectColumn(), millis(now)},
+		[]any{s.Stored(value), s.ProjectColumn(), sqldb.Millis(now)},
 		[]any{&l.ID, &l.Code, &l.User, &l.UserName, &l.Title, &l.Call, &l.Started, &request, &created, &expires, &admission}, func() error {
-			l.ID, l.User, l.Call = s.plain(l.ID), s.plain(l.User), s.plain(l.Call)
-			l.Request, l.CreatedAt, l.ExpiresAt = call.RequestID(request), timeOf(created), timeOf(expires)
+			l.ID, l.User, l.Call = s.Plain(l.ID), s.Plain(l.User), s.Plain(l.Call)
+			l.Request, l.CreatedAt, l.ExpiresAt = call.RequestID(request), sqldb.TimeOf(created), sqldb.TimeOf(expires)
 			l.Admission = Admission(admission)
 			*into = append(*into, l)
 			return nil
 		})
-	s.each(`SELECT link_id, link_hosts.user_id FROM links JOIN link_hosts ON link_id = links.id WHERE `+column+` = ?`, []any{s.stored(value)},
+	s.Each(`SELECT link_id, link_hosts.user_id FROM links JOIN link_hosts ON link_id = links.id WHERE `+column+` = ?`, []any{s.Stored(value)},
 		[]any{&link, &host}, func() error {
-			if n := slices.IndexFunc(*into, func(l Link) bool { return l.ID == s.plain(link) }); n >= 0 {
+			if n := slices.IndexFunc(*into, func(l Link) bool { return l.ID == s.Plain(link) }); n >= 0 {
 				l := &(*into)[n]
-				hosts := append(l.Hosts.All(), s.plain(host))
+				hosts := append(l.Hosts.All(), s.Plain(host))
 				slices.Sort(hosts)
 				l.Hosts = ListOf(hosts...)
 			}
@@ -162,9 +163,9 @@ func (s *session) readLinks(column, value string, now time.Time, into *[]Link) {
 
 // expireLinks deletes the links that no longer work. A node of an earlier release deletes links without their hosts.
 func (s *session) expireLinks(before time.Time) {
-	w := s.ownRows().and(`(expires_at <= ? OR `+linkEnded+` OR NOT EXISTS (SELECT 1 FROM users WHERE users.id = links.user_id))`, millis(before))
-	s.exec(`DELETE FROM links WHERE `+w.text(), w.args...)
-	s.exec(`DELETE FROM link_hosts WHERE project = ? AND NOT EXISTS (SELECT 1 FROM links WHERE links.id = link_id)`, s.projectColumn())
+	w := s.ownRows().And(`(expires_at <= ? OR `+linkEnded+` OR NOT EXISTS (SELECT 1 FROM users WHERE users.id = links.user_id))`, sqldb.Millis(before))
+	s.Exec(`DELETE FROM links WHERE `+w.Text(), w.Args...)
+	s.Exec(`DELETE FROM link_hosts WHERE project = ? AND NOT EXISTS (SELECT 1 FROM links WHERE links.id = link_id)`, s.ProjectColumn())
 }
 
 // forgetReplaced takes a call out of the history of the visitors whose invitations have gone to others.
@@ -172,9 +173,9 @@ func (s *session) forgetReplaced(r *call.Record) {
 	if len(r.Invitations) < call.KeptInvitations {
 		return
 	}
-	args := []any{s.stored(r.ID), s.stored(r.ID), r.Revision()}
+	args := []any{s.Stored(r.ID), s.Stored(r.ID), r.Revision()}
 	for n := range r.Invitations {
-		args = append(args, s.stored(r.Invitations[n].User))
+		args = append(args, s.Stored(r.Invitations[n].User))
 	}
-	s.exec(`DELETE FROM call_users WHERE call_id = ? AND (SELECT revision FROM calls WHERE id = ?) = ? AND user_id NOT IN `+list(len(r.Invitations)), args...)
+	s.Exec(`DELETE FROM call_users WHERE call_id = ? AND (SELECT revision FROM calls WHERE id = ?) = ? AND user_id NOT IN `+sqldb.List(len(r.Invitations)), args...)
 }

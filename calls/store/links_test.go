@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 )
 
 func adding(id, owner, into string, life time.Duration) Request {
@@ -20,8 +21,8 @@ func adding(id, owner, into string, life time.Duration) Request {
 
 func (d db) rows(table string) int {
 	var all []string
-	require.NoError(d.t, d.engine.do(d.t.Context(), kindRead, "", func(s *session) error {
-		s.texts(&all, `SELECT 'row' FROM `+table)
+	require.NoError(d.t, d.engine.Do(d.t.Context(), sqldb.KindRead, "", func(s *sqldb.Session) error {
+		s.Texts(&all, `SELECT 'row' FROM `+table)
 		return nil
 	}))
 	return len(all)

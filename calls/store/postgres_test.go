@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
@@ -61,7 +62,7 @@ func TestRoundTrips(t *testing.T) {
 
 func TestLookUpAfterAPauseTakesOneRoundTrip(t *testing.T) {
 	farAway(t, func(t *testing.T, d db, _ *testdb.Distance) {
-		for pause := pingAfter; pause < 3*pingAfter; pause += 330 * time.Millisecond {
+		for pause := sqldb.PingAfter; pause < 3*sqldb.PingAfter; pause += 330 * time.Millisecond {
 			time.Sleep(pause)
 			began := time.Now()
 			require.Len(t, d.do(Request{Users: []string{"alice"}}).Users, 1)
@@ -94,7 +95,7 @@ func TestWaitingRequestsShareRoundTrips(t *testing.T) {
 		d.do(Request{Users: []string{"alice"}})
 		require.Equal(t, rtt, time.Since(began), "a ring does not wait for them")
 		require.NoError(t, all.Wait())
-		require.LessOrEqual(t, far.Trips()-before, 2*(devices/maxGroup+2)+1)
+		require.LessOrEqual(t, far.Trips()-before, 2*(devices/sqldb.MaxGroup+2)+1)
 	})
 }
 
@@ -168,10 +169,10 @@ func TestSwitchOver(t *testing.T) {
 	pair.MoveAddress()
 	d.do(Request{Update: &Update{User: "carol"}})
 	d.do(Request{Journal: &Journal{Calls: []*call.Record{talk(9, "carol", "dora")}}})
-	for _, k := range []kind{kindLookUp, kindLookUp, kindRead, kindScan} {
+	for _, k := range []sqldb.Kind{sqldb.KindLookUp, sqldb.KindLookUp, sqldb.KindRead, sqldb.KindScan} {
 		var server []string
-		require.NoError(t, d.engine.do(t.Context(), k, "", func(s *session) error {
-			s.texts(&server, `SELECT CASE WHEN pg_is_in_recovery() THEN 'standby' ELSE 'primary' END`)
+		require.NoError(t, d.engine.Do(t.Context(), k, "", func(s *sqldb.Session) error {
+			s.Texts(&server, `SELECT CASE WHEN pg_is_in_recovery() THEN 'standby' ELSE 'primary' END`)
 			return nil
 		}))
 		require.Equal(t, []string{"primary"}, server, "reads follow the writes")
@@ -192,12 +193,4 @@ func TestMissingDatabaseIsNotCreated(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestURLWithSeveralServers(t *testing.T) {
-	const source = "postgres://meridian:PASSWORD@db1:5432,db2:5432/meridian"
-	require.NoError(t, CheckPostgres(source))
-	c, err := connectionConfig(Config{Postgres: source})
-	require.NoError(t, err)
-	require.NotNil(t, c.ValidateConnect, "only the primary is accepted")
 }

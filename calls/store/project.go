@@ -3,50 +3,39 @@ package store
 import (
 	"context"
 	"errors"
-	"time"
 
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// This file keeps projects apart. A statement finds its rows by an ID that it has qualified, or by the column project.
+// This file selects and deletes the rows of one project.
 
 var (
-	errDeleteDefault = errors.New("the default project cannot be deleted")
-	errIDTaken       = errors.New("a user that an earlier release has stored in the default project is in the way of this one: erase this one, and try again")
-	errTwoProjects   = errors.New("a request and its timelines name different projects")
+	errIDTaken     = errors.New("a user that an earlier release has stored in the default project is in the way of this one: erase this one, and try again")
+	errTwoProjects = errors.New("a request and its timelines name different projects")
 )
 
-// forever is the latest time that the ID of a call can hold.
-var forever = time.UnixMilli(1<<48 - 1)
+// scope is the tables of calls as one project sees them.
+type scope struct{ sqldb.Scope }
 
-// scope is the database as one project sees it.
-type scope struct {
-	engine  engine
-	project mesh.Project
-}
+// session adds the statements of calls to those of the database.
+type session struct{ *sqldb.Session }
 
-// do is engine.do with a session of the project.
-func (sc scope) do(ctx context.Context, k kind, user string, work func(*session) error) error {
-	if user != "" {
-		user = sc.project.Qualify(user)
-	}
-	return sc.engine.do(ctx, k, user, func(s *session) error {
-		s.project = sc.project
-		return work(s)
-	})
+func (sc scope) do(ctx context.Context, k sqldb.Kind, user string, work func(*session) error) error {
+	return sc.Do(ctx, k, user, func(s *sqldb.Session) error { return work(&session{s}) })
 }
 
 // delete deletes some rows of the project by letting them expire, and reports whether it has more.
 func (sc scope) delete(ctx context.Context) (more bool, _ error) {
-	if sc.project == mesh.DefaultProject {
-		return false, errDeleteDefault
+	if sc.Project == mesh.DefaultProject {
+		return false, sqldb.ErrDeleteDefault
 	}
 	var out Response
-	if err := sc.do(ctx, kindSweep, "", func(s *session) error {
-		err := s.expire(&Retention{CallsBefore: forever, UsersBefore: forever}, &out)
+	if err := sc.do(ctx, sqldb.KindSweep, "", func(s *session) error {
+		err := s.expire(&Retention{CallsBefore: sqldb.Forever, UsersBefore: sqldb.Forever}, &out)
 		if !out.More {
-			s.expireLinks(forever)
-			s.exec(`DELETE FROM secrets WHERE project = ?`, s.projectColumn())
+			s.expireLinks(sqldb.Forever)
+			s.Exec(`DELETE FROM secrets WHERE project = ?`, s.ProjectColumn())
 		}
 		return err
 	}); err != nil {
@@ -55,42 +44,7 @@ func (sc scope) delete(ctx context.Context) (more bool, _ error) {
 	if out.More {
 		return true, nil
 	}
-	return sc.expireTimelines(ctx, forever)
-}
-
-// projectColumn returns what the column project has in the session's rows.
-func (s *session) projectColumn() string { return string(s.project) }
-
-// stored returns an ID as it is stored.
-func (s *session) stored(id string) string { return s.project.Qualify(id) }
-
-// allStored returns some IDs as they are stored.
-func (s *session) allStored(ids []string) []any {
-	out := make([]any, len(ids))
-	for i, id := range ids {
-		out[i] = s.stored(id)
-	}
-	return out
-}
-
-// plain is the inverse of stored.
-//
-// An earlier release stored an ID as it was even if it looked like a qualified one. No project finds a user with such an ID, because the column
-// project contradicts it, and the user expires in the default project.
-func (s *session) plain(stored string) string {
-	if project, id := mesh.Unqualify(stored); project == s.project {
-		return id
-	}
-	return stored
-}
-
-// ids is texts for a column of stored IDs, which it makes plain.
-func (s *session) ids(all *[]string, query string, args ...any) {
-	var one string
-	s.each(query, args, []any{&one}, func() error {
-		*all = append(*all, s.plain(one))
-		return nil
-	})
+	return sc.ExpireTimelines(ctx, sqldb.Forever)
 }
 
 // projectFilter is the term for the project's rows where another term is to choose the index.
@@ -98,11 +52,11 @@ const projectFilter = `coalesce(project, NULL) = ?`
 
 // ownRows returns the condition for the project's rows in a table whose index of projects leaves out the default one. SQLite uses such an index
 // only for a query that repeats its condition.
-func (s *session) ownRows() where {
-	if s.project == mesh.DefaultProject {
-		return where{}.and(projectFilter, "")
+func (s *session) ownRows() sqldb.Where {
+	if s.Project == mesh.DefaultProject {
+		return sqldb.Where{}.And(projectFilter, "")
 	}
-	return where{}.and(`project = ? AND project <> ''`, s.projectColumn())
+	return sqldb.Where{}.And(`project = ? AND project <> ''`, s.ProjectColumn())
 }
 
 // afterAllCalls sorts after the hexadecimal digits with which the IDs of calls begin.
@@ -110,6 +64,6 @@ const afterAllCalls = "g"
 
 // ownCalls returns the condition for the project's rows whose column has the ID of a call, from first to last. It names the project too, because
 // a collation of PostgreSQL may sort the IDs of another project between them.
-func (s *session) ownCalls(column, first, last string) where {
-	return where{}.and(column+` >= ? AND `+column+` <= ? AND project = ?`, s.stored(first), s.stored(last), s.projectColumn())
+func (s *session) ownCalls(column, first, last string) sqldb.Where {
+	return sqldb.Where{}.And(column+` >= ? AND `+column+` <= ? AND project = ?`, s.Stored(first), s.Stored(last), s.ProjectColumn())
 }

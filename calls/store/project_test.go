@@ -16,6 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 )
@@ -98,7 +99,7 @@ func (d db) live(step int) string {
 			p.Room = ""
 		}
 	}
-	return strings.ReplaceAll(encode(out), strings.Trim(encode("<"+d.project.String()+">"), `"`), "")
+	return strings.ReplaceAll(sqldb.Encode(out), strings.Trim(sqldb.Encode("<"+d.project.String()+">"), `"`), "")
 }
 
 func (d db) fillEveryTable() {
@@ -140,7 +141,7 @@ func TestProjectGetsWhatItWouldGetAlone(t *testing.T) {
 
 // A new table fails this test until it has the column project, life fills it, and DeleteProject empties it.
 func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
-	tables, err := latestVersion().tables(t.Context())
+	tables, err := sqldb.TableNames(t.Context())
 	require.NoError(t, err)
 	engines(t, func(t *testing.T, d db) {
 		for _, project := range []mesh.Project{mesh.DefaultProject, "a-0"} {
@@ -150,15 +151,15 @@ func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
 		doomed.fillEveryTable()
 		for _, table := range tables {
 			switch {
-			case table.Name == "session_blocks": // A block belongs to the project of its leg.
-			case strings.HasPrefix(table.Name, "usage"): // It outlives its project.
+			case table == "session_blocks": // A block belongs to the project of its leg.
+			case strings.HasPrefix(table, "usage"): // It outlives its project.
 			default:
-				require.Contains(t, table.Columns, "project", table.Name)
-				require.Positive(t, d.rows(table.Name+` WHERE project = 'a'`), table.Name)
-				require.Equal(t, d.rows(table.Name), 3*d.rows(table.Name+` WHERE project = 'a'`), table.Name)
+				require.Contains(t, table.Columns, "project", table)
+				require.Positive(t, d.rows(table+` WHERE project = 'a'`), table)
+				require.Equal(t, d.rows(table), 3*d.rows(table+` WHERE project = 'a'`), table)
 			}
 		}
-		doomed.write(partIn("a", "camera", 0, timelineRows*timeline.BlockSpan))
+		doomed.write(partIn("a", "camera", 0, sqldb.TimelineRows*timeline.BlockSpan))
 		for n := 0; doomed.do(Request{DeleteProject: true}).More; n++ {
 			require.Less(t, n, 9)
 		}
@@ -166,7 +167,7 @@ func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
 
 		for _, r := range []Request{{DeleteProject: true}, {Sessions: &timeline.Request{Delete: true}}} {
 			_, err := d.Do(t.Context(), &r)
-			require.ErrorIs(t, err, errDeleteDefault)
+			require.ErrorIs(t, err, sqldb.ErrDeleteDefault)
 		}
 	})
 }
@@ -220,7 +221,7 @@ func TestNoIDLeadsIntoAnotherProject(t *testing.T) {
 		got := d.do(Request{
 			Users: []string{id}, Consents: id, Calls: &Query{ID: shop.Qualify(talk(1, "", "").ID), Qualities: true}, Links: &LinkRequest{ID: shop.Qualify("long")},
 		})
-		require.Equal(t, "{}", encode(got))
+		require.Equal(t, "{}", sqldb.Encode(got))
 		require.Equal(t, id, d.do(Request{Update: &Update{User: id}}).Users[0].ID)
 		require.Equal(t, &Erased{Users: 1}, d.do(Request{Erase: id}).Erased)
 	}
@@ -239,7 +240,7 @@ func TestNoIDLeadsIntoAnotherProject(t *testing.T) {
 func checkOnlyDefault(t *testing.T, d db) {
 	shop := d.in("shop")
 	got := shop.do(Request{Users: []string{"alice"}, Consents: "alice", Calls: &Query{User: "alice", Limit: 9}, Statistics: t0})
-	require.Equal(t, encode(Response{Statistics: NoStatistics(t0)}), encode(got))
+	require.Equal(t, sqldb.Encode(Response{Statistics: NoStatistics(t0)}), sqldb.Encode(got))
 	require.False(t, shop.do(Request{DeleteProject: true}).More)
 	checkFilled(t, d)
 }
@@ -268,7 +269,7 @@ func TestDumpsCarryProjects(t *testing.T) {
 func TestProjectReadsNoOtherRows(t *testing.T) {
 	d := sqlite(t, newFile(t).File).in("shop")
 	var plans []string
-	d.engine = explaining{d.engine.(*sqliteEngine), "", &plans}
+	d.engine = explaining{d.engine, "", &plans}
 	requests, _ := life(d.project)
 	for _, r := range append(requests, Request{DeleteProject: true}) {
 		d.do(r)

@@ -18,15 +18,15 @@ func (s *session) saveQualities(qualities []call.Quality) {
 	var rows [][]any
 	for _, q := range qualities {
 		rows = append(rows, []any{
-			s.projectColumn(), s.stored(q.Call), q.User, q.Region, q.Network, q.Reported, q.Loss, q.JitterMs, q.DelayMs, q.Freezes, q.MOS,
+			s.ProjectColumn(), s.Stored(q.Call), q.User, q.Region, q.Network, q.Reported, q.Loss, q.JitterMs, q.DelayMs, q.Freezes, q.MOS,
 			q.ConnectedMs, q.OutageMs, q.BridgedMs,
 		})
 	}
 	const upsert = `INSERT INTO qualities (project, ` + qualityColumns + `) VALUES %s ON CONFLICT (call_id, user_id) DO UPDATE SET `
-	s.insert(upsert+`region = excluded.region, network = excluded.network, reported = excluded.reported, loss = excluded.loss,
+	s.Insert(upsert+`region = excluded.region, network = excluded.network, reported = excluded.reported, loss = excluded.loss,
 		jitter_ms = excluded.jitter_ms, delay_ms = excluded.delay_ms, freezes = excluded.freezes, mos = excluded.mos, bridged_ms = excluded.bridged_ms
 		WHERE excluded.reported OR NOT qualities.reported AND excluded.connected_ms >= qualities.connected_ms`, rows)
-	s.insert(upsert+`connected_ms = excluded.connected_ms, outage_ms = excluded.outage_ms
+	s.Insert(upsert+`connected_ms = excluded.connected_ms, outage_ms = excluded.outage_ms
 		WHERE (excluded.connected_ms, excluded.outage_ms) > (qualities.connected_ms, qualities.outage_ms)`, rows)
 }
 
@@ -36,8 +36,8 @@ func (s *session) qualities(ids string, args []any, out *Response) {
 	into := []any{
 		&q.Call, &q.User, &q.Region, &q.Network, &q.Reported, &q.Loss, &q.JitterMs, &q.DelayMs, &q.Freezes, &q.MOS, &q.ConnectedMs, &q.OutageMs, &q.BridgedMs,
 	}
-	s.each(`SELECT `+qualityColumns+` FROM qualities WHERE call_id IN (`+ids+`) ORDER BY call_id, user_id`, args, into, func() error {
-		q.Call = s.plain(q.Call)
+	s.Each(`SELECT `+qualityColumns+` FROM qualities WHERE call_id IN (`+ids+`) ORDER BY call_id, user_id`, args, into, func() error {
+		q.Call = s.Plain(q.Call)
 		out.Qualities = append(out.Qualities, q.WithOutages())
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 )
@@ -71,22 +72,22 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 		return nil, errTwoProjects
 	}
 	if r.Usage != nil {
-		used, err := s.usage(ctx, r.Usage)
+		used, err := sqldb.Usage(ctx, s.engine, r.Usage)
 		if err != nil {
 			return nil, err
 		}
 		return &Response{Usage: used}, nil
 	}
-	out, sc := new(Response), scope{s.engine, r.Project}
+	out, sc := new(Response), scope{sqldb.Scope{Engine: s.engine, Project: r.Project}}
 	k, user := r.kind()
 	sweeps := r.Search != nil || r.Erase != "" || r.Expire != nil || !r.Statistics.IsZero() || r.Sessions != nil || r.DeleteProject
-	if k != kindLookUp || len(r.Users) > 0 || r.Calls != nil || !sweeps {
+	if k != sqldb.KindLookUp || len(r.Users) > 0 || r.Calls != nil || !sweeps {
 		if err := sc.do(ctx, k, user, func(s *session) error { return s.request(r, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if r.Search != nil {
-		if err := sc.do(ctx, kindScan, "", func(s *session) error { return s.search(r.Search, out) }); err != nil {
+		if err := sc.do(ctx, sqldb.KindScan, "", func(s *session) error { return s.search(r.Search, out) }); err != nil {
 			return nil, err
 		}
 	}
@@ -96,18 +97,18 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 		}
 	}
 	if r.Expire != nil {
-		if err := sc.do(ctx, kindSweep, "", func(s *session) error { return s.expire(r.Expire, out) }); err != nil {
+		if err := sc.do(ctx, sqldb.KindSweep, "", func(s *session) error { return s.expire(r.Expire, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if !r.Statistics.IsZero() {
-		if err := sc.do(ctx, kindScan, "", func(s *session) error { return s.statistics(r.Statistics, out) }); err != nil {
+		if err := sc.do(ctx, sqldb.KindScan, "", func(s *session) error { return s.statistics(r.Statistics, out) }); err != nil {
 			return nil, err
 		}
 	}
 	if r.Sessions != nil {
 		var err error
-		if out.Sessions, err = sc.timelines(ctx, r.Sessions); err != nil {
+		if out.Sessions, err = sc.Timelines(ctx, r.Sessions); err != nil {
 			return nil, err
 		}
 	}
@@ -121,18 +122,18 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 }
 
 // kind returns the kind of the work in session.request, and the user that it changes.
-func (r *Request) kind() (k kind, user string) {
+func (r *Request) kind() (k sqldb.Kind, user string) {
 	switch {
 	case r.Journal != nil || r.FirstWebPushKey != "":
-		return kindJournal, ""
+		return sqldb.KindJournal, ""
 	case r.Update != nil:
-		return kindUpdate, r.Update.User
+		return sqldb.KindUpdate, r.Update.User
 	case r.Links.Writes():
-		return kindJournal, ""
+		return sqldb.KindJournal, ""
 	case r.Calls != nil && r.Calls.Key == "" || r.Links != nil || r.Consents != "" || r.WebPushKey:
-		return kindRead, ""
+		return sqldb.KindRead, ""
 	}
-	return kindLookUp, ""
+	return sqldb.KindLookUp, ""
 }
 
 // request does the parts of a request that take little time.
@@ -166,8 +167,8 @@ func (s *session) request(r *Request, out *Response) error {
 	if r.Consents != "" {
 		s.consents(r.Consents, out)
 	}
-	if len(s.waiting) == 0 {
-		return s.ping()
+	if len(s.Waiting) == 0 {
+		return s.Ping()
 	}
 	return nil
 }

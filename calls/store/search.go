@@ -8,6 +8,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -46,8 +47,8 @@ func (s *session) search(q *Search, out *Response) error {
 	var known, projects []string
 	s.users([]string{q.User}, &own)
 	s.met(q.User, &known)
-	s.texts(&projects, `SELECT project FROM users WHERE project > '' ORDER BY project LIMIT 1`)
-	if err := s.send(); err != nil {
+	s.Texts(&projects, `SELECT project FROM users WHERE project > '' ORDER BY project LIMIT 1`)
+	if err := s.Send(); err != nil {
 		return err
 	}
 	for _, u := range own.Users {
@@ -56,15 +57,15 @@ func (s *session) search(q *Search, out *Response) error {
 	slices.Sort(known)
 	known = slices.Compact(known)
 
-	named, args := `words_of = name`, []any{s.projectColumn()}
+	named, args := `words_of = name`, []any{s.ProjectColumn()}
 	for _, w := range q.Words {
 		named, args = named+` AND name_words LIKE ? ESCAPE '\'`, append(args, "% "+likeText.Replace(w)+"%")
 	}
 	ranks := map[Named]int{}
 	consider := func(limit int, condition string, args ...any) {
 		var id, name, settings string
-		s.each(`SELECT id, name, settings FROM users WHERE `+condition+` LIMIT ?`, slices.Concat(args, []any{limit}), []any{&id, &name, &settings}, func() error {
-			u := user.New(s.plain(id), name)
+		s.Each(`SELECT id, name, settings FROM users WHERE `+condition+` LIMIT ?`, slices.Concat(args, []any{limit}), []any{&id, &name, &settings}, func() error {
+			u := user.New(s.Plain(id), name)
 			if !u.HasName(q.Words) {
 				return nil
 			}
@@ -76,7 +77,7 @@ func (s *session) search(q *Search, out *Response) error {
 		})
 	}
 	if len(known) > 0 {
-		consider(maxCandidates, projectFilter+` AND `+named+` AND id IN `+list(len(known)), slices.Concat(args, s.allStored(known))...)
+		consider(maxCandidates, projectFilter+` AND `+named+` AND id IN `+sqldb.List(len(known)), slices.Concat(args, s.AllStored(known))...)
 	}
 	open := `settings LIKE '%"visible_to":"everyone"%'`
 	if q.Directory {
@@ -87,11 +88,11 @@ func (s *session) search(q *Search, out *Response) error {
 		inProject = projectFilter
 	}
 	consider(maxCandidates, inProject+` AND `+named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`,
-		append(args, `%"contacts":[%`+likeText.Replace(encode(q.User))+`%"blocked":%`)...)
-	if s.project == mesh.DefaultProject { // Earlier releases write no other.
-		consider(maxUnindexed, `words_of <> name AND `+projectFilter, s.projectColumn())
+		append(args, `%"contacts":[%`+likeText.Replace(sqldb.Encode(q.User))+`%"blocked":%`)...)
+	if s.Project == mesh.DefaultProject { // Earlier releases write no other.
+		consider(maxUnindexed, `words_of <> name AND `+projectFilter, s.ProjectColumn())
 	}
-	if err := s.send(); err != nil {
+	if err := s.Send(); err != nil {
 		return err
 	}
 
@@ -112,11 +113,11 @@ func (s *session) met(id string, all *[]string) {
 		latest  = `(SELECT call_id FROM call_users WHERE user_id = ? AND project = ? ORDER BY call_id DESC LIMIT ?) u JOIN calls c ON c.id = u.call_id`
 		meeting = `'%"meeting":true%'`
 	)
-	s.ids(all, `SELECT DISTINCT o.user_id FROM `+latest+` JOIN call_users o ON o.call_id = c.id WHERE c.record NOT LIKE `+meeting+` LIMIT ?`,
-		s.stored(id), s.projectColumn(), searchedCalls, 4*searchedCalls)
+	s.IDs(all, `SELECT DISTINCT o.user_id FROM `+latest+` JOIN call_users o ON o.call_id = c.id WHERE c.record NOT LIKE `+meeting+` LIMIT ?`,
+		s.Stored(id), s.ProjectColumn(), searchedCalls, 4*searchedCalls)
 	var record string
-	s.each(`SELECT c.record FROM `+latest+` WHERE c.record LIKE `+meeting+` ORDER BY c.id DESC LIMIT ?`,
-		[]any{s.stored(id), s.projectColumn(), searchedCalls, searchedMeetings}, []any{&record}, func() error {
+	s.Each(`SELECT c.record FROM `+latest+` WHERE c.record LIKE `+meeting+` ORDER BY c.id DESC LIMIT ?`,
+		[]any{s.Stored(id), s.ProjectColumn(), searchedCalls, searchedMeetings}, []any{&record}, func() error {
 			var r call.Record
 			if err := json.Unmarshal([]byte(record), &r); err != nil {
 				return err
@@ -149,7 +150,7 @@ func (q *Search) rank(u *user.User, known []string) (rank int, ok bool) {
 // withoutWords appends some of the users whose words a node of an earlier release has not written. Their IDs are as they are stored.
 func (s *session) withoutWords(all *[]Named) {
 	var one Named
-	s.each(`SELECT id, name FROM users WHERE words_of <> name LIMIT ?`, []any{rowsPerTransaction}, []any{&one.User, &one.Name}, func() error {
+	s.Each(`SELECT id, name FROM users WHERE words_of <> name LIMIT ?`, []any{sqldb.RowsPerTransaction}, []any{&one.User, &one.Name}, func() error {
 		*all = append(*all, one)
 		return nil
 	})
@@ -157,5 +158,5 @@ func (s *session) withoutWords(all *[]Named) {
 
 // setWords writes the words of a user's name, unless the name has changed meanwhile. The ID is as it is stored.
 func (s *session) setWords(n Named) {
-	s.exec(`UPDATE users SET name_words = ?, words_of = name WHERE id = ? AND name = ?`, " "+strings.Join(user.NameWords(n.Name), " "), n.User, n.Name)
+	s.Exec(`UPDATE users SET name_words = ?, words_of = name WHERE id = ? AND name = ?`, " "+strings.Join(user.NameWords(n.Name), " "), n.User, n.Name)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 )
 
 func (d db) finds(asker, name string, directory bool) (ids []string) {
@@ -85,9 +86,9 @@ func BenchmarkSearch(b *testing.B) {
 	s, err := OpenSQLite(b.Context(), filepath.Join(b.TempDir(), "calls.db"))
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = s.Close() })
-	require.NoError(b, s.engine.do(b.Context(), kindSweep, "", func(s *session) error {
-		s.exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
-			INSERT INTO users SELECT 'u' || i, 'Kim ' || i, ?, 1, 0, 0, ' kim ' || i, 'Kim ' || i, '' FROM n`, encode(user.New("", "").Settings))
+	require.NoError(b, s.engine.Do(b.Context(), sqldb.KindSweep, "", func(s *sqldb.Session) error {
+		s.Exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
+			INSERT INTO users SELECT 'u' || i, 'Kim ' || i, ?, 1, 0, 0, ' kim ' || i, 'Kim ' || i, '' FROM n`, sqldb.Encode(user.New("", "").Settings))
 		return nil
 	}))
 	for b.Loop() {

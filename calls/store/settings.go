@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -19,10 +20,10 @@ func (s *Store) EachRestricted(ctx context.Context, f func(mesh.Project, *user.U
 	}
 	for after := ""; ; {
 		var page []row
-		if err := s.engine.do(ctx, kindScan, "", func(s *session) error {
+		if err := s.engine.Do(ctx, sqldb.KindScan, "", func(s *sqldb.Session) error {
 			var r row
 			page = nil // An earlier attempt may have left some.
-			s.each(`SELECT id, version, CASE WHEN settings LIKE '%"blocked":["%' OR settings LIKE '%"lost_devices"%' OR settings LIKE '%"status":"dnd"%'
+			s.Each(`SELECT id, version, CASE WHEN settings LIKE '%"blocked":["%' OR settings LIKE '%"lost_devices"%' OR settings LIKE '%"status":"dnd"%'
 				THEN settings ELSE '' END FROM users WHERE id > ? ORDER BY id LIMIT ?`,
 				[]any{after, usersPerPage}, []any{&r.id, &r.version, &r.settings}, func() error {
 					page = append(page, r)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
@@ -83,16 +84,16 @@ func TestServerGoesSilent(t *testing.T) {
 	}
 	for name, test := range map[string]func(db, *route){
 		"a request notices it for all connections": func(d db, _ *route) {
-			require.Equal(d.t, groupTimeout, fails(d, update, time.Minute, errSilent))
+			require.Equal(d.t, sqldb.GroupTimeout, fails(d, update, time.Minute, sqldb.ErrSilent))
 			allWorkAtOnce(d)
 		},
 		"so does one whose caller has given up": func(d db, _ *route) {
 			require.Equal(d.t, time.Second, fails(d, ring, time.Second, context.DeadlineExceeded))
-			time.Sleep(groupTimeout)
+			time.Sleep(sqldb.GroupTimeout)
 			allWorkAtOnce(d)
 		},
 		"a ping notices it on an idle node": func(d db, _ *route) {
-			time.Sleep(pingAfter + groupTimeout + time.Second)
+			time.Sleep(sqldb.PingAfter + sqldb.GroupTimeout + time.Second)
 			allWorkAtOnce(d)
 		},
 		"the journal does not keep its connection": func(d db, _ *route) {
@@ -107,7 +108,7 @@ func TestServerGoesSilent(t *testing.T) {
 				}
 			}
 			way.blocked.Store(false)
-			time.Sleep(groupTimeout)
+			time.Sleep(sqldb.GroupTimeout)
 			allWorkAtOnce(d)
 		},
 		"the node stops": func(d db, way *route) {
@@ -115,7 +116,7 @@ func TestServerGoesSilent(t *testing.T) {
 			fails(d, update, time.Second, context.DeadlineExceeded)
 			began := time.Now()
 			require.NoError(d.t, d.Close())
-			require.LessOrEqual(d.t, time.Since(began), closeTimeout)
+			require.LessOrEqual(d.t, time.Since(began), sqldb.CloseTimeout)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -39,8 +39,8 @@ func (s *session) statistics(since time.Time, out *Response) error {
 	var calls, answered int
 	var talked, allTalked int64
 	w := s.ownCalls(`id`, firstID(since), afterAllCalls)
-	s.each(`SELECT outcome, cause, COUNT(*), CAST(SUM(answered) AS BIGINT), CAST(SUM(talked_ms) AS BIGINT) FROM calls
-		WHERE `+w.text()+` AND outcome <> '' GROUP BY outcome, cause`, w.args, []any{&outcome, &cause, &calls, &answered, &talked}, func() error {
+	s.Each(`SELECT outcome, cause, COUNT(*), CAST(SUM(answered) AS BIGINT), CAST(SUM(talked_ms) AS BIGINT) FROM calls
+		WHERE `+w.Text()+` AND outcome <> '' GROUP BY outcome, cause`, w.Args, []any{&outcome, &cause, &calls, &answered, &talked}, func() error {
 		sum.Calls, sum.Answered, allTalked = sum.Calls+calls, sum.Answered+answered, allTalked+talked
 		sum.Outcomes[outcome] += calls
 		if cause != "" {
@@ -50,14 +50,14 @@ func (s *session) statistics(since time.Time, out *Response) error {
 	})
 	var g GroupQuality
 	w = s.ownCalls(`call_id`, firstID(since), afterAllCalls)
-	s.each(`SELECT region, network, COUNT(*), AVG(loss), AVG(jitter_ms), AVG(delay_ms), AVG(CAST(freezes AS DOUBLE PRECISION)),
+	s.Each(`SELECT region, network, COUNT(*), AVG(loss), AVG(jitter_ms), AVG(delay_ms), AVG(CAST(freezes AS DOUBLE PRECISION)),
 		AVG(`+shownMOS+`), AVG(`+shownOutage+`)
-		FROM qualities WHERE `+w.text()+` GROUP BY region, network ORDER BY region, network`, w.args,
+		FROM qualities WHERE `+w.Text()+` GROUP BY region, network ORDER BY region, network`, w.Args,
 		[]any{&g.Region, &g.Network, &g.Participants, &g.Loss, &g.JitterMs, &g.DelayMs, &g.Freezes, &g.MOS, &g.OutageMs}, func() error {
 			sum.Quality = append(sum.Quality, g)
 			return nil
 		})
-	err := s.send()
+	err := s.Send()
 	if sum.Answered > 0 {
 		sum.AnswerRate, sum.MeanSeconds = float64(sum.Answered)/float64(sum.Calls), float64(allTalked)/1000/float64(sum.Answered)
 	}

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"database/sql"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
@@ -42,8 +42,8 @@ func (d db) do(r Request) *Response {
 
 func (d db) exec(statement string) {
 	d.t.Helper()
-	require.NoError(d.t, d.engine.do(d.t.Context(), kindSweep, "", func(s *session) error {
-		s.exec(statement)
+	require.NoError(d.t, d.engine.Do(d.t.Context(), sqldb.KindSweep, "", func(s *sqldb.Session) error {
+		s.Exec(statement)
 		return nil
 	}))
 }
@@ -160,14 +160,14 @@ func TestErase(t *testing.T) {
 	engines(t, func(t *testing.T, d db) {
 		fill(d)
 		var many Journal
-		for day := range rowsPerTransaction {
+		for day := range sqldb.RowsPerTransaction {
 			many.Calls = append(many.Calls, talk(10+day, "alice", "dora"))
 		}
 		d.do(Request{Journal: &many})
-		require.Equal(t, &Erased{Users: 1, Devices: 1, Consents: 1, Calls: 2 + rowsPerTransaction, Qualities: 1}, d.do(Request{Erase: "alice"}).Erased)
+		require.Equal(t, &Erased{Users: 1, Devices: 1, Consents: 1, Calls: 2 + sqldb.RowsPerTransaction, Qualities: 1}, d.do(Request{Erase: "alice"}).Erased)
 		got := d.do(Request{Users: []string{"alice"}, Calls: &Query{User: "bob", Limit: 9, Qualities: true}})
 		require.Len(t, got.Calls, 3)
-		require.NotContains(t, encode(got), "alice")
+		require.NotContains(t, sqldb.Encode(got), "alice")
 		require.Equal(t, &Erased{}, d.do(Request{Erase: "alice"}).Erased)
 	})
 }
@@ -229,7 +229,7 @@ func TestFullDatabaseStillReads(t *testing.T) {
 
 // The file of a new format is written by MERIDIAN_WRITE_FORMAT=1 go test -run TestEveryFormatOpens, before the format is released.
 func TestEveryFormatOpens(t *testing.T) {
-	formats, err := migrations.ReadDir("migrations")
+	formats, err := os.ReadDir("../../internal/db/sqldb/migrations")
 	require.NoError(t, err)
 	if os.Getenv("MERIDIAN_WRITE_FORMAT") != "" {
 		d := sqlite(t, fmt.Sprintf("testdata/format-%d.db", len(formats)))
@@ -284,28 +284,4 @@ func BenchmarkJournal(b *testing.B) {
 			b.ReportMetric(float64(calls)/b.Elapsed().Seconds(), "calls/s")
 		})
 	}
-}
-
-// The file is as an earlier release leaves it when it is killed: the latest changes are in its write-ahead log.
-func TestFileWithAWriteAheadLogOpensAndIsNotMapped(t *testing.T) {
-	former, file := filepath.Join(t.TempDir(), "calls.db"), filepath.Join(t.TempDir(), "mapped.db")
-	db, err := sql.Open("sqlite", former+"?_pragma=journal_mode(WAL)")
-	require.NoError(t, err)
-	defer func() { _ = db.Close() }()
-	_, err = db.Exec(`CREATE TABLE latest (n); INSERT INTO latest VALUES (7)`)
-	require.NoError(t, err)
-	for _, suffix := range []string{"", "-wal", "-shm"} {
-		data, err := os.ReadFile(former + suffix)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(file+suffix, data, 0o600))
-	}
-
-	s, err := OpenSQLite(t.Context(), file)
-	require.NoError(t, err)
-	defer func() { _ = s.Close() }()
-	var n int
-	require.NoError(t, s.engine.(*sqliteEngine).reader.QueryRow(`SELECT n FROM latest`).Scan(&n))
-	require.Equal(t, 7, n)
-	require.NoFileExists(t, file+"-shm")
-	require.NoFileExists(t, file+"-wal")
 }

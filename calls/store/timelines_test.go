@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
@@ -98,7 +99,7 @@ func someLegs() (all []timeline.Part) {
 	r := rand.New(rand.NewPCG(1, 2))
 	pick := func(names ...string) string { return names[r.IntN(len(names))] }
 	for i := range 240 {
-		lasts := []time.Duration{0, time.Hour, longLeg, longLeg + time.Millisecond, 9 * time.Hour}[r.IntN(5)]
+		lasts := []time.Duration{0, time.Hour, sqldb.LongLeg, sqldb.LongLeg + time.Millisecond, 9 * time.Hour}[r.IntN(5)]
 		p := part(pick("bob", "Bob", "bob#1", "bobby"), time.Duration(r.IntN(20))*time.Hour+time.Duration(i%2)*time.Millisecond, lasts)
 		p.Session, p.Room, p.User, p.Call = mesh.ParticipantID(fmt.Sprint(pick("a", "B", "c"), i)), mesh.RoomName(pick("r", "s")), pick("", "bob", "eve"), pick("", "c")
 		p.Region, p.Client.Version, p.Blocks = mesh.Region(pick("eu", "us")), pick("", "1"), nil
@@ -189,9 +190,9 @@ func TestSumGivesStaleLegs(t *testing.T) {
 func TestSumBoundsItsGroups(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.exec(fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d)
-		INSERT INTO session_legs SELECT x'', i, x'', x'', NULL, NULL, '["eu","","js","' || i || '"]', '', 1, i, NULL, 1, 0, 0, 0, '' FROM n`, maxGroups+3))
+		INSERT INTO session_legs SELECT x'', i, x'', x'', NULL, NULL, '["eu","","js","' || i || '"]', '', 1, i, NULL, 1, 0, 0, 0, '' FROM n`, sqldb.MaxGroups+3))
 	groups := d.do(Request{Sessions: &timeline.Request{Sum: &timeline.Period{}}}).Sessions.Groups
-	require.Len(t, groups, maxGroups+1)
+	require.Len(t, groups, sqldb.MaxGroups+1)
 	require.Equal(t, timeline.Group{Legs: 3, Totals: timeline.Totals{MeasuredMs: 3}}, groups[0])
 }
 
@@ -204,22 +205,22 @@ func TestBlocksOfAPeriodFitIntoAnAnswer(t *testing.T) {
 
 		large := []timeline.Part{part("bob", 2*time.Second, 0), part("bob", time.Second, 0), part("bob", 0, 0)}
 		for _, p := range large {
-			p.Blocks[0].Data = bytes.Repeat([]byte{1}, answerBytes*2/5)
+			p.Blocks[0].Data = bytes.Repeat([]byte{1}, sqldb.AnswerBytes*2/5)
 		}
 		d.write(large...)
 		q := timeline.Query{Person: "bob", Limit: 9, Blocks: true}
 		page := d.do(Request{Sessions: &timeline.Request{Find: &q}}).Sessions
 		require.Equal(t, []any{2, true}, []any{len(page.Parts), page.More})
-		require.True(t, encode(large) == encode(d.find(q)))
+		require.True(t, sqldb.Encode(large) == sqldb.Encode(d.find(q)))
 	})
 }
 
 func TestLegThatNoAnswerCarriesIsRefused(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.write(part("bob", 0, timeline.BlockSpan))
-	d.exec(fmt.Sprintf(`UPDATE session_blocks SET data = zeroblob(%d)`, maxLegBytes/2))
+	d.exec(fmt.Sprintf(`UPDATE session_blocks SET data = zeroblob(%d)`, sqldb.MaxLegBytes/2))
 	_, err := d.Do(t.Context(), &Request{Sessions: &timeline.Request{Find: &timeline.Query{Limit: 1, Blocks: true}}})
-	require.ErrorIs(t, err, errLegTooLarge)
+	require.ErrorIs(t, err, sqldb.ErrLegTooLarge)
 	require.Len(t, d.find(timeline.Query{Blocks: true, Period: timeline.Period{To: t0.Add(time.Minute)}})[0].Blocks, 1)
 }
 
@@ -228,14 +229,14 @@ func TestTimelinesExpire(t *testing.T) {
 		const limit = 40 * time.Hour
 		lasting, young := part("camera", 0, limit+time.Hour), part("alice", limit, 0)
 		parts := []timeline.Part{lasting, young}
-		for i := range legsPerDelete + 1 { // None of them has ended, as after the loss of their node.
+		for i := range sqldb.LegsPerDelete + 1 { // None of them has ended, as after the loss of their node.
 			parts = append(parts, part("bob", limit-time.Duration(i+1)*time.Second, 0))
 		}
 		d.write(parts...)
 		for more := true; more; {
 			before := d.rows("session_legs") + d.rows("session_blocks")
 			more = d.do(Request{Sessions: &timeline.Request{Expire: t0.Add(limit)}}).Sessions.More
-			require.LessOrEqual(t, before-d.rows("session_legs")-d.rows("session_blocks"), 2*timelineRows)
+			require.LessOrEqual(t, before-d.rows("session_legs")-d.rows("session_blocks"), 2*sqldb.TimelineRows)
 		}
 		lasting.Blocks = lasting.Blocks[limit/timeline.BlockSpan-1:]
 		require.Equal(t, []timeline.Part{young, lasting}, d.find(timeline.Query{Blocks: true}))
@@ -247,12 +248,12 @@ func TestErasureDeletesTimelines(t *testing.T) {
 	engines(t, func(t *testing.T, d db) {
 		user, device, other := part("tablet", 0, 0), part("alice#1", 0, 0), part("alice#2", 0, 0)
 		user.User, device.Call = "alice", "c"
-		parts := []timeline.Part{user, device, other, part("alice", time.Hour, timelineRows*timeline.BlockSpan)}
-		for i := range legsPerDelete {
+		parts := []timeline.Part{user, device, other, part("alice", time.Hour, sqldb.TimelineRows*timeline.BlockSpan)}
+		for i := range sqldb.LegsPerDelete {
 			parts = append(parts, part("alice", time.Duration(i)*time.Second, 0))
 		}
 		d.write(parts...)
-		require.Equal(t, &Erased{Timelines: legsPerDelete + 3, TimelineBlocks: legsPerDelete + timelineRows + 3}, d.do(Request{Erase: "alice"}).Erased)
+		require.Equal(t, &Erased{Timelines: sqldb.LegsPerDelete + 3, TimelineBlocks: sqldb.LegsPerDelete + sqldb.TimelineRows + 3}, d.do(Request{Erase: "alice"}).Erased)
 		require.Equal(t, []timeline.Part{other}, d.find(timeline.Query{Blocks: true}))
 		require.Equal(t, 1, d.rows("session_blocks"))
 	})
@@ -284,25 +285,25 @@ func TestTimelinesAreCopied(t *testing.T) {
 
 // explaining notes SQLite's plan for each statement before it executes it.
 type explaining struct {
-	*sqliteEngine
+	sqldb.Engine
 	about string // Only the steps that contain it are noted.
 	plans *[]string
 }
 
-func (e explaining) do(ctx context.Context, k kind, user string, work func(*session) error) error {
-	return e.sqliteEngine.do(ctx, k, user, func(s *session) error {
-		send := s.send
-		s.send = func() error {
+func (e explaining) Do(ctx context.Context, k sqldb.Kind, user string, work func(*sqldb.Session) error) error {
+	return e.Engine.Do(ctx, k, user, func(s *sqldb.Session) error {
+		send := s.Send
+		s.Send = func() error {
 			var id int
 			var plan string
-			for _, st := range s.take() {
-				s.each(`EXPLAIN QUERY PLAN `+st.text, st.args, []any{&id, &id, &id, &plan}, func() error {
+			for _, st := range s.Take() {
+				s.Each(`EXPLAIN QUERY PLAN `+st.Text, st.Args, []any{&id, &id, &id, &plan}, func() error {
 					if strings.Contains(plan, e.about) {
 						*e.plans = append(*e.plans, plan)
 					}
 					return nil
 				})
-				s.waiting = append(s.waiting, st)
+				s.Waiting = append(s.Waiting, st)
 			}
 			return send()
 		}
@@ -314,7 +315,7 @@ func TestTimelinesAreReadByIndexes(t *testing.T) {
 	d := sqlite(t, filepath.Join(t.TempDir(), "calls.db"))
 	d.write(someLegs()...)
 	var plans []string
-	d.engine = explaining{d.engine.(*sqliteEngine), " session_", &plans}
+	d.engine = explaining{d.engine, " session_", &plans}
 	for _, q := range everyQuery("a", "b") {
 		want := []string{"session_legs_began"}
 		switch {
@@ -352,9 +353,9 @@ func TestNoRequestWaitsBehindTimelines(t *testing.T) {
 	source := testdb.Postgres(t)
 	d := open(t, func() (*Store, error) { return OpenPostgres(t.Context(), source) })
 	running, release, done := make(chan struct{}), make(chan struct{}), make(chan error, 2)
-	for _, k := range []kind{kindReadTimelines, kindWriteTimelines} {
+	for _, k := range []sqldb.Kind{sqldb.KindReadTimelines, sqldb.KindWriteTimelines} {
 		go func() {
-			done <- d.engine.do(t.Context(), k, "", func(*session) error {
+			done <- d.engine.Do(t.Context(), k, "", func(*sqldb.Session) error {
 				running <- struct{}{}
 				<-release
 				return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
@@ -49,8 +50,8 @@ func bytesPerHour(t testing.TB, cfg Config, sessions int) int64 {
 			return info.Size()
 		}
 		run(t, cfg, `VACUUM`)
-		require.NoError(t, s.engine.do(t.Context(), kindScan, "", func(s *session) error {
-			s.each(`SELECT pg_total_relation_size('session_legs') + pg_total_relation_size('session_blocks')`, nil, []any{&n}, func() error { return nil })
+		require.NoError(t, s.engine.Do(t.Context(), sqldb.KindScan, "", func(s *sqldb.Session) error {
+			s.Each(`SELECT pg_total_relation_size('session_legs') + pg_total_relation_size('session_blocks')`, nil, []any{&n}, func() error { return nil })
 			return nil
 		}))
 		return n
@@ -139,10 +140,10 @@ func BenchmarkMillionSessions(b *testing.B) {
 		for i := 0; i < sessions; {
 			var rows [][]any
 			for ; len(rows) < sessions/20; i++ {
-				rows = append(rows, legRow(new(leg(i).Leg)))
+				rows = append(rows, sqldb.LegRow(new(leg(i).Leg)))
 			}
-			require.NoError(b, s.engine.do(b.Context(), kindSweep, "", func(s *session) error {
-				s.insert(`INSERT INTO session_legs (`+legColumns+`, long_until, project) VALUES %s`, rows)
+			require.NoError(b, s.engine.Do(b.Context(), sqldb.KindSweep, "", func(s *sqldb.Session) error {
+				s.Insert(`INSERT INTO session_legs (`+sqldb.LegColumns+`, long_until, project) VALUES %s`, rows)
 				return nil
 			}))
 		}

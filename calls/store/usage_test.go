@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -12,7 +13,10 @@ func TestUsageBearsRepetitionsAndFolding(t *testing.T) {
 	engines(t, func(t *testing.T, d db) {
 		const first, second = "2026-01-31", "2026-02-01"
 		row := func(day string, p mesh.Project, counter string, n int64) UsageRow {
-			return UsageRow{UsageKey{day, p, "eu", counter}, Used{n, n << 40, 3 * n, 4 * n, 5 * n, 6 * n}}
+			return UsageRow{
+				UsageKey: UsageKey{Day: day, Project: p, Region: "eu", Counter: counter},
+				Used:     Used{ConnectedMs: n, BytesIn: n << 40, BytesOut: 3 * n, Recordings: 4 * n, RecordedMs: 5 * n, Pushes: 6 * n},
+			}
 		}
 		ask := func(r UsageRequest) []UsageRow { return d.do(Request{Usage: &r}).Usage.Sums }
 		ask(UsageRequest{Write: []UsageRow{row(first, "acme", "a", 1), row(first, "acme", "b", 10), row(first, "", "a", 7)}})
@@ -27,8 +31,8 @@ func TestUsageBearsRepetitionsAndFolding(t *testing.T) {
 			require.Equal(t, want, ask(UsageRequest{Fold: first, Sum: all}))
 		}
 		var counters []string
-		require.NoError(t, d.engine.do(t.Context(), kindRead, "", func(s *session) error {
-			s.texts(&counters, `SELECT counter FROM usage_days ORDER BY counter`)
+		require.NoError(t, d.engine.Do(t.Context(), sqldb.KindRead, "", func(s *sqldb.Session) error {
+			s.Texts(&counters, `SELECT counter FROM usage_days ORDER BY counter`)
 			return nil
 		}))
 		require.Equal(t, []string{"", "", "c"}, counters)

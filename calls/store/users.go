@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 )
 
 // Update changes one user. The user is created if necessary, except by Remove and Dead.
@@ -35,9 +36,9 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	s.users([]string{up.User}, &found)
 	if up.Push != nil {
 		same, args := s.sameInstallation(up.Push)
-		s.ids(&others, `SELECT DISTINCT user_id FROM devices WHERE `+same+` AND user_id <> ?`, append(args, s.stored(up.User))...)
+		s.IDs(&others, `SELECT DISTINCT user_id FROM devices WHERE `+same+` AND user_id <> ?`, append(args, s.Stored(up.User))...)
 	}
-	switch err := s.send(); {
+	switch err := s.Send(); {
 	case err != nil:
 		return err
 	case len(found.Users) > 0:
@@ -47,7 +48,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		return errIDTaken
 	}
 	u := &found.Users[0]
-	before, was := encode(u), *u
+	before, was := sqldb.Encode(u), *u
 	consents := up.Change.Apply(u)
 	out.Narrowed = len(others) > 0 || was.VisibleTo == user.Everyone && u.VisibleTo != user.Everyone ||
 		slices.ContainsFunc(was.Contacts, func(id string) bool { return was.ShowsTo(id) && !u.ShowsTo(id) })
@@ -61,7 +62,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		if up.Lost {
 			u.Lose(up.Device, now)
 		}
-		s.exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.stored(u.ID), up.Device)
+		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), up.Device)
 	case up.Dead != "":
 		if d != nil && d.Push != nil {
 			s.setAddress(u.ID, d.ID, d.Push.Without(up.Dead))
@@ -73,12 +74,12 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 			s.takeAddress(u.ID, up.Device, up.Push, now)
 		}
 	}
-	if encode(u) != before || up.Push != nil || up.Remove || up.Dead != "" {
+	if sqldb.Encode(u) != before || up.Push != nil || up.Remove || up.Dead != "" {
 		// With the time, a change after a restore is later than the versions that nodes have in memory.
-		s.exec(`UPDATE users SET name = ?, settings = ?, version = ? WHERE id = ?`, u.Name, encode(u.Settings), max(u.Version+1, millis(now)), s.stored(u.ID))
+		s.Exec(`UPDATE users SET name = ?, settings = ?, version = ? WHERE id = ?`, u.Name, sqldb.Encode(u.Settings), max(u.Version+1, sqldb.Millis(now)), s.Stored(u.ID))
 	}
 	if u.Name != was.Name {
-		s.setWords(Named{s.stored(u.ID), u.Name})
+		s.setWords(Named{s.Stored(u.ID), u.Name})
 	}
 	s.record(u.ID, consents, up.Where, now)
 	s.users(append(others, u.ID), out)
@@ -89,35 +90,35 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 // is the time, so it is higher than that of an erased user with the same ID.
 func (s *session) lockUser(up *Update, now time.Time) {
 	if up.Remove || up.Dead != "" {
-		s.exec(`UPDATE users SET version = version WHERE id = ?`, s.stored(up.User))
+		s.Exec(`UPDATE users SET version = version WHERE id = ?`, s.Stored(up.User))
 		return
 	}
 	seen := int64(0)
 	if up.Seen {
-		seen = millis(now)
+		seen = sqldb.Millis(now)
 	}
-	s.exec(`INSERT INTO users (project, id, name, settings, version, seen_at, used_at) VALUES (?, ?, '', ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET
+	s.Exec(`INSERT INTO users (project, id, name, settings, version, seen_at, used_at) VALUES (?, ?, '', ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET
 		seen_at = CASE WHEN excluded.seen_at > users.seen_at THEN excluded.seen_at ELSE users.seen_at END, used_at = excluded.used_at
 		WHERE users.project = excluded.project`,
-		s.projectColumn(), s.stored(up.User), encode(user.New("", "").Settings), millis(now), seen, millis(now))
+		s.ProjectColumn(), s.Stored(up.User), sqldb.Encode(user.New("", "").Settings), sqldb.Millis(now), seen, sqldb.Millis(now))
 }
 
 // useDevice creates a device or notes its use. A new one has read all earlier events.
 func (s *session) useDevice(u *user.User, id string, now time.Time) {
 	if u.Device(id) == nil && len(u.Devices) >= user.MaxDevices {
-		s.exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.stored(u.ID), u.Devices[0].ID)
+		s.Exec(`DELETE FROM devices WHERE user_id = ? AND id = ?`, s.Stored(u.ID), u.Devices[0].ID)
 		u.Devices = u.Devices[1:]
 	}
-	s.exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at) VALUES (?, ?, ?, '', ?, ?)
-		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at`, s.projectColumn(), s.stored(u.ID), id, millis(now), millis(now))
+	s.Exec(`INSERT INTO devices (project, user_id, id, push, read_until, used_at) VALUES (?, ?, ?, '', ?, ?)
+		ON CONFLICT (user_id, id) DO UPDATE SET used_at = excluded.used_at`, s.ProjectColumn(), s.Stored(u.ID), id, sqldb.Millis(now), sqldb.Millis(now))
 }
 
 // takeAddress gives an address to a device, and takes it from any other of the project: who signs in on a phone must not get the rings of its former user.
 func (s *session) takeAddress(owner, device string, a *user.Address, now time.Time) {
 	same, args := s.sameInstallation(a)
-	s.exec(`UPDATE users SET version = CASE WHEN version < ? THEN ? ELSE version + 1 END
-		WHERE id <> ? AND id IN (SELECT user_id FROM devices WHERE `+same+`)`, append([]any{millis(now), millis(now), s.stored(owner)}, args...)...)
-	s.exec(`UPDATE devices SET push = '', push_key = NULL WHERE `+same, args...)
+	s.Exec(`UPDATE users SET version = CASE WHEN version < ? THEN ? ELSE version + 1 END
+		WHERE id <> ? AND id IN (SELECT user_id FROM devices WHERE `+same+`)`, append([]any{sqldb.Millis(now), sqldb.Millis(now), s.Stored(owner)}, args...)...)
+	s.Exec(`UPDATE devices SET push = '', push_key = NULL WHERE `+same, args...)
 	s.setAddress(owner, device, a)
 }
 
@@ -126,20 +127,20 @@ func (s *session) sameInstallation(a *user.Address) (condition string, args []an
 	for _, key := range a.Aliases() {
 		args = append(args, pushKey(key))
 	}
-	condition = `push_key IN ` + list(len(args))
+	condition = `push_key IN ` + sqldb.List(len(args))
 	if token := strings.ToLower(a.Token); a.Service == "apns" && len(token) >= 32 { // by the index devices_alert_token
 		condition += ` OR lower(substr(push, 28, 32)) = ? AND lower(push) LIKE ?`
 		args = append(args, token[:32], `{"service":"apns","token":"`+token+`"%`)
 	}
-	return `(` + condition + `) AND ` + projectFilter, append(args, s.projectColumn())
+	return `(` + condition + `) AND ` + projectFilter, append(args, s.ProjectColumn())
 }
 
 func (s *session) setAddress(owner, device string, a *user.Address) {
 	text, key := "", any(nil)
 	if a != nil {
-		text, key = encode(a), pushKey(a.Key())
+		text, key = sqldb.Encode(a), pushKey(a.Key())
 	}
-	s.exec(`UPDATE devices SET push = ?, push_key = ? WHERE user_id = ? AND id = ?`, text, key, s.stored(owner), device)
+	s.Exec(`UPDATE devices SET push = ?, push_key = ? WHERE user_id = ? AND id = ?`, text, key, s.Stored(owner), device)
 }
 
 // pushKey is short, because PostgreSQL limits the size of an index's entries.
@@ -156,14 +157,14 @@ func (s *session) record(owner string, consents []user.Consent, where string, no
 	if len(consents) == 0 {
 		return
 	}
-	owner = s.stored(owner)
+	owner = s.Stored(owner)
 	var rows [][]any
 	for _, c := range consents {
-		rows = append(rows, []any{s.projectColumn(), owner, c.Purpose, c.Device, c.Given, where, millis(now)})
+		rows = append(rows, []any{s.ProjectColumn(), owner, c.Purpose, c.Device, c.Given, where, sqldb.Millis(now)})
 	}
-	s.insert(`INSERT INTO consents (project, user_id, purpose, device, given, place, given_at) VALUES %s ON CONFLICT (user_id, purpose, device)
+	s.Insert(`INSERT INTO consents (project, user_id, purpose, device, given, place, given_at) VALUES %s ON CONFLICT (user_id, purpose, device)
 		DO UPDATE SET given = excluded.given, place = excluded.place, given_at = excluded.given_at WHERE consents.given <> excluded.given`, rows)
-	s.exec(`DELETE FROM consents WHERE user_id = ? AND device <> '' AND device NOT IN
+	s.Exec(`DELETE FROM consents WHERE user_id = ? AND device <> '' AND device NOT IN
 		(SELECT device FROM consents WHERE user_id = ? AND device <> '' ORDER BY given_at DESC LIMIT ?)`, owner, owner, maxConsents)
 }
 
@@ -174,19 +175,19 @@ func (s *session) users(ids []string, out *Response) {
 	var version, seen int64
 	var read *int64
 	first := true
-	s.each(`SELECT u.id, u.name, u.settings, u.version, u.seen_at, d.id, d.push, d.read_until FROM users u LEFT JOIN devices d ON d.user_id = u.id
-		WHERE u.id IN `+list(len(ids))+` AND coalesce(u.project, NULL) = ? ORDER BY u.id, d.used_at`, append(s.allStored(ids), s.projectColumn()),
+	s.Each(`SELECT u.id, u.name, u.settings, u.version, u.seen_at, d.id, d.push, d.read_until FROM users u LEFT JOIN devices d ON d.user_id = u.id
+		WHERE u.id IN `+sqldb.List(len(ids))+` AND coalesce(u.project, NULL) = ? ORDER BY u.id, d.used_at`, append(s.AllStored(ids), s.ProjectColumn()),
 		[]any{&id, &name, &settings, &version, &seen, &device, &push, &read},
 		func() (err error) {
 			if first || id != latest {
 				first, latest = false, id
-				u := user.New(s.plain(id), name)
-				u.Version, u.LastSeen = version, timeOf(seen)
+				u := user.New(s.Plain(id), name)
+				u.Version, u.LastSeen = version, sqldb.TimeOf(seen)
 				err = json.Unmarshal([]byte(settings), &u.Settings)
 				out.Users = append(out.Users, u)
 			}
 			if device != nil {
-				d := user.Device{ID: *device, ReadUntil: timeOf(*read)}
+				d := user.Device{ID: *device, ReadUntil: sqldb.TimeOf(*read)}
 				if *push != "" {
 					err = errors.Join(err, json.Unmarshal([]byte(*push), &d.Push))
 				}
@@ -200,10 +201,10 @@ func (s *session) users(ids []string, out *Response) {
 func (s *session) consents(owner string, out *Response) {
 	var c user.Consent
 	var at int64
-	s.each(`SELECT purpose, device, given, place, given_at FROM consents WHERE user_id = ? AND project = ? ORDER BY given_at, purpose`,
-		[]any{s.stored(owner), s.projectColumn()},
+	s.Each(`SELECT purpose, device, given, place, given_at FROM consents WHERE user_id = ? AND project = ? ORDER BY given_at, purpose`,
+		[]any{s.Stored(owner), s.ProjectColumn()},
 		[]any{&c.Purpose, &c.Device, &c.Given, &c.Where, &at}, func() error {
-			c.At = timeOf(at)
+			c.At = sqldb.TimeOf(at)
 			out.Consents = append(out.Consents, c)
 			return nil
 		})

@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"context"
@@ -11,22 +11,24 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// The limits of a connection to PostgreSQL.
 const (
-	maxGroup     = 100
-	groupTimeout = 8 * time.Second  // for a group, which goes on when its callers give up, since a cancellation would cost the connection
-	pingAfter    = 10 * time.Second // without a job, for a connection that is kept ready
+	MaxGroup     = 100
+	GroupTimeout = 8 * time.Second  // for a group, which goes on when its callers give up, since a cancellation would cost the connection
+	PingAfter    = 10 * time.Second // without a job, for a connection that is kept ready
 	closeAfter   = 5 * time.Minute  // without a job, for the others
-	closeTimeout = time.Second
+	CloseTimeout = time.Second
 )
 
-var errSilent = fmt.Errorf("PostgreSQL has not answered within %s", groupTimeout)
+// ErrSilent means that a group of jobs has exceeded GroupTimeout.
+var ErrSilent = fmt.Errorf("PostgreSQL has not answered within %s", GroupTimeout)
 
 // job is the work of one caller.
 type job struct {
 	ctx    context.Context //nolint:containedctx // of the caller
 	writes bool
 	user   string // the one that it changes; may be empty
-	work   func(*session) error
+	work   func(*Session) error
 	done   chan error // has room for the result
 }
 
@@ -46,7 +48,7 @@ func (c *connection) run() {
 	for c.engine.ctx.Err() == nil {
 		idle := closeAfter
 		if c.ready {
-			idle = pingAfter
+			idle = PingAfter
 			if c.conn == nil {
 				c.ping()
 			}
@@ -70,13 +72,13 @@ func (c *connection) run() {
 
 // ping opens the connection, or replaces a dead one, before a job needs it.
 func (c *connection) ping() {
-	_ = c.execute([]*job{{work: (*session).ping}}) // the next job reports the problem
+	_ = c.execute([]*job{{work: (*Session).Ping}}) // the next job reports the problem
 }
 
 // serve executes a job, with the others that wait. The jobs of a group change different users, and lock them in the same order on all nodes.
 func (c *connection) serve(first *job) {
 	jobs := []*job{first}
-	for more := c.groups; more && len(jobs) < maxGroup; {
+	for more := c.groups; more && len(jobs) < MaxGroup; {
 		select {
 		case j := <-c.queue:
 			jobs = append(jobs, j)
@@ -121,7 +123,7 @@ func (c *connection) execute(group []*job) error {
 	var ctx context.Context
 	var cancel func()
 	if c.groups {
-		ctx, cancel = context.WithTimeoutCause(c.engine.ctx, groupTimeout, errSilent)
+		ctx, cancel = context.WithTimeoutCause(c.engine.ctx, GroupTimeout, ErrSilent)
 	} else {
 		ctx, cancel = context.WithCancel(group[0].ctx)
 		defer context.AfterFunc(c.engine.ctx, cancel)()
@@ -137,11 +139,11 @@ func (c *connection) execute(group []*job) error {
 	if ctx.Err() == nil && (wasOpen && c.conn == nil || sqlState(err) == deadlockDetected) {
 		err = c.attempt(ctx, group)
 	}
-	if err != nil && errors.Is(context.Cause(ctx), errSilent) {
+	if err != nil && errors.Is(context.Cause(ctx), ErrSilent) {
 		if wasOpen { // its server may be gone without a word, and then so is that of the other connections
 			c.engine.reconnectAll()
 		}
-		return fmt.Errorf("%w: %w", errSilent, err)
+		return fmt.Errorf("%w: %w", ErrSilent, err)
 	}
 	return err
 }
@@ -176,7 +178,7 @@ func (c *connection) attempt(ctx context.Context, group []*job) (err error) {
 
 func (c *connection) close() {
 	if c.conn != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.engine.ctx), closeTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.engine.ctx), CloseTimeout)
 		defer cancel()
 		_ = c.conn.Close(ctx) // the socket is closed in any case
 	}

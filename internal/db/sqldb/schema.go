@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"context"
@@ -222,3 +222,12 @@ func (c connected) texts(ctx context.Context, query string, args ...any) (all []
 }
 
 func quoted(names ...string) string { return `"` + strings.Join(names, `", "`) + `"` }
+
+// TableNames returns the tables that the migrations make, sorted.
+func TableNames(ctx context.Context) (names []string, _ error) {
+	tables, err := latestVersion().tables(ctx)
+	for _, t := range tables {
+		names = append(names, t.Name)
+	}
+	return names, err
+}

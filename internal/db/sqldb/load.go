@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"bufio"
@@ -137,7 +137,7 @@ func (c connected) fill(ctx context.Context, has version, d *dumpReader) error {
 			if err != nil || len(rows) == 0 {
 				return err
 			}
-			statement := `INSERT INTO ` + quoted(t.Name) + ` (` + quoted(t.Columns...) + `) VALUES ` + strings.Repeat(","+list(len(t.Columns)), len(rows))[1:]
+			statement := `INSERT INTO ` + quoted(t.Name) + ` (` + quoted(t.Columns...) + `) VALUES ` + strings.Repeat(","+List(len(t.Columns)), len(rows))[1:]
 			if c.postgres {
 				statement = numbered(statement)
 			}

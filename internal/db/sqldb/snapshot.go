@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"context"
@@ -24,7 +24,7 @@ const (
 	snapshotPrefix = ".snapshot-"
 )
 
-func (e *sqliteEngine) dump(ctx context.Context, w io.Writer) (Summary, error) {
+func (e *sqliteEngine) Dump(ctx context.Context, w io.Writer) (Summary, error) {
 	return e.dumpCopy(ctx, pagesAtOnce, w)
 }
 

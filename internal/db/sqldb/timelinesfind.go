@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"cmp"
@@ -11,33 +11,35 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	timeline "github.com/meridian-sfu/meridian/internal/session"
+	"github.com/meridian-sfu/meridian/internal/session"
 )
 
 // This file finds the timelines of sessions. Each statement reads a short range of one index, because in SQLite the writer waits for it.
 
+// The limits of an answer.
 const (
-	// An answer ends before the leg that passes one of these. Its first leg may have up to maxLegBytes, which last for about two months.
+	// An answer ends before the leg that passes one of these. Its first leg may have up to MaxLegBytes, which last for about two months.
 	answerBlocks = 5000
-	answerBytes  = 4 << 20
-	maxLegBytes  = 16 << 20
+	AnswerBytes  = 4 << 20
+	MaxLegBytes  = 16 << 20
 
 	blockFrameBytes = 50 // of JSON around the data of a block
 )
 
-var errLegTooLarge = errors.New("a session has more samples in that period than one answer can carry: ask for a shorter period")
+// ErrLegTooLarge means that a leg exceeds MaxLegBytes.
+var ErrLegTooLarge = errors.New("a session has more samples in that period than one answer can carry: ask for a shorter period")
 
-func (sc scope) findParts(ctx context.Context, q *timeline.Query, out *timeline.Response) error {
-	if q.Limit < 1 || q.Limit > timeline.MaxLegs || len(q.Sessions) > timeline.MaxLegs {
-		return fmt.Errorf("a query for timelines takes a limit of 1 to %d, and at most as many sessions", timeline.MaxLegs)
+func (sc Scope) findParts(ctx context.Context, q *session.Query, out *session.Response) error {
+	if q.Limit < 1 || q.Limit > session.MaxLegs || len(q.Sessions) > session.MaxLegs {
+		return fmt.Errorf("a query for timelines takes a limit of 1 to %d, and at most as many sessions", session.MaxLegs)
 	}
-	if q.Room != "" && q.Room.Project() != sc.project {
+	if q.Room != "" && q.Room.Project() != sc.Project {
 		return nil
 	}
-	return sc.do(ctx, kindReadTimelines, "", func(s *session) (err error) {
-		var legs []timeline.Part
+	return sc.Do(ctx, KindReadTimelines, "", func(s *Session) (err error) {
+		var legs []session.Part
 		s.askForLegs(&legs, q)
-		if err := s.send(); err != nil {
+		if err := s.Send(); err != nil {
 			return err
 		}
 		legs = inOrder(legs)
@@ -51,17 +53,17 @@ func (sc scope) findParts(ctx context.Context, q *timeline.Query, out *timeline.
 }
 
 // inOrder sorts the results of askForLegs, and drops the legs that a second statement has found again.
-func inOrder(legs []timeline.Part) []timeline.Part {
-	order := func(a, b timeline.Part) int {
+func inOrder(legs []session.Part) []session.Part {
+	order := func(a, b session.Part) int {
 		return cmp.Or(b.Began.Compare(a.Began), cmp.Compare(b.Session, a.Session))
 	}
 	slices.SortFunc(legs, order)
-	return slices.CompactFunc(legs, func(a, b timeline.Part) bool { return order(a, b) == 0 })
+	return slices.CompactFunc(legs, func(a, b session.Part) bool { return order(a, b) == 0 })
 }
 
 // askForLegs adds the statements of a query. The filter that is likely to match the fewest legs chooses the index. The other filters have an
 // expression in place of their column, which keeps both engines from choosing another.
-func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
+func (s *Session) askForLegs(legs *[]session.Part, q *session.Query) {
 	const bySession, byCall, byPerson, byRoom = 0, 1, 2, 3
 	first := slices.Index([]bool{len(q.Sessions) > 0, q.Call != "", q.Person != "", q.Room != ""}, true)
 	column := func(name string, indexed bool) string {
@@ -73,59 +75,59 @@ func (s *session) askForLegs(legs *[]timeline.Part, q *timeline.Query) {
 	began := column(`began`, first != bySession)
 	w := during(q, began)
 	if first <= bySession { // The other filters are qualified names.
-		w = w.and(column(`project`, first != bySession)+` = ?`, s.projectColumn())
+		w = w.And(column(`project`, first != bySession)+` = ?`, s.ProjectColumn())
 	}
 	if len(q.Sessions) > 0 {
 		ids := make([]any, len(q.Sessions))
 		for i, id := range q.Sessions {
 			ids[i] = []byte(id)
 		}
-		w = w.and(`session IN `+list(len(ids)), ids...)
+		w = w.And(`session IN `+List(len(ids)), ids...)
 	}
 	if q.Call != "" {
-		w = w.and(column(`call_id`, first == byCall)+` = ?`, []byte(s.stored(q.Call)))
+		w = w.And(column(`call_id`, first == byCall)+` = ?`, []byte(s.Stored(q.Call)))
 	}
-	inRoom := func(w where, indexed bool) where {
+	inRoom := func(w Where, indexed bool) Where {
 		if q.Room == "" {
 			return w
 		}
-		return w.and(column(`room`, indexed)+` = ?`, []byte(q.Room))
+		return w.And(column(`room`, indexed)+` = ?`, []byte(q.Room))
 	}
-	ask := func(w where, began string) { s.legs(legs, w, began+` DESC, session DESC`, q.Limit+1) }
+	ask := func(w Where, began string) { s.legs(legs, w, began+` DESC, session DESC`, q.Limit+1) }
 	switch {
 	case q.Person != "":
 		w = inRoom(w, false)
-		identity, device := column(`identity`, first == byPerson), s.stored(mesh.DevicePrefix(q.Person))
-		ask(w.and(column(`user_id`, first == byPerson)+` = ?`, []byte(s.stored(q.Person))), began)
-		ask(w.and(identity+` = ?`, []byte(s.stored(q.Person))), began)
+		identity, device := column(`identity`, first == byPerson), s.Stored(mesh.DevicePrefix(q.Person))
+		ask(w.And(column(`user_id`, first == byPerson)+` = ?`, []byte(s.Stored(q.Person))), began)
+		ask(w.And(identity+` = ?`, []byte(s.Stored(q.Person))), began)
 		// In the room of a call, such an identity belongs to the user even if its token names none. No UTF-8 has the byte 0xff.
-		w = w.and(identity+` >= ? AND `+identity+` < ?`, []byte(device), []byte(device+"\xff"))
-		ask(w.and(`coalesce(user_id, NULL) IS NULL AND coalesce(call_id, NULL) IS NOT NULL`), column(`began`, false))
+		w = w.And(identity+` >= ? AND `+identity+` < ?`, []byte(device), []byte(device+"\xff"))
+		ask(w.And(`coalesce(user_id, NULL) IS NULL AND coalesce(call_id, NULL) IS NOT NULL`), column(`began`, false))
 	case first == bySession || first == byCall || q.From.IsZero():
 		ask(inRoom(w, first == byRoom), began)
 	default: // A room may have most legs of the mesh.
-		earliest := millis(q.From.Add(-longLeg))
-		ask(inRoom(w, true).and(`began >= ?`, earliest), began)
+		earliest := Millis(q.From.Add(-LongLeg))
+		ask(inRoom(w, true).And(`began >= ?`, earliest), began)
 		began = column(`began`, false)
-		ask(inRoom(during(q, began), false).and(`project = ? AND long_until >= ? AND `+began+` < ?`, s.projectColumn(), millis(q.From), earliest), began)
+		ask(inRoom(during(q, began), false).And(`project = ? AND long_until >= ? AND `+began+` < ?`, s.ProjectColumn(), Millis(q.From), earliest), began)
 	}
 }
 
 // during returns the condition for the period and the position of a query.
-func during(q *timeline.Query, began string) (w where) {
+func during(q *session.Query, began string) (w Where) {
 	before := int64(math.MaxInt64)
 	if !q.To.IsZero() {
 		before = millisUp(q.To)
 	}
 	if q.After != nil {
-		before = min(before, millis(q.After.Began)+1)
-		w = w.and(`(coalesce(began, NULL) < ? OR coalesce(session, NULL) < ?)`, millis(q.After.Began), []byte(q.After.Session))
+		before = min(before, Millis(q.After.Began)+1)
+		w = w.And(`(coalesce(began, NULL) < ? OR coalesce(session, NULL) < ?)`, Millis(q.After.Began), []byte(q.After.Session))
 	}
 	if !q.From.IsZero() {
-		w = w.and(`until >= ?`, millisUp(q.From))
+		w = w.And(`until >= ?`, millisUp(q.From))
 	}
 	if before < math.MaxInt64 {
-		w = w.and(began+` < ?`, before)
+		w = w.And(began+` < ?`, before)
 	}
 	return w
 }
@@ -134,21 +136,21 @@ func during(q *timeline.Query, began string) (w where) {
 func millisUp(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
 
 // legs adds a query whose legs are appended to a list.
-func (s *session) legs(all *[]timeline.Part, w where, order string, limit int) {
+func (s *Session) legs(all *[]session.Part, w Where, order string, limit int) {
 	var (
-		l                              timeline.Leg
+		l                              session.Leg
 		id, room, identity, user, call []byte
 		group, details                 string
 		began, until                   int64
 	)
 	t := &l.Totals
 	into := []any{&id, &began, &room, &identity, &user, &call, &group, &details, &l.Revision, &until, &t.MeasuredMs, &t.BadMs, &t.OutageMs, &t.Score}
-	query := `SELECT ` + legColumns + ` FROM session_legs WHERE ` + w.text() + ` ORDER BY ` + order + ` LIMIT ?`
-	s.each(query, w.with(limit), into, func() error {
-		p := timeline.Part{Leg: l}
-		p.Session, p.Room, p.Identity = mesh.ParticipantID(id), mesh.RoomName(room), mesh.Identity(s.plain(string(identity)))
-		p.User, p.Call = s.plain(string(user)), s.plain(string(call))
-		p.Began, p.Until = timeOf(began), timeOf(until)
+	query := `SELECT ` + LegColumns + ` FROM session_legs WHERE ` + w.Text() + ` ORDER BY ` + order + ` LIMIT ?`
+	s.Each(query, w.With(limit), into, func() error {
+		p := session.Part{Leg: l}
+		p.Session, p.Room, p.Identity = mesh.ParticipantID(id), mesh.RoomName(room), mesh.Identity(s.Plain(string(identity)))
+		p.User, p.Call = s.Plain(string(user)), s.Plain(string(call))
+		p.Began, p.Until = TimeOf(began), TimeOf(until)
 		decodeTexts(group, groupTexts(&p.Leg))
 		decodeTexts(details, detailTexts(&p.Leg))
 		*all = append(*all, p)
@@ -160,7 +162,7 @@ func (s *session) legs(all *[]timeline.Part, w where, order string, limit int) {
 func decodeTexts(text string, into []any) { _ = json.Unmarshal([]byte(text), &into) }
 
 // legsWithin returns how many of the first legs cannot have more than so many blocks in a period. That is at least one, if there are any.
-func legsWithin(legs []timeline.Part, p timeline.Period, blocks int) int {
+func legsWithin(legs []session.Part, p session.Period, blocks int) int {
 	for i := range legs {
 		from, to := legs[i].Began, legs[i].Until
 		if from.Before(p.From) {
@@ -169,7 +171,7 @@ func legsWithin(legs []timeline.Part, p timeline.Period, blocks int) int {
 		if !p.To.IsZero() && p.To.Before(to) {
 			to = p.To
 		}
-		if blocks -= int(to.Sub(from)/timeline.BlockSpan) + 2; blocks < 0 {
+		if blocks -= int(to.Sub(from)/session.BlockSpan) + 2; blocks < 0 {
 			return max(i, 1)
 		}
 	}
@@ -177,10 +179,10 @@ func legsWithin(legs []timeline.Part, p timeline.Period, blocks int) int {
 }
 
 // addBlocks gives legs their blocks in a period, and returns how many of the legs fit into one answer.
-func (s *session) addBlocks(legs []timeline.Part, p timeline.Period) (fit int, _ error) {
+func (s *Session) addBlocks(legs []session.Part, p session.Period) (fit int, _ error) {
 	from, to := int64(math.MinInt64), int64(math.MaxInt64)
 	if !p.From.IsZero() {
-		from = millis(p.From.Add(-timeline.BlockSpan))
+		from = Millis(p.From.Add(-session.BlockSpan))
 	}
 	if !p.To.IsZero() {
 		to = millisUp(p.To)
@@ -189,19 +191,19 @@ func (s *session) addBlocks(legs []timeline.Part, p timeline.Period) (fit int, _
 	var data []byte
 	fit, size := len(legs), 0
 	for i := range legs {
-		s.each(`SELECT from_ms, data FROM session_blocks WHERE session = ? AND began = ? AND from_ms > ? AND from_ms < ? ORDER BY from_ms`,
-			[]any{key(legs[i].Session), millis(legs[i].Began), from, to}, []any{&at, &data}, func() error {
+		s.Each(`SELECT from_ms, data FROM session_blocks WHERE session = ? AND began = ? AND from_ms > ? AND from_ms < ? ORDER BY from_ms`,
+			[]any{key(legs[i].Session), Millis(legs[i].Began), from, to}, []any{&at, &data}, func() error {
 				switch size += len(data) + blockFrameBytes; {
-				case i == 0 && size > maxLegBytes:
-					return errLegTooLarge
-				case i > 0 && size > answerBytes:
+				case i == 0 && size > MaxLegBytes:
+					return ErrLegTooLarge
+				case i > 0 && size > AnswerBytes:
 					fit = min(fit, i)
 				default:
-					legs[i].Blocks = append(legs[i].Blocks, timeline.Block{From: timeOf(at), Data: slices.Clone(data)})
+					legs[i].Blocks = append(legs[i].Blocks, session.Block{From: TimeOf(at), Data: slices.Clone(data)})
 				}
 				return nil
 			})
 	}
-	err := s.send()
+	err := s.Send()
 	return fit, err
 }

@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"context"
@@ -15,7 +15,7 @@ var errAbandoned = errors.New("the group of jobs has failed")
 
 // pipeline executes a group of jobs in as many round trips as the longest of them needs. Jobs that write share a transaction.
 //
-// Each job is a coroutine that runs until it ends or waits in session.send. Then the statements of all jobs go to the server at once.
+// Each job is a coroutine that runs until it ends or waits in Session.Send. Then the statements of all jobs go to the server at once.
 // BEGIN travels with the first of them, and COMMIT with the last.
 func pipeline(ctx context.Context, conn *pgx.Conn, group []*job) error {
 	var waiting []statement
@@ -23,15 +23,15 @@ func pipeline(ctx context.Context, conn *pgx.Conn, group []*job) error {
 	running := make([]func() (struct{}, bool), len(group))
 	for i, j := range group {
 		resume, stop := iter.Pull(func(yield func(struct{}) bool) {
-			s := new(session)
-			s.send = func() error {
-				if waiting = append(waiting, s.take()...); !yield(struct{}{}) {
+			s := new(Session)
+			s.Send = func() error {
+				if waiting = append(waiting, s.Take()...); !yield(struct{}{}) {
 					return errAbandoned
 				}
 				return nil
 			}
 			failed = errors.Join(failed, j.work(s))
-			waiting = append(waiting, s.take()...)
+			waiting = append(waiting, s.Take()...)
 		})
 		defer stop()
 		running[i] = resume
@@ -39,7 +39,7 @@ func pipeline(ctx context.Context, conn *pgx.Conn, group []*job) error {
 	writes := group[0].writes
 	if writes {
 		// A node that is cut off in the middle of a transaction must not keep the other nodes from its rows.
-		waiting = []statement{{text: "BEGIN"}, {text: "SET LOCAL idle_in_transaction_session_timeout = '5s'"}}
+		waiting = []statement{{Text: "BEGIN"}, {Text: "SET LOCAL idle_in_transaction_session_timeout = '5s'"}}
 	}
 	for len(running) > 0 {
 		running = slices.DeleteFunc(running, func(resume func() (struct{}, bool)) bool {
@@ -50,7 +50,7 @@ func pipeline(ctx context.Context, conn *pgx.Conn, group []*job) error {
 			return failed
 		}
 		if writes && len(running) == 0 {
-			waiting = append(waiting, statement{text: "COMMIT"})
+			waiting = append(waiting, statement{Text: "COMMIT"})
 		}
 		if err := roundTrip(ctx, conn, waiting); err != nil {
 			return err
@@ -67,7 +67,7 @@ func roundTrip(ctx context.Context, conn *pgx.Conn, statements []statement) erro
 	}
 	var batch pgx.Batch
 	for _, st := range statements {
-		batch.Queue(numbered(st.text), st.args...).Query(func(rows pgx.Rows) error {
+		batch.Queue(numbered(st.Text), st.Args...).Query(func(rows pgx.Rows) error {
 			err := st.scan(rows)
 			if rows.Close(); st.changed != nil {
 				*st.changed += int(rows.CommandTag().RowsAffected())

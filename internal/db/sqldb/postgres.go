@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"context"
@@ -27,7 +27,7 @@ var errClosed = errors.New("the database is closed")
 // postgresEngine has a queue for each kind of work. Each connection takes jobs from one queue.
 type postgresEngine struct {
 	cfg    *pgx.ConnConfig
-	queues map[kind]chan *job // without buffers: the callers wait in them, for as long as their contexts allow
+	queues map[Kind]chan *job // without buffers: the callers wait in them, for as long as their contexts allow
 
 	ctx  context.Context //nolint:containedctx // of the connections; ends with close
 	stop func()
@@ -40,9 +40,9 @@ type postgresEngine struct {
 	outdated chan struct{} // guarded by mu; closed and replaced when the open connections may lead to the wrong server
 }
 
-var _ engine = (*postgresEngine)(nil)
+var _ Engine = (*postgresEngine)(nil)
 
-// CheckPostgres returns an error unless source can be passed to OpenPostgres. The error does not quote it, since it may contain a password.
+// CheckPostgres returns an error unless source is a valid Config.Postgres. The error does not quote it, since it may contain a password.
 func CheckPostgres(source string) error {
 	u, err := url.Parse(source)
 	if err == nil && (u.Scheme == "postgres" || u.Scheme == "postgresql") {
@@ -76,23 +76,23 @@ func connectionConfig(cfg Config) (*pgx.ConnConfig, error) {
 	return c, nil
 }
 
-func openPostgres(ctx context.Context, cfg Config) (engine, error) {
+func openPostgres(ctx context.Context, cfg Config) (Engine, error) {
 	c, err := connectionConfig(cfg)
 	if err != nil {
 		return nil, err
 	}
-	e := &postgresEngine{cfg: c, queues: map[kind]chan *job{}, outdated: make(chan struct{})}
+	e := &postgresEngine{cfg: c, queues: map[Kind]chan *job{}, outdated: make(chan struct{})}
 	e.ctx, e.stop = context.WithCancel(context.WithoutCancel(ctx))
-	for _, k := range []kind{kindLookUp, kindRead, kindUpdate, kindJournal, kindScan, kindReadTimelines, kindWriteTimelines} {
+	for _, k := range []Kind{KindLookUp, KindRead, KindUpdate, KindJournal, KindScan, KindReadTimelines, KindWriteTimelines} {
 		e.queues[k] = make(chan *job)
 	}
-	e.queues[kindSweep] = e.queues[kindScan]
-	for _, k := range []kind{kindLookUp, kindLookUp, kindRead, kindUpdate, kindUpdate, kindJournal, kindScan, kindReadTimelines, kindWriteTimelines} {
-		c := &connection{engine: e, queue: e.queues[k], ready: k == kindLookUp, groups: k == kindLookUp || k == kindRead || k == kindUpdate}
+	e.queues[KindSweep] = e.queues[KindScan]
+	for _, k := range []Kind{KindLookUp, KindLookUp, KindRead, KindUpdate, KindUpdate, KindJournal, KindScan, KindReadTimelines, KindWriteTimelines} {
+		c := &connection{engine: e, queue: e.queues[k], ready: k == KindLookUp, groups: k == KindLookUp || k == KindRead || k == KindUpdate}
 		e.wg.Go(c.run)
 	}
 	if err := migratePostgres(ctx, c, cfg.Create); err != nil {
-		_ = e.close()
+		_ = e.Close()
 		return nil, err
 	}
 	return e, nil
@@ -129,7 +129,7 @@ func sqlState(err error) string {
 	return ""
 }
 
-func (e *postgresEngine) do(ctx context.Context, k kind, user string, work func(*session) error) error {
+func (e *postgresEngine) Do(ctx context.Context, k Kind, user string, work func(*Session) error) error {
 	j := &job{ctx: ctx, writes: k.writes(), user: user, work: work, done: make(chan error, 1)}
 	select {
 	case e.queues[k] <- j:
@@ -161,7 +161,7 @@ func (e *postgresEngine) reconnectAll() {
 	e.outdated = make(chan struct{})
 }
 
-func (e *postgresEngine) close() error {
+func (e *postgresEngine) Close() error {
 	e.stop()
 	e.wg.Wait()
 	return nil

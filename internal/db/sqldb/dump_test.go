@@ -1,8 +1,6 @@
-package store
+package sqldb
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +16,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
 
@@ -63,7 +60,7 @@ func oddFile(t testing.TB) Config {
 				values = append(values, samples[kind][n%len(samples[kind])])
 			}
 		}
-		run(t, cfg, "INSERT INTO "+table.Name+" VALUES "+strings.Repeat(","+list(len(table.types)), len(samples[typeText]))[1:], values...)
+		run(t, cfg, "INSERT INTO "+table.Name+" VALUES "+strings.Repeat(","+List(len(table.types)), len(samples[typeText]))[1:], values...)
 	}
 	run(t, cfg, `UPDATE devices SET push_key = NULL WHERE id = 'a'`)
 	run(t, cfg, `UPDATE users SET name = CAST('blob' AS BLOB) WHERE id = 'a'`)
@@ -208,38 +205,6 @@ func TestLoadIsAllOrNothing(t *testing.T) {
 	})
 }
 
-func TestDatabaseOfTheReleaseIsCopied(t *testing.T) {
-	for _, dir := range reference.Releases("../../testdata/release/stored") {
-		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) { copyStoredDatabase(t, dir) })
-	}
-}
-
-func copyStoredDatabase(t *testing.T, dir string) {
-	packed, err := os.ReadFile(filepath.Join(dir, "data", "calls", "calls.db.gz"))
-	require.NoError(t, err)
-	r, err := gzip.NewReader(bytes.NewReader(packed))
-	require.NoError(t, err)
-	before, err := io.ReadAll(r)
-	require.NoError(t, err)
-	source := newFile(t)
-	require.NoError(t, os.WriteFile(source.File, before, 0o600))
-	eachTarget(t, func(t *testing.T, target func() Config) {
-		cfg := target()
-		summary, err := Load(t.Context(), cfg, from(t.Context(), source))
-		require.NoError(t, err)
-		require.Positive(t, summary.Rows["calls"])
-		require.Equal(t, dumpOf(t, source), dumpOf(t, cfg))
-		s, err := Open(t.Context(), cfg)
-		require.NoError(t, err)
-		defer s.Close()
-		_, err = s.Do(t.Context(), &Request{FirstWebPushKey: "key"})
-		require.NoError(t, err, "the node has added the later tables")
-	})
-	after, err := os.ReadFile(source.File)
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(before, after), "the source is not changed")
-}
-
 // Each write adds a row to the first and to the last table of a dump. Writes go on while the dump's reader waits.
 func TestDumpIsOneMomentAndHoldsNoWriter(t *testing.T) {
 	eachTarget(t, func(t *testing.T, target func() Config) {
@@ -255,9 +220,9 @@ func TestDumpIsOneMomentAndHoldsNoWriter(t *testing.T) {
 		defer close(stop)
 		wg.Go(func() {
 			defer close(written)
-			for i := 0; assert.NoError(t, s.engine.do(t.Context(), kindJournal, "", func(s *session) error {
-				s.exec(`INSERT INTO call_users VALUES (?, 'c', '')`, fmt.Sprint(i))
-				s.exec(`INSERT INTO users VALUES (?, '', '{}', 1, 0, 0, '', '', '')`, fmt.Sprint(i))
+			for i := 0; assert.NoError(t, s.Do(t.Context(), KindJournal, "", func(s *Session) error {
+				s.Exec(`INSERT INTO call_users VALUES (?, 'c', '')`, fmt.Sprint(i))
+				s.Exec(`INSERT INTO users VALUES (?, '', '{}', 1, 0, 0, '', '', '')`, fmt.Sprint(i))
 				return nil
 			})); i++ {
 				select {

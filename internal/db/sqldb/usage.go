@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ import (
 
 // This file keeps what the projects have used. No ring waits for that, so it takes the connections of the timelines.
 
-// UsageRequest asks for everything that is set in it, in the order of its fields. Request.Project does not apply to it.
+// UsageRequest asks for everything that is set in it, in the order of its fields.
 type UsageRequest struct {
 	// Write has each key once. No figure of a stored row falls.
 	Write []UsageRow `json:"write,omitempty"`
@@ -29,7 +29,7 @@ type UsageQuery struct {
 
 // UsageResponse has the result of a UsageRequest.
 type UsageResponse struct {
-	Sums []UsageRow `json:"sums,omitempty"` // They have no Counter, and are sorted by their keys.
+	Sums []UsageRow `json:"sums,omitempty"` // without Counter, sorted by key
 }
 
 // UsageRow is what a project has used in a region on a day.
@@ -40,10 +40,10 @@ type UsageRow struct {
 
 // UsageKey identifies a row.
 type UsageKey struct {
-	Day     string       `json:"day"` // It is in UTC, and has the layout time.DateOnly.
+	Day     string       `json:"day"` // in UTC, as time.DateOnly
 	Project mesh.Project `json:"project"`
 	Region  mesh.Region  `json:"region"`
-	Counter string       `json:"counter,omitempty"` // Only one process ever counts under this name.
+	Counter string       `json:"counter,omitempty"` // unique to one process
 }
 
 // Compare orders keys by their fields.
@@ -102,21 +102,21 @@ var (
 
 func byUsageKey(a, b UsageRow) int { return a.Compare(b.UsageKey) }
 
-// usage sorts the rows that it writes, so that two transactions lock them in the same order.
-func (s *Store) usage(ctx context.Context, r *UsageRequest) (*UsageResponse, error) {
-	for some := range slices.Chunk(slices.SortedFunc(slices.Values(r.Write), byUsageKey), rowsPerTransaction) {
-		if err := s.engine.do(ctx, kindWriteTimelines, "", func(s *session) error { return s.writeUsage(some) }); err != nil {
+// Usage executes a request. It sorts the rows that it writes, so that two transactions lock them in the same order.
+func Usage(ctx context.Context, e Engine, r *UsageRequest) (*UsageResponse, error) {
+	for some := range slices.Chunk(slices.SortedFunc(slices.Values(r.Write), byUsageKey), RowsPerTransaction) {
+		if err := e.Do(ctx, KindWriteTimelines, "", func(s *Session) error { return s.writeUsage(some) }); err != nil {
 			return nil, err
 		}
 	}
 	if r.Fold != "" {
-		if err := s.engine.do(ctx, kindWriteTimelines, "", func(s *session) error { return s.foldUsage(r.Fold) }); err != nil {
+		if err := e.Do(ctx, KindWriteTimelines, "", func(s *Session) error { return s.foldUsage(r.Fold) }); err != nil {
 			return nil, err
 		}
 	}
 	out := new(UsageResponse)
 	if r.Sum != nil {
-		if err := s.engine.do(ctx, kindReadTimelines, "", func(s *session) error { return s.sumUsage(r.Sum, out) }); err != nil {
+		if err := e.Do(ctx, KindReadTimelines, "", func(s *Session) error { return s.sumUsage(r.Sum, out) }); err != nil {
 			return nil, err
 		}
 		slices.SortFunc(out.Sums, byUsageKey) // The engines collate differently.
@@ -124,7 +124,7 @@ func (s *Store) usage(ctx context.Context, r *UsageRequest) (*UsageResponse, err
 	return out, nil
 }
 
-func (s *session) writeUsage(rows []UsageRow) error {
+func (s *Session) writeUsage(rows []UsageRow) error {
 	values := make([][]any, len(rows))
 	for i, r := range rows {
 		values[i] = []any{r.Day, string(r.Project), string(r.Region), r.Counter}
@@ -132,19 +132,19 @@ func (s *session) writeUsage(rows []UsageRow) error {
 			values[i] = append(values[i], *figure)
 		}
 	}
-	s.insert(insertUsage+`VALUES %s`+raiseUsage, values)
+	s.Insert(insertUsage+`VALUES %s`+raiseUsage, values)
 	return nil
 }
 
 // foldUsage includes the rows of an earlier fold in its sums, so several nodes may do this at once.
-func (s *session) foldUsage(day string) error {
-	s.exec(insertUsage+`SELECT day, project, region, '', `+usageSums+` FROM usage_days WHERE day = ?
+func (s *Session) foldUsage(day string) error {
+	s.Exec(insertUsage+`SELECT day, project, region, '', `+usageSums+` FROM usage_days WHERE day = ?
 		GROUP BY day, project, region ORDER BY project, region`+raiseUsage, day)
-	s.exec(`DELETE FROM usage_days WHERE day = ? AND counter <> ''`, day)
+	s.Exec(`DELETE FROM usage_days WHERE day = ? AND counter <> ''`, day)
 	return nil
 }
 
-func (s *session) sumUsage(q *UsageQuery, out *UsageResponse) error {
+func (s *Session) sumUsage(q *UsageQuery, out *UsageResponse) error {
 	out.Sums = nil // An earlier attempt may have left some.
 	where, args := `day >= ? AND day <= ?`, []any{q.From, q.To}
 	if q.Project != nil {
@@ -156,7 +156,7 @@ func (s *session) sumUsage(q *UsageQuery, out *UsageResponse) error {
 	for _, figure := range row.figures() {
 		into = append(into, figure)
 	}
-	s.each(`SELECT day, project, region, `+usageSums+` FROM usage_days WHERE `+where+` GROUP BY day, project, region`, args, into, func() error {
+	s.Each(`SELECT day, project, region, `+usageSums+` FROM usage_days WHERE `+where+` GROUP BY day, project, region`, args, into, func() error {
 		row.Project, row.Region = mesh.Project(project), mesh.Region(region)
 		out.Sums = append(out.Sums, row)
 		return nil

@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const maxTimelinesPause = 100 * time.Millisecond
 type sqliteEngine struct {
 	file           string
 	reader, writer *sql.DB
-	timelines      *sql.DB // It reads them, so that they leave the connections of reader to others.
+	timelines      *sql.DB // reads timelines, which leaves reader to others
 
 	timelinesTurn chan struct{} // has an element while timelines are written, and during the pause after that
 
@@ -32,13 +32,13 @@ type sqliteEngine struct {
 	pinned  *sql.Conn     // guarded by turn; the writer's connection while the file is copied, and otherwise nil
 }
 
-var _ engine = (*sqliteEngine)(nil)
+var _ Engine = (*sqliteEngine)(nil)
 
 func newSQLiteEngine(file string) *sqliteEngine {
 	return &sqliteEngine{file: file, turn: make(chan struct{}, 1), timelinesTurn: make(chan struct{}, 1)}
 }
 
-func openSQLite(ctx context.Context, cfg Config) (engine, error) {
+func openSQLite(ctx context.Context, cfg Config) (Engine, error) {
 	file, err := filepath.Abs(cfg.File)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func openSQLite(ctx context.Context, cfg Config) (engine, error) {
 	e.reader.SetMaxOpenConns(4)
 	e.reader.SetMaxIdleConns(4)
 	if err := migrate(ctx, goose.DialectSQLite3, e.writer, cfg.Create); err != nil {
-		_ = e.close()
+		_ = e.Close()
 		return nil, err
 	}
 	return e, nil
@@ -86,11 +86,11 @@ func createPrivate(file string) error {
 	return os.WriteFile(file, nil, 0o600)
 }
 
-func (e *sqliteEngine) do(ctx context.Context, k kind, _ string, work func(*session) error) error {
+func (e *sqliteEngine) Do(ctx context.Context, k Kind, _ string, work func(*Session) error) error {
 	switch {
-	case k == kindReadTimelines:
+	case k == KindReadTimelines:
 		return workOn(ctx, e.timelines, work)
-	case k == kindWriteTimelines:
+	case k == KindWriteTimelines:
 		return e.writeTimelines(ctx, work)
 	case !k.writes():
 		return workOn(ctx, e.reader, work)
@@ -100,7 +100,7 @@ func (e *sqliteEngine) do(ctx context.Context, k kind, _ string, work func(*sess
 
 // writeTimelines lets one transaction of timelines at a time wait for its turn, and then pauses for as long as that has taken. Readers poll for
 // the lock, and would seldom get it between one commit and the next.
-func (e *sqliteEngine) writeTimelines(ctx context.Context, work func(*session) error) error {
+func (e *sqliteEngine) writeTimelines(ctx context.Context, work func(*Session) error) error {
 	select {
 	case e.timelinesTurn <- struct{}{}:
 	case <-ctx.Done():
@@ -113,7 +113,7 @@ func (e *sqliteEngine) writeTimelines(ctx context.Context, work func(*session) e
 	return err
 }
 
-func (e *sqliteEngine) writeInTurn(ctx context.Context, work func(*session) error) error {
+func (e *sqliteEngine) writeInTurn(ctx context.Context, work func(*Session) error) error {
 	return e.inTurn(ctx, func() error {
 		if e.pinned != nil { // A statement that is cancelled would cost the connection, and with it the copy.
 			return write(context.WithoutCancel(ctx), e.pinned.BeginTx, work)
@@ -122,7 +122,7 @@ func (e *sqliteEngine) writeInTurn(ctx context.Context, work func(*session) erro
 	})
 }
 
-func write(ctx context.Context, begin func(context.Context, *sql.TxOptions) (*sql.Tx, error), work func(*session) error) error {
+func write(ctx context.Context, begin func(context.Context, *sql.TxOptions) (*sql.Tx, error), work func(*Session) error) error {
 	tx, err := begin(ctx, nil)
 	if err != nil {
 		return err
@@ -140,10 +140,10 @@ type executor interface {
 	QueryContext(context.Context, string, ...any) (*sql.Rows, error)
 }
 
-func workOn(ctx context.Context, db executor, work func(*session) error) error {
-	s := new(session)
-	s.send = func() error {
-		for _, st := range s.take() {
+func workOn(ctx context.Context, db executor, work func(*Session) error) error {
+	s := new(Session)
+	s.Send = func() error {
+		for _, st := range s.Take() {
 			if err := execute(ctx, db, st); err != nil {
 				return err
 			}
@@ -153,12 +153,12 @@ func workOn(ctx context.Context, db executor, work func(*session) error) error {
 	if err := work(s); err != nil {
 		return err
 	}
-	return s.send()
+	return s.Send()
 }
 
 func execute(ctx context.Context, db executor, st statement) error {
 	if st.row == nil {
-		res, err := db.ExecContext(ctx, st.text, st.args...)
+		res, err := db.ExecContext(ctx, st.Text, st.Args...)
 		if err != nil || st.changed == nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func execute(ctx context.Context, db executor, st statement) error {
 		*st.changed += int(n)
 		return err
 	}
-	rows, err := db.QueryContext(ctx, st.text, st.args...)
+	rows, err := db.QueryContext(ctx, st.Text, st.Args...)
 	if err != nil {
 		return err
 	}
@@ -177,6 +177,6 @@ func execute(ctx context.Context, db executor, st statement) error {
 	return rows.Err()
 }
 
-func (e *sqliteEngine) close() error {
+func (e *sqliteEngine) Close() error {
 	return errors.Join(e.reader.Close(), e.writer.Close(), e.timelines.Close())
 }

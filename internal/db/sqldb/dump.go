@@ -1,4 +1,4 @@
-package store
+package sqldb
 
 import (
 	"bufio"
@@ -40,9 +40,6 @@ func (s Summary) Total() (n int64) {
 	return n
 }
 
-// Dump writes all rows as they were at one moment. Requests go on meanwhile. An SQLite file is first copied within its folder.
-func (s *Store) Dump(ctx context.Context, w io.Writer) (Summary, error) { return s.engine.dump(ctx, w) }
-
 // Dump writes all rows of a database that this process has not opened, and changes nothing in it. With live, an SQLite file is first copied
 // within its folder, so that a node which writes to it waits only for that. Errors: ErrMissing, ErrNewer, and those of the file or the connection.
 func Dump(ctx context.Context, cfg Config, live bool, w io.Writer) (Summary, error) {
@@ -83,7 +80,7 @@ func fileURL(file string) string {
 	return (&url.URL{Scheme: "file", Path: filepath.ToSlash(file), OmitHost: true}).String()
 }
 
-func (e *postgresEngine) dump(ctx context.Context, w io.Writer) (Summary, error) {
+func (e *postgresEngine) Dump(ctx context.Context, w io.Writer) (Summary, error) {
 	db := stdlib.OpenDB(*e.cfg)
 	defer func() { _ = db.Close() }()
 	return dump(ctx, db, true, w)
@@ -117,9 +114,9 @@ func dump(ctx context.Context, db *sql.DB, postgres bool, w io.Writer) (Summary,
 		return out.WriteByte('\n')
 	}
 	summary := Summary{v.Format, v.Additions, map[string]int64{}}
-	err = line([]byte(encode(v)))
+	err = line([]byte(Encode(v)))
 	for i := 0; i < len(tables) && err == nil; i++ {
-		if err = line([]byte(encode(tables[i]))); err == nil {
+		if err = line([]byte(Encode(tables[i]))); err == nil {
 			summary.Rows[tables[i].Name], err = c.readRows(ctx, &tables[i], line)
 		}
 	}

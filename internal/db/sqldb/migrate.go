@@ -1,0 +1,56 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"embed"
+	"fmt"
+	"io/fs"
+
+	"github.com/pressly/goose/v3"
+)
+
+//go:embed migrations/*.sql additions/*.sql
+var migrations embed.FS
+
+func migrate(ctx context.Context, dialect goose.Dialect, db *sql.DB, create bool) error {
+	files, err := fs.Sub(migrations, "migrations")
+	if err != nil {
+		return err
+	}
+	p, err := goose.NewProvider(dialect, db, files, goose.WithTableName(formatTable), goose.WithDisableGlobalRegistry(true))
+	if err != nil {
+		return err
+	}
+	has, knows, err := p.GetVersions(ctx)
+	switch {
+	case err != nil:
+		return err
+	case has > knows:
+		return fmt.Errorf("%w: it has format %d, this release knows %d: upgrade this node", ErrNewer, has, knows)
+	case has == 0 && !create:
+		return ErrMissing
+	case has < knows:
+		if _, err = p.Up(ctx); err != nil {
+			return err
+		}
+	}
+	return add(ctx, dialect, db)
+}
+
+// add applies the additions that the database lacks. It may have more, of a later release.
+func add(ctx context.Context, dialect goose.Dialect, db *sql.DB) error {
+	files, err := fs.Sub(migrations, "additions")
+	if err != nil {
+		return err
+	}
+	p, err := goose.NewProvider(dialect, db, files, goose.WithTableName(additionsTable), goose.WithDisableGlobalRegistry(true))
+	if err != nil {
+		return err
+	}
+	has, knows, err := p.GetVersions(ctx)
+	if err == nil && has < knows {
+		_, err = p.Up(ctx)
+	}
+	return err
+}
