@@ -13,26 +13,8 @@ import (
 // Calls keep the time of the mesh, not that of the machine. The end of a ring goes to phones and push services, and what a device has read is compared
 // with the times of other nodes' events. So one wrong clock would silence rings and lose missed calls.
 
-// clockStep is the least change of the correction. Smaller ones are the noise of its measurement, and would reorder a call's events.
-const clockStep = time.Second
-
 // Now returns the time as calls keep it.
-func (s *Service) Now() time.Time { return time.Now().Add(s.behind()).UTC().Truncate(time.Millisecond) }
-
-// behind returns the correction of this machine's clock.
-func (s *Service) behind() time.Duration { return time.Duration(s.root.correction.Load()) }
-
-func (s *Service) correctClock() {
-	if s.deps.ClockBehind == nil {
-		return
-	}
-	switch by := s.deps.ClockBehind(); {
-	case by.Abs() < clockStep/2:
-		s.correction.Store(0)
-	case (by - s.behind()).Abs() >= clockStep:
-		s.correction.Store(int64(by))
-	}
-}
+func (s *Service) Now() time.Time { return s.clock.Now() }
 
 // maxDraws limits the IDs that are drawn for one call.
 const maxDraws = 32
@@ -42,7 +24,7 @@ const maxDraws = 32
 //
 // The home of the ID keeps a copy. It prefers an ID whose home is among some nodes that get the call anyway, which saves one recipient.
 func (s *Service) newIDLocked(readers []mesh.NodeID) (string, error) {
-	stamp := uint64(s.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
+	stamp := uint64(s.clock.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
 	if stamp>>12 == s.lastStamp>>12 {
 		stamp = s.lastStamp + 1
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 )
@@ -83,11 +84,11 @@ type Deps struct {
 	Rooms   Rooms
 	Push    push.Deps
 	Region  mesh.Region
-	Dir     string // for the SQLite file and the name of its node; created when it is needed
+	Dir     string // for the log of calls, and the service's own database; created when it is needed
 
-	// Raft keeps the placement of the database and the deny list. Nil: outdated copies of the database and of users go unnoticed, and while the
-	// database is away, only users in memory ring.
-	Raft Raft
+	// Database is the node's, which runs for longer than the service. Nil: the service runs one of its own, as Config says, and without Raft. Outdated
+	// copies of the database and of users then go unnoticed, and while the database is away, only users in memory ring.
+	Database *db.DB
 	// Voters returns the number of Raft's voters, as far as this node knows. Nil: one.
 	Voters func() int
 	// OwnedRooms returns the rooms of all projects that this node owns, or inherits from a failed owner. Nil: only the node of a call closes its room.
@@ -103,7 +104,7 @@ type Deps struct {
 
 	// Webhooks gets the milestones of calls. Nil: the mesh has no receivers.
 	Webhooks Webhooks
-	// DialDatabase connects to PostgreSQL. Nil: the system's network.
+	// DialDatabase connects to PostgreSQL, unless Database is set. Nil: the system's network.
 	DialDatabase func(ctx context.Context, network, address string) (net.Conn, error)
 	// ClockBehind returns how far this machine's clock is behind the time of the mesh. Nil: not at all.
 	ClockBehind func() time.Duration

@@ -80,7 +80,7 @@ func (s *Service) yield(own *call.Record, crossed string) *call.Record {
 		return own
 	}
 	if other := s.opposite(e.record); other != nil && other.record.ID == crossed {
-		s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.Now()) })
+		s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.clock.Now()) })
 		return other.record
 	}
 	return own

@@ -121,7 +121,7 @@ func (s *Service) execute(c command) (d decision, node mesh.NodeID) {
 		return decision{Record: e.version, Refusal: refusal}, node
 	}
 	s.changeLocked(e, func(next *changing) {
-		if err := c.applyOnce(&next.Call, e.guests(), s.cfg.RingFor, s.Now()); err != nil {
+		if err := c.applyOnce(&next.Call, e.guests(), s.cfg.RingFor, s.clock.Now()); err != nil {
 			d.Refusal, next.refused = refusalOf(err), true
 			return
 		}

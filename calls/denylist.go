@@ -11,8 +11,11 @@ import (
 	"github.com/meridian-sfu/meridian/calls/internal/denylist"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/db"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file keeps the deny list in Raft. A restriction is written to the database, then to the list, and is acknowledged after both. One node rebuilds
@@ -32,25 +35,25 @@ func shardKey(n int) string { return "deny/" + strconv.Itoa(n) }
 type denyList struct {
 	db      *database
 	latest  atomic.Pointer[denyView]
-	writing [denylist.Shards]turn
+	writing [denylist.Shards]wait.Mutex
 }
 
 // denyView is the list in one view of Raft. It is immutable.
 type denyView struct {
-	raft   *RaftView
+	raft   *db.RaftView
 	shards [denylist.Shards]*denylist.Shard
 }
 
-func newDenyList(db *database) *denyList {
-	l := &denyList{db: db}
+func newDenyList(d *database) *denyList {
+	l := &denyList{db: d}
 	for n := range l.writing {
-		l.writing[n] = make(turn, 1)
+		l.writing[n] = wait.NewMutex()
 	}
 	return l
 }
 
 func (l *denyList) view() *denyView {
-	raft, old := l.db.raft.View(), l.latest.Load()
+	raft, old := l.db.Raft().View(), l.latest.Load()
 	if old != nil && old.raft == raft {
 		return old
 	}
@@ -74,9 +77,9 @@ func (v *denyView) builtFrom(origin int64) bool {
 
 // check returns whether a user forbids something.
 func (l *denyList) check(k denylist.Key, m denylist.Mark) denylist.Answer {
-	v, p := l.view(), l.db.placement()
+	v, p := l.view(), l.db.Placement()
 	a := v.shards[k.Shard()].Check(k, m)
-	if !v.raft.CaughtUp || a == denylist.Allowed && !v.builtFrom(p.origin()) && !l.db.unplaced() {
+	if !v.raft.CaughtUp || a == denylist.Allowed && !v.builtFrom(p.Origin()) && !l.db.Unplaced() {
 		return denylist.Unknown
 	}
 	return a
@@ -84,16 +87,16 @@ func (l *denyList) check(k denylist.Key, m denylist.Mark) denylist.Answer {
 
 // change commits a change of a shard that follows from the database of an origin.
 func (l *denyList) change(ctx context.Context, shard int, origin int64, f func(*denylist.Shard)) error {
-	ctx, cancel := context.WithTimeout(ctx, raftTimeout)
+	ctx, cancel := context.WithTimeout(ctx, db.RaftTimeout)
 	defer cancel()
-	return l.writing[shard].do(ctx, func() error {
-		return changeRecord(ctx, l.db.raft, shardKey(shard), func(data string) (string, error) {
-			if l.db.placement().origin() != origin {
+	return l.writing[shard].Do(ctx, func() error {
+		return db.ChangeRecord(ctx, l.db.Raft(), shardKey(shard), func(data string) (string, error) {
+			if l.db.Placement().Origin() != origin {
 				return "", errOtherDatabase
 			}
 			s := denylist.Decode(data)
 			f(s)
-			s.Trim(l.db.s.Now())
+			s.Trim(l.db.clock.Now())
 			return s.Encode(), nil
 		})
 	})
@@ -101,19 +104,19 @@ func (l *denyList) change(ctx context.Context, shard int, origin int64, f func(*
 
 // maintain rebuilds the list until ctx ends: when this node has opened the database, when the list is incomplete, and every rebuildInterval.
 func (l *denyList) maintain(ctx context.Context) {
-	var scanned *store.Store
+	var scanned sqldb.Engine
 	var due time.Time
 	var logged logonce.Latest
-	for d := l.db; nextRound(ctx, d.reopened); {
-		st, origin := d.openStore(), d.placement().origin()
-		complete, built := !d.raft.Mixed(), l.view().builtFrom(origin)
+	for d := l.db; wait.ForWake(ctx, probePause, d.Reopened()); {
+		st, origin := d.Opened(), d.Placement().Origin()
+		complete, built := !d.Raft().Mixed(), l.view().builtFrom(origin)
 		var err error
 		switch {
-		case !d.s.cluster.Quorum() || !l.view().raft.CaughtUp:
+		case !d.cluster.Quorum() || !l.view().raft.CaughtUp:
 		case built && !complete:
 			err = l.setBuilt(ctx, "")
 		case st == nil || st == scanned && built == complete && time.Now().Before(due):
-		case !d.maintains():
+		case !d.Maintains():
 			scanned, due = st, time.Now().Add(rebuildInterval)
 		default:
 			if err = l.rebuild(ctx, origin); err == nil && complete {
@@ -124,23 +127,23 @@ func (l *denyList) maintain(ctx context.Context) {
 			}
 		}
 		if ctx.Err() == nil && logged.IsNew(err) {
-			d.s.log.Warn("deny list not rebuilt from the calls database", "err", err)
+			d.log.Warn("deny list not rebuilt from the calls database", "err", err)
 		}
 	}
 }
 
 func (l *denyList) setBuilt(ctx context.Context, origin string) error {
-	return changeRecord(ctx, l.db.raft, builtKey, func(string) (string, error) { return origin, nil })
+	return db.ChangeRecord(ctx, l.db.Raft(), builtKey, func(string) (string, error) { return origin, nil })
 }
 
 func (l *denyList) rebuild(ctx context.Context, origin int64) error {
 	before := l.view()
-	st, err := l.db.openHere(ctx)
+	st, err := l.db.Local(ctx)
 	if err != nil {
 		return err
 	}
 	var found [denylist.Shards]map[denylist.Key]denylist.Entry
-	if err := st.EachRestricted(ctx, func(p mesh.Project, u *user.User) {
+	if err := store.On(st).EachRestricted(ctx, func(p mesh.Project, u *user.User) {
 		k := denylist.KeyOf(p, u.ID)
 		if found[k.Shard()] == nil {
 			found[k.Shard()] = map[denylist.Key]denylist.Entry{}

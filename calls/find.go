@@ -65,7 +65,7 @@ func (s *Service) isYoung(id string) bool { return s.startedWithin(id, settleAft
 
 func (s *Service) startedWithin(id string, d time.Duration) bool {
 	parsed, err := uuid.Parse(id)
-	return err == nil && s.Now().Sub(time.Unix(parsed.Time().UnixTime())).Abs() < d
+	return err == nil && s.clock.Now().Sub(time.Unix(parsed.Time().UnixTime())).Abs() < d
 }
 
 // catchUp makes sure that this node has the latest version of a call, unless done returns true for an earlier one. A token or a push can be faster

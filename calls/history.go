@@ -136,7 +136,7 @@ func ended(r *call.Record) *call.Call {
 
 // Statistics sums up the calls that started since a time.
 func (s *Service) Statistics(ctx context.Context, since time.Time) (*store.Statistics, error) {
-	if db := s.databaseState(); db.Engine == "sqlite" && db.Node == "" { // the console must not create a database for a mesh without calls
+	if !s.db.IsPostgres() && s.db.Host() == "" { // the console must not create a database for a mesh without calls
 		return store.NoStatistics(since), nil
 	}
 	found, err := s.db.do(ctx, &store.Request{Statistics: since})

@@ -196,7 +196,7 @@ func (s *Service) placeLocked(p *person, homes []mesh.NodeID) {
 
 // mayReach reports whether a call still goes to further nodes.
 func (s *Service) mayReach(e *entry) bool {
-	return e.record.State != call.Ended || s.Now().Sub(e.record.EndedAt) < reachFor
+	return e.record.State != call.Ended || s.clock.Now().Sub(e.record.EndedAt) < reachFor
 }
 
 // reachingLocked returns the calls of a user that still go to further nodes.

@@ -97,7 +97,7 @@ func (s *Service) mute(ctx context.Context, c *command) error {
 		return err
 	}
 	trial := r.Clone()
-	if err := trial.Mute(c.User, c.Users, c.Keep, s.Now()); err != nil {
+	if err := trial.Mute(c.User, c.Users, c.Keep, s.clock.Now()); err != nil {
 		return refusalOf(err)
 	}
 	var identities []string

@@ -67,7 +67,7 @@ type Inbox struct {
 // Connect opens an inbox. It begins with the events that the device has not acknowledged. The error may be ErrSignedOut.
 func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, error) {
 	in, err := s.connect(ctx, who, device)
-	if err == nil && s.databaseState().Problem != "" { // Only its session then shows that the user can be rung.
+	if err == nil && s.db.status().Problem != "" { // Only its session then shows that the user can be rung.
 		ctx, cancel := context.WithTimeout(ctx, urgentTimeout)
 		defer cancel()
 		s.notices.Sync(ctx, []mesh.NodeID{s.home(who.User)}, 1)
@@ -116,7 +116,7 @@ func (s *Service) connect(ctx context.Context, who Who, device string) (*Inbox, 
 	case len(p.inboxes) >= maxInboxes:
 		return nil, errManyInboxes
 	}
-	in := &Inbox{s: s, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: s.Now(), heardAt: s.Now(), visitAt: s.Now().Add(visitInterval)}
+	in := &Inbox{s: s, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: s.clock.Now(), heardAt: s.clock.Now(), visitAt: s.clock.Now().Add(visitInterval)}
 	p.inboxes = append(p.inboxes, in)
 	s.metrics.inboxes.Inc()
 	var readUntil time.Time
@@ -196,9 +196,9 @@ func (s *Service) deliverLocked(p *person, e *entry, old *call.Record) {
 		before = old.Events(p.id)
 	}
 	// An old call may come from a node that was cut off. The time alone does not tell, because a clock that has jumped is corrected only later.
-	stale := old == nil && !s.records.Fresh(e.version) && s.Now().Sub(r.ChangedAt) > keepEnded
+	stale := old == nil && !s.records.Fresh(e.version) && s.clock.Now().Sub(r.ChangedAt) > keepEnded
 	for _, event := range s.events(p, &r.Call) {
-		if stale && (event.Type != call.Ring || r.Due(s.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
+		if stale && (event.Type != call.Ring || r.Due(s.clock.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
 			continue
 		}
 		for _, in := range p.inboxes {
@@ -282,7 +282,7 @@ func (in *Inbox) Err() error {
 func (in *Inbox) Heard() {
 	in.s.mu.Lock()
 	defer in.s.mu.Unlock()
-	if in.heardAt = in.s.Now(); in.heardAt.After(in.visitAt) && in.err == nil {
+	if in.heardAt = in.s.clock.Now(); in.heardAt.After(in.visitAt) && in.err == nil {
 		in.visitLocked()
 	}
 }
@@ -296,7 +296,7 @@ func (in *Inbox) Acknowledge(id string) bool {
 		return false
 	}
 	delete(in.unacked, id)
-	if in.heardAt = s.Now(); in.visitAt.Sub(in.heardAt) > time.Minute {
+	if in.heardAt = s.clock.Now(); in.visitAt.Sub(in.heardAt) > time.Minute {
 		in.visitAt = in.heardAt.Add(time.Minute)
 	}
 	s.shareReceiptLocked(receipt{Event: id, User: in.person.id, Device: in.device})
@@ -354,7 +354,7 @@ func (p *person) closeLostLocked() {
 
 // visitLocked queues for the database when the device was seen, and how far it has read.
 func (in *Inbox) visitLocked() {
-	v := store.Visit{User: in.person.id, Device: in.device, Seen: in.s.Now()}
+	v := store.Visit{User: in.person.id, Device: in.device, Seen: in.s.clock.Now()}
 	if in.caughtUp {
 		v.ReadUntil = in.heardAt.Add(-lateEvents)
 		unread := func(at time.Time) {

@@ -40,7 +40,7 @@ func (s *Service) declareLocked(p *person, withSettings bool) {
 		}
 	}
 	if len(homes) == 0 || len(p.homes) == 0 {
-		p.told, p.forgetAt = nil, s.Now().Add(keepPerson)
+		p.told, p.forgetAt = nil, s.clock.Now().Add(keepPerson)
 	} else if homes[0] != p.homes[0] {
 		p.told, s.settling[p] = nil, time.Now().Add(settleAfter)
 	}
@@ -74,7 +74,7 @@ func (s *Service) takeStandingLocked(peer mesh.NodeID, st *standing) {
 	st.Calls, st.Receipts = nil, nil
 	if p := s.people[st.ID]; p != nil {
 		if len(p.homes) > 0 && p.homes[0] == peer {
-			if p.told, p.forgetAt = st, s.Now().Add(keepPerson); st.Erased {
+			if p.told, p.forgetAt = st, s.clock.Now().Add(keepPerson); st.Erased {
 				s.eraseSettingsLocked(p)
 			}
 		}
@@ -144,8 +144,8 @@ func (s *Service) settleLocked(now time.Time) {
 
 // resync says again what a node needs to know, as a home and as a follower.
 func (s *Service) resync(peer mesh.NodeID) {
-	if s.isDefault() && !s.db.placement().placed() {
-		s.db.tellLastRelease(true, peer)
+	if s.isDefault() && !s.db.Placement().Placed() {
+		s.tellLastRelease(true, peer)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

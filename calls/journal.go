@@ -84,7 +84,7 @@ func (s *Service) writeJournal() {
 	defer tick.Stop()
 	for s.ctx.Err() == nil {
 		wake := s.journal.wake
-		if s.databaseState().Problem != "" {
+		if s.db.status().Problem != "" {
 			wake = nil
 		}
 		select {
@@ -109,7 +109,7 @@ func (s *Service) flushSoonLocked() {
 		for s.flush(s.ctx, false) {
 		}
 		pause := s.stretch(flushPause, probePause)
-		if s.databaseState().Problem != "" { // A database that is too slow for rings may still take the journal.
+		if s.db.status().Problem != "" { // A database that is too slow for rings may still take the journal.
 			pause = probePause
 		}
 		wait.For(s.ctx, pause)
@@ -165,7 +165,7 @@ func deleteIfEqual[K, V comparable](m map[K]V, key K, written V) {
 func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch, rows, young := new(store.Journal), 0, s.Now().Add(-liveAfter)
+	batch, rows, young := new(store.Journal), 0, s.clock.Now().Add(-liveAfter)
 	for id := range s.journal.calls {
 		switch e := s.calls[id]; {
 		case e == nil || !e.storedAt.IsZero():
@@ -199,7 +199,7 @@ func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
 // reviewStoredLocked writes the calls in memory again if the database that has taken them turns out not to be the mesh's.
 func (s *Service) reviewStoredLocked() {
 	before := s.storedIn
-	if s.storedIn = s.db.placement().origin(); before == 0 || before == s.storedIn {
+	if s.storedIn = s.db.Placement().Origin(); before == 0 || before == s.storedIn {
 		return
 	}
 	for id, e := range s.calls {
@@ -227,7 +227,7 @@ func (s *Service) adoptUnstoredLocked(now time.Time) {
 // expire deletes what is older than its project keeps it: on the node with the SQLite file, or on the first node by name.
 func (s *Service) expire() {
 	for pause := time.Minute; wait.For(s.ctx, pause); pause = expireInterval {
-		if !s.db.maintains() {
+		if !s.db.Maintains() {
 			continue
 		}
 		s.each((*Service).expireRows)
@@ -241,7 +241,7 @@ func (s *Service) expireRows() {
 		keep := s.root.deps.Projects.Current().Of(s.project).Settings.Keep
 		history, users = keep.History.Or(history), keep.Users.Or(users)
 	}
-	before := time.Now().Add(min(0, s.behind())) // another node's clock must not delete anything early
+	before := time.Now().Add(min(0, s.clock.Behind())) // another node's clock must not delete anything early
 	r := store.Retention{LinksBefore: before}
 	if history > 0 {
 		r.CallsBefore = before.Add(-history)

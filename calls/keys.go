@@ -86,8 +86,8 @@ func (s *Service) noteOutsidersLocked(e *entry, present []Participant) {
 			kinds = append(kinds, p.Outsider)
 		}
 	}
-	s.changeLocked(e, func(c *changing) { c.SetOutsiders(kinds, s.Now()) })
-	if s.Now().Before(e.room.unsureUntil) {
+	s.changeLocked(e, func(c *changing) { c.SetOutsiders(kinds, s.clock.Now()) })
+	if s.clock.Now().Before(e.room.unsureUntil) {
 		e.room.next = time.Time{}
 	}
 }
@@ -96,7 +96,7 @@ func (s *Service) noteOutsidersLocked(e *entry, present []Participant) {
 // that comes before the key is lost, and the picture then takes much longer. early says that the device has an early key.
 func (s *Service) admitDeviceLocked(e *entry, i *call.Invitation, early bool) {
 	room, identity := e.record.Room, i.Identity
-	if until := i.DecidedAt.Add(keyWait); !early && e.record.AwaitsKey() && s.Now().Before(until) {
+	if until := i.DecidedAt.Add(keyWait); !early && e.record.AwaitsKey() && s.clock.Now().Before(until) {
 		if w := e.watch(); until.Before(w.next) {
 			w.next = until
 		}

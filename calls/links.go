@@ -119,7 +119,7 @@ func (t LinkTerms) link(of mesh.Project, owner string, now time.Time) (l *store.
 
 // CreateLink makes a link to the meetings of a user, or into a call that the user hosts.
 func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.Link, error) {
-	l, err := t.link(s.project, who.User, s.Now())
+	l, err := t.link(s.project, who.User, s.clock.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (s *Service) mayAddLink(ctx context.Context, l *store.Link) error {
 		return err
 	}
 	trial := c.Clone()
-	if err := trial.AddLink(l.User, l.ID, l.Title, s.Now()); err != nil && !errors.Is(err, call.ErrManyLinks) { // The request may be a repeated one.
+	if err := trial.AddLink(l.User, l.ID, l.Title, s.clock.Now()); err != nil && !errors.Is(err, call.ErrManyLinks) { // The request may be a repeated one.
 		return refusalOf(err)
 	}
 	return nil

@@ -277,7 +277,7 @@ func (s *Service) newMeetingID(first string) (string, error) {
 func (s *Service) startMeeting(l *store.Link, by *command) *call.Record {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := &call.Record{Call: call.StartMeeting(l.Started, string(s.deps.Region), l.Title, *by.Visitor, s.Now()), Node: string(s.self)}
+	r := &call.Record{Call: call.StartMeeting(l.Started, string(s.deps.Region), l.Title, *by.Visitor, s.clock.Now()), Node: string(s.self)}
 	r.Remember(by.Request)
 	e := s.entry(r.ID)
 	e.starting = true

@@ -1,18 +1,13 @@
 package calls
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // This file has the messages between nodes, besides the records of calls. They are JSON: fields may be added, but not changed.
@@ -26,8 +21,8 @@ var limits = cluster.Limits{RequestBytes: 32 << 20, AnswerBytes: 32 << 20, Paral
 
 // notice tells a node what has changed.
 type notice struct {
-	placement      // only from and to nodes of release fc90cf29
-	Compare   bool `json:"compare,omitempty"` // The sender wants the placement that the receiver knows.
+	db.Placement      // only from and to nodes of release fc90cf29
+	Compare      bool `json:"compare,omitempty"` // The sender wants the placement that the receiver knows.
 
 	Users    []*user.User `json:"users,omitempty"`
 	Moved    *user.User   `json:"moved,omitempty"` // The sender takes the receiver for a new home of this user.
@@ -43,13 +38,10 @@ type notice struct {
 
 // request asks a node for one thing.
 type request struct {
-	Command  *command       `json:"command,omitempty"`
-	Database *store.Request `json:"database,omitempty"`
-	Known    placement      `json:"known,omitzero"`    // With Database: the receiver may have lost its disk, and be in a Raft group of its own.
-	WaitMs   int64          `json:"wait_ms,omitempty"` // It is how long the asker waits for the database, or 0 if it does not say.
-	Erase    string         `json:"erase,omitempty"`   // It is a user.
-	Logged   *logQuery      `json:"logged,omitempty"`
-	Refusal  *roomNews      `json:"refusal,omitempty"` // Release fc90cf29 ignores it.
+	Command *command  `json:"command,omitempty"`
+	Erase   string    `json:"erase,omitempty"` // It is a user.
+	Logged  *logQuery `json:"logged,omitempty"`
+	Refusal *roomNews `json:"refusal,omitempty"` // Release fc90cf29 ignores it.
 
 	// The others are for the home of a user.
 	Query    *query     `json:"query,omitempty"`
@@ -58,28 +50,25 @@ type request struct {
 	Crossing *crossing  `json:"crossing,omitempty"`
 }
 
-// answer answers a request. An empty request gets the keeper of the database.
+// answer answers a request. An empty request gets the placement of the database.
 type answer struct {
-	Decision   decision        `json:"decision,omitzero"`
-	Database   *store.Response `json:"database,omitempty"`
-	AuditLines int             `json:"audit_lines,omitempty"`
-	Recordings []string        `json:"recordings,omitempty"`
-	Webhooks   int             `json:"webhooks,omitempty"` // It counts the waiting events that name an erased user.
-	Standings  []*standing     `json:"standings,omitempty"`
-	Taken      bool            `json:"taken,omitempty"`    // Another node has reserved the key.
-	Crossed    string          `json:"crossed,omitempty"`  // It is the ID of the call in the other direction.
-	Unlogged   bool            `json:"unlogged,omitempty"` // Release fc90cf29, which has no log, never sets it.
-	Problem    string          `json:"problem,omitempty"`
+	Decision   decision    `json:"decision,omitzero"`
+	AuditLines int         `json:"audit_lines,omitempty"`
+	Recordings []string    `json:"recordings,omitempty"`
+	Webhooks   int         `json:"webhooks,omitempty"` // It counts the waiting events that name an erased user.
+	Standings  []*standing `json:"standings,omitempty"`
+	Taken      bool        `json:"taken,omitempty"`    // Another node has reserved the key.
+	Crossed    string      `json:"crossed,omitempty"`  // It is the ID of the call in the other direction.
+	Unlogged   bool        `json:"unlogged,omitempty"` // Release fc90cf29, which has no log, never sets it.
+	Problem    string      `json:"problem,omitempty"`
 
-	placement
+	db.Placement
 }
 
-// join adds the services of calls to the cluster. The database and the timelines in it have their own, so that a long answer delays no ring.
+// join adds the service of calls to the cluster.
 func (s *Service) join() {
 	s.service = s.cluster.Service("calls", limits)
 	s.addMethods()
-	s.askingDatabase = cluster.NewMethod(s.cluster.Service("calls.database", limits), "ask", 2*openTimeout, s.answer)
-	s.askingSessions = cluster.NewMethod(s.cluster.Service("calls.sessions", limits), "ask", 2*openTimeout, s.answer)
 	s.cluster.Subscribe(s.noteChange)
 }
 
@@ -90,7 +79,7 @@ func (s *Service) addMethods() {
 		Messages: maxPeoplePerNode, Bytes: 512 << 20, Gather: 10 * time.Millisecond, Resync: s.resync, Lost: s.lost,
 		Receive: func(_ context.Context, peer mesh.NodeID, n *notice) { s.takeNotice(peer, n) },
 	})
-	s.asking = cluster.NewMethod(s.service, "ask", 2*openTimeout, s.answer)
+	s.asking = cluster.NewMethod(s.service, "ask", 2*db.OpenTimeout, s.answer)
 }
 
 // sendLocked sends a notice to another node, after those that were gathered for it.
@@ -137,8 +126,8 @@ func (s *Service) sendGathered() {
 }
 
 func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
-	if s.db.learnFrom(n.placement); n.Compare {
-		s.db.tellLastRelease(false, peer)
+	if s.db.LearnFrom(n.Placement); n.Compare {
+		s.root.tellLastRelease(false, peer)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,49 +162,7 @@ func (s *Service) takeNotice(peer mesh.NodeID, n *notice) {
 
 // ask sends a request to a node, which may be this one.
 func (s *Service) ask(ctx context.Context, node mesh.NodeID, r *request) (*answer, error) {
-	switch {
-	case r.Database != nil && (r.Database.Sessions != nil || r.Database.Usage != nil):
-		return s.askingSessions.Call(ctx, node, r)
-	case r.Database != nil:
-		return s.askingDatabase.Call(ctx, node, r)
-	}
 	return s.asking.Call(ctx, node, r)
-}
-
-// askAll sends a request to every other member, and calls f with each answer. It fails if a node that is not gone has not answered. It is for what
-// happens once in the life of a database.
-func (s *Service) askAll(ctx context.Context, r *request, f func(*answer)) error {
-	members := s.members()
-	errs := make([]error, len(members))
-	var wg sync.WaitGroup
-	for i, node := range members {
-		wg.Go(func() {
-			defer s.cluster.Watch(node)()
-			for node != s.self && !s.cluster.Gone(node) {
-				a, err := s.ask(ctx, node, r)
-				if err == nil {
-					f(a)
-					return
-				}
-				if !wait.For(ctx, decideRetry) {
-					errs[i] = err
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-// members returns the nodes of the mesh, sorted, with this one and those that do not answer.
-func (s *Service) members() []mesh.NodeID {
-	nodes := []mesh.NodeID{s.self}
-	for _, m := range s.cluster.Members() {
-		nodes = append(nodes, m.ID)
-	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
 }
 
 func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*answer, error) {
@@ -226,13 +173,6 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 		if a.Decision, _ = s.execute(*r.Command); r.Command.Verb == erase && a.Decision.Record != nil {
 			s.awaitHolders(ctx, r.Command.Call)
 		}
-	case r.Database != nil:
-		// Requests that nobody waits for any more would pile up before a locked file, and keep the others out.
-		ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(r.WaitMs)*time.Millisecond, openTimeout))
-		defer cancel()
-		s.db.learn(r.Known)
-		a.Database, err = s.db.serve(ctx, r.Database)
-		a.placement = s.db.placement()
 	case r.Erase != "":
 		*a, err = s.forget(ctx, r.Erase)
 	case r.Logged != nil:
@@ -250,7 +190,7 @@ func (s *Service) answer(ctx context.Context, peer mesh.NodeID, r *request) (*an
 	case r.Crossing != nil:
 		a.Crossed = s.answerCrossing(r.Crossing)
 	default:
-		a.placement = s.db.placement()
+		a.Placement = s.db.Placement()
 	}
 	if err != nil {
 		a.Problem = err.Error()

@@ -54,8 +54,8 @@ func FuzzMessages(f *testing.F) {
 			s.takeNotice("b", &m.notice)
 			_, _ = s.answer(s.ctx, "b", &m.request)
 			s.move()
-			s.tick(s.Now())
-			s.sweep(s.Now())
+			s.tick(s.clock.Now())
+			s.sweep(s.clock.Now())
 		}
 	})
 }

@@ -74,7 +74,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 	kept("calls", func(of *Service) int { return len(of.calls) })
 	kept("users", func(of *Service) int { return len(of.people) })
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "How far this node's clock is behind that of the other nodes; negative if it is ahead. Calls correct their times by it.")),
-		func() float64 { return s.behind().Seconds() })
+		func() float64 { return s.clock.Behind().Seconds() })
 	for _, verb := range MeetingVerbs {
 		m.actions.WithLabelValues(string(verb))
 	}

@@ -57,7 +57,7 @@ type session struct {
 func (s *Service) admitLocked(from mesh.NodeID, id string) *person {
 	p := s.people[id]
 	if p == nil && (from == s.self || s.named[from] < maxPeoplePerNode) {
-		p = &person{id: id, key: s.keyOf(id), from: from, placed: s.homes(id), forgetAt: s.Now().Add(keepPerson)}
+		p = &person{id: id, key: s.keyOf(id), from: from, placed: s.homes(id), forgetAt: s.clock.Now().Add(keepPerson)}
 		s.people[id] = p
 		s.named[from]++
 	}
@@ -129,10 +129,10 @@ func (s *Service) setSessionLocked(p *person, x session) {
 	if n := slices.IndexFunc(p.sessions, func(o session) bool { return o.Node == x.Node }); n >= 0 {
 		was = p.sessions[n]
 	}
-	if p.forgetAt = s.Now().Add(keepPerson); slices.Equal(x.Devices, was.Devices) && x.Attentive == was.Attentive || len(x.Devices) > maxInboxes {
+	if p.forgetAt = s.clock.Now().Add(keepPerson); slices.Equal(x.Devices, was.Devices) && x.Attentive == was.Attentive || len(x.Devices) > maxInboxes {
 		return
 	}
-	p.sessions, p.lastSeen = replaceSession(p.sessions, x), s.Now()
+	p.sessions, p.lastSeen = replaceSession(p.sessions, x), s.clock.Now()
 	s.showPresenceLocked(p)
 	s.reportLocked(p)
 }
@@ -164,7 +164,7 @@ func (s *Service) takeUserLocked(from mesh.NodeID, u *user.User) {
 		p.tell(Message{Presence: new(s.standingLocked(p.id).presence())})
 	}
 	if old == nil || u.Version != old.Version {
-		p.forgetAt = s.Now().Add(keepPerson)
+		p.forgetAt = s.clock.Now().Add(keepPerson)
 		s.reportLocked(p)
 	}
 }

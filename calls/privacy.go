@@ -70,7 +70,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	receipt := &Erasure{ID: mesh.NewID("ER_"), User: id, Recordings: []string{}, Nodes: []mesh.NodeID{}, Unreached: []mesh.NodeID{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, node := range s.members() {
+	for _, node := range s.cluster.MemberIDs() {
 		wg.Go(func() {
 			a, err := s.forgetOn(ctx, node, id)
 			mu.Lock()
@@ -94,7 +94,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	if err := s.commitErasure(ctx, id, found); err != nil {
 		return nil, err
 	}
-	receipt.At, receipt.Erased = s.Now(), *found.Erased
+	receipt.At, receipt.Erased = s.clock.Now(), *found.Erased
 	return receipt, nil
 }
 
@@ -136,7 +136,7 @@ func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 // is new lacks them.
 func (s *Service) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
 	var asking []func()
-	for _, node := range s.members() {
+	for _, node := range s.cluster.MemberIDs() {
 		asking = append(asking, func() {
 			for _, st := range s.askHome(ctx, node, query{Live: true}, []string{id}) {
 				if st != nil {

@@ -99,7 +99,7 @@ func (s *Service) newProject(id mesh.Project) *Service {
 	deps := s.deps.Of(id)
 	of := newService(s.ctx, s.cfg, deps, s.cluster, s.log.With("project", id.String()))
 	of.project, of.root, of.family, of.metrics = id, s, s.family, s.metrics
-	of.db = projectDatabase{s.db.database, of}
+	of.db, of.clock = projectDatabase{s.db.database, of}, s.clock
 	// A project may have no API key, and anybody could derive a key for Web Push from an empty secret.
 	secret, spare := deps.Push.Secret, rand.Text()
 	deps.Push.Secret = func() string {
@@ -135,7 +135,7 @@ func (s *Service) configure(p *project.Project) {
 func (s *Service) putOutLocked() {
 	for _, e := range s.live {
 		if e.node() == s.self {
-			s.changeLocked(e, func(c *changing) { c.End(call.Failed, call.Suspended, s.Now()) })
+			s.changeLocked(e, func(c *changing) { c.End(call.Failed, call.Suspended, s.clock.Now()) })
 		}
 	}
 	for _, p := range s.people {
@@ -179,7 +179,7 @@ func (s *Service) DeleteProject(ctx context.Context, id mesh.Project) error {
 		return err
 	}
 	// A node that has not heard of the database has written nothing to it.
-	for !s.db.unplaced() {
+	for !s.db.Unplaced() {
 		if done, err := s.db.do(ctx, &store.Request{Project: id, DeleteProject: true}); err != nil || !done.More {
 			return err
 		}
@@ -214,7 +214,7 @@ func (d projectDatabase) try(ctx context.Context, r *store.Request) (*store.Resp
 }
 
 func (d projectDatabase) route(ctx context.Context, r *store.Request) (*store.Response, error) {
-	return d.send(ctx, r, d.database.route)
+	return d.send(ctx, r, d.router.Do)
 }
 
 // send counts a request as work of the service, so that none writes after the project's rows were deleted.

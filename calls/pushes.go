@@ -46,7 +46,7 @@ func (s *Service) pushLocked(e *entry) {
 			former.cancel()
 			job.rung = former.rung
 		}
-		if e.node() != s.self || event.Type != call.Ring && s.Now().Sub(event.At) > afterRingWait {
+		if e.node() != s.self || event.Type != call.Ring && s.clock.Now().Sub(event.At) > afterRingWait {
 			continue
 		}
 		if s.pushes >= maxPushes {
@@ -74,14 +74,14 @@ func (s *Service) startPushLocked(e *entry, i *call.Invitation, job, former *pus
 	}
 	until := i.RingsUntil
 	if m.Type != call.Ring {
-		until = s.Now().Add(afterRingWait)
+		until = s.clock.Now().Add(afterRingWait)
 		m.Expires = until.Add(s.cfg.RingFor)
 	}
 	if m.Type == call.Miss {
-		m.Expires = s.Now().Add(missedLasts)
+		m.Expires = s.clock.Now().Add(missedLasts)
 	}
-	m.ClockBehind = s.behind()
-	ctx, cancel := context.WithTimeout(s.ctx, until.Sub(s.Now()))
+	m.ClockBehind = s.clock.Behind()
+	ctx, cancel := context.WithTimeout(s.ctx, until.Sub(s.clock.Now()))
 	job.cancel = cancel
 	if e.pushes == nil {
 		e.pushes = map[string]*pushJob{}

@@ -101,7 +101,7 @@ func (s *Service) changeStay(who attendee, from, until time.Time, change func(v 
 	}
 	i := e.record.Of(who.user)
 	inCall := func(t time.Time) time.Time {
-		t = later(t.Add(s.behind()).UTC().Truncate(time.Millisecond), later(e.record.AnsweredAt, i.DecidedAt))
+		t = later(t.Add(s.clock.Behind()).UTC().Truncate(time.Millisecond), later(e.record.AnsweredAt, i.DecidedAt))
 		if !i.LeftAt.IsZero() {
 			return earlier(t, i.LeftAt)
 		}

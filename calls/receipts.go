@@ -54,7 +54,7 @@ func (s *Service) gatherReceiptLocked(nodes []mesh.NodeID, r receipt) {
 
 func (s *Service) takeReceiptLocked(r receipt) {
 	if p := s.people[r.User]; p != nil && !r.Pushed && !slices.Contains(p.receipts, r) {
-		p.receipts, p.receiptsAt = append(p.receipts[max(0, len(p.receipts)+1-maxUserReceipts):], r), s.Now()
+		p.receipts, p.receiptsAt = append(p.receipts[max(0, len(p.receipts)+1-maxUserReceipts):], r), s.clock.Now()
 	}
 	e := s.callOfLocked(r)
 	if e == nil || len(e.receipts) >= maxReceipts || e.has(r) {

@@ -103,7 +103,7 @@ func (s *Service) changedLocked(_ mesh.NodeID, v, old *version) {
 	e.version, e.safe = v, withAll(e.safe, knownMilestones(&v.Call, v.Safe))
 	s.logLocked(v.ID)
 	if e.record == nil || !sameCall(&v.Record, e.record) {
-		s.applyLocked(e, &v.Record, s.Now())
+		s.applyLocked(e, &v.Record, s.clock.Now())
 	}
 	if old == nil { // The first version may have come by way of a third node.
 		if other := s.opposite(e.record); other != nil {
@@ -139,7 +139,7 @@ func (s *Service) amendLocked(e *entry, change func(*version)) {
 // noteStoredLocked notes that an ended call is in the database, or need not be.
 func (s *Service) noteStoredLocked(id string) {
 	if e := s.unstored[id]; e != nil {
-		s.markStored(e, s.Now())
+		s.markStored(e, s.clock.Now())
 		s.amendLocked(e, func(v *version) { v.Stored = true })
 	}
 }
@@ -205,8 +205,8 @@ func (s *Service) inheritLocked(v *version) {
 	case s.ctx.Err() != nil:
 	case v.State == call.Ended:
 		s.publishLocked(e, &call.Record{Call: e.record.Call, Node: string(s.self), Epoch: v.Epoch + 1})
-	case s.Now().Sub(v.ChangedAt) <= keepEnded:
-		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.Now()) })
+	case s.clock.Now().Sub(v.ChangedAt) <= keepEnded:
+		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.clock.Now()) })
 	default:
 		s.checkLocked(v.ID, func(ctx context.Context) { s.inheritUnlessEnded(ctx, e, v) })
 	}
@@ -225,7 +225,7 @@ func (s *Service) inheritUnlessEnded(ctx context.Context, e *entry, v *version) 
 		}
 		s.records.Put(end)
 	case s.records.Decider(v) == s.self:
-		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.Now()) })
+		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.clock.Now()) })
 	}
 }
 

@@ -96,7 +96,7 @@ func (s *Service) logLocked(id string) {
 
 // recoverLocked deals with the leftovers in the background. It needs the deny list for erased users, and a quorum to rule out that calls go on.
 func (s *Service) recoverLocked() {
-	if len(s.leftovers) == 0 || !s.db.raft.View().CaughtUp {
+	if len(s.leftovers) == 0 || !s.db.Raft().View().CaughtUp {
 		return
 	}
 	s.checkLocked("leftovers", func(ctx context.Context) {

@@ -140,14 +140,14 @@ func (s *Service) startedBefore(ctx context.Context, user string, id call.Reques
 	var taken bool
 	ask := func() { r, taken, err = s.executed(ctx, repeat{user, id, true}) }
 	together(ask, func() { // While the database is away, calls ring all the same.
-		q := store.Query{User: user, Key: id.Key(), Limit: keyedCalls, Since: s.Now().Add(-keepKeys)}
+		q := store.Query{User: user, Key: id.Key(), Limit: keyedCalls, Since: s.clock.Now().Add(-keepKeys)}
 		if found, err := s.db.try(ctx, &store.Request{Calls: &q}); err == nil {
 			stored = found.Calls
 		}
 	})
 	for until := time.Now().Add(decideTimeout); r == nil && err == nil; ask() {
 		for i := range stored {
-			if done, err := stored[i].Executed(id); s.Now().Sub(stored[i].StartedAt) < keepKeys && (done || err != nil) {
+			if done, err := stored[i].Executed(id); s.clock.Now().Sub(stored[i].StartedAt) < keepKeys && (done || err != nil) {
 				if err != nil {
 					return nil, refusalOf(err)
 				}

@@ -44,7 +44,7 @@ func (s *Service) restartPath() string { return filepath.Join(s.deps.Dir, restar
 // keepForRestart writes the calls that have not ended, if this node is the whole mesh. It is called after the service has stopped. A node without
 // a quorum may only be cut off from the others.
 func (s *Service) keepForRestart() {
-	if !s.cluster.Quorum() || len(s.members()) > 1 {
+	if !s.cluster.Quorum() || len(s.cluster.MemberIDs()) > 1 {
 		return
 	}
 	kept, count := keptCalls{Stopped: time.Now(), Projects: map[string][]keptCall{}}, 0

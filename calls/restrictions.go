@@ -46,12 +46,12 @@ func (s *Service) commitRestrictions(ctx context.Context, up *store.Update, out 
 
 // commitErasure tells the nodes that an erasure has not reached. out has the user as last stored, if there was one.
 func (s *Service) commitErasure(ctx context.Context, id string, out *store.Response) error {
-	k, now := s.keyOf(id), s.Now().UnixMilli()
+	k, now := s.keyOf(id), s.clock.Now().UnixMilli()
 	e := denylist.Entry{Version: now, Erased: now}
 	for i := range out.Users {
 		e.Version = max(e.Version, out.Users[i].Version+1)
 	}
-	if out.Unconfirmed || s.db.deny.change(ctx, k.Shard(), s.db.placement().origin(), func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
+	if out.Unconfirmed || s.db.deny.change(ctx, k.Shard(), s.db.Placement().Origin(), func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
 		return errNoQuorum
 	}
 	return nil
@@ -59,7 +59,7 @@ func (s *Service) commitErasure(ctx context.Context, id string, out *store.Respo
 
 // current returns a user's settings, or nil if they are outdated. u may be nil.
 func (s *Service) current(u *user.User) *user.User {
-	if u == nil || outdated(u, s.db.deny.view().entry(s.keyOf(u.ID)), s.db.placement().origin()) {
+	if u == nil || outdated(u, s.db.deny.view().entry(s.keyOf(u.ID)), s.db.Placement().Origin()) {
 		return nil
 	}
 	return u
@@ -72,7 +72,7 @@ func outdated(u *user.User, e denylist.Entry, origin int64) bool {
 
 // trusted is current for a cache. A node that has not caught up with Raft cannot tell what is outdated.
 func (s *Service) trusted(u *user.User) *user.User {
-	if !s.db.raft.View().CaughtUp {
+	if !s.db.Raft().View().CaughtUp {
 		return nil
 	}
 	return s.current(u)
@@ -101,7 +101,7 @@ func (s *Service) undisturbed(st *standing) bool {
 
 // reviewSettingsLocked drops the settings that have become outdated, and reads those of users who are still needed again.
 func (s *Service) reviewSettingsLocked() {
-	list, origin := s.db.deny.view(), s.db.placement().origin()
+	list, origin := s.db.deny.view(), s.db.Placement().Origin()
 	var reload []*standing
 	for _, p := range s.people {
 		e := list.entry(p.key)

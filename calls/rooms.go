@@ -145,10 +145,10 @@ func (s *Service) passRoomNewsLocked(n *roomNews) {
 			w.noteMedia(i.User)
 		}
 		if n.Early {
-			w.unsureUntil = s.Now().Add(reportTakes)
+			w.unsureUntil = s.clock.Now().Add(reportTakes)
 		}
 		w.next = time.Time{}
-		s.lookIfDueLocked(e, s.Now())
+		s.lookIfDueLocked(e, s.clock.Now())
 	}
 }
 
@@ -179,13 +179,13 @@ func (s *Service) arrangeRoomLocked(e *entry, old *call.Record) {
 		if was != nil && was.Identity != i.Identity {
 			delete(e.watch().users, was.Identity)
 		}
-		keyed := i.In() && old.AwaitsKey() && !r.AwaitsKey() && s.Now().Before(i.DecidedAt.Add(keyWait))
+		keyed := i.In() && old.AwaitsKey() && !r.AwaitsKey() && s.clock.Now().Before(i.DecidedAt.Add(keyWait))
 		if (came || keyed) && i.Identity != i.User {
 			s.admitDeviceLocked(e, &i, old.HasEarlyKey(i.User, i.PublicKey))
 		}
 	}
 	s.expelRemovedLocked(r, old)
-	e.watch().next = s.Now().Add(tickInterval) // removes the other devices, after the one that accepted was served
+	e.watch().next = s.clock.Now().Add(tickInterval) // removes the other devices, after the one that accepted was served
 }
 
 // lookIfDueLocked looks into the room of a call that this node decides. A call that rings is looked into only after news of its room.
@@ -234,7 +234,7 @@ func (s *Service) enforceLocked(e *entry, present []Participant) {
 
 // noteMissingLocked takes users out of the call who have been missing in its room for too long. Without a quorum this node may be the one that is cut off.
 func (s *Service) noteMissingLocked(e *entry, present []Participant) {
-	w, now, there := e.room, s.Now(), map[string]Participant{}
+	w, now, there := e.room, s.clock.Now(), map[string]Participant{}
 	for _, p := range present {
 		there[p.Identity], w.used = p, true
 	}
@@ -313,7 +313,7 @@ func (s *Service) outlivesCall(ctx context.Context, room, id string) bool {
 	var last *call.Record
 	if left != nil {
 		last = &left.Record
-	} else if !s.db.unplaced() {
+	} else if !s.db.Unplaced() {
 		if found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}}); err == nil && len(found.Calls) > 0 {
 			last = &found.Calls[0]
 		}

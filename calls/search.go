@@ -19,7 +19,7 @@ const (
 
 var (
 	errManySearches = &Refusal{http.StatusTooManyRequests, "too_many", "the user searches more than 60 times a minute", "wait a moment"}
-	errOldKeeper    = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release that cannot search", "upgrade that node"}
+	errOldHost      = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release that cannot search", "upgrade that node"}
 )
 
 // Search returns some of the people whom a user may find by the beginnings of words of their name.
@@ -38,7 +38,7 @@ func (s *Service) Search(ctx context.Context, asker, name string) (*store.Found,
 	if err != nil {
 		return nil, errNoDatabase
 	} else if found.Found == nil {
-		return nil, errOldKeeper
+		return nil, errOldHost
 	}
 	return found.Found, nil
 }

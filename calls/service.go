@@ -38,22 +38,20 @@ type Service struct {
 	credentials project.Push // guarded by family.mu; the pusher has them
 	webPushAt   atomic.Int64 // when a project's key for Web Push was last loaded, in Unix seconds; 0 if never
 
-	cluster        *cluster.Cluster
-	runCluster     func(context.Context)
-	service        *cluster.Service          // It is a part, unless the project is the default one.
-	records        *cluster.Records[version] // guarded by mu
-	notices        *cluster.Feed[notice]
-	asking         *cluster.Method[request, answer]
-	askingDatabase *cluster.Method[request, answer]
-	askingSessions *cluster.Method[request, answer]
-	moved          chan struct{} // It has an element after nodes have come or gone.
+	cluster                 *cluster.Cluster
+	runCluster, runDatabase func(context.Context)
+	service                 *cluster.Service          // It is a part, unless the project is the default one.
+	records                 *cluster.Records[version] // guarded by mu
+	notices                 *cluster.Feed[notice]
+	asking                  *cluster.Method[request, answer]
+	moved                   chan struct{} // It has an element after nodes have come or gone.
 
 	rings, requests, searches *ratelimit.Keyed[string] // by user
 	refusals                  *ratelimit.Keyed[string] // by call and identity
 
 	links *linkLimits
 
-	correction atomic.Int64 // of this machine's clock, as a time.Duration
+	clock *cluster.Clock
 
 	ctx  context.Context //nolint:containedctx // of background work; ends with Run
 	stop func()
@@ -106,9 +104,12 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s.root, s.pusher, s.runCluster = s, pusher, runCluster
 	s.family = newFamily(s)
 	s.metrics = newMetrics(reg, s)
-	s.db = projectDatabase{newDatabase(s), s}
+	s.clock = &cluster.Clock{Measure: deps.ClockBehind}
+	shared, runDatabase := databaseOf(&cfg, &deps, c, log)
+	s.db, s.runDatabase = projectDatabase{newDatabase(shared, s), s}, runDatabase
 	s.takeLeftovers()
 	s.join()
+	shared.UseLegacy(s)
 	s.takeKeptCalls(&s.family.kept)
 	deps.Projects.Watch(func(*project.Set) { s.followProjects() })
 	return s, nil
@@ -134,13 +135,13 @@ func newService(ctx context.Context, cfg Config, deps Deps, c *cluster.Cluster, 
 // that New has returned.
 func (s *Service) Run(ctx context.Context) error {
 	s.removeKeptCalls()
-	s.correctClock()
+	s.clock.Correct()
 	s.wg.Go(func() { s.runCluster(s.ctx) })
 	s.wg.Go(s.writeJournal)
 	s.wg.Go(s.expire)
 	s.wg.Go(s.closeRooms)
 	s.wg.Go(func() { s.writePending(s.ctx) })
-	s.wg.Go(func() { s.db.maintain(s.ctx) })
+	s.wg.Go(func() { s.runDatabase(s.ctx) })
 	s.wg.Go(func() { s.db.deny.maintain(s.ctx) })
 	s.wg.Go(s.keepWebPushKey)
 	tick, gather, sweep := time.NewTicker(tickInterval), time.NewTicker(gatherFor), time.NewTicker(sweepInterval)
@@ -150,15 +151,15 @@ func (s *Service) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-tick.C:
-			s.each(func(of *Service) { of.tick(s.Now()) })
+			s.each(func(of *Service) { of.tick(s.clock.Now()) })
 		case <-gather.C:
 			s.each((*Service).sendGathered)
 			gather.Reset(s.stretch(gatherFor, 3*gatherFor))
 		case <-s.moved:
 			s.each((*Service).move)
 		case <-sweep.C:
-			s.correctClock()
-			s.each(func(of *Service) { of.sweep(s.Now()) })
+			s.clock.Correct()
+			s.each(func(of *Service) { of.sweep(s.clock.Now()) })
 		case <-ctx.Done():
 			s.shutDown(context.WithoutCancel(ctx))
 			return nil
@@ -192,7 +193,6 @@ func (s *Service) shutDown(ctx context.Context) {
 		of.halt()
 	}
 	s.keepForRestart()
-	s.db.close()
 }
 
 // leave closes the inboxes, and gives the database and the other nodes what waits for them.
@@ -202,7 +202,7 @@ func (s *Service) leave(ctx context.Context) {
 		s.closeInboxesLocked(p, ErrStopping)
 	}
 	s.secureMilestonesLocked()
-	s.rateEndedLocked(s.Now().Add(rateWithin))
+	s.rateEndedLocked(s.clock.Now().Add(rateWithin))
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()

@@ -151,7 +151,7 @@ func (s *Service) create(who Who, r Request, request call.RequestID, known map[s
 	c, err := call.Start(call.Terms{
 		ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, Leg: r.Leg, PublicKey: r.PublicKey, To: to, Video: r.Video,
 		RingFor: s.cfg.RingFor,
-	}, s.Now())
+	}, s.clock.Now())
 	if err != nil {
 		return nil, refusalOf(err)
 	}
@@ -318,7 +318,7 @@ func (s *Service) actOnStored(ctx context.Context, c command, sure bool) (*call.
 		return nil, errNoCall
 	}
 	stored := ended(&found.Calls[0])
-	if err := c.applyOnce(stored, 0, 0, s.Now()); err != nil {
+	if err := c.applyOnce(stored, 0, 0, s.clock.Now()); err != nil {
 		return nil, refusalOf(err)
 	}
 	return stored, nil

@@ -51,7 +51,7 @@ func (s *Service) watchWaitingLocked(e *entry, now time.Time) {
 func (s *Service) sendAwayAbsent(e *entry, standings map[string]*standing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, seenAt := s.Now(), map[string]time.Time{}
+	now, seenAt := s.clock.Now(), map[string]time.Time{}
 	for user, st := range standings {
 		at, known := e.waiting.seenAt[user]
 		if !known || len(st.Sessions) > 0 || !s.cluster.Quorum() {

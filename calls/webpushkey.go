@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -18,13 +19,13 @@ const (
 // so that all nodes agree on it before there is a database. A mesh that has none does not create one for this.
 func (s *Service) keepWebPushKey() {
 	for pause := webPushKeyRetry; wait.For(s.ctx, pause); {
-		status := s.databaseState()
+		status := s.db.status()
 		if status.Problem != "" || s.cfg.Database == "" && status.Node == "" {
 			pause = webPushKeyRetry
 			continue
 		}
 		// An SQLite file has one writer at a time, so only its own node adds the key.
-		found, err := s.loadWebPushKey(databaseTimeout, s.cfg.Database != "" || status.Node == s.self)
+		found, err := s.loadWebPushKey(db.Timeout, s.cfg.Database != "" || status.Node == s.self)
 		if pause = min(2*pause, webPushKeyInterval); found {
 			pause = webPushKeyInterval
 		} else if err != nil && pause == webPushKeyInterval && s.ctx.Err() == nil {
@@ -39,7 +40,7 @@ func (s *Service) needWebPushKey(timeout time.Duration) {
 	if s.isDefault() {
 		return
 	}
-	if status := s.databaseState(); status.Problem != "" || s.cfg.Database == "" && status.Node == "" {
+	if status := s.db.status(); status.Problem != "" || s.cfg.Database == "" && status.Node == "" {
 		return
 	}
 	switch at, now := s.webPushAt.Load(), time.Now().Unix(); {
@@ -50,7 +51,7 @@ func (s *Service) needWebPushKey(timeout time.Duration) {
 	case time.Since(time.Unix(at, 0)) > webPushKeyInterval && s.webPushAt.CompareAndSwap(at, now):
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.spawnLocked(func() { _, _ = s.loadWebPushKey(databaseTimeout, true) })
+		s.spawnLocked(func() { _, _ = s.loadWebPushKey(db.Timeout, true) })
 	}
 }
 

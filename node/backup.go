@@ -22,8 +22,9 @@ func (c *Config) Stores() backup.Node {
 
 func (n *Node) buildBackups(prometheus.Registerer) error {
 	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
-		Cluster: n.cluster, Calls: n.calls, Absent: n.absentNodes, Rooms: n.openRooms, Reopen: n.reopenRoom,
-		Founded: ownership.Founded, UpdateRecord: records{n.ownership}.Update,
+		Cluster: n.cluster, Database: n.db, Absent: n.absentNodes, Rooms: n.openRooms, Reopen: n.reopenRoom,
+		UnstoredCalls: func() int { return n.calls.Database().Waiting },
+		Founded:       ownership.Founded, UpdateRecord: records{n.ownership}.Update,
 		Record: func(key string) string { return n.ownership.Record(key).Data },
 		Mesh: func() string {
 			if s := n.ownership.Status(); s.Ready && n.ownership.CaughtUp() {

@@ -3,9 +3,7 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/geo"
-	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -24,25 +21,14 @@ import (
 	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
 // reasonClientInitiated is LiveKit's DisconnectReason of a client that said it leaves.
 const reasonClientInitiated = 1
 
-func (c *Config) callsDir() string { return filepath.Join(c.DataDir, "calls") }
-
-// NewCallsDatabase creates an empty calls database in place of a missing one. The node may be running.
-func (c *Config) NewCallsDatabase(ctx context.Context) error {
-	if c.Calls.Database == "" && disk.ForeignToRoot(c.DataDir) {
-		return fmt.Errorf("the node could not read a file of root: run this as the owner of %s, for example with 'runuser -u meridian --'", c.DataDir)
-	}
-	return calls.NewDatabase(ctx, c.Calls, c.ID, c.callsDir())
-}
-
 func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 	deps := n.callsDeps(mesh.DefaultProject)
-	deps.Raft, deps.OwnedRooms = &callRaft{group: n.ownership, members: n.gossip.Members}, n.ownedRoomNames
+	deps.Database, deps.OwnedRooms = n.db, n.ownedRoomNames
 	deps.Voters = func() int { return len(n.ownership.Status().Voters) }
 	n.calls, err = calls.New(n.cfg.Calls, deps, n.log, reg)
 	n.observers.Add(n.observeCalls)
@@ -63,7 +49,7 @@ func (n *Node) ownedRoomNames() (names []mesh.RoomName) {
 func (n *Node) callsDeps(id mesh.Project) calls.Deps {
 	return calls.Deps{
 		Cluster: n.cluster, Rooms: callRooms{n.directory, id}, Region: n.cfg.Region, Dir: n.cfg.callsDir(), Projects: n.projects, Of: n.callsDeps,
-		Joined: func() bool { return n.ready.Load() || n.ownership.Status().Ready },
+		Joined: n.joinedMesh,
 		Push: push.Deps{URL: n.clientURL(), Secret: func() string {
 			_, secret := n.apiKeys().SignerFor(id, "")
 			return secret
@@ -77,7 +63,7 @@ func (n *Node) callsDeps(id mesh.Project) calls.Deps {
 		},
 		Pushed:          n.countPush,
 		Webhooks:        n.webhooksOfCalls(id),
-		ClockBehind:     func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
+		ClockBehind:     n.clockBehind,
 		EraseAudit:      func(ctx context.Context, user string) (int, error) { return n.audit.Erase(ctx, id, user) },
 		EraseRecordings: func(ctx context.Context, user string) ([]string, error) { return n.recordings.EraseIn(ctx, id, user) },
 		EraseSessions:   func(ctx context.Context, person string) error { return n.sessions.Erase(ctx, id, person) },

@@ -79,7 +79,7 @@ func (n *Node) startDrain(within time.Duration) {
 // unmovedData describes the data of which this node has the only copy. It is empty if there is none.
 func (n *Node) unmovedData() string {
 	var what []string
-	if _, err := os.Stat(filepath.Join(n.cfg.callsDir(), "calls.db")); err == nil && n.calls.Database().Node == n.cfg.ID {
+	if _, err := os.Stat(filepath.Join(n.cfg.callsDir(), "calls.db")); err == nil && n.db.Host() == n.cfg.ID {
 		what = append(what, "the calls database (in "+n.cfg.callsDir()+"; without this node, only connected devices ring)")
 	}
 	if files, _ := os.ReadDir(n.cfg.RecordingsFolder()); len(files) > 0 { // there is no folder before the first recording
@@ -148,7 +148,7 @@ func (n *Node) stopLast(began time.Time) {
 	hasClients := func(m mesh.NodeInfo) bool {
 		return m.ID != n.cfg.ID && m.Load.Participants > 0 && n.cluster.Alive(m.ID)
 	}
-	if n.calls.SessionsNode() != n.cfg.ID || !slices.ContainsFunc(n.gossip.Members(), hasClients) {
+	if n.db.TimelinesNode() != n.cfg.ID || !slices.ContainsFunc(n.gossip.Members(), hasClients) {
 		return
 	}
 	time.Sleep(noticeTime - time.Since(began))

@@ -14,12 +14,12 @@ import (
 	"github.com/meridian-sfu/meridian/node/internal/meter"
 )
 
-// This file connects the meter to the parts that count, to the database of calls and to the API.
+// This file connects the meter to the parts that count, to the database and to the API.
 
 func (n *Node) buildMeter(reg prometheus.Registerer) error {
 	n.meter = meter.New(meter.Deps{
 		Cluster: n.cluster, Projects: n.projects, Region: n.cfg.Region, File: filepath.Join(n.cfg.DataDir, "meter.json"),
-		Read: n.readTallies, Database: n.calls.Usage, HasDatabase: n.calls.HasDatabase,
+		Read: n.readTallies, Database: n.db.Usage, HasDatabase: func() bool { return !n.db.Unplaced() },
 	}, n.log, reg)
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/overload"
@@ -100,6 +101,7 @@ type Node struct {
 	survey   *survey.Survey
 	backups  *backup.Service
 	agents   *agents.Agents
+	db       *db.DB
 	calls    *calls.Service
 	sessions *journal.Journal
 	signal   *signal.Server
@@ -170,7 +172,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
 	}
-	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers} {
+	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers} {
 		if err := build(reg); err != nil {
 			n.unbind()
 			return nil, err
@@ -268,8 +270,9 @@ func (n *Node) Run(ctx context.Context) error {
 		{"failures", n.reportFailures},
 		{"recordings", n.recordings.Run},
 		{"turn", n.turn.Run},
+		{"database", n.db.Run}, // It stops after its users.
 		{"calls", n.calls.Run},
-		{"sessions", n.sessions.Run}, // It stops while calls still reaches the database.
+		{"sessions", n.sessions.Run},
 		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
 		{"meter", n.meter.Run},       // So does this.
 		{"backups", n.backups.Run},

@@ -15,10 +15,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
 	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
-// This file connects the timelines of sessions to the database of calls and to a collector.
+// This file connects the timelines of sessions to the database and to a collector.
 
 func (c *Config) validateSessions() error {
 	err := c.Sessions.Validate()
@@ -30,11 +29,9 @@ func (c *Config) validateSessions() error {
 
 func (n *Node) buildSessions(reg prometheus.Registerer) error {
 	deps := journal.Deps{
-		Database: func(ctx context.Context, r *session.Request) (*session.Response, error) {
-			return n.calls.Sessions(ctx, r)
-		},
+		Database: n.db.Timelines,
 		Projects: n.projects, Pin: n.pinOf, Inside: n.storesInside, Expires: n.expiresSessions,
-		ClockBehind: func() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) },
+		ClockBehind: n.clockBehind,
 	}
 	if to := n.cfg.Sessions.URL; to != "" {
 		logs, err := trace.NewLogs(to, n.cfg.collectorClient(), n.cfg.ID, n.cfg.Region, n.cfg.Version)
@@ -65,7 +62,7 @@ func (n *Node) askSessions(ctx context.Context, r *session.Request) (*session.Re
 		r = new(*r)
 		r.StaleBefore = time.Now().Add(-storedWithin)
 	}
-	found, err := n.calls.Sessions(ctx, r)
+	found, err := n.db.Timelines(ctx, r)
 	if err == nil {
 		n.markAbandoned(found.Parts)
 	}
@@ -113,15 +110,15 @@ func (n *Node) noteRefusal(req *signal.JoinRequest, err error) error {
 
 // storesInside is journal.Deps.Inside.
 func (n *Node) storesInside(pin mesh.Pin) (bool, error) {
-	switch keeper := n.calls.SessionsNode(); {
-	case keeper == "":
+	switch host := n.db.TimelinesNode(); {
+	case host == "":
 		return pin.Allows(n.cfg.Sessions.DatabaseRegion), nil
-	case n.cluster.Inside(pin, keeper):
+	case n.cluster.Inside(pin, host):
 		return true, nil
-	case n.cluster.Outside(pin, keeper):
+	case n.cluster.Outside(pin, host):
 		return false, nil
 	default:
-		return false, fmt.Errorf("node %s keeps the database, and is not in the mesh", keeper)
+		return false, fmt.Errorf("node %s keeps the database, and is not in the mesh", host)
 	}
 }
 
@@ -135,16 +132,16 @@ func (n *Node) sessionsNotStored(s *project.Settings) string {
 		return ""
 	}
 	hint := "if it is inside, name its region in sessions.database_region"
-	if keeper := n.calls.SessionsNode(); keeper != "" {
-		hint = fmt.Sprintf("add the region of node %s, which keeps it", keeper)
+	if host := n.db.TimelinesNode(); host != "" {
+		hint = fmt.Sprintf("add the region of node %s, which keeps it", host)
 	}
 	return "the project's timelines are not stored, because the database is outside the regions to which it is pinned: " + hint
 }
 
 // expiresSessions is journal.Deps.Expires. It chooses the node with the SQLite file, or any one with PostgreSQL.
 func (n *Node) expiresSessions() bool {
-	if keeper := n.calls.SessionsNode(); keeper != "" {
-		return keeper == n.cfg.ID
+	if host := n.db.TimelinesNode(); host != "" {
+		return host == n.cfg.ID
 	}
 	return n.cluster.Homes("sessions", 1)[0] == n.cfg.ID
 }

@@ -141,7 +141,7 @@ func TestProjectGetsWhatItWouldGetAlone(t *testing.T) {
 
 // A new table fails this test until it has the column project, life fills it, and DeleteProject empties it.
 func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
-	tables, err := sqldb.TableNames(t.Context())
+	tables, err := sqldb.Columns(t.Context())
 	require.NoError(t, err)
 	engines(t, func(t *testing.T, d db) {
 		for _, project := range []mesh.Project{mesh.DefaultProject, "a-0"} {
@@ -149,12 +149,12 @@ func TestDeletionLeavesNoRowAndTakesNoOther(t *testing.T) {
 		}
 		others, doomed := d.dumped(), d.in("a")
 		doomed.fillEveryTable()
-		for _, table := range tables {
+		for table, columns := range tables {
 			switch {
 			case table == "session_blocks": // A block belongs to the project of its leg.
 			case strings.HasPrefix(table, "usage"): // It outlives its project.
 			default:
-				require.Contains(t, table.Columns, "project", table)
+				require.Contains(t, columns, "project", table)
 				require.Positive(t, d.rows(table+` WHERE project = 'a'`), table)
 				require.Equal(t, d.rows(table), 3*d.rows(table+` WHERE project = 'a'`), table)
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
@@ -154,18 +155,23 @@ func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node
 	for _, f := range before {
 		f(n)
 	}
+	log := slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id)
+	joined := func() bool { return true }
+	behind := func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) }
+	database := db.New(db.Config{Postgres: m.cfg.Database, Node: m.cfg.DatabaseNode, Dir: dir}, db.Deps{
+		Cluster: n.process.Cluster, Raft: &raftOf{node: n, view: new(db.RaftView)}, Joined: joined, ClockBehind: behind, Dial: m.dial,
+	}, log)
 	var err error
 	n.Service, err = calls.New(m.cfg, n.withProjects(calls.Deps{
-		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, DialDatabase: m.dial,
+		Cluster: n.process.Cluster, Rooms: &m.rooms, Region: mesh.Region(id), Dir: dir, Database: database,
 		Webhooks:    hooksOf{n},
-		Raft:        &raftOf{node: n, view: new(calls.RaftView)},
 		Voters:      func() int { return int(m.raft.voters.Load()) },
 		OwnedRooms:  n.ownedRooms,
-		ClockBehind: func() time.Duration { return time.Duration(m.behind.Load() + n.jumped.Load()) },
+		ClockBehind: behind,
 		RoomKnown:   func(room string) bool { return len(m.rooms.in(room)) > 0 },
-		Joined:      func() bool { return true },
+		Joined:      joined,
 		Push:        push.Deps{Secret: m.pushSecret, URL: "wss://example.org", Dial: testbubble.NewHost(m.t).DialContext},
-	}), slog.New(slog.NewTextHandler(m.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", id), n.process.Metrics)
+	}), log, n.process.Metrics)
 	require.NoError(m.t, err)
 	n.server = testbubble.Serve(m.t, api.New(auth.Config{}, api.Deps{
 		Calls: n.Service, Projects: n.projects, Admit: n.admit, Keys: n.keys, Metrics: n.metrics, Audit: m.audit,
@@ -180,7 +186,12 @@ func (m *cluster) start(id mesh.NodeID, dir string, before ...func(*node)) *node
 	n.process.Start()
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = n.Run(ctx) })
+	inUse, release := context.WithCancel(context.Background())
+	wg.Go(func() { _ = database.Run(inUse) })
+	wg.Go(func() {
+		defer release()
+		_ = n.Run(ctx)
+	})
 	n.stop = sync.OnceFunc(func() {
 		cancel()
 		wg.Wait()

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/internal/db"
 )
 
 // raft stands for a Raft group that takes no time. Package test of the module runs calls on the real one.
@@ -15,12 +15,12 @@ type raft struct {
 	voters atomic.Int32 // Unless it is set, one node that is cut off can stand for a whole part of a split mesh.
 
 	mu   sync.Mutex
-	view *calls.RaftView // nil while it has no records
+	view *db.RaftView // nil while it has no records
 }
 
-func (r *raft) latestLocked() *calls.RaftView {
+func (r *raft) latestLocked() *db.RaftView {
 	if r.view == nil {
-		r.view = &calls.RaftView{Records: map[string]calls.RaftRecord{}, CaughtUp: true}
+		r.view = &db.RaftView{Records: map[string]db.RaftRecord{}, CaughtUp: true}
 	}
 	return r.view
 }
@@ -37,7 +37,7 @@ type raftOf struct {
 	node *node
 
 	mu   sync.Mutex
-	view *calls.RaftView
+	view *db.RaftView
 }
 
 func (r *raftOf) group() *raft {
@@ -49,7 +49,7 @@ func (r *raftOf) group() *raft {
 
 func (r *raftOf) Mixed() bool { return r.group().mixed.Load() }
 
-func (r *raftOf) View() *calls.RaftView {
+func (r *raftOf) View() *db.RaftView {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if g := r.group(); !r.node.process.NoQuorum.Load() {
@@ -60,7 +60,7 @@ func (r *raftOf) View() *calls.RaftView {
 	return r.view
 }
 
-func (r *raftOf) Put(ctx context.Context, key string, record calls.RaftRecord) (bool, error) {
+func (r *raftOf) Put(ctx context.Context, key string, record db.RaftRecord) (bool, error) {
 	if r.node.process.NoQuorum.Load() {
 		<-ctx.Done()
 		return false, ctx.Err()
@@ -71,7 +71,7 @@ func (r *raftOf) Put(ctx context.Context, key string, record calls.RaftRecord) (
 	if old := g.latestLocked().Records[key]; old.Version >= record.Version {
 		return old == record, nil
 	}
-	g.view = &calls.RaftView{Records: maps.Clone(g.view.Records), CaughtUp: true}
+	g.view = &db.RaftView{Records: maps.Clone(g.view.Records), CaughtUp: true}
 	g.view.Records[key] = record
 	return true, nil
 }

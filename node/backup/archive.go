@@ -20,7 +20,7 @@ import (
 // An archive is a tar file with regular files only:
 //
 //	meridian-backup.json       the Header; always first
-//	calls/000001.jsonl …       a dump of package calls/store, in pieces, because tar needs a size before the content
+//	calls/000001.jsonl …       a dump of package sqldb, in pieces, because tar needs a size before the content
 //	rooms/000001.jsonl …       a Room on each line, in pieces
 //	nodes/ID/data/…            files of that node's data folder
 //	nodes/ID/keys/…            its private files there

@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
@@ -56,7 +56,7 @@ func FromDisk(ctx context.Context, to io.Writer, local *Machine, withoutRecordin
 	m.noteSwitch(withoutRecordings)
 	if keeper := cmp.Or(local.DatabaseNode, local.chosenKeeper()); local.Postgres != "" || keeper == local.ID {
 		err = w.try(m, "the calls database", func() error {
-			return local.writeDatabase(w, m, func(out io.Writer) (store.Summary, error) { return store.Dump(ctx, local.Database(), true, out) })
+			return local.writeDatabase(w, m, func(out io.Writer) (sqldb.Summary, error) { return sqldb.Dump(ctx, local.Database(), true, out) })
 		})
 	} else if keeper != "" {
 		m.leaveOut("the calls database", "node "+string(keeper)+" keeps it")

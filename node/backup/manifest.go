@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -40,7 +40,7 @@ type Manifest struct {
 // DatabaseInfo describes the dump of the calls database.
 type DatabaseInfo struct {
 	Node mesh.NodeID `json:"node,omitempty"` // that kept the SQLite file; empty for PostgreSQL
-	store.Summary
+	sqldb.Summary
 }
 
 // NodeInfo describes the files of a node.

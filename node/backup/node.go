@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording"
@@ -45,8 +45,8 @@ type Node struct {
 func (n *Node) path(name string) string { return filepath.Join(n.DataDir, filepath.FromSlash(name)) }
 
 // Database returns the calls database that the node would open.
-func (n *Node) Database() store.Config {
-	return store.Config{Postgres: n.Postgres, File: n.path(databaseFile)}
+func (n *Node) Database() sqldb.Config {
+	return sqldb.Config{Postgres: n.Postgres, File: n.path(databaseFile)}
 }
 
 // Running reports whether a node runs with the data folder. Every release locks the log of its ownership group.
@@ -291,7 +291,7 @@ func isIn(set map[string]bool, name string) bool {
 }
 
 // writeDatabase writes a dump.
-func (n *Node) writeDatabase(w *writer, m *Manifest, dump func(io.Writer) (store.Summary, error)) error {
+func (n *Node) writeDatabase(w *writer, m *Manifest, dump func(io.Writer) (sqldb.Summary, error)) error {
 	info := new(DatabaseInfo)
 	if n.Postgres == "" {
 		info.Node = n.ID

@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -249,7 +249,7 @@ func (r *restore) write(ctx context.Context) (err error) {
 var errEnough = errors.New("enough")
 
 func (r *restore) loadDatabase(ctx context.Context) error {
-	summary, err := store.Load(ctx, r.node.Database(), func(w io.Writer) error {
+	summary, err := sqldb.Load(ctx, r.node.Database(), func(w io.Writer) error {
 		begun := false
 		_, err := r.each(ctx, func(e entry, content io.Reader) (err error) {
 			if e.section == inCalls {
@@ -270,9 +270,9 @@ func (r *restore) loadDatabase(ctx context.Context) error {
 		where = "PostgreSQL"
 	}
 	switch {
-	case errors.Is(err, store.ErrNotEmpty) && r.node.Postgres != "":
+	case errors.Is(err, sqldb.ErrNotEmpty) && r.node.Postgres != "":
 		return fmt.Errorf("calls.database: %w\nto keep it as it is, add --only data. To go back to the backup, set calls.database to an empty database", err)
-	case errors.Is(err, store.ErrNotEmpty):
+	case errors.Is(err, sqldb.ErrNotEmpty):
 		return fmt.Errorf("%s: %w: move the file away first", where, err)
 	case err != nil:
 		return fmt.Errorf("the calls database is not restored: %w", err)

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls"
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -29,8 +29,10 @@ var limits = cluster.Limits{RequestBytes: 4 << 20, AnswerBytes: bufferBytes, Par
 
 // Deps holds the functions of the node.
 type Deps struct {
-	Cluster *cluster.Cluster
-	Calls   *calls.Service
+	Cluster  *cluster.Cluster
+	Database *db.DB
+	// UnstoredCalls counts the ended calls of the mesh that wait for the database.
+	UnstoredCalls func() int
 	// Absent returns the former members that are neither ephemeral nor revoked, with the time when each was last seen.
 	Absent func() map[mesh.NodeID]time.Time
 	// Mesh returns the ID of the ownership group, or "" while that has no leader or this node has not caught up.
@@ -80,17 +82,17 @@ func (s *Service) Write(ctx context.Context, to io.Writer, withoutRecordings boo
 	gather := func(what string, node mesh.NodeID, q *request) error {
 		return w.try(m, what, func() error { return s.gather(ctx, w, m, node, q) })
 	}
-	database := s.deps.Calls.Database()
-	if database.Engine == "postgres" {
-		database.Node = s.node.ID
+	host, unstored := s.deps.Database.Host(), s.deps.UnstoredCalls()
+	if s.deps.Database.IsPostgres() {
+		host = s.node.ID
 	}
-	if database.Node != "" {
-		err = gather("the calls database", database.Node, &request{Section: inCalls})
+	if host != "" {
+		err = gather("the calls database", host, &request{Section: inCalls})
 	} else {
 		s.node.noteUnplaced(m)
 	}
-	if database.Waiting > 0 {
-		m.leaveOut(fmt.Sprintf("%d calls that have ended", database.Waiting), "the database had not got them yet")
+	if unstored > 0 {
+		m.leaveOut(fmt.Sprintf("%d calls that have ended", unstored), "the database had not got them yet")
 	}
 	if err == nil {
 		err = w.try(m, "the rooms", func() error { return s.writeRooms(ctx, w, m) })
@@ -204,7 +206,7 @@ func (s *Service) gather(ctx context.Context, w *writer, m *Manifest, node mesh.
 func (s *Service) writePart(ctx context.Context, w *writer, m *Manifest, q *request) error {
 	switch q.Section {
 	case inCalls:
-		return s.node.writeDatabase(w, m, func(out io.Writer) (store.Summary, error) { return s.deps.Calls.DumpDatabase(ctx, out) })
+		return s.node.writeDatabase(w, m, func(out io.Writer) (sqldb.Summary, error) { return s.deps.Database.Dump(ctx, out) })
 	case inData:
 		return s.node.writeData(ctx, w, m, q.WithoutRecordings)
 	case inStorage:

@@ -223,11 +223,12 @@ func (c connected) texts(ctx context.Context, query string, args ...any) (all []
 
 func quoted(names ...string) string { return `"` + strings.Join(names, `", "`) + `"` }
 
-// TableNames returns the tables that the migrations make, sorted.
-func TableNames(ctx context.Context) (names []string, _ error) {
+// Columns returns the columns of each table that the migrations make.
+func Columns(ctx context.Context) (map[string][]string, error) {
 	tables, err := latestVersion().tables(ctx)
+	columns := map[string][]string{}
 	for _, t := range tables {
-		names = append(names, t.Name)
+		columns[t.Name] = t.Columns
 	}
-	return names, err
+	return columns, err
 }

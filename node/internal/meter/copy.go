@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -19,7 +19,7 @@ var counterName = regexp.MustCompile(`^[A-Z0-9]{1,64}$`)
 
 // batch is the message to a neighbour, and the content of the file.
 type batch struct {
-	Rows []store.UsageRow `json:"rows"`
+	Rows []sqldb.UsageRow `json:"rows"`
 }
 
 // copy sends the neighbour what it lacks. What fails is sent again after the next count.

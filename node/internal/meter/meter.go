@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -42,7 +42,7 @@ type Deps struct {
 	// Read must not call the meter.
 	Read func() map[mesh.Project]Reading
 	// Database creates the database if the mesh has none. HasDatabase must not block.
-	Database    func(context.Context, *store.UsageRequest) (*store.UsageResponse, error)
+	Database    func(context.Context, *sqldb.UsageRequest) (*sqldb.UsageResponse, error)
 	HasDatabase func() bool
 }
 
@@ -66,7 +66,7 @@ type Meter struct {
 type account struct {
 	counted      Reading // The totals include this much.
 	pushes       int64   // The totals do not include these yet.
-	today, total store.Used
+	today, total sqldb.Used
 }
 
 // New adds the meter's methods to the cluster, and reads its file.
@@ -136,15 +136,15 @@ func (m *Meter) count() {
 	}
 	for p, a := range m.accounts {
 		more := a.advance(readings[p])
-		if a.total = a.total.Plus(more); stores && more != (store.Used{}) {
+		if a.total = a.total.Plus(more); stores && more != (sqldb.Used{}) {
 			a.today = a.today.Plus(more)
-			m.unstored.put(store.UsageRow{UsageKey: store.UsageKey{Day: m.day, Project: p, Region: m.deps.Region, Counter: m.counter}, Used: a.today}, true)
+			m.unstored.put(sqldb.UsageRow{UsageKey: sqldb.UsageKey{Day: m.day, Project: p, Region: m.deps.Region, Counter: m.counter}, Used: a.today}, true)
 		}
 	}
 	if day := dayOf(time.Now()); day != m.day {
 		m.day, m.counter = day, rand.Text()
 		for _, a := range m.accounts {
-			a.today = store.Used{}
+			a.today = sqldb.Used{}
 		}
 	}
 }
@@ -157,10 +157,10 @@ func (m *Meter) accountLocked(p mesh.Project) *account {
 }
 
 // advance returns what a reading adds. Parts of a millisecond are left for the next one.
-func (a *account) advance(r Reading) store.Used {
+func (a *account) advance(r Reading) sqldb.Used {
 	was := a.counted
 	connected, recorded := (r.Connected - was.Connected).Truncate(time.Millisecond), (r.Recorded - was.Recorded).Truncate(time.Millisecond)
-	more := store.Used{
+	more := sqldb.Used{
 		ConnectedMs: connected.Milliseconds(), BytesIn: int64(r.BytesIn - was.BytesIn), BytesOut: int64(r.BytesOut - was.BytesOut),
 		Recordings: int64(r.Recordings - was.Recordings), RecordedMs: recorded.Milliseconds(), Pushes: a.pushes,
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
@@ -33,7 +33,7 @@ type world struct {
 	away     atomic.Bool
 
 	mu       sync.Mutex
-	rows     map[store.UsageKey]store.Used
+	rows     map[sqldb.UsageKey]sqldb.Used
 	requests int
 	folds    []string
 }
@@ -41,13 +41,13 @@ type world struct {
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	testbubble.Run(t, func(t *testing.T) {
 		test(t, &world{
-			Mesh: clustertest.New(t), t: t, dir: t.TempDir(), rows: map[store.UsageKey]store.Used{},
+			Mesh: clustertest.New(t), t: t, dir: t.TempDir(), rows: map[sqldb.UsageKey]sqldb.Used{},
 			projects: project.NewTable(&project.Project{ID: "acme", State: project.Active, Version: 1}),
 		})
 	})
 }
 
-func (w *world) do(r *store.UsageRequest) *store.UsageResponse {
+func (w *world) do(r *sqldb.UsageRequest) *sqldb.UsageResponse {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.requests++; r.Fold != "" {
@@ -56,10 +56,10 @@ func (w *world) do(r *store.UsageRequest) *store.UsageResponse {
 	for _, row := range r.Write {
 		w.rows[row.UsageKey] = row.Max(w.rows[row.UsageKey])
 	}
-	out := new(store.UsageResponse)
+	out := new(sqldb.UsageResponse)
 	for key, used := range w.rows {
 		if r.Sum != nil && key.Day >= r.Sum.From && key.Day <= r.Sum.To {
-			out.Sums = append(out.Sums, store.UsageRow{UsageKey: key, Used: used})
+			out.Sums = append(out.Sums, sqldb.UsageRow{UsageKey: key, Used: used})
 		}
 	}
 	return out
@@ -74,7 +74,7 @@ func (w *world) asked() (requests int, folds []string) {
 // stored returns the participants' time by day.
 func (w *world) stored() map[string]time.Duration {
 	days := map[string]time.Duration{}
-	for _, r := range w.do(&store.UsageRequest{Sum: &store.UsageQuery{To: "9"}}).Sums {
+	for _, r := range w.do(&sqldb.UsageRequest{Sum: &sqldb.UsageQuery{To: "9"}}).Sums {
 		days[r.Day] += time.Duration(r.ConnectedMs) * time.Millisecond
 	}
 	return days
@@ -96,7 +96,7 @@ func (w *world) start(id mesh.NodeID, stay time.Duration) *node {
 		Read: func() map[mesh.Project]Reading {
 			return map[mesh.Project]Reading{"acme": {Connected: min(time.Since(began), stay)}}
 		},
-		Database: func(_ context.Context, r *store.UsageRequest) (*store.UsageResponse, error) {
+		Database: func(_ context.Context, r *sqldb.UsageRequest) (*sqldb.UsageResponse, error) {
 			if w.away.Load() || n.dead.Load() {
 				return nil, errors.New("away")
 			}
@@ -212,7 +212,7 @@ func TestReportHasWhatAllNodesHaveJustCounted(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, report.Complete)
 			require.Len(t, report.Rows, 2)
-			require.Equal(t, store.Used{ConnectedMs: 2300, Pushes: 1}, report.Rows[0].Plus(report.Rows[1].Used))
+			require.Equal(t, sqldb.Used{ConnectedMs: 2300, Pushes: 1}, report.Rows[0].Plus(report.Rows[1].Used))
 		}
 	})
 }
@@ -238,19 +238,19 @@ func TestMeshWithoutProjectsAndDatabaseHasOnlyMetrics(t *testing.T) {
 }
 
 func TestCopyWithoutAValidKeyIsRefused(t *testing.T) {
-	for _, key := range []store.UsageKey{{Day: "today", Region: "eu", Counter: "A"}, {Day: firstDay, Region: "\x00", Counter: "A"}, {Day: firstDay, Region: "eu"}} {
-		require.ErrorIs(t, new(Meter).take(&batch{[]store.UsageRow{{UsageKey: key}}}), cluster.ErrInvalid)
+	for _, key := range []sqldb.UsageKey{{Day: "today", Region: "eu", Counter: "A"}, {Day: firstDay, Region: "\x00", Counter: "A"}, {Day: firstDay, Region: "eu"}} {
+		require.ErrorIs(t, new(Meter).take(&batch{[]sqldb.UsageRow{{UsageKey: key}}}), cluster.ErrInvalid)
 	}
 }
 
 func TestAccountLosesNoFractionsAndBearsAWrap(t *testing.T) {
 	start := Reading{Connected: math.MaxInt64 - time.Millisecond, BytesIn: math.MaxUint64}
-	a, sum := account{counted: start}, store.Used{}
+	a, sum := account{counted: start}, sqldb.Used{}
 	for r, i := start, 0; i < 10; i++ {
 		r.Connected, r.BytesIn = r.Connected+700*time.Microsecond, r.BytesIn+5
 		sum = sum.Plus(a.advance(r))
 	}
-	require.Equal(t, store.Used{ConnectedMs: 7, BytesIn: 50}, sum)
+	require.Equal(t, sqldb.Used{ConnectedMs: 7, BytesIn: 50}, sum)
 }
 
 func TestUsageOutlastsAScaleInWithoutTheDatabase(t *testing.T) {

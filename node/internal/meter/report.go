@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -22,7 +22,7 @@ const (
 
 // Report is what projects have used.
 type Report struct {
-	Rows []store.UsageRow // There is one for each day, project and region with any use, in that order.
+	Rows []sqldb.UsageRow // There is one for each day, project and region with any use, in that order.
 	// Complete says that every member of the mesh has stored what it had counted a second before the request.
 	Complete bool
 }
@@ -44,8 +44,8 @@ func (m *Meter) Report(ctx context.Context, p *mesh.Project, first, last time.Ti
 		days = daysOfAll
 	}
 	for from := first.UTC(); dayOf(from) <= dayOf(last); from = from.AddDate(0, 0, days) {
-		q := &store.UsageQuery{From: dayOf(from), To: min(dayOf(from.AddDate(0, 0, days-1)), dayOf(last)), Project: p}
-		out, err := m.deps.Database(ctx, &store.UsageRequest{Sum: q})
+		q := &sqldb.UsageQuery{From: dayOf(from), To: min(dayOf(from.AddDate(0, 0, days-1)), dayOf(last)), Project: p}
+		out, err := m.deps.Database(ctx, &sqldb.UsageRequest{Sum: q})
 		if err != nil {
 			return nil, err
 		}

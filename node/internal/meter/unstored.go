@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -17,12 +17,12 @@ type unstored struct {
 	full, expired prometheus.Counter
 
 	mu      sync.Mutex
-	rows    map[store.UsageKey]entry // guarded by mu
+	rows    map[sqldb.UsageKey]entry // guarded by mu
 	changes uint64                   // guarded by mu
 }
 
 type entry struct {
-	used     store.Used
+	used     sqldb.Used
 	own      bool        // This process has counted it.
 	copiedTo mesh.NodeID // That node has these figures.
 }
@@ -31,7 +31,7 @@ func newUnstored(reg prometheus.Registerer) *unstored {
 	dropped := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "meridian_project_usage_dropped_total", Help: "Rows of usage that this node has given up before the database had them.",
 	}, []string{"reason"})
-	u := &unstored{full: dropped.WithLabelValues("full"), expired: dropped.WithLabelValues("expired"), rows: map[store.UsageKey]entry{}}
+	u := &unstored{full: dropped.WithLabelValues("full"), expired: dropped.WithLabelValues("expired"), rows: map[sqldb.UsageKey]entry{}}
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "meridian_project_usage_unstored_rows", Help: "Rows of usage that wait for the database, with the copies for other nodes.",
 	}, func() float64 { return float64(u.len()) })
@@ -45,7 +45,7 @@ func (u *unstored) len() int {
 }
 
 // put adds a row, or raises its figures.
-func (u *unstored) put(r store.UsageRow, own bool) {
+func (u *unstored) put(r sqldb.UsageRow, own bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	was, known := u.rows[r.UsageKey]
@@ -58,12 +58,12 @@ func (u *unstored) put(r store.UsageRow, own bool) {
 }
 
 // since returns the rows from a day on, and drops the older ones. The number changes with each put.
-func (u *unstored) since(day string) (rows []store.UsageRow, changes uint64) {
+func (u *unstored) since(day string) (rows []sqldb.UsageRow, changes uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for key, e := range u.rows {
 		if key.Day >= day {
-			rows = append(rows, store.UsageRow{UsageKey: key, Used: e.used})
+			rows = append(rows, sqldb.UsageRow{UsageKey: key, Used: e.used})
 			continue
 		}
 		delete(u.rows, key)
@@ -73,7 +73,7 @@ func (u *unstored) since(day string) (rows []store.UsageRow, changes uint64) {
 }
 
 // stored forgets rows that have not grown meanwhile.
-func (u *unstored) stored(rows []store.UsageRow) {
+func (u *unstored) stored(rows []sqldb.UsageRow) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, r := range rows {
@@ -93,19 +93,19 @@ func (u *unstored) adopt() {
 }
 
 // missingAt returns the own rows that a node lacks.
-func (u *unstored) missingAt(node mesh.NodeID) (rows []store.UsageRow) {
+func (u *unstored) missingAt(node mesh.NodeID) (rows []sqldb.UsageRow) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for key, e := range u.rows {
 		if e.own && e.copiedTo != node {
-			rows = append(rows, store.UsageRow{UsageKey: key, Used: e.used})
+			rows = append(rows, sqldb.UsageRow{UsageKey: key, Used: e.used})
 		}
 	}
 	return rows
 }
 
 // copied notes that a node has rows, unless they have grown meanwhile.
-func (u *unstored) copied(node mesh.NodeID, rows []store.UsageRow) {
+func (u *unstored) copied(node mesh.NodeID, rows []sqldb.UsageRow) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, r := range rows {

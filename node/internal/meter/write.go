@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
@@ -62,12 +62,12 @@ func (m *Meter) write(ctx context.Context) error {
 	return err
 }
 
-func (m *Meter) store(ctx context.Context, rows []store.UsageRow) error {
+func (m *Meter) store(ctx context.Context, rows []sqldb.UsageRow) error {
 	if len(rows) > 0 && !m.stores() { // This node may not have learned of the projects yet.
 		return ErrOff
 	}
 	for some := range slices.Chunk(rows, batchRows) {
-		r, old := &store.UsageRequest{Write: some}, daysAgo(foldDays)
+		r, old := &sqldb.UsageRequest{Write: some}, daysAgo(foldDays)
 		if old != m.writer.folded {
 			r.Fold = old
 		}

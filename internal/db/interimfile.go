@@ -1,4 +1,4 @@
-package calls
+package db
 
 import (
 	"context"
@@ -8,28 +8,29 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/session"
 )
 
-// interimFile is the SQLite file of an interim keeper. Its name is not that of the database, so it is never taken for one that was lost.
+// interimFile is the SQLite file of an interim host. Its name is not that of the database, so it is never taken for one that was lost.
 type interimFile struct {
-	s    *Service
+	db   *DB
 	name string
 
 	mu     sync.Mutex
-	store  *store.Store    // guarded by mu; nil while it is closed
-	ctx    context.Context //nolint:containedctx // guarded by mu; of the requests that use store
+	engine sqldb.Engine    // guarded by mu; nil while it is closed
+	ctx    context.Context //nolint:containedctx // guarded by mu; of the requests that use engine
 	cancel func()          // guarded by mu; ends ctx
-	users  sync.WaitGroup  // of store; it grows only while mu is held
+	users  sync.WaitGroup  // of engine; it grows only while mu is held
 	absent bool            // guarded by mu; the file is known not to exist
 }
 
-func newInterimFile(s *Service) *interimFile {
-	return &interimFile{s: s, name: filepath.Join(s.deps.Dir, "interim.db")}
+func newInterimFile(d *DB) *interimFile {
+	return &interimFile{db: d, name: filepath.Join(d.cfg.Dir, "interim.db")}
 }
 
 // do executes a request if wanted reports true. It asks that while the file cannot be moved or removed.
-func (f *interimFile) do(ctx context.Context, r *store.Request, wanted func() bool) (*store.Response, error) {
+func (f *interimFile) do(ctx context.Context, r *session.Request, wanted func() bool) (*session.Response, error) {
 	f.mu.Lock()
 	err := errors.New("another node keeps the timelines now: try again")
 	if wanted() {
@@ -39,28 +40,28 @@ func (f *interimFile) do(ctx context.Context, r *store.Request, wanted func() bo
 		f.mu.Unlock()
 		return nil, err
 	}
-	st, closing := f.store, f.ctx
+	engine, closing := f.engine, f.ctx
 	f.users.Add(1)
 	f.mu.Unlock()
 	defer f.users.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(closing, cancel)()
-	return st.Do(ctx, r)
+	return sqldb.Scope{Engine: engine, Project: r.Project}.Timelines(ctx, r)
 }
 
 // promote makes the file the database, so that this never exists without its stamp. It creates the file if there is none that opens.
-func (f *interimFile) promote(ctx context.Context, name string, stamp store.Stamp) error {
+func (f *interimFile) promote(ctx context.Context, name string, stamp sqldb.Stamp) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closeLocked()
 	err := f.openLocked() // That undoes what a crash has left half done, so the file needs its journal no longer.
 	if err != nil && ctx.Err() == nil && os.Remove(f.name) == nil {
-		f.s.log.Warn("timelines of sessions not taken into the calls database", "err", err)
+		f.db.log.Warn("timelines of sessions not taken into the calls database", "err", err)
 		err = f.openLocked()
 	}
 	if err == nil {
-		err = f.store.SetStamp(ctx, stamp)
+		err = sqldb.SetStamp(ctx, f.engine, stamp)
 	}
 	if f.closeLocked(); err != nil {
 		return err
@@ -80,7 +81,7 @@ func (f *interimFile) remove() {
 	_ = os.Remove(f.name + "-journal")
 	err := os.Remove(f.name)
 	if f.absent = errors.Is(err, fs.ErrNotExist); err == nil {
-		f.s.log.Info("timelines of sessions are kept elsewhere now; those of this node are deleted", "file", f.name)
+		f.db.log.Info("timelines of sessions are kept elsewhere now; those of this node are deleted", "file", f.name)
 	}
 }
 
@@ -91,25 +92,25 @@ func (f *interimFile) close() {
 }
 
 func (f *interimFile) openLocked() (err error) {
-	if f.store != nil {
+	if f.engine != nil {
 		return nil
 	}
-	if err := f.s.ctx.Err(); err != nil {
+	if err := f.db.ctx.Err(); err != nil {
 		return err
 	}
 	f.absent = false
-	if f.store, err = store.OpenSQLite(f.s.ctx, f.name); err == nil {
-		f.ctx, f.cancel = context.WithCancel(f.s.ctx)
+	if f.engine, err = sqldb.Open(f.db.ctx, sqldb.Config{File: f.name, Create: true}); err == nil {
+		f.ctx, f.cancel = context.WithCancel(f.db.ctx)
 	}
 	return err
 }
 
 // closeLocked ends the requests in progress, and waits for them.
 func (f *interimFile) closeLocked() {
-	if f.store != nil {
+	if f.engine != nil {
 		f.cancel()
 		f.users.Wait()
-		_ = f.store.Close() // nothing can be done about an error
-		f.store = nil
+		_ = f.engine.Close() // nothing can be done about an error
+		f.engine = nil
 	}
 }

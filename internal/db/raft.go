@@ -1,20 +1,22 @@
-package calls
+package db
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// raftTimeout limits a change in Raft. It allows for an election.
-const raftTimeout = 4 * time.Second
+// RaftTimeout limits a change in Raft. It allows for an election.
+const RaftTimeout = 4 * time.Second
 
 var errNotCaughtUp = errors.New("this node has had no quorum since it started: start most of the voters")
 
-// Raft is the mesh's Raft group, which keeps the placement of the database and the deny list. Only Put may block.
+// Raft is the mesh's Raft group, which keeps the placement of the database and the deny list of calls. Only Put may block.
 type Raft interface {
 	// View returns what this node knows. It returns the same pointer until that changes.
 	View() *RaftView
@@ -24,7 +26,7 @@ type Raft interface {
 	Mixed() bool
 }
 
-// RaftView is an immutable copy of the records of calls.
+// RaftView is an immutable copy of the records of the database and its users.
 type RaftView struct {
 	Records  map[string]RaftRecord
 	CaughtUp bool // it has all that was committed before this node started
@@ -36,9 +38,9 @@ type RaftRecord struct {
 	Data    string
 }
 
-// changeRecord replaces the data of a record by compare-and-swap. change is called again after each conflict.
-func changeRecord(ctx context.Context, raft Raft, key string, change func(data string) (string, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, raftTimeout)
+// ChangeRecord replaces the data of a record by compare-and-swap. change is called again after each conflict.
+func ChangeRecord(ctx context.Context, raft Raft, key string, change func(data string) (string, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, RaftTimeout)
 	defer cancel()
 	for {
 		view := raft.View()
@@ -52,7 +54,7 @@ func changeRecord(ctx context.Context, raft Raft, key string, change func(data s
 		}
 		stored, err := raft.Put(ctx, key, RaftRecord{old.Version + 1, data})
 		if err == nil && !stored && raft.View() == view {
-			err = wait.Sleep(ctx, decideRetry)
+			err = wait.Sleep(ctx, pollInterval)
 		}
 		if err != nil {
 			return fmt.Errorf("not stored in Raft, which needs a quorum: %w", err)
@@ -62,16 +64,22 @@ func changeRecord(ctx context.Context, raft Raft, key string, change func(data s
 	}
 }
 
-// turn is a lock that may be held while its owner waits for the network. Its capacity is 1.
-type turn chan struct{}
+// localRaft keeps the records in this node's memory. Nodes then exchange the placement as those of release fc90cf29 do.
+type localRaft struct{ view atomic.Pointer[RaftView] }
 
-// do runs f under the lock, unless ctx ends first.
-func (t turn) do(ctx context.Context, f func() error) error {
-	select {
-	case t <- struct{}{}:
-		defer func() { <-t }()
-		return f()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+func newLocalRaft() *localRaft {
+	r := new(localRaft)
+	r.view.Store(&RaftView{Records: map[string]RaftRecord{}, CaughtUp: true})
+	return r
+}
+
+func (r *localRaft) View() *RaftView { return r.view.Load() }
+
+func (*localRaft) Mixed() bool { return true }
+
+func (r *localRaft) Put(_ context.Context, key string, record RaftRecord) (bool, error) {
+	old := r.View()
+	next := &RaftView{Records: maps.Clone(old.Records), CaughtUp: true}
+	next.Records[key] = record
+	return record.Version > old.Records[key].Version && r.view.CompareAndSwap(old, next), nil
 }
