@@ -211,7 +211,7 @@ func (s *Service) dropLocked(e *entry) {
 	s.remove(e)
 	s.records.Forget(e.record.ID)
 	s.logLocked(e.record.ID)
-	delete(s.journal.calls, e.record.ID)
+	s.journal.calls.Delete(e.record.ID)
 	if e.record.State == call.Ended {
 		return
 	}

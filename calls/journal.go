@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/db/writebehind"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -26,88 +27,80 @@ const (
 	expireInterval = time.Hour
 )
 
-// journal has what this node has yet to write. Its maps are guarded by Service.mu.
+// journal has what this node has yet to write.
 type journal struct {
-	calls     map[string]struct{} // by ID
-	qualities map[[2]string]call.Quality
-	visits    map[[2]string]store.Visit
-	wake      chan struct{}
-	// writing is a lock, held from taking a batch until the database has answered. It is a channel, because virtual time stands still
-	// while a goroutine waits for a mutex.
-	writing chan struct{}
+	writer    *writebehind.Writer
+	calls     *writebehind.Queue[string, struct{}]     // guarded by mu; IDs on the board, which bounds them
+	qualities *writebehind.Queue[rowKey, call.Quality] // guarded by mu
+	visits    *writebehind.Queue[rowKey, store.Visit]  // guarded by mu
 }
 
-func newJournal() journal {
-	return journal{
-		calls: map[string]struct{}{}, qualities: map[[2]string]call.Quality{}, visits: map[[2]string]store.Visit{},
-		wake: make(chan struct{}, 1), writing: make(chan struct{}, 1),
-	}
+// rowKey identifies a user's quality in a call, or visit on a device.
+type rowKey struct{ user, of string }
+
+// journalBatch is one transaction.
+type journalBatch struct {
+	calls     []writebehind.Row[string, struct{}]
+	records   []*call.Record // parallel to calls
+	qualities []writebehind.Row[rowKey, call.Quality]
+	visits    []writebehind.Row[rowKey, store.Visit]
+}
+
+func (j *journal) initQueues() {
+	j.writer = writebehind.NewWriter()
+	j.calls = writebehind.NewQueue[string](writebehind.Config[struct{}]{BatchWeight: rowsPerFlush})
+	j.qualities = writebehind.NewQueue[rowKey](writebehind.Config[call.Quality]{Limit: maxWaiting, BatchRows: rowsPerFlush})
+	j.visits = writebehind.NewQueue[rowKey](writebehind.Config[store.Visit]{Limit: maxWaiting, BatchRows: rowsPerFlush / 10}) // Each takes two statements.
 }
 
 func (j *journal) add(id string) {
-	j.calls[id] = struct{}{}
-	j.signal()
+	j.calls.Put(id, struct{}{})
+	j.writer.Wake()
 }
 
 // rate adds a device's report or what nodes have measured. If the other of the two waits as well, they are written as one.
 func (j *journal) rate(q call.Quality) {
-	key := [2]string{q.Call, q.User}
-	if waiting := j.qualities[key]; q.Reported {
+	key := rowKey{q.User, q.Call}
+	if waiting, _ := j.qualities.Get(key); q.Reported {
 		q = withTimes(q, waiting)
 	} else if waiting.Reported {
 		q = withTimes(waiting, q)
 	}
-	if len(j.qualities) < maxWaiting {
-		j.qualities[key] = q
-		j.signal()
-	}
+	j.qualities.Put(key, q)
+	j.writer.Wake()
 }
 
 func (j *journal) visit(v store.Visit) {
-	if len(j.visits) < maxWaiting {
-		j.visits[[2]string{v.User, v.Device}] = v
-		j.signal()
-	}
+	j.visits.Put(rowKey{v.User, v.Device}, v)
+	j.writer.Wake()
 }
 
-func (j *journal) signal() {
-	select {
-	case j.wake <- struct{}{}:
-	default:
-	}
+// erase drops the qualities and visits of a user.
+func (j *journal) erase(user string) {
+	matches := func(key rowKey) bool { return key.user == user }
+	j.qualities.DeleteFunc(matches)
+	j.visits.DeleteFunc(matches)
 }
 
 // writeJournal writes until the service stops.
 func (s *Service) writeJournal() {
 	s.db.probe(s.ctx)
-	tick := time.NewTicker(probePause)
-	defer tick.Stop()
-	for s.ctx.Err() == nil {
-		wake := s.journal.wake
-		if s.db.status().Problem != "" {
-			wake = nil
-		}
-		select {
-		case <-wake:
-			wait.For(s.ctx, s.stretch(flushPause, probePause))
-		case <-tick.C:
-			s.db.probe(s.ctx)
-		case <-s.ctx.Done():
-		}
-		for s.flush(s.ctx, false) {
-		}
-	}
+	s.journal.writer.Run(s.ctx, writebehind.Schedule{
+		Linger:   func() time.Duration { return s.stretch(flushPause, probePause) },
+		Away:     func() bool { return s.db.status().Problem != "" },
+		Interval: probePause,
+		Probe:    func() { s.db.probe(s.ctx) },
+	}, func() (bool, error) { return s.writeBatch(s.ctx, false) })
 }
 
 // flushSoonLocked writes the journal of a project other than the default one, which has no goroutine while it has nothing to write.
 func (s *Service) flushSoonLocked() {
-	if j := &s.journal; s.isDefault() || s.flushing || len(j.calls)+len(j.qualities)+len(j.visits) == 0 {
+	if s.isDefault() || s.flushing || s.journal.calls.Size()+s.journal.qualities.Size()+s.journal.visits.Size() == 0 {
 		return
 	}
 	s.flushing = true
 	s.spawnLocked(func() {
-		for s.flush(s.ctx, false) {
-		}
+		s.flush(s.ctx, false)
 		pause := s.stretch(flushPause, probePause)
 		if s.db.status().Problem != "" { // A database that is too slow for rings may still take the journal.
 			pause = probePause
@@ -119,81 +112,65 @@ func (s *Service) flushSoonLocked() {
 	})
 }
 
-// flush writes one batch, and reports whether more is waiting. all includes calls that have just started.
-func (s *Service) flush(ctx context.Context, all bool) (more bool) {
-	s.journal.writing <- struct{}{}
-	defer func() { <-s.journal.writing }()
+// flush writes what waits, until that fails. all includes calls that have just started. A write in progress is awaited beyond ctx.
+func (s *Service) flush(ctx context.Context, all bool) {
+	_ = s.journal.writer.Flush(context.WithoutCancel(ctx), func() (bool, error) { return s.writeBatch(ctx, all) }) // database.note logs the error.
+}
+
+// writeBatch sorts its rows, so that the transactions of two nodes do not deadlock.
+func (s *Service) writeBatch(ctx context.Context, all bool) (more bool, _ error) {
 	batch, more := s.takeBatch(all)
-	if len(batch.Calls)+len(batch.Qualities)+len(batch.Visits) == 0 {
-		return false
+	if len(batch.calls)+len(batch.qualities)+len(batch.visits) == 0 {
+		return false, nil
 	}
-	written := store.Journal{Qualities: batch.Qualities, Visits: batch.Visits}
-	for _, r := range batch.Calls {
-		written.Calls = append(written.Calls, s.withoutErased(r))
+	rows := store.Journal{Qualities: writebehind.Values(batch.qualities), Visits: writebehind.Values(batch.visits)}
+	for _, r := range batch.records {
+		rows.Calls = append(rows.Calls, s.withoutErased(r))
 	}
-	if _, err := s.db.do(ctx, &store.Request{Journal: &written}); err != nil {
-		return false
+	slices.SortFunc(rows.Calls, func(a, b *call.Record) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(rows.Qualities, func(a, b call.Quality) int {
+		return cmp.Or(strings.Compare(a.Call, b.Call), strings.Compare(a.User, b.User))
+	})
+	slices.SortFunc(rows.Visits, func(a, b store.Visit) int { return strings.Compare(a.User, b.User) })
+	if _, err := s.db.do(ctx, &store.Request{Journal: &rows}); err != nil {
+		return false, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.reviewStoredLocked()
-	for _, r := range batch.Calls {
-		if e := s.calls[r.ID]; e != nil && e.record == r {
-			delete(s.journal.calls, r.ID)
+	for n, r := range batch.records {
+		if e := s.calls[r.ID]; e != nil && e.record == r { // A version from another node does not pass through the queue.
+			s.journal.calls.Ack(batch.calls[n])
 			if r.State == call.Ended {
 				s.noteStoredLocked(r.ID)
 				s.gatherLocked(s.records.Holders(r.ID), func(n *notice) { n.Stored = append(n.Stored, r.ID) })
 			}
 		}
 	}
-	for _, q := range batch.Qualities {
-		deleteIfEqual(s.journal.qualities, [2]string{q.Call, q.User}, q)
-	}
-	for _, v := range batch.Visits {
-		deleteIfEqual(s.journal.visits, [2]string{v.User, v.Device}, v)
-	}
-	return more
+	s.journal.qualities.Ack(batch.qualities...)
+	s.journal.visits.Ack(batch.visits...)
+	return more, nil
 }
 
-func deleteIfEqual[K, V comparable](m map[K]V, key K, written V) {
-	if m[key] == written {
-		delete(m, key)
-	}
-}
-
-// takeBatch returns some of what waits. Rows are sorted, so that the transactions of two nodes do not deadlock.
-func (s *Service) takeBatch(all bool) (batch *store.Journal, more bool) {
+func (s *Service) takeBatch(all bool) (batch journalBatch, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	batch, rows, young := new(store.Journal), 0, s.clock.Now().Add(-liveAfter)
-	for id := range s.journal.calls {
+	young := s.clock.Now().Add(-liveAfter)
+	var moreCalls, moreQualities, moreVisits bool
+	batch.calls, moreCalls = s.journal.calls.Take(func(id string, _ struct{}) int {
 		switch e := s.calls[id]; {
 		case e == nil || !e.storedAt.IsZero():
-			delete(s.journal.calls, id)
+			s.journal.calls.Delete(id)
 		case s.awaitsWebhookLocked(e) && (!all || s.isolated()):
 		case all || e.record.State == call.Ended || e.record.StartedAt.Before(young):
-			batch.Calls, rows = append(batch.Calls, e.record), rows+len(e.record.Invitations)
+			batch.records = append(batch.records, e.record)
+			return len(e.record.Invitations)
 		}
-		if rows >= rowsPerFlush {
-			break
-		}
-	}
-	for _, q := range s.journal.qualities {
-		if batch.Qualities = append(batch.Qualities, q); len(batch.Qualities) == rowsPerFlush {
-			break
-		}
-	}
-	for _, v := range s.journal.visits {
-		if batch.Visits = append(batch.Visits, v); len(batch.Visits) == rowsPerFlush/10 { // each takes two statements
-			break
-		}
-	}
-	slices.SortFunc(batch.Calls, func(a, b *call.Record) int { return strings.Compare(a.ID, b.ID) })
-	slices.SortFunc(batch.Qualities, func(a, b call.Quality) int {
-		return cmp.Or(strings.Compare(a.Call, b.Call), strings.Compare(a.User, b.User))
+		return writebehind.Skip
 	})
-	slices.SortFunc(batch.Visits, func(a, b store.Visit) int { return strings.Compare(a.User, b.User) })
-	return batch, rows >= rowsPerFlush || len(batch.Qualities) < len(s.journal.qualities) || len(batch.Visits) < len(s.journal.visits)
+	batch.qualities, moreQualities = s.journal.qualities.Take(nil)
+	batch.visits, moreVisits = s.journal.visits.Take(nil)
+	return batch, moreCalls || moreQualities || moreVisits
 }
 
 // reviewStoredLocked writes the calls in memory again if the database that has taken them turns out not to be the mesh's.
@@ -218,7 +195,7 @@ func (s *Service) adoptUnstoredLocked(now time.Time) {
 		if gone {
 			s.records.Rescue(id)
 		}
-		if _, waits := s.journal.calls[id]; !waits && (gone || now.Sub(e.record.EndedAt) > adoptAfter) {
+		if _, waits := s.journal.calls.Get(id); !waits && (gone || now.Sub(e.record.EndedAt) > adoptAfter) {
 			s.journal.add(id)
 		}
 	}

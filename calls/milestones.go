@@ -82,7 +82,7 @@ func (s *Service) secureMilestonesLocked() {
 		}
 		if s.reviseLocked(e); allSafe(&e.record.Call, e.safe) {
 			delete(s.unsure, id)
-			s.journal.signal()
+			s.journal.writer.Wake()
 		}
 	}
 }

@@ -188,7 +188,7 @@ func (s *Service) eraseSettingsLocked(p *person) {
 
 // forget removes a user from this node. Afterwards the node writes nothing about the user that it knew before.
 func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
-	s.journal.writing <- struct{}{}
+	resume := s.journal.writer.Pause()
 	s.mu.Lock()
 	if p := s.people[id]; p != nil {
 		s.closeInboxesLocked(p, ErrErased)
@@ -222,10 +222,9 @@ func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
 		}
 	}
 	delete(s.endedOf, id)
-	maps.DeleteFunc(s.journal.qualities, func(_ [2]string, q call.Quality) bool { return q.User == id })
-	maps.DeleteFunc(s.journal.visits, func(_ [2]string, v store.Visit) bool { return v.User == id })
+	s.journal.erase(id)
 	s.mu.Unlock()
-	<-s.journal.writing
+	resume()
 	var inAudit, inRecordings, inWebhooks, inSessions error
 	if s.deps.EraseAudit != nil {
 		a.AuditLines, inAudit = s.deps.EraseAudit(ctx, id)

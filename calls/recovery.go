@@ -118,8 +118,8 @@ func (s *Service) recoverLocked() {
 
 // storeLeftovers writes leftovers to the database as they are, and reports whether it has them.
 func (s *Service) storeLeftovers(ctx context.Context, ids []string) bool {
-	s.journal.writing <- struct{}{}
-	defer func() { <-s.journal.writing }()
+	resume := s.journal.writer.Pause()
+	defer resume()
 	var batch store.Journal
 	s.mu.Lock()
 	for _, id := range ids {

@@ -117,7 +117,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 
 func newService(ctx context.Context, cfg Config, deps Deps, c *cluster.Cluster, log *slog.Logger) *Service {
 	s := &Service{
-		cfg: cfg, deps: deps, log: log, cluster: c, self: c.Self(), board: newBoard(), journal: newJournal(), moved: make(chan struct{}, 1),
+		cfg: cfg, deps: deps, log: log, cluster: c, self: c.Self(), board: newBoard(), moved: make(chan struct{}, 1),
 		refusals: ratelimit.NewKeyed[string](ratelimit.Per(3, 3*time.Second), maxCalls),
 		rings:    ratelimit.NewKeyed[string](ratelimit.Per(cfg.RingsPerMinute, time.Minute), maxPeoplePerNode),
 		searches: ratelimit.NewKeyed[string](ratelimit.Per(searchBurst, searchPeriod), maxPeoplePerNode),
@@ -126,6 +126,7 @@ func newService(ctx context.Context, cfg Config, deps Deps, c *cluster.Cluster, 
 		checks: map[string]struct{}{}, named: map[mesh.NodeID]int{}, gathered: map[mesh.NodeID]*notice{}, contacted: map[mesh.NodeID]struct{}{},
 		changed: map[mesh.NodeID]time.Time{}, settling: map[*person]time.Time{}, links: newLinkLimits(), leftovers: map[string]leftover{},
 	}
+	s.journal.initQueues()
 	s.changed[s.self] = time.Now()
 	s.ctx, s.stop = context.WithCancel(ctx)
 	return s
@@ -206,8 +207,7 @@ func (s *Service) leave(ctx context.Context) {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
-	for s.flush(ctx, true) {
-	}
+	s.flush(ctx, true)
 	s.handOver()
 	s.sendGathered()
 	s.takeLeave(ctx)

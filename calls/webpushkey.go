@@ -18,15 +18,17 @@ const (
 // keepWebPushKey lets the database keep the key of Web Push, beside the subscriptions that depend on it. The first key is derived from an API key,
 // so that all nodes agree on it before there is a database. A mesh that has none does not create one for this.
 func (s *Service) keepWebPushKey() {
-	for pause := webPushKeyRetry; wait.For(s.ctx, pause); {
+	retry := wait.Backoff{Min: webPushKeyRetry, Max: webPushKeyInterval}
+	for pause := retry.Next(); wait.For(s.ctx, pause); {
 		status := s.db.status()
 		if status.Problem != "" || s.cfg.Database == "" && status.Node == "" {
-			pause = webPushKeyRetry
+			retry.Reset()
+			pause = retry.Next()
 			continue
 		}
 		// An SQLite file has one writer at a time, so only its own node adds the key.
 		found, err := s.loadWebPushKey(db.Timeout, s.cfg.Database != "" || status.Node == s.self)
-		if pause = min(2*pause, webPushKeyInterval); found {
+		if pause = max(pause, retry.Next()); found {
 			pause = webPushKeyInterval
 		} else if err != nil && pause == webPushKeyInterval && s.ctx.Err() == nil {
 			s.log.Warn("key for Web Push not loaded from the calls database", "err", err)

@@ -3,8 +3,8 @@
 //	room ──▶ session.Log ── start, every 10 s, and end ─┬─▶ queue ── batches ──▶ database
 //	                                                    └─▶ queue ── batches ──▶ collector: a log record for each entry
 //
-// A queue has blocks, each with its leg. A block that has grown replaces its shorter copy, so a queue grows by what is measured, however long its
-// destination is away. The database gets a block whole each time, and the collector only its new entries.
+// A queue (package writebehind) has blocks, each with its leg. A block that has grown replaces its shorter copy, so a queue grows by what is
+// measured, however long its destination is away. The database gets a block whole each time, and the collector only its new entries.
 //
 // The database gets nothing of a pinned room unless it is inside the pin. That is decided before each write, because a node may learn of a pin
 // after a join, and the database may change its node.

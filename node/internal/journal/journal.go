@@ -29,7 +29,7 @@ type Journal struct {
 	deps   Deps
 	log    *slog.Logger
 	queues []*queue
-	opened chan struct{} // It has an element after a leg has begun.
+	opened chan struct{} // signals a new leg
 
 	// mu also guards the queues, so that an erasure finds a block either in its log or in them.
 	mu      sync.Mutex

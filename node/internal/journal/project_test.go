@@ -91,8 +91,7 @@ func TestFullQueueCostsTheLargestProject(t *testing.T) {
 			q.addLocked(item{of: new(leg), leg: session.Leg{Who: session.Who{Name: fmt.Sprint(i)}}, block: session.Block{Data: data}})
 		}
 		var left []string
-		for e := q.items.Front(); e != nil; e = e.Next() {
-			it := e.Value.(*item)
+		for _, it := range q.items.All() {
 			left = append(left, string(it.leg.Identity)+it.leg.Name)
 		}
 		require.Equal(t, []string{"oldest", "2", "3", "4"}, left)

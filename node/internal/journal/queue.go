@@ -2,12 +2,12 @@ package journal
 
 import (
 	"cmp"
-	"container/list"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/db/writebehind"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/trace"
@@ -31,15 +31,17 @@ type item struct {
 	of    *leg
 	leg   session.Leg
 	block session.Block
-	sent  int // An earlier copy of this length has left the queue.
+	sent  int // length of the copy that has left the queue
 
-	pin mesh.Pin // It is set in the items of a batch.
+	pin mesh.Pin // set only in a batch
 }
 
 type itemKey struct {
 	of   *leg
 	from int64
 }
+
+type row = writebehind.Row[itemKey, item]
 
 func (it *item) key() itemKey { return itemKey{it.of, it.block.From.UnixMilli()} }
 
@@ -65,98 +67,62 @@ type queue struct {
 	destination
 	j       *Journal
 	metrics queueMetrics
-	wake    chan struct{}
+	writer  *writebehind.Writer
 
 	// These fields are guarded by Journal.mu.
-	items   list.List // of *item, the oldest first
-	index   map[itemKey]*list.Element
-	bytes   int
-	shares  map[mesh.Project]int // of bytes; it has no zeros
-	writing *batch               // nil between writes
-	failure error                // of the latest write
+	items   *writebehind.Queue[itemKey, item]
+	writing *batch // nil between writes
+	failure error  // of the latest write
 	lostAt  time.Time
 	lostBy  error
 }
 
 // batch is a write that is under way.
 type batch struct {
-	items  []item
-	full   bool // More items wait.
+	rows   []row
+	full   bool // more items wait
 	cancel func()
 	done   chan struct{}
 }
 
 func newQueue(j *Journal, to destination, m *metrics) *queue {
-	return &queue{
-		destination: to, j: j, metrics: m.of(to.name), wake: make(chan struct{}, 1), index: map[itemKey]*list.Element{}, shares: map[mesh.Project]int{},
-	}
+	q := &queue{destination: to, j: j, metrics: m.of(to.name), writer: writebehind.NewWriter()}
+	q.items = writebehind.NewQueue[itemKey](writebehind.Config[item]{
+		Limit: maxQueueBytes, BatchRows: batchItems, BatchWeight: to.batchWeight,
+		Size:     func(it item) int { return it.bytes() },
+		Tenant:   func(it item) string { return string(it.of.project) },
+		Overflow: func(item) { q.noteLossLocked(droppedFull, q.failure) },
+	})
+	return q
 }
 
 // addLocked appends an item, or puts it in the place of its block's shorter copy.
 func (q *queue) addLocked(it item) {
-	if e := q.index[it.key()]; e != nil {
-		old := e.Value.(*item)
-		q.growLocked(it.of.project, -old.bytes())
-		old.leg, old.block = it.leg, it.block
-	} else {
-		q.index[it.key()] = q.items.PushBack(&it)
+	if old, waits := q.items.Get(it.key()); waits {
+		it.sent = old.sent
 	}
-	q.growLocked(it.of.project, it.bytes())
-	for q.bytes > maxQueueBytes {
-		q.loseLocked(q.oldestOfLargestLocked(), droppedFull, q.failure)
-	}
-	wait.Wake(q.wake)
+	q.items.Put(it.key(), it)
+	q.metrics.waiting.Set(float64(q.items.Size()))
+	q.writer.Wake()
 }
 
-// oldestOfLargestLocked returns the oldest item of the project that takes the most, so that a project cannot crowd out smaller ones.
-func (q *queue) oldestOfLargestLocked() *list.Element {
-	largest := 0
-	for _, bytes := range q.shares {
-		largest = max(largest, bytes)
-	}
-	e := q.items.Front()
-	for q.shares[e.Value.(*item).of.project] < largest {
-		e = e.Next()
-	}
-	return e
+// countLocked counts items that were dropped.
+func (q *queue) countLocked(reason string, n int) {
+	q.metrics.dropped.WithLabelValues(reason).Add(float64(n))
+	q.metrics.waiting.Set(float64(q.items.Size()))
 }
 
-func (q *queue) growLocked(project mesh.Project, bytes int) {
-	if q.shares[project] += bytes; q.shares[project] == 0 {
-		delete(q.shares, project)
-	}
-	q.bytes += bytes
-	q.metrics.waiting.Set(float64(q.bytes))
-}
-
-func (q *queue) removeLocked(e *list.Element) {
-	it := q.items.Remove(e).(*item)
-	delete(q.index, it.key())
-	q.growLocked(it.of.project, -it.bytes())
-}
-
-func (q *queue) dropLocked(e *list.Element, reason string) {
-	q.removeLocked(e)
-	q.metrics.dropped.WithLabelValues(reason).Inc()
-}
-
-// loseLocked drops an item that should have been written. cause is nil if the destination works.
-func (q *queue) loseLocked(e *list.Element, reason string, cause error) {
-	q.dropLocked(e, reason)
-	if q.lostAt, q.lostBy = time.Now(), cause; cause == nil {
-		q.lostBy = errTooSlow
-	}
+// noteLossLocked counts a dropped item that should have been written. cause is nil if the destination works.
+func (q *queue) noteLossLocked(reason string, cause error) {
+	q.countLocked(reason, 1)
+	q.lostAt, q.lostBy = time.Now(), cmp.Or(cause, errTooSlow)
 }
 
 // eraseLocked drops the items of the legs that match. If some are being written, it returns a channel that is closed after that.
 func (q *queue) eraseLocked(matches func(*leg) bool) <-chan struct{} {
-	for key, e := range q.index {
-		if matches(key.of) {
-			q.dropLocked(e, droppedErased)
-		}
-	}
+	q.countLocked(droppedErased, q.items.DeleteFunc(func(key itemKey) bool { return matches(key.of) }))
 	b := q.writing
-	if b == nil || !slices.ContainsFunc(b.items, func(it item) bool { return matches(it.of) }) {
+	if b == nil || !slices.ContainsFunc(b.rows, func(r row) bool { return matches(r.Key.of) }) {
 		return nil
 	}
 	if q.cancels {
@@ -167,36 +133,12 @@ func (q *queue) eraseLocked(matches func(*leg) bool) <-chan struct{} {
 
 // run writes until filling ends, and then once more. The end of writing cancels a write.
 func (q *queue) run(filling, writing context.Context) {
-	for pause := gatherFor; filling.Err() == nil; {
-		select {
-		case <-q.wake:
-		case <-filling.Done():
-		}
-		if !wait.For(filling, pause) {
-			break
-		}
-		if q.flush(writing) == nil {
-			pause = gatherFor
-		} else {
-			pause = min(2*pause, maxPause)
-			wait.Wake(q.wake)
-		}
-	}
-	if err := q.flush(writing); err != nil {
+	write := func() (bool, error) { return q.writeBatch(writing) }
+	q.writer.Run(filling, writebehind.Schedule{
+		Linger: func() time.Duration { return gatherFor }, Retry: &wait.Backoff{Min: 2 * gatherFor, Max: maxPause},
+	}, write)
+	if err := q.writer.Flush(writing, write); err != nil {
 		q.j.log.Info("the last timelines of sessions are not written", "to", q.name, "err", err)
-	}
-}
-
-// flush writes batches until one fails or is not full.
-func (q *queue) flush(ctx context.Context) error {
-	for {
-		more, err := q.writeBatch(ctx)
-		if err != nil && !errors.Is(err, trace.ErrRefused) {
-			return err
-		}
-		if !more {
-			return nil
-		}
 	}
 }
 
@@ -205,15 +147,18 @@ func (q *queue) writeBatch(ctx context.Context) (more bool, _ error) {
 	defer cancel()
 	b := q.take(cancel)
 	defer q.release(b)
-	items, err := q.screen(b.items)
-	if err == nil && len(items) == 0 {
+	rows, err := q.screen(b.rows)
+	if err == nil && len(rows) == 0 {
 		return b.full, nil
 	}
 	if err = cmp.Or(err, ctx.Err()); err == nil {
-		err = q.write(ctx, items)
+		err = q.write(ctx, writebehind.Values(rows))
 	}
 	if err == nil || ctx.Err() == nil { // A canceled write says nothing of the destination.
-		q.settle(items, err)
+		q.settle(rows, err)
+	}
+	if errors.Is(err, trace.ErrRefused) { // Its items are dropped, so there is nothing to repeat.
+		err = nil
 	}
 	return b.full, err
 }
@@ -222,27 +167,26 @@ func (q *queue) writeBatch(ctx context.Context) (more bool, _ error) {
 func (q *queue) take(cancel func()) *batch {
 	q.j.mu.Lock()
 	defer q.j.mu.Unlock()
-	b, weight := &batch{cancel: cancel, done: make(chan struct{})}, 0
-	e := q.items.Front()
-	for e != nil && len(b.items) < batchItems && weight < q.batchWeight {
-		it, next := e.Value.(*item), e.Next()
-		if time.Since(it.leg.Until) > q.j.keep(it.of.project) {
-			q.loseLocked(e, droppedExpired, q.failure)
-		} else {
-			b.items, weight = append(b.items, *it), weight+q.weight(it)
+	b := &batch{cancel: cancel, done: make(chan struct{})}
+	b.rows, b.full = q.items.Take(func(key itemKey, it item) int {
+		if time.Since(it.leg.Until) <= q.j.keep(it.of.project) {
+			return q.weight(&it)
 		}
-		e = next
-	}
-	b.full, q.writing = e != nil, b
+		q.items.Delete(key)
+		q.noteLossLocked(droppedExpired, q.failure)
+		return writebehind.Skip
+	})
+	q.writing = b
 	return b
 }
 
 // screen drops the items whose pins exclude the destination, and returns the others.
-func (q *queue) screen(items []item) (allowed []item, _ error) {
+func (q *queue) screen(rows []row) (allowed []row, _ error) {
 	if q.inside == nil {
-		return items, nil
+		return rows, nil
 	}
-	for _, it := range items {
+	for _, r := range rows {
+		it := &r.Value
 		pin := q.j.deps.Pin(it.leg.Room)
 		q.j.mu.Lock()
 		it.of.narrow(pin)
@@ -256,7 +200,7 @@ func (q *queue) screen(items []item) (allowed []item, _ error) {
 				continue
 			}
 		}
-		allowed = append(allowed, it)
+		allowed = append(allowed, r)
 	}
 	return allowed, nil
 }
@@ -264,29 +208,31 @@ func (q *queue) screen(items []item) (allowed []item, _ error) {
 func (q *queue) exclude(key itemKey) {
 	q.j.mu.Lock()
 	defer q.j.mu.Unlock()
-	if e := q.index[key]; e != nil {
-		q.dropLocked(e, droppedPinned)
+	if q.items.Delete(key) {
+		q.countLocked(droppedPinned, 1)
 	}
 }
 
 // settle takes the outcome of a write, and logs when the destination goes away and returns.
-func (q *queue) settle(items []item, err error) {
+func (q *queue) settle(rows []row, err error) {
 	q.j.mu.Lock()
-	for _, written := range items {
-		switch e := q.index[written.key()]; {
-		case e == nil:
+	for _, written := range rows {
+		switch it, waits := q.items.Get(written.Key); {
+		case !waits:
 		case errors.Is(err, trace.ErrRefused):
-			q.loseLocked(e, droppedRefused, err)
+			q.items.Delete(written.Key)
+			q.noteLossLocked(droppedRefused, err)
 		case err == nil:
 			q.metrics.written.Inc()
-			it := e.Value.(*item)
-			if it.sent = len(written.block.Data); it.sent == len(it.block.Data) {
-				q.removeLocked(e)
+			if it.sent = len(written.Value.block.Data); it.sent == len(it.block.Data) {
+				q.items.Delete(written.Key)
 			} else { // The block has grown meanwhile.
-				q.items.MoveToBack(e)
+				q.items.Put(written.Key, it)
+				q.items.Ack(written)
 			}
 		}
 	}
+	q.metrics.waiting.Set(float64(q.items.Size()))
 	before := q.failure
 	q.failure = err
 	q.j.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/db/writebehind"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -37,7 +38,7 @@ type Deps struct {
 	Cluster  *cluster.Cluster
 	Projects *project.Table
 	Region   mesh.Region
-	File     string // It keeps the rows that the database has not taken.
+	File     string // for the rows that the database has not taken
 
 	// Read must not call the meter.
 	Read func() map[mesh.Project]Reading
@@ -59,13 +60,13 @@ type Meter struct {
 	mu       sync.Mutex
 	accounts map[mesh.Project]*account // guarded by mu
 	day      string                    // guarded by mu; that of the latest count
-	counter  string                    // guarded by mu; it is drawn for each day, so that a clock which goes back overwrites nothing
+	counter  string                    // guarded by mu; drawn for each day, so that a clock which goes back overwrites nothing
 }
 
 // account has the counts of one project.
 type account struct {
-	counted      Reading // The totals include this much.
-	pushes       int64   // The totals do not include these yet.
+	counted      Reading // included in the totals
+	pushes       int64   // not yet in the totals
 	today, total sqldb.Used
 }
 
@@ -73,7 +74,7 @@ type account struct {
 func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Meter {
 	m := &Meter{
 		deps: deps, log: log, unstored: newUnstored(reg), accounts: map[mesh.Project]*account{}, day: dayOf(time.Now()), counter: rand.Text(),
-		writer: writer{turn: make(chan struct{}, 1)}, flushes: flushes{turn: make(chan struct{}, 1)},
+		writer: writer{Writer: writebehind.NewWriter()}, flushes: flushes{mu: wait.NewMutex()},
 	}
 	service := deps.Cluster.Service("meter", cluster.Limits{RequestBytes: 1 << 20, AnswerBytes: 1 << 10, Parallel: 8})
 	m.copying = cluster.NewMethod(service, "copy", hurry, m.takeCopy)
@@ -87,9 +88,7 @@ func New(deps Deps, log *slog.Logger, reg prometheus.Registerer) *Meter {
 func (m *Meter) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for wait.For(ctx, writeInterval) {
-			_ = m.write(ctx) // It has logged the error, and keeps the rows.
-		}
+		m.writer.Run(ctx, writebehind.Schedule{Interval: writeInterval, Retry: &wait.Backoff{Min: writeInterval, Max: writeInterval}}, m.allRows(ctx))
 	})
 	// Counts are at whole seconds, so that one of them is at midnight.
 	for counted := time.Now(); wait.For(ctx, time.Until(time.Now().Truncate(countInterval).Add(countInterval))); {
@@ -104,9 +103,9 @@ func (m *Meter) Run(ctx context.Context) error {
 	if err := m.flush(ctx); err != nil {
 		m.unstored.adopt()
 		m.copy(ctx)
-		m.writer.turn <- struct{}{} // The flush may have waited for its turn in vain.
+		resume := m.writer.Pause() // The flush may have waited for its turn in vain.
 		m.save()
-		<-m.writer.turn
+		resume()
 	}
 	return nil
 }

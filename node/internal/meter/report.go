@@ -9,6 +9,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // ErrOff means that the mesh has neither a database nor a project, so that usage is in the metrics only.
@@ -22,16 +23,16 @@ const (
 
 // Report is what projects have used.
 type Report struct {
-	Rows []sqldb.UsageRow // There is one for each day, project and region with any use, in that order.
+	Rows []sqldb.UsageRow // one for each day, project and region with any use, in that order
 	// Complete says that every member of the mesh has stored what it had counted a second before the request.
 	Complete bool
 }
 
 // flushes lets the requests of one second share a flush of all nodes.
 type flushes struct {
-	turn     chan struct{} // It has an element during a flush.
-	began    time.Time     // guarded by turn
-	complete bool          // guarded by turn
+	mu       wait.Mutex // held during a flush
+	began    time.Time  // guarded by mu
+	complete bool       // guarded by mu
 }
 
 // Report returns the usage of a project, or of all if that is nil, from the day of first to that of last. Errors: ErrOff, and those of the database.
@@ -57,8 +58,8 @@ func (m *Meter) Report(ctx context.Context, p *mesh.Project, first, last time.Ti
 // flushAll reports whether all members have flushed. It takes at most two flushes, which do not end with ctx, because others share them.
 func (m *Meter) flushAll(ctx context.Context) bool {
 	f, asked := &m.flushes, time.Now()
-	f.turn <- struct{}{}
-	defer func() { <-f.turn }()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if asked.Sub(f.began) >= countInterval {
 		f.began = time.Now()
 		results := m.flushing.CallAll(context.WithoutCancel(ctx), m.deps.Cluster.MemberIDs(), new(struct{}))

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/db/writebehind"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -14,24 +15,34 @@ const maxUnstored = 100_000
 
 // unstored has the rows that the database may lack: this node's, and copies of other nodes. It is safe for concurrent use.
 type unstored struct {
-	full, expired prometheus.Counter
+	expired prometheus.Counter
 
-	mu      sync.Mutex
-	rows    map[sqldb.UsageKey]entry // guarded by mu
-	changes uint64                   // guarded by mu
+	mu   sync.Mutex
+	rows *writebehind.Queue[sqldb.UsageKey, *entry] // guarded by mu
 }
 
 type entry struct {
-	used     sqldb.Used
-	own      bool        // This process has counted it.
-	copiedTo mesh.NodeID // That node has these figures.
+	used     sqldb.Used  // immutable
+	own      bool        // counted by this process
+	copiedTo mesh.NodeID // the node that has these figures
+}
+
+type pending = writebehind.Row[sqldb.UsageKey, *entry]
+
+func usageRows(batch []pending) (rows []sqldb.UsageRow) {
+	for _, r := range batch {
+		rows = append(rows, sqldb.UsageRow{UsageKey: r.Key, Used: r.Value.used})
+	}
+	return rows
 }
 
 func newUnstored(reg prometheus.Registerer) *unstored {
 	dropped := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "meridian_project_usage_dropped_total", Help: "Rows of usage that this node has given up before the database had them.",
 	}, []string{"reason"})
-	u := &unstored{full: dropped.WithLabelValues("full"), expired: dropped.WithLabelValues("expired"), rows: map[sqldb.UsageKey]entry{}}
+	full := dropped.WithLabelValues("full")
+	u := &unstored{expired: dropped.WithLabelValues("expired")}
+	u.rows = writebehind.NewQueue[sqldb.UsageKey](writebehind.Config[*entry]{Limit: maxUnstored, Overflow: func(*entry) { full.Inc() }})
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "meridian_project_usage_unstored_rows", Help: "Rows of usage that wait for the database, with the copies for other nodes.",
 	}, func() float64 { return float64(u.len()) })
@@ -41,54 +52,41 @@ func newUnstored(reg prometheus.Registerer) *unstored {
 func (u *unstored) len() int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return len(u.rows)
+	return u.rows.Size()
 }
 
 // put adds a row, or raises its figures.
 func (u *unstored) put(r sqldb.UsageRow, own bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	was, known := u.rows[r.UsageKey]
-	if !known && len(u.rows) >= maxUnstored {
-		u.full.Inc()
-		return
+	if was, waits := u.rows.Get(r.UsageKey); waits {
+		r.Used = r.Max(was.used)
 	}
-	u.rows[r.UsageKey] = entry{used: r.Max(was.used), own: own}
-	u.changes++
+	u.rows.Put(r.UsageKey, &entry{used: r.Used, own: own})
 }
 
 // since returns the rows from a day on, and drops the older ones. The number changes with each put.
-func (u *unstored) since(day string) (rows []sqldb.UsageRow, changes uint64) {
+func (u *unstored) since(day string) (rows []pending, changes uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for key, e := range u.rows {
-		if key.Day >= day {
-			rows = append(rows, sqldb.UsageRow{UsageKey: key, Used: e.used})
-			continue
-		}
-		delete(u.rows, key)
-		u.expired.Inc()
-	}
-	return rows, u.changes
+	u.expired.Add(float64(u.rows.DeleteFunc(func(key sqldb.UsageKey) bool { return key.Day < day })))
+	rows, _ = u.rows.Take(nil)
+	return rows, u.rows.Version()
 }
 
-// stored forgets rows that have not grown meanwhile.
-func (u *unstored) stored(rows []sqldb.UsageRow) {
+// stored forgets rows that have not been put again meanwhile.
+func (u *unstored) stored(rows []pending) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for _, r := range rows {
-		if u.rows[r.UsageKey].used == r.Used {
-			delete(u.rows, r.UsageKey)
-		}
-	}
+	u.rows.Ack(rows...)
 }
 
 // adopt makes all rows own ones, so that a node which stops also passes on what it keeps for others.
 func (u *unstored) adopt() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for key, e := range u.rows {
-		u.rows[key] = entry{used: e.used, own: true}
+	for _, e := range u.rows.All() {
+		e.own, e.copiedTo = true, ""
 	}
 }
 
@@ -96,7 +94,7 @@ func (u *unstored) adopt() {
 func (u *unstored) missingAt(node mesh.NodeID) (rows []sqldb.UsageRow) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for key, e := range u.rows {
+	for key, e := range u.rows.All() {
 		if e.own && e.copiedTo != node {
 			rows = append(rows, sqldb.UsageRow{UsageKey: key, Used: e.used})
 		}
@@ -109,9 +107,8 @@ func (u *unstored) copied(node mesh.NodeID, rows []sqldb.UsageRow) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, r := range rows {
-		if e, waits := u.rows[r.UsageKey]; waits && e.used == r.Used {
+		if e, waits := u.rows.Get(r.UsageKey); waits && e.used == r.Used {
 			e.copiedTo = node
-			u.rows[r.UsageKey] = e
 		}
 	}
 }

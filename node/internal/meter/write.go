@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
+	"github.com/meridian-sfu/meridian/internal/db/writebehind"
 	"github.com/meridian-sfu/meridian/internal/disk"
 )
 
@@ -19,13 +20,13 @@ const (
 	foldDays = 120
 )
 
-// writer is the state of the writes. Whoever has put an element into turn owns the other fields.
+// writer is the state of the writes. Its fields belong to the write in progress, or to whoever has paused it.
 type writer struct {
-	turn    chan struct{}
-	folded  string // This process has folded that day.
+	*writebehind.Writer
+	folded  string // latest day that this process has folded
 	failing bool
 	hasFile bool
-	saved   uint64 // The file has the rows as they were after so many changes.
+	saved   uint64 // version of the rows in the file
 }
 
 // flush stores what has been used until now.
@@ -33,18 +34,17 @@ func (m *Meter) flush(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, hurry)
 	defer cancel()
 	m.count()
-	return m.write(ctx)
+	return m.writer.Flush(ctx, m.allRows(ctx))
+}
+
+// allRows writes all that waits as one batch, so that a flush ends although counters keep growing.
+func (m *Meter) allRows(ctx context.Context) writebehind.Batch {
+	return func() (bool, error) { return false, m.write(ctx) }
 }
 
 // write passes the unstored rows to the database. If that fails, they are in the file afterwards.
 func (m *Meter) write(ctx context.Context) error {
 	w := &m.writer
-	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 	rows, _ := m.unstored.since(daysAgo(keepDays))
 	err := m.store(ctx, rows)
 	switch {
@@ -62,12 +62,12 @@ func (m *Meter) write(ctx context.Context) error {
 	return err
 }
 
-func (m *Meter) store(ctx context.Context, rows []sqldb.UsageRow) error {
+func (m *Meter) store(ctx context.Context, rows []pending) error {
 	if len(rows) > 0 && !m.stores() { // This node may not have learned of the projects yet.
 		return ErrOff
 	}
 	for some := range slices.Chunk(rows, batchRows) {
-		r, old := &sqldb.UsageRequest{Write: some}, daysAgo(foldDays)
+		r, old := &sqldb.UsageRequest{Write: usageRows(some)}, daysAgo(foldDays)
 		if old != m.writer.folded {
 			r.Fold = old
 		}
@@ -86,7 +86,7 @@ func (m *Meter) save() {
 	if len(rows) == 0 || w.hasFile && changes == w.saved {
 		return
 	}
-	text, err := json.Marshal(batch{rows})
+	text, err := json.Marshal(batch{usageRows(rows)})
 	if err == nil {
 		err = disk.Replace(m.deps.File, text, 0o600)
 	}
