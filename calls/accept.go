@@ -10,24 +10,24 @@ import (
 )
 
 // decideFor is decide for the command of a user. A user who accepts leaves the calls that they were in, unless keep is set.
-func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Record, error) {
+func (dc *decider) decideFor(ctx context.Context, c command, keep bool) (*call.Record, error) {
 	if c.Verb != Accept {
-		return s.decide(ctx, c)
+		return dc.decide(ctx, c)
 	}
-	own := s.lookUpOne(ctx, c.User, query{Live: true, urgent: true})
-	if s.ringIsBlocked(c.Call, own) {
+	own := dc.resolver.lookUpOne(ctx, c.User, query{Live: true, urgent: true})
+	if dc.ringIsBlocked(c.Call, own) {
 		return nil, refusalOf(call.ErrNotRinging)
 	}
 	before, others := callsWith(own, c.Call)
-	record, err := s.decide(ctx, c)
+	record, err := dc.decide(ctx, c)
 	if err != nil || keep || !others {
 		return record, err
 	}
 	// Of two calls that a user accepts at the same moment, at two nodes, the user's home tells at least one request of both. The later call stays.
-	s.mu.Lock()
-	accepted := s.records.Get(c.Call)
-	s.mu.Unlock()
-	in, _ := callsWith(s.lookUpOne(ctx, c.User, query{Live: true, After: accepted, fresh: true}), c.Call)
+	dc.mu.Lock()
+	accepted := dc.replicas.records.Get(c.Call)
+	dc.mu.Unlock()
+	in, _ := callsWith(dc.resolver.lookUpOne(ctx, c.User, query{Live: true, After: accepted, fresh: true}), c.Call)
 	has := func(list []*version, id string) bool {
 		return slices.ContainsFunc(list, func(v *version) bool { return v.ID == id })
 	}
@@ -37,10 +37,10 @@ func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Re
 		switch {
 		case other.ID == c.Call:
 		case order < 0 || !repeated && has(before, other.ID): // the clocks of two nodes may differ
-			s.follow(c.User, other)
-			_, err = s.decide(ctx, command{Call: other.ID, Verb: Leave, User: c.User})
+			dc.replicas.follow(c.User, other)
+			_, err = dc.decide(ctx, command{Call: other.ID, Verb: Leave, User: c.User})
 		case !repeated:
-			return s.decide(ctx, command{Call: c.Call, Verb: Leave, User: c.User})
+			return dc.decide(ctx, command{Call: c.Call, Verb: Leave, User: c.User})
 		}
 		if err != nil {
 			return nil, err
@@ -49,29 +49,20 @@ func (s *Service) decideFor(ctx context.Context, c command, keep bool) (*call.Re
 	return record, nil
 }
 
-// follow keeps calls that the home of a user has named.
-func (s *Service) follow(user string, calls ...*version) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, v := range calls {
-		s.takeLocked(s.home(user), v)
-	}
-}
-
 // ringIsBlocked reports whether a call rings for a user although a block has come between. The call's node may not know of it yet.
-func (s *Service) ringIsBlocked(id string, own *standing) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.calls[id]
+func (dc *decider) ringIsBlocked(id string, own *userState) bool {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	e := dc.board.calls[id]
 	if e == nil {
 		return false
 	}
 	i := e.record.Of(own.ID)
-	return s.blockedLocked(e, i) || i != nil && i.State == call.Ringing && own.User != nil && own.User.Blocks(i.By)
+	return dc.policy.blockedLocked(e, i) || i != nil && i.State == call.Ringing && own.User != nil && own.User.Blocks(i.By)
 }
 
 // callsWith returns the calls that a user is in. others is true if the user is in a call besides the given one, or is rung by one.
-func callsWith(st *standing, besides string) (in []*version, others bool) {
+func callsWith(st *userState, besides string) (in []*version, others bool) {
 	for _, v := range st.Calls {
 		i := v.Of(st.ID)
 		if i.In() {

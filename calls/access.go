@@ -71,15 +71,15 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 	// A guest's token may be for a room of the application. A token that is not a ring's proves that its user took part.
 	needsCall := b.User != "" && (b.Waiting || use != token.Review && use != token.Discard)
 	var err error
-	sure := s.catchUp(ctx, id, needsCall, func() bool {
-		err = s.judge(id, b, use)
+	sure := s.replicas.catchUp(ctx, id, needsCall, func() bool {
+		err = s.policy.judge(id, b, use)
 		return err == nil || errors.Is(err, call.ErrEnded)
 	})
 	switch {
 	case !errors.Is(err, errForgotten):
 		return err
 	case !needsCall && b.User != "":
-		return s.keepsRecordings(ctx, id, b.User)
+		return s.policy.keepsRecordings(ctx, id, b.User)
 	case !needsCall && sure: // The call of a home that does not answer may keep a guest out.
 		return nil
 	case sure && s.cluster.Quorum():
@@ -90,11 +90,11 @@ func (s *Service) Allows(ctx context.Context, c *token.Claims, identity mesh.Ide
 
 // keepsRecordings returns why somebody who took part in a call that nodes have forgotten may not use its recordings. Only the database still knows
 // whom a host has removed.
-func (s *Service) keepsRecordings(ctx context.Context, id, user string) error {
+func (po *policy) keepsRecordings(ctx context.Context, id, user string) error {
 	if call.IsGuest(user) {
 		return call.ErrGuestRecordings
 	}
-	found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}})
+	found, err := po.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}})
 	if err != nil {
 		return ErrUnknown
 	}
@@ -118,11 +118,11 @@ func (s *Service) Expels(c *token.Claims, identity mesh.Identity) (out, ended bo
 	}
 	b := bearerOf(c, identity)
 	b.Newcomer = false
-	err := s.judge(id, b, token.Join)
+	err := s.policy.judge(id, b, token.Join)
 	if errors.Is(err, errForgotten) { // This node had the call as a home that it no longer is, or was cut off.
 		s.mu.Lock()
 		s.checkLocked(id, func(ctx context.Context) {
-			if s.find(ctx, id, false); !s.knows(id) {
+			if s.replicas.find(ctx, id, false); !s.replicas.knows(id) {
 				wait.For(ctx, lookInterval) // The room may be one of the application.
 			}
 		})
@@ -139,7 +139,7 @@ func (s *Service) Moved(c *token.Claims, identity mesh.Identity) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.calls[id]
+	e := s.board.calls[id]
 	if e == nil {
 		return false
 	}
@@ -148,25 +148,25 @@ func (s *Service) Moved(c *token.Claims, identity mesh.Identity) bool {
 }
 
 // judge decides by what this node knows now.
-func (s *Service) judge(id string, b call.Bearer, use token.Use) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.calls[id]
+func (po *policy) judge(id string, b call.Bearer, use token.Use) error {
+	po.mu.Lock()
+	defer po.mu.Unlock()
+	e := po.board.calls[id]
 	if e == nil {
 		return errForgotten
 	}
 	err := e.record.Allows(b, use)
-	if err == nil && s.blockedLocked(e, e.record.Of(b.User)) {
+	if err == nil && po.blockedLocked(e, e.record.Of(b.User)) {
 		return errBlocked
 	}
 	return err
 }
 
 // blockedLocked reports whether an invitation rings although one of its two users has blocked the other since. i may be nil.
-func (s *Service) blockedLocked(e *entry, i *call.Invitation) bool {
+func (po *policy) blockedLocked(e *entry, i *call.Invitation) bool {
 	blocks := func(who, whom string) bool {
-		if p := s.people[who]; p != nil && p.needed() {
-			return s.blocks(who, p.user, whom) == denylist.Denied
+		if p := po.users.people[who]; p != nil && p.needed() {
+			return po.blocks(who, p.user, whom) == denylist.Denied
 		}
 		return false
 	}
@@ -181,10 +181,10 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 		return nil, nil
 	}
 	var i *call.Invitation
-	sure := s.catchUp(ctx, id, false, func() bool {
+	sure := s.replicas.catchUp(ctx, id, false, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if e := s.calls[id]; e != nil {
+		if e := s.board.calls[id]; e != nil {
 			i = e.record.UserOf(string(identity))
 		}
 		return i != nil
@@ -194,7 +194,7 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 	} else if i == nil {
 		return nil, nil
 	}
-	r, err := s.decide(ctx, command{Call: id, Verb: Leave, User: i.User})
+	r, err := s.decider.decide(ctx, command{Call: id, Verb: Leave, User: i.User})
 	if err == nil {
 		i = cmp.Or(r.Of(i.User), i)
 	}

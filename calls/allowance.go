@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
 
 // A user may send this many requests at once, and again after the period: 30 a second.
@@ -14,9 +16,17 @@ const (
 
 var errManyRequests = &Refusal{http.StatusTooManyRequests, "too_many", "the user sends more than 30 requests a second", "wait a moment"}
 
+// rateLimits has the rate limits of users on this node.
+type rateLimits struct {
+	*tenant
+
+	rings, requests, searches *ratelimit.Keyed[string] // by user
+	refusals                  *ratelimit.Keyed[string] // by call and identity
+}
+
 // Allow counts a request of a user, and refuses it if there are too many on this node.
 func (s *Service) Allow(user string) error {
-	if !s.requests.Allow(user, 1, time.Now()) {
+	if !s.limits.requests.Allow(user, 1, time.Now()) {
 		return errManyRequests
 	}
 	return nil
@@ -24,12 +34,18 @@ func (s *Service) Allow(user string) error {
 
 // checkRings refuses a caller who may not ring so many users. Every node counts the rings in the calls that it gets, so a user's home and the
 // nodes of the user's devices count them all.
-func (s *Service) checkRings(caller *standing, n int) error {
-	if !caller.Limited && s.rings.Delay(caller.ID, n, time.Now()) == 0 {
+func (rl *rateLimits) checkRings(caller *userState, n int) error {
+	if !caller.Limited && rl.rings.Delay(caller.ID, n, time.Now()) == 0 {
 		return nil
 	}
 	return &Refusal{
-		http.StatusTooManyRequests, "too_many", fmt.Sprintf("a user may ring %d users in a minute", s.cfg.RingsPerMinute),
+		http.StatusTooManyRequests, "too_many", fmt.Sprintf("a user may ring %d users in a minute", rl.cfg.RingsPerMinute),
 		"wait a minute; the operator sets calls.rings_per_minute",
 	}
+}
+
+func (rl *rateLimits) sweep(now time.Time) {
+	rl.rings.Sweep(now)
+	rl.refusals.Sweep(now)
+	rl.requests.Sweep(now)
 }

@@ -32,25 +32,25 @@ type board struct {
 // entry is a call and what this node knows besides its record.
 type entry struct {
 	version  *version
-	record   *call.Record // It is the call in version, and is not replaced when only the notes change. It is never changed.
-	arrival  uint64       // It orders the calls as they have come to this node.
+	record   *call.Record // the call in version; immutable, and the same while only the notes change
+	arrival  uint64       // order of arrival at this node
 	receipts []receipt
-	storedAt time.Time // It is zero while the call is not in board.stored.
+	storedAt time.Time // zero unless in board.stored
 
-	safe     []string // The events of these milestones would outlive the call's node. It is replaced, never changed.
-	queued   []string // This node has queued the events of these milestones.
-	starting bool     // This node has started the call, and waits for its first copy.
+	safe     []string // milestones whose events would outlive the call's node; copy on write
+	queued   []string // milestones whose events this node has queued
+	starting bool     // started here, and waiting for its first copy
 
-	known    map[string]invitee  // It is kept on the call's node, by user.
-	room     *roomWatch          // It is kept on the call's node, and is nil before the first look.
-	waiting  waitingRoom         // It is kept on the call's node.
-	pushes   map[string]*pushJob // It is kept on the call's node, and has the latest of each user.
-	measured map[string]*meter   // It is kept on the call's node and its successor, and on a user's node for that user.
+	known    map[string]invitee  // on the call's node; by user
+	room     *roomWatch          // on the call's node; nil before the first look
+	waiting  waitingRoom         // on the call's node
+	pushes   map[string]*pushJob // on the call's node; the latest of each user
+	measured map[string]*meter   // on the call's node and its successor, and on a user's node for that user
 }
 
 // invitee is what the node of a call knows of one of its users. The user's home reports changes.
 type invitee struct {
-	user     *user.User // It may be nil.
+	user     *user.User // may be nil
 	sessions []session
 }
 
@@ -60,7 +60,7 @@ func (i invitee) connected(device string) bool {
 	return slices.ContainsFunc(i.sessions, func(x session) bool { return slices.Contains(x.Devices, device) })
 }
 
-func (e *entry) learn(st *standing) {
+func (e *entry) learn(st *userState) {
 	if e.known == nil {
 		e.known = map[string]invitee{}
 	}
@@ -72,7 +72,7 @@ func (e *entry) learn(st *standing) {
 }
 
 func (e *entry) learnSettings(u *user.User) {
-	e.learn(&standing{ID: u.ID, User: u, Sessions: e.known[u.ID].sessions})
+	e.learn(&userState{ID: u.ID, User: u, Sessions: e.known[u.ID].sessions})
 }
 
 // index has a set for each user.
@@ -183,68 +183,4 @@ func versions(entries []*entry) (list []*version) {
 		list = append(list, e.version)
 	}
 	return list
-}
-
-// forgetCallsLocked drops ended calls that are stored. If too many wait for the database, some are lost for history, so that new calls can ring.
-func (s *Service) forgetCallsLocked(now time.Time) {
-	for len(s.stored) > 0 {
-		e := s.stored[0]
-		if !e.storedAt.IsZero() && s.calls[e.record.ID] == e {
-			if len(s.stored) <= maxEndedStored && now.Sub(e.storedAt) < keepEnded {
-				break
-			}
-			s.dropLocked(e)
-		}
-		s.stored[0], s.stored = nil, s.stored[1:]
-	}
-	for _, e := range s.unstored {
-		if len(s.unstored) <= maxCalls/2 {
-			break
-		}
-		s.dropLocked(e)
-		s.metrics.historyLost.Inc()
-	}
-}
-
-// dropLocked removes a call from this node.
-func (s *Service) dropLocked(e *entry) {
-	s.remove(e)
-	s.records.Forget(e.record.ID)
-	s.logLocked(e.record.ID)
-	s.journal.calls.Delete(e.record.ID)
-	if e.record.State == call.Ended {
-		return
-	}
-	for n := range e.record.Invitations {
-		if p := s.people[e.record.Invitations[n].User]; p != nil {
-			s.showPresenceLocked(p)
-		}
-	}
-}
-
-// applyLocked makes r the record of its call, and tells the devices on this node.
-func (s *Service) applyLocked(e *entry, r *call.Record, now time.Time) {
-	old := s.put(e, r)
-	for n := range r.Invitations {
-		i := &r.Invitations[n]
-		var was *call.Invitation
-		if old != nil {
-			was = old.Of(i.User)
-		}
-		if i.User != "" && i.By != "" && (was == nil || was.Round != i.Round) && now.Sub(i.RangAt) < time.Minute {
-			s.rings.Take(i.By, 1, time.Now())
-		}
-		if p := s.people[i.User]; p != nil {
-			s.deliverLocked(p, e, old)
-		}
-	}
-	if len(e.measured) > 0 {
-		s.followMetersLocked(e, old)
-	}
-	if e.node() == s.self {
-		if s.journal.add(r.ID); s.deps.Webhooks != nil {
-			s.unsure[r.ID] = e
-		}
-	}
-	s.pushLocked(e)
 }

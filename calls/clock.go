@@ -23,16 +23,16 @@ const maxDraws = 32
 // the calls of one millisecond (RFC 9562 §5.7, §6.2).
 //
 // The home of the ID keeps a copy. It prefers an ID whose home is among some nodes that get the call anyway, which saves one recipient.
-func (s *Service) newIDLocked(readers []mesh.NodeID) (string, error) {
-	stamp := uint64(s.clock.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
-	if stamp>>12 == s.lastStamp>>12 {
-		stamp = s.lastStamp + 1
+func (dl *dialer) newIDLocked(readers []mesh.NodeID) (string, error) {
+	stamp := uint64(dl.clock.Now().UnixMilli()) << 12 // #nosec G115 -- after 1970
+	if stamp>>12 == dl.lastStamp>>12 {
+		stamp = dl.lastStamp + 1
 	}
-	s.lastStamp = stamp
+	dl.lastStamp = stamp
 	for draws := 1; ; draws++ {
 		id, err := uuid.NewRandom()
 		binary.BigEndian.PutUint64(id[:], stamp>>12<<16|7<<12|stamp&0xfff)
-		if text := id.String(); err != nil || draws == maxDraws || slices.Contains(readers, s.cluster.Homes(text, 1)[0]) {
+		if text := id.String(); err != nil || draws == maxDraws || slices.Contains(readers, dl.cluster.Homes(text, 1)[0]) {
 			return text, err
 		}
 	}

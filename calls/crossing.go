@@ -20,47 +20,47 @@ type crossing struct {
 
 // confirmStart waits until a new call outlives this node, and the homes of its users have it. It returns the call that stays: that one, or the one
 // that its callee has started at the same moment.
-func (s *Service) confirmStart(ctx context.Context, own *call.Record) (*call.Record, error) {
+func (dl *dialer) confirmStart(ctx context.Context, own *call.Record) (*call.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	var copied bool
 	var refusal error
 	together(func() {
-		copied = s.awaitCopy(ctx, own.ID)
-		s.awaitDisk(ctx)
-		if refusal = s.acknowledge(ctx, own); !errors.Is(refusal, errUnlogged) { // Otherwise its webhooks wait for its end.
-			s.noteStarted(own.ID)
+		copied = dl.decider.awaitCopy(ctx, own.ID)
+		dl.decider.awaitDisk(ctx)
+		if refusal = dl.decider.acknowledge(ctx, own); !errors.Is(refusal, errUnlogged) { // Otherwise its webhooks wait for its end.
+			dl.webhooks.noteStarted(own.ID)
 		}
 	}, func() {
 		ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 		defer cancel()
-		s.records.Await(ctx, s.copiesOf(&own.Call))
+		dl.replicas.records.Await(ctx, dl.replicas.copiesOf(&own.Call))
 	})
 	if !copied {
 		return nil, errUndecided
 	}
-	if err := cmp.Or(refusal, s.mayAcknowledge()); err != nil {
+	if err := cmp.Or(refusal, dl.decider.mayAcknowledge()); err != nil {
 		return nil, err
 	}
-	return s.uncross(ctx, own), nil
+	return dl.uncross(ctx, own), nil
 }
 
 // uncross returns the call that stays.
-func (s *Service) uncross(ctx context.Context, own *call.Record) *call.Record {
-	s.mu.Lock()
-	other := s.opposite(own)
-	s.mu.Unlock()
+func (dl *dialer) uncross(ctx context.Context, own *call.Record) *call.Record {
+	dl.mu.Lock()
+	other := dl.board.opposite(own)
+	dl.mu.Unlock()
 	if other == nil {
 		return own
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	callee, _ := own.Callee()
-	a, err := s.ask(ctx, s.home(min(callee, own.From)), &request{Crossing: &crossing{own.ID, own.From, callee}})
+	a, err := dl.peers.ask(ctx, dl.home(min(callee, own.From)), &request{Crossing: &crossing{own.ID, own.From, callee}})
 	if err != nil {
-		return s.yield(own, "")
+		return dl.yield(own, "")
 	}
-	return s.yield(own, a.Crossed)
+	return dl.yield(own, a.Crossed)
 }
 
 // opposite returns the call with which the only callee of a call is ringing its caller, or nil.
@@ -72,25 +72,25 @@ func (b *board) opposite(r *call.Record) *entry {
 }
 
 // yield ends a call in favour of the one in the other direction, if that stays, and returns the call that stays.
-func (s *Service) yield(own *call.Record, crossed string) *call.Record {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.calls[own.ID]
-	if e == nil || e.node() != s.self {
+func (dl *dialer) yield(own *call.Record, crossed string) *call.Record {
+	dl.mu.Lock()
+	defer dl.mu.Unlock()
+	e := dl.board.calls[own.ID]
+	if e == nil || e.node() != dl.self {
 		return own
 	}
-	if other := s.opposite(e.record); other != nil && other.record.ID == crossed {
-		s.changeLocked(e, func(c *changing) { c.End(call.Merged, "", s.clock.Now()) })
+	if other := dl.board.opposite(e.record); other != nil && other.record.ID == crossed {
+		dl.decider.changeLocked(e, func(c *changing) { c.End(call.Merged, "", dl.clock.Now()) })
 		return other.record
 	}
 	return own
 }
 
 // answerCrossing returns the ID of a call in the other direction that has come here first, and still rings.
-func (s *Service) answerCrossing(c *crossing) (crossed string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if own, other := s.calls[c.Call], s.ringFrom(c.To, c.From); other != nil && (own == nil || other.arrival < own.arrival) {
+func (dl *dialer) answerCrossing(c *crossing) (crossed string) {
+	dl.mu.Lock()
+	defer dl.mu.Unlock()
+	if own, other := dl.board.calls[c.Call], dl.board.ringFrom(c.To, c.From); other != nil && (own == nil || other.arrival < own.arrival) {
 		return other.record.ID
 	}
 	return ""

@@ -37,10 +37,10 @@ type database struct {
 	readErr, writeErr error // guarded by mu; latest failure of a read and of a write, nil after a success
 }
 
-func newDatabase(shared *db.DB, s *Service) *database {
-	d := &database{DB: shared, cluster: s.cluster, clock: s.clock, log: s.log, failures: s.metrics.databaseErrors}
+func newDatabase(meshDB *db.DB, root *tenant) *database {
+	d := &database{DB: meshDB, cluster: root.cluster, clock: root.clock, log: root.log, failures: root.metrics.databaseErrors}
 	d.deny = newDenyList(d)
-	d.router = db.NewRouter(shared, "calls.database", d.serve)
+	d.router = db.NewRouter(meshDB, "calls.database", d.serve)
 	return d
 }
 
@@ -184,11 +184,11 @@ type DatabaseStatus struct {
 func (s *Service) Database() DatabaseStatus {
 	status, published := s.db.status(), 0.0
 	if s.isDefault() {
-		published = s.unstoredInMesh()
+		published = s.projects.unstoredInMesh()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status.Waiting = max(len(s.unstored), int(published)) // This node may have calls that their nodes have not published yet.
+	status.Waiting = max(len(s.board.unstored), int(published)) // This node may have calls that their nodes have not published yet.
 	return status
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -15,6 +16,18 @@ const (
 	decideRetry   = 50 * time.Millisecond
 	copyTimeout   = time.Second // for another node to confirm a record
 )
+
+// decider executes commands on the node of their call, and acknowledges them once they are durable.
+type decider struct {
+	*tenant
+	board    *board
+	meetings *lobby
+	peers    *messenger
+	policy   *policy
+	replicas *replicator
+	resolver *resolver
+	rooms    *roomReconciler
+}
 
 // Verb is what a user does to a call.
 type Verb string
@@ -43,7 +56,7 @@ type command struct {
 	Dropped  bool           `json:"dropped,omitempty"`
 	Round    uint32         `json:"round,omitempty"`
 	To       []call.Invitee `json:"to,omitempty"`
-	Sessions []session      `json:"sessions,omitempty"` // They are those of the users in To.
+	Sessions []session      `json:"sessions,omitempty"` // of the users in To
 
 	PublicKey string       `json:"public_key,omitempty"` // of the device
 	Key       *call.NewKey `json:"key,omitempty"`
@@ -67,20 +80,20 @@ type decision struct {
 }
 
 // decide has a command executed by the node of a call that this node knows, and returns the call afterwards.
-func (s *Service) decide(ctx context.Context, c command) (*call.Record, error) {
+func (dc *decider) decide(ctx context.Context, c command) (*call.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	for {
-		d, node := s.execute(c)
+		d, node := dc.execute(c)
 		switch {
 		case d.Record == nil && d.Refusal == nil:
-			if a, err := s.ask(ctx, node, &request{Command: &c}); err == nil && a.Decision.Record.valid() && a.Decision.Record.ID == c.Call {
-				s.mu.Lock()
-				s.takeLocked(node, a.Decision.Record)
-				s.mu.Unlock()
+			if a, err := dc.peers.ask(ctx, node, &request{Command: &c}); err == nil && a.Decision.Record.valid() && a.Decision.Record.ID == c.Call {
+				dc.mu.Lock()
+				dc.replicas.takeLocked(node, a.Decision.Record)
+				dc.mu.Unlock()
 				d = a.Decision
 			}
-		case d.Refusal == nil && c.Verb != read && !s.awaitCopy(ctx, c.Call):
+		case d.Refusal == nil && c.Verb != read && !dc.awaitCopy(ctx, c.Call):
 			return nil, errUndecided
 		}
 		switch {
@@ -88,7 +101,7 @@ func (s *Service) decide(ctx context.Context, c command) (*call.Record, error) {
 			return nil, d.Refusal
 		case d.Record != nil:
 			if c.Verb != read {
-				s.awaitDisk(ctx)
+				dc.awaitDisk(ctx)
 			}
 			return &d.Record.Record, nil
 		case !wait.For(ctx, decideRetry):
@@ -98,35 +111,35 @@ func (s *Service) decide(ctx context.Context, c command) (*call.Record, error) {
 }
 
 // execute executes a command if this node decides its call. Otherwise it returns the node to ask. Any node answers for a call that has ended.
-func (s *Service) execute(c command) (d decision, node mesh.NodeID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.calls[c.Call]
+func (dc *decider) execute(c command) (d decision, node mesh.NodeID) {
+	dc.mu.Lock()
+	defer dc.mu.Unlock()
+	e := dc.board.calls[c.Call]
 	if e == nil {
 		return decision{Refusal: errNoCall}, ""
 	}
-	if node = s.records.Decider(e.version); node != s.self && e.record.State != call.Ended {
+	if node = dc.replicas.records.Decider(e.version); node != dc.self && e.record.State != call.Ended {
 		return decision{}, node
 	}
 	if c.Verb == read {
 		return decision{Record: e.version}, node
 	}
-	if s.ctx.Err() != nil { // neither another node nor the next process would learn of the change
+	if dc.ctx.Err() != nil { // neither another node nor the next process would learn of the change
 		return decision{Refusal: errUndecided}, node
 	}
 	if c.Verb == Accept && slices.Contains(e.version.Blocked, c.User) {
 		return decision{Record: e.version, Refusal: refusalOf(call.ErrNotRinging)}, node
 	}
-	if refusal := s.refuseFloodLocked(e, &c); refusal != nil {
+	if refusal := dc.meetings.refuseFloodLocked(e, &c); refusal != nil {
 		return decision{Record: e.version, Refusal: refusal}, node
 	}
-	s.changeLocked(e, func(next *changing) {
-		if err := c.applyOnce(&next.Call, e.guests(), s.cfg.RingFor, s.clock.Now()); err != nil {
+	dc.changeLocked(e, func(next *changing) {
+		if err := c.applyOnce(&next.Call, e.guests(), dc.cfg.RingFor, dc.clock.Now()); err != nil {
 			d.Refusal, next.refused = refusalOf(err), true
 			return
 		}
 		for _, to := range c.To {
-			e.learn(&standing{ID: to.User, Sessions: slices.DeleteFunc(slices.Clone(c.Sessions), func(x session) bool { return x.User != to.User })})
+			e.learn(&userState{ID: to.User, Sessions: slices.DeleteFunc(slices.Clone(c.Sessions), func(x session) bool { return x.User != to.User })})
 		}
 	})
 	d.Record = e.version
@@ -168,21 +181,40 @@ type changing struct {
 }
 
 // changeLocked changes a call as its node, which this node becomes if it is not, and tells the others.
-func (s *Service) changeLocked(e *entry, change func(*changing)) {
+func (dc *decider) changeLocked(e *entry, change func(*changing)) {
 	old := e.record
 	next := changing{Call: old.Clone()}
 	change(&next)
-	takesOver := e.node() != s.self && old.State != call.Ended
+	takesOver := e.node() != dc.self && old.State != call.Ended
 	if next.refused || next.Version == old.Version && !takesOver {
 		return
 	}
 	if next.State == call.Ended && old.State != call.Ended {
-		next.Fail(s.failureLocked(e, next.EndedAt))
+		next.Fail(dc.rooms.failureLocked(e, next.EndedAt))
 	}
-	r := &call.Record{Call: next.Call, Node: string(s.self), Epoch: old.Epoch}
+	r := &call.Record{Call: next.Call, Node: string(dc.self), Epoch: old.Epoch}
 	if takesOver {
 		r.Epoch++
-		s.metrics.takeovers.Inc()
+		dc.metrics.takeovers.Inc()
 	}
-	s.publishLocked(e, r)
+	dc.replicas.publishLocked(e, r)
+}
+
+// actOnStored answers a command for a call that has ended some time ago, or that the user has no part in. sure is false if it may go on at other nodes.
+func (dc *decider) actOnStored(ctx context.Context, c command, sure bool) (*call.Call, error) {
+	found, err := dc.db.do(ctx, &store.Request{Calls: &store.Query{ID: c.Call}})
+	if err != nil {
+		return nil, errNoDatabase
+	}
+	if !sure && (len(found.Calls) == 0 || found.Calls[0].State != call.Ended) {
+		return nil, errUndecided
+	}
+	if len(found.Calls) == 0 {
+		return nil, errNoCall
+	}
+	stored := ended(&found.Calls[0])
+	if err := c.applyOnce(stored, 0, 0, dc.clock.Now()); err != nil {
+		return nil, refusalOf(err)
+	}
+	return stored, nil
 }

@@ -21,16 +21,14 @@
 //
 // So a node's work grows with its own users and its share of the homes. Only erasure asks all nodes.
 //
-// Raft has two things (raft.go): the placement of the database, by which an empty or outdated one is refused (placement.go, missing.go), and a bounded
-// deny list, by which no block fails open (denylist.go, restrictions.go). Rings only read this node's view of them.
+// Raft has a bounded deny list, by which no block fails open (denylist.go, restrictions.go). Rings only read this node's view of it.
 //
 // crossing.go joins two calls in opposite directions, repeat.go recognises a repeated request, and milestones.go carries the backend's events over a
 // takeover. restart.go keeps the calls of a mesh of one node over a restart. Times are those of the mesh (clock.go).
 // keys.go passes on the keys of end-to-end encryption. quality.go collects what nodes measure of a call's users, with their outages.
 // outcome.go decides whether a call has failed.
 //
-// The database also has the timelines of the sessions in all rooms (sessions.go). A mesh that needs it for nothing else depends on no node for it
-// (interim.go).
+// The database is internal/db. Calls are one of its users (database.go), and write their history behind (journal.go).
 //
 // A meeting is a call that people enter by a link (links.go, meeting.go, waiting.go). Its hosts' decisions are in its record (hosts.go).
 // A user is in a call on one leg, which another device may replace (call.Leg).
@@ -42,19 +40,24 @@
 // # Projects
 //
 // Each project has a Service of its own, in which names are plain (projects.go). They share the database, the clock, the metrics and the connections
-// between nodes. The default project's service makes and ends the others.
+// between nodes. A projectSet makes and ends them.
+//
+// # Parts
+//
+// The exported methods of a Service check a request, and pass it through its parts. Each part is a type with one job, which has its own state and
+// names the other parts that it uses (wiring.go). What belongs to one call or user is in an entry of the board, or in a person.
+// dispatch.go passes the messages of other nodes to the parts.
 //
 // # Entry points
 //
 // [New], [Service.Run], [Service.Of], [Service.DeleteProject]. Package calls/api calls the other methods.
 // The node reports rooms with [Service.RoomChanged], [Service.Refused], [Service.Measured] and
-// [Service.Noted], and asks [Service.Allows] and [Service.Expels] who may be in them, and [Service.Silences] who may not be heard. It stores and
-// reads timelines with [Service.Sessions].
+// [Service.Noted], and asks [Service.Allows] and [Service.Expels] who may be in them, and [Service.Silences] who may not be heard.
 //
 // # Goroutines
 //
 //   - Run: time-outs, new homes, gathered notices, and what is forgotten, for all projects.
-//   - writeJournal, expire, keepWebPushKey, closeRooms, database.maintain, denyList.maintain: one each. writePending: two.
+//   - writeJournal, expire, keepWebPushKey, closeRooms, denyList.maintain: one each. writePending: two.
 //     Another project has one while it writes its journal, and one while it ends.
 //   - one for each push, for each look into a room, for each home that a request asks, for each caller who is being written to the database,
 //     for each call that is searched for or compared with the database, for each look into a waiting room, and for each inbox that waits for the database.

@@ -20,8 +20,8 @@ func (s *Service) Get(ctx context.Context, user, id string) (*call.Call, []call.
 	if err != nil {
 		return nil, nil, err
 	}
-	sure := s.find(ctx, id, true)
-	record, err := s.decide(ctx, command{Call: id, Verb: read})
+	sure := s.replicas.find(ctx, id, true)
+	record, err := s.decider.decide(ctx, command{Call: id, Verb: read})
 	if err != nil && !errors.Is(err, errNoCall) {
 		return nil, nil, err
 	}
@@ -64,9 +64,9 @@ func (s *Service) History(ctx context.Context, user, before string, limit int) (
 func (s *Service) page(ctx context.Context, q store.Query) ([]*call.Call, []call.Quality, error) {
 	var found *store.Response
 	var err error
-	var own *standing
+	var own *userState
 	together(func() { found, err = s.db.do(ctx, &store.Request{Calls: &q}) }, func() {
-		own = s.lookUpOne(ctx, q.User, query{Live: true, Ended: 2 * q.Limit, Before: q.Before})
+		own = s.resolver.lookUpOne(ctx, q.User, query{Live: true, Ended: 2 * q.Limit, Before: q.Before})
 	})
 	if err != nil {
 		return nil, nil, errNoDatabase
@@ -81,7 +81,7 @@ func (s *Service) page(ctx context.Context, q store.Query) ([]*call.Call, []call
 		if r := records[stored.ID]; r == nil || stored.Replaces(r) {
 			if records[stored.ID] = stored; stored.State != call.Ended {
 				searches = append(searches, func() {
-					if r, err := s.latestOf(ctx, stored); err == nil {
+					if r, err := s.replicas.latestOf(ctx, stored); err == nil {
 						*stored = *r
 					}
 				})
@@ -99,27 +99,10 @@ func (s *Service) page(ctx context.Context, q store.Query) ([]*call.Call, []call
 	return list[:min(len(list), q.Limit)], found.Qualities, nil
 }
 
-// latestOf returns a call from the database as it is now. It fails if the call had not ended there, and its nodes cannot be asked.
-func (s *Service) latestOf(ctx context.Context, stored *call.Record) (*call.Record, error) {
-	if stored.State == call.Ended {
-		return stored, nil
-	}
-	sure := s.find(ctx, stored.ID, true)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.calls[stored.ID]; e != nil {
-		return e.record, nil
-	} else if !sure {
-		return nil, errUndecided
-	}
-	ended(stored)
-	return stored, nil
-}
-
 // Live returns the calls of a user that have not ended, newest first. It needs no database, but may ask the user's home.
 func (s *Service) Live(user string) []*call.Call {
 	list := []*call.Call{}
-	for _, v := range s.lookUpOne(s.ctx, user, query{Live: true}).Calls {
+	for _, v := range s.resolver.lookUpOne(s.ctx, user, query{Live: true}).Calls {
 		if v.State != call.Ended {
 			list = append(list, &v.Call)
 		}

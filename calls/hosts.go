@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -42,7 +41,7 @@ var errNotMuted = &Refusal{http.StatusServiceUnavailable, "unavailable", "the ro
 // Moderation is what a user says with a verb of meetings.
 type Moderation struct {
 	Users []string `json:"users"`
-	Keep  bool     `json:"keep"` // Those who are muted cannot unmute.
+	Keep  bool     `json:"keep"` // forbids unmuting
 	Key   string   `json:"-"`    // makes the request safe to repeat; may be empty
 }
 
@@ -69,20 +68,20 @@ func (s *Service) Moderate(ctx context.Context, who Who, id string, verb Verb, m
 		Call: id, Verb: verb, User: who.User, Users: m.Users, Keep: m.Keep,
 		Request: call.NewRequestID(who.User, m.Key, fmt.Appendf(nil, "%s %s %q %t", verb, id, m.Users, m.Keep)),
 	}
-	if invited, sure := s.awaitInvitation(ctx, id, who.User); !invited {
-		return s.actOnStored(ctx, c, sure)
+	if invited, sure := s.replicas.awaitInvitation(ctx, id, who.User); !invited {
+		return s.decider.actOnStored(ctx, c, sure)
 	}
-	if before, _, err := s.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
+	if before, _, err := s.repeats.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
 		return nil, err
 	} else if before != nil {
 		return &before.Call, nil
 	}
 	if verb == Mute {
-		if err := s.mute(ctx, &c); err != nil {
+		if err := s.decider.mute(ctx, &c); err != nil {
 			return nil, err
 		}
 	}
-	r, err := s.decide(ctx, c)
+	r, err := s.decider.decide(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -91,13 +90,13 @@ func (s *Service) Moderate(ctx context.Context, who Who, id string, verb Verb, m
 }
 
 // mute mutes microphones in the room. It comes before the call notes the request, so that one that has failed can be repeated with its key.
-func (s *Service) mute(ctx context.Context, c *command) error {
-	r, err := s.decide(ctx, command{Call: c.Call, Verb: read})
+func (dc *decider) mute(ctx context.Context, c *command) error {
+	r, err := dc.decide(ctx, command{Call: c.Call, Verb: read})
 	if err != nil {
 		return err
 	}
 	trial := r.Clone()
-	if err := trial.Mute(c.User, c.Users, c.Keep, s.clock.Now()); err != nil {
+	if err := trial.Mute(c.User, c.Users, c.Keep, dc.clock.Now()); err != nil {
 		return refusalOf(err)
 	}
 	var identities []string
@@ -106,7 +105,7 @@ func (s *Service) mute(ctx context.Context, c *command) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
 	defer cancel()
-	if s.deps.Mute != nil && s.deps.Mute(ctx, r.Room, identities) != nil && !c.Keep { // With keep, their own nodes end their sound.
+	if dc.deps.Mute != nil && dc.deps.Mute(ctx, r.Room, identities) != nil && !c.Keep { // With keep, their own nodes end their sound.
 		return errNotMuted
 	}
 	return nil
@@ -154,19 +153,10 @@ func (s *Service) Silences(c *token.Claims, identity mesh.Identity) (silenced, k
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.calls[id]
+	e := s.board.calls[id]
 	if e == nil {
 		return false, false
 	}
 	i := e.record.Of(bearerOf(c, identity).User)
 	return i != nil && i.KeptMuted, i != nil
-}
-
-// expelRemovedLocked puts those out of the room whom a change has removed. Their own nodes do so too, within a second.
-func (s *Service) expelRemovedLocked(r, old *call.Record) {
-	for n := range r.Invitations {
-		if i := &r.Invitations[n]; i.Removed && slices.ContainsFunc(old.Invitations, func(was call.Invitation) bool { return was.User == i.User && was.In() }) {
-			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.Remove(ctx, r.Room, i.Identity) })
-		}
-	}
 }

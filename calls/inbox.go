@@ -37,6 +37,20 @@ var (
 	errClosed    = errors.New("closed")
 )
 
+// delivery fills the inboxes of devices, and keeps their receipts.
+type delivery struct {
+	*tenant
+	board    *board
+	follower *follower
+	journal  *journal
+	peers    *messenger
+	policy   *policy
+	presence *presenceHub
+	replicas *replicator
+	resolver *resolver
+	users    *userTable
+}
+
 // Message is an event of a call, or a presence.
 type Message struct {
 	Event    call.Event
@@ -44,9 +58,9 @@ type Message struct {
 	Presence *user.Presence
 }
 
-// Inbox has the messages for one connection of a device. All its fields but the first four are guarded by Service.mu.
+// Inbox has the messages for one connection of a device. All its fields but the first four are guarded by tenant.mu.
 type Inbox struct {
-	s      *Service
+	dv     *delivery
 	who    Who
 	device string
 	wake   chan struct{}
@@ -66,82 +80,82 @@ type Inbox struct {
 
 // Connect opens an inbox. It begins with the events that the device has not acknowledged. The error may be ErrSignedOut.
 func (s *Service) Connect(ctx context.Context, who Who, device string) (*Inbox, error) {
-	in, err := s.connect(ctx, who, device)
+	in, err := s.delivery.connect(ctx, who, device)
 	if err == nil && s.db.status().Problem != "" { // Only its session then shows that the user can be rung.
 		ctx, cancel := context.WithTimeout(ctx, urgentTimeout)
 		defer cancel()
-		s.notices.Sync(ctx, []mesh.NodeID{s.home(who.User)}, 1)
+		s.peers.notices.Sync(ctx, []mesh.NodeID{s.home(who.User)}, 1)
 	}
 	return in, err
 }
 
-func (s *Service) connect(ctx context.Context, who Who, device string) (*Inbox, error) {
+func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox, error) {
 	guest := call.IsGuest(who.User)
 	up := who.visit()
 	up.Device = device
 	catchUp := &store.Request{Update: up, Calls: &store.Query{User: who.User, UnreadBy: device, Limit: maxReplayed}}
 	found := new(store.Response)
 	var err error
-	var own *standing
+	var own *userState
 	together(func() {
 		if !guest { // The database knows no guests.
-			found, err = s.db.try(ctx, catchUp)
+			found, err = dv.db.try(ctx, catchUp)
 		}
 	}, func() {
-		own = s.lookUpOne(ctx, who.User, query{Live: true, Ended: maxReplayed, Device: device, urgent: true, fresh: true})
+		own = dv.resolver.lookUpOne(ctx, who.User, query{Live: true, Ended: maxReplayed, Device: device, urgent: true, fresh: true})
 	})
 	if err != nil {
-		s.load(ctx, own) // for the user's blocks, if the database only refuses to write
+		dv.resolver.load(ctx, own) // for the user's blocks, if the database only refuses to write
 	}
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p := s.admitLocked(s.self, who.User)
-	if s.takeUserLocked(s.self, own.User); err == nil && len(found.Users) > 0 {
-		s.takeUserLocked(s.self, &found.Users[0])
+	dv.mu.Lock()
+	defer dv.mu.Unlock()
+	p := dv.users.admitLocked(dv.self, who.User)
+	if dv.users.takeUserLocked(dv.self, own.User); err == nil && len(found.Users) > 0 {
+		dv.users.takeUserLocked(dv.self, &found.Users[0])
 	}
 	for _, v := range own.Calls {
-		s.takeLocked(s.home(p.id), v)
+		dv.replicas.takeLocked(dv.home(p.id), v)
 	}
 	for _, r := range own.Receipts {
-		s.takeReceiptLocked(r)
+		dv.takeReceiptLocked(r)
 	}
 	switch {
 	case p.keepsOut(who, device):
 		return nil, ErrSignedOut
-	case err != nil && own.User == nil && !own.absent && !who.Backend && s.db.deny.check(p.key, p.key.Device(device)) != denylist.Allowed:
+	case err != nil && own.User == nil && !own.absent && !who.Backend && dv.db.deny.check(p.key, p.key.Device(device)) != denylist.Allowed:
 		return nil, errNoDatabase // The device may have been signed out.
-	case s.ctx.Err() != nil || s.suspended:
+	case dv.ctx.Err() != nil || dv.suspended:
 		return nil, errUndecided
 	case len(p.inboxes) >= maxInboxes:
 		return nil, errManyInboxes
 	}
-	in := &Inbox{s: s, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: s.clock.Now(), heardAt: s.clock.Now(), visitAt: s.clock.Now().Add(visitInterval)}
+	in := &Inbox{dv: dv, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: dv.clock.Now(), heardAt: dv.clock.Now(), visitAt: dv.clock.Now().Add(visitInterval)}
 	p.inboxes = append(p.inboxes, in)
-	s.metrics.inboxes.Inc()
+	dv.metrics.inboxes.Inc()
 	var readUntil time.Time
 	if err == nil {
 		readUntil = in.catchUpLocked(found)
 	} else {
-		s.spawnLocked(func() { in.awaitDatabase(catchUp) })
+		dv.spawnLocked(func() { in.awaitDatabase(catchUp) })
 	}
-	for _, e := range slices.Backward(append(newest(s.liveOf[p.id], "", maxReplayed), newest(s.endedOf[p.id], "", maxReplayed)...)) {
+	for _, e := range slices.Backward(append(newest(dv.board.liveOf[p.id], "", maxReplayed), newest(dv.board.endedOf[p.id], "", maxReplayed)...)) {
 		in.replayLocked(&e.record.Call, e, readUntil)
 	}
-	s.announceSessionLocked(p, true)
+	dv.announceSessionLocked(p, true)
 	return in, nil
 }
 
 // catchUpLocked queues the unread events of calls that only the database has, and returns the time up to which the device has read.
 func (in *Inbox) catchUpLocked(found *store.Response) (readUntil time.Time) {
 	for i := range found.Users {
-		in.s.takeUserLocked(in.s.self, &found.Users[i])
+		in.dv.users.takeUserLocked(in.dv.self, &found.Users[i])
 		if d := found.Users[i].Device(in.device); d != nil {
 			readUntil = d.ReadUntil
 		}
 	}
 	for i := range slices.Backward(found.Calls) {
-		if r := &found.Calls[i]; in.s.calls[r.ID] == nil && r.State == call.Ended {
+		if r := &found.Calls[i]; in.dv.board.calls[r.ID] == nil && r.State == call.Ended {
 			in.replayLocked(&r.Call, new(entry), readUntil)
 		}
 	}
@@ -151,24 +165,24 @@ func (in *Inbox) catchUpLocked(found *store.Response) (readUntil time.Time) {
 
 // awaitDatabase catches up when the database is back.
 func (in *Inbox) awaitDatabase(catchUp *store.Request) {
-	s := in.s
-	for done := false; !done && wait.For(s.ctx, catchUpRetry); {
+	dv := in.dv
+	for done := false; !done && wait.For(dv.ctx, catchUpRetry); {
 		if in.Err() != nil {
 			return
 		}
-		if found, err := s.db.try(s.ctx, catchUp); err == nil {
-			s.mu.Lock()
+		if found, err := dv.db.try(dv.ctx, catchUp); err == nil {
+			dv.mu.Lock()
 			if done = true; in.err == nil {
 				in.catchUpLocked(found)
-				s.announceSessionLocked(in.person, true)
+				dv.announceSessionLocked(in.person, true)
 			}
-			s.mu.Unlock()
+			dv.mu.Unlock()
 		}
 	}
 }
 
 func (in *Inbox) replayLocked(c *call.Call, e *entry, readUntil time.Time) {
-	for _, event := range in.s.events(in.person, c) {
+	for _, event := range in.dv.events(in.person, c) {
 		if (event.Type == call.Ring || event.At.After(readUntil)) && !in.person.acknowledged(e, event.ID, in.device) {
 			in.addLocked(Message{Event: event, Call: c})
 		}
@@ -177,16 +191,16 @@ func (in *Inbox) replayLocked(c *call.Call, e *entry, readUntil time.Time) {
 
 // events returns the events of a call for the user's devices. A call of somebody the user has blocked neither rings nor is missed; it can start at
 // a node that is cut off. Its end is told, because it may have rung before the block.
-func (s *Service) events(p *person, c *call.Call) []call.Event {
+func (dv *delivery) events(p *person, c *call.Call) []call.Event {
 	events := c.Events(p.id)
-	if i := c.Of(p.id); i != nil && i.By != "" && s.blocks(p.id, p.user, i.By) == denylist.Denied {
+	if i := c.Of(p.id); i != nil && i.By != "" && dv.policy.blocks(p.id, p.user, i.By) == denylist.Denied {
 		return slices.DeleteFunc(events, func(e call.Event) bool { return e.Type == call.Ring || e.Type == call.Miss })
 	}
 	return events
 }
 
 // deliverLocked gives the inboxes of a user the events that a call has and its old record, which may be nil, has not.
-func (s *Service) deliverLocked(p *person, e *entry, old *call.Record) {
+func (dv *delivery) deliverLocked(p *person, e *entry, old *call.Record) {
 	r := e.record
 	if len(p.inboxes) == 0 {
 		return
@@ -196,9 +210,9 @@ func (s *Service) deliverLocked(p *person, e *entry, old *call.Record) {
 		before = old.Events(p.id)
 	}
 	// An old call may come from a node that was cut off. The time alone does not tell, because a clock that has jumped is corrected only later.
-	stale := old == nil && !s.records.Fresh(e.version) && s.clock.Now().Sub(r.ChangedAt) > keepEnded
-	for _, event := range s.events(p, &r.Call) {
-		if stale && (event.Type != call.Ring || r.Due(s.clock.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
+	stale := old == nil && !dv.replicas.records.Fresh(e.version) && dv.clock.Now().Sub(r.ChangedAt) > keepEnded
+	for _, event := range dv.events(p, &r.Call) {
+		if stale && (event.Type != call.Ring || r.Due(dv.clock.Now())) || slices.ContainsFunc(before, func(b call.Event) bool { return b.ID == event.ID }) {
 			continue
 		}
 		for _, in := range p.inboxes {
@@ -257,66 +271,66 @@ func (in *Inbox) Ready() <-chan struct{} { return in.wake }
 
 // Notify has f called now, and whenever Take may have something new, in place of Ready. f must neither block nor use the service.
 func (in *Inbox) Notify(f func()) {
-	in.s.mu.Lock()
-	defer in.s.mu.Unlock()
+	in.dv.mu.Lock()
+	defer in.dv.mu.Unlock()
 	in.notify = f
 	f()
 }
 
 // Take returns the waiting messages, or why the inbox has to be closed.
 func (in *Inbox) Take() (messages []Message, err error) {
-	in.s.mu.Lock()
-	defer in.s.mu.Unlock()
+	in.dv.mu.Lock()
+	defer in.dv.mu.Unlock()
 	messages, in.queue = in.queue, nil
 	return messages, in.err
 }
 
 // Err returns why the inbox is closed, or nil.
 func (in *Inbox) Err() error {
-	in.s.mu.Lock()
-	defer in.s.mu.Unlock()
+	in.dv.mu.Lock()
+	defer in.dv.mu.Unlock()
 	return in.err
 }
 
 // Heard notes a sign of life of the device.
 func (in *Inbox) Heard() {
-	in.s.mu.Lock()
-	defer in.s.mu.Unlock()
-	if in.heardAt = in.s.clock.Now(); in.heardAt.After(in.visitAt) && in.err == nil {
+	in.dv.mu.Lock()
+	defer in.dv.mu.Unlock()
+	if in.heardAt = in.dv.clock.Now(); in.heardAt.After(in.visitAt) && in.err == nil {
 		in.visitLocked()
 	}
 }
 
 // Acknowledge notes that the device has handled an event. It is then neither pushed nor repeated. It reports whether that was awaited.
 func (in *Inbox) Acknowledge(id string) bool {
-	s := in.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	dv := in.dv
+	dv.mu.Lock()
+	defer dv.mu.Unlock()
 	if _, sent := in.unacked[id]; !sent {
 		return false
 	}
 	delete(in.unacked, id)
-	if in.heardAt = s.clock.Now(); in.visitAt.Sub(in.heardAt) > time.Minute {
+	if in.heardAt = dv.clock.Now(); in.visitAt.Sub(in.heardAt) > time.Minute {
 		in.visitAt = in.heardAt.Add(time.Minute)
 	}
-	s.shareReceiptLocked(receipt{Event: id, User: in.person.id, Device: in.device})
+	dv.shareReceiptLocked(receipt{Event: id, User: in.person.id, Device: in.device})
 	return true
 }
 
 // SetAway says whether the device's user has turned away from it.
 func (in *Inbox) SetAway(away bool) {
-	in.s.mu.Lock()
-	defer in.s.mu.Unlock()
+	in.dv.mu.Lock()
+	defer in.dv.mu.Unlock()
 	if in.away != away && in.err == nil {
 		in.away = away
-		in.s.announceSessionLocked(in.person, false)
+		in.dv.announceSessionLocked(in.person, false)
 	}
 }
 
 // Close closes the inbox. It may be called again.
 func (in *Inbox) Close() {
-	in.s.mu.Lock()
-	defer in.s.mu.Unlock()
+	in.dv.mu.Lock()
+	defer in.dv.mu.Unlock()
 	in.closeLocked(errClosed)
 }
 
@@ -329,11 +343,11 @@ func (in *Inbox) closeLocked(why error) {
 	p.inboxes, in.err, in.queue = slices.Delete(p.inboxes, i, i+1), why, nil
 	in.signal()
 	in.visitLocked()
-	in.s.metrics.inboxes.Dec()
-	in.s.announceSessionLocked(p, false)
+	in.dv.metrics.inboxes.Dec()
+	in.dv.announceSessionLocked(p, false)
 }
 
-func (s *Service) closeInboxesLocked(p *person, why error) {
+func (dv *delivery) closeInboxesLocked(p *person, why error) {
 	for len(p.inboxes) > 0 {
 		p.inboxes[0].closeLocked(why)
 	}
@@ -354,7 +368,7 @@ func (p *person) closeLostLocked() {
 
 // visitLocked queues for the database when the device was seen, and how far it has read.
 func (in *Inbox) visitLocked() {
-	v := store.Visit{User: in.person.id, Device: in.device, Seen: in.s.clock.Now()}
+	v := store.Visit{User: in.person.id, Device: in.device, Seen: in.dv.clock.Now()}
 	if in.caughtUp {
 		v.ReadUntil = in.heardAt.Add(-lateEvents)
 		unread := func(at time.Time) {
@@ -369,13 +383,13 @@ func (in *Inbox) visitLocked() {
 	}
 	in.visitAt = v.Seen.Add(visitInterval)
 	if !call.IsGuest(v.User) {
-		in.s.journal.visit(v)
+		in.dv.journal.visit(v)
 	}
 }
 
 // announceSessionLocked tells the homes of a user which devices are connected here, and with withSettings what the user has chosen.
-func (s *Service) announceSessionLocked(p *person, withSettings bool) {
-	s.setSessionLocked(p, p.ownSession(s.self))
-	s.watchContactsLocked(p)
-	s.declareLocked(p, withSettings)
+func (dv *delivery) announceSessionLocked(p *person, withSettings bool) {
+	dv.users.setSessionLocked(p, p.ownSession(dv.self))
+	dv.presence.watchContactsLocked(p)
+	dv.follower.declareLocked(p, withSettings)
 }

@@ -29,10 +29,19 @@ const (
 
 // journal has what this node has yet to write.
 type journal struct {
+	*tenant
+	board    *board
+	peers    *messenger
+	policy   *policy
+	replicas *replicator
+	webhooks *webhookOutbox
+
 	writer    *writebehind.Writer
 	calls     *writebehind.Queue[string, struct{}]     // guarded by mu; IDs on the board, which bounds them
 	qualities *writebehind.Queue[rowKey, call.Quality] // guarded by mu
 	visits    *writebehind.Queue[rowKey, store.Visit]  // guarded by mu
+	flushing  bool                                     // guarded by mu; the goroutine of flushSoonLocked runs
+	storedIn  int64                                    // guarded by mu; origin of the database that has the stored calls
 }
 
 // rowKey identifies a user's quality in a call, or visit on a device.
@@ -83,142 +92,142 @@ func (j *journal) erase(user string) {
 }
 
 // writeJournal writes until the service stops.
-func (s *Service) writeJournal() {
-	s.db.probe(s.ctx)
-	s.journal.writer.Run(s.ctx, writebehind.Schedule{
-		Linger:   func() time.Duration { return s.stretch(flushPause, probePause) },
-		Away:     func() bool { return s.db.status().Problem != "" },
+func (j *journal) writeJournal() {
+	j.db.probe(j.ctx)
+	j.writer.Run(j.ctx, writebehind.Schedule{
+		Linger:   func() time.Duration { return j.stretch(flushPause, probePause) },
+		Away:     func() bool { return j.db.status().Problem != "" },
 		Interval: probePause,
-		Probe:    func() { s.db.probe(s.ctx) },
-	}, func() (bool, error) { return s.writeBatch(s.ctx, false) })
+		Probe:    func() { j.db.probe(j.ctx) },
+	}, func() (bool, error) { return j.writeBatch(j.ctx, false) })
 }
 
 // flushSoonLocked writes the journal of a project other than the default one, which has no goroutine while it has nothing to write.
-func (s *Service) flushSoonLocked() {
-	if s.isDefault() || s.flushing || s.journal.calls.Size()+s.journal.qualities.Size()+s.journal.visits.Size() == 0 {
+func (j *journal) flushSoonLocked() {
+	if j.isDefault() || j.flushing || j.calls.Size()+j.qualities.Size()+j.visits.Size() == 0 {
 		return
 	}
-	s.flushing = true
-	s.spawnLocked(func() {
-		s.flush(s.ctx, false)
-		pause := s.stretch(flushPause, probePause)
-		if s.db.status().Problem != "" { // A database that is too slow for rings may still take the journal.
+	j.flushing = true
+	j.spawnLocked(func() {
+		j.flush(j.ctx, false)
+		pause := j.stretch(flushPause, probePause)
+		if j.db.status().Problem != "" { // A database that is too slow for rings may still take the journal.
 			pause = probePause
 		}
-		wait.For(s.ctx, pause)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.flushing = false
+		wait.For(j.ctx, pause)
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.flushing = false
 	})
 }
 
 // flush writes what waits, until that fails. all includes calls that have just started. A write in progress is awaited beyond ctx.
-func (s *Service) flush(ctx context.Context, all bool) {
-	_ = s.journal.writer.Flush(context.WithoutCancel(ctx), func() (bool, error) { return s.writeBatch(ctx, all) }) // database.note logs the error.
+func (j *journal) flush(ctx context.Context, all bool) {
+	_ = j.writer.Flush(context.WithoutCancel(ctx), func() (bool, error) { return j.writeBatch(ctx, all) }) // database.note logs the error.
 }
 
 // writeBatch sorts its rows, so that the transactions of two nodes do not deadlock.
-func (s *Service) writeBatch(ctx context.Context, all bool) (more bool, _ error) {
-	batch, more := s.takeBatch(all)
+func (j *journal) writeBatch(ctx context.Context, all bool) (more bool, _ error) {
+	batch, more := j.takeBatch(all)
 	if len(batch.calls)+len(batch.qualities)+len(batch.visits) == 0 {
 		return false, nil
 	}
 	rows := store.Journal{Qualities: writebehind.Values(batch.qualities), Visits: writebehind.Values(batch.visits)}
 	for _, r := range batch.records {
-		rows.Calls = append(rows.Calls, s.withoutErased(r))
+		rows.Calls = append(rows.Calls, j.policy.withoutErased(r))
 	}
 	slices.SortFunc(rows.Calls, func(a, b *call.Record) int { return strings.Compare(a.ID, b.ID) })
 	slices.SortFunc(rows.Qualities, func(a, b call.Quality) int {
 		return cmp.Or(strings.Compare(a.Call, b.Call), strings.Compare(a.User, b.User))
 	})
 	slices.SortFunc(rows.Visits, func(a, b store.Visit) int { return strings.Compare(a.User, b.User) })
-	if _, err := s.db.do(ctx, &store.Request{Journal: &rows}); err != nil {
+	if _, err := j.db.do(ctx, &store.Request{Journal: &rows}); err != nil {
 		return false, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	defer s.reviewStoredLocked()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	defer j.reviewStoredLocked()
 	for n, r := range batch.records {
-		if e := s.calls[r.ID]; e != nil && e.record == r { // A version from another node does not pass through the queue.
-			s.journal.calls.Ack(batch.calls[n])
+		if e := j.board.calls[r.ID]; e != nil && e.record == r { // A version from another node does not pass through the queue.
+			j.calls.Ack(batch.calls[n])
 			if r.State == call.Ended {
-				s.noteStoredLocked(r.ID)
-				s.gatherLocked(s.records.Holders(r.ID), func(n *notice) { n.Stored = append(n.Stored, r.ID) })
+				j.replicas.noteStoredLocked(r.ID)
+				j.peers.gatherLocked(j.replicas.records.Holders(r.ID), func(n *notice) { n.Stored = append(n.Stored, r.ID) })
 			}
 		}
 	}
-	s.journal.qualities.Ack(batch.qualities...)
-	s.journal.visits.Ack(batch.visits...)
+	j.qualities.Ack(batch.qualities...)
+	j.visits.Ack(batch.visits...)
 	return more, nil
 }
 
-func (s *Service) takeBatch(all bool) (batch journalBatch, more bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	young := s.clock.Now().Add(-liveAfter)
+func (j *journal) takeBatch(all bool) (batch journalBatch, more bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	young := j.clock.Now().Add(-liveAfter)
 	var moreCalls, moreQualities, moreVisits bool
-	batch.calls, moreCalls = s.journal.calls.Take(func(id string, _ struct{}) int {
-		switch e := s.calls[id]; {
+	batch.calls, moreCalls = j.calls.Take(func(id string, _ struct{}) int {
+		switch e := j.board.calls[id]; {
 		case e == nil || !e.storedAt.IsZero():
-			s.journal.calls.Delete(id)
-		case s.awaitsWebhookLocked(e) && (!all || s.isolated()):
+			j.calls.Delete(id)
+		case j.webhooks.awaitsWebhookLocked(e) && (!all || j.isolated()):
 		case all || e.record.State == call.Ended || e.record.StartedAt.Before(young):
 			batch.records = append(batch.records, e.record)
 			return len(e.record.Invitations)
 		}
 		return writebehind.Skip
 	})
-	batch.qualities, moreQualities = s.journal.qualities.Take(nil)
-	batch.visits, moreVisits = s.journal.visits.Take(nil)
+	batch.qualities, moreQualities = j.qualities.Take(nil)
+	batch.visits, moreVisits = j.visits.Take(nil)
 	return batch, moreCalls || moreQualities || moreVisits
 }
 
 // reviewStoredLocked writes the calls in memory again if the database that has taken them turns out not to be the mesh's.
-func (s *Service) reviewStoredLocked() {
-	before := s.storedIn
-	if s.storedIn = s.db.Placement().Origin(); before == 0 || before == s.storedIn {
+func (j *journal) reviewStoredLocked() {
+	before := j.storedIn
+	if j.storedIn = j.db.Placement().Origin(); before == 0 || before == j.storedIn {
 		return
 	}
-	for id, e := range s.calls {
+	for id, e := range j.board.calls {
 		if e.record.Outcome != call.Merged {
-			s.put(e, e.record)
-			s.amendLocked(e, func(v *version) { v.Stored = false })
-			s.journal.add(id)
+			j.board.put(e, e.record)
+			j.replicas.amendLocked(e, func(v *version) { v.Stored = false })
+			j.add(id)
 		}
 	}
 }
 
 // adoptUnstoredLocked makes this node write the ended calls of nodes that are gone or late. Those of a node that is gone get another copy.
-func (s *Service) adoptUnstoredLocked(now time.Time) {
-	for id, e := range s.unstored {
-		gone := s.cluster.Gone(e.node())
+func (j *journal) adoptUnstoredLocked(now time.Time) {
+	for id, e := range j.board.unstored {
+		gone := j.cluster.Gone(e.node())
 		if gone {
-			s.records.Rescue(id)
+			j.replicas.records.Rescue(id)
 		}
-		if _, waits := s.journal.calls.Get(id); !waits && (gone || now.Sub(e.record.EndedAt) > adoptAfter) {
-			s.journal.add(id)
+		if _, waits := j.calls.Get(id); !waits && (gone || now.Sub(e.record.EndedAt) > adoptAfter) {
+			j.add(id)
 		}
 	}
 }
 
 // expire deletes what is older than its project keeps it: on the node with the SQLite file, or on the first node by name.
-func (s *Service) expire() {
-	for pause := time.Minute; wait.For(s.ctx, pause); pause = expireInterval {
-		if !s.db.Maintains() {
+func (ps *projectSet) expire() {
+	for pause := time.Minute; wait.For(ps.root.ctx, pause); pause = expireInterval {
+		if !ps.root.db.Maintains() {
 			continue
 		}
-		s.each((*Service).expireRows)
+		ps.each(func(of *Service) { of.journal.expireRows() })
 	}
 }
 
 // expireRows deletes the old rows of one project.
-func (s *Service) expireRows() {
-	history, users := s.cfg.KeepHistory, s.cfg.KeepUsers
-	if !s.isDefault() {
-		keep := s.root.deps.Projects.Current().Of(s.project).Settings.Keep
+func (j *journal) expireRows() {
+	history, users := j.cfg.KeepHistory, j.cfg.KeepUsers
+	if !j.isDefault() {
+		keep := j.table.Current().Of(j.project).Settings.Keep
 		history, users = keep.History.Or(history), keep.Users.Or(users)
 	}
-	before := time.Now().Add(min(0, s.clock.Behind())) // another node's clock must not delete anything early
+	before := time.Now().Add(min(0, j.clock.Behind())) // another node's clock must not delete anything early
 	r := store.Retention{LinksBefore: before}
 	if history > 0 {
 		r.CallsBefore = before.Add(-history)
@@ -227,7 +236,7 @@ func (s *Service) expireRows() {
 		r.UsersBefore = before.Add(-users)
 	}
 	for {
-		if done, err := s.db.do(s.ctx, &store.Request{Expire: &r}); err != nil || !done.More || !wait.For(s.ctx, flushPause) {
+		if done, err := j.db.do(j.ctx, &store.Request{Expire: &r}); err != nil || !done.More || !wait.For(j.ctx, flushPause) {
 			return
 		}
 	}

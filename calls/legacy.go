@@ -12,17 +12,17 @@ import (
 // This file carries the placement of the database to and from nodes of release fc90cf29, in the messages of the default project.
 
 // AskPlacement implements db.Legacy.
-func (s *Service) AskPlacement(ctx context.Context) error {
-	members := s.cluster.MemberIDs()
+func (ms *messenger) AskPlacement(ctx context.Context) error {
+	members := ms.cluster.MemberIDs()
 	errs := make([]error, len(members))
 	var wg sync.WaitGroup
 	for i, node := range members {
 		wg.Go(func() {
-			defer s.cluster.Watch(node)()
-			for node != s.self && !s.cluster.Gone(node) {
-				a, err := s.ask(ctx, node, new(request))
+			defer ms.cluster.Watch(node)()
+			for node != ms.self && !ms.cluster.Gone(node) {
+				a, err := ms.ask(ctx, node, new(request))
 				if err == nil {
-					s.db.LearnFrom(a.Placement)
+					ms.db.LearnFrom(a.Placement)
 					return
 				}
 				if !wait.For(ctx, decideRetry) {
@@ -37,17 +37,17 @@ func (s *Service) AskPlacement(ctx context.Context) error {
 }
 
 // TellPlacement implements db.Legacy.
-func (s *Service) TellPlacement() { s.tellLastRelease(false, s.cluster.Others()...) }
+func (ms *messenger) TellPlacement() { ms.tellLastRelease(false, ms.cluster.Others()...) }
 
 // tellLastRelease sends the placement to some nodes. With compare they answer in kind.
-func (s *Service) tellLastRelease(compare bool, nodes ...mesh.NodeID) {
-	if !s.db.Raft().Mixed() {
+func (ms *messenger) tellLastRelease(compare bool, nodes ...mesh.NodeID) {
+	if !ms.db.Raft().Mixed() {
 		return
 	}
-	n := &notice{Placement: s.db.Placement(), Compare: compare}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	n := &notice{Placement: ms.db.Placement(), Compare: compare}
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
 	for _, node := range nodes {
-		s.sendLocked(node, n)
+		ms.sendLocked(node, n)
 	}
 }

@@ -87,24 +87,24 @@ func (l *linkLimits) sweep(now time.Time) {
 }
 
 // readLink returns the link that has a code. user is empty for a guest, who is known by the address of a network.
-func (s *Service) readLink(ctx context.Context, code, user, network string) (*store.Link, error) {
+func (lb *lobby) readLink(ctx context.Context, code, user, network string) (*store.Link, error) {
 	code = strings.ToUpper(strings.TrimSpace(code))
 	id, sender := linkID(code), "address "+network
-	if random, own := strings.CutPrefix(code, linkPrefix(s.project)); !own || len(random) != codeLength {
+	if random, own := strings.CutPrefix(code, linkPrefix(lb.project)); !own || len(random) != codeLength {
 		return nil, errNoLink
 	}
 	if user != "" {
 		sender = "user " + user
 	}
-	if err := s.links.allow(id, sender, user != "", time.Now()); err != nil {
+	if err := lb.links.allow(id, sender, user != "", time.Now()); err != nil {
 		return nil, err
 	}
-	found, err := s.db.try(ctx, &store.Request{Links: &store.LinkRequest{ID: id}})
+	found, err := lb.db.try(ctx, &store.Request{Links: &store.LinkRequest{ID: id}})
 	if err != nil {
 		return nil, errNoDatabase
 	}
 	works := len(found.Links) == 1 && subtle.ConstantTimeCompare([]byte(found.Links[0].Code), []byte(code)) == 1
-	if s.links.note(id, sender, works, time.Now()); !works {
+	if lb.links.note(id, sender, works, time.Now()); !works {
 		return nil, errNoLink
 	}
 	return &found.Links[0], nil

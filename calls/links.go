@@ -132,7 +132,7 @@ func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.
 	if err != nil {
 		return nil, errNoDatabase
 	}
-	s.announce(found.Users, "")
+	s.users.announce(found.Users, "")
 	n := slices.IndexFunc(found.Links, func(o store.Link) bool { return o.ID == l.ID || l.Request != "" && o.Request.Key() == l.Request.Key() })
 	switch {
 	case n < 0:
@@ -144,7 +144,7 @@ func (s *Service) CreateLink(ctx context.Context, who Who, t LinkTerms) (*store.
 	if stored.ID == l.ID && !follows(stored, store.LinkRules{Hosts: l.Hosts.All(), Admission: l.Admission}) {
 		err = errOldLinks
 	} else if stored.Call != "" {
-		_, err = s.decide(ctx, command{Call: stored.Call, Verb: addLink, User: who.User, Link: stored.ID, Title: stored.Title})
+		_, err = s.decider.decide(ctx, command{Call: stored.Call, Verb: addLink, User: who.User, Link: stored.ID, Title: stored.Title})
 	}
 	if err != nil {
 		// Nobody has the code of a link that stays behind.
@@ -210,7 +210,7 @@ func (s *Service) Links(ctx context.Context, user string) ([]store.Link, error) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(found.Links, func(l store.Link) bool { // The database learns of the end of a call a moment later.
-		return s.calls[l.Call] != nil && s.live[l.Call] == nil
+		return s.board.calls[l.Call] != nil && s.board.live[l.Call] == nil
 	}), nil
 }
 
@@ -228,10 +228,10 @@ func (s *Service) WithdrawLink(ctx context.Context, user, id string) error {
 	}
 	// The call comes first, so that the request can be repeated if its node does not answer.
 	if running := cmp.Or(found.Links[0].Call, found.Links[0].Started); running != "" {
-		if !s.find(ctx, running, true) {
+		if !s.replicas.find(ctx, running, true) {
 			return errUndecided
 		}
-		if _, err := s.decide(ctx, command{Call: running, Verb: withdrawLink, User: user, Link: id}); errors.Is(err, errUndecided) {
+		if _, err := s.decider.decide(ctx, command{Call: running, Verb: withdrawLink, User: user, Link: id}); errors.Is(err, errUndecided) {
 			return err
 		}
 	}

@@ -21,24 +21,34 @@ const (
 	urgentTimeout = 750 * time.Millisecond
 )
 
-// query asks a home for the standings of users.
+// resolver finds users in this node's cache, at their homes, or in the database.
+type resolver struct {
+	*tenant
+	board    *board
+	follower *follower
+	peers    *messenger
+	policy   *policy
+	users    *userTable
+}
+
+// query asks a home for the states of users.
 type query struct {
 	Users  []string `json:"users"`
-	Live   bool     `json:"live,omitempty"`   // It asks for the calls that have not ended.
-	Ended  int      `json:"ended,omitempty"`  // It asks for so many of the latest calls that have.
-	Before string   `json:"before,omitempty"` // Only calls with a lesser ID count.
-	Device string   `json:"device,omitempty"` // It asks for the receipts of this device.
-	Caller string   `json:"caller,omitempty"` // It asks whether this user may ring as many as Rings.
+	Live   bool     `json:"live,omitempty"`   // include the calls that have not ended
+	Ended  int      `json:"ended,omitempty"`  // number of the latest ended calls to include
+	Before string   `json:"before,omitempty"` // exclusive upper bound of their IDs
+	Device string   `json:"device,omitempty"` // whose receipts to include
+	Caller string   `json:"caller,omitempty"` // user to check against the rate limit, for Rings rings
 	Rings  int      `json:"rings,omitempty"`
-	After  *version `json:"after,omitempty"` // The home takes this version first.
+	After  *version `json:"after,omitempty"` // version that the home takes first
 
-	urgent bool // A home that is slow is passed over.
-	fresh  bool // Only a home may answer.
+	urgent bool // skip a slow home
+	fresh  bool // bypass this node's cache
 }
 
 // canAnswerLocked reports whether this node knows enough about a user to answer a query without the user's home.
-func (s *Service) canAnswerLocked(q *query, id string) bool {
-	p := s.people[id]
+func (rs *resolver) canAnswerLocked(q *query, id string) bool {
+	p := rs.users.people[id]
 	switch {
 	case p == nil || p.told == nil || q.fresh:
 		return false
@@ -49,20 +59,20 @@ func (s *Service) canAnswerLocked(q *query, id string) bool {
 	return q.Caller != "" && id != q.Caller && !p.told.Busy
 }
 
-// lookUp returns the standing of each user of a query. It asks each home once, all at the same time, and the second where the first does not answer.
-func (s *Service) lookUp(ctx context.Context, q query) map[string]*standing {
-	answers := make(map[string]*standing, len(q.Users))
+// lookUp returns the state of each user of a query. It asks each home once, all at the same time, and the second where the first does not answer.
+func (rs *resolver) lookUp(ctx context.Context, q query) map[string]*userState {
+	answers := make(map[string]*userState, len(q.Users))
 	homes := map[string][]mesh.NodeID{}
-	s.mu.Lock()
+	rs.mu.Lock()
 	for _, id := range q.Users {
-		if s.canAnswerLocked(&q, id) {
-			answers[id] = s.queryLocked(&q, id)
-		} else if homes[id] = s.homes(id); homes[id][0] == s.self {
-			answers[id] = s.queryLocked(&q, id)
+		if rs.canAnswerLocked(&q, id) {
+			answers[id] = rs.users.queryLocked(&q, id)
+		} else if homes[id] = rs.homes(id); homes[id][0] == rs.self {
+			answers[id] = rs.users.queryLocked(&q, id)
 			delete(homes, id)
 		}
 	}
-	s.mu.Unlock()
+	rs.mu.Unlock()
 	for rank := 0; rank < userHomes && len(homes) > 0; rank++ {
 		byHome := map[mesh.NodeID][]string{}
 		for id, nodes := range homes {
@@ -74,12 +84,12 @@ func (s *Service) lookUp(ctx context.Context, q query) map[string]*standing {
 		for node, ids := range byHome {
 			for some := range slices.Chunk(ids, usersAtOnce) {
 				asking = append(asking, func() {
-					list := s.askHome(ctx, node, q, some)
-					s.mu.Lock()
-					defer s.mu.Unlock()
+					list := rs.askHome(ctx, node, q, some)
+					rs.mu.Lock()
+					defer rs.mu.Unlock()
 					for _, st := range list {
 						if st != nil && slices.Contains(some, st.ID) && (st.User == nil || st.User.ID == st.ID) {
-							answers[st.ID] = s.completeLocked(&q, st)
+							answers[st.ID] = rs.completeLocked(&q, st)
 							delete(homes, st.ID)
 						}
 					}
@@ -88,14 +98,14 @@ func (s *Service) lookUp(ctx context.Context, q query) map[string]*standing {
 		}
 		together(asking...)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
 	for id := range homes {
-		answers[id] = s.queryLocked(&q, id)
+		answers[id] = rs.users.queryLocked(&q, id)
 		answers[id].unanswered = true
 	}
 	for _, st := range answers {
-		st.User = s.trusted(st.User)
+		st.User = rs.policy.trusted(st.User)
 	}
 	return answers
 }
@@ -114,26 +124,26 @@ func together(fs ...func()) {
 }
 
 // askHome returns nothing if the home does not answer.
-func (s *Service) askHome(ctx context.Context, node mesh.NodeID, q query, ids []string) []*standing {
+func (rs *resolver) askHome(ctx context.Context, node mesh.NodeID, q query, ids []string) []*userState {
 	timeout := findTimeout
 	if q.Users = ids; q.urgent {
 		timeout = urgentTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	a, err := s.ask(ctx, node, &request{Query: &q})
+	a, err := rs.peers.ask(ctx, node, &request{Query: &q})
 	if err != nil {
 		return nil
 	}
-	return a.Standings
+	return a.States
 }
 
 // completeLocked adds to the answer of a home what this node knows, and the home may not have heard yet.
-func (s *Service) completeLocked(q *query, st *standing) *standing {
-	own := s.queryLocked(q, st.ID)
+func (rs *resolver) completeLocked(q *query, st *userState) *userState {
+	own := rs.users.queryLocked(q, st.ID)
 	st.Calls = slices.DeleteFunc(st.Calls, func(v *version) bool { return !v.valid() || v.Of(st.ID) == nil })
 	for n, v := range st.Calls {
-		if e := s.calls[v.ID]; e != nil && e.version.replaces(v) {
+		if e := rs.board.calls[v.ID]; e != nil && e.version.replaces(v) {
 			st.Calls[n] = e.version
 		}
 	}
@@ -145,8 +155,8 @@ func (s *Service) completeLocked(q *query, st *standing) *standing {
 	if st.Calls = slices.DeleteFunc(st.Calls, func(v *version) bool { return v.Of(st.ID) == nil }); q.Live {
 		st.activity = activityIn(st.Calls, st.ID)
 	}
-	if p := s.people[st.ID]; p != nil && len(p.homes) > 0 {
-		if st.Sessions = p.withOwn(s.self, st.Sessions); p.user != nil && (st.User == nil || p.user.Version > st.User.Version) {
+	if p := rs.users.people[st.ID]; p != nil && len(p.homes) > 0 {
+		if st.Sessions = p.withOwn(rs.self, st.Sessions); p.user != nil && (st.User == nil || p.user.Version > st.User.Version) {
 			st.User = p.user
 		}
 	}
@@ -155,30 +165,30 @@ func (s *Service) completeLocked(q *query, st *standing) *standing {
 }
 
 // lookUpOne is lookUp for one user.
-func (s *Service) lookUpOne(ctx context.Context, id string, q query) *standing {
+func (rs *resolver) lookUpOne(ctx context.Context, id string, q query) *userState {
 	q.Users = []string{id}
-	return s.lookUp(ctx, q)[id]
+	return rs.lookUp(ctx, q)[id]
 }
 
 // load reads the users that their homes lack from the database, and gives them to the homes. It reports whether the database answered at once.
-func (s *Service) load(ctx context.Context, standings ...*standing) (complete bool) {
-	standings = slices.DeleteFunc(slices.Clone(standings), func(st *standing) bool { return st.User != nil })
+func (rs *resolver) load(ctx context.Context, states ...*userState) (complete bool) {
+	states = slices.DeleteFunc(slices.Clone(states), func(st *userState) bool { return st.User != nil })
 	complete = true
 	var reading []func()
-	for some := range slices.Chunk(standings, usersAtOnce) {
+	for some := range slices.Chunk(states, usersAtOnce) {
 		reading = append(reading, func() {
 			r := new(store.Request)
 			for _, st := range some {
 				r.Users = append(r.Users, st.ID)
 			}
-			found, err := s.db.try(ctx, r)
+			found, err := rs.db.try(ctx, r)
 			if err != nil {
-				s.mu.Lock()
-				defer s.mu.Unlock()
+				rs.mu.Lock()
+				defer rs.mu.Unlock()
 				complete = false
 				return
 			}
-			s.announce(found.Users, "")
+			rs.users.announce(found.Users, "")
 			for _, st := range some {
 				if n := slices.IndexFunc(found.Users, func(u user.User) bool { return u.ID == st.ID }); n >= 0 {
 					st.User = &found.Users[n]
@@ -191,7 +201,7 @@ func (s *Service) load(ctx context.Context, standings ...*standing) (complete bo
 	return complete
 }
 
-func listOf(known map[string]*standing, except string) (list []*standing) {
+func listOf(known map[string]*userState, except string) (list []*userState) {
 	for id, st := range known {
 		if id != except {
 			list = append(list, st)
@@ -206,21 +216,21 @@ func (who Who) isNew(self *user.User) bool {
 }
 
 // record writes to the database that a user exists, and has the name in the token. It returns nil if the database does not answer at once.
-func (s *Service) record(ctx context.Context, who Who) *user.User {
-	found, err := s.db.try(ctx, &store.Request{Update: who.visit()})
+func (rs *resolver) record(ctx context.Context, who Who) *user.User {
+	found, err := rs.db.try(ctx, &store.Request{Update: who.visit()})
 	if err != nil {
 		return nil
 	}
-	return s.announce(found.Users, who.User)
+	return rs.users.announce(found.Users, who.User)
 }
 
-// meet returns the standings of the user who asks and of others. It lacks the settings for which the database did not answer at once.
-func (s *Service) meet(ctx context.Context, who Who, ids []string) map[string]*standing {
-	known := s.lookUp(ctx, query{Users: append([]string{who.User}, ids...)})
+// meet returns the states of the user who asks and of others. It lacks the settings for which the database did not answer at once.
+func (rs *resolver) meet(ctx context.Context, who Who, ids []string) map[string]*userState {
+	known := rs.lookUp(ctx, query{Users: append([]string{who.User}, ids...)})
 	self := known[who.User]
-	together(func() { s.load(ctx, listOf(known, who.User)...) }, func() { // They are separate, because a database that is full or locked still reads.
+	together(func() { rs.load(ctx, listOf(known, who.User)...) }, func() { // They are separate, because a database that is full or locked still reads.
 		if who.isNew(self.User) {
-			self.User = cmp.Or(s.record(ctx, who), self.User)
+			self.User = cmp.Or(rs.record(ctx, who), self.User)
 		}
 	})
 	return known
@@ -228,18 +238,18 @@ func (s *Service) meet(ctx context.Context, who Who, ids []string) map[string]*s
 
 // lookUpForRing is meet with at most one round trip to the database. It only reads. That the caller exists, and has the name in the
 // token, is written in the background.
-func (s *Service) lookUpForRing(ctx context.Context, who Who, ids []string) map[string]*standing {
-	known := s.lookUp(ctx, query{Users: append([]string{who.User}, ids...), Live: true, Caller: who.User, Rings: len(ids), urgent: true})
+func (rs *resolver) lookUpForRing(ctx context.Context, who Who, ids []string) map[string]*userState {
+	known := rs.lookUp(ctx, query{Users: append([]string{who.User}, ids...), Live: true, Caller: who.User, Rings: len(ids), urgent: true})
 	self := known[who.User]
 	if self.Limited {
 		return known
 	}
 	if who.isNew(self.User) {
-		s.mu.Lock()
-		s.spawnLocked(func() { s.record(s.ctx, who) })
-		s.mu.Unlock()
+		rs.mu.Lock()
+		rs.spawnLocked(func() { rs.record(rs.ctx, who) })
+		rs.mu.Unlock()
 	}
-	if s.load(ctx, listOf(known, "")...); self.User != nil {
+	if rs.load(ctx, listOf(known, "")...); self.User != nil {
 		named := *self.User
 		named.Name = cmp.Or(who.Name, named.Name)
 		self.User = &named
@@ -250,16 +260,16 @@ func (s *Service) lookUpForRing(ctx context.Context, who Who, ids []string) map[
 }
 
 // lookUpSettled is lookUpForRing, which it repeats while a user is not found and has a new home, which may lack the user's devices.
-func (s *Service) lookUpSettled(ctx context.Context, who Who, ids []string) map[string]*standing {
+func (rs *resolver) lookUpSettled(ctx context.Context, who Who, ids []string) map[string]*userState {
 	for until := time.Now().Add(findTimeout); ; {
-		known, moving := s.lookUpForRing(ctx, who, ids), false
-		s.mu.Lock()
+		known, moving := rs.lookUpForRing(ctx, who, ids), false
+		rs.mu.Lock()
 		for _, id := range ids {
-			if st := known[id]; !st.reachable() && s.movesLocked("user/"+id) {
+			if st := known[id]; !st.reachable() && rs.follower.movesLocked("user/"+id) {
 				st.unanswered, moving = true, true
 			}
 		}
-		s.mu.Unlock()
+		rs.mu.Unlock()
 		if !moving || known[who.User].Limited || time.Now().After(until) || !wait.For(ctx, tickInterval) {
 			return known
 		}
@@ -267,4 +277,4 @@ func (s *Service) lookUpSettled(ctx context.Context, who Who, ids []string) map[
 }
 
 // reachable reports whether a user's devices or push addresses are known. A user who is connected exists, also if the database lacks the user yet.
-func (st *standing) reachable() bool { return st.User != nil || len(st.Sessions) > 0 }
+func (st *userState) reachable() bool { return st.User != nil || len(st.Sessions) > 0 }

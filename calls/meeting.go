@@ -32,12 +32,25 @@ const (
 
 var errNotStarted = refusalOf(call.ErrNotStarted)
 
+// lobby lets people into meetings by their links, and watches the waiting rooms.
+type lobby struct {
+	*tenant
+	board    *board
+	decider  *decider
+	dialer   *dialer
+	policy   *policy
+	replicas *replicator
+	resolver *resolver
+
+	links *linkLimits
+}
+
 // Meeting is what a link leads to.
 type Meeting struct {
 	Title    string `json:"title,omitempty"`
 	HostName string `json:"host_name"`
 	Running  bool   `json:"running"`
-	Open     bool   `json:"open,omitempty"` // Guests do not wait for a host, so a page must not promise that.
+	Open     bool   `json:"open,omitempty"` // guests do not wait for a host
 }
 
 // Visit is what somebody says to come into a meeting.
@@ -86,11 +99,11 @@ func (v *Visit) check(guest bool) error {
 // CheckLink returns what the link with a code leads to. network is that of the sender's address.
 func (s *Service) CheckLink(ctx context.Context, code, network string) (m *Meeting, err error) {
 	defer func() { s.metrics.countLinkRequest(err) }()
-	l, err := s.readLink(ctx, code, "", network)
+	l, err := s.meetings.readLink(ctx, code, "", network)
 	if err != nil {
 		return nil, err
 	}
-	running, err := s.runningCall(ctx, l, false)
+	running, err := s.meetings.runningCall(ctx, l, false)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +112,7 @@ func (s *Service) CheckLink(ctx context.Context, code, network string) (m *Meeti
 
 // ConnectGuest is Connect for a guest of a call. The error is ErrSignedOut once nodes have forgotten the call, or the call its guest.
 func (s *Service) ConnectGuest(ctx context.Context, id string, who Who, device string) (*Inbox, error) {
-	switch invited, sure := s.awaitInvitation(ctx, id, who.User); {
+	switch invited, sure := s.replicas.awaitInvitation(ctx, id, who.User); {
 	case invited:
 		return s.Connect(ctx, who, device)
 	case sure && s.cluster.Quorum():
@@ -109,18 +122,18 @@ func (s *Service) ConnectGuest(ctx context.Context, id string, who Who, device s
 }
 
 // runningCall returns the ID of the call that a link leads into now, or "". patient is as for find.
-func (s *Service) runningCall(ctx context.Context, l *store.Link, patient bool) (string, error) {
+func (lb *lobby) runningCall(ctx context.Context, l *store.Link, patient bool) (string, error) {
 	id := cmp.Or(l.Call, l.Started)
 	if id == "" {
 		return "", nil
 	}
-	if !s.find(ctx, id, patient || l.Call != "") {
+	if !lb.replicas.find(ctx, id, patient || l.Call != "") {
 		return "", errUndecided
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
 	switch {
-	case s.live[id] != nil:
+	case lb.board.live[id] != nil:
 		return id, nil
 	case l.Call != "":
 		return "", errNoLink
@@ -134,32 +147,32 @@ func (s *Service) Join(ctx context.Context, who Who, v Visit) (_ *call.Call, id 
 		return nil, "", err
 	}
 	defer func() { s.metrics.countLinkRequest(err) }()
-	l, err := s.readLink(ctx, v.Link, who.User, v.Network)
+	l, err := s.meetings.readLink(ctx, v.Link, who.User, v.Network)
 	if err != nil {
 		return nil, "", err
 	}
 	if who.User == "" {
-		return s.joinAsGuest(ctx, l, &v)
+		return s.meetings.joinAsGuest(ctx, l, &v)
 	}
 	c := command{Verb: join, User: who.User, Request: v.id(who, "join"+l.ID)}
-	if before, _, err := s.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
+	if before, _, err := s.repeats.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
 		return nil, "", err
 	} else if before != nil {
 		return &before.Call, who.User, nil
 	}
 	c.Visitor = v.visitor(who.User, who.Name, l)
-	s.meetVisitor(ctx, who, c.Visitor, l)
+	s.meetings.meetVisitor(ctx, who, c.Visitor, l)
 	var r *call.Record
 	if (c.Visitor.Owner || c.Visitor.Host || c.Visitor.Admitted) && l.Call == "" {
-		r, err = s.joinOrStart(ctx, l, c)
+		r, err = s.meetings.joinOrStart(ctx, l, c)
 	} else {
-		r, err = s.joinRunning(ctx, l, func(string) command { return c })
+		r, err = s.meetings.joinRunning(ctx, l, func(string) command { return c })
 	}
 	if err != nil {
 		return nil, "", err
 	}
 	if i := r.Of(who.User); i != nil && i.In() { // As with any accept, the user leaves the other calls.
-		if r, err = s.decideFor(ctx, command{Call: r.ID, Verb: Accept, User: who.User, Device: v.Device, Leg: v.Leg}, false); err != nil {
+		if r, err = s.decider.decideFor(ctx, command{Call: r.ID, Verb: Accept, User: who.User, Device: v.Device, Leg: v.Leg}, false); err != nil {
 			return nil, "", err
 		}
 	}
@@ -174,26 +187,26 @@ func (v *Visit) visitor(id, name string, l *store.Link) *call.Visitor {
 }
 
 // meetVisitor completes a signed-in visitor. Somebody whom the link's owner has blocked waits like a stranger.
-func (s *Service) meetVisitor(ctx context.Context, who Who, v *call.Visitor, l *store.Link) {
+func (lb *lobby) meetVisitor(ctx context.Context, who Who, v *call.Visitor, l *store.Link) {
 	var owner []string
 	if !v.Owner && (v.Host || v.Admitted) {
 		owner = []string{l.User}
 	}
-	known := s.meet(ctx, who, owner)
+	known := lb.resolver.meet(ctx, who, owner)
 	if u := known[who.User].User; u != nil {
 		v.Name = cmp.Or(who.Name, u.Name)
 	}
-	if owner != nil && s.blocks(l.User, known[l.User].User, who.User) != denylist.Allowed {
+	if owner != nil && lb.policy.blocks(l.User, known[l.User].User, who.User) != denylist.Allowed {
 		v.Host, v.Admitted = false, false
 	}
 }
 
 // joinAsGuest gives a request that is repeated with its key the same guest again.
-func (s *Service) joinAsGuest(ctx context.Context, l *store.Link, v *Visit) (_ *call.Call, guest string, _ error) {
+func (lb *lobby) joinAsGuest(ctx context.Context, l *store.Link, v *Visit) (_ *call.Call, guest string, _ error) {
 	secret := cmp.Or(v.Key, rand.Text()) + "\n" + v.Device
 	name := plain(v.Name)
 	name = strings.ToValidUTF8(name[:min(len(name), mesh.MaxNameLength)], "") // It becomes the name of a participant.
-	r, err := s.joinRunning(ctx, l, func(running string) command {
+	r, err := lb.joinRunning(ctx, l, func(running string) command {
 		guest = call.GuestID(running, secret)
 		return command{Verb: join, User: guest, Visitor: v.visitor(guest, name, l)}
 	})
@@ -204,14 +217,14 @@ func (s *Service) joinAsGuest(ctx context.Context, l *store.Link, v *Visit) (_ *
 }
 
 // joinRunning has the call that a link leads into execute a command.
-func (s *Service) joinRunning(ctx context.Context, l *store.Link, commandFor func(running string) command) (*call.Record, error) {
-	running, err := s.runningCall(ctx, l, false)
+func (lb *lobby) joinRunning(ctx context.Context, l *store.Link, commandFor func(running string) command) (*call.Record, error) {
+	running, err := lb.runningCall(ctx, l, false)
 	if err != nil || running == "" {
 		return nil, cmp.Or(err, error(errNotStarted))
 	}
 	c := commandFor(running)
 	c.Call = running
-	r, err := s.decide(ctx, c)
+	r, err := lb.decider.decide(ctx, c)
 	switch {
 	case !isOver(err):
 		return r, err
@@ -228,29 +241,29 @@ func isOver(err error) bool {
 }
 
 // joinOrStart lets a user who need not wait into the call that runs, or starts one.
-func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*call.Record, error) {
+func (lb *lobby) joinOrStart(ctx context.Context, l *store.Link, c command) (*call.Record, error) {
 	for until := time.Now().Add(decideTimeout); time.Now().Before(until); {
-		running, err := s.runningCall(ctx, l, true)
+		running, err := lb.runningCall(ctx, l, true)
 		switch {
 		case err != nil:
 			return nil, err
 		case running != "":
 			c.Call = running
-			if r, err := s.decide(ctx, c); !isOver(err) {
+			if r, err := lb.decider.decide(ctx, c); !isOver(err) {
 				return r, err
 			}
-		case !s.knows(l.Started) && s.startedWithin(l.Started, startWithin):
+		case !lb.replicas.knows(l.Started) && lb.replicas.startedWithin(l.Started, startWithin):
 			wait.For(ctx, findRetry)
 			continue
 		}
-		if err := s.mayAcknowledge(); err != nil {
+		if err := lb.decider.mayAcknowledge(); err != nil {
 			return nil, err
 		}
-		id, err := s.newMeetingID(c.User)
+		id, err := lb.newMeetingID(c.User)
 		if err != nil {
 			return nil, err
 		}
-		found, err := s.db.try(ctx, &store.Request{Links: &store.LinkRequest{ID: l.ID, Start: id, After: l.Started}})
+		found, err := lb.db.try(ctx, &store.Request{Links: &store.LinkRequest{ID: l.ID, Start: id, After: l.Started}})
 		switch {
 		case err != nil:
 			return nil, errNoDatabase
@@ -258,29 +271,29 @@ func (s *Service) joinOrStart(ctx context.Context, l *store.Link, c command) (*c
 			return nil, errNoLink
 		}
 		if l = &found.Links[0]; l.Started == id {
-			return s.confirmStart(ctx, s.startMeeting(l, &c))
+			return lb.dialer.confirmStart(ctx, lb.startMeeting(l, &c))
 		}
 	}
 	return nil, errUndecided
 }
 
-func (s *Service) newMeetingID(first string) (string, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	id, err := s.newIDLocked([]mesh.NodeID{s.home(first)})
-	if err != nil || s.records.Own() >= maxCalls {
+func (lb *lobby) newMeetingID(first string) (string, error) {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	id, err := lb.dialer.newIDLocked([]mesh.NodeID{lb.home(first)})
+	if err != nil || lb.replicas.records.Own() >= maxCalls {
 		return "", errOverloaded
 	}
 	return id, nil
 }
 
-func (s *Service) startMeeting(l *store.Link, by *command) *call.Record {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := &call.Record{Call: call.StartMeeting(l.Started, string(s.deps.Region), l.Title, *by.Visitor, s.clock.Now()), Node: string(s.self)}
+func (lb *lobby) startMeeting(l *store.Link, by *command) *call.Record {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	r := &call.Record{Call: call.StartMeeting(l.Started, string(lb.deps.Region), l.Title, *by.Visitor, lb.clock.Now()), Node: string(lb.self)}
 	r.Remember(by.Request)
-	e := s.entry(r.ID)
+	e := lb.board.entry(r.ID)
 	e.starting = true
-	s.publishLocked(e, r)
+	lb.replicas.publishLocked(e, r)
 	return r
 }

@@ -50,10 +50,10 @@ func FuzzMessages(f *testing.F) {
 			if json.Unmarshal([]byte(body), &m) != nil {
 				continue
 			}
-			s.follow("bob", m.Calls...)
+			s.replicas.follow("bob", m.Calls...)
 			s.takeNotice("b", &m.notice)
 			_, _ = s.answer(s.ctx, "b", &m.request)
-			s.move()
+			s.follower.move()
 			s.tick(s.clock.Now())
 			s.sweep(s.clock.Now())
 		}

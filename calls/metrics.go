@@ -56,14 +56,14 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 			2.5, 3, 3.5, 4, 4.3), []string{"network", "measured_by"}),
 	}
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("live", "Calls of the whole mesh that ring or are active, as this node knows them.")), func() float64 {
-		return s.inMesh(liveCalls, func(l mesh.Load) uint32 { return l.Calls })
+		return s.projects.inMesh(liveCalls, func(l mesh.Load) uint32 { return l.Calls })
 	})
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), s.unstoredInMesh)
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), s.projects.unstoredInMesh)
 	kept := func(what string, count func(*Service) int) {
 		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those whose home it is.")
 		f.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 {
 			sum := 0
-			s.each(func(of *Service) {
+			s.projects.each(func(of *Service) {
 				of.mu.Lock()
 				defer of.mu.Unlock()
 				sum += count(of)
@@ -71,8 +71,8 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 			return float64(sum)
 		})
 	}
-	kept("calls", func(of *Service) int { return len(of.calls) })
-	kept("users", func(of *Service) int { return len(of.people) })
+	kept("calls", func(of *Service) int { return len(of.board.calls) })
+	kept("users", func(of *Service) int { return len(of.users.people) })
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "How far this node's clock is behind that of the other nodes; negative if it is ahead. Calls correct their times by it.")),
 		func() float64 { return s.clock.Behind().Seconds() })
 	for _, verb := range MeetingVerbs {
@@ -145,7 +145,7 @@ func (m *metrics) rate(q *call.Quality) {
 // Decides returns the numbers of calls that this node decides in all projects: those that ring or are active, and those that have ended and wait for
 // the database. The node publishes them with its load.
 func (s *Service) Decides() (live, unstored int) {
-	return s.countAll(liveCalls), s.countAll(unstoredCalls)
+	return s.projects.countAll(liveCalls), s.projects.countAll(unstoredCalls)
 }
 
 // callSet chooses one of the sets of a board.
@@ -154,20 +154,20 @@ type callSet func(*board) map[string]*entry
 func liveCalls(b *board) map[string]*entry     { return b.live }
 func unstoredCalls(b *board) map[string]*entry { return b.unstored }
 
-func (s *Service) countAll(set callSet) (n int) {
-	s.each(func(of *Service) { n += of.count(set(&of.board)) })
+func (ps *projectSet) countAll(set callSet) (n int) {
+	ps.each(func(of *Service) { n += of.replicas.count(set(&of.board)) })
 	return n
 }
 
-func (s *Service) unstoredInMesh() float64 {
-	return s.inMesh(unstoredCalls, func(l mesh.Load) uint32 { return l.Unstored })
+func (ps *projectSet) unstoredInMesh() float64 {
+	return ps.inMesh(unstoredCalls, func(l mesh.Load) uint32 { return l.Unstored })
 }
 
 // inMesh adds the calls that the other members publish to those of a set that this node decides.
-func (s *Service) inMesh(set callSet, published func(mesh.Load) uint32) float64 {
-	sum := float64(s.countAll(set))
-	for _, m := range s.cluster.Members() {
-		if m.ID != s.self && !s.cluster.Gone(m.ID) {
+func (ps *projectSet) inMesh(set callSet, published func(mesh.Load) uint32) float64 {
+	sum := float64(ps.countAll(set))
+	for _, m := range ps.cluster.Members() {
+		if m.ID != ps.self && !ps.cluster.Gone(m.ID) {
 			sum += float64(published(m.Load))
 		}
 	}
@@ -175,19 +175,19 @@ func (s *Service) inMesh(set callSet, published func(mesh.Load) uint32) float64 
 }
 
 // count returns how many calls of a set this node decides.
-func (s *Service) count(set map[string]*entry) (n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (rp *replicator) count(set map[string]*entry) (n int) {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
 	gone := map[mesh.NodeID]bool{}
 	for _, e := range set {
 		node := e.node()
 		if _, known := gone[node]; !known {
-			gone[node] = s.cluster.Gone(node)
+			gone[node] = rp.cluster.Gone(node)
 		}
 		if gone[node] {
-			node = s.records.Decider(e.version)
+			node = rp.records.Decider(e.version)
 		}
-		if node == s.self {
+		if node == rp.self {
 			n++
 		}
 	}

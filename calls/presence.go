@@ -7,9 +7,18 @@ import (
 	"github.com/meridian-sfu/meridian/calls/user"
 )
 
+// presenceHub sends changes of presence to the users who watch them.
+type presenceHub struct {
+	*tenant
+	follower *follower
+	users    *userTable
+
+	watchers index[*person] // guarded by mu; users with an inbox here, by their contacts
+}
+
 // shown is what the watchers of a user on this node were last told.
 type shown struct {
-	user     *user.User // It decides who of them may see the presence. It may be nil.
+	user     *user.User // decides who may see the presence; may be nil
 	presence user.Presence
 }
 
@@ -18,15 +27,15 @@ func (s *Service) Presence(ctx context.Context, who Who, ids []string) (own user
 	if err := user.CheckList("users", ids, user.MaxList); err != nil {
 		return own, nil, Invalid(err)
 	}
-	known := s.meet(ctx, who, ids)
+	known := s.resolver.meet(ctx, who, ids)
 	self := known[who.User]
 	if self.User == nil {
 		return own, nil, errNoDatabase
 	}
 	if ids == nil {
 		ids = self.User.Contacts
-		known = s.lookUp(ctx, query{Users: ids})
-		s.load(ctx, listOf(known, "")...)
+		known = s.resolver.lookUp(ctx, query{Users: ids})
+		s.resolver.load(ctx, listOf(known, "")...)
 	}
 	others = make([]user.Presence, len(ids))
 	for i, id := range ids {
@@ -40,22 +49,22 @@ func (s *Service) Presence(ctx context.Context, who Who, ids []string) (own user
 
 // showPresenceLocked tells the users on this node who have p as a contact what has changed for them. It waits while p moves to another home, which
 // would otherwise show p as offline for a moment.
-func (s *Service) showPresenceLocked(p *person) {
-	if len(s.watchers[p.id]) == 0 {
+func (ph *presenceHub) showPresenceLocked(p *person) {
+	if len(ph.watchers[p.id]) == 0 {
 		p.shown = nil
 		return
 	}
-	if _, settles := s.settling[p]; settles || len(p.homes) == 0 || p.told == nil && p.homes[0] != s.self {
+	if _, settles := ph.follower.settling[p]; settles || len(p.homes) == 0 || p.told == nil && p.homes[0] != ph.self {
 		return
 	}
 	before, now := p.shown, &shown{user: p.user}
 	if p.shown = now; p.user != nil {
-		now.presence = s.standingLocked(p.id).presence()
+		now.presence = ph.users.stateLocked(p.id).presence()
 	}
 	if before == nil || *before == *now {
 		return
 	}
-	for w := range s.watchers[p.id] {
+	for w := range ph.watchers[p.id] {
 		sees, saw := now.user != nil && now.user.ShowsTo(w.id), before.user != nil && before.user.ShowsTo(w.id)
 		switch {
 		case sees && (now.presence != before.presence || !saw):
@@ -67,7 +76,7 @@ func (s *Service) showPresenceLocked(p *person) {
 }
 
 // watchContactsLocked makes a user with an inbox on this node watch the user's contacts, and any other user nobody.
-func (s *Service) watchContactsLocked(p *person) {
+func (ph *presenceHub) watchContactsLocked(p *person) {
 	var contacts []string
 	if len(p.inboxes) > 0 && p.user != nil {
 		contacts = p.user.Contacts
@@ -78,22 +87,22 @@ func (s *Service) watchContactsLocked(p *person) {
 	before := p.watching
 	p.watching = contacts
 	for _, id := range contacts {
-		watched := len(s.watchers[id]) > 0
-		if s.watchers.add(id, p); !watched {
-			s.declareWatchLocked(id)
+		watched := len(ph.watchers[id]) > 0
+		if ph.watchers.add(id, p); !watched {
+			ph.declareWatchLocked(id)
 		}
 	}
 	for _, id := range before {
 		if _, stays := slices.BinarySearch(contacts, id); !stays {
-			if s.watchers.remove(id, p); len(s.watchers[id]) == 0 {
-				s.declareWatchLocked(id)
+			if ph.watchers.remove(id, p); len(ph.watchers[id]) == 0 {
+				ph.declareWatchLocked(id)
 			}
 		}
 	}
 }
 
-func (s *Service) declareWatchLocked(id string) {
-	p := s.admitLocked(s.self, id)
-	s.declareLocked(p, false)
-	s.showPresenceLocked(p)
+func (ph *presenceHub) declareWatchLocked(id string) {
+	p := ph.users.admitLocked(ph.self, id)
+	ph.follower.declareLocked(p, false)
+	ph.showPresenceLocked(p)
 }

@@ -14,6 +14,21 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
+// eraser removes a user from calls and from the nodes.
+type eraser struct {
+	*tenant
+	board    *board
+	decider  *decider
+	delivery *delivery
+	journal  *journal
+	peers    *messenger
+	presence *presenceHub
+	recovery *recovery
+	replicas *replicator
+	resolver *resolver
+	users    *userTable
+}
+
 // Profile returns a user from the database, with the user's consents.
 func (s *Service) Profile(ctx context.Context, id string) (*user.User, []user.Consent, error) {
 	found, err := s.db.do(ctx, &store.Request{Users: []string{id}, Consents: id})
@@ -64,7 +79,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	if _, err := s.db.do(ctx, new(store.Request)); err != nil {
 		return nil, errNoDatabase
 	}
-	if err := s.eraseFromLiveCalls(ctx, id); err != nil {
+	if err := s.eraser.eraseFromLiveCalls(ctx, id); err != nil {
 		return nil, err
 	}
 	receipt := &Erasure{ID: mesh.NewID("ER_"), User: id, Recordings: []string{}, Nodes: []mesh.NodeID{}, Unreached: []mesh.NodeID{}}
@@ -72,7 +87,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	var wg sync.WaitGroup
 	for _, node := range s.cluster.MemberIDs() {
 		wg.Go(func() {
-			a, err := s.forgetOn(ctx, node, id)
+			a, err := s.eraser.forgetOn(ctx, node, id)
 			mu.Lock()
 			defer mu.Unlock()
 			receipt.Recordings, receipt.Webhooks = append(receipt.Recordings, a.Recordings...), receipt.Webhooks+a.Webhooks
@@ -91,7 +106,7 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	if err != nil || found.Erased == nil {
 		return nil, errNoDatabase
 	}
-	if err := s.commitErasure(ctx, id, found); err != nil {
+	if err := s.policy.commitErasure(ctx, id, found); err != nil {
 		return nil, err
 	}
 	receipt.At, receipt.Erased = s.clock.Now(), *found.Erased
@@ -99,10 +114,10 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 }
 
 // eraseFromLiveCalls declines the rings of a user, and has the nodes of the calls that go on erase the user from them.
-func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
+func (er *eraser) eraseFromLiveCalls(ctx context.Context, id string) error {
 	var commands []command
-	for _, callID := range s.gatherLiveCalls(ctx, id) {
-		r, err := s.decide(ctx, command{Call: callID, Verb: read}) // Another node's copy may be outdated.
+	for _, callID := range er.gatherLiveCalls(ctx, id) {
+		r, err := er.decider.decide(ctx, command{Call: callID, Verb: read}) // Another node's copy may be outdated.
 		if errors.Is(err, errUndecided) {
 			return err
 		} else if err != nil || r.State == call.Ended {
@@ -121,34 +136,34 @@ func (s *Service) eraseFromLiveCalls(ctx context.Context, id string) error {
 		commands = append(commands, command{Call: callID, Verb: erase, User: id})
 	}
 	for _, c := range commands {
-		_, err := s.decide(ctx, c)
+		_, err := er.decider.decide(ctx, c)
 		if errors.Is(err, errUndecided) {
 			return err
 		} else if err != nil && c.Verb == erase { // the user has accepted meanwhile
 			return errInCall
 		}
-		s.awaitHolders(ctx, c.Call)
+		er.replicas.awaitHolders(ctx, c.Call)
 	}
 	return nil
 }
 
 // gatherLiveCalls makes this node follow the calls of a user that have not ended, and returns their IDs. It asks all nodes, because a home that
 // is new lacks them.
-func (s *Service) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
+func (er *eraser) gatherLiveCalls(ctx context.Context, id string) (calls []string) {
 	var asking []func()
-	for _, node := range s.cluster.MemberIDs() {
+	for _, node := range er.cluster.MemberIDs() {
 		asking = append(asking, func() {
-			for _, st := range s.askHome(ctx, node, query{Live: true}, []string{id}) {
+			for _, st := range er.resolver.askHome(ctx, node, query{Live: true}, []string{id}) {
 				if st != nil {
-					s.follow(id, st.Calls...)
+					er.replicas.follow(id, st.Calls...)
 				}
 			}
 		})
 	}
 	together(asking...)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for e := range s.liveOf[id] {
+	er.mu.Lock()
+	defer er.mu.Unlock()
+	for e := range er.board.liveOf[id] {
 		calls = append(calls, e.record.ID)
 	}
 	return calls
@@ -166,8 +181,8 @@ func eraseFromLive(c *call.Call, user string) error {
 	return nil
 }
 
-func (s *Service) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a answer, err error) {
-	got, err := s.ask(ctx, node, &request{Erase: id})
+func (er *eraser) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a answer, err error) {
+	got, err := er.peers.ask(ctx, node, &request{Erase: id})
 	switch {
 	case err != nil:
 		return a, err
@@ -178,34 +193,34 @@ func (s *Service) forgetOn(ctx context.Context, node mesh.NodeID, id string) (a 
 }
 
 // eraseSettingsLocked drops what this node has of a user besides the ID, which others may still have as a contact.
-func (s *Service) eraseSettingsLocked(p *person) {
+func (er *eraser) eraseSettingsLocked(p *person) {
 	p.user, p.receipts, p.lastSeen = nil, nil, time.Time{}
 	if p.told != nil {
-		p.told = &standing{ID: p.id}
+		p.told = &userState{ID: p.id}
 	}
-	s.showPresenceLocked(p)
+	er.presence.showPresenceLocked(p)
 }
 
 // forget removes a user from this node. Afterwards the node writes nothing about the user that it knew before.
-func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
-	resume := s.journal.writer.Pause()
-	s.mu.Lock()
-	if p := s.people[id]; p != nil {
-		s.closeInboxesLocked(p, ErrErased)
-		s.eraseSettingsLocked(p)
+func (er *eraser) forget(ctx context.Context, id string) (a answer, err error) {
+	resume := er.journal.writer.Pause()
+	er.mu.Lock()
+	if p := er.users.people[id]; p != nil {
+		er.delivery.closeInboxesLocked(p, ErrErased)
+		er.eraseSettingsLocked(p)
 		// A report that this node has sent as a home may reach a follower after its own erasure.
-		s.tellStandingLocked(&standing{ID: id, Erased: true}, slices.Collect(maps.Keys(p.followers))...)
+		er.users.tellStateLocked(&userState{ID: id, Erased: true}, slices.Collect(maps.Keys(p.followers))...)
 		if !p.needed() {
-			s.forgetPersonLocked(p)
+			er.users.forgetPersonLocked(p)
 		}
 	}
-	for e := range s.endedOf[id] {
+	for e := range er.board.endedOf[id] {
 		r := &call.Record{Call: e.record.Clone(), Node: e.record.Node, Epoch: e.record.Epoch}
 		r.Erase(id)
 		e.record = r
-		s.amendLocked(e, func(v *version) { v.Record = *r })
+		er.replicas.amendLocked(e, func(v *version) { v.Record = *r })
 	}
-	for _, e := range s.calls { // also those whose node has erased the user from their record
+	for _, e := range er.board.calls { // also those whose node has erased the user from their record
 		e.receipts = slices.DeleteFunc(e.receipts, func(x receipt) bool { return x.User == id })
 		delete(e.measured, id)
 		delete(e.known, id)
@@ -215,28 +230,28 @@ func (s *Service) forget(ctx context.Context, id string) (a answer, err error) {
 			delete(e.pushes, id)
 		}
 	}
-	for key, l := range s.leftovers {
+	for key, l := range er.recovery.leftovers {
 		if l.Of(id) != nil {
-			s.leftovers[key] = leftover{&version{*without(&l.Record, id), l.notes}, l.due}
-			s.logLocked(key)
+			er.recovery.leftovers[key] = leftover{&version{*without(&l.Record, id), l.notes}, l.due}
+			er.recovery.logLocked(key)
 		}
 	}
-	delete(s.endedOf, id)
-	s.journal.erase(id)
-	s.mu.Unlock()
+	delete(er.board.endedOf, id)
+	er.journal.erase(id)
+	er.mu.Unlock()
 	resume()
 	var inAudit, inRecordings, inWebhooks, inSessions error
-	if s.deps.EraseAudit != nil {
-		a.AuditLines, inAudit = s.deps.EraseAudit(ctx, id)
+	if er.deps.EraseAudit != nil {
+		a.AuditLines, inAudit = er.deps.EraseAudit(ctx, id)
 	}
-	if s.deps.EraseRecordings != nil {
-		a.Recordings, inRecordings = s.deps.EraseRecordings(ctx, id)
+	if er.deps.EraseRecordings != nil {
+		a.Recordings, inRecordings = er.deps.EraseRecordings(ctx, id)
 	}
-	if s.deps.EraseWebhooks != nil {
-		a.Webhooks, inWebhooks = s.deps.EraseWebhooks(ctx, id)
+	if er.deps.EraseWebhooks != nil {
+		a.Webhooks, inWebhooks = er.deps.EraseWebhooks(ctx, id)
 	}
-	if s.deps.EraseSessions != nil {
-		inSessions = s.deps.EraseSessions(ctx, id)
+	if er.deps.EraseSessions != nil {
+		inSessions = er.deps.EraseSessions(ctx, id)
 	}
-	return a, errors.Join(s.family.pending.Compact(ctx), inAudit, inRecordings, inWebhooks, inSessions)
+	return a, errors.Join(er.pending.Compact(ctx), inAudit, inRecordings, inWebhooks, inSessions)
 }

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -21,6 +23,21 @@ const (
 	maxPushes     = 20_000 // in progress
 )
 
+// pushSender sends push notifications to the devices that do not acknowledge an event.
+type pushSender struct {
+	*tenant
+	delivery *delivery
+	policy   *policy
+	resolver *resolver
+	users    *userTable
+
+	pusher      *push.Pusher
+	credentials project.Push         // guarded by projectSet.mu; those that pusher has
+	webPushAt   atomic.Int64         // when a project's key for Web Push was last loaded, in Unix seconds; 0 if never
+	pushes      int                  // guarded by mu; in progress
+	warned      map[string]time.Time // guarded by mu; when a failure of a push service was last logged
+}
+
 // pushJob pushes one event to the devices of one user.
 type pushJob struct {
 	event  call.Event
@@ -30,11 +47,11 @@ type pushJob struct {
 }
 
 // pushLocked starts a push for each user whose invitation has a new event, and stops the former one. Only the call's node pushes.
-func (s *Service) pushLocked(e *entry) {
+func (pu *pushSender) pushLocked(e *entry) {
 	for n := range e.record.Invitations {
 		i := &e.record.Invitations[n]
 		former := e.pushes[i.User]
-		if u := e.known[i.User].user; former == nil && (e.node() != s.self || u != nil && !hasAddress(u)) {
+		if u := e.known[i.User].user; former == nil && (e.node() != pu.self || u != nil && !hasAddress(u)) {
 			continue
 		}
 		event, ok := e.record.Latest(i.User)
@@ -46,14 +63,14 @@ func (s *Service) pushLocked(e *entry) {
 			former.cancel()
 			job.rung = former.rung
 		}
-		if e.node() != s.self || event.Type != call.Ring && s.clock.Now().Sub(event.At) > afterRingWait {
+		if e.node() != pu.self || event.Type != call.Ring && pu.clock.Now().Sub(event.At) > afterRingWait {
 			continue
 		}
-		if s.pushes >= maxPushes {
-			s.metrics.pushesDropped.Inc()
+		if pu.pushes >= maxPushes {
+			pu.metrics.pushesDropped.Inc()
 			continue
 		}
-		s.startPushLocked(e, i, job, former)
+		pu.startPushLocked(e, i, job, former)
 	}
 }
 
@@ -66,7 +83,7 @@ func hasAddress(u *user.User) bool {
 	return false
 }
 
-func (s *Service) startPushLocked(e *entry, i *call.Invitation, job, former *pushJob) {
+func (pu *pushSender) startPushLocked(e *entry, i *call.Invitation, job, former *pushJob) {
 	c := &e.record.Call
 	m := &push.Message{ID: job.event.ID, Type: job.event.Type, Call: c.ID, Ring: c.RingID(i), User: i.User, Caller: i.By, Video: c.Video, Expires: i.RingsUntil}
 	if by := c.Of(i.By); by != nil {
@@ -74,67 +91,67 @@ func (s *Service) startPushLocked(e *entry, i *call.Invitation, job, former *pus
 	}
 	until := i.RingsUntil
 	if m.Type != call.Ring {
-		until = s.clock.Now().Add(afterRingWait)
-		m.Expires = until.Add(s.cfg.RingFor)
+		until = pu.clock.Now().Add(afterRingWait)
+		m.Expires = until.Add(pu.cfg.RingFor)
 	}
 	if m.Type == call.Miss {
-		m.Expires = s.clock.Now().Add(missedLasts)
+		m.Expires = pu.clock.Now().Add(missedLasts)
 	}
-	m.ClockBehind = s.clock.Behind()
-	ctx, cancel := context.WithTimeout(s.ctx, until.Sub(s.clock.Now()))
+	m.ClockBehind = pu.clock.Behind()
+	ctx, cancel := context.WithTimeout(pu.ctx, until.Sub(pu.clock.Now()))
 	job.cancel = cancel
 	if e.pushes == nil {
 		e.pushes = map[string]*pushJob{}
 	}
 	e.pushes[i.User] = job
-	s.pushes++
-	s.spawnLocked(func() {
+	pu.pushes++
+	pu.spawnLocked(func() {
 		defer close(job.done)
 		defer cancel()
 		if former != nil {
 			<-former.done // a ring must not overtake its end
 		}
 		var wg sync.WaitGroup
-		if u := s.awaitUser(ctx, e, i.User); u != nil && (m.Type != call.Ring || !u.Blocks(i.By)) {
+		if u := pu.awaitUser(ctx, e, i.User); u != nil && (m.Type != call.Ring || !u.Blocks(i.By)) {
 			if m.Type == call.Miss && u.Blocks(i.By) { // it may have rung before the block
 				m.Type = call.Over
 			}
 			for _, d := range u.Devices {
 				if d.Push != nil && (m.Type != call.Answered || c.Tag(d.ID) != i.Device) {
-					wg.Go(func() { s.pushTo(ctx, e, job, d, m, c.RingID(i)) })
+					wg.Go(func() { pu.pushTo(ctx, e, job, d, m, c.RingID(i)) })
 				}
 			}
 		}
 		wg.Wait()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.pushes--
+		pu.mu.Lock()
+		defer pu.mu.Unlock()
+		pu.pushes--
 	})
 }
 
 // awaitUser returns a user of a call as soon as the user's home or the database answers, or nil if there is none.
-func (s *Service) awaitUser(ctx context.Context, e *entry, id string) *user.User {
-	s.mu.Lock()
-	u := s.current(e.known[id].user)
-	s.mu.Unlock()
+func (pu *pushSender) awaitUser(ctx context.Context, e *entry, id string) *user.User {
+	pu.mu.Lock()
+	u := pu.policy.current(e.known[id].user)
+	pu.mu.Unlock()
 	for again := u == nil; again; {
-		st := s.lookUpOne(ctx, id, query{urgent: true})
-		again = !s.load(ctx, st) && wait.For(ctx, tickInterval)
-		s.mu.Lock()
+		st := pu.resolver.lookUpOne(ctx, id, query{urgent: true})
+		again = !pu.resolver.load(ctx, st) && wait.For(ctx, tickInterval)
+		pu.mu.Lock()
 		if u = st.User; e.record.Of(id) != nil {
 			e.learn(st)
 		}
-		s.mu.Unlock()
+		pu.mu.Unlock()
 	}
 	return u
 }
 
 // pushTo pushes a message to a device that needs it. The end of a ring goes only to devices that were pushed the ring.
-func (s *Service) pushTo(ctx context.Context, e *entry, job *pushJob, d user.Device, m *push.Message, ringID string) {
+func (pu *pushSender) pushTo(ctx context.Context, e *entry, job *pushJob, d user.Device, m *push.Message, ringID string) {
 	acked, pushed := receipt{Event: m.ID, User: m.User, Device: d.ID}, receipt{Event: m.ID, User: m.User, Device: d.ID, Pushed: true}
 	state := func() (needed, connected bool) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		pu.mu.Lock()
+		defer pu.mu.Unlock()
 		_, rung := job.rung.Load(d.ID)
 		rung = rung || e.has(receipt{Event: ringID, User: m.User, Device: d.ID, Pushed: true})
 		return !e.has(acked) && !e.has(pushed) && (rung || m.Type == call.Ring || m.Type == call.Miss), e.known[m.User].connected(d.ID)
@@ -150,41 +167,41 @@ func (s *Service) pushTo(ctx context.Context, e *entry, job *pushJob, d user.Dev
 		job.rung.Store(d.ID, true)
 	}
 	if d.Push.Endpoint != "" {
-		s.needWebPushKey(ringTimeout)
+		pu.needWebPushKey(ringTimeout)
 	}
-	err := s.pusher.Deliver(ctx, d.Push, m)
+	err := pu.pusher.Deliver(ctx, d.Push, m)
 	var dead *push.DeadError
 	switch {
 	case err == nil:
-		s.metrics.pushes.WithLabelValues(d.Push.Service, "sent").Inc()
-		if s.deps.Pushed != nil && !push.Skips(d.Push, m) {
-			s.deps.Pushed(s.project)
+		pu.metrics.pushes.WithLabelValues(d.Push.Service, "sent").Inc()
+		if pu.deps.Pushed != nil && !push.Skips(d.Push, m) {
+			pu.deps.Pushed(pu.project)
 		}
-		s.mu.Lock()
-		s.shareReceiptLocked(pushed)
-		s.mu.Unlock()
+		pu.mu.Lock()
+		pu.delivery.shareReceiptLocked(pushed)
+		pu.mu.Unlock()
 	case errors.As(err, &dead):
-		s.metrics.pushes.WithLabelValues(d.Push.Service, "dead").Inc()
+		pu.metrics.pushes.WithLabelValues(d.Push.Service, "dead").Inc()
 		// If the database is away, the next push finds it dead again.
-		if found, err := s.db.try(s.ctx, &store.Request{Update: &store.Update{User: m.User, Device: d.ID, Dead: dead.Token}}); err == nil {
-			s.announce(found.Users, "")
+		if found, err := pu.db.try(pu.ctx, &store.Request{Update: &store.Update{User: m.User, Device: d.ID, Dead: dead.Token}}); err == nil {
+			pu.users.announce(found.Users, "")
 		}
 	case errors.Is(err, context.Canceled): // the ring is over
 	default:
-		s.metrics.pushes.WithLabelValues(d.Push.Service, "failed").Inc()
-		s.warnOfPush(d.Push.Service, err)
+		pu.metrics.pushes.WithLabelValues(d.Push.Service, "failed").Inc()
+		pu.warnOfPush(d.Push.Service, err)
 	}
 }
 
 // warnOfPush logs a failure, at most once a minute for each service.
-func (s *Service) warnOfPush(service string, err error) {
-	s.mu.Lock()
-	due := time.Since(s.warned[service]) > time.Minute
+func (pu *pushSender) warnOfPush(service string, err error) {
+	pu.mu.Lock()
+	due := time.Since(pu.warned[service]) > time.Minute
 	if due {
-		s.warned[service] = time.Now()
+		pu.warned[service] = time.Now()
 	}
-	s.mu.Unlock()
+	pu.mu.Unlock()
 	if due {
-		s.log.Warn("push not delivered", "err", err)
+		pu.log.Warn("push not delivered", "err", err)
 	}
 }

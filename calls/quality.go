@@ -24,6 +24,14 @@ const (
 	rateWithin = 2*time.Second + 3*gatherFor
 )
 
+// qualityTracker collects the measurements of a call's users, and rates them at its end.
+type qualityTracker struct {
+	*tenant
+	board   *board
+	journal *journal
+	peers   *messenger
+}
+
 // Sample is what a node has measured of a participant's connection during a few seconds.
 type Sample struct {
 	Loss          float64 // of audio, in the worse direction
@@ -60,7 +68,7 @@ func (e *entry) meter(user string) *meter {
 // Measured takes a sample of a user's participant on this node. It does not block.
 func (s *Service) Measured(room, user string, x Sample) {
 	now := time.Now()
-	s.changeStay(attendee{room, user, x.Session}, now.Add(-sampleSpan), now, func(v *stay, _, _ time.Time) { v.sample(x) })
+	s.quality.changeStay(attendee{room, user, x.Session}, now.Add(-sampleSpan), now, func(v *stay, _, _ time.Time) { v.sample(x) })
 }
 
 // Noted takes an event of a user's participant on this node. It does not block.
@@ -68,14 +76,14 @@ func (s *Service) Noted(room, user string, participant mesh.ParticipantID, event
 	who := attendee{room, user, participant}
 	switch event.Kind {
 	case timeline.Connected, timeline.Moved:
-		s.changeStay(who, event.At, event.At, func(*stay, time.Time, time.Time) {})
+		s.quality.changeStay(who, event.At, event.At, func(*stay, time.Time, time.Time) {})
 	case timeline.Outage:
-		s.changeStay(who, event.At, event.End(), func(v *stay, from, until time.Time) {
+		s.quality.changeStay(who, event.At, event.End(), func(v *stay, from, until time.Time) {
 			v.outage(from, until)
 			v.Rescued = v.Rescued || event.Detail == string(timeline.NodeLost)
 		})
 	case timeline.Ended:
-		s.changeStay(who, time.Time{}, event.At, func(v *stay, _, _ time.Time) { v.end(timeline.Reason(event.Detail)) })
+		s.quality.changeStay(who, time.Time{}, event.At, func(v *stay, _, _ time.Time) { v.end(timeline.Reason(event.Detail)) })
 	default:
 	}
 }
@@ -88,36 +96,36 @@ type attendee struct {
 
 // changeStay notes what has happened to a participant between two times of this machine's clock. That begins a stay, unless from is zero. Only the
 // time counts for which the user is in the answered call: change gets both times within these limits, on the mesh's clock.
-func (s *Service) changeStay(who attendee, from, until time.Time, change func(v *stay, from, until time.Time)) {
+func (qt *qualityTracker) changeStay(who attendee, from, until time.Time, change func(v *stay, from, until time.Time)) {
 	id, ok := call.OfRoom(who.room)
 	if !ok {
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	e := s.calls[id]
+	qt.mu.Lock()
+	defer qt.mu.Unlock()
+	e := qt.board.calls[id]
 	if e == nil || e.record.AnsweredAt.IsZero() || e.record.Of(who.user) == nil {
 		return
 	}
 	i := e.record.Of(who.user)
 	inCall := func(t time.Time) time.Time {
-		t = later(t.Add(s.clock.Behind()).UTC().Truncate(time.Millisecond), later(e.record.AnsweredAt, i.DecidedAt))
+		t = later(t.Add(qt.clock.Behind()).UTC().Truncate(time.Millisecond), later(e.record.AnsweredAt, i.DecidedAt))
 		if !i.LeftAt.IsZero() {
 			return earlier(t, i.LeftAt)
 		}
 		return t
 	}
-	v, found := e.openStay(s.self, who)
+	v, found := e.openStay(qt.self, who)
 	if !found {
 		if from.IsZero() || !i.In() {
 			return
 		}
-		v = stay{ID: mesh.NewID(""), Session: who.session, Round: i.Round, Node: s.self, Region: string(s.deps.Region), From: inCall(from)}
+		v = stay{ID: mesh.NewID(""), Session: who.session, Round: i.Round, Node: qt.self, Region: string(qt.deps.Region), From: inCall(from)}
 	}
 	v.Until = inCall(time.Now())
 	v.Seq, v.Heard = v.Seq+1, v.Until
 	change(&v, inCall(from), inCall(until))
-	s.keepLocked(e, measurements{User: who.user, Stays: []stay{v}}, true)
+	qt.keepLocked(e, measurements{User: who.user, Stays: []stay{v}}, true)
 }
 
 // openStay returns the stay of a participant on a node, if it has one that has not ended.
@@ -149,8 +157,8 @@ func (s *Service) Report(ctx context.Context, user, id string, q call.Quality) (
 	q.Score()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.calls[c.ID]; e != nil {
-		s.keepLocked(e, measurements{User: user, Report: new(q)}, true)
+	if e := s.board.calls[c.ID]; e != nil {
+		s.quality.keepLocked(e, measurements{User: user, Report: new(q)}, true)
 	}
 	s.journal.rate(q)
 	for _, o := range stored {
@@ -162,7 +170,7 @@ func (s *Service) Report(ctx context.Context, user, id string, q call.Quality) (
 }
 
 // keepLocked adds to a user's measurements. It passes them on if they have changed, and this node has made them or decides the call.
-func (s *Service) keepLocked(e *entry, news measurements, own bool) {
+func (qt *qualityTracker) keepLocked(e *entry, news measurements, own bool) {
 	if e == nil || e.record.Of(news.User) == nil {
 		return
 	}
@@ -176,43 +184,43 @@ func (s *Service) keepLocked(e *entry, news measurements, own bool) {
 		m.Stays, added = withStay(m.Stays, v)
 		changed = changed || added
 	}
-	if changed && (own || e.node() == s.self) {
-		s.shareLocked(e, m)
+	if changed && (own || e.node() == qt.self) {
+		qt.shareLocked(e, m)
 	}
 	if changed && e.record.State == call.Ended {
-		s.unrated[e] = struct{}{}
+		qt.board.unrated[e] = struct{}{}
 	}
 }
 
 // shareLocked sends a user's measurements to the call's node, or from there to its successor.
-func (s *Service) shareLocked(e *entry, m *meter) {
+func (qt *qualityTracker) shareLocked(e *entry, m *meter) {
 	to := []mesh.NodeID{e.node()}
-	if e.node() == s.self {
-		to = slices.DeleteFunc(slices.Clone(s.cluster.Homes(m.Call, 2)), func(node mesh.NodeID) bool { return node == s.self })
+	if e.node() == qt.self {
+		to = slices.DeleteFunc(slices.Clone(qt.cluster.Homes(m.Call, 2)), func(node mesh.NodeID) bool { return node == qt.self })
 	}
-	s.gatherLocked(to[:min(1, len(to))], func(n *notice) { n.Measured = append(n.Measured, m.measurements) })
+	qt.peers.gatherLocked(to[:min(1, len(to))], func(n *notice) { n.Measured = append(n.Measured, m.measurements) })
 }
 
 // followMetersLocked follows a new record of a call that has measurements.
-func (s *Service) followMetersLocked(e *entry, old *call.Record) {
+func (qt *qualityTracker) followMetersLocked(e *entry, old *call.Record) {
 	for user, m := range e.measured {
 		// A user who is lost for good gets an empty stay, so that the outage lasts until the user is out of the call.
 		if was, is := old.Of(user), e.record.Of(user); was != nil && was.In() && is != nil && !is.LeftAt.IsZero() && e.lost(was.Identity) {
 			last := stay{ID: mesh.NewID(""), Round: is.Round, From: is.LeftAt, Heard: is.LeftAt, Until: is.LeftAt, Ended: true}
-			s.keepLocked(e, measurements{User: user, Stays: []stay{last}}, true)
+			qt.keepLocked(e, measurements{User: user, Stays: []stay{last}}, true)
 		}
 		if old.Node != e.record.Node {
-			s.shareLocked(e, m)
+			qt.shareLocked(e, m)
 		}
 	}
 	if e.record.State == call.Ended {
-		s.unrated[e] = struct{}{}
+		qt.board.unrated[e] = struct{}{}
 	}
 }
 
 // rateEndedLocked rates the users of the calls that have ended, once their stays have ended too or rateWithin is over.
-func (s *Service) rateEndedLocked(now time.Time) {
-	for e := range s.unrated {
+func (qt *qualityTracker) rateEndedLocked(now time.Time) {
+	for e := range qt.board.unrated {
 		open := false
 		for _, m := range e.measured {
 			open = open || slices.ContainsFunc(m.Stays, func(v stay) bool { return !v.Ended })
@@ -221,28 +229,28 @@ func (s *Service) rateEndedLocked(now time.Time) {
 			continue
 		}
 		for _, m := range e.measured {
-			s.rateLocked(m, e.node() == s.self)
+			qt.rateLocked(m, e.node() == qt.self)
 		}
-		delete(s.unrated, e)
+		delete(qt.board.unrated, e)
 	}
 }
 
 // rateLocked writes a user's quality. It may be repeated. Only the node that decides the call counts it in the metrics.
-func (s *Service) rateLocked(m *meter, decides bool) {
+func (qt *qualityTracker) rateLocked(m *meter, decides bool) {
 	q, measured := qualityOf(m.Stays)
 	q.Call, q.User = m.Call, m.User
-	if measured && (decides || slices.ContainsFunc(m.Stays, func(v stay) bool { return v.Node == s.self })) {
-		s.journal.rate(q)
+	if measured && (decides || slices.ContainsFunc(m.Stays, func(v stay) bool { return v.Node == qt.self })) {
+		qt.journal.rate(q)
 	}
 	if decides && m.Report != nil && !m.reportCounted {
 		m.reportCounted = true
-		s.metrics.rate(new(withTimes(*m.Report, q)))
+		qt.metrics.rate(new(withTimes(*m.Report, q)))
 	}
 	if decides && measured && !m.staysCounted {
 		if m.staysCounted = true; m.Report != nil {
 			q.BridgedMs = m.Report.BridgedMs
 		}
-		s.metrics.rate(&q)
+		qt.metrics.rate(&q)
 	}
 }
 

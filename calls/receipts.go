@@ -28,46 +28,46 @@ func (p *person) acknowledged(e *entry, event, device string) bool {
 	return e.has(r) || slices.Contains(p.receipts, r)
 }
 
-func (s *Service) callOfLocked(r receipt) *entry {
+func (dv *delivery) callOfLocked(r receipt) *entry {
 	id, _, _ := strings.Cut(r.Event, ":")
-	if e := s.calls[id]; e != nil && e.record.Of(r.User) != nil {
+	if e := dv.board.calls[id]; e != nil && e.record.Of(r.User) != nil {
 		return e
 	}
 	return nil
 }
 
 // shareReceiptLocked takes a receipt that was made on this node, and tells those who need it.
-func (s *Service) shareReceiptLocked(r receipt) {
+func (dv *delivery) shareReceiptLocked(r receipt) {
 	n := &notice{Receipts: []receipt{r}}
-	s.takeReceiptLocked(r)
-	if p := s.people[r.User]; p != nil && !r.Pushed {
-		s.gatherReceiptLocked(p.homes, r)
-		if e := s.callOfLocked(r); e != nil && (p.user == nil || hasAddress(p.user)) {
-			s.sendLocked(e.node(), n)
+	dv.takeReceiptLocked(r)
+	if p := dv.users.people[r.User]; p != nil && !r.Pushed {
+		dv.gatherReceiptLocked(p.homes, r)
+		if e := dv.callOfLocked(r); e != nil && (p.user == nil || hasAddress(p.user)) {
+			dv.peers.sendLocked(e.node(), n)
 		}
 	}
 }
 
-func (s *Service) gatherReceiptLocked(nodes []mesh.NodeID, r receipt) {
-	s.gatherLocked(nodes, func(n *notice) { n.Receipts = append(n.Receipts, r) })
+func (dv *delivery) gatherReceiptLocked(nodes []mesh.NodeID, r receipt) {
+	dv.peers.gatherLocked(nodes, func(n *notice) { n.Receipts = append(n.Receipts, r) })
 }
 
-func (s *Service) takeReceiptLocked(r receipt) {
-	if p := s.people[r.User]; p != nil && !r.Pushed && !slices.Contains(p.receipts, r) {
-		p.receipts, p.receiptsAt = append(p.receipts[max(0, len(p.receipts)+1-maxUserReceipts):], r), s.clock.Now()
+func (dv *delivery) takeReceiptLocked(r receipt) {
+	if p := dv.users.people[r.User]; p != nil && !r.Pushed && !slices.Contains(p.receipts, r) {
+		p.receipts, p.receiptsAt = append(p.receipts[max(0, len(p.receipts)+1-maxUserReceipts):], r), dv.clock.Now()
 	}
-	e := s.callOfLocked(r)
+	e := dv.callOfLocked(r)
 	if e == nil || len(e.receipts) >= maxReceipts || e.has(r) {
 		return
 	}
-	if e.receipts = append(e.receipts, r); e.node() != s.self || e.pushes[r.User] == nil {
+	if e.receipts = append(e.receipts, r); e.node() != dv.self || e.pushes[r.User] == nil {
 		return
 	}
-	holders := s.records.Holders(e.record.ID)
+	holders := dv.replicas.records.Holders(e.record.ID)
 	if r.Pushed { // A successor that lacked it would not end the ring on the device. It goes again below, because it may overtake its call.
 		for _, node := range holders {
-			s.sendLocked(node, &notice{Receipts: []receipt{r}})
+			dv.peers.sendLocked(node, &notice{Receipts: []receipt{r}})
 		}
 	}
-	s.gatherReceiptLocked(holders, r)
+	dv.gatherReceiptLocked(holders, r)
 }

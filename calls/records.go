@@ -3,6 +3,7 @@ package calls
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -20,6 +21,27 @@ const (
 	maxChecks      = 256 // It limits the calls that are compared with the database, or searched for in the background, at once.
 )
 
+// replicator keeps the board in step with the other nodes, and passes each new version of a call to the other parts.
+type replicator struct {
+	*tenant
+	board    *board
+	decider  *decider
+	delivery *delivery
+	follower *follower
+	journal  *journal
+	limits   *rateLimits
+	peers    *messenger
+	presence *presenceHub
+	push     *pushSender
+	quality  *qualityTracker
+	recovery *recovery
+	rooms    *roomReconciler
+	users    *userTable
+	webhooks *webhookOutbox
+
+	records *cluster.Records[version] // guarded by mu
+}
+
 // version is a call as nodes exchange it.
 type version struct {
 	call.Record
@@ -28,11 +50,11 @@ type version struct {
 
 // notes are what the node of a call knows besides the call. They are not stored.
 type notes struct {
-	Seq     uint32        `json:"seq,omitempty"`     // It grows when only the notes change.
-	Nodes   []mesh.NodeID `json:"nodes,omitempty"`   // The users have or had devices there.
-	Blocked []string      `json:"blocked,omitempty"` // These users are rung, although they or their inviters have blocked the other since.
-	Safe    []string      `json:"safe,omitempty"`    // The events of these milestones would outlive the call's node.
-	Stored  bool          `json:"stored,omitempty"`  // The call has ended, and is in the database.
+	Seq     uint32        `json:"seq,omitempty"`     // grows when only the notes change
+	Nodes   []mesh.NodeID `json:"nodes,omitempty"`   // where the users have or had devices
+	Blocked []string      `json:"blocked,omitempty"` // users who are rung despite a later block, by them or their inviters
+	Safe    []string      `json:"safe,omitempty"`    // milestones whose events would outlive the call's node
+	Stored  bool          `json:"stored,omitempty"`  // ended, and in the database
 }
 
 // AppendJSON implements cluster.Appender.
@@ -53,36 +75,36 @@ func sameCall(a, b *call.Record) bool { return a.Revision() == b.Revision() && a
 
 func (v *version) valid() bool { return v != nil && v.ID != "" && len(v.Invitations) >= 1 }
 
-func (s *Service) recordsConfig() cluster.RecordsConfig[version] {
+func (rp *replicator) recordsConfig() cluster.RecordsConfig[version] {
 	return cluster.RecordsConfig[version]{
-		Lock: &s.mu, Copies: 1, PerPeer: maxCalls,
-		Head: s.head, Replaces: (*version).replaces, Readers: s.readers, Changed: s.changedLocked, Inherit: s.inheritLocked,
+		Lock: &rp.mu, Copies: 1, PerPeer: maxCalls,
+		Head: rp.head, Replaces: (*version).replaces, Readers: rp.readers, Changed: rp.changedLocked, Inherit: rp.inheritLocked,
 	}
 }
 
 // head describes a version to the cluster. A call that has ended needs a successor until the events of its milestones are safe.
-func (s *Service) head(v *version) (cluster.Head, bool) {
-	final := v.State == call.Ended && (s.deps.Webhooks == nil || allSafe(&v.Call, v.Safe))
+func (rp *replicator) head(v *version) (cluster.Head, bool) {
+	final := v.State == call.Ended && (rp.deps.Webhooks == nil || allSafe(&v.Call, v.Safe))
 	return cluster.Head{Key: v.ID, Place: v.ID, Writer: mesh.NodeID(v.Node), Epoch: uint64(v.Epoch), Version: uint64(v.Version), Final: final}, v.valid()
 }
 
-func (s *Service) readers(v *version) []mesh.NodeID {
-	return append(s.copiesOf(&v.Call), v.Nodes[:min(len(v.Nodes), maxDeviceNodes)]...)
+func (rp *replicator) readers(v *version) []mesh.NodeID {
+	return append(rp.copiesOf(&v.Call), v.Nodes[:min(len(v.Nodes), maxDeviceNodes)]...)
 }
 
 // copiesOf returns the other nodes that have a call before its start is acknowledged: the homes of its users and of its ID. They are at least two
 // in a mesh that can lose two nodes.
-func (s *Service) copiesOf(c *call.Call) []mesh.NodeID {
-	nodes := []mesh.NodeID{s.self}
+func (rp *replicator) copiesOf(c *call.Call) []mesh.NodeID {
+	nodes := []mesh.NodeID{rp.self}
 	for n := range c.Invitations {
 		if id := c.Invitations[n].User; id != "" {
-			nodes = withAll(nodes, []mesh.NodeID{s.home(id)})
+			nodes = withAll(nodes, []mesh.NodeID{rp.home(id)})
 		}
 	}
 	const largeMesh = 5
-	homes := s.cluster.Homes(c.ID, largeMesh)
+	homes := rp.cluster.Homes(c.ID, largeMesh)
 	large := len(homes) == largeMesh
-	for rank, node := range slices.DeleteFunc(homes, func(node mesh.NodeID) bool { return node == s.self }) {
+	for rank, node := range slices.DeleteFunc(homes, func(node mesh.NodeID) bool { return node == rp.self }) {
 		if rank == 0 || large && len(nodes) < 3 {
 			nodes = withAll(nodes, []mesh.NodeID{node})
 		}
@@ -91,75 +113,75 @@ func (s *Service) copiesOf(c *call.Call) []mesh.NodeID {
 }
 
 // changedLocked does all that follows on this node from a new version, or from the withdrawal of a call.
-func (s *Service) changedLocked(_ mesh.NodeID, v, old *version) {
+func (rp *replicator) changedLocked(_ mesh.NodeID, v, old *version) {
 	if v == nil {
-		s.dropLocked(s.calls[old.ID])
+		rp.dropLocked(rp.board.calls[old.ID])
 		return
 	}
-	if old != nil && (old.Node != v.Node || old.Epoch != v.Epoch) && s.reconcileLocked(&old.Record, v) {
+	if old != nil && (old.Node != v.Node || old.Epoch != v.Epoch) && rp.recovery.reconcileLocked(&old.Record, v) {
 		return
 	}
-	e := s.entry(v.ID)
+	e := rp.board.entry(v.ID)
 	e.version, e.safe = v, withAll(e.safe, knownMilestones(&v.Call, v.Safe))
-	s.logLocked(v.ID)
+	rp.recovery.logLocked(v.ID)
 	if e.record == nil || !sameCall(&v.Record, e.record) {
-		s.applyLocked(e, &v.Record, s.clock.Now())
+		rp.applyLocked(e, &v.Record, rp.clock.Now())
 	}
 	if old == nil { // The first version may have come by way of a third node.
-		if other := s.opposite(e.record); other != nil {
-			s.records.Reply(e.node(), other.record.ID)
+		if other := rp.board.opposite(e.record); other != nil {
+			rp.records.Reply(e.node(), other.record.ID)
 		}
 	}
 	if v.Stored || e.record.Outcome == call.Merged {
-		s.noteStoredLocked(v.ID)
+		rp.noteStoredLocked(v.ID)
 	}
 	for n := range v.Invitations {
-		if p := s.people[v.Invitations[n].User]; p != nil {
-			s.reviewCallLocked(p, e)
+		if p := rp.users.people[v.Invitations[n].User]; p != nil {
+			rp.users.reviewCallLocked(p, e)
 		}
 	}
 }
 
 // takeLocked keeps a version from an answer, and follows the call. v may be nil.
-func (s *Service) takeLocked(from mesh.NodeID, v *version) {
+func (rp *replicator) takeLocked(from mesh.NodeID, v *version) {
 	if v != nil {
-		s.records.Take(from, v)
+		rp.records.Take(from, v)
 	}
 }
 
 // amendLocked changes the version of a call on this node alone.
-func (s *Service) amendLocked(e *entry, change func(*version)) {
+func (rp *replicator) amendLocked(e *entry, change func(*version)) {
 	v := *e.version
 	change(&v)
 	e.version = &v
-	s.records.Amend(&v)
-	s.logLocked(v.ID)
+	rp.records.Amend(&v)
+	rp.recovery.logLocked(v.ID)
 }
 
 // noteStoredLocked notes that an ended call is in the database, or need not be.
-func (s *Service) noteStoredLocked(id string) {
-	if e := s.unstored[id]; e != nil {
-		s.markStored(e, s.clock.Now())
-		s.amendLocked(e, func(v *version) { v.Stored = true })
+func (rp *replicator) noteStoredLocked(id string) {
+	if e := rp.board.unstored[id]; e != nil {
+		rp.board.markStored(e, rp.clock.Now())
+		rp.amendLocked(e, func(v *version) { v.Stored = true })
 	}
 }
 
 // publishLocked announces a record that this node has decided.
-func (s *Service) publishLocked(e *entry, r *call.Record) {
+func (rp *replicator) publishLocked(e *entry, r *call.Record) {
 	old := e.record
-	s.records.Put(&version{*r, e.notesFor(r)})
-	s.metrics.count(r, old)
-	s.queueMilestonesLocked(e)
+	rp.records.Put(&version{*r, e.notesFor(r)})
+	rp.metrics.count(r, old)
+	rp.webhooks.queueMilestonesLocked(e)
 	if old != nil && old.State != call.Ended {
-		s.arrangeRoomLocked(e, old)
+		rp.rooms.arrangeRoomLocked(e, old)
 	}
 }
 
 // reviseLocked announces the notes of a call that this node decides, if they have changed.
-func (s *Service) reviseLocked(e *entry) {
+func (rp *replicator) reviseLocked(e *entry) {
 	n, old := e.notesFor(e.record), e.version
 	if len(n.Nodes) > len(old.Nodes) || !slices.Equal(n.Blocked, old.Blocked) || len(n.Safe) > len(old.Safe) {
-		s.records.Put(&version{*e.record, n})
+		rp.records.Put(&version{*e.record, n})
 	}
 }
 
@@ -200,80 +222,139 @@ func withAll[T comparable](list, more []T) []T {
 //
 // A node that returns from a long split may have calls that have ended since, and that all others have forgotten. Only the database knows of their
 // end, so it is asked first about a call that is old enough.
-func (s *Service) inheritLocked(v *version) {
-	switch e := s.calls[v.ID]; {
-	case s.ctx.Err() != nil:
+func (rp *replicator) inheritLocked(v *version) {
+	switch e := rp.board.calls[v.ID]; {
+	case rp.ctx.Err() != nil:
 	case v.State == call.Ended:
-		s.publishLocked(e, &call.Record{Call: e.record.Call, Node: string(s.self), Epoch: v.Epoch + 1})
-	case s.clock.Now().Sub(v.ChangedAt) <= keepEnded:
-		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.clock.Now()) })
+		rp.publishLocked(e, &call.Record{Call: e.record.Call, Node: string(rp.self), Epoch: v.Epoch + 1})
+	case rp.clock.Now().Sub(v.ChangedAt) <= keepEnded:
+		rp.decider.changeLocked(e, func(c *changing) { c.Expire(e.guests(), rp.clock.Now()) })
 	default:
-		s.checkLocked(v.ID, func(ctx context.Context) { s.inheritUnlessEnded(ctx, e, v) })
+		rp.checkLocked(v.ID, func(ctx context.Context) { rp.inheritUnlessEnded(ctx, e, v) })
 	}
 }
 
-func (s *Service) inheritUnlessEnded(ctx context.Context, e *entry, v *version) {
-	found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: v.ID}})
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (rp *replicator) inheritUnlessEnded(ctx context.Context, e *entry, v *version) {
+	found, err := rp.db.try(ctx, &store.Request{Calls: &store.Query{ID: v.ID}})
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
 	switch {
-	case s.records.Get(v.ID) != v || s.ctx.Err() != nil:
+	case rp.records.Get(v.ID) != v || rp.ctx.Err() != nil:
 	case err == nil && len(found.Calls) > 0 && found.Calls[0].State == call.Ended && found.Calls[0].Replaces(&v.Record):
 		end := &version{found.Calls[0], notes{Nodes: v.Nodes, Stored: true}}
 		for _, m := range end.Milestones() {
 			end.Safe = append(end.Safe, m.Name)
 		}
-		s.records.Put(end)
-	case s.records.Decider(v) == s.self:
-		s.changeLocked(e, func(c *changing) { c.Expire(e.guests(), s.clock.Now()) })
+		rp.records.Put(end)
+	case rp.records.Decider(v) == rp.self:
+		rp.decider.changeLocked(e, func(c *changing) { c.Expire(e.guests(), rp.clock.Now()) })
 	}
 }
 
 // handOver gives each leftover, and each call whose end is not stored, to two nodes that stay. In a scale-in, all nodes that hold a call may
 // stop together.
-func (s *Service) handOver() {
+func (rp *replicator) handOver() {
 	var staying []mesh.NodeID
-	for _, m := range s.cluster.Members() {
-		if m.ID != s.self && !m.Draining && !s.cluster.Gone(m.ID) {
+	for _, m := range rp.cluster.Members() {
+		if m.ID != rp.self && !m.Draining && !rp.cluster.Gone(m.ID) {
 			staying = append(staying, m.ID)
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, set := range []map[string]*entry{s.live, s.unstored} {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	for _, set := range []map[string]*entry{rp.board.live, rp.board.unstored} {
 		for id := range set {
 			for _, node := range cluster.HomesAmong(staying, id, 2) {
-				s.records.Reply(node, id)
+				rp.records.Reply(node, id)
 			}
 		}
 	}
-	for id, l := range s.leftovers {
+	for id, l := range rp.recovery.leftovers {
 		for _, node := range cluster.HomesAmong(staying, id, 2) {
-			s.sendLocked(node, &notice{Leftover: l.version})
+			rp.peers.sendLocked(node, &notice{Leftover: l.version})
 		}
 	}
 }
 
-// checkLocked runs f in the background, unless that is being done for this call or for too many. Its caller tries again later.
-func (s *Service) checkLocked(id string, f func(context.Context)) {
-	if _, running := s.checks[id]; running || len(s.checks) >= maxChecks {
-		return
-	}
-	s.checks[id] = struct{}{}
-	s.spawnLocked(func() {
-		f(s.ctx)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.checks, id)
-	})
-}
-
 // awaitHolders waits until all nodes that get a call have what this one has decided.
-func (s *Service) awaitHolders(ctx context.Context, id string) {
+func (rp *replicator) awaitHolders(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	s.mu.Lock()
-	holders := s.records.Holders(id)
-	s.mu.Unlock()
-	s.records.Await(ctx, holders)
+	rp.mu.Lock()
+	holders := rp.records.Holders(id)
+	rp.mu.Unlock()
+	rp.records.Await(ctx, holders)
+}
+
+// follow keeps calls that the home of a user has named.
+func (rp *replicator) follow(user string, calls ...*version) {
+	rp.mu.Lock()
+	defer rp.mu.Unlock()
+	for _, v := range calls {
+		rp.takeLocked(rp.home(user), v)
+	}
+}
+
+// forgetCallsLocked drops ended calls that are stored. If too many wait for the database, some are lost for history, so that new calls can ring.
+func (rp *replicator) forgetCallsLocked(now time.Time) {
+	for len(rp.board.stored) > 0 {
+		e := rp.board.stored[0]
+		if !e.storedAt.IsZero() && rp.board.calls[e.record.ID] == e {
+			if len(rp.board.stored) <= maxEndedStored && now.Sub(e.storedAt) < keepEnded {
+				break
+			}
+			rp.dropLocked(e)
+		}
+		rp.board.stored[0], rp.board.stored = nil, rp.board.stored[1:]
+	}
+	for _, e := range rp.board.unstored {
+		if len(rp.board.unstored) <= maxCalls/2 {
+			break
+		}
+		rp.dropLocked(e)
+		rp.metrics.historyLost.Inc()
+	}
+}
+
+// dropLocked removes a call from this node.
+func (rp *replicator) dropLocked(e *entry) {
+	rp.board.remove(e)
+	rp.records.Forget(e.record.ID)
+	rp.recovery.logLocked(e.record.ID)
+	rp.journal.calls.Delete(e.record.ID)
+	if e.record.State == call.Ended {
+		return
+	}
+	for n := range e.record.Invitations {
+		if p := rp.users.people[e.record.Invitations[n].User]; p != nil {
+			rp.presence.showPresenceLocked(p)
+		}
+	}
+}
+
+// applyLocked makes r the record of its call, and tells the devices on this node.
+func (rp *replicator) applyLocked(e *entry, r *call.Record, now time.Time) {
+	old := rp.board.put(e, r)
+	for n := range r.Invitations {
+		i := &r.Invitations[n]
+		var was *call.Invitation
+		if old != nil {
+			was = old.Of(i.User)
+		}
+		if i.User != "" && i.By != "" && (was == nil || was.Round != i.Round) && now.Sub(i.RangAt) < time.Minute {
+			rp.limits.rings.Take(i.By, 1, time.Now())
+		}
+		if p := rp.users.people[i.User]; p != nil {
+			rp.delivery.deliverLocked(p, e, old)
+		}
+	}
+	if len(e.measured) > 0 {
+		rp.quality.followMetersLocked(e, old)
+	}
+	if e.node() == rp.self {
+		if rp.journal.add(r.ID); rp.deps.Webhooks != nil {
+			rp.board.unsure[r.ID] = e
+		}
+	}
+	rp.push.pushLocked(e)
 }

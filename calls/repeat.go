@@ -25,6 +25,16 @@ const (
 
 var errInProgress = &Refusal{http.StatusConflict, "in_progress", "another node is executing a request with this Idempotency-Key", "send the request again"}
 
+// deduplicator recognises requests by their idempotency keys.
+type deduplicator struct {
+	*tenant
+	board    *board
+	peers    *messenger
+	replicas *replicator
+
+	reserved map[string]reservation // guarded by mu; by the key of a call.RequestID
+}
+
 // reservation is the right of one node to start the call of a key, or that of one call to stay when another crosses it.
 type reservation struct {
 	holder string
@@ -35,7 +45,7 @@ type reservation struct {
 type repeat struct {
 	User    string         `json:"user"`
 	Request call.RequestID `json:"request"`
-	Reserve bool           `json:"reserve,omitempty"` // If there is none, the sender wants to start it.
+	Reserve bool           `json:"reserve,omitempty"` // claims the right to start the call if there is none
 }
 
 // id returns the ID of a request. what tells it from other requests with the same body.
@@ -66,11 +76,11 @@ func (c *command) applyOnce(to *call.Call, guests int, ringFor time.Duration, no
 }
 
 // executedLocked returns the call in memory that a user's request has changed, or nil.
-func (s *Service) executedLocked(user string, id call.RequestID) (*call.Record, error) {
+func (dd *deduplicator) executedLocked(user string, id call.RequestID) (*call.Record, error) {
 	if id == "" {
 		return nil, nil
 	}
-	for _, calls := range []map[*entry]struct{}{s.liveOf[user], s.endedOf[user]} {
+	for _, calls := range []map[*entry]struct{}{dd.board.liveOf[user], dd.board.endedOf[user]} {
 		for e := range calls {
 			if done, err := e.record.Executed(id); err != nil {
 				return nil, refusalOf(err)
@@ -84,16 +94,16 @@ func (s *Service) executedLocked(user string, id call.RequestID) (*call.Record, 
 
 // executed returns the call in the memory of the mesh that a request has changed. If there is none, taken says whether another node has reserved the
 // request. A home that does not answer stops nothing.
-func (s *Service) executed(ctx context.Context, q repeat) (r *call.Record, taken bool, err error) {
-	s.mu.Lock()
-	r, err = s.executedLocked(q.User, q.Request)
-	s.mu.Unlock()
+func (dd *deduplicator) executed(ctx context.Context, q repeat) (r *call.Record, taken bool, err error) {
+	dd.mu.Lock()
+	r, err = dd.executedLocked(q.User, q.Request)
+	dd.mu.Unlock()
 	if q.Request == "" || r != nil || err != nil {
 		return r, false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	switch a, lost := s.ask(ctx, s.home(q.User), &request{Repeat: &q}); {
+	switch a, lost := dd.peers.ask(ctx, dd.home(q.User), &request{Repeat: &q}); {
 	case lost != nil:
 		return nil, false, nil // The call itself still recognises a request that has changed it.
 	case a.Decision.Refusal != nil:
@@ -105,53 +115,53 @@ func (s *Service) executed(ctx context.Context, q repeat) (r *call.Record, taken
 	}
 }
 
-func (s *Service) answerRepeat(peer mesh.NodeID, q *repeat) (d decision, taken bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (dd *deduplicator) answerRepeat(peer mesh.NodeID, q *repeat) (d decision, taken bool) {
+	dd.mu.Lock()
+	defer dd.mu.Unlock()
 	key := q.Request.Key()
-	switch r, err := s.executedLocked(q.User, q.Request); {
+	switch r, err := dd.executedLocked(q.User, q.Request); {
 	case err != nil:
 		d.Refusal = refusalOf(err)
 	case r != nil:
 		d.Record = &version{Record: *r}
-	case s.reserved[key].holder != string(peer) && time.Now().Before(s.reserved[key].until):
+	case dd.reserved[key].holder != string(peer) && time.Now().Before(dd.reserved[key].until):
 		taken = true
 	case q.Reserve:
-		s.reserveLocked(key, string(peer))
+		dd.reserveLocked(key, string(peer))
 	}
 	return d, taken
 }
 
-func (s *Service) reserveLocked(key, holder string) {
-	if len(s.reserved) < maxCalls {
-		s.reserved[key] = reservation{holder, time.Now().Add(reserveFor)}
+func (dd *deduplicator) reserveLocked(key, holder string) {
+	if len(dd.reserved) < maxCalls {
+		dd.reserved[key] = reservation{holder, time.Now().Add(reserveFor)}
 	}
 }
 
 // startedBefore returns the call that a request has started already. If there is none, this node may start it.
-func (s *Service) startedBefore(ctx context.Context, user string, id call.RequestID) (*call.Record, error) {
-	s.mu.Lock()
-	r, err := s.executedLocked(user, id)
-	s.mu.Unlock()
+func (dd *deduplicator) startedBefore(ctx context.Context, user string, id call.RequestID) (*call.Record, error) {
+	dd.mu.Lock()
+	r, err := dd.executedLocked(user, id)
+	dd.mu.Unlock()
 	if r != nil || err != nil {
 		return r, err
 	}
 	var stored []call.Record
 	var taken bool
-	ask := func() { r, taken, err = s.executed(ctx, repeat{user, id, true}) }
+	ask := func() { r, taken, err = dd.executed(ctx, repeat{user, id, true}) }
 	together(ask, func() { // While the database is away, calls ring all the same.
-		q := store.Query{User: user, Key: id.Key(), Limit: keyedCalls, Since: s.clock.Now().Add(-keepKeys)}
-		if found, err := s.db.try(ctx, &store.Request{Calls: &q}); err == nil {
+		q := store.Query{User: user, Key: id.Key(), Limit: keyedCalls, Since: dd.clock.Now().Add(-keepKeys)}
+		if found, err := dd.db.try(ctx, &store.Request{Calls: &q}); err == nil {
 			stored = found.Calls
 		}
 	})
 	for until := time.Now().Add(decideTimeout); r == nil && err == nil; ask() {
 		for i := range stored {
-			if done, err := stored[i].Executed(id); s.clock.Now().Sub(stored[i].StartedAt) < keepKeys && (done || err != nil) {
+			if done, err := stored[i].Executed(id); dd.clock.Now().Sub(stored[i].StartedAt) < keepKeys && (done || err != nil) {
 				if err != nil {
 					return nil, refusalOf(err)
 				}
-				return s.latestOf(ctx, &stored[i])
+				return dd.replicas.latestOf(ctx, &stored[i])
 			}
 		}
 		switch {
@@ -164,7 +174,7 @@ func (s *Service) startedBefore(ctx context.Context, user string, id call.Reques
 	return r, err
 }
 
-func (s *Service) forgetReservationsLocked() {
+func (dd *deduplicator) forgetReservationsLocked() {
 	now := time.Now()
-	maps.DeleteFunc(s.reserved, func(_ string, r reservation) bool { return now.After(r.until) })
+	maps.DeleteFunc(dd.reserved, func(_ string, r reservation) bool { return now.After(r.until) })
 }

@@ -39,17 +39,17 @@ type keptCall struct {
 	Measured []measurements `json:"measured,omitempty"`
 }
 
-func (s *Service) restartPath() string { return filepath.Join(s.deps.Dir, restartFile) }
+func (ps *projectSet) restartPath() string { return filepath.Join(ps.root.deps.Dir, restartFile) }
 
 // keepForRestart writes the calls that have not ended, if this node is the whole mesh. It is called after the service has stopped. A node without
 // a quorum may only be cut off from the others.
-func (s *Service) keepForRestart() {
-	if !s.cluster.Quorum() || len(s.cluster.MemberIDs()) > 1 {
+func (ps *projectSet) keepForRestart() {
+	if !ps.cluster.Quorum() || len(ps.cluster.MemberIDs()) > 1 {
 		return
 	}
 	kept, count := keptCalls{Stopped: time.Now(), Projects: map[string][]keptCall{}}, 0
-	s.each(func(of *Service) {
-		list := of.callsToKeep()
+	ps.each(func(of *Service) {
+		list := of.recovery.callsToKeep()
 		if count += len(list); of.isDefault() {
 			kept.Calls = list
 		} else if len(list) > 0 {
@@ -61,20 +61,20 @@ func (s *Service) keepForRestart() {
 	}
 	text, err := json.Marshal(kept)
 	if err == nil {
-		err = os.MkdirAll(s.deps.Dir, 0o700)
+		err = os.MkdirAll(ps.root.deps.Dir, 0o700)
 	}
 	if err == nil {
-		err = os.WriteFile(s.restartPath(), text, 0o600)
+		err = os.WriteFile(ps.restartPath(), text, 0o600)
 	}
 	if err != nil {
-		s.log.Warn("calls not saved for a restart, so they end", "calls", count, "err", err)
+		ps.root.log.Warn("calls not saved for a restart, so they end", "calls", count, "err", err)
 	}
 }
 
-func (s *Service) callsToKeep() (list []keptCall) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, e := range s.live {
+func (rc *recovery) callsToKeep() (list []keptCall) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	for _, e := range rc.board.live {
 		c := keptCall{Record: *e.record, Receipts: slices.Clone(e.receipts), Safe: slices.Clone(e.safe)}
 		for _, m := range e.measured {
 			c.Measured = append(c.Measured, m.measurements)
@@ -84,13 +84,13 @@ func (s *Service) callsToKeep() (list []keptCall) {
 	return list
 }
 
-func (s *Service) readKeptCalls() (kept keptCalls) {
-	text, err := os.ReadFile(s.restartPath())
+func (ps *projectSet) readKeptCalls() (kept keptCalls) {
+	text, err := os.ReadFile(ps.restartPath())
 	if err == nil {
 		err = json.Unmarshal(text, &kept)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("calls from before the restart not read, so they have ended", "err", err)
+		ps.root.log.Warn("calls from before the restart not read, so they have ended", "err", err)
 	}
 	if err != nil {
 		return keptCalls{}
@@ -99,31 +99,31 @@ func (s *Service) readKeptCalls() (kept keptCalls) {
 }
 
 // takeKeptCalls moves the project's calls of the previous process to the board. It is called before the first request.
-func (s *Service) takeKeptCalls(kept *keptCalls) {
-	list := kept.Projects[string(s.project)]
-	if delete(kept.Projects, string(s.project)); s.isDefault() {
+func (rc *recovery) takeKeptCalls(kept *keptCalls) {
+	list := kept.Projects[string(rc.project)]
+	if delete(kept.Projects, string(rc.project)); rc.isDefault() {
 		list, kept.Calls = kept.Calls, nil
 	}
 	if time.Since(kept.Stopped).Abs() > restartWithin {
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
 	for i := range list {
 		c := &list[i]
 		if v := (&version{c.Record, notes{Safe: c.Safe}}); v.valid() {
-			s.entry(v.ID).receipts = c.Receipts
-			s.records.Put(v)
+			rc.board.entry(v.ID).receipts = c.Receipts
+			rc.replicas.records.Put(v)
 			for _, m := range c.Measured {
-				s.keepLocked(s.calls[v.ID], m, false)
+				rc.quality.keepLocked(rc.board.calls[v.ID], m, false)
 			}
 		}
 	}
 }
 
 // removeKeptCalls removes the file, which the first change of a call would outdate.
-func (s *Service) removeKeptCalls() {
-	if err := os.Remove(s.restartPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("calls from before the restart not removed from the disk", "err", err)
+func (ps *projectSet) removeKeptCalls() {
+	if err := os.Remove(ps.restartPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		ps.root.log.Warn("calls from before the restart not removed from the disk", "err", err)
 	}
 }

@@ -15,7 +15,14 @@ import (
 
 const maxReloads = 20 * usersAtOnce // users in each sweep
 
-func (s *Service) keyOf(id string) denylist.Key { return denylist.KeyOf(s.project, id) }
+// policy enforces blocks and other restrictions of users, and who may be in the room of a call.
+type policy struct {
+	*tenant
+	board    *board
+	presence *presenceHub
+	resolver *resolver
+	users    *userTable
+}
 
 // restricts reports whether an update takes a right away. Most are told by the request alone, so that one which is repeated after a failure counts too.
 func restricts(up *store.Update, out *store.Response) bool {
@@ -25,19 +32,19 @@ func restricts(up *store.Update, out *store.Response) bool {
 }
 
 // commitRestrictions puts the users of an update into the deny list, if it has added or lifted a restriction.
-func (s *Service) commitRestrictions(ctx context.Context, up *store.Update, out *store.Response) error {
+func (po *policy) commitRestrictions(ctx context.Context, up *store.Update, out *store.Response) error {
 	if out.Unconfirmed {
 		return errNoQuorum
 	}
 	for i := range out.Users {
 		u := &out.Users[i]
-		k := s.keyOf(u.ID)
+		k := po.keyOf(u.ID)
 		e := k.Entry(u)
-		differs := (up.Change.Blocked != nil || up.Change.Status != nil) && !slices.Equal(e.Marks, s.db.deny.view().entry(k).Marks)
+		differs := (up.Change.Blocked != nil || up.Change.Status != nil) && !slices.Equal(e.Marks, po.db.deny.view().entry(k).Marks)
 		if !restricts(up, out) && !out.Widened && !differs {
 			continue
 		}
-		if s.db.deny.change(ctx, k.Shard(), u.Origin, func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
+		if po.db.deny.change(ctx, k.Shard(), u.Origin, func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
 			return errNoQuorum
 		}
 	}
@@ -45,21 +52,21 @@ func (s *Service) commitRestrictions(ctx context.Context, up *store.Update, out 
 }
 
 // commitErasure tells the nodes that an erasure has not reached. out has the user as last stored, if there was one.
-func (s *Service) commitErasure(ctx context.Context, id string, out *store.Response) error {
-	k, now := s.keyOf(id), s.clock.Now().UnixMilli()
+func (po *policy) commitErasure(ctx context.Context, id string, out *store.Response) error {
+	k, now := po.keyOf(id), po.clock.Now().UnixMilli()
 	e := denylist.Entry{Version: now, Erased: now}
 	for i := range out.Users {
 		e.Version = max(e.Version, out.Users[i].Version+1)
 	}
-	if out.Unconfirmed || s.db.deny.change(ctx, k.Shard(), s.db.Placement().Origin(), func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
+	if out.Unconfirmed || po.db.deny.change(ctx, k.Shard(), po.db.Placement().Origin(), func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
 		return errNoQuorum
 	}
 	return nil
 }
 
 // current returns a user's settings, or nil if they are outdated. u may be nil.
-func (s *Service) current(u *user.User) *user.User {
-	if u == nil || outdated(u, s.db.deny.view().entry(s.keyOf(u.ID)), s.db.Placement().Origin()) {
+func (po *policy) current(u *user.User) *user.User {
+	if u == nil || outdated(u, po.db.deny.view().entry(po.keyOf(u.ID)), po.db.Placement().Origin()) {
 		return nil
 	}
 	return u
@@ -71,19 +78,19 @@ func outdated(u *user.User, e denylist.Entry, origin int64) bool {
 }
 
 // trusted is current for a cache. A node that has not caught up with Raft cannot tell what is outdated.
-func (s *Service) trusted(u *user.User) *user.User {
-	if !s.db.Raft().View().CaughtUp {
+func (po *policy) trusted(u *user.User) *user.User {
+	if !po.db.Raft().View().CaughtUp {
 		return nil
 	}
-	return s.current(u)
+	return po.current(u)
 }
 
 // blocks returns whether the user id has blocked another. u is that user's settings, or nil.
-func (s *Service) blocks(id string, u *user.User, other string) denylist.Answer {
+func (po *policy) blocks(id string, u *user.User, other string) denylist.Answer {
 	switch {
-	case s.current(u) == nil:
-		k := s.keyOf(id)
-		return s.db.deny.check(k, k.Caller(other))
+	case po.current(u) == nil:
+		k := po.keyOf(id)
+		return po.db.deny.check(k, k.Caller(other))
 	case u.Blocks(other):
 		return denylist.Denied
 	}
@@ -91,19 +98,19 @@ func (s *Service) blocks(id string, u *user.User, other string) denylist.Answer 
 }
 
 // undisturbed reports whether a user has the status "do not disturb".
-func (s *Service) undisturbed(st *standing) bool {
+func (po *policy) undisturbed(st *userState) bool {
 	if st.User != nil {
 		return st.User.Status == user.DoNotDisturb
 	}
-	k := s.keyOf(st.ID)
-	return !st.absent && s.db.deny.check(k, k.Disturbance()) == denylist.Denied
+	k := po.keyOf(st.ID)
+	return !st.absent && po.db.deny.check(k, k.Disturbance()) == denylist.Denied
 }
 
 // reviewSettingsLocked drops the settings that have become outdated, and reads those of users who are still needed again.
-func (s *Service) reviewSettingsLocked() {
-	list, origin := s.db.deny.view(), s.db.Placement().Origin()
-	var reload []*standing
-	for _, p := range s.people {
+func (po *policy) reviewSettingsLocked() {
+	list, origin := po.db.deny.view(), po.db.Placement().Origin()
+	var reload []*userState
+	for _, p := range po.users.people {
 		e := list.entry(p.key)
 		for i := len(p.inboxes) - 1; i >= 0; i-- {
 			if in := p.inboxes[i]; in.openedAt.UnixMilli() < e.Erased {
@@ -114,21 +121,21 @@ func (s *Service) reviewSettingsLocked() {
 		}
 		if p.user != nil && outdated(p.user, e, origin) {
 			p.user, p.reload = nil, true
-			s.showPresenceLocked(p)
+			po.presence.showPresenceLocked(p)
 		}
 		if p.reload = p.reload && p.user == nil; p.reload && p.needed() && len(reload) < maxReloads {
-			reload = append(reload, &standing{ID: p.id})
+			reload = append(reload, &userState{ID: p.id})
 		}
 	}
 	if len(reload) == 0 {
 		return
 	}
-	s.checkLocked("settings", func(ctx context.Context) {
-		s.load(ctx, reload...)
-		s.mu.Lock()
-		defer s.mu.Unlock()
+	po.checkLocked("settings", func(ctx context.Context) {
+		po.resolver.load(ctx, reload...)
+		po.mu.Lock()
+		defer po.mu.Unlock()
 		for _, st := range reload {
-			if p := s.people[st.ID]; p != nil && st.absent {
+			if p := po.users.people[st.ID]; p != nil && st.absent {
 				p.reload = false
 			}
 		}
@@ -141,10 +148,10 @@ func (in *Inbox) mayBeSignedOut(e denylist.Entry) bool {
 }
 
 // withoutErased returns a record without the users who were erased after they were invited. Its revision stays.
-func (s *Service) withoutErased(r *call.Record) *call.Record {
-	list := s.db.deny.view()
+func (po *policy) withoutErased(r *call.Record) *call.Record {
+	list := po.db.deny.view()
 	for _, i := range r.Invitations {
-		if i.User != "" && list.entry(s.keyOf(i.User)).Erased > latest(r.StartedAt, latest(i.RangAt, i.AskedAt)).UnixMilli() {
+		if i.User != "" && list.entry(po.keyOf(i.User)).Erased > latest(r.StartedAt, latest(i.RangAt, i.AskedAt)).UnixMilli() {
 			r = without(r, i.User)
 		}
 	}

@@ -27,6 +27,18 @@ const (
 	rejoinWithin = 10 * time.Second // after the client has said that it leaves, as it also does before it connects anew, or reloads its page
 )
 
+// roomReconciler keeps the calls that this node decides in line with their rooms.
+type roomReconciler struct {
+	*tenant
+	board    *board
+	decider  *decider
+	peers    *messenger
+	recovery *recovery
+	replicas *replicator
+
+	looks int // guarded by mu; into rooms, in progress
+}
+
 // roomWatch is what the node of a call has seen in its room.
 type roomWatch struct {
 	next    time.Time
@@ -44,7 +56,7 @@ type roomWatch struct {
 type attendance struct {
 	came, hungUp bool
 	missingSince time.Time  // zero while it is in the room
-	up           bool       // it is in the room, and its media has connected
+	up           bool       // in the room, with media connected
 	downSince    time.Time  // first look that found it without media; zero while up
 	refused      call.Cause // why its latest join was refused, until one succeeds
 }
@@ -55,7 +67,7 @@ type roomNews struct {
 	Identity string `json:"identity"`
 	Came     bool   `json:"came,omitempty"`
 	HungUp   bool   `json:"hung_up,omitempty"`
-	Early    bool   `json:"early,omitempty"` // It is not from the room's owner, who may not know of it yet.
+	Early    bool   `json:"early,omitempty"` // not from the room's owner, who may not know of it yet
 	Hops     int    `json:"hops,omitempty"`
 
 	Refused call.Cause `json:"refused,omitempty"`
@@ -110,26 +122,26 @@ func (s *Service) RoomChanged(room, identity string, came, hungUp bool) {
 	if id, ok := callOf(room); ok {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.passRoomNewsLocked(&roomNews{Call: id, Identity: identity, Came: came, HungUp: hungUp})
+		s.rooms.passRoomNewsLocked(&roomNews{Call: id, Identity: identity, Came: came, HungUp: hungUp})
 	}
 }
 
 // passRoomNewsLocked takes news of a room, or passes it towards the node of its call. The owner of a room may not know the call, but its home does.
-func (s *Service) passRoomNewsLocked(n *roomNews) {
+func (rr *roomReconciler) passRoomNewsLocked(n *roomNews) {
 	pass := func(to mesh.NodeID) {
 		if next := *n; n.Hops < 2 {
 			next.Hops++
-			s.sendLocked(to, &notice{Room: &next})
+			rr.peers.sendLocked(to, &notice{Room: &next})
 		}
 	}
-	switch e := s.calls[n.Call]; {
+	switch e := rr.board.calls[n.Call]; {
 	case e == nil:
-		pass(s.cluster.Homes(n.Call, 1)[0])
+		pass(rr.cluster.Homes(n.Call, 1)[0])
 	case e.record.State == call.Ended:
 		if room := e.record.Room; n.Came {
-			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.End(ctx, room) })
+			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.End(ctx, room) })
 		}
-	case e.node() != s.self:
+	case e.node() != rr.self:
 		pass(e.node())
 	case n.Refused != "":
 		e.noteRefusal(n.Identity, n.Refused)
@@ -145,28 +157,28 @@ func (s *Service) passRoomNewsLocked(n *roomNews) {
 			w.noteMedia(i.User)
 		}
 		if n.Early {
-			w.unsureUntil = s.clock.Now().Add(reportTakes)
+			w.unsureUntil = rr.clock.Now().Add(reportTakes)
 		}
 		w.next = time.Time{}
-		s.lookIfDueLocked(e, s.clock.Now())
+		rr.lookIfDueLocked(e, rr.clock.Now())
 	}
 }
 
-func (s *Service) inRoomLocked(f func(context.Context)) {
-	s.spawnLocked(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, roomTimeout)
+func (rr *roomReconciler) inRoomLocked(f func(context.Context)) {
+	rr.spawnLocked(func() {
+		ctx, cancel := context.WithTimeout(rr.ctx, roomTimeout)
 		defer cancel()
 		f(ctx)
 	})
 }
 
 // arrangeRoomLocked follows a change that this node has decided.
-func (s *Service) arrangeRoomLocked(e *entry, old *call.Record) {
+func (rr *roomReconciler) arrangeRoomLocked(e *entry, old *call.Record) {
 	r := e.record
 	if r.State == call.Ended {
 		// To end an unknown room, all nodes have to be asked. If it opens after all, the news of its first participant ends it.
-		if e.room != nil || r.Epoch > 0 || s.deps.RoomKnown == nil || s.deps.RoomKnown(r.Room) {
-			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.End(ctx, r.Room) })
+		if e.room != nil || r.Epoch > 0 || rr.deps.RoomKnown == nil || rr.deps.RoomKnown(r.Room) {
+			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.End(ctx, r.Room) })
 		}
 		return
 	}
@@ -179,42 +191,42 @@ func (s *Service) arrangeRoomLocked(e *entry, old *call.Record) {
 		if was != nil && was.Identity != i.Identity {
 			delete(e.watch().users, was.Identity)
 		}
-		keyed := i.In() && old.AwaitsKey() && !r.AwaitsKey() && s.clock.Now().Before(i.DecidedAt.Add(keyWait))
+		keyed := i.In() && old.AwaitsKey() && !r.AwaitsKey() && rr.clock.Now().Before(i.DecidedAt.Add(keyWait))
 		if (came || keyed) && i.Identity != i.User {
-			s.admitDeviceLocked(e, &i, old.HasEarlyKey(i.User, i.PublicKey))
+			rr.admitDeviceLocked(e, &i, old.HasEarlyKey(i.User, i.PublicKey))
 		}
 	}
-	s.expelRemovedLocked(r, old)
-	e.watch().next = s.clock.Now().Add(tickInterval) // removes the other devices, after the one that accepted was served
+	rr.expelRemovedLocked(r, old)
+	e.watch().next = rr.clock.Now().Add(tickInterval) // removes the other devices, after the one that accepted was served
 }
 
 // lookIfDueLocked looks into the room of a call that this node decides. A call that rings is looked into only after news of its room.
-func (s *Service) lookIfDueLocked(e *entry, now time.Time) {
+func (rr *roomReconciler) lookIfDueLocked(e *entry, now time.Time) {
 	if e.room == nil && e.record.State == call.Ringing {
 		return
 	}
 	w, asked := e.watch(), e.record
-	if w.looking || now.Before(w.next) || s.looks >= maxLooks {
+	if w.looking || now.Before(w.next) || rr.looks >= maxLooks {
 		return
 	}
 	w.looking, w.next = true, now.Add(lookInterval)
-	s.looks++
-	s.inRoomLocked(func(ctx context.Context) {
-		present, err := s.deps.Rooms.Participants(ctx, asked.Room)
-		s.mu.Lock()
-		defer s.mu.Unlock()
+	rr.looks++
+	rr.inRoomLocked(func(ctx context.Context) {
+		present, err := rr.deps.Rooms.Participants(ctx, asked.Room)
+		rr.mu.Lock()
+		defer rr.mu.Unlock()
 		w.looking = false
-		s.looks--
-		if err == nil && e.node() == s.self && e.record.State != call.Ended {
-			s.enforceLocked(e, present)
-			s.noteMissingLocked(e, present)
-			s.noteOutsidersLocked(e, present)
+		rr.looks--
+		if err == nil && e.node() == rr.self && e.record.State != call.Ended {
+			rr.enforceLocked(e, present)
+			rr.noteMissingLocked(e, present)
+			rr.noteOutsidersLocked(e, present)
 		}
 	})
 }
 
 // enforceLocked lets in the devices that have accepted, and removes those whose ring or call is over.
-func (s *Service) enforceLocked(e *entry, present []Participant) {
+func (rr *roomReconciler) enforceLocked(e *entry, present []Participant) {
 	r, guests := e.record, 0
 	for _, p := range present {
 		switch i := r.Of(p.User); {
@@ -224,17 +236,17 @@ func (s *Service) enforceLocked(e *entry, present []Participant) {
 				e.room.hadGuest = e.room.hadGuest || !p.Connecting
 			}
 		case r.Allows(call.Bearer{Identity: p.Identity, User: p.User, Waiting: p.Waiting}, token.Join) != nil:
-			s.inRoomLocked(func(ctx context.Context) { s.deps.Rooms.Remove(ctx, r.Room, p.Identity) })
+			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.Remove(ctx, r.Room, p.Identity) })
 		case p.Waiting && i.In():
-			s.admitDeviceLocked(e, i, false)
+			rr.admitDeviceLocked(e, i, false)
 		}
 	}
 	e.room.guests = guests
 }
 
 // noteMissingLocked takes users out of the call who have been missing in its room for too long. Without a quorum this node may be the one that is cut off.
-func (s *Service) noteMissingLocked(e *entry, present []Participant) {
-	w, now, there := e.room, s.clock.Now(), map[string]Participant{}
+func (rr *roomReconciler) noteMissingLocked(e *entry, present []Participant) {
+	w, now, there := e.room, rr.clock.Now(), map[string]Participant{}
 	for _, p := range present {
 		there[p.Identity], w.used = p, true
 	}
@@ -250,7 +262,7 @@ func (s *Service) noteMissingLocked(e *entry, present []Participant) {
 			w.noteMedia(i.User)
 		case e.record.State == call.Ringing && !a.came && !a.hungUp: // The caller need not join before the answer.
 			continue
-		case a.missingSince.IsZero() || !s.cluster.Quorum():
+		case a.missingSince.IsZero() || !rr.cluster.Quorum():
 			a.missingSince, a.up, a.downSince = now, false, cmp.Or(a.downSince, now)
 		}
 		if w.users[i.Identity] = a; a.up {
@@ -262,14 +274,14 @@ func (s *Service) noteMissingLocked(e *entry, present []Participant) {
 		if a.missingSince.IsZero() {
 			continue
 		}
-		if patience, cause := a.verdict(); now.Sub(a.missingSince) >= patienceFor(&e.record.Call, i.User, patience) {
-			s.changeLocked(e, func(c *changing) { c.refused = c.Drop(i.User, cause, w.guests, now) != nil })
+		if patience, cause := a.gracePeriod(); now.Sub(a.missingSince) >= patienceFor(&e.record.Call, i.User, patience) {
+			rr.decider.changeLocked(e, func(c *changing) { c.refused = c.Drop(i.User, cause, w.guests, now) != nil })
 		}
 	}
 }
 
-// verdict returns how long a user may be missing, and why the call has failed if it ends by that.
-func (a attendance) verdict() (time.Duration, call.Cause) {
+// gracePeriod returns how long a user may be missing, and why the call has failed if it ends by that.
+func (a attendance) gracePeriod() (time.Duration, call.Cause) {
 	switch {
 	case a.hungUp:
 		return rejoinWithin, ""
@@ -281,15 +293,15 @@ func (a attendance) verdict() (time.Duration, call.Cause) {
 
 // closeRooms ends the rooms of this node whose calls are over, until the service stops. The node of a call does that at once, but only once, and it
 // or the room's owner may fail just then.
-func (s *Service) closeRooms() {
-	for s.deps.OwnedRooms != nil && wait.For(s.ctx, closeInterval) {
+func (ps *projectSet) closeRooms() {
+	for ps.root.deps.OwnedRooms != nil && wait.For(ps.root.ctx, closeInterval) {
 		var checks []func()
-		for _, room := range s.deps.OwnedRooms() {
+		for _, room := range ps.root.deps.OwnedRooms() {
 			if id, ok := callOf(room.Local()); ok {
 				checks = append(checks, func() {
-					ctx, cancel := context.WithTimeout(s.ctx, findTimeout+roomTimeout)
+					ctx, cancel := context.WithTimeout(ps.root.ctx, findTimeout+roomTimeout)
 					defer cancel()
-					if of := s.Of(room.Project()); of != nil && of.outlivesCall(ctx, room.Local(), id) {
+					if of := ps.root.Of(room.Project()); of != nil && of.rooms.outlivesCall(ctx, room.Local(), id) {
 						of.deps.Rooms.End(ctx, room.Local())
 					}
 				})
@@ -302,25 +314,62 @@ func (s *Service) closeRooms() {
 }
 
 // outlivesCall reports whether a room is that of a call which is over. A room with such a name and no trace of a call is the application's.
-func (s *Service) outlivesCall(ctx context.Context, room, id string) bool {
-	sure := s.find(ctx, id, true)
-	s.mu.Lock()
-	known, live, left := s.calls[id] != nil, s.live[id] != nil, s.leftovers[id].version
-	s.mu.Unlock()
+func (rr *roomReconciler) outlivesCall(ctx context.Context, room, id string) bool {
+	sure := rr.replicas.find(ctx, id, true)
+	rr.mu.Lock()
+	known, live, left := rr.board.calls[id] != nil, rr.board.live[id] != nil, rr.recovery.leftovers[id].version
+	rr.mu.Unlock()
 	if known {
 		return !live
 	}
 	var last *call.Record
 	if left != nil {
 		last = &left.Record
-	} else if !s.db.Unplaced() {
-		if found, err := s.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}}); err == nil && len(found.Calls) > 0 {
+	} else if !rr.db.Unplaced() {
+		if found, err := rr.db.try(ctx, &store.Request{Calls: &store.Query{ID: id}}); err == nil && len(found.Calls) > 0 {
 			last = &found.Calls[0]
 		}
 	}
 	if last == nil || last.State == call.Ended {
 		return last != nil
 	}
-	present, err := s.deps.Rooms.Participants(ctx, room)
-	return err == nil && len(present) == 0 && sure && s.cluster.Quorum()
+	present, err := rr.deps.Rooms.Participants(ctx, room)
+	return err == nil && len(present) == 0 && sure && rr.cluster.Quorum()
+}
+
+// expelRemovedLocked puts those out of the room whom a change has removed. Their own nodes do so too, within a second.
+func (rr *roomReconciler) expelRemovedLocked(r, old *call.Record) {
+	for n := range r.Invitations {
+		if i := &r.Invitations[n]; i.Removed && slices.ContainsFunc(old.Invitations, func(was call.Invitation) bool { return was.User == i.User && was.In() }) {
+			rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.Remove(ctx, r.Room, i.Identity) })
+		}
+	}
+}
+
+// noteOutsidersLocked tells the devices of a call what is in its room without an invitation.
+func (rr *roomReconciler) noteOutsidersLocked(e *entry, present []Participant) {
+	var kinds []call.Outsider
+	for _, p := range present {
+		own := e.record.Of(p.Identity)
+		if p.Outsider == call.OutsideRecording || p.Outsider != "" && p.User == "" && (own == nil || !own.In()) {
+			kinds = append(kinds, p.Outsider)
+		}
+	}
+	rr.decider.changeLocked(e, func(c *changing) { c.SetOutsiders(kinds, rr.clock.Now()) })
+	if rr.clock.Now().Before(e.room.unsureUntil) {
+		e.room.next = time.Time{}
+	}
+}
+
+// admitDeviceLocked lets in a device that has connected while it rang, and has answered. In an encrypted call it waits for the device's key: a keyframe
+// that comes before the key is lost, and the picture then takes much longer. early says that the device has an early key.
+func (rr *roomReconciler) admitDeviceLocked(e *entry, i *call.Invitation, early bool) {
+	room, identity := e.record.Room, i.Identity
+	if until := i.DecidedAt.Add(keyWait); !early && e.record.AwaitsKey() && rr.clock.Now().Before(until) {
+		if w := e.watch(); until.Before(w.next) {
+			w.next = until
+		}
+		return
+	}
+	rr.inRoomLocked(func(ctx context.Context) { rr.deps.Rooms.Admit(ctx, room, identity) })
 }

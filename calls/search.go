@@ -31,7 +31,7 @@ func (s *Service) Search(ctx context.Context, asker, name string) (*store.Found,
 	if len(words) == 0 || len(words) > user.MaxName {
 		return nil, Invalid(errors.New("name must have the beginnings of some words of a name, as in ?name=ali"))
 	}
-	if !s.searches.Allow(asker, 1, time.Now()) {
+	if !s.limits.searches.Allow(asker, 1, time.Now()) {
 		return nil, errManySearches
 	}
 	found, err := s.db.do(ctx, &store.Request{Search: &store.Search{User: asker, Words: words, Directory: s.cfg.Directory}})

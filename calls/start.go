@@ -14,13 +14,28 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/internal/denylist"
-	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // maxRinging is the number of calls that ring for a user at once. For one more the user is busy.
 const maxRinging = 3
+
+// dialer starts calls.
+type dialer struct {
+	*tenant
+	board    *board
+	decider  *decider
+	limits   *rateLimits
+	peers    *messenger
+	policy   *policy
+	repeats  *deduplicator
+	replicas *replicator
+	resolver *resolver
+	webhooks *webhookOutbox
+
+	lastStamp uint64 // guarded by mu; of the latest ID of a call
+}
 
 // Request has what a user says to start or change a call.
 type Request struct {
@@ -51,21 +66,21 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 	var errBefore error
 	var wg sync.WaitGroup
 	if request != "" {
-		wg.Go(func() { before, errBefore = s.startedBefore(ctx, who.User, request) })
+		wg.Go(func() { before, errBefore = s.repeats.startedBefore(ctx, who.User, request) })
 	}
-	known, err := s.lookUpInvitees(ctx, who, &r)
+	known, err := s.dialer.lookUpInvitees(ctx, who, &r)
 	if wg.Wait(); before != nil {
-		return s.acknowledged(ctx, before)
+		return s.decider.acknowledged(ctx, before)
 	}
-	if err := cmp.Or(s.mayAcknowledge(), errBefore, err); err != nil {
+	if err := cmp.Or(s.decider.mayAcknowledge(), errBefore, err); err != nil {
 		return nil, err
 	}
-	record, err := s.create(who, r, request, known)
+	record, err := s.dialer.create(who, r, request, known)
 	if err != nil {
 		return nil, err
 	}
 	if record.From == who.User {
-		if record, err = s.confirmStart(ctx, record); err != nil {
+		if record, err = s.dialer.confirmStart(ctx, record); err != nil {
 			return nil, err
 		} else if record.From == who.User {
 			return &record.Call, nil
@@ -73,10 +88,10 @@ func (s *Service) Start(ctx context.Context, who Who, r Request) (*call.Call, er
 	}
 	accept := command{Call: record.ID, Verb: Accept, User: who.User, Device: r.device(), Request: request, Metadata: r.Metadata, MetadataBy: r.metadataBy(who)}
 	accept.PublicKey, accept.Leg = r.PublicKey, r.Leg
-	if record, err = s.decide(ctx, accept); err != nil {
+	if record, err = s.decider.decide(ctx, accept); err != nil {
 		return nil, err
 	}
-	return s.acknowledged(ctx, record)
+	return s.decider.acknowledged(ctx, record)
 }
 
 func (r *Request) check() error {
@@ -119,57 +134,57 @@ func (r *Request) device() string {
 }
 
 // create returns a new call, the one that the request has just started, or the one with which the only callee is ringing the caller.
-func (s *Service) create(who Who, r Request, request call.RequestID, known map[string]*standing) (*call.Record, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if before, err := s.executedLocked(who.User, request); before != nil || err != nil {
+func (dl *dialer) create(who Who, r Request, request call.RequestID, known map[string]*userState) (*call.Record, error) {
+	dl.mu.Lock()
+	defer dl.mu.Unlock()
+	if before, err := dl.repeats.executedLocked(who.User, request); before != nil || err != nil {
 		return before, err
 	}
 	self := known[who.User]
 	if len(r.To) == 1 {
 		for _, v := range slices.Concat(self.Calls, known[r.To[0]].Calls) {
 			if callee, ok := v.Callee(); ok && callee == who.User && v.From == r.To[0] {
-				s.takeLocked(s.home(who.User), v)
+				dl.replicas.takeLocked(dl.home(who.User), v)
 			}
 		}
-		if e := s.ringFrom(r.To[0], who.User); e != nil {
+		if e := dl.board.ringFrom(r.To[0], who.User); e != nil {
 			return e.record, nil
 		}
 	}
-	to, err := s.inviteesLocked(who, r.To, known)
+	to, err := dl.inviteesLocked(who, r.To, known)
 	if err != nil {
 		return nil, err
 	}
-	id, err := s.newIDLocked([]mesh.NodeID{s.home(who.User), s.home(r.To[0])})
-	if err != nil || s.records.Own() >= maxCalls {
+	id, err := dl.newIDLocked([]mesh.NodeID{dl.home(who.User), dl.home(r.To[0])})
+	if err != nil || dl.replicas.records.Own() >= maxCalls {
 		return nil, errOverloaded
 	}
 	caller := call.Invitee{User: who.User, Name: who.Name}
 	if u := self.User; u != nil {
-		caller.Name, caller.Direct = u.Name, u.Direct && s.cfg.Direct
+		caller.Name, caller.Direct = u.Name, u.Direct && dl.cfg.Direct
 	}
 	c, err := call.Start(call.Terms{
-		ID: id, Region: string(s.deps.Region), Caller: caller, Device: r.Device, Leg: r.Leg, PublicKey: r.PublicKey, To: to, Video: r.Video,
-		RingFor: s.cfg.RingFor,
-	}, s.clock.Now())
+		ID: id, Region: string(dl.deps.Region), Caller: caller, Device: r.Device, Leg: r.Leg, PublicKey: r.PublicKey, To: to, Video: r.Video,
+		RingFor: dl.cfg.RingFor,
+	}, dl.clock.Now())
 	if err != nil {
 		return nil, refusalOf(err)
 	}
 	c.Metadata, c.MetadataBy = r.Metadata, r.metadataBy(who)
 	c.RegionShown = self.User != nil && !slices.ContainsFunc(r.To, func(id string) bool { return !self.User.ShowsTo(id) })
 	c.Remember(request)
-	record := &call.Record{Call: c, Node: string(s.self)}
-	e := s.entry(id)
+	record := &call.Record{Call: c, Node: string(dl.self)}
+	e := dl.board.entry(id)
 	e.starting = true
 	for _, st := range known {
 		e.learn(st)
 	}
-	s.publishLocked(e, record)
+	dl.replicas.publishLocked(e, record)
 	return record, nil
 }
 
 // lookUpInvitees checks and sorts r.To, and returns the caller and the invitees. It refuses a ring that could reach nobody.
-func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[string]*standing, error) {
+func (dl *dialer) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[string]*userState, error) {
 	if err := user.CheckList("to", r.To, call.MaxUsers-1); err != nil {
 		return nil, Invalid(err)
 	}
@@ -179,15 +194,15 @@ func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[
 	case slices.Contains(r.To, who.User):
 		return nil, Invalid(errors.New("users cannot call themselves"))
 	}
-	if err := s.checkRings(&standing{ID: who.User}, len(r.To)); err != nil { // A flood then reaches no other node.
+	if err := dl.limits.checkRings(&userState{ID: who.User}, len(r.To)); err != nil { // A flood then reaches no other node.
 		return nil, err
 	}
-	known := s.lookUpSettled(ctx, who, r.To)
-	if err := s.checkRings(known[who.User], len(r.To)); err != nil {
+	known := dl.resolver.lookUpSettled(ctx, who, r.To)
+	if err := dl.limits.checkRings(known[who.User], len(r.To)); err != nil {
 		return nil, err
 	}
 	for _, id := range r.To {
-		if err := s.mayRing(known[who.User], known[id]); err != nil {
+		if err := dl.mayRing(known[who.User], known[id]); err != nil {
 			return nil, err
 		}
 	}
@@ -198,12 +213,12 @@ func (s *Service) lookUpInvitees(ctx context.Context, who Who, r *Request) (map[
 }
 
 // mayRing returns why one user may not ring another, or why this node cannot tell.
-func (s *Service) mayRing(from, to *standing) error {
-	blocks := func(st *standing, other string) denylist.Answer {
+func (dl *dialer) mayRing(from, to *userState) error {
+	blocks := func(st *userState, other string) denylist.Answer {
 		if st.absent {
 			return denylist.Allowed
 		}
-		return s.blocks(st.ID, st.User, other)
+		return dl.policy.blocks(st.ID, st.User, other)
 	}
 	switch byCaller, byCallee := blocks(from, to.ID), blocks(to, from.ID); {
 	case byCaller == denylist.Denied:
@@ -211,7 +226,7 @@ func (s *Service) mayRing(from, to *standing) error {
 	case call.IsGuest(to.ID):
 		return errNoUser(to.ID)
 	case byCallee == denylist.Denied || to.absent && !to.reachable() && !to.unanswered:
-		s.rings.Take(from.ID, 1, time.Now()) // so that nobody searches for users this way
+		dl.limits.rings.Take(from.ID, 1, time.Now()) // so that nobody searches for users this way
 		return errNoUser(to.ID)
 	case byCaller == denylist.Unknown || byCallee == denylist.Unknown:
 		return errNoDatabase
@@ -222,13 +237,13 @@ func (s *Service) mayRing(from, to *standing) error {
 }
 
 // inviteesLocked says of each user whether a ring would disturb.
-func (s *Service) inviteesLocked(who Who, ids []string, known map[string]*standing) ([]call.Invitee, error) {
-	if err := s.checkRings(known[who.User], len(ids)); err != nil {
+func (dl *dialer) inviteesLocked(who Who, ids []string, known map[string]*userState) ([]call.Invitee, error) {
+	if err := dl.limits.checkRings(known[who.User], len(ids)); err != nil {
 		return nil, err
 	}
 	to := make([]call.Invitee, len(ids))
 	for n, id := range ids {
-		to[n] = call.Invitee{User: id, Busy: s.busyLocked(known[id]) || s.undisturbed(known[id])}
+		to[n] = call.Invitee{User: id, Busy: dl.busyLocked(known[id]) || dl.policy.undisturbed(known[id])}
 		if u := known[id].User; u != nil {
 			to[n].Name, to[n].Direct = u.Name, u.Direct
 		}
@@ -237,8 +252,8 @@ func (s *Service) inviteesLocked(who Who, ids []string, known map[string]*standi
 }
 
 // busyLocked reports whether a user is busy. It counts the calls that this node has got or started since the user's home has answered.
-func (s *Service) busyLocked(st *standing) bool {
-	return s.completeLocked(&query{Live: true}, &standing{ID: st.ID, Calls: slices.Clone(st.Calls)}).Busy
+func (dl *dialer) busyLocked(st *userState) bool {
+	return dl.resolver.completeLocked(&query{Live: true}, &userState{ID: st.ID, Calls: slices.Clone(st.Calls)}).Busy
 }
 
 // Act changes a call, and returns it.
@@ -249,27 +264,27 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 	}
 	c := command{Call: id, Verb: verb, User: who.User, Device: r.device(), Prepared: r.Prepared && r.Device != "", Request: r.id(who, string(verb)+id)}
 	c.Leg, c.Move, c.Dropped, c.Round = r.Leg, r.Move, r.Dropped, r.Round
-	if invited, sure := s.awaitInvitation(ctx, id, who.User); !invited {
-		return s.actOnStored(ctx, c, sure)
+	if invited, sure := s.replicas.awaitInvitation(ctx, id, who.User); !invited {
+		return s.decider.actOnStored(ctx, c, sure)
 	}
-	if before, _, err := s.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
+	if before, _, err := s.repeats.executed(ctx, repeat{User: who.User, Request: c.Request}); err != nil {
 		return nil, err
 	} else if before != nil && !s.isolated() {
-		return s.acknowledged(ctx, before)
+		return s.decider.acknowledged(ctx, before)
 	}
 	if verb == Accept {
-		if err := s.mayAcknowledge(); err != nil {
+		if err := s.decider.mayAcknowledge(); err != nil {
 			return nil, err
 		}
 		c.PublicKey = r.PublicKey
 	}
 	if verb == Invite {
-		known, err := s.lookUpInvitees(ctx, who, &r)
+		known, err := s.dialer.lookUpInvitees(ctx, who, &r)
 		if err != nil {
 			return nil, err
 		}
 		s.mu.Lock()
-		c.To, err = s.inviteesLocked(who, r.To, known)
+		c.To, err = s.dialer.inviteesLocked(who, r.To, known)
 		s.mu.Unlock()
 		if err != nil {
 			return nil, err
@@ -278,11 +293,11 @@ func (s *Service) Act(ctx context.Context, who Who, id string, verb Verb, r Requ
 			c.Sessions = append(c.Sessions, known[to].Sessions...)
 		}
 	}
-	record, err := s.decideFor(ctx, c, r.KeepOtherCalls)
+	record, err := s.decider.decideFor(ctx, c, r.KeepOtherCalls)
 	if err != nil {
 		return nil, err
 	}
-	return s.acknowledged(ctx, record) // A hang-up has acted in any case.
+	return s.decider.acknowledged(ctx, record) // A hang-up has acted in any case.
 }
 
 // parseID returns the ID of a call as nodes spell it. CallKit hands it back in upper case.
@@ -292,34 +307,4 @@ func parseID(text string) (string, error) {
 		return "", errNoCall
 	}
 	return id.String(), nil
-}
-
-// awaitInvitation reports whether a call is in the memory of the mesh and has a user. sure is false if other nodes may know better.
-func (s *Service) awaitInvitation(ctx context.Context, id, user string) (invited, sure bool) {
-	sure = s.catchUp(ctx, id, true, func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		invited = s.calls[id] != nil && s.calls[id].record.Of(user) != nil
-		return invited
-	})
-	return invited, sure
-}
-
-// actOnStored answers a command for a call that has ended some time ago, or that the user has no part in. sure is false if it may go on at other nodes.
-func (s *Service) actOnStored(ctx context.Context, c command, sure bool) (*call.Call, error) {
-	found, err := s.db.do(ctx, &store.Request{Calls: &store.Query{ID: c.Call}})
-	if err != nil {
-		return nil, errNoDatabase
-	}
-	if !sure && (len(found.Calls) == 0 || found.Calls[0].State != call.Ended) {
-		return nil, errUndecided
-	}
-	if len(found.Calls) == 0 {
-		return nil, errNoCall
-	}
-	stored := ended(&found.Calls[0])
-	if err := c.applyOnce(stored, 0, 0, s.clock.Now()); err != nil {
-		return nil, refusalOf(err)
-	}
-	return stored, nil
 }

@@ -27,22 +27,22 @@ const (
 // stay is the time that one participant of a user has spent on one node. Only that node changes it.
 type stay struct {
 	ID      string             `json:"id"`
-	Seq     uint32             `json:"seq"` // It grows with every change.
+	Seq     uint32             `json:"seq"` // grows with every change
 	Session mesh.ParticipantID `json:"session"`
 	Round   uint32             `json:"round"` // of the user's invitation
 	Node    mesh.NodeID        `json:"node"`
 	Region  string             `json:"region"`
 
 	From      time.Time `json:"from"`
-	Heard     time.Time `json:"heard"`     // It is before Until if the stay has ended in an outage.
-	Until     time.Time `json:"until"`     // It is the end, or else the time of the latest change.
+	Heard     time.Time `json:"heard"`     // before Until if the stay has ended in an outage
+	Until     time.Time `json:"until"`     // the end, or else the latest change
 	OutageMs  int64     `json:"outage_ms"` // between From and Heard
-	Ended     bool      `json:"ended"`     // It stays false if the node fails.
+	Ended     bool      `json:"ended"`     // stays false if the node fails
 	OnPurpose bool      `json:"on_purpose"`
-	Rescued   bool      `json:"rescued"` // It begins with the outage from the failure of the former node.
+	Rescued   bool      `json:"rescued"` // begins with the outage from the failure of the former node
 
 	Samples  int     `json:"samples"`
-	Loss     float64 `json:"loss"` // This and the next two are sums over the samples.
+	Loss     float64 `json:"loss"` // sum over the samples, like the next two
 	JitterMs float64 `json:"jitter_ms"`
 	DelayMs  float64 `json:"delay_ms"`
 	Freezes  int     `json:"freezes"`

@@ -25,7 +25,7 @@ type waitingRoom struct {
 }
 
 // watchWaitingLocked asks the homes of those who wait whether they still have an inbox, if that is due.
-func (s *Service) watchWaitingLocked(e *entry, now time.Time) {
+func (lb *lobby) watchWaitingLocked(e *entry, now time.Time) {
 	if !e.record.Meeting || now.Before(e.waiting.next) {
 		return
 	}
@@ -44,36 +44,36 @@ func (s *Service) watchWaitingLocked(e *entry, now time.Time) {
 		e.waiting.seenAt = nil
 		return
 	}
-	s.checkLocked(e.record.ID, func(ctx context.Context) { s.sendAwayAbsent(e, s.lookUp(ctx, query{Users: users})) })
+	lb.checkLocked(e.record.ID, func(ctx context.Context) { lb.sendAwayAbsent(e, lb.resolver.lookUp(ctx, query{Users: users})) })
 }
 
 // sendAwayAbsent takes the answers of the homes. Without a quorum this node may be the one that is cut off.
-func (s *Service) sendAwayAbsent(e *entry, standings map[string]*standing) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now, seenAt := s.clock.Now(), map[string]time.Time{}
-	for user, st := range standings {
+func (lb *lobby) sendAwayAbsent(e *entry, states map[string]*userState) {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	now, seenAt := lb.clock.Now(), map[string]time.Time{}
+	for user, st := range states {
 		at, known := e.waiting.seenAt[user]
-		if !known || len(st.Sessions) > 0 || !s.cluster.Quorum() {
+		if !known || len(st.Sessions) > 0 || !lb.cluster.Quorum() {
 			at = now
 		}
 		seenAt[user] = at
-		if i := e.record.Of(user); s.live[e.record.ID] == e && e.node() == s.self && i != nil && i.State == call.Waiting && now.Sub(latest(at, i.AskedAt)) >= absentFor {
-			s.changeLocked(e, func(c *changing) { c.refused = c.Leave(user, "", e.guests(), now) != nil })
+		if i := e.record.Of(user); lb.board.live[e.record.ID] == e && e.node() == lb.self && i != nil && i.State == call.Waiting && now.Sub(latest(at, i.AskedAt)) >= absentFor {
+			lb.decider.changeLocked(e, func(c *changing) { c.refused = c.Leave(user, "", e.guests(), now) != nil })
 		}
 	}
 	e.waiting.seenAt = seenAt
 }
 
 // refuseFloodLocked limits the newcomers to a call that this node decides.
-func (s *Service) refuseFloodLocked(e *entry, c *command) *Refusal {
+func (lb *lobby) refuseFloodLocked(e *entry, c *command) *Refusal {
 	if c.Verb != join || c.Visitor == nil {
 		return nil
 	}
 	switch i := e.record.Of(c.User); {
 	case e.record.ComesAsHost(*c.Visitor), i != nil && (i.In() || i.State == call.Ringing): // They do not wait.
 	case e.record.Locked, !c.Visitor.Admitted && (i == nil || i.State != call.Waiting) && e.record.Count(call.Waiting) >= call.MaxWaiting: // The call refuses them.
-	case !s.links.joins.Allow(c.Call, 1, time.Now()):
+	case !lb.links.joins.Allow(c.Call, 1, time.Now()):
 		return errLinkBusy
 	}
 	return nil
