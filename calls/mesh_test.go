@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/push"
+	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -79,4 +82,26 @@ func TestKeeperOfTheLastReleaseMayCreateItsFile(t *testing.T) {
 		require.NoError(t, err)
 		require.JSONEq(t, told, string(text))
 	}
+}
+
+func TestServiceWithoutANodeRunsItsOwnDatabase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		yes, dir := func() bool { return true }, t.TempDir()
+		s, err := New(DefaultConfig(), Deps{
+			Net: alone{}, Members: func() []mesh.NodeID { return nil }, Quorum: yes, Joined: yes, Dir: dir,
+			Push: push.Deps{Secret: func() string { return "secret" }},
+		}, slog.New(slog.DiscardHandler), nil)
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- s.Run(ctx) }()
+		_, err = s.Update(ctx, store.Update{User: "alice"})
+		require.NoError(t, err)
+		summary, err := s.DumpDatabase(ctx, io.Discard)
+		require.NoError(t, err)
+		require.EqualValues(t, 1, summary.Rows["users"])
+		cancel()
+		require.NoError(t, <-done)
+		require.FileExists(t, filepath.Join(dir, "keeper.json"))
+	})
 }
