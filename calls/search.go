@@ -19,7 +19,7 @@ const (
 
 var (
 	errManySearches = &Refusal{http.StatusTooManyRequests, "too_many", "the user searches more than 60 times a minute", "wait a moment"}
-	errOldKeeper    = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release that cannot search", "upgrade that node"}
+	errOldHost      = &Refusal{http.StatusServiceUnavailable, "database_away", "the node with the calls database is of a release that cannot search", "upgrade that node"}
 )
 
 // Search returns some of the people whom a user may find by the beginnings of words of their name.
@@ -31,14 +31,14 @@ func (s *Service) Search(ctx context.Context, asker, name string) (*store.Found,
 	if len(words) == 0 || len(words) > user.MaxName {
 		return nil, Invalid(errors.New("name must have the beginnings of some words of a name, as in ?name=ali"))
 	}
-	if !s.searches.Allow(asker, 1, time.Now()) {
+	if !s.limits.searches.Allow(asker, 1, time.Now()) {
 		return nil, errManySearches
 	}
 	found, err := s.db.do(ctx, &store.Request{Search: &store.Search{User: asker, Words: words, Directory: s.cfg.Directory}})
 	if err != nil {
 		return nil, errNoDatabase
 	} else if found.Found == nil {
-		return nil, errOldKeeper
+		return nil, errOldHost
 	}
 	return found.Found, nil
 }
