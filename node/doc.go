@@ -4,7 +4,7 @@
 //	clients ─ws─▶ signal ─▶ localroom ─┬─▶ sfm ─▶ cascade ─QUIC─▶ other nodes
 //	                                   └─▶ directory ─▶ ownership ─▶ gossip: the members
 //
-// It also contains the functions that involve several components: it admits clients (clients.go), moves them to other nodes before a
+// It also contains the functions that involve several components: it admits participants (join.go), moves them to other nodes before a
 // shutdown (drain.go), and reports the node's state to operators (status.go, warnings.go).
 //
 // # Entry points

@@ -14,10 +14,10 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/participant"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/node/webhook"
 	"github.com/meridian-sfu/meridian/recording"
@@ -35,7 +35,7 @@ func (c *Config) RecordingsFolder() string { return filepath.Join(c.DataDir, "re
 
 func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
 	n.recordings, err = recording.New(n.cfg.Media.Recording, recording.Deps{
-		Cluster: n.cluster, Rooms: recordedRooms{n}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
+		Cluster: n.cluster, Rooms: recordedRooms{n, entrance{n}}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
 		Projects: n.projects, Pin: n.pinOf, Admit: n.admitRecording, Announce: n.announceRecording, Audit: n.audit.Add,
 		CheckWebhook: func(p mesh.Project, w recording.Webhook) error {
 			return n.webhooks.CheckRequestedBy(p, webhook.Receiver{URL: w.URL, Key: w.Key})
@@ -81,16 +81,8 @@ func (n *Node) configuredRecordings(req *signal.JoinRequest) ([]recording.Reques
 	return all, nil
 }
 
-// recordingJoin runs a join, and then starts the recordings of its token in the background if it has opened the room.
-func (n *Node) recordingJoin(ctx context.Context, req *signal.JoinRequest, join func() error) error {
-	requests, err := n.configuredRecordings(req)
-	if err != nil {
-		return err
-	}
-	opens := len(requests) > 0 && !n.directory.Knows(req.Room)
-	if err := join(); err != nil || !opens {
-		return err
-	}
+// startConfiguredRecordings starts, in the background, the recordings of a token whose join has opened the room.
+func (n *Node) startConfiguredRecordings(ctx context.Context, req *signal.JoinRequest, requests []recording.Request) {
 	n.audit.Add(audit.Entry{
 		Project: req.Room.Project(), Actor: "key:" + req.Claims.APIKey, Identity: string(req.Identity), Action: audit.RecordingStart,
 		Object: audit.Room(req.Room.Local()), Change: "roomConfig", Outcome: audit.OK,
@@ -110,7 +102,6 @@ func (n *Node) recordingJoin(ctx context.Context, req *signal.JoinRequest, join 
 			}
 		}
 	}()
-	return nil
 }
 
 var _ api.Recorder = (*roomsAPI)(nil)
@@ -128,7 +119,10 @@ func (n *roomsAPI) ClientURL(id mesh.NodeID) string {
 }
 
 // recordedRooms adapts the directory and the rooms of this node to package recording.
-type recordedRooms struct{ n *Node }
+type recordedRooms struct {
+	n        *Node
+	entrance participant.Rooms
+}
 
 // Find implements recording.Rooms.
 func (r recordedRooms) Find(ctx context.Context, room mesh.RoomName) (mesh.RoomID, []mesh.Participant, error) {
@@ -142,31 +136,36 @@ func (r recordedRooms) Find(ctx context.Context, room mesh.RoomName) (mesh.RoomI
 
 // Join implements recording.Rooms.
 func (r recordedRooms) Join(ctx context.Context, room mesh.RoomName, as mesh.Identity, policy mesh.ConsentPolicy) (recording.Recorder, error) {
-	rec, err := r.n.rooms.JoinRecorder(ctx, room, as, policy)
+	rec, req := participant.NewRecorder(room, as, policy)
+	seat, err := r.entrance.Enter(ctx, req, rec)
 	if err != nil {
 		return nil, err
 	}
 	r.n.recorderChanged(room)
-	return roomRecorder{rec, r.n, room, r.n.callHasKeys(ctx, room)}, nil
+	return roomRecorder{seat.(participant.Member), rec.SceneChanged, r.n, room, r.n.callHasKeys(ctx, room)}, nil
 }
 
 type roomRecorder struct {
-	*localroom.Recorder
-	n    *Node
-	room mesh.RoomName
+	member  participant.Member
+	changed <-chan struct{}
+	n       *Node
+	room    mesh.RoomName
 	// keyed is set in a call whose devices make its keys. Nobody could decrypt what they send until they have turned that off.
 	keyed bool
 }
 
+// Changed implements recording.Recorder.
+func (r roomRecorder) Changed() <-chan struct{} { return r.changed }
+
 // Leave implements recording.Recorder.
 func (r roomRecorder) Leave() {
-	r.Recorder.Leave()
+	r.member.Leave()
 	r.n.recorderChanged(r.room)
 }
 
 // Look implements recording.Recorder.
 func (r roomRecorder) Look(want func(*mesh.Participant, *mesh.Source) bool) recording.Scene {
-	return recording.Scene(r.Recorder.Look(func(p *mesh.Participant, s *mesh.Source) bool {
+	return recording.Scene(r.member.Look(func(p *mesh.Participant, s *mesh.Source) bool {
 		return (!r.keyed || s.Encryption == mesh.EncryptionNone) && want(p, s)
 	}))
 }

@@ -34,8 +34,7 @@ func (n *Node) projectOf(r *http.Request) (mesh.Project, bool) {
 
 // whipGuest is a client of WHIP or WHEP.
 type whipGuest struct {
-	node   *Node
-	req    signal.JoinRequest
+	*joinAttempt
 	watch  mesh.Identity // the participant whose sources a viewer gets; empty: everybody's
 	inside http.Handler  // forwards the client to its room's regions; nil if this node is in them
 }
@@ -47,22 +46,20 @@ var (
 
 func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
 	req, err := n.signal.Admit(r)
-	if err == nil && r.Method == http.MethodPost { // The other methods belong to a running session.
-		err = n.noteRefusal(&req, n.passGate(r.Context(), &req))
+	if err != nil {
+		return nil, whipRefusal(err)
 	}
-	if err == nil {
-		err = n.keepInside(r.Context(), &req)
+	g := whipGuest{joinAttempt: &joinAttempt{node: n, kind: joinWHIP, req: req}}
+	if r.Method != http.MethodPost {
+		g.kind = joinWHIPSession
 	}
-	if other, forwards := errors.AsType[*signal.HandoffError](err); forwards {
-		return whipGuest{node: n, req: req, inside: other.Handler}, nil
-	}
-	if err == nil {
-		err = n.allowJoin(r.Context(), req)
+	err = g.advance(r.Context(), stepToken)
+	if g.inside = handoffOf(err); g.inside != nil {
+		return g, nil
 	}
 	if err != nil {
 		return nil, whipRefusal(err)
 	}
-	g := whipGuest{node: n, req: req}
 	g.req.Client.SDK = role.String()
 	may, verb := &g.req.Permission.CanPublish, "publish"
 	if role == whip.Viewer {
@@ -117,14 +114,10 @@ func (g whipGuest) Who() (mesh.RoomName, mesh.Identity, netip.Addr) {
 
 // Elsewhere implements whip.Guest: while the node drains, or is outside the room's regions, another one serves new clients.
 func (g whipGuest) Elsewhere(ctx context.Context) http.Handler {
-	if g.inside != nil || !g.node.drain.active.Load() {
+	if g.inside != nil {
 		return g.inside
 	}
-	var other *signal.HandoffError
-	if !errors.As(g.node.redirect(ctx, g.req), &other) {
-		return nil // no other node is left: this one serves them until it stops
-	}
-	return other.Handler
+	return handoffOf(g.advance(ctx, stepDrain))
 }
 
 // whipParticipant is the participant of such a client.
@@ -140,9 +133,6 @@ func (p whipParticipant) ICEServers() (out []whip.ICEServer) {
 
 // Join implements whip.Guest.
 func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) (whip.Participant, error) {
-	if err := g.node.refuseIfFull(g.req); err != nil {
-		return nil, whipRefusal(g.node.noteRefusal(&g.req, err))
-	}
 	terms := localroom.PeerTerms{Watch: g.watch}
 	for _, m := range media {
 		if g.req.Permission.CanPublish {
@@ -150,8 +140,8 @@ func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) 
 		}
 	}
 	var p *localroom.PeerSession
-	err := g.node.admit(ctx, &g.req, func() (err error) {
-		p, err = g.node.rooms.JoinPeer(ctx, g.req, terms, c)
+	err := g.enter(ctx, func(req signal.JoinRequest) (err error) {
+		p, err = g.node.rooms.JoinPeer(ctx, req, terms, c)
 		return err
 	})
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -31,9 +30,6 @@ func (s client) Unsubscribed(id mesh.SourceID) {
 }
 
 func (s client) Muted(id mesh.SourceID, muted bool) {
-	if source, ok := s.record.Source(id); ok && muted && !source.Muted {
-		s.noteNow(session.MutedByServer, sourceNames[source.Type])
-	}
 	if s.conn != nil {
 		s.conn.SendMute(id, muted)
 	}
@@ -91,6 +87,5 @@ func (s client) Left(reason int32) {
 	if s.endpoint != nil {
 		s.sampleLastPath()
 		s.endpoint.Close()
-		s.room.rooms.tallies.removeEndpoint(s.room.name.Project(), s.endpoint)
 	}
 }

@@ -2,22 +2,23 @@ package localroom
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/participant"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// This file delivers data messages from a client to other participants, on this node and others. Senders of reliable messages are slowed
+// This file delivers data messages from a participant to the others, on this node and others. Senders of reliable messages are slowed
 // down to the rate of the slowest recipient, as long as that recipient keeps reading.
 
 // messages is the state of a session's reliable data messages.
 type messages struct {
-	lastSequence  uint32  // of the latest one from the client
-	sentSinceWait int     // bytes sent by the client since it last waited for slow readers
-	reader        *reader // this client's backlog; nil until the endpoint exists
-	missing       bool    // the client is currently missing messages
+	lastSequence uint32  // of the latest one from the client
+	reader       *reader // this client's backlog; nil until the endpoint exists
+	missing      bool    // the client is currently missing messages
 
 	calls map[string]chan<- signal.RPCAnswer // of the server API to this client, by ID
 
@@ -27,12 +28,9 @@ type messages struct {
 
 // Data implements sfm.Handler.
 func (s *Session) Data(reliable bool, label string, payload []byte) {
-	wait := s.dataWait(len(payload), !reliable, time.Now())
-	if wait > 0 && !reliable {
-		s.room.rooms.metrics.dataRefused.Inc()
+	if !s.paceData(len(payload), reliable) {
 		return
 	}
-	time.Sleep(wait) // its client then finds the channel full
 	if !reliable {
 		s.room.postWait(func() { s.forwardUnreliable(label, payload) })
 		return
@@ -58,13 +56,17 @@ func (s *Session) Data(reliable bool, label string, payload []byte) {
 // dataPaceBurst is for how long a participant may save up its data rate.
 const dataPaceBurst = 2 * time.Second
 
-// dataWait counts the bytes of a data message, and returns how long to wait before it is forwarded. With mayDrop, a message that would have to wait does
-// not count.
-func (s *Session) dataWait(size int, mayDrop bool, now time.Time) time.Duration {
-	if wait := s.dataPace.Delay(size, now); wait > 0 && mayDrop {
-		return wait
+// paceData holds a reliable message back until the participant's data rate allows it; a client then finds its channel full. It reports false
+// for a lossy message above the rate, which does not count. It runs in the sender's goroutine.
+func (s *seat) paceData(size int, reliable bool) bool {
+	now := time.Now()
+	if reliable {
+		time.Sleep(s.dataPace.Take(size, now))
+	} else if s.dataPace.Delay(size, now) > 0 || s.dataPace.Take(size, now) > 0 {
+		s.room.rooms.metrics.dataRefused.Inc()
+		return false
 	}
-	return s.dataPace.Take(size, now)
+	return true
 }
 
 // forwardUnreliable forwards an unreliable message.
@@ -76,7 +78,7 @@ func (s *Session) forwardUnreliable(label string, payload []byte) {
 			s.room.rooms.metrics.dataRefused.Inc()
 		}
 	default:
-		s.sendData(false, payload)
+		_, _ = s.sendData(false, payload) // the protocol has no answer to a refused message
 	}
 }
 
@@ -94,11 +96,10 @@ func (s *Session) forwardReliable(payload []byte) ([]*reader, <-chan struct{}) {
 	if s.answerCall(payload) {
 		return nil, nil
 	}
-	behind := s.sendData(true, s.messages.renumber(payload, sequence))
-	if s.messages.sentSinceWait += len(payload); len(behind) == 0 || s.messages.sentSinceWait < maxUnwaitedBytes {
+	behind, _ := s.sendData(true, s.messages.renumber(payload, sequence))
+	if len(behind) == 0 {
 		return nil, nil
 	}
-	s.messages.sentSinceWait = 0
 	return behind, s.endpoint.Done()
 }
 
@@ -106,14 +107,16 @@ func (s *Session) forwardReliable(payload []byte) ([]*reader, <-chan struct{}) {
 // slowed down by the traffic of others.
 const maxUnwaitedBytes = 64 << 10
 
-func (s *Session) sendData(reliable bool, payload []byte) (behind []*reader) {
+// sendData sends a message of the participant, and returns the recipients that it has to wait for. The errors are those of signal.StampData.
+func (s *seat) sendData(reliable bool, payload []byte) (behind []*reader, err error) {
 	m, err := signal.StampData(payload, reliable, s.record, s.room.identityOf)
 	if err != nil {
 		s.room.rooms.metrics.dataRefused.Inc()
 		s.log.Debug("data message refused", "err", err)
-		return nil
+		return nil, err
 	}
 	if reliable {
+		s.unwaitedBytes += len(payload)
 		s.room.pastData.add(m, time.Now())
 	}
 	behind = s.room.deliver(m)
@@ -122,7 +125,16 @@ func (s *Session) sendData(reliable bool, payload []byte) (behind []*reader) {
 			behind = append(behind, reader)
 		}
 	}
-	return behind
+	if len(behind) == 0 || s.unwaitedBytes < maxUnwaitedBytes {
+		return nil, nil
+	}
+	s.unwaitedBytes = 0
+	return behind, nil
+}
+
+// mayReceive reports whether the participant gets a message that is addressed to it.
+func (s *seat) mayReceive(m *mesh.DataMessage) bool {
+	return s.record.ID != m.Sender && !s.record.Ringing() && (!m.Metrics || s.record.Permission.CanSubscribeMetrics)
 }
 
 // deliverFrom delivers a message from another node. While a recipient on this node is behind, the sending node slows down its senders at
@@ -154,13 +166,19 @@ func (r *Room) deliver(m mesh.DataMessage) (behind []*reader) {
 		return nil
 	}
 	r.apply(r.state.Introduce(m.Sender)) // clients look up the sender of a message
+	for _, s := range r.inProcess {
+		to, ok := s.who.(participant.DataReceiver)
+		if ok && s.mayReceive(&m) && (len(m.Destinations) == 0 || slices.Contains(m.Destinations, s.record.Identity)) {
+			to.DataReceived(m)
+		}
+	}
 	now := time.Now()
 	send := func(s *Session) {
 		if s.messages.held != nil && m.Reliable && s.record.ID != m.Sender {
 			s.messages.held.add(m)
 			return
 		}
-		if s.record.ID == m.Sender || s.endpoint == nil || s.record.Ringing() || m.Metrics && !s.record.Permission.CanSubscribeMetrics {
+		if s.endpoint == nil || !s.mayReceive(&m) {
 			return
 		}
 		err := s.endpoint.SendData(m.Reliable, m.Payload)

@@ -1,6 +1,7 @@
 // Package localroom contains the rooms with participants on this node. Every participant has a seat (seat.go), through which it enters,
-// publishes, subscribes, is moderated and leaves. Its kind implements participant.Participant: client.go, peer.go, recorder.go, forward.go, or
-// another package. A session is the seat of a WebRTC client, with its signalling and the endpoint for its media.
+// publishes, subscribes, is moderated and leaves. Its kind implements participant.Participant: client.go, peer.go, forward.go, or
+// another package, which acts through member.go. The seat has the timeline, the usage, the profile and the sending of data.
+// A session is the seat of a WebRTC client, with its signalling and the endpoint for its media.
 //
 //	clients ─ws─▶ signal ─▶ Session ─┬─▶ sfm endpoint ─▶ rtpstream.Source ─▶ senders
 //	                 ▲               │                        ▲   │
@@ -14,10 +15,11 @@
 // # Entry points
 //
 //   - New, Registry.Use, Registry.Run: the rooms of a node.
+//   - Registry.Enter: the seat of every new participant.
 //   - Registry.Check, Join, Resume, TakeOver: for a client that connects. Registry is also the directory's Handler.
-//   - Registry.JoinPeer, JoinRecorder, Enter: for the other kinds of participants.
+//   - Registry.JoinPeer: Join for a client of WHIP or WHEP.
 //   - Registry.Find, All; Room.View: the state of rooms. Room.Connected, Session.Move, Registry.ServeHandover: clients that move to other nodes.
-//   - Deps.Timeline, Deps.Noted, Registry.NodeFailed: what happens to each client (timeline.go).
+//   - Deps.Timeline, Deps.Noted, Registry.NodeFailed: what happens to each participant (timeline.go).
 //   - Registry.NoteRefusal: a refused join as a session (refusal.go).
 //   - Registry.Tally: what each project uses of this node.
 //   - Room.Movable, Session.Relocate: clients that move to a nearer edge.

@@ -36,18 +36,16 @@ func (r *Room) forward(ctx context.Context, id mesh.ParticipantID, dest mesh.Roo
 	if f.original == nil {
 		return out, here
 	}
-	var err error
-	switch f.seat, err = r.rooms.reserve(ctx, req, f); {
+	switch _, err := r.rooms.Enter(ctx, req, f); {
 	case errors.Is(err, signal.ErrRoomFull):
 		return refusedTask("the destination room is full"), true
 	case err != nil:
 		return refusedTask("the destination room cannot be opened: " + err.Error()), true
 	}
-	f.seat.fixed = "the participant is forwarded from another room: do this there"
 	to, taken := f.seat.room, false
 	to.call(func() { _, taken = to.state.ByIdentity(req.Identity) })
 	if taken {
-		r.rooms.release(to)
+		f.seat.release()
 		return refusedTask("the destination room has a participant with this identity"), true
 	}
 	shown := false
@@ -62,9 +60,14 @@ func (r *Room) forward(ctx context.Context, id mesh.ParticipantID, dest mesh.Roo
 		}
 	})
 	if !shown {
-		r.rooms.release(to)
+		f.seat.release()
 	}
 	return out, here
+}
+
+func (f *forwarded) reserved(_ context.Context, s *seat) error {
+	f.seat, s.fixed = s, "the participant is forwarded from another room: do this there"
+	return nil
 }
 
 // show passes the original's record to the further room. The first one makes the participant enter.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/directory"
@@ -52,25 +51,24 @@ func (g *Registry) Check(ctx context.Context, req signal.JoinRequest) error {
 	return refusal(g.deps.Directory.MayJoin(ctx, req.Room, newcomerOf(req)))
 }
 
-// Join admits a participant. The errors are those of signal.Joiner.
+// Join is Enter for a WebRTC client, which appears in the room with Session.Attach.
 func (g *Registry) Join(ctx context.Context, req signal.JoinRequest) (*Session, error) {
 	entering := trace.FromContext(ctx).Child("room.join")
 	entering.Set("room", req.Room.LogValue().String())
 	entering.Set("participant", string(req.Identity))
-	place, err := g.reserve(trace.NewContext(ctx, entering), req, nil)
-	if err != nil {
-		entering.End(err)
-		return nil, err
-	}
-	s := newSession(place)
-	if s.endTurn, err = s.room.awaitTurn(ctx); err != nil {
-		s.place.free()
-		g.release(s.room)
+	s := newSession()
+	if _, err := g.Enter(trace.NewContext(ctx, entering), req, client{s}); err != nil {
 		entering.End(err)
 		return nil, err
 	}
 	s.joinTrace = newJoinTrace(trace.FromContext(ctx), entering)
 	return s, nil
+}
+
+func (s client) reserved(ctx context.Context, at *seat) (err error) {
+	s.bind(at)
+	s.endTurn, err = s.room.awaitTurn(ctx)
+	return err
 }
 
 // awaitTurn waits until fewer than joinsAtOnce clients are joining. A backlog thus waits before the upgrade, where ctx ends when a client
@@ -132,19 +130,20 @@ func refusal(err error) error {
 	return err
 }
 
-func newSession(place *seat) *Session {
-	s := &Session{
-		seat:       place,
+func newSession() *Session {
+	return &Session{
 		endTurn:    func() {},
-		protocol:   place.room.rooms.protocols.take(&place.req),
-		dataPace:   ratelimit.New(ratelimit.PerSecond(place.room.rooms.cfg.DataRate, dataPaceBurst)),
 		announced:  announced{pending: map[string]mesh.Source{}},
 		paused:     map[mesh.SourceID]signal.StreamState{},
 		dataTracks: dataTracks{subscriptions: map[mesh.DataTrackID]*dataSubscription{}, preferences: map[mesh.DataTrackID]dataPreference{}},
 	}
-	s.who, s.record.State = client{s}, mesh.StateJoined // it is active when its media is connected
+}
+
+// bind gives a new session its seat.
+func (s *Session) bind(at *seat) {
+	s.seat, s.protocol = at, at.room.rooms.protocols.take(&at.req)
+	s.record.State = mesh.StateJoined // it is active when its media is connected
 	s.takePlace()
-	return s
 }
 
 // Attach adds the participant to the room and creates its endpoint. The latter takes milliseconds, mostly for the certificate, so it does
@@ -220,7 +219,6 @@ func (s *Session) join(c *signal.Conn) {
 		s.joinTrace.entered()
 	})
 	s.entering = false
-	s.noteRecord()
 	r.rooms.metrics.joins.Inc()
 	s.log.Info("participant joined", "sdk", s.req.Client.SDK, "single_pc", s.req.SinglePC, "protocol", s.req.Client.Protocol)
 }
@@ -260,7 +258,7 @@ func (s *Session) setEndpoint(endpoint *sfm.Endpoint) {
 		return
 	}
 	s.endpoint, s.messages.reader = endpoint, &reader{backlog: endpoint.DataBehind}
-	s.room.rooms.tallies.addEndpoint(s.room.name.Project(), endpoint)
+	s.meter(endpoint)
 	s.joinTrace.reach(joinNegotiating)
 	s.updateData()
 	early := s.onReady

@@ -31,23 +31,30 @@ type issuedToken struct {
 func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 	s.postReady(func() {
 		answer := signal.RequestResponse{RequestID: u.RequestID, UpdateMetadata: &u}
-		if s.record.Permission.CanUpdateMetadata {
-			c := directory.Change{Attributes: u.Attributes}
-			if u.Name != "" {
-				c.Name = &u.Name
-			}
-			if u.Metadata != "" {
-				c.Metadata = &u.Metadata
-			}
-			s.changeProfile(c)
-			s.publish()
-		} else {
+		c := directory.Change{Attributes: u.Attributes}
+		if u.Name != "" {
+			c.Name = &u.Name
+		}
+		if u.Metadata != "" {
+			c.Metadata = &u.Metadata
+		}
+		if !s.updateOwnProfile(c) {
 			answer.Reason, answer.Message = signal.RequestNotAllowed, "the token does not allow the participant to update its own metadata"
 		}
 		if s.conn != nil && (answer.Reason != signal.RequestOK || s.req.Client.Protocol > 14) {
 			s.conn.SendRequestResponse(answer)
 		}
 	})
+}
+
+// updateOwnProfile publishes a change that the participant asks for, and reports whether it is permitted.
+func (s *seat) updateOwnProfile(c directory.Change) bool {
+	if !s.record.Permission.CanUpdateMetadata {
+		return false
+	}
+	s.changeProfile(c)
+	s.publish()
+	return true
 }
 
 // changeProfile applies the parts of the profile that c sets. An attribute with an empty value is deleted.

@@ -69,10 +69,10 @@ type Deps struct {
 	Outcome func(client netip.Addr, good bool)
 	// Learn gets a sample of a client's path: after its first seconds, when its address changes, and every ten minutes. It must not block. It may be nil.
 	Learn func(client netip.Addr, rtt time.Duration, loss float64)
-	// Timeline begins the log of a client's stay on this node. The leg has Who (without Call), Node, Region and Began. It must not block. It may be nil,
+	// Timeline begins the log of a participant's stay on this node. The leg has Who (without Call), Node, Region and Began. It must not block. It may be nil,
 	// and may return nil.
 	Timeline func(leg session.Leg) *session.Log
-	// Noted is called with each event of a client's session, also if it has no log. It must not block or keep p. It may be nil.
+	// Noted is called with each event of a participant's session, also if it has no log. It must not block or keep p. It may be nil.
 	Noted func(room mesh.RoomName, p *mesh.Participant, e session.Event)
 	// Way describes how the sources of a node come here. CPUTime returns the time that the process has used of each of its processors. Neither may
 	// block. They may be nil if Timeline is.
@@ -89,13 +89,13 @@ type Deps struct {
 type Registry struct {
 	cfg       Config
 	deps      Deps
-	handovers *cluster.ConnMethod // It is nil without Deps.Cluster.
+	handovers *cluster.ConnMethod // nil without Deps.Cluster
 	log       *slog.Logger
 	metrics   *metrics
 	media     publishedMedia
 
-	subscribed   *cluster.Feed[subscribedNotice]         // It is nil without Deps.Cluster.
-	askDismissal *cluster.Method[sessionName, dismissal] // It is nil without Deps.Cluster.
+	subscribed   *cluster.Feed[subscribedNotice]         // nil without Deps.Cluster
+	askDismissal *cluster.Method[sessionName, dismissal] // nil without Deps.Cluster
 
 	departures departures
 	protocols  requestedProtocols

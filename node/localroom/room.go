@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/upstream"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/participant"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/sfm"
@@ -31,22 +33,23 @@ type Room struct {
 	state      *room.Room
 	seats      map[mesh.ParticipantID]*seat    // all participants of this node
 	sessions   map[mesh.ParticipantID]*Session // those of them that are WebRTC clients
+	inProcess  map[mesh.ParticipantID]*seat    // those that act through a participant.Member
 	remotes    map[mesh.SourceID]*remoteMedia
 	links      map[mesh.NodeID]func()  // by node with participants in the room: releases the link to it
 	readers    map[mesh.NodeID]*reader // backlog of reliable data towards each of these nodes
 	throttled  map[mesh.NodeID]bool    // nodes that slow down their senders of reliable data at our request
 	sifTrailer []byte
 
-	qualities map[mesh.ParticipantID]mesh.Quality // All clients were last sent these.
-	unrated   map[mesh.ParticipantID]bool         // These clients have joined or resumed since, and get all qualities.
-	ratedAt   time.Time                           // The latest rating of the connections was due then.
-	rating    bool                                // A rating that rateConnections began is still in progress.
+	qualities map[mesh.ParticipantID]mesh.Quality // as last sent to all clients
+	unrated   map[mesh.ParticipantID]bool         // clients that have joined or resumed since, and get all qualities
+	ratedAt   time.Time                           // when the latest rating was due
+	rating    bool                                // whether rateConnections is in progress
 
-	surroundings *surroundings // It is the latest that a sample has needed, or nil.
-	mutes        mutes
-	nodes        nodeHistory
+	nodeStats *nodeStats // latest used by a sample; nil before the first
+	mutes     mutes
+	nodes     nodeHistory
 
-	clientPaths atomic.Pointer[[]ClientPath] // They are those of the latest rating, for any goroutine.
+	clientPaths atomic.Pointer[[]ClientPath] // as of the latest rating; for any goroutine
 
 	speakers       room.Speakers
 	speakerNews    speakerNews
@@ -56,8 +59,7 @@ type Room struct {
 
 	audience    audience
 	recording   recordingState
-	wasRecorded bool        // at the latest tick
-	recorders   []*Recorder // of this node
+	wasRecorded bool // at the latest tick
 
 	secondCodecs bool // a participant has needed or published a second codec
 
@@ -84,6 +86,7 @@ func newRoom(ctx context.Context, g *Registry, name mesh.RoomName, meta mesh.Roo
 		state:          room.New(name),
 		seats:          map[mesh.ParticipantID]*seat{},
 		sessions:       map[mesh.ParticipantID]*Session{},
+		inProcess:      map[mesh.ParticipantID]*seat{},
 		remotes:        map[mesh.SourceID]*remoteMedia{},
 		links:          map[mesh.NodeID]func(){},
 		readers:        map[mesh.NodeID]*reader{},
@@ -196,6 +199,7 @@ func (r *Room) apply(effects []room.Effect) {
 			r.rooms.departures.announce(r.name, e.Participants, time.Now())
 			r.sendSpeakers(r.speakers.Leave(e.Participants)) // before the update below: a client ignores speakers it no longer knows
 			r.broadcast(e.To, signal.BroadcastUpdate(e.Participants))
+			r.notifyRosterWatchers(e)
 		case room.Attach:
 			if s := r.seats[e.Subscriber]; s != nil {
 				s.attach(e.Publisher, e.Source)
@@ -217,6 +221,14 @@ func (r *Room) apply(effects []room.Effect) {
 		}
 	}
 	r.scheduleFlush()
+}
+
+func (r *Room) notifyRosterWatchers(e room.ParticipantsChanged) {
+	for id, s := range r.inProcess {
+		if w, ok := s.who.(participant.RosterWatcher); ok && slices.Contains(e.To, id) {
+			w.RosterChanged(e.Participants)
+		}
+	}
 }
 
 // whenReady calls f with a participant's session as soon as its endpoint exists.
@@ -316,6 +328,11 @@ func (r *Room) tick(now time.Time) {
 	}
 	for _, s := range r.sessions {
 		s.tick(now)
+	}
+	for _, s := range r.inProcess {
+		if reason, out := s.expelled(); out {
+			s.leave(reason)
+		}
 	}
 	if recorded := r.recording.policy != ""; recorded || r.wasRecorded { // one more tick after a recording ends its deadlines
 		r.wasRecorded = recorded

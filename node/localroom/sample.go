@@ -28,12 +28,12 @@ const (
 type reading struct {
 	at time.Time
 	sfm.Counters
-	around *surroundings
+	node *nodeStats
 }
 
 func (s *Session) read() *reading {
 	now := time.Now()
-	return &reading{now, s.endpoint.Counters(), s.room.readSurroundings(now)}
+	return &reading{now, s.endpoint.Counters(), s.room.readNodeStats(now)}
 }
 
 // takeSample ends a span. Its sample is held until it is clear that no outage overlaps it.
@@ -47,7 +47,7 @@ func (s *Session) takeSample() {
 	x := span{before: before, now: t.reading, rtt: cmp.Or(s.endpoint.Path().Latest, s.stats.RTT), find: s.room.state.Source, mutes: s.room.mutes, frames: s.quality.frames}
 	x.heldBack = s.endpoint.HeldBack(x.length() + heldBackFor)
 	sample := x.sample()
-	sample.Path, sample.Node = s.pathSince(before.around, x.now.around, sample.Down.FrozenMs), x.now.around.loadSince(before.around)
+	sample.Path, sample.Node = s.pathSince(before.node, x.now.node, sample.Down.FrozenMs), x.now.node.loadSince(before.node)
 	if !t.outages.overlaps(sample) {
 		t.held = append(t.held, sample)
 	}

@@ -163,8 +163,8 @@ func TestSample(t *testing.T) {
 // A link is silent while this node is stalled, which is no fault of the link.
 func TestPathLeavesOutTheOwnStall(t *testing.T) {
 	hop := Hop{Origin: "a", From: "a"}
-	before := &surroundings{at: time.Unix(0, 0), ways: map[Hop]Way{hop: {Packets: 1000, Missed: 500, Frozen: time.Minute}}}
-	now := &surroundings{at: time.Unix(5, 0), stalled: 2 * time.Second, cpu: time.Second}
+	before := &nodeStats{at: time.Unix(0, 0), ways: map[Hop]Way{hop: {Packets: 1000, Missed: 500, Frozen: time.Minute}}}
+	now := &nodeStats{at: time.Unix(5, 0), stalled: 2 * time.Second, cpu: time.Second}
 	way := Way{From: "eu", RTT: 80 * time.Millisecond, Packets: 2000, Missed: 600, Lost: 10, Frozen: time.Minute + 3*time.Second}
 	require.Equal(t, session.Path{From: "eu", RTTMs: 80, Loss: 0.1, Unrepaired: 0.01, FrozenMs: 1000}, now.pathSince(before, hop, way))
 	require.Equal(t, session.NodeLoad{CPU: 0.2, StallMs: 2000}, now.loadSince(before))
@@ -173,8 +173,8 @@ func TestPathLeavesOutTheOwnStall(t *testing.T) {
 // The node through which a source came has failed, and the source has come directly ever since.
 func TestPathLeavesOutTheSilenceOfAnAbandonedWay(t *testing.T) {
 	former, direct := Hop{Origin: "a", From: "b"}, Hop{Origin: "a", From: "a"}
-	before := &surroundings{at: time.Unix(0, 0), hops: map[mesh.SourceID]Hop{"camera": former}, ways: map[Hop]Way{former: {}}}
-	now := &surroundings{at: time.Unix(5, 0), hops: map[mesh.SourceID]Hop{"camera": direct}, ways: map[Hop]Way{direct: {From: "eu"}}}
+	before := &nodeStats{at: time.Unix(0, 0), hops: map[mesh.SourceID]Hop{"camera": former}, ways: map[Hop]Way{former: {}}}
+	now := &nodeStats{at: time.Unix(5, 0), hops: map[mesh.SourceID]Hop{"camera": direct}, ways: map[Hop]Way{direct: {From: "eu"}}}
 	s := &Session{seat: new(seat)}
 	s.media = map[mesh.SourceID]bool{"camera": true}
 	s.room = &Room{rooms: &Registry{deps: Deps{Way: func(Hop) Way { return Way{From: "eu", Frozen: 5 * time.Second} }}}}

@@ -2,7 +2,6 @@ package localroom
 
 import (
 	"cmp"
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -11,6 +10,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/participant"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/signal"
@@ -25,9 +26,9 @@ type seat struct {
 
 	// These four fields are set before the participant enters.
 	who     participant.Participant
-	watches mesh.Identity      // It receives the sources of this participant only; empty: everybody's.
-	records mesh.ConsentPolicy // It records the room for this node, under this policy.
-	fixed   string             // The server API may only mute and remove it, for this reason.
+	watches mesh.Identity      // the only publisher that it receives; empty: all
+	records mesh.ConsentPolicy // policy of this node's recorder; empty for others
+	fixed   string             // why the server API may only mute and remove it; empty: no restriction
 
 	record  mesh.Participant
 	media   map[mesh.SourceID]bool // sources that it is subscribed to
@@ -36,23 +37,23 @@ type seat struct {
 	consent consent
 	place   place
 	shownIn map[mesh.RoomName]*forwarded
-	visit   visit // Registry.tallies guards it.
-	counted bool  // The visit has begun.
-	ended   bool
-}
 
-// reserve admits a participant to a room. The caller lets the seat enter, or releases its room.
-func (g *Registry) reserve(ctx context.Context, req signal.JoinRequest, who participant.Participant) (*seat, error) {
-	r, err := g.admit(ctx, req)
-	if err != nil {
-		return nil, refusal(err)
-	}
-	return newSeat(r, req, who), nil
+	dataPace      *ratelimit.Limiter // of the data messages that it sends; for any goroutine
+	unwaitedBytes int                // reliable data sent since it last waited for slow readers
+
+	timeline timeline
+	visit    visit          // guarded by Registry.tallies
+	counted  bool           // whether the visit has begun
+	traffic  trafficCounter // nil unless its media is metered
+
+	ended       bool
+	leaveReason signal.LeaveReason // set with ended
 }
 
 func newSeat(r *Room, req signal.JoinRequest, who participant.Participant) *seat {
 	s := &seat{
 		room: r, req: req, who: who, log: r.log.With("participant", req.Identity), media: map[mesh.SourceID]bool{}, backups: newBackups(),
+		dataPace: ratelimit.New(ratelimit.PerSecond(r.rooms.cfg.DataRate, dataPaceBurst)),
 		record: mesh.Participant{
 			ID: mesh.ParticipantID(mesh.NewID("PA_")), Identity: req.Identity, Kind: cmp.Or(req.Claims.Kind, "standard"), State: mesh.StateActive,
 			Name: req.Claims.Name, Metadata: req.Metadata, Attributes: map[string]string{}, Permission: req.Permission,
@@ -89,6 +90,7 @@ func (s *seat) enter(welcome func(mesh.Participant)) {
 	if r.handle.Ended() { // since the participant was admitted
 		s.leave(signal.LeaveRoomClosed)
 	}
+	s.noteRecord()
 }
 
 // removeNamesake removes the participant of this node that has the same identity.
@@ -121,9 +123,7 @@ func (s *seat) publish() {
 	r.secondCodecs = r.secondCodecs || len(record.Backups)+len(record.BackupsWanted) > 0
 	r.reconcileBackups(record)
 	r.reconcileRecording(record)
-	if client := r.sessions[record.ID]; client != nil {
-		client.noteRecord()
-	}
+	s.noteRecord()
 }
 
 // addSource publishes a source, or replaces one that was published on the participant's former node.
@@ -203,8 +203,8 @@ func (s *seat) detach(id mesh.SourceID) {
 func (s *seat) command(c directory.Command) {
 	switch c := c.(type) {
 	case directory.Moved:
-		if session := s.room.sessions[s.record.ID]; session != nil {
-			s.room.handOver(session)
+		if client := s.room.sessions[s.record.ID]; client != nil {
+			s.room.handOver(client)
 		}
 	case directory.Evict:
 		s.leave(signal.LeaveReason(c.Reason))
@@ -212,6 +212,9 @@ func (s *seat) command(c directory.Command) {
 		if !c.Muted && !s.room.rooms.cfg.RemoteUnmute {
 			s.log.Warn("not unmuted: rooms.remote_unmute is off", "source", string(c.Source))
 			return
+		}
+		if source, ok := s.record.Source(c.Source); ok && c.Muted && !source.Muted {
+			s.noteNow(session.MutedByServer, sourceNames[source.Type])
 		}
 		s.who.Muted(c.Source, c.Muted)
 		s.setMuted(c.Source, c.Muted)
@@ -289,15 +292,21 @@ func (s *seat) end(reason signal.LeaveReason) {
 		s.room.rooms.departures.end(sessionName{s.room.name, s.record.Identity, s.record.ID}, reason, time.Now())
 		s.place.returns = s.place.returns || client.askedToMove
 	}
-	s.ended = true
+	s.closeTimeline(time.Now(), reason, false)
+	s.ended, s.leaveReason = true, reason
 	if s.counted {
 		s.room.rooms.tallies.end(s.room.name.Project(), &s.visit)
 	}
 	delete(s.room.seats, s.record.ID)
+	delete(s.room.inProcess, s.record.ID)
 	for id := range s.media {
 		s.detach(id)
 	}
 	s.who.Left(int32(reason))
+	if s.traffic != nil { // after Left, which stops the media
+		s.room.rooms.tallies.removeEndpoint(s.room.name.Project(), s.traffic)
+		s.traffic = nil
+	}
 	for _, f := range s.shownIn {
 		f.seat.room.post(func() { f.seat.leave(signal.LeaveClientInitiated) })
 	}
@@ -311,8 +320,21 @@ func (s *seat) vacate() {
 	r.reconcileBackups(s.record)
 	r.reconcileRecording(s.record)
 	r.keepLinks()
+	s.release()
+}
+
+// release gives back the place in the project's quota, and the room.
+func (s *seat) release() {
 	s.place.free()
-	r.rooms.release(r)
+	s.room.rooms.release(s.room)
+}
+
+// expelled reports whether the participant has lost its right to be in the room.
+func (s *seat) expelled() (signal.LeaveReason, bool) {
+	if expels := s.room.rooms.deps.Expels; expels != nil && s.fixed == "" {
+		return expels(&s.req)
+	}
+	return 0, false
 }
 
 // ownSources returns the sources and backups whose media ends with the participant.

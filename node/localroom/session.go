@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/sfm"
@@ -26,9 +25,9 @@ type Session struct {
 	*seat
 
 	// These three fields are set before the session enters the room.
-	endTurn   func()   // It lets the next client join; see awaitTurn.
-	offerOnly bool     // The client has no signalling, as with WHIP.
-	protocol  protocol // The client's media has to use it.
+	endTurn   func()   // lets the next client join; see awaitTurn
+	offerOnly bool     // no signalling, as with WHIP
+	protocol  protocol // required of the client's media
 
 	conn       *signal.Conn // nil while signalling is lost, and for a Peer
 	signalling signalling
@@ -38,7 +37,6 @@ type Session struct {
 	announced  announced
 	postponed  bool // A subscription has had to wait, and the log has said so.
 	messages   messages
-	dataPace   *ratelimit.Limiter
 	dataTracks dataTracks
 	paused     map[mesh.SourceID]signal.StreamState // state last sent to the client, for every source that has been paused
 
@@ -50,7 +48,6 @@ type Session struct {
 	mediaFailedAt     time.Time         // zero unless media has failed
 	negotiationErrors int               // invalid descriptions and candidates from the client; owned by the endpoint's goroutine
 
-	timeline    timeline // see timeline.go
 	token       issuedToken
 	joinTrace   *joinTrace // nil unless the join is traced
 	askedToMove bool       // the client was asked to move to another node
@@ -281,8 +278,7 @@ func (s *Session) Closed(err error) {
 			if !s.ended {
 				s.ended = true
 				s.joinTrace.end()
-				s.place.free()
-				s.room.rooms.release(s.room)
+				s.release()
 			}
 			return
 		}
@@ -308,12 +304,10 @@ func (s *Session) Closed(err error) {
 // ---- deadlines
 
 func (s *Session) tick(now time.Time) {
-	if expels := s.room.rooms.deps.Expels; expels != nil {
-		if reason, out := expels(&s.req); out {
-			s.settle() // so that the others learn of the departure
-			s.evict(reason, signal.ActionDisconnect)
-			return
-		}
+	if reason, out := s.expelled(); out {
+		s.settle() // so that the others learn of the departure
+		s.evict(reason, signal.ActionDisconnect)
+		return
 	}
 	if s.arrival != nil {
 		s.tickArrival(now)

@@ -121,7 +121,8 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	case req.Reconnect && (needsNewConnections(req) || needsFormerNode(req) && !req.Claims.Moves):
 		return refuse(resumeNewPeers, nil)
 	}
-	s := newSession(newSeat(r, req, nil))
+	s := newSession()
+	s.bind(newSeat(r, req, client{s}))
 	s.record = record
 	s.comesFrom(&record)
 	s.record.FirstNode = cmp.Or(record.FirstNode, record.Node)
@@ -367,7 +368,7 @@ func (r *Room) handOver(s *Session) {
 		s.conn.Close(signal.CloseGoingAway, "resumed on another node")
 	}
 	endpoint := s.endpoint
-	s.conn, s.endpoint = nil, nil
+	s.conn, s.endpoint, s.traffic = nil, nil, nil // the endpoint is metered until it closes
 	s.end(signal.LeaveMigration)
 	ending := map[mesh.SourceID]*rtpstream.Source{}
 	for _, id := range s.ownSources() {

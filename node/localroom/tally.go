@@ -16,9 +16,9 @@ import (
 
 // Tally is what a project uses of this node. All but Participants count from the start of the process, and never fall.
 type Tally struct {
-	Participants      int           // It includes those that this node waits for.
-	Connected         time.Duration // It is the sum over all participants, and wraps around after 292 years of them. Differences stay right.
-	BytesIn, BytesOut uint64        // They are those of sfm.Traffic.
+	Participants      int           // including those that this node waits for
+	Connected         time.Duration // sum over all participants; wraps around after 292 years, and differences stay right
+	BytesIn, BytesOut uint64        // as in sfm.Traffic
 }
 
 // Tally returns the figures of this moment, for each project that has had a participant here. It wakes no room.
@@ -32,12 +32,12 @@ type tallies struct {
 
 // account has the participants of one project.
 type account struct {
-	past      Tally // It has what visits and endpoints no longer have.
+	past      Tally // what visits and endpoints no longer have
 	visits    map[*visit]struct{}
 	endpoints map[trafficCounter]struct{}
 }
 
-// trafficCounter is an *sfm.Endpoint.
+// trafficCounter is an *sfm.Endpoint or a *member.
 type trafficCounter interface{ Traffic() sfm.Traffic }
 
 // visit is a participant's time on this node. The zero value has not begun.
@@ -52,6 +52,12 @@ func (s *seat) count() {
 		s.counted = true
 		s.room.rooms.tallies.begin(s.room.name.Project(), &s.visit)
 	}
+}
+
+// meter counts the participant's media for its project until it leaves.
+func (s *seat) meter(c trafficCounter) {
+	s.traffic = c
+	s.room.rooms.tallies.addEndpoint(s.room.name.Project(), c)
 }
 
 // noteAbsent says whether the client is without its signalling.

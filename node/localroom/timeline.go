@@ -11,26 +11,26 @@ import (
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// This file writes the events of a client's stay on this node. outage.go finds its outages, and sample.go describes its connection.
+// This file writes the events of a participant's stay on this node. For a client, outage.go finds its outages, and sample.go describes its connection.
 //
 // The stay begins when the participant's record names this node and it no longer rings. So a device that never answers leaves no session, and a
 // move that fails leaves no leg.
 
 // timeline is the state of a session's leg.
 type timeline struct {
-	former   mesh.NodeID // The client was there before, or it is empty.
-	moved    bool        // It is the same participant as there.
+	former   mesh.NodeID // the client's previous node; may be empty
+	moved    bool        // same participant as on former
 	formerUp time.Time   // earlier failures of former were those of another process
 
-	began       time.Time // It is zero before the leg.
+	began       time.Time // zero before the leg
 	ended       bool
-	connectedAt time.Time // It is zero until the media has been up.
+	connectedAt time.Time // zero until the media has been up
 	sources     map[mesh.SourceID]notedSource
 	paused      bool
 	outages     outages
 
-	log     *session.Log // It is nil if timelines are off.
-	reading *reading     // The next sample begins with it. It is nil without a log, and until the media is up.
+	log     *session.Log // nil if timelines are off
+	reading *reading     // start of the next sample; nil without a log, and until the media is up
 	held    []session.Sample
 }
 
@@ -48,7 +48,7 @@ var sourceNames = map[mesh.SourceType]string{
 func (t *timeline) open() bool { return !t.began.IsZero() && !t.ended }
 
 // note adds an event, unless it is outside the leg.
-func (s *Session) note(e session.Event) {
+func (s *seat) note(e session.Event) {
 	if !s.timeline.open() {
 		return
 	}
@@ -60,14 +60,14 @@ func (s *Session) note(e session.Event) {
 	}
 }
 
-func (s *Session) noteNow(kind session.EventKind, detail string) {
+func (s *seat) noteNow(kind session.EventKind, detail string) {
 	s.note(session.Event{At: time.Now(), Kind: kind, Detail: detail})
 }
 
 // noteRecord begins the leg if it is due, and notes how the participant's sources have changed.
-func (s *Session) noteRecord() {
+func (s *seat) noteRecord() {
 	t := &s.timeline
-	if t.began.IsZero() && !t.ended && !s.arriving() && !s.record.Ringing() && !s.record.Permission.Recorder && s.record.Kind != "egress" {
+	if t.began.IsZero() && !t.ended && s.fixed == "" && !s.arriving() && !s.record.Ringing() && !s.record.Permission.Recorder && s.record.Kind != "egress" {
 		s.beginTimeline()
 	}
 	if !t.open() {
@@ -94,7 +94,7 @@ func (s *Session) noteRecord() {
 	}
 }
 
-func (s *Session) beginTimeline() {
+func (s *seat) beginTimeline() {
 	t, g := &s.timeline, s.room.rooms
 	t.began, t.sources = time.Now(), map[mesh.SourceID]notedSource{}
 	if g.deps.Timeline != nil {
@@ -136,7 +136,7 @@ func (s *Session) noteConnected() {
 	}
 }
 
-func (s *Session) beginMedia() {
+func (s *seat) beginMedia() {
 	s.room.whenReady(s.record.ID, func(s *Session) {
 		protocol := "udp"
 		if s.endpoint.OverTCP() {
@@ -172,17 +172,24 @@ func (s *Session) tickTimeline(now time.Time) {
 	t.paused = paused
 }
 
-// endTimeline ends the leg, unless it has ended.
+// endTimeline is closeTimeline with the client's last sample and outages.
 func (s *Session) endTimeline(reason signal.LeaveReason) {
-	t := &s.timeline
-	if t.open() {
-		s.takeSample()
-		now := time.Now() // Only samples that have ended by now are written.
+	s.takeSample()
+	now := time.Now() // Only samples that have ended by now are written.
+	if t := &s.timeline; t.open() {
 		s.findOutages(now, true)
 		if s.unconnected(now) && t.outages.latest.Kind == "" && s.expectsMedia() {
 			s.noteOutage(t.began, now, session.EventKind(session.NeverConnected))
 		}
-		why := s.reasonFor(reason, now)
+	}
+	s.closeTimeline(now, reason, s.unconnected(now))
+}
+
+// closeTimeline ends the leg, unless it has ended.
+func (s *seat) closeTimeline(now time.Time, reason signal.LeaveReason, neverConnected bool) {
+	t := &s.timeline
+	if t.open() {
+		why := s.reasonFor(reason, neverConnected)
 		s.note(session.Event{At: now, Kind: session.Ended, Detail: string(why)})
 		t.log.End(now, why)
 	}
@@ -199,7 +206,7 @@ func (s *Session) expectsMedia() bool {
 	return s.record.Permission.CanSubscribe || len(s.announced.pending)+len(s.record.Sources) > 0
 }
 
-func (s *Session) reasonFor(reason signal.LeaveReason, now time.Time) session.Reason {
+func (s *seat) reasonFor(reason signal.LeaveReason, neverConnected bool) session.Reason {
 	switch reason {
 	case signal.LeaveDuplicateIdentity:
 		return session.Replaced
@@ -219,7 +226,7 @@ func (s *Session) reasonFor(reason signal.LeaveReason, now time.Time) session.Re
 		return session.MovedOn
 	case signal.LeaveClientInitiated, signal.LeaveSignalClose, signal.LeaveConnectionTimeout, signal.LeaveMediaFailure:
 		switch {
-		case s.unconnected(now):
+		case neverConnected:
 			return session.NeverConnected
 		case reason == signal.LeaveClientInitiated:
 			return session.Left

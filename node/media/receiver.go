@@ -224,9 +224,7 @@ func (r *Receiver) take(p *rtpstream.Packet, stream *rtpstream.Stream, now time.
 			r.notePicture(p, stream, now)
 		}
 	} else if r.levelID != 0 {
-		if level := p.Extension(r.levelID); len(level) > 0 {
-			p.AudioLevel = level[0] & 0x7f
-		}
+		p.SetAudioLevel(p.Extension(r.levelID))
 	}
 	stream.Write(p)
 	if r.Source.Kind == mesh.Video && stream.Watch(p, true) && stream.Broken(now, r.repairTime()) {

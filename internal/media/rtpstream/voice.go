@@ -5,6 +5,16 @@ import (
 	"time"
 )
 
+// AudioLevelURI names the header extension with the audio level (RFC 6464).
+const AudioLevelURI = "urn:ietf:params:rtp-hdrext:ssrc-audio-level"
+
+// SetAudioLevel takes the level from the value of that extension, unless it is empty.
+func (p *Packet) SetAudioLevel(extension []byte) {
+	if len(extension) > 0 {
+		p.AudioLevel = extension[0] & 0x7f
+	}
+}
+
 // Silence is the loudness of digital silence. Loudness is measured in dB above it, 0 to 127: 127 minus the audio level in −dBov.
 const Silence = 0
 

@@ -19,29 +19,29 @@ type Hop struct {
 // Way describes how sources come over a Hop. The counters are of the link from Hop.From, and may begin anew.
 type Way struct {
 	From, Via             mesh.Region
-	RTT                   time.Duration // It is that of the whole way.
-	EarlierLoss           float64       // It is the share of packets that Hop.From has lost recently, before repair.
+	RTT                   time.Duration // of the whole way
+	EarlierLoss           float64       // share of packets that Hop.From has lost recently, before repair
 	Packets, Missed, Lost int64         // Missed counts losses before repair, and Lost after.
 	Frozen                time.Duration
 }
 
-// surroundingsAge is how long a reading of the surroundings serves all clients of a room.
-const surroundingsAge = 100 * time.Millisecond
+// nodeStatsAge is how long a reading serves all clients of a room.
+const nodeStatsAge = 100 * time.Millisecond
 
-// surroundings is one reading. It is never changed.
-type surroundings struct {
+// nodeStats is one reading. It is never changed.
+type nodeStats struct {
 	at           time.Time
 	cpu, stalled time.Duration
 	hops         map[mesh.SourceID]Hop
 	ways         map[Hop]Way
 }
 
-func (r *Room) readSurroundings(now time.Time) *surroundings {
-	if x := r.surroundings; x != nil && now.Sub(x.at) < surroundingsAge {
+func (r *Room) readNodeStats(now time.Time) *nodeStats {
+	if x := r.nodeStats; x != nil && now.Sub(x.at) < nodeStatsAge {
 		return x
 	}
 	deps := &r.rooms.deps
-	x := &surroundings{at: now, cpu: deps.CPUTime(), stalled: deps.Media.Stalled(), hops: make(map[mesh.SourceID]Hop, len(r.remotes)), ways: map[Hop]Way{}}
+	x := &nodeStats{at: now, cpu: deps.CPUTime(), stalled: deps.Media.Stalled(), hops: make(map[mesh.SourceID]Hop, len(r.remotes)), ways: map[Hop]Way{}}
 	for id, m := range r.remotes {
 		if way, ok := deps.Upstreams.Way(m.key); ok && way.From != "" {
 			hop := Hop{Origin: m.key.Origin, From: way.From, Detour: way.Detour()}
@@ -51,19 +51,19 @@ func (r *Room) readSurroundings(now time.Time) *surroundings {
 			x.hops[id] = hop
 		}
 	}
-	r.surroundings = x
+	r.nodeStats = x
 	return x
 }
 
 // loadSince describes the node between two readings.
-func (x *surroundings) loadSince(before *surroundings) session.NodeLoad {
+func (x *nodeStats) loadSince(before *nodeStats) session.NodeLoad {
 	return session.NodeLoad{CPU: min(float64(x.cpu-before.cpu)/float64(x.at.Sub(before.at)), 1), StallMs: milliseconds(x.stalled - before.stalled)}
 }
 
 // pathSince returns the worst of the ways by which a client's sources have come between two readings. If a source has changed its way, the former
 // one counts as well, and the result names the present one. The former way may stay silent for good, so its silence counts only up to
 // frozenMs, the time for which the client's pictures stood still.
-func (s *Session) pathSince(before, now *surroundings, frozenMs int) (worst session.Path) {
+func (s *Session) pathSince(before, now *nodeStats, frozenMs int) (worst session.Path) {
 	seen := map[[2]Hop]bool{}
 	for id := range s.media {
 		id = s.receivedMedia(id)
@@ -86,7 +86,7 @@ func (s *Session) pathSince(before, now *surroundings, frozenMs int) (worst sess
 }
 
 // pathSince describes a way since an earlier reading. A link is silent, too, while this node does not run.
-func (x *surroundings) pathSince(before *surroundings, hop Hop, w Way) session.Path {
+func (x *nodeStats) pathSince(before *nodeStats, hop Hop, w Way) session.Path {
 	p := session.Path{From: w.From, Via: w.Via, RTTMs: milliseconds(w.RTT), Loss: w.EarlierLoss}
 	if was, known := before.ways[hop]; known && w.Packets >= was.Packets {
 		packets := w.Packets - was.Packets
