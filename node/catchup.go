@@ -2,12 +2,13 @@ package node
 
 import (
 	"context"
-	"io"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -21,7 +22,7 @@ var operatorPaths = []string{"/healthz", "/readyz", "/metrics", "/debug/", "/v1/
 
 // notCaughtUp is an error both of Twirp (code, msg) and of the other APIs (status, code, error, hint).
 const notCaughtUp = `{"status":503,"code":"unavailable","msg":"this node has not reached a quorum since it started",` +
-	`"error":"this node has not reached a quorum since it started, so it cannot tell which keys are valid","hint":"try again, or use another node"}` + "\n"
+	`"error":"this node has not reached a quorum since it started, so it cannot tell which keys are valid","hint":"try again, or use another node"}`
 
 // refusedUntilCaughtUp answers a request of an application with status 503 while this node may not know of a withdrawn key or a suspension.
 // A mesh without a seal key has neither.
@@ -37,11 +38,9 @@ func (n *Node) refusedUntilCaughtUp(w http.ResponseWriter, r *http.Request) bool
 		}
 	}
 	h := w.Header()
-	h.Set("Content-Type", "application/json")
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Retry-After", "1")
-	w.WriteHeader(http.StatusServiceUnavailable)
-	_, _ = io.WriteString(w, notCaughtUp) // the client may have left
+	httpapi.WriteJSON(w, http.StatusServiceUnavailable, json.RawMessage(notCaughtUp))
 	return true
 }
 

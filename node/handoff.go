@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -101,7 +101,7 @@ type forwardedKey struct{}
 func (h *handoff) serve(w http.ResponseWriter, r *http.Request) {
 	addr, err := netip.ParseAddr(r.Header.Get(clientAddrHeader))
 	if err != nil {
-		http.Error(w, clientAddrHeader+" is missing", http.StatusBadRequest)
+		httpapi.TextLine.Write(w, httpapi.New(http.StatusBadRequest, clientAddrHeader+" is missing", ""))
 		return
 	}
 	r.RemoteAddr = netip.AddrPortFrom(addr, 0).String()
@@ -149,8 +149,7 @@ func (h *handoff) proxyTo(id mesh.NodeID) http.Handler {
 }
 
 func refuseAsDraining(w http.ResponseWriter) {
-	overload.SetRetryAfter(w.Header(), signal.ErrDraining.Status)
-	http.Error(w, signal.ErrDraining.Text, signal.ErrDraining.Status)
+	httpapi.TextLine.Write(w, httpapi.New(signal.ErrDraining.Status, signal.ErrDraining.Text, ""))
 }
 
 const (

@@ -3,6 +3,8 @@ package node
 import (
 	"net/http"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 // answeredAsServer answers the requests for / and below that do not come from somebody who wants to see a page: pages of other origins that ask
@@ -19,7 +21,7 @@ func answeredAsServer(w http.ResponseWriter, r *http.Request) bool {
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		h.Set("Allow", "GET, HEAD, OPTIONS")
-		http.Error(w, "method not allowed", http.StatusMethodNotAllowed)
+		httpapi.TextLine.Write(w, httpapi.New(http.StatusMethodNotAllowed, "method not allowed", ""))
 	case r.URL.Path == "/" && !strings.Contains(r.Header.Get("Accept"), "text/html"):
 		h.Set("Content-Type", "text/plain; charset=utf-8")
 		h.Set("Cache-Control", "no-cache")

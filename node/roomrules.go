@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 	"github.com/meridian-sfu/meridian/node/signal"
-	"github.com/meridian-sfu/meridian/node/whip"
 )
 
 // This file applies the operator's rules for rooms: who may open one, and which codecs may be published in it.
@@ -84,11 +84,9 @@ func (g whipGuest) CheckOffer(offer string) error {
 	if len(g.node.projects.Current().Of(id).Settings.Codecs) > 0 {
 		rule = "project " + id.String()
 	}
-	return &whip.Refusal{
-		Status: http.StatusUnprocessableEntity, Reason: "unsupported",
-		Text: "the offer has a track in none of the codecs that " + rule + " allows: " + strings.Join(enabled, ", "),
-		Hint: "change the client's settings",
-	}
+	return httpapi.Coded(http.StatusUnprocessableEntity, "unsupported",
+		"the offer has a track in none of the codecs that "+rule+" allows: "+strings.Join(enabled, ", "),
+		"change the client's settings")
 }
 
 func (c *Config) validateRoomRules() error {

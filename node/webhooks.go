@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -233,6 +234,6 @@ func misdirected(w http.ResponseWriter, r *http.Request) bool {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); r.Method != http.MethodPost || kind != webhook.ContentType {
 		return false
 	}
-	http.Error(w, "this is a node of the mesh, not a receiver of webhooks", http.StatusMisdirectedRequest)
+	httpapi.TextLine.Write(w, httpapi.New(http.StatusMisdirectedRequest, "this is a node of the mesh, not a receiver of webhooks", ""))
 	return true
 }

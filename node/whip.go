@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/localroom"
@@ -68,7 +69,7 @@ func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
 		g.watch = mesh.Identity(r.URL.Query().Get("participant"))
 	}
 	if !*may {
-		return nil, &whip.Refusal{Status: http.StatusForbidden, Reason: "forbidden", Text: "the token does not allow to " + verb, Hint: "create one with that grant"}
+		return nil, httpapi.Coded(http.StatusForbidden, "forbidden", "the token does not allow to "+verb, "create one with that grant")
 	}
 	g.req.Permission.CanPublish, g.req.Permission.CanSubscribe = role == whip.Publisher, role == whip.Viewer
 	return g, nil
@@ -80,20 +81,20 @@ func whipRefusal(err error) error {
 	if !errors.As(err, &refused) {
 		return err
 	}
-	out := &whip.Refusal{Status: refused.Status, Reason: "failed", Text: refused.Text, Hint: "see the error"}
+	out := httpapi.Coded(refused.Status, "failed", refused.Text, "see the error")
 	switch refused.Status {
 	case http.StatusUnauthorized:
-		out.Reason, out.Hint = "unauthorized", "send an access token of the room as 'Authorization: Bearer …'"
+		out.Code, out.Hint = "unauthorized", "send an access token of the room as 'Authorization: Bearer …'"
 	case http.StatusForbidden:
-		out.Reason, out.Hint = "forbidden", "use another token, or wait until somebody has left"
+		out.Code, out.Hint = "forbidden", "use another token, or wait until somebody has left"
 	case http.StatusBadRequest:
-		out.Reason, out.Hint = "malformed", "create another token"
+		out.Code, out.Hint = "malformed", "create another token"
 	case http.StatusNotFound:
-		out.Reason, out.Hint = "forbidden", "create the room first, with CreateRoom of the server API"
+		out.Code, out.Hint = "forbidden", "create the room first, with CreateRoom of the server API"
 	case http.StatusTooManyRequests:
-		out.Reason, out.Hint = "busy", "try again later"
+		out.Code, out.Hint = "busy", "try again later"
 	case http.StatusServiceUnavailable:
-		out.Reason, out.Hint = "full", "try again later"
+		out.Code, out.Hint = "full", "try again later"
 	}
 	return out
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/internal/workers"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/project"
@@ -167,11 +168,11 @@ func New(cfg auth.Config, deps Deps) *API {
 		allowed := strings.Join(list, ", ")
 		a.mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Allow", allowed)
-			refuse(w, &calls.Refusal{Status: http.StatusMethodNotAllowed, Code: "invalid", Text: "method not allowed", Hint: "use " + allowed})
+			httpapi.CodedJSON.Write(w, httpapi.Coded(http.StatusMethodNotAllowed, "invalid", "method not allowed", "use "+allowed))
 		})
 	}
 	a.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, &calls.Refusal{Status: http.StatusNotFound, Code: "no_path", Text: "no such path", Hint: "/v1/openapi.yaml lists the routes"})
+		httpapi.CodedJSON.Write(w, httpapi.Coded(http.StatusNotFound, "no_path", "no such path", "/v1/openapi.yaml lists the routes"))
 	})
 	return a
 }
@@ -222,7 +223,7 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 	}
 	switch {
 	case err != nil:
-		refuse(w, err)
+		httpapi.CodedJSON.Write(w, httpError(err))
 	case body == nil:
 		w.WriteHeader(rt.status)
 	default:
@@ -303,15 +304,13 @@ func bearer(r *http.Request) (string, bool) {
 	return token.FromRequest(r)
 }
 
-var errBackendsOnly = &calls.Refusal{Status: http.StatusForbidden, Code: "forbidden", Text: "only a backend may do this", Hint: "send a token with the grant roomCreate"}
+var errBackendsOnly = httpapi.Coded(http.StatusForbidden, "forbidden", "only a backend may do this", "send a token with the grant roomCreate")
 
-var errOperatorsOnly = &calls.Refusal{Status: http.StatusForbidden, Code: "forbidden", Text: "only the operator may name another project", Hint: "leave out the parameter project"}
+var errOperatorsOnly = httpapi.Coded(http.StatusForbidden, "forbidden", "only the operator may name another project", "leave out the parameter project")
 
 func unauthorized(err error) error {
-	return &calls.Refusal{
-		Status: http.StatusUnauthorized, Code: "unauthorized", Text: err.Error(),
-		Hint: "send a user's token as 'Authorization: Bearer …'; 'meridian token --user ID' makes one",
-	}
+	return httpapi.Coded(http.StatusUnauthorized, "unauthorized", err.Error(),
+		"send a user's token as 'Authorization: Bearer …'; 'meridian token --user ID' makes one")
 }
 
 // decode reads the JSON of the body, which may be empty.
@@ -323,7 +322,7 @@ func (r *request) body() ([]byte, error) {
 	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // not supported by every ResponseWriter
 	body, err := io.ReadAll(http.MaxBytesReader(r.w, r.Body, maxBody))
 	if tooLarge := new(http.MaxBytesError); errors.As(err, &tooLarge) {
-		return nil, &calls.Refusal{Status: http.StatusRequestEntityTooLarge, Code: "invalid", Text: "the request is too large", Hint: "keep it under 512 KiB"}
+		return nil, httpapi.Coded(http.StatusRequestEntityTooLarge, "invalid", "the request is too large", "keep it under 512 KiB")
 	} else if err != nil {
 		return nil, calls.Invalid(errors.New("the request is incomplete"))
 	}
@@ -372,17 +371,15 @@ func takeBuffer() *bytes.Buffer {
 	return b
 }
 
-func refuse(w http.ResponseWriter, err error) {
-	r := &calls.Refusal{Status: http.StatusInternalServerError, Code: "internal", Text: err.Error(), Hint: "report this"}
-	if p, ok := errors.AsType[*project.Refusal](err); ok {
-		r = &calls.Refusal{Status: p.Status, Code: p.Code, Text: p.Text, Hint: p.Hint}
+// httpError converts an error of a handler.
+func httpError(err error) *httpapi.Error {
+	if r, ok := errors.AsType[*calls.Refusal](err); ok {
+		return (*httpapi.Error)(r)
 	}
-	errors.As(err, &r)
-	if r.Status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", "Bearer")
+	if e, ok := errors.AsType[*httpapi.Error](err); ok {
+		return e
 	}
-	overload.SetRetryAfter(w.Header(), r.Status)
-	respond(w, r.Status, r)
+	return httpapi.Coded(http.StatusInternalServerError, "internal", err.Error(), "report this")
 }
 
 func describe(r *request) (any, error) {

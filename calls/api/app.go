@@ -9,9 +9,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -73,7 +73,7 @@ func (a *API) demo(r *request) (any, error) {
 		return nil, err
 	}
 	if _, ok := a.cfg.DemoUsers[body.User]; !ok {
-		return nil, &calls.Refusal{Status: http.StatusNotFound, Code: "no_user", Text: "there is no such demo user", Hint: "GET /v1/app lists them; 'meridian dev' has three"}
+		return nil, httpapi.Coded(http.StatusNotFound, "no_user", "there is no such demo user", "GET /v1/app lists them; 'meridian dev' has three")
 	}
 	for _, id := range a.demoUsers() {
 		if u, err := r.calls.User(r.Context(), id); err == nil && len(u.Contacts) > 0 {

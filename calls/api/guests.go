@@ -7,6 +7,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 // guestRoutes take a guest's token. A guest has an invitation in one call only, so the routes of calls find no other.
@@ -16,10 +17,8 @@ var guestRoutes = []string{
 }
 
 var (
-	errNotForGuests = &calls.Refusal{
-		Status: http.StatusForbidden, Code: "forbidden", Text: "a guest may not do this",
-		Hint: "a guest's token opens the inbox, GET /v1/calls?live=true and the guest's own call; sign in for more",
-	}
+	errNotForGuests = httpapi.Coded(http.StatusForbidden, "forbidden", "a guest may not do this",
+		"a guest's token opens the inbox, GET /v1/calls?live=true and the guest's own call; sign in for more")
 	errGuestID = calls.Invalid(errors.New("IDs of guest_ and 32 hexadecimal digits are those of guests, and no user can have one"))
 )
 

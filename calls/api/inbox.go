@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 const (
@@ -68,7 +69,7 @@ func (a *API) inbox(r *request) (any, error) {
 		return nil, calls.Invalid(err)
 	}
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
-		return nil, &calls.Refusal{Status: http.StatusUpgradeRequired, Code: "invalid", Text: "the inbox is a WebSocket", Hint: "open it with ws:// or wss://; a proxy must pass Upgrade on"}
+		return nil, httpapi.Coded(http.StatusUpgradeRequired, "invalid", "the inbox is a WebSocket", "open it with ws:// or wss://; a proxy must pass Upgrade on")
 	}
 	edge, err := a.destinationOf(r)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
@@ -102,7 +103,7 @@ func (a *API) withdrawLink(r *request) (any, error) {
 func (a *API) network(r *request) (string, error) {
 	if a.Allow != nil {
 		if err := a.Allow(r.Request); err != nil {
-			return "", &calls.Refusal{Status: http.StatusTooManyRequests, Code: "too_many", Text: err.Error(), Hint: "wait a moment"}
+			return "", httpapi.Coded(http.StatusTooManyRequests, "too_many", err.Error(), "wait a moment")
 		}
 	}
 	if a.Network == nil {

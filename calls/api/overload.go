@@ -4,12 +4,12 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/overload"
 )
 
 // errOverloaded is not "unavailable": after that, the client libraries ask every other node at once, which would multiply a storm by the size of the mesh.
-var errOverloaded = &calls.Refusal{Status: http.StatusTooManyRequests, Code: "too_many", Text: "this node is overloaded", Hint: "try again in a moment"}
+var errOverloaded = httpapi.Coded(http.StatusTooManyRequests, "too_many", "this node is overloaded", "try again in a moment")
 
 // kindOf returns the queue in which a route's requests wait. It is empty for what belongs to a running call, or can take a right away.
 func kindOf(pattern string) overload.Kind {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -86,10 +87,8 @@ type signer struct {
 
 func (r *request) signer() signer { return signer{r.project, r.id.Key} }
 
-var errNoKey = &calls.Refusal{
-	Status: http.StatusConflict, Code: "no_key", Text: "the project has no API key to sign tokens with",
-	Hint: "its administrator adds one: POST /v1/projects/{id}/keys",
-}
+var errNoKey = httpapi.Coded(http.StatusConflict, "no_key", "the project has no API key to sign tokens with",
+	"its administrator adds one: POST /v1/projects/{id}/keys")
 
 // maySign refuses a request before it starts a call that nobody could join.
 func (a *API) maySign(by signer) error {

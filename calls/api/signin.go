@@ -7,6 +7,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/auth"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -24,7 +25,7 @@ func tokenPathOf(id mesh.Project) string {
 func (a *API) exchange(r *request) (any, error) {
 	if a.Allow != nil {
 		if err := a.Allow(r.Request); err != nil {
-			return nil, &calls.Refusal{Status: http.StatusTooManyRequests, Code: "too_many", Text: err.Error(), Hint: "try again in a second"}
+			return nil, httpapi.Coded(http.StatusTooManyRequests, "too_many", err.Error(), "try again in a second")
 		}
 	}
 	id, err := a.namedProject(r)
@@ -52,5 +53,5 @@ func (a *API) exchange(r *request) (any, error) {
 }
 
 func providerAway(err error) error {
-	return &calls.Refusal{Status: http.StatusServiceUnavailable, Code: "unavailable", Text: err.Error(), Hint: "try again; the operator sets auth.oidc.issuer"}
+	return httpapi.Coded(http.StatusServiceUnavailable, "unavailable", err.Error(), "try again; the operator sets auth.oidc.issuer")
 }

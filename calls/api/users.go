@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 const maxWhere = 200 // bytes
@@ -68,7 +69,7 @@ func (a *API) update(r *request, up store.Update, where string) (*user.User, err
 }
 
 // errNotStored answers the first request of a user, who exists from then on, if the database was too slow to take the user.
-var errNotStored = &calls.Refusal{Status: http.StatusServiceUnavailable, Code: "database_away", Text: "the calls database has not stored the user yet", Hint: "try again in a moment"}
+var errNotStored = httpapi.Coded(http.StatusServiceUnavailable, "database_away", "the calls database has not stored the user yet", "try again in a moment")
 
 func (a *API) getUser(r *request) (any, error) {
 	if err := r.subject(); err != nil {

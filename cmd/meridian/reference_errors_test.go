@@ -58,41 +58,38 @@ const formatted = -1
 var refusalForms = map[string]map[string]refusalForm{
 	"node": {
 		"signal.RefusedError": {part: "joins", columns: []int{1}},
-		"whip.Refusal":        {part: "WHIP", columns: []int{2, 3}},
-		"http.Error":          {part: "others", columns: []int{1}},
-		"w.WriteHeader":       {}, // notCaughtUp, which the page's introduction has
+		"httpapi.Coded":       {part: "WHIP", columns: []int{2, 3}},
+		"httpapi.New":         {part: "others", columns: []int{1}},
+		"httpapi.WriteJSON":   {}, // notCaughtUp, which the page's introduction has
 	},
 	"node/localroom": {"signal.RefusedError": {part: "joins", columns: []int{1}}},
 	"node/signal": {
 		"RefusedError":  {part: "joins", columns: []int{1}},
 		"unauthorized":  {part: "joins", status: http.StatusUnauthorized, columns: []int{0}},
 		"badRequest":    {part: "joins", status: http.StatusBadRequest, columns: []int{0}},
-		"writeText":     {part: "joins", columns: []int{2}},
+		"httpapi.New":   {part: "joins", columns: []int{1}},
 		"w.WriteHeader": {}, // a wrong path or method, without a text
 	},
 	"node/agents": {"deny": {part: "agents", columns: []int{2}}},
 	"node/whip": {
-		"Refusal":     {part: "WHIP", columns: []int{2, 3}},
-		"unsupported": {part: "WHIP", status: http.StatusUnprocessableEntity, columns: []int{formatted}, hint: "change the client's settings"},
+		"httpapi.Coded": {part: "WHIP", columns: []int{2, 3}},
+		"unsupported":   {part: "WHIP", status: http.StatusUnprocessableEntity, columns: []int{formatted}, hint: "change the client's settings"},
 	},
 	"node/api": {
-		"writeError":        {part: "operators", columns: []int{2, 3}},
-		"writeUnauthorized": {part: "operators", status: http.StatusUnauthorized, columns: []int{1, 2}},
-		"refusal":           {part: "edges", columns: []int{1, 2}},
-		"forbid":            {part: "edges", status: http.StatusForbidden, columns: []int{0, 1}},
-		"map[string]int":    {}, // see twirpCodes
+		"httpapi.New":    {part: "operators", columns: []int{1, 2}},
+		"forbid":         {part: "edges", status: http.StatusForbidden, columns: []int{0, 1}},
+		"map[string]int": {}, // see twirpCodes
 	},
 	"calls": {
 		"Refusal": {part: "calls", columns: []int{1}},
 		"":        {part: "calls", columns: []int{2}}, // the table in refusalOf
 	},
-	"calls/api": {"calls.Refusal": {part: "calls", columns: []int{1}}},
+	"calls/api": {"httpapi.Coded": {part: "calls", columns: []int{1}}},
 }
 
 // partOfFile overrides the part of a form, for the files that serve a group of routes.
 var partOfFile = map[string]string{
 	"node/api/edges.go": "edges", "node/api/tokensource.go": "edges", "node/api/recordings.go": "recordings",
-	"node/api/projects.go": "operators", "node/api/projectskeys.go": "operators", "node/api/projectspatch.go": "operators",
 }
 
 // allRefusals returns the HTTP errors in the source as rows, by the part of the page.

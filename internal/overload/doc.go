@@ -17,7 +17,7 @@
 //
 // # Entry points
 //
-// [New], [Gate.Run], [Gate.Admit], [Gate.Continue]; [NewPoller] for the probe; [Listen]; [SetRetryAfter].
+// [New], [Gate.Run], [Gate.Admit], [Gate.Continue]; [NewPoller] for the probe; [Listen].
 //
 // # Goroutines
 //

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -56,12 +57,17 @@ func (s *Set) Admit(id mesh.Project) error {
 	}
 }
 
-// Refusal says why a request of a project is not served. Its texts are for the application.
-type Refusal struct {
-	Status int    // of HTTP
-	Code   string // "suspended", "no_project" or "limit"
-	Text   string
-	Hint   string
+// Refusal says why a request of a project is not served. Its Code is "suspended", "no_project" or "limit". It is a type of its own because
+// signalling and the server API have no field for the hint, and other codes.
+type Refusal httpapi.Error
+
+// As lets errors.As find the refusal as an *httpapi.Error.
+func (r *Refusal) As(target any) bool {
+	e, ok := target.(**httpapi.Error)
+	if ok {
+		*e = (*httpapi.Error)(r)
+	}
+	return ok
 }
 
 // Error implements error.

@@ -11,9 +11,9 @@ import (
 	"github.com/coder/websocket"
 	"github.com/livekit/protocol/livekit"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/agentspb"
-	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -41,8 +41,7 @@ func (a *Agents) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	}
 	deny := func(status int, reason, text string) {
 		a.m.refused.WithLabelValues(reason).Inc()
-		overload.SetRetryAfter(rw.Header(), status)
-		http.Error(rw, text, status)
+		httpapi.TextLine.Write(rw, httpapi.New(status, text, ""))
 	}
 	raw, _ := token.FromRequest(r)
 	claims, err := token.Verify(a.deps.Keys(), raw, time.Now())

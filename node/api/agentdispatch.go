@@ -105,7 +105,7 @@ func roomAgents(agents []*livekit.RoomAgentDispatch) (*dispatch.List, error) {
 
 func dispatchError(err error) error {
 	if errors.Is(err, dispatch.ErrTooMuch) {
-		return &twirpError{"resource_exhausted", fmt.Sprintf("a room has at most %d dispatches, with %d bytes together: delete one", dispatch.MaxDispatches, dispatch.MaxBytes)}
+		return twirpError("resource_exhausted", fmt.Sprintf("a room has at most %d dispatches, with %d bytes together: delete one", dispatch.MaxDispatches, dispatch.MaxBytes))
 	}
 	return err
 }

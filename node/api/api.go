@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
@@ -161,7 +162,7 @@ func (a *API) routes() http.Handler {
 		handle("/metrics", "metrics", get, false, a.metricsPage())
 	}
 	handle("/", "other", nil, true, func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, http.StatusNotFound, "no such path", "use GET /v1/edges, POST /v1/edge, GET /v1/status or GET /healthz")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusNotFound, "no such path", "use GET /v1/edges, POST /v1/edge, GET /v1/status or GET /healthz"))
 	})
 	return mux
 }
@@ -192,7 +193,7 @@ func (a *API) withDefaults(route string, methods []string, public bool, h http.H
 		}
 		if methods != nil && !slices.Contains(methods, r.Method) {
 			header.Set("Allow", methods[0])
-			writeError(rec, http.StatusMethodNotAllowed, "method not allowed", "use "+methods[0])
+			httpapi.JSON.Write(rec, httpapi.New(http.StatusMethodNotAllowed, "method not allowed", "use "+methods[0]))
 			return
 		}
 		if !checkQuery(rec, r) {
@@ -226,7 +227,7 @@ func (a *API) limited(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := a.deps.AllowIn(a.payer(r), ClientAddr(r, a.cfg.TrustedProxies)); err != nil {
 			w.Header().Set("Retry-After", "1")
-			writeError(w, http.StatusTooManyRequests, err.Error(), "try again in a second")
+			httpapi.JSON.Write(w, httpapi.New(http.StatusTooManyRequests, err.Error(), "try again in a second"))
 			return
 		}
 		h(w, r)
@@ -266,10 +267,10 @@ func (a *API) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 // refuseStranger answers a request that lacks the admin token.
 func (a *API) refuseStranger(w http.ResponseWriter) {
 	if a.cfg.AdminToken == "" {
-		writeUnauthorized(w, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'"))
 		return
 	}
-	writeUnauthorized(w, "the admin token is missing or wrong", "send the admin token of the node's configuration as 'Authorization: Bearer …'")
+	httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "the admin token is missing or wrong", "send the admin token of the node's configuration as 'Authorization: Bearer …'"))
 }
 
 // MayReadStatus reports whether a request would get /v1/status.

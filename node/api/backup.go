@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -27,14 +28,14 @@ func auditBackup(*http.Request) (action, object, change string) { return audit.M
 // backup streams an archive of all that the mesh stores. ?recordings=false leaves their files out.
 func (a *API) backup(w http.ResponseWriter, r *http.Request) {
 	if c, err := a.verify(r.Header.Get(backupTokenHeader)); err != nil || c.Project != mesh.DefaultProject || !c.Grant.RoomCreate || !c.Grant.RoomList || !c.Grant.RoomRecord {
-		writeUnauthorized(w, "a backup needs an access token beside the admin token", "send one of the project default with roomCreate, roomList and roomRecord as Meridian-Access-Token")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "a backup needs an access token beside the admin token", "send one of the project default with roomCreate, roomList and roomRecord as Meridian-Access-Token"))
 		return
 	}
 	recordings := true
 	if text := r.URL.Query().Get("recordings"); text != "" {
 		var err error
 		if recordings, err = strconv.ParseBool(text); err != nil {
-			writeError(w, http.StatusBadRequest, "recordings is neither true nor false", "leave it out, or write recordings=false")
+			httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "recordings is neither true nor false", "leave it out, or write recordings=false"))
 			return
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // This file holds the methods of livekit.RoomService that need Controls.
 
-var errUnimplemented = &twirpError{"unimplemented", "this server does not implement the method"}
+var errUnimplemented = twirpError("unimplemented", "this server does not implement the method")
 
 func controls(rooms Rooms) (Controls, error) {
 	if c, ok := rooms.(Controls); ok {
@@ -116,13 +116,13 @@ func performRPC(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Pe
 	case call.Method == "" || len(call.Method) > mesh.MaxNameLength:
 		return nil, invalidArgument(errors.New("method is missing or too long"))
 	case len(call.Payload) > maxRPCPayload:
-		return nil, &twirpError{"malformed", fmt.Sprintf("the payload has %d bytes, at most %d are allowed", len(call.Payload), maxRPCPayload)}
+		return nil, twirpError("malformed", fmt.Sprintf("the payload has %d bytes, at most %d are allowed", len(call.Payload), maxRPCPayload))
 	case call.Timeout > maxRPCTimeout:
 		return nil, invalidArgument(fmt.Errorf("response_timeout_ms: at most %d are allowed", maxRPCTimeout.Milliseconds()))
 	}
 	payload, err := c.PerformRPC(ctx, room, id, call)
 	if failed := (*RPCError)(nil); errors.As(err, &failed) {
-		return nil, &twirpError{rpcStatus(failed.Code), failed.Error()}
+		return nil, twirpError(rpcStatus(failed.Code), failed.Error())
 	}
 	return &livekit.PerformRpcResponse{Payload: payload}, err
 }

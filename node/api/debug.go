@@ -2,10 +2,12 @@ package api
 
 import (
 	"net/http"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 func (a *API) healthz(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, map[string]string{"status": "ok"})
+	httpapi.WriteJSON(w, http.StatusOK, map[string]string{"status": "ok"})
 }
 
 // readiness is the answer of GET /readyz.
@@ -27,7 +29,7 @@ func (a *API) readyz(w http.ResponseWriter, _ *http.Request) {
 	if a.deps.Warnings != nil {
 		answer.Warnings = a.deps.Warnings()
 	}
-	writeJSON(w, status, answer)
+	httpapi.WriteJSON(w, status, answer)
 }
 
 func (a *API) status(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +46,7 @@ func (a *API) status(w http.ResponseWriter, r *http.Request) {
 			room.Participants[i].Reception = nil // too long for all rooms; /debug/rooms has it
 		}
 	}
-	writeJSON(w, http.StatusOK, s)
+	httpapi.WriteJSON(w, http.StatusOK, s)
 }
 
 func (a *API) room(w http.ResponseWriter, r *http.Request) {
@@ -54,7 +56,7 @@ func (a *API) room(w http.ResponseWriter, r *http.Request) {
 	}
 	name, err := id.ParseRoom(r.PathValue("name"))
 	if err != nil {
-		writeError(w, http.StatusBadRequest, err.Error(), "request /debug/rooms/{name}; GET /v1/status lists the rooms")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, err.Error(), "request /debug/rooms/{name}; GET /v1/status lists the rooms"))
 		return
 	}
 	s := a.deps.Status(r.Context())
@@ -75,10 +77,10 @@ func (a *API) room(w http.ResponseWriter, r *http.Request) {
 				detail.Links = append(detail.Links, l)
 			}
 		}
-		writeJSON(w, http.StatusOK, detail)
+		httpapi.WriteJSON(w, http.StatusOK, detail)
 		return
 	}
-	writeError(w, http.StatusNotFound, "this node does not know the room", "request this from the room's owner: GET /v1/status shows it on any node with participants in the room")
+	httpapi.JSON.Write(w, httpapi.New(http.StatusNotFound, "this node does not know the room", "request this from the room's owner: GET /v1/status shows it on any node with participants in the room"))
 }
 
 func orEmpty[T any](s []T) []T {

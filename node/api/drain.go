@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -62,7 +63,7 @@ func (a *API) drain(w http.ResponseWriter, r *http.Request) {
 		if s := r.URL.Query().Get("within"); s != "" {
 			d, err := time.ParseDuration(s)
 			if err != nil || d < 0 || d > maxDrain {
-				writeError(w, http.StatusBadRequest, "within is not a duration from 0s to 24h", "write it as 30s or 5m")
+				httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "within is not a duration from 0s to 24h", "write it as 30s or 5m"))
 				return
 			}
 			within = d
@@ -71,5 +72,5 @@ func (a *API) drain(w http.ResponseWriter, r *http.Request) {
 	case http.MethodDelete:
 		a.deps.Drain.Stop()
 	}
-	writeJSON(w, http.StatusOK, a.deps.Drain.Status())
+	httpapi.WriteJSON(w, http.StatusOK, a.deps.Drain.Status())
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -49,18 +50,18 @@ func (a *API) edges(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err := a.addRoom(r, &q); err != nil {
-		writeRefusal(w, err)
+		httpapi.JSON.Write(w, requestError(err))
 		return
 	}
 	list := a.rank(r, q)
 	if list.Refusal != nil {
-		writeRefusal(w, pinRefusal(w, list.Refusal))
+		httpapi.JSON.Write(w, pinRefusal(w, list.Refusal))
 		return
 	}
 	if list.Why != nil {
 		list.Why.AddressIgnored = r.URL.Query().Get(fakeAddressQuery) != "" && !a.mayNameAddress(r)
 	}
-	writeJSON(w, http.StatusOK, Edges{
+	httpapi.WriteJSON(w, http.StatusOK, Edges{
 		Client: list.Client, Edges: edgesOf(list), Attribution: list.Attribution, OpenTokens: a.cfg.TokenPolicy == TokensOpen, Why: list.Why,
 	})
 }
@@ -80,15 +81,15 @@ func (a *API) addRoom(r *http.Request, q *EdgeQuery) error {
 		return nil
 	}
 	if !a.MayReadStatus(r) {
-		return &refusal{http.StatusForbidden, "only an operator may name a room", "send http.admin_token as 'Authorization: Bearer …', or a token for the room as access_token"}
+		return httpapi.New(http.StatusForbidden, "only an operator may name a room", "send http.admin_token as 'Authorization: Bearer …', or a token for the room as access_token")
 	}
 	in, err := mesh.ParseProject(cmp.Or(r.URL.Query().Get("project"), mesh.DefaultProject.String()))
 	if err != nil {
-		return &refusal{http.StatusBadRequest, err.Error(), "name a project that GET /v1/projects lists"}
+		return httpapi.New(http.StatusBadRequest, err.Error(), "name a project that GET /v1/projects lists")
 	}
 	q.Pin = ""
 	if q.Room, err = in.ParseRoom(name); err != nil {
-		return &refusal{http.StatusBadRequest, err.Error(), "name a room that GET /v1/mesh lists"}
+		return httpapi.New(http.StatusBadRequest, err.Error(), "name a room that GET /v1/mesh lists")
 	}
 	return nil
 }
@@ -97,30 +98,34 @@ func (a *API) addRoom(r *http.Request, q *EdgeQuery) error {
 func (q *EdgeQuery) setRoom(c *token.Claims) (err error) {
 	q.Room = c.Room()
 	if q.Pin, err = c.Pin(); err != nil {
-		return &refusal{http.StatusBadRequest, "the token's roomConfig: " + err.Error(), "create another token"}
+		return httpapi.New(http.StatusBadRequest, "the token's roomConfig: "+err.Error(), "create another token")
 	}
 	return nil
 }
 
 // pinRefusal converts EdgeList.Refusal.
-func pinRefusal(w http.ResponseWriter, err error) error {
+func pinRefusal(w http.ResponseWriter, err error) *httpapi.Error {
 	if errors.Is(err, ErrUnavailable) {
 		w.Header().Set("Retry-After", "2")
-		return &refusal{http.StatusServiceUnavailable, err.Error(), "GET /v1/status lists the nodes of each region"}
+		return httpapi.New(http.StatusServiceUnavailable, err.Error(), "GET /v1/status lists the nodes of each region")
 	}
-	return &refusal{http.StatusForbidden, err.Error(), "check the tag meridian.regions in the token's roomConfig"}
+	return httpapi.New(http.StatusForbidden, err.Error(), "check the tag meridian.regions in the token's roomConfig")
 }
 
-func writeRefusal(w http.ResponseWriter, err error) {
-	if no := new(refusal); errors.As(err, &no) {
-		writeError(w, no.status, no.text, no.hint)
+// requestError blames the request for an error without a status.
+func requestError(err error) *httpapi.Error {
+	if e, ok := errors.AsType[*httpapi.Error](err); ok {
+		return e
 	}
+	return httpapi.New(http.StatusBadRequest, err.Error(), "correct the request")
 }
 
 // edgeQuery reads the query of a request. If it is malformed, edgeQuery sends the error and reports false.
 func (a *API) edgeQuery(w http.ResponseWriter, r *http.Request) (q EdgeQuery, ok bool) {
 	q, err := a.EdgeQueryOf(r)
-	writeRefusal(w, err)
+	if err != nil {
+		httpapi.JSON.Write(w, requestError(err))
+	}
 	return q, err == nil
 }
 
@@ -130,17 +135,17 @@ func (a *API) EdgeQueryOf(r *http.Request) (q EdgeQuery, err error) {
 	values := r.URL.Query()
 	if fake := cmp.Or(values.Get(fakeAddressQuery), r.Header.Get(fakeAddressHeader)); fake != "" && a.mayNameAddress(r) {
 		if q.Client = parseHop(fake); !q.Client.IsValid() {
-			return q, &refusal{http.StatusBadRequest, fakeAddressQuery + " is not an IP address", "use one like 203.0.113.7 or 2001:db8::7"}
+			return q, httpapi.New(http.StatusBadRequest, fakeAddressQuery+" is not an IP address", "use one like 203.0.113.7 or 2001:db8::7")
 		}
 	}
 	if values.Has("explain") {
 		if q.Explain, err = strconv.ParseBool(cmp.Or(values.Get("explain"), "1")); err != nil {
-			return q, &refusal{http.StatusBadRequest, "explain is neither 1 nor 0", "use ?explain=1"}
+			return q, httpapi.New(http.StatusBadRequest, "explain is neither 1 nor 0", "use ?explain=1")
 		}
 	}
 	if s := values.Get("region"); s != "" {
 		if q.Region, err = mesh.ParseRegion(s); err != nil {
-			return q, &refusal{http.StatusBadRequest, err.Error(), "use a region that GET /v1/edges lists"}
+			return q, httpapi.New(http.StatusBadRequest, err.Error(), "use a region that GET /v1/edges lists")
 		}
 	}
 	return q, nil
@@ -215,7 +220,7 @@ type region struct {
 func (a *API) regions(w http.ResponseWriter, r *http.Request) {
 	raw, ok := token.FromRequest(r)
 	if !ok {
-		writeUnauthorized(w, "an access token is missing", "send it as 'Authorization: Bearer …'")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "an access token is missing", "send it as 'Authorization: Bearer …'"))
 		return
 	}
 	claims, err := a.verify(raw)
@@ -223,11 +228,11 @@ func (a *API) regions(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("invalid token: it is the signature of a webhook")
 	}
 	if err != nil {
-		writeUnauthorized(w, err.Error(), "create a new token with a key of this mesh, as 'meridian token' does")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, err.Error(), "create a new token with a key of this mesh, as 'meridian token' does"))
 		return
 	}
 	if err := a.admit(w, claims.Project); err != nil {
-		writeRefusal(w, err)
+		httpapi.JSON.Write(w, requestError(err))
 		return
 	}
 	q, ok := a.edgeQuery(w, r)
@@ -236,13 +241,13 @@ func (a *API) regions(w http.ResponseWriter, r *http.Request) {
 	}
 	if claims.Grant.RoomJoin {
 		if err := q.setRoom(claims); err != nil {
-			writeRefusal(w, err)
+			httpapi.JSON.Write(w, requestError(err))
 			return
 		}
 	}
 	list := a.rank(r, q)
 	if list.Refusal != nil {
-		writeRefusal(w, pinRefusal(w, list.Refusal))
+		httpapi.JSON.Write(w, pinRefusal(w, list.Refusal))
 		return
 	}
 	body := regionsBody{Regions: []region{}}
@@ -257,5 +262,5 @@ func (a *API) regions(w http.ResponseWriter, r *http.Request) {
 		body.Regions = append(body.Regions, region{Region: e.Region, URL: e.ClientURL, Distance: strconv.FormatInt(metres, 10)})
 	}
 	w.Header().Set("Cache-Control", "private, max-age=30")
-	writeJSON(w, http.StatusOK, body)
+	httpapi.WriteJSON(w, http.StatusOK, body)
 }

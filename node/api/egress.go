@@ -79,7 +79,7 @@ func recordingsOf(rooms Rooms, in mesh.Project) (projectRecordings, error) {
 	case records && in == mesh.DefaultProject:
 		return projectRecordings{recorder.Recordings(), recorder.ClientURL}, nil
 	}
-	return projectRecordings{}, &twirpError{"unimplemented", "this server does not record rooms"}
+	return projectRecordings{}, twirpError("unimplemented", "this server does not record rooms")
 }
 
 // recordingCodes are the Twirp codes of the errors of package recording.
@@ -94,7 +94,7 @@ func recordingError(err error) error {
 	}
 	for kind, code := range recordingCodes {
 		if errors.Is(err, kind) {
-			return &twirpError{code, err.Error()}
+			return twirpError(code, err.Error())
 		}
 	}
 	return err

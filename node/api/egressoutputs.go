@@ -148,7 +148,7 @@ func updateStream(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.
 	return withRecordings(ctx, rooms, in, func(all Recordings) (r recording.Recording, err error) {
 		updater, ok := all.(streamUpdater)
 		if !ok {
-			return r, &twirpError{"unimplemented", "this server does not change the streams of a recording"}
+			return r, twirpError("unimplemented", "this server does not change the streams of a recording")
 		}
 		add, err := streamOutputs(livekit.StreamProtocol_DEFAULT_PROTOCOL, m.AddOutputUrls, "add_output_urls", m.AddDestinations, "add_destinations")
 		if err != nil {

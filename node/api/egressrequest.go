@@ -121,7 +121,7 @@ func roomEgress(room mesh.RoomName, m *livekit.RoomEgress) (all []recording.Requ
 		}
 		if all = append(all, q); problem != nil && err == nil {
 			e := asTwirpError(problem)
-			err = &twirpError{e.Code, "egress." + field + "." + e.Msg}
+			err = twirpError(e.Code, "egress."+field+"."+e.Text)
 		}
 	}
 	if !isEmptyMessage(m.GetRoom().ProtoReflect()) {
@@ -152,7 +152,7 @@ func RoomRecordings(room mesh.RoomName, roomConfig []byte) ([]recording.Request,
 	_ = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(roomConfig, &c)
 	all, err := roomEgress(room, c.Egress)
 	if err != nil {
-		return nil, errors.New(asTwirpError(err).Msg)
+		return nil, errors.New(asTwirpError(err).Text)
 	}
 	return all, nil
 }

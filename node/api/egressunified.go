@@ -18,8 +18,8 @@ import (
 // This file converts the request of StartEgress, which has one source and a list of outputs of any kind.
 
 func needsBrowser(field string) error {
-	return &twirpError{"unimplemented", field + ": this server records without a browser, and so no web page: use one of its layouts, " +
-		"or publish the page into the room as a screen share and record that"}
+	return twirpError("unimplemented", field+": this server records without a browser, and so no web page: use one of its layouts, "+
+		"or publish the page into the room as a screen share and record that")
 }
 
 func refuseWebEgress(context.Context, Rooms, mesh.Project, *livekit.WebEgressRequest) (*livekit.EgressInfo, error) {

@@ -1,6 +1,10 @@
 package api
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
+)
 
 // The states of a Finding.
 const (
@@ -26,5 +30,5 @@ type Examination struct {
 
 // examine runs the node's checks of its connections to clients and other nodes.
 func (a *API) examine(w http.ResponseWriter, r *http.Request) {
-	writeJSON(w, http.StatusOK, Examination{Findings: a.deps.Examine(r.Context())})
+	httpapi.WriteJSON(w, http.StatusOK, Examination{Findings: a.deps.Examine(r.Context())})
 }

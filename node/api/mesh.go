@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -127,7 +128,7 @@ func (a *API) mesh(w http.ResponseWriter, r *http.Request) {
 	if s := r.URL.Query().Get("room"); s != "" {
 		var err error
 		if room, err = id.ParseRoom(s); err != nil {
-			writeError(w, http.StatusBadRequest, err.Error(), "use a room that GET /v1/mesh lists")
+			httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, err.Error(), "use a room that GET /v1/mesh lists"))
 			return
 		}
 	}
@@ -145,8 +146,8 @@ func (a *API) usage(w http.ResponseWriter, r *http.Request) {
 func writeSurvey(w http.ResponseWriter, answer any, err error) {
 	if err != nil {
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, "the nodes did not answer in time", "try again; GET /v1/status shows what this node knows")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "the nodes did not answer in time", "try again; GET /v1/status shows what this node knows"))
 		return
 	}
-	writeJSON(w, http.StatusOK, answer)
+	httpapi.WriteJSON(w, http.StatusOK, answer)
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/metric"
-	"github.com/meridian-sfu/meridian/internal/overload"
 )
 
 // routes holds the values of the label route.
@@ -62,7 +62,7 @@ func (r *recorder) WriteHeader(status int) {
 	if r.status == 0 {
 		r.status = status
 	}
-	overload.SetRetryAfter(r.Header(), status)
+	httpapi.SetRetryAfter(r.Header(), status)
 	r.ResponseWriter.WriteHeader(status)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -20,7 +21,7 @@ var neverShed = map[string]bool{
 // passGate waits until the node has time for a method of the server API, or refuses it.
 func (a *API) passGate(ctx context.Context, p mesh.Project, method string) error {
 	if !neverShed[method] && a.deps.Gate.Admit(ctx, p, overload.Request) != nil {
-		return &twirpError{"unavailable", "this node is overloaded: try again in a moment"}
+		return twirpError("unavailable", "this node is overloaded: try again in a moment")
 	}
 	return nil
 }
@@ -35,7 +36,7 @@ func (a *API) gated(h http.HandlerFunc) http.HandlerFunc {
 			}
 		}
 		if a.deps.Gate.Admit(r.Context(), p, kind) != nil {
-			writeError(w, http.StatusServiceUnavailable, "this node is overloaded", "try again in a moment, or ask another node")
+			httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "this node is overloaded", "try again in a moment, or ask another node"))
 			return
 		}
 		h(w, r)

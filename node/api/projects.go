@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -84,7 +85,7 @@ func (a *API) listProjects(w http.ResponseWriter, r *http.Request) {
 			list.Projects = append(list.Projects, *a.projectInfo(p))
 		}
 	}
-	writeJSON(w, http.StatusOK, list)
+	httpapi.WriteJSON(w, http.StatusOK, list)
 }
 
 func (a *API) showProject(w http.ResponseWriter, r *http.Request, id mesh.Project) {
@@ -95,14 +96,14 @@ func (a *API) showProject(w http.ResponseWriter, r *http.Request, id mesh.Projec
 			answer.Now = &now
 		}
 	}
-	writeJSON(w, http.StatusOK, answer)
+	httpapi.WriteJSON(w, http.StatusOK, answer)
 }
 
 func (a *API) listProjectRooms(w http.ResponseWriter, r *http.Request, id mesh.Project) {
 	all, err := roomsOf(r.Context(), a.deps.Rooms, id, nil)
 	if err != nil {
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, "the owners of the rooms did not answer in time", "try again in a moment")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "the owners of the rooms did not answer in time", "try again in a moment"))
 		return
 	}
 	rooms := []projectRoom{}
@@ -113,7 +114,7 @@ func (a *API) listProjectRooms(w http.ResponseWriter, r *http.Request, id mesh.P
 		})
 	}
 	slices.SortFunc(rooms, func(a, b projectRoom) int { return cmp.Compare(a.Name, b.Name) })
-	writeJSON(w, http.StatusOK, map[string][]projectRoom{"rooms": rooms})
+	httpapi.WriteJSON(w, http.StatusOK, map[string][]projectRoom{"rooms": rooms})
 }
 
 func (a *API) projectInfo(p *project.Project) *ProjectInfo {
@@ -150,7 +151,7 @@ func (a *API) createProject(c *projectChange) error {
 	}
 	id, err := mesh.ParseProject(asked.ID)
 	if err != nil {
-		return &refusal{http.StatusBadRequest, err.Error(), "give the project an id such as shop or shop-staging"}
+		return httpapi.New(http.StatusBadRequest, err.Error(), "give the project an id such as shop or shop-staging")
 	}
 	c.entry.Project, c.entry.Object = id, audit.Project(asked.ID)
 	key, adminToken := newKey(id, ""), newAdminToken(id)
@@ -161,13 +162,13 @@ func (a *API) createProject(c *projectChange) error {
 		return err
 	}
 	c.entry.Change = audit.Key(key.ID)
-	writeJSON(c.response, http.StatusCreated, ProjectAnswer{Project: a.projectInfo(p), Key: &ProjectKey{Key: key}, AdminToken: adminToken})
+	httpapi.WriteJSON(c.response, http.StatusCreated, ProjectAnswer{Project: a.projectInfo(p), Key: &ProjectKey{Key: key}, AdminToken: adminToken})
 	return nil
 }
 
 func (a *API) deleteProject(c *projectChange) error {
 	if c.id == mesh.DefaultProject {
-		return &refusal{http.StatusConflict, "the default project cannot be deleted", "suspend it to put its people out and refuse its requests"}
+		return httpapi.New(http.StatusConflict, "the default project cannot be deleted", "suspend it to put its people out and refuse its requests")
 	}
 	p := a.deps.Projects.Current().Of(c.id)
 	if p.State != project.Deleting { // The request may be repeated while the nodes delete.
@@ -180,32 +181,26 @@ func (a *API) deleteProject(c *projectChange) error {
 			return err
 		}
 	}
-	writeJSON(c.response, http.StatusAccepted, ProjectAnswer{Project: a.projectInfo(p)})
+	httpapi.WriteJSON(c.response, http.StatusAccepted, ProjectAnswer{Project: a.projectInfo(p)})
 	return nil
 }
 
-// writeProjectError answers a change that has failed.
-func (a *API) writeProjectError(w http.ResponseWriter, err error) {
-	var (
-		no      *refusal
-		stopped *project.Refusal
-	)
-	switch {
-	case errors.As(err, &no):
-		writeError(w, no.status, no.text, no.hint)
-	case errors.As(err, &stopped):
-		writeError(w, stopped.Status, stopped.Text, stopped.Hint)
+// projectError converts the error of a change, and may add to the response's header.
+func (a *API) projectError(h http.Header, err error) *httpapi.Error {
+	switch e, ok := errors.AsType[*httpapi.Error](err); {
+	case ok:
+		return e
 	case errors.Is(err, project.ErrNotFound):
-		writeNoProject(w)
+		return errNoProject
 	case errors.Is(err, project.ErrInvalid):
-		writeError(w, http.StatusBadRequest, err.Error(), "correct the request; nothing was changed")
+		return httpapi.New(http.StatusBadRequest, err.Error(), "correct the request; nothing was changed")
 	case errors.Is(err, project.ErrConflict):
-		writeError(w, http.StatusConflict, err.Error(), "nothing was changed")
+		return httpapi.New(http.StatusConflict, err.Error(), "nothing was changed")
 	case errors.Is(err, project.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, err.Error(), "look at the project before you repeat the request")
+		h.Set("Retry-After", "1")
+		return httpapi.New(http.StatusServiceUnavailable, err.Error(), "look at the project before you repeat the request")
 	default:
 		a.log.Error("project not changed", "err", err)
-		writeError(w, http.StatusInternalServerError, "the project could not be changed", "the node's log has the reason")
+		return httpapi.New(http.StatusInternalServerError, "the project could not be changed", "the node's log has the reason")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
@@ -109,14 +110,14 @@ func (a *API) authorize(w http.ResponseWriter, r *http.Request, c caller, needed
 	}
 	switch {
 	case c.role == stranger && hasProjectToken(r):
-		writeUnauthorized(w, "the token is not that of a project's administrators", "it may have been replaced: ask the operator of this mesh for a new one")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "the token is not that of a project's administrators", "it may have been replaced: ask the operator of this mesh for a new one"))
 	case c.role == stranger:
 		a.refuseStranger(w)
 	case c.role == administrator && !a.adminRequests.Allow(c.project, cost, time.Now()):
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusTooManyRequests, "the administrators of this project send too many requests", "try again in a second")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusTooManyRequests, "the administrators of this project send too many requests", "try again in a second"))
 	case c.role < needed:
-		writeError(w, http.StatusForbidden, "only the operator of this mesh may do that", "ask the operator, who has the admin token of the nodes")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusForbidden, "only the operator of this mesh may do that", "ask the operator, who has the admin token of the nodes"))
 	default:
 		return true
 	}
@@ -127,15 +128,13 @@ func (a *API) authorize(w http.ResponseWriter, r *http.Request, c caller, needed
 func (a *API) findProject(w http.ResponseWriter, c caller, name string) (mesh.Project, bool) {
 	id, err := mesh.ParseProject(name)
 	if err != nil || !c.sees(id) || a.deps.Projects.Current().Get(id) == nil {
-		writeNoProject(w)
+		httpapi.JSON.Write(w, errNoProject)
 		return id, false
 	}
 	return id, true
 }
 
-func writeNoProject(w http.ResponseWriter) {
-	writeError(w, http.StatusNotFound, "no such project", "GET /v1/projects and 'meridian projects list' show the projects")
-}
+var errNoProject = httpapi.New(http.StatusNotFound, "no such project", "GET /v1/projects and 'meridian projects list' show the projects")
 
 // forOperator restricts a handler that reads to the operator.
 func (a *API) forOperator(h http.HandlerFunc) http.HandlerFunc {
@@ -195,7 +194,7 @@ func (a *API) changing(action string, needed role, do func(*projectChange) error
 		if name != "" {
 			id, err := mesh.ParseProject(name)
 			if err != nil || !c.sees(id) { // Only Raft can say that there is no such project.
-				writeNoProject(rec)
+				httpapi.JSON.Write(rec, errNoProject)
 				return
 			}
 			if target = id; a.deps.Projects.Current().Get(id) != nil {
@@ -213,7 +212,7 @@ func (a *API) changing(action string, needed role, do func(*projectChange) error
 			err = do(&projectChange{r.WithContext(ctx), rec, target, &e})
 		}
 		if err != nil {
-			a.writeProjectError(rec, err)
+			httpapi.JSON.Write(rec, a.projectError(rec.Header(), err))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -39,7 +40,7 @@ func (a *API) addKey(c *projectChange) error {
 		return err
 	}
 	c.entry.Object = audit.Key(key.ID)
-	writeJSON(c.response, http.StatusCreated, ProjectAnswer{Key: &ProjectKey{Key: key}})
+	httpapi.WriteJSON(c.response, http.StatusCreated, ProjectAnswer{Key: &ProjectKey{Key: key}})
 	return nil
 }
 
@@ -47,18 +48,16 @@ func (a *API) withdrawKey(c *projectChange) error {
 	key := c.PathValue("key")
 	if slices.Contains(a.configuredKeys(c.id), key) {
 		c.entry.Object = audit.Key(key)
-		return &refusal{http.StatusConflict, "this key is in the configuration files", "remove it from the keys of every node"}
+		return httpapi.New(http.StatusConflict, "this key is in the configuration files", "remove it from the keys of every node")
 	}
 	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
 		i := slices.IndexFunc(p.Keys, func(k project.Key) bool { return k.ID == key })
 		if i < 0 {
-			return &refusal{http.StatusNotFound, "the project has no such key", "GET /v1/projects/{id} and 'meridian projects show' list its keys"}
+			return httpapi.New(http.StatusNotFound, "the project has no such key", "GET /v1/projects/{id} and 'meridian projects show' list its keys")
 		}
 		if slices.ContainsFunc(p.Settings.Webhooks, func(hook project.Webhook) bool { return hook.Key == key }) {
-			return &refusal{
-				http.StatusConflict, "a webhook of the project is signed with this key",
-				"the operator first gives that webhook another key: 'meridian projects set ID --webhook URL --webhook-key KEY'",
-			}
+			return httpapi.New(http.StatusConflict, "a webhook of the project is signed with this key",
+				"the operator first gives that webhook another key: 'meridian projects set ID --webhook URL --webhook-key KEY'")
 		}
 		p.Keys = slices.Delete(p.Keys, i, i+1)
 		return nil
@@ -82,6 +81,6 @@ func (a *API) replaceAdminToken(c *projectChange) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(c.response, http.StatusCreated, ProjectAnswer{AdminToken: raw})
+	httpapi.WriteJSON(c.response, http.StatusCreated, ProjectAnswer{AdminToken: raw})
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
@@ -67,13 +68,13 @@ func (c *projectChange) decode(into any) (o jsonObject, err error) {
 	body, err := io.ReadAll(io.LimitReader(c.Body, maxProjectBody+1))
 	switch {
 	case err != nil:
-		return nil, &refusal{http.StatusBadRequest, "the request is incomplete", "send it again"}
+		return nil, httpapi.New(http.StatusBadRequest, "the request is incomplete", "send it again")
 	case len(body) > maxProjectBody:
-		return nil, &refusal{http.StatusRequestEntityTooLarge, "the request has more than 64 KiB", "send only the fields that change"}
+		return nil, httpapi.New(http.StatusRequestEntityTooLarge, "the request has more than 64 KiB", "send only the fields that change")
 	case len(bytes.TrimSpace(body)) == 0:
 		return jsonObject{}, nil
 	case json.Unmarshal(body, &o) != nil || o == nil:
-		return nil, &refusal{http.StatusBadRequest, "the body is not a JSON object", "correct the request"}
+		return nil, httpapi.New(http.StatusBadRequest, "the body is not a JSON object", "correct the request")
 	}
 	if err = userinput.FieldsOf(into).CheckJSON(http.Header{}, body); err == nil {
 		d := json.NewDecoder(bytes.NewReader(body))
@@ -84,7 +85,7 @@ func (c *projectChange) decode(into any) (o jsonObject, err error) {
 		err = fmt.Errorf("%s cannot be a JSON %.40s", wrong.Field, wrong.Value)
 	}
 	if err != nil {
-		return nil, &refusal{http.StatusBadRequest, fmt.Sprintf("%.200s", strings.TrimPrefix(err.Error(), "json: ")), "correct the request"}
+		return nil, httpapi.New(http.StatusBadRequest, fmt.Sprintf("%.200s", strings.TrimPrefix(err.Error(), "json: ")), "correct the request")
 	}
 	return o, nil
 }
@@ -99,7 +100,7 @@ func (a *API) patchProject(c *projectChange) error {
 	var values audit.Values
 	p, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
 		if asked.Version != nil && *asked.Version != p.Version {
-			return &refusal{http.StatusConflict, "the project was changed after it was read", "nothing was changed; look at it, and try again"}
+			return httpapi.New(http.StatusConflict, "the project was changed after it was read", "nothing was changed; look at it, and try again")
 		}
 		before := editable{p.Name, p.State, p.Limits, p.Settings, asked.Version}
 		var after editable
@@ -111,7 +112,7 @@ func (a *API) patchProject(c *projectChange) error {
 			return fmt.Errorf("api: apply a patch: %w", err)
 		}
 		if after.State != project.Active && after.State != project.Suspended {
-			return &refusal{http.StatusBadRequest, "state is neither active nor suspended", "write one of them; DELETE /v1/projects/{id} deletes a project"}
+			return httpapi.New(http.StatusBadRequest, "state is neither active nor suspended", "write one of them; DELETE /v1/projects/{id} deletes a project")
 		}
 		keepSecrets(&after.Settings, &before.Settings)
 		c.describe(changedFields(before.object(), after.object(), ""), after.State)
@@ -125,7 +126,7 @@ func (a *API) patchProject(c *projectChange) error {
 	if len(values) > 0 { // A refused request is logged without them, since a secret may have been put into the wrong field.
 		c.entry.Values = &values
 	}
-	writeJSON(c.response, http.StatusOK, ProjectAnswer{Project: a.projectInfo(p)})
+	httpapi.WriteJSON(c.response, http.StatusOK, ProjectAnswer{Project: a.projectInfo(p)})
 	return nil
 }
 

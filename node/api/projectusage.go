@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -65,22 +66,22 @@ func (a *API) showUsage(w http.ResponseWriter, r *http.Request, id *mesh.Project
 	}
 	format := params.Get("format")
 	if format != "" && format != "json" && format != "csv" {
-		writeError(w, http.StatusBadRequest, "format is neither json nor csv", "leave it out for JSON")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "format is neither json nor csv", "leave it out for JSON"))
 		return
 	}
 	u, err := a.deps.ProjectUsage(r.Context(), id, first, last)
 	switch {
 	case errors.Is(err, ErrUsageOff):
-		writeError(w, http.StatusConflict, err.Error(), "read the metrics meridian_project_…; to begin storing, create a project, or set calls.database or calls.database_node")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusConflict, err.Error(), "read the metrics meridian_project_…; to begin storing, create a project, or set calls.database or calls.database_node"))
 		return
 	case errors.Is(err, ErrUnavailable):
 		a.log.Warn("usage not read", "err", err)
-		writeError(w, http.StatusServiceUnavailable, "the usage cannot be read: the mesh has no quorum",
-			"try again: the nodes keep counting, and 'meridian status' says what the node waits for")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "the usage cannot be read: the mesh has no quorum",
+			"try again: the nodes keep counting, and 'meridian status' says what the node waits for"))
 		return
 	case err != nil: // Its text may name nodes and addresses, which a project's administrator is not shown.
 		a.log.Warn("usage not read", "err", err)
-		writeError(w, http.StatusServiceUnavailable, "the database with the usage does not answer", "try again: the nodes keep counting, and the node's log has the cause")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "the database with the usage does not answer", "try again: the nodes keep counting, and the node's log has the cause"))
 		return
 	}
 	u.From, u.To, u.Usage = first.Format(time.DateOnly), last.Format(time.DateOnly), append([]UsageRow{}, u.Usage...)
@@ -89,7 +90,7 @@ func (a *API) showUsage(w http.ResponseWriter, r *http.Request, id *mesh.Project
 		u.Usage[i].Name = projects.Of(u.Usage[i].Project).Name
 	}
 	if format != "csv" {
-		writeJSON(w, http.StatusOK, u)
+		httpapi.WriteJSON(w, http.StatusOK, u)
 		return
 	}
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8; header=present")
@@ -106,7 +107,7 @@ func parseDays(w http.ResponseWriter, params url.Values, now time.Time) (first, 
 		if text := params.Get(name); text != "" {
 			var err error
 			if some, err = time.Parse(time.DateOnly, text); err != nil || some.Year() < 2000 || some.Year() > 2999 {
-				writeError(w, http.StatusBadRequest, "from or to is not a day", "write a day of UTC like 2026-12-31")
+				httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "from or to is not a day", "write a day of UTC like 2026-12-31"))
 				return first, last, false
 			}
 			days[name] = some
@@ -121,9 +122,9 @@ func parseDays(w http.ResponseWriter, params url.Values, now time.Time) (first, 
 	}
 	switch {
 	case last.Before(first):
-		writeError(w, http.StatusBadRequest, "to is a day before from", "swap them: both days are included")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "to is a day before from", "swap them: both days are included"))
 	case !last.Before(first.AddDate(0, 0, maxUsageDays)):
-		writeError(w, http.StatusBadRequest, "from and to span more than 366 days", "ask for one year at a time")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "from and to span more than 366 days", "ask for one year at a time"))
 	default:
 		return first, last, true
 	}

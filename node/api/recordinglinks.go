@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/recording"
@@ -118,7 +119,7 @@ func (a *API) recordingFile(w http.ResponseWriter, r *http.Request) {
 	until, _ := strconv.ParseInt(expires, 10, 64)
 	all, err := recordingsOf(a.deps.Rooms, in)
 	if secret == "" || err != nil || time.Now().Unix() > until || !hmac.Equal([]byte(signature), []byte(signFile(secret, signed, expires))) {
-		writeError(w, http.StatusForbidden, "the link is wrong or has expired", "GET "+recordingsPath+" has a new one")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusForbidden, "the link is wrong or has expired", "GET "+recordingsPath+" has a new one"))
 		return
 	}
 	if err := a.deps.Admit(in); err != nil {

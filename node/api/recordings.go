@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -78,7 +79,7 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 		case body == nil:
 			w.WriteHeader(status)
 		default:
-			writeJSON(w, status, body)
+			httpapi.WriteJSON(w, status, body)
 		}
 		if action != "" {
 			a.deps.Audit(entry)
@@ -90,9 +91,9 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 func refuseRecordings(w http.ResponseWriter, err error) (code string) {
 	e := asTwirpError(recordingError(err))
 	if refusal, ok := errors.AsType[*project.Refusal](err); ok {
-		writeError(w, refusal.Status, refusal.Text, refusal.Hint)
+		httpapi.JSONNoChallenge.Write(w, (*httpapi.Error)(refusal))
 	} else {
-		writeError(w, twirpStatus[e.Code], e.Msg, cmp.Or(recordingHints[e.Code], "try again in a moment"))
+		httpapi.JSONNoChallenge.Write(w, httpapi.New(e.Status, e.Text, cmp.Or(recordingHints[e.Code], "try again in a moment")))
 	}
 	return e.Code
 }
@@ -110,14 +111,14 @@ func (a *API) participantCall(w http.ResponseWriter, r *http.Request, use token.
 	raw, _ := token.Bearer(r)
 	claims, err := a.verify(raw)
 	if err != nil {
-		return nil, &twirpError{"unauthenticated", err.Error()}
+		return nil, twirpError("unauthenticated", err.Error())
 	}
 	room, err := claims.Project.ParseRoom(claims.Grant.Room)
 	afterCall := (use == token.Review || use == token.Discard) && claims.User != "" // The calls API gives a user such a token without roomJoin.
 	if claims.Grant.RoomRecord && !claims.Grant.RoomJoin && (r.Method == http.MethodGet || r.PathValue("id") != "") {
 		room = "" // a backend lists, stops and deletes the recordings of all rooms, as with the Egress service
 	} else if err != nil || !claims.Grant.RoomJoin && !afterCall || claims.Identity == "" {
-		return nil, &twirpError{"unauthenticated", "the token is no participant's: it lacks roomJoin, room or an identity"}
+		return nil, twirpError("unauthenticated", "the token is no participant's: it lacks roomJoin, room or an identity")
 	}
 	recordings, err := recordingsOf(a.deps.Rooms, claims.Project)
 	if err != nil {
@@ -135,7 +136,7 @@ func (a *API) allows(c *participantCall, use token.Use) error {
 	if err == nil || errors.Is(err, ErrUnavailable) {
 		return err
 	}
-	return &twirpError{"permission_denied", err.Error()}
+	return twirpError("permission_denied", err.Error())
 }
 
 func (c *participantCall) decode(into any) error {
@@ -155,7 +156,7 @@ func (c *participantCall) decode(into any) error {
 
 func (a *API) mayRecord(c *participantCall) error {
 	if anyone := a.cfg.AnyoneRecords && c.claims.Project == mesh.DefaultProject; !anyone && !c.claims.Grant.RoomRecord {
-		return &twirpError{"permission_denied", "the token does not allow recording"}
+		return twirpError("permission_denied", "the token does not allow recording")
 	}
 	return nil
 }
@@ -167,7 +168,7 @@ func (a *API) ownRecording(c *participantCall) (string, error) {
 	}
 	id := c.PathValue("id")
 	if r, err := c.recordings.Find(c.Context(), id); err != nil || c.room != "" && r.Request.Room != c.room {
-		return "", &twirpError{"not_found", "the room has no such recording"}
+		return "", twirpError("not_found", "the room has no such recording")
 	}
 	return id, nil
 }
@@ -262,7 +263,7 @@ func (a *API) consent(c *participantCall) (int, any, error) {
 		return 0, nil, err
 	}
 	if p.Attributes[mesh.GuestAttribute] != c.claims.Guest || c.claims.Participant != "" && c.claims.Participant != p.ID {
-		return 0, nil, &twirpError{"permission_denied", "the token belongs to another session than the one in the room"}
+		return 0, nil, twirpError("permission_denied", "the token belongs to another session than the one in the room")
 	}
 	_, err = a.deps.Rooms.UpdateParticipant(c.Context(), c.room, c.claims.Identity, ParticipantUpdate{Attributes: map[string]string{mesh.ConsentAttribute: answer}})
 	return http.StatusNoContent, nil, err

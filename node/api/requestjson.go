@@ -90,5 +90,5 @@ func normalizeEnum(v any, field protoreflect.FieldDescriptor, depth int) (normal
 	for i := range names {
 		names[i] = string(values.Get(i).Name())
 	}
-	return nil, false, &twirpError{"invalid_argument", fmt.Sprintf("%s: unknown value %.64q, use one of %s", field.Name(), s, strings.Join(names, ", "))}
+	return nil, false, twirpError("invalid_argument", fmt.Sprintf("%s: unknown value %.64q, use one of %s", field.Name(), s, strings.Join(names, ", ")))
 }

@@ -45,7 +45,7 @@ func isAdmin[M interface{ GetRoom() string }](g *token.Grant, m M) bool {
 // unsupportedField returns the error for a request that uses a feature this server does not have. If the field were ignored, an application would rely on a
 // recording, for example, that does not exist.
 func unsupportedField(field, why string) error {
-	return &twirpError{"unimplemented", field + ": " + why + "; leave it out"}
+	return twirpError("unimplemented", field+": "+why+"; leave it out")
 }
 
 // checkCreateRoom refuses requests with unsupported fields. It ignores tags other than mesh.PinTag, because no method searches by them or returns them,

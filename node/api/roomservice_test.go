@@ -405,7 +405,7 @@ func TestTwirpErrors(t *testing.T) {
 			f.fail = tc.fail
 			got := ask(a, tc.method, tc.path, tc.body, "Content-Type", tc.contentType, "Authorization", tc.auth)
 			require.Equal(t, tc.status, got.status, got.body)
-			var e twirpError
+			var e struct{ Code, Msg string }
 			got.decode(t, &e)
 			require.Equal(t, tc.code, e.Code)
 			require.NotEmpty(t, e.Msg)

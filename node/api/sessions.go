@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
@@ -52,24 +53,24 @@ func (a *API) listSessions(w http.ResponseWriter, r *http.Request, in mesh.Proje
 		return
 	}
 	if q.Limit, ok = parseCount(params.Get("limit"), report.DefaultLimit, report.MaxLimit); !ok {
-		writeError(w, http.StatusBadRequest, "limit is not a number from 1 to 200", "for more sessions, pass the answer's next as after")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "limit is not a number from 1 to 200", "for more sessions, pass the answer's next as after"))
 		return
 	}
 	if after := params.Get("after"); after != "" {
 		var err error
 		if q.After, err = report.ParseCursor(after); err != nil {
-			writeError(w, http.StatusBadRequest, "after is not the cursor of a page", "pass next of the previous answer as it is, or leave it out for the first page")
+			httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "after is not the cursor of a page", "pass next of the previous answer as it is, or leave it out for the first page"))
 			return
 		}
 	}
 	bad, err := strconv.ParseBool(cmp.Or(params.Get("bad"), "false"))
 	if err != nil {
-		writeError(w, http.StatusBadRequest, "bad is not true or false", "write bad=true for bad sessions alone, or leave it out for all")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "bad is not true or false", "write bad=true for bad sessions alone, or leave it out for all"))
 		return
 	}
 	filter := report.Filter{Bad: bad, Search: params.Get("search")}
 	if filter.Search != "" && !isName(filter.Search) {
-		writeError(w, http.StatusBadRequest, "search is not a part of a name", "a name has at most 256 bytes of UTF-8")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "search is not a part of a name", "a name has at most 256 bytes of UTF-8"))
 		return
 	}
 	list, err := a.sessions.List(r.Context(), in, q, filter)
@@ -92,7 +93,7 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project
 		return
 	}
 	if (q.Room == "") == (q.Call == "") {
-		writeError(w, http.StatusBadRequest, "a report is of one room or one call", "give either room or call; GET /v1/sessions?user=… finds those of a person")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "a report is of one room or one call", "give either room or call; GET /v1/sessions?user=… finds those of a person"))
 		return
 	}
 	at, ok := parseTime(w, r.URL.Query(), "at")
@@ -100,7 +101,7 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project
 		return
 	}
 	if !at.IsZero() && q.Period != (session.Period{}) {
-		writeError(w, http.StatusBadRequest, "at cannot be given with from or to", "give at for a whole meeting, or from and to for a part of it")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "at cannot be given with from or to", "give at for a whole meeting, or from and to for a part of it"))
 		return
 	}
 	room, err := a.sessions.Room(r.Context(), in, q, at, time.Now().UTC().Truncate(time.Millisecond))
@@ -166,7 +167,7 @@ func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request) {
 func (a *API) writeOverview(w http.ResponseWriter, r *http.Request, name string, of ...mesh.Project) {
 	hours, ok := parseCount(r.URL.Query().Get("hours"), 24, report.MaxHours)
 	if !ok {
-		writeError(w, http.StatusBadRequest, "hours is not a number from 1 to 2160", "write hours=24 for a day, or hours=168 for a week")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "hours is not a number from 1 to 2160", "write hours=24 for a day, or hours=168 for a week"))
 		return
 	}
 	overview, err := a.sessions.OverviewOf(r.Context(), of, time.Duration(hours)*time.Hour, time.Now().UTC().Truncate(time.Millisecond))
@@ -179,21 +180,21 @@ func (a *API) writeOverview(w http.ResponseWriter, r *http.Request, name string,
 func (a *API) writeSessions(w http.ResponseWriter, answer any, err error) {
 	switch {
 	case err == nil:
-		writeJSON(w, http.StatusOK, answer)
+		httpapi.WriteJSON(w, http.StatusOK, answer)
 	case errors.Is(err, report.ErrNoSession):
-		writeError(w, http.StatusNotFound, "no such session", "it may have expired, or is not stored yet; GET /v1/sessions lists the sessions")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusNotFound, "no such session", "it may have expired, or is not stored yet; GET /v1/sessions lists the sessions"))
 	case errors.Is(err, session.ErrOff):
-		writeError(w, http.StatusConflict, "this node keeps no timelines of sessions", "set sessions.store to true in the configuration of all nodes")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusConflict, "this node keeps no timelines of sessions", "set sessions.store to true in the configuration of all nodes"))
 	case errors.Is(err, report.ErrBusy):
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusTooManyRequests, "this node is making too many reports", "try again in a second, or ask another node")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusTooManyRequests, "this node is making too many reports", "try again in a second, or ask another node"))
 	default:
 		if a.sessionProblems.IsNew(err.Error()) {
 			a.log.Warn("timelines cannot be read", "err", err)
 		}
 		w.Header().Set("Retry-After", "1")
-		writeError(w, http.StatusServiceUnavailable, "the database did not give the timelines",
-			"try again, or for a shorter time; the node's log says whether the database is away")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "the database did not give the timelines",
+			"try again, or for a shorter time; the node's log says whether the database is away"))
 	}
 }
 
@@ -203,7 +204,7 @@ func parseSessionQuery(w http.ResponseWriter, in mesh.Project, params url.Values
 	into := map[string]*string{"room": &room, "user": &q.Person, "call": &q.Call}
 	for _, name := range filters {
 		if *into[name] = params.Get(name); *into[name] != "" && !isName(*into[name]) {
-			writeError(w, http.StatusBadRequest, name+" is not a name", "a name has at most 256 bytes of UTF-8")
+			httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, name+" is not a name", "a name has at most 256 bytes of UTF-8"))
 			return q, false
 		}
 	}
@@ -215,7 +216,7 @@ func parseSessionQuery(w http.ResponseWriter, in mesh.Project, params url.Values
 		return q, false
 	}
 	if !q.To.IsZero() && q.From.After(q.To) {
-		writeError(w, http.StatusBadRequest, "from is after to", "swap them, and check their time zones")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "from is after to", "swap them, and check their time zones"))
 		return q, false
 	}
 	return q, true
@@ -235,7 +236,7 @@ func parseTime(w http.ResponseWriter, params url.Values, name string) (time.Time
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil || t.Year() < 1970 || t.Year() > 2999 {
-		writeError(w, http.StatusBadRequest, name+" is not a time in RFC 3339 from 1970 to 2999", "write it as 2026-03-01T14:02:00Z or 2026-03-01T15:02:00+01:00")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, name+" is not a time in RFC 3339 from 1970 to 2999", "write it as 2026-03-01T14:02:00Z or 2026-03-01T15:02:00+01:00"))
 		return t, false
 	}
 	return t.UTC().Truncate(time.Millisecond), true

@@ -131,7 +131,7 @@ func TestSessionsRefuseBadInput(t *testing.T) {
 		"/overview?hours=2161": "from 1 to 2160",
 	} {
 		got := askAsAdmin(a, "/v1/sessions"+target)
-		var body errorBody
+		var body struct{ Error, Hint string }
 		got.decode(t, &body)
 		require.Equal(t, http.StatusBadRequest, got.status, target)
 		require.Contains(t, body.Error, want, target)

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -38,14 +38,6 @@ type ClientNetwork struct {
 	Network string `json:"network"`
 }
 
-// refusal is the error for a request that gets no token.
-type refusal struct {
-	status     int
-	text, hint string
-}
-
-func (e *refusal) Error() string { return e.text }
-
 // tokenSource chooses the edge for a participant who is about to join, and signs an access token.
 //
 // With TokensClosed the request needs an access token for the room. The new one has the same grants, identity and expiry. If the given token has no
@@ -57,9 +49,9 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		var tooLarge *http.MaxBytesError
 		if errors.As(err, &tooLarge) {
-			a.refuse(w, &refusal{http.StatusRequestEntityTooLarge, "the request is too large", "keep it under 64 KiB"})
+			a.refuse(w, httpapi.New(http.StatusRequestEntityTooLarge, "the request is too large", "keep it under 64 KiB"))
 		} else {
-			a.refuse(w, &refusal{http.StatusBadRequest, "the request is incomplete", "send it again"})
+			a.refuse(w, httpapi.New(http.StatusBadRequest, "the request is incomplete", "send it again"))
 		}
 		return
 	}
@@ -91,15 +83,13 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 		}
 	} else {
 		if !hasToken {
-			a.refuse(w, &refusal{
-				http.StatusUnauthorized, "an access token is required",
-				"send one that allows joining the room as 'Authorization: Bearer …', created by your application or by 'meridian token'",
-			})
+			a.refuse(w, httpapi.New(http.StatusUnauthorized, "an access token is required",
+				"send one that allows joining the room as 'Authorization: Bearer …', created by your application or by 'meridian token'"))
 			return
 		}
 		claims, err = a.verify(raw)
 		if err != nil {
-			err = &refusal{http.StatusUnauthorized, err.Error(), "create a new token with a key of this mesh, as 'meridian token' does"}
+			err = httpapi.New(http.StatusUnauthorized, err.Error(), "create a new token with a key of this mesh, as 'meridian token' does")
 		} else {
 			claims, err = closedClaims(req, claims)
 		}
@@ -127,7 +117,7 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	if len(edges) == 0 {
 		a.metrics.tokens.WithLabelValues("failed").Inc()
 		w.Header().Set("Retry-After", "2")
-		writeError(w, http.StatusServiceUnavailable, "no edge is healthy", "try again in a moment; GET /readyz lists this node's problems")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusServiceUnavailable, "no edge is healthy", "try again in a moment; GET /readyz lists this node's problems"))
 		return
 	}
 	end := now.Add(a.cfg.TokenTTL)
@@ -139,11 +129,11 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		a.metrics.tokens.WithLabelValues("failed").Inc()
 		a.log.Warn("token cannot be signed", "room", claims.Room(), "participant", claims.Identity, "err", err)
-		writeError(w, http.StatusBadRequest, "the token cannot be signed", "send less metadata, attributes and room configuration")
+		httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, "the token cannot be signed", "send less metadata, attributes and room configuration"))
 		return
 	}
 	a.metrics.tokens.WithLabelValues("issued").Inc()
-	writeJSON(w, http.StatusCreated, TokenResponse{
+	httpapi.WriteJSON(w, http.StatusCreated, TokenResponse{
 		ServerURL: edges[0].URL, ParticipantToken: signed, Edges: edges, Why: list.Why, Client: ClientNetwork{list.Client.Network},
 	})
 }
@@ -151,14 +141,10 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 // admit returns the refusal of a request whose project is not served now.
 func (a *API) admit(w http.ResponseWriter, p mesh.Project) error {
 	err := a.deps.Admit(p)
-	no, refused := errors.AsType[*project.Refusal](err)
-	if !refused {
-		return err
-	}
-	if no.Status == http.StatusTooManyRequests {
+	if e, ok := errors.AsType[*httpapi.Error](err); ok && e.Status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
-	return &refusal{no.Status, no.Text, no.Hint}
+	return err
 }
 
 // mayRoute refuses a token with which nobody could join now.
@@ -167,28 +153,20 @@ func (a *API) mayRoute(ctx context.Context, c *token.Claims, use token.Use) erro
 	case err == nil:
 		return nil
 	case errors.Is(err, ErrUnavailable):
-		return &refusal{http.StatusServiceUnavailable, "not admitted yet: " + err.Error(), "try again in a moment"}
+		return httpapi.New(http.StatusServiceUnavailable, "not admitted yet: "+err.Error(), "try again in a moment")
 	default:
-		return &refusal{http.StatusForbidden, "not admitted: " + err.Error(), "choose another participant_identity, or get a new token by starting or accepting a call"}
+		return httpapi.New(http.StatusForbidden, "not admitted: "+err.Error(), "choose another participant_identity, or get a new token by starting or accepting a call")
 	}
 }
 
+// refuse counts a request that gets no token, and answers it.
 func (a *API) refuse(w http.ResponseWriter, err error) {
-	var no *refusal
-	if !errors.As(err, &no) {
-		no = &refusal{http.StatusBadRequest, err.Error(), "correct the request"}
+	e, result := requestError(err), "invalid"
+	if e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden {
+		result = "refused"
 	}
-	switch no.status {
-	case http.StatusUnauthorized:
-		a.metrics.tokens.WithLabelValues("refused").Inc()
-		writeUnauthorized(w, no.text, no.hint)
-		return
-	case http.StatusForbidden:
-		a.metrics.tokens.WithLabelValues("refused").Inc()
-	default:
-		a.metrics.tokens.WithLabelValues("invalid").Inc()
-	}
-	writeError(w, no.status, no.text, no.hint)
+	a.metrics.tokens.WithLabelValues(result).Inc()
+	httpapi.JSON.Write(w, e)
 }
 
 // tokenRequest is a validated TokenSourceRequest. Fields that the request does not have are empty.
@@ -206,7 +184,7 @@ func parseTokenRequest(body []byte) (*tokenRequest, error) {
 	var m livekit.TokenSourceRequest
 	if len(body) > 0 {
 		if err := (protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: 50}).Unmarshal(body, &m); err != nil {
-			return nil, &refusal{http.StatusBadRequest, "the request is not valid JSON of a token request", `send an object like {"room_name":"…","participant_identity":"…"}`}
+			return nil, httpapi.New(http.StatusBadRequest, "the request is not valid JSON of a token request", `send an object like {"room_name":"…","participant_identity":"…"}`)
 		}
 	}
 	req := &tokenRequest{name: m.GetParticipantName(), metadata: m.GetParticipantMetadata(), attributes: m.GetParticipantAttributes()}
@@ -214,23 +192,23 @@ func parseTokenRequest(body []byte) (*tokenRequest, error) {
 	var err error
 	if req.room = m.GetRoomName(); req.room != "" {
 		if _, err = mesh.DefaultProject.ParseRoom(req.room); err != nil { // All projects have the same rules.
-			return nil, &refusal{http.StatusBadRequest, err.Error(), "choose another room_name"}
+			return nil, httpapi.New(http.StatusBadRequest, err.Error(), "choose another room_name")
 		}
 	}
 	if s := m.GetParticipantIdentity(); s != "" {
 		if req.identity, err = mesh.ParseIdentity(s); err != nil {
-			return nil, &refusal{http.StatusBadRequest, err.Error(), "choose another participant_identity"}
+			return nil, httpapi.New(http.StatusBadRequest, err.Error(), "choose another participant_identity")
 		}
 	}
 	if err := checkLimits(req.name, req.metadata, req.attributes); err != nil {
-		return nil, &refusal{http.StatusBadRequest, err.Error(), "send less"}
+		return nil, httpapi.New(http.StatusBadRequest, err.Error(), "send less")
 	}
 	if !isEmptyMessage(m.GetRoomConfig().ProtoReflect()) {
 		if !isEmptyMessage(m.GetRoomConfig().GetEgress().ProtoReflect()) {
-			return nil, &refusal{http.StatusBadRequest, "room_config.egress: clients may not choose where a room is recorded to", "leave it out; your backend can sign it into the token"}
+			return nil, httpapi.New(http.StatusBadRequest, "room_config.egress: clients may not choose where a room is recorded to", "leave it out; your backend can sign it into the token")
 		}
 		if _, err := roomAgents(m.GetRoomConfig().GetAgents()); err != nil {
-			return nil, &refusal{http.StatusBadRequest, "room_config." + asTwirpError(err).Msg, "send less"}
+			return nil, httpapi.New(http.StatusBadRequest, "room_config."+asTwirpError(err).Text, "send less")
 		}
 		req.roomConfig = m.GetRoomConfig()
 	}
@@ -291,7 +269,7 @@ func openClaims(req *tokenRequest) *token.Claims {
 // closedClaims returns the claims of the given token with the changes that the request asks for. It fails if the token does not permit them.
 func closedClaims(req *tokenRequest, given *token.Claims) (*token.Claims, error) {
 	forbid := func(text, hint string) (*token.Claims, error) {
-		return nil, &refusal{http.StatusForbidden, text, hint}
+		return nil, httpapi.New(http.StatusForbidden, text, hint)
 	}
 	c := given.Clone()
 	if !c.Grant.RoomJoin {

@@ -101,7 +101,7 @@ func TestTokenSourceBadInput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := ask(a, "POST", "/v1/edge", tc.body)
 			require.Equal(t, tc.status, got.status, got.body)
-			var e errorBody
+			var e struct{ Error, Hint string }
 			got.decode(t, &e)
 			require.NotEmpty(t, e.Error)
 			require.NotEmpty(t, e.Hint)

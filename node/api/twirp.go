@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -21,13 +22,10 @@ import (
 
 const maxTwirpRequest = mesh.MaxAPIRequestBytes
 
-// twirpError is the error response of the server API.
-type twirpError struct {
-	Code string `json:"code"`
-	Msg  string `json:"msg"`
+// twirpError returns an error of the server API, whose code decides the status.
+func twirpError(code, msg string) *httpapi.Error {
+	return httpapi.Coded(twirpStatus[code], code, msg, "")
 }
-
-func (e *twirpError) Error() string { return e.Code + ": " + e.Msg }
 
 // The Twirp error codes in use, with their HTTP status.
 var twirpStatus = map[string]int{
@@ -47,11 +45,11 @@ var twirpStatus = map[string]int{
 }
 
 var (
-	errPermission = &twirpError{"unauthenticated", "permissions denied"}
-	errNoBearer   = &twirpError{"unauthenticated", "invalid authorization header. Must start with Bearer "} // the text of LiveKit's server
+	errPermission = twirpError("unauthenticated", "permissions denied")
+	errNoBearer   = twirpError("unauthenticated", "invalid authorization header. Must start with Bearer ") // the text of LiveKit's server
 )
 
-func invalidArgument(err error) error { return &twirpError{"invalid_argument", err.Error()} }
+func invalidArgument(err error) error { return twirpError("invalid_argument", err.Error()) }
 
 // method is a method of the server API.
 type method struct {
@@ -125,15 +123,15 @@ func (a *API) twirp(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	e := asTwirpError(err)
-	if known := (*twirpError)(nil); !errors.As(err, &known) && e.Code == "internal" {
+	if known := (*httpapi.Error)(nil); !errors.As(err, &known) && e.Code == "internal" {
 		a.log.Error("server API call failed", "path", r.URL.Path, "err", err)
 	}
-	writeJSON(w, twirpStatus[e.Code], e)
+	httpapi.Twirp.Write(w, e)
 }
 
 // call executes a request. If the method makes a change, call fills in the audit log entry.
 func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (out proto.Message, isJSON bool, err error) {
-	badRoute := func(format string, args ...any) error { return &twirpError{"bad_route", fmt.Sprintf(format, args...)} }
+	badRoute := func(format string, args ...any) error { return twirpError("bad_route", fmt.Sprintf(format, args...)) }
 	methods, known := services[r.PathValue("service")]
 	if !known {
 		return nil, false, badRoute("no handler for path %.200q", r.URL.Path)
@@ -159,7 +157,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 	}
 	claims, err := a.verify(raw)
 	if err != nil {
-		return nil, false, &twirpError{"unauthenticated", err.Error()}
+		return nil, false, twirpError("unauthenticated", err.Error())
 	}
 	entry.Project, entry.Actor, entry.Identity = claims.Project, "key:"+claims.APIKey, string(claims.Identity)
 	if err := a.deps.Admit(claims.Project); err != nil {
@@ -174,7 +172,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 	out, err = do.serve(a.withSigner(r.Context(), claims), a.deps.Rooms, claims, func(m proto.Message) error {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTwirpRequest))
 		if err != nil {
-			return &twirpError{"malformed", "the request is incomplete or larger than 2 MiB"}
+			return twirpError("malformed", "the request is incomplete or larger than 2 MiB")
 		}
 		if isJSON {
 			_ = fieldsOf(m.ProtoReflect().Descriptor()).CheckJSON(w.Header(), body) // only warns: a newer SDK may have a field that resembles a known one
@@ -182,10 +180,10 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 		} else {
 			err = proto.Unmarshal(body, m)
 		}
-		if refused := (*twirpError)(nil); errors.As(err, &refused) {
+		if refused := (*httpapi.Error)(nil); errors.As(err, &refused) {
 			return refused
 		} else if err != nil {
-			return &twirpError{"malformed", "the request could not be decoded"}
+			return twirpError("malformed", "the request could not be decoded")
 		}
 		if do.describe != nil {
 			entry.Object, entry.Change = do.describe(m)
@@ -196,28 +194,28 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 }
 
 // asTwirpError converts an error for the caller. The text of internal errors is not disclosed.
-func asTwirpError(err error) *twirpError {
-	var e *twirpError
+func asTwirpError(err error) *httpapi.Error {
+	var e *httpapi.Error
 	var refused *project.Refusal
 	switch {
+	case errors.As(err, &refused) && refused.Status == http.StatusTooManyRequests:
+		return twirpError("resource_exhausted", refused.Error())
+	case errors.As(err, &refused):
+		return twirpError("permission_denied", refused.Error())
 	case errors.As(err, &e):
 		return e
-	case errors.As(err, &refused) && refused.Status == http.StatusTooManyRequests:
-		return &twirpError{"resource_exhausted", refused.Error()}
-	case errors.As(err, &refused):
-		return &twirpError{"permission_denied", refused.Error()}
 	case errors.Is(err, ErrNotFound):
-		return &twirpError{"not_found", err.Error()}
+		return twirpError("not_found", err.Error())
 	case errors.Is(err, ErrConflict):
-		return &twirpError{"failed_precondition", err.Error()}
+		return twirpError("failed_precondition", err.Error())
 	case errors.Is(err, ErrUnavailable):
-		return &twirpError{"unavailable", err.Error()}
+		return twirpError("unavailable", err.Error())
 	case errors.Is(err, mesh.ErrInvalidName):
-		return &twirpError{"invalid_argument", err.Error()}
+		return twirpError("invalid_argument", err.Error())
 	case errors.Is(err, context.DeadlineExceeded):
-		return &twirpError{"unavailable", "the mesh did not answer in time"}
+		return twirpError("unavailable", "the mesh did not answer in time")
 	case errors.Is(err, context.Canceled):
-		return &twirpError{"canceled", "the client closed the connection"}
+		return twirpError("canceled", "the client closed the connection")
 	}
-	return &twirpError{"internal", "internal error; the node's log has details"}
+	return twirpError("internal", "internal error; the node's log has details")
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
@@ -41,7 +42,7 @@ func checkQuery(w http.ResponseWriter, r *http.Request) bool {
 	if err == nil || strings.HasPrefix(r.Pattern, "/twirp/") { // whose errors have another form
 		return true
 	}
-	writeError(w, http.StatusBadRequest, err.Error(), "correct the request")
+	httpapi.JSON.Write(w, httpapi.New(http.StatusBadRequest, err.Error(), "correct the request"))
 	return false
 }
 

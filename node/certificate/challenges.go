@@ -12,6 +12,8 @@ import (
 
 	"github.com/mholt/acmez/v3"
 	"github.com/mholt/acmez/v3/acme"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 const (
@@ -106,7 +108,7 @@ func (c *Challenges) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	token := strings.TrimPrefix(r.URL.Path, Path)
 	found := c.table.find(func(o challenge) bool { return o.token == token })
 	if len(found) == 0 {
-		http.Error(w, "no such challenge", http.StatusNotFound)
+		httpapi.TextLine.Write(w, httpapi.New(http.StatusNotFound, "no such challenge", ""))
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")

@@ -3,6 +3,8 @@ package certificate
 import (
 	"net"
 	"net/http"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 // Redirect returns the handler for port 80. It serves HTTP-01 challenges, and redirects other GET requests to the same URL over TLS. port
@@ -16,7 +18,7 @@ func Redirect(challenges http.Handler, port string) http.Handler {
 			host = r.Host
 		}
 		if r.Method != http.MethodGet && r.Method != http.MethodHead || host == "" {
-			http.Error(w, "use https://", http.StatusBadRequest)
+			httpapi.TextLine.Write(w, httpapi.New(http.StatusBadRequest, "use https://", ""))
 			return
 		}
 		if port != "443" {

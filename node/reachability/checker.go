@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/knockpb"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -114,7 +115,7 @@ func (c *Checker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusOK)
 		return
 	}
-	http.Error(w, "no test with this token is in progress", http.StatusMisdirectedRequest)
+	httpapi.TextLine.Write(w, httpapi.New(http.StatusMisdirectedRequest, "no test with this token is in progress", ""))
 }
 
 // Ask requests peer to test the addresses, at most the first eight of each kind. Errors are those of package cluster.

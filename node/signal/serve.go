@@ -9,7 +9,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/meridian-sfu/meridian/internal/overload"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -34,7 +34,7 @@ func (s *Server) serveValidate(w http.ResponseWriter, r *http.Request, rt route)
 		return s.refuse(w, withVisibleText(err, req.Client.SDK))
 	}
 	s.m.checks.WithLabelValues(joinOK).Inc()
-	writeText(w, http.StatusOK, "success")
+	httpapi.WriteText(w, http.StatusOK, "success")
 	return nil
 }
 
@@ -151,25 +151,25 @@ func (s *Server) remove(c *Conn) {
 	s.mu.Unlock()
 }
 
-// refuse responds with an error, or returns the handler of another node that has to serve the request. Only the text of a RefusedError is
-// shown to the client.
+// refuse responds with an error, or returns the handler of another node that has to serve the request.
 func (s *Server) refuse(w http.ResponseWriter, err error) (otherNode http.Handler) {
-	var other *HandoffError
-	if errors.As(err, &other) {
+	if other, ok := errors.AsType[*HandoffError](err); ok {
 		return other.Handler
 	}
-	var refused *RefusedError
-	if errors.As(err, &refused) && refused.Status >= 400 && refused.Status <= 599 {
-		writeText(w, refused.Status, refused.Text)
-		return nil
+	httpapi.Text.Write(w, s.httpError(err))
+	return nil
+}
+
+// httpError converts an error of the Joiner. Only the text of a RefusedError is shown to the client.
+func (s *Server) httpError(err error) *httpapi.Error {
+	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Status >= 400 && refused.Status <= 599 {
+		return httpapi.New(refused.Status, refused.Text, "")
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		writeText(w, http.StatusServiceUnavailable, "the join did not finish in time: try again")
-		return nil
+		return httpapi.New(http.StatusServiceUnavailable, "the join did not finish in time: try again", "")
 	}
 	s.log.Warn("join failed", "err", err)
-	writeText(w, http.StatusInternalServerError, "internal error")
-	return nil
+	return httpapi.New(http.StatusInternalServerError, "internal error", "")
 }
 
 func resultOf(err error, refusal string) string {
@@ -185,12 +185,4 @@ func resultOf(err error, refusal string) string {
 	default:
 		return refusal
 	}
-}
-
-func writeText(w http.ResponseWriter, status int, text string) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	overload.SetRetryAfter(w.Header(), status)
-	w.WriteHeader(status)
-	_, _ = w.Write([]byte(text)) // the client may be gone
 }

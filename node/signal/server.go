@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -137,7 +138,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	case rt.test && !isUpgrade(r):
 		w.Header().Set("Upgrade", "websocket")
-		writeText(w, http.StatusUpgradeRequired, "this path needs a WebSocket") // the status tells pages that the node supports the path
+		httpapi.Text.Write(w, httpapi.New(http.StatusUpgradeRequired, "this path needs a WebSocket", "")) // the status tells pages that the node supports the path
 	case rt.test:
 		s.serveConnectionTest(w, r)
 	case !rt.validate && !isUpgrade(r):

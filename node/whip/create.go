@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -45,11 +46,11 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role) error
 	if checker, ok := guest.(OfferChecker); ok && err == nil {
 		err = checker.CheckOffer(offer)
 	}
-	if refused := new(*Refusal); errors.As(err, refused) {
-		return *refused
+	if refused, ok := httpError(err); ok {
+		return refused
 	}
 	if err != nil {
-		return &Refusal{http.StatusBadRequest, "malformed", err.Error(), "send the SDP offer of a WebRTC client"}
+		return httpapi.Coded(http.StatusBadRequest, "malformed", err.Error(), "send the SDP offer of a WebRTC client")
 	}
 	if err := check(media, role); err != nil {
 		return err
@@ -100,7 +101,7 @@ func (x *session) begin(ctx context.Context, guest Guest, media []Media) (answer
 // check refuses offers that a session cannot satisfy completely (RFC 9725 §4.4.2 and §4.4.3).
 func check(media []Media, role Role) error {
 	unsupported := func(format string, args ...any) error {
-		return &Refusal{http.StatusUnprocessableEntity, "unsupported", fmt.Sprintf(format, args...), "change the client's settings"}
+		return httpapi.Coded(http.StatusUnprocessableEntity, "unsupported", fmt.Sprintf(format, args...), "change the client's settings")
 	}
 	if len(media) == 0 {
 		return unsupported("the offer has neither audio nor video")
@@ -152,7 +153,7 @@ func setDirections(offer string, role Role) string {
 // readBody returns the body of a request if it has the type and is not too large.
 func readBody(w http.ResponseWriter, r *http.Request, want string, limit int64) (string, error) {
 	if got, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || got != want {
-		return "", &Refusal{http.StatusUnsupportedMediaType, "media_type", fmt.Sprintf("the content type is %q", r.Header.Get("Content-Type")), "send " + want}
+		return "", httpapi.Coded(http.StatusUnsupportedMediaType, "media_type", fmt.Sprintf("the content type is %q", r.Header.Get("Content-Type")), "send "+want)
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(readTimeout)) // not supported by every connection
@@ -161,11 +162,11 @@ func readBody(w http.ResponseWriter, r *http.Request, want string, limit int64) 
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		return "", &Refusal{http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the body is larger than %d bytes", limit), "send the description only"}
+		return "", httpapi.Coded(http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the body is larger than %d bytes", limit), "send the description only")
 	case err != nil:
-		return "", &Refusal{http.StatusBadRequest, "malformed", "the body did not arrive completely", "try again"}
+		return "", httpapi.Coded(http.StatusBadRequest, "malformed", "the body did not arrive completely", "try again")
 	case len(body) == 0:
-		return "", &Refusal{http.StatusBadRequest, "malformed", "the body is empty", "send " + want}
+		return "", httpapi.Coded(http.StatusBadRequest, "malformed", "the body is empty", "send "+want)
 	}
 	return string(body), nil
 }

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
 // maxFragmentBytes is far more than the candidates of a client with many interfaces take.
@@ -17,7 +19,7 @@ const maxFragmentBytes = 64 << 10
 func (s *Server) patch(w http.ResponseWriter, r *http.Request, x *session) error {
 	match := strings.TrimSpace(r.Header.Get("If-Match"))
 	if match == "" {
-		return &Refusal{http.StatusPreconditionRequired, "no_etag", "If-Match is missing", `send the ETag of the session, or "*" to restart ICE`}
+		return httpapi.Coded(http.StatusPreconditionRequired, "no_etag", "If-Match is missing", `send the ETag of the session, or "*" to restart ICE`)
 	}
 	body, err := readBody(w, r, typeFragment, maxFragmentBytes)
 	if err != nil {
@@ -25,7 +27,7 @@ func (s *Server) patch(w http.ResponseWriter, r *http.Request, x *session) error
 	}
 	f, err := parseFragment(body)
 	if err != nil {
-		return &Refusal{http.StatusBadRequest, "malformed", err.Error(), "send a fragment of SDP (RFC 8840)"}
+		return httpapi.Coded(http.StatusBadRequest, "malformed", err.Error(), "send a fragment of SDP (RFC 8840)")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
@@ -33,14 +35,14 @@ func (s *Server) patch(w http.ResponseWriter, r *http.Request, x *session) error
 	case x.negotiating <- struct{}{}:
 		defer func() { <-x.negotiating }()
 	case <-ctx.Done():
-		return &Refusal{http.StatusServiceUnavailable, "busy", "an earlier request is still being answered", "try again"}
+		return httpapi.Coded(http.StatusServiceUnavailable, "busy", "an earlier request is still being answered", "try again")
 	}
 	x.mu.Lock()
 	etag, ufrag := x.etag, x.ufrag
 	x.mu.Unlock()
 	// The asterisk stands without quotes in HTTP (RFC 9110 §13.1.1), and with quotes in the example of RFC 9725 §4.3.3.
 	if match != "*" && match != `"*"` && !matches(match, etag) {
-		return &Refusal{http.StatusPreconditionFailed, "wrong_etag", "the ETag is not that of the current ICE session", "restart ICE with If-Match: *"}
+		return httpapi.Coded(http.StatusPreconditionFailed, "wrong_etag", "the ETag is not that of the current ICE session", "restart ICE with If-Match: *")
 	}
 	if f.ufrag == "" || f.ufrag == ufrag {
 		x.addCandidates(f)

@@ -2,7 +2,6 @@ package whip
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
@@ -157,7 +157,7 @@ func (s *Server) serveEndpoint(w http.ResponseWriter, r *http.Request, role Role
 			known = append(known, "participant")
 		}
 		if err := userinput.CheckQuery(w.Header(), r.URL.Query(), known...); err != nil {
-			return &Refusal{http.StatusBadRequest, "malformed", err.Error(), "correct the URL"}
+			return httpapi.Coded(http.StatusBadRequest, "malformed", err.Error(), "correct the URL")
 		}
 		return s.create(w, r, role)
 	case http.MethodGet, http.MethodHead: // players recognise an endpoint by the type (draft-ietf-wish-whep-03 §4.2)
@@ -166,7 +166,7 @@ func (s *Server) serveEndpoint(w http.ResponseWriter, r *http.Request, role Role
 		return nil
 	}
 	w.Header().Set("Allow", "POST, GET, HEAD, OPTIONS")
-	return &Refusal{http.StatusMethodNotAllowed, "method", "method not allowed", "send the offer with POST"}
+	return httpapi.Coded(http.StatusMethodNotAllowed, "method", "method not allowed", "send the offer with POST")
 }
 
 // serveSession serves the URL of a session.
@@ -181,7 +181,7 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, role Role,
 		}
 	}
 	if x == nil || x.role != role || s.isStranger(r, x) {
-		return &Refusal{http.StatusNotFound, "unknown", "there is no such session", "it has ended: send a new offer with POST " + paths[role]}
+		return httpapi.Coded(http.StatusNotFound, "unknown", "there is no such session", "it has ended: send a new offer with POST "+paths[role])
 	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		w.WriteHeader(http.StatusNoContent) // RFC 9725 §4.1: the resource has no representation
@@ -200,7 +200,7 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, role Role,
 		return nil
 	}
 	w.Header().Set("Allow", "PATCH, DELETE, GET, HEAD, OPTIONS")
-	return &Refusal{http.StatusMethodNotAllowed, "method", "method not allowed", "use PATCH or DELETE"}
+	return httpapi.Coded(http.StatusMethodNotAllowed, "method", "method not allowed", "use PATCH or DELETE")
 }
 
 // isStranger reports whether a request comes from another project than a session. For that project the session does not exist.
@@ -212,7 +212,7 @@ func (s *Server) isStranger(r *http.Request, x *session) bool {
 	return known && p != x.room.Project()
 }
 
-// Refusal is the reason for which a request is refused.
+// Refusal is the reason for which Deps or a Guest refuse a request. Within this module an *httpapi.Error does the same, with the Reason as its Code.
 type Refusal struct {
 	Status int    // HTTP status
 	Reason string // label of the metric: one of reasons
@@ -223,33 +223,36 @@ type Refusal struct {
 // Error implements error.
 func (e *Refusal) Error() string { return e.Text }
 
-var errTooSlow = &Refusal{http.StatusServiceUnavailable, "failed", "the offer was not answered in time", "try again"}
+// httpError returns the response that an error asks for, if any.
+func httpError(err error) (*httpapi.Error, bool) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
+		return httpapi.Coded(r.Status, r.Reason, r.Text, r.Hint), true
+	}
+	return errors.AsType[*httpapi.Error](err)
+}
+
+var errTooSlow = httpapi.Coded(http.StatusServiceUnavailable, "failed", "the offer was not answered in time", "try again")
 
 // retryAfter is what clients are told if the node is busy, in seconds.
 const retryAfter = "5"
 
 func (s *Server) refuse(w http.ResponseWriter, role Role, err error) {
-	refusal, ok := err.(*Refusal) //nolint:errorlint // never wrapped
+	refusal, ok := httpError(err)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		refusal = errTooSlow
 	} else if !ok {
 		s.log.Warn("request failed", "protocol", role.String(), "err", err)
-		refusal = &Refusal{http.StatusInternalServerError, "failed", "internal error", "try again"}
+		refusal = httpapi.Coded(http.StatusInternalServerError, "failed", "internal error", "try again")
 	}
-	s.metrics.count(role, refusal.Reason)
+	s.metrics.count(role, refusal.Code)
 	switch refusal.Status {
-	case http.StatusUnauthorized:
-		w.Header().Set("WWW-Authenticate", "Bearer")
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		w.Header().Set("Retry-After", retryAfter)
 	case http.StatusUnsupportedMediaType:
 		w.Header().Set("Accept-Post", typeSDP)
 		w.Header().Set("Accept-Patch", typeFragment)
 	}
-	body, _ := json.Marshal(map[string]string{"error": refusal.Text, "hint": refusal.Hint}) // strings never fail
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(refusal.Status)
-	_, _ = w.Write(append(body, '\n')) // fails only if the client is gone
+	httpapi.JSON.Write(w, refusal)
 }
 
 // readTimeout is how long a client may take to send a request's body.

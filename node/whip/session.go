@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -72,9 +73,9 @@ func (s *Server) add(x *session) error {
 	defer s.mu.Unlock()
 	switch {
 	case s.perClient[x.addr] >= maxConnectingPerClient:
-		return &Refusal{http.StatusTooManyRequests, "busy", "too many sessions from your address are still connecting", "try again in " + retryAfter + " seconds"}
+		return httpapi.Coded(http.StatusTooManyRequests, "busy", "too many sessions from your address are still connecting", "try again in "+retryAfter+" seconds")
 	case s.connecting >= maxConnecting:
-		return &Refusal{http.StatusServiceUnavailable, "full", "too many sessions are still connecting", "try again in " + retryAfter + " seconds"}
+		return httpapi.Coded(http.StatusServiceUnavailable, "full", "too many sessions are still connecting", "try again in "+retryAfter+" seconds")
 	}
 	s.sessions[x.id] = x
 	s.connecting++
@@ -118,7 +119,7 @@ func (x *session) Ended() {
 		s.metrics.sessions.WithLabelValues(x.role.String()).Dec()
 	}
 	s.mu.Unlock()
-	x.reply(answer{err: &Refusal{http.StatusConflict, "failed", "the participant was removed from the room", "another client may have joined with the same identity"}})
+	x.reply(answer{err: httpapi.Coded(http.StatusConflict, "failed", "the participant was removed from the room", "another client may have joined with the same identity")})
 }
 
 // Answered implements Client.
@@ -126,7 +127,7 @@ func (x *session) Answered(sdp string) { x.reply(answer{sdp: sdp}) }
 
 // Refused implements Client.
 func (x *session) Refused(err error) {
-	x.reply(answer{err: &Refusal{http.StatusUnprocessableEntity, "unsupported", "the offer could not be answered: " + err.Error(), "change the client's settings"}})
+	x.reply(answer{err: httpapi.Coded(http.StatusUnprocessableEntity, "unsupported", "the offer could not be answered: "+err.Error(), "change the client's settings")})
 }
 
 // reply keeps the latest answer for negotiate.
@@ -196,7 +197,7 @@ func (s *Server) authorize(r *http.Request, x *session) error {
 		return err
 	}
 	if room, identity, _ := guest.Who(); room != x.room || identity != x.identity {
-		return &Refusal{http.StatusForbidden, "forbidden", "the session belongs to another participant", "send the token with which it was created"}
+		return httpapi.Coded(http.StatusForbidden, "forbidden", "the session belongs to another participant", "send the token with which it was created")
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package overload
+package httpapi
 
 import (
 	"math/rand/v2"
