@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/bench/internal/testnode"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 )
 
 func scenario(url string) Scenario {

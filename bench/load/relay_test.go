@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/internal/ask"
-	"github.com/meridian-sfu/meridian/bench/internal/testnode"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 )
 
 func TestRelayed(t *testing.T) {

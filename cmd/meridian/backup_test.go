@@ -14,6 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
+	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
@@ -30,14 +33,14 @@ func TestBackupByURL(t *testing.T) {
 	for _, c := range []struct{ admin, secret, want string }{
 		{adminToken, "", "needs an API key"},
 		{adminToken, "another-secret-of-32-characters-", "does not take the API key"},
-		{"", devSecret, "admin token"},
-		{"another", devSecret, "the admin token is missing or wrong"},
-		{adminToken, devSecret, "the backup is incomplete"},
+		{"", devmesh.Secret, "admin token"},
+		{"another", devmesh.Secret, "the admin token is missing or wrong"},
+		{adminToken, devmesh.Secret, "the backup is incomplete"},
 	} {
 		left, _ := os.ReadDir(dir)
 		require.Empty(t, left)
 		t.Setenv("MERIDIAN_ADMIN_TOKEN", c.admin)
-		t.Setenv("MERIDIAN_API_KEY", devKey)
+		t.Setenv("MERIDIAN_API_KEY", devmesh.Key)
 		t.Setenv("MERIDIAN_API_SECRET", c.secret)
 		_, err := run("backup", file, "--url", url, "--without-recordings")
 		require.ErrorContains(t, err, c.want)
@@ -49,9 +52,9 @@ func TestBackupByURL(t *testing.T) {
 	require.ErrorContains(t, err, "replaces no file")
 
 	text, err := run("restore", "--check", file)
-	var exit *exitError
+	var exit *cli.ExitError
 	require.ErrorAs(t, err, &exit)
-	require.Equal(t, exitIncomplete, exit.code)
+	require.Equal(t, cli.ExitIncomplete, exit.Code)
 	require.Contains(t, text, "MISSING: the calls database: node gone-1 does not answer")
 	require.Contains(t, text, "left out: the files of all recordings")
 
@@ -59,10 +62,10 @@ func TestBackupByURL(t *testing.T) {
 	_, err = run("restore", "--check", file)
 	require.ErrorIs(t, err, backup.ErrCutShort)
 
-	participant, err := token.Mint(devKey, devSecret, token.Claims{Identity: "ada", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: "r"}}, time.Hour, time.Now())
+	participant, err := token.Mint(devmesh.Key, devmesh.Secret, token.Claims{Identity: "ada", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: "r"}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	client := &nodeClient{http: http.DefaultClient, base: url, token: adminToken, header: http.Header{"Meridian-Access-Token": {participant}}}
-	require.ErrorContains(t, client.send(t.Context(), http.MethodGet, "/v1/backup", testneed.Patience, nil), "needs an access token")
+	client := &nodeapi.Client{HTTP: http.DefaultClient, Base: url, Token: adminToken, Header: http.Header{"Meridian-Access-Token": {participant}}}
+	require.ErrorContains(t, client.Send(t.Context(), http.MethodGet, "/v1/backup", testneed.Patience, nil), "needs an access token")
 }
 
 func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
@@ -72,8 +75,8 @@ func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
 		w.Header().Set("Meridian-Error", "node us-east-1: the disk has failed")
 	}))
 	defer server.Close()
-	t.Setenv("MERIDIAN_API_KEY", devKey)
-	t.Setenv("MERIDIAN_API_SECRET", devSecret)
+	t.Setenv("MERIDIAN_API_KEY", devmesh.Key)
+	t.Setenv("MERIDIAN_API_SECRET", devmesh.Secret)
 	dir := t.TempDir()
 	_, err := run("backup", filepath.Join(dir, "mesh.tar"), "--url", server.URL, "--admin-token", "any")
 	require.EqualError(t, err, "no backup was made: node us-east-1: the disk has failed")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"net"
 	"os"
 	"path/filepath"
@@ -14,20 +13,10 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
-
-// run calls the program like a shell and returns its output.
-func run(args ...string) (string, error) {
-	var out bytes.Buffer
-	cmd := newRootCommand()
-	cmd.SetOut(&out)
-	cmd.SetErr(&out)
-	cmd.SetArgs(tidy(cmd, args))
-	err := cmd.Execute()
-	return out.String(), err
-}
 
 // anyPorts allows tests to run next to a node.
 const anyPorts = "http: {listen: 127.0.0.1:0, url: wss://a.example, tls: {mode: plain}}\nmedia: {udp_port: 0, tcp_port: 0, include_loopback: true}\n"
@@ -74,9 +63,9 @@ func TestCheckConfig(t *testing.T) {
 	for _, want := range []string{`node "a"`, "geo.database", "data_dir", "log.level", "audit.file"} {
 		require.ErrorContains(t, err, want)
 	}
-	var exit *exitError
+	var exit *cli.ExitError
 	require.ErrorAs(t, err, &exit)
-	require.Equal(t, exitUsage, exit.code)
+	require.Equal(t, cli.ExitUsage, exit.Code)
 }
 
 // The means by which a new node joins are checked before any node is contacted.

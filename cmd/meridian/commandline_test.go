@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 )
 
 // Unambiguous mistakes are corrected.
@@ -88,31 +90,9 @@ func TestArgumentErrors(t *testing.T) {
 	} {
 		_, err := run(strings.Fields(line)...)
 		require.ErrorContains(t, err, want, line)
-		var exit *exitError
+		var exit *cli.ExitError
 		require.ErrorAs(t, err, &exit, line)
-		require.Equal(t, exitUsage, exit.code, line)
-	}
-}
-
-func TestNodeURL(t *testing.T) {
-	for text, want := range map[string]string{
-		"https://a.org/":               "https://a.org",
-		"wss://a.org":                  "https://a.org",
-		"WS://a.org:7880":              "http://a.org:7880",
-		"a.org":                        "https://a.org",
-		"localhost:7880":               "http://localhost:7880",
-		"127.0.0.1:7880":               "http://127.0.0.1:7880",
-		"[::1]:7880":                   "http://[::1]:7880",
-		"https://a.org/console":        "https://a.org",
-		"https://a.org/sfu/?room=x#ab": "https://a.org/sfu",
-	} {
-		got, err := nodeURL(" " + text)
-		require.NoError(t, err, text)
-		require.Equal(t, want, got)
-	}
-	for _, text := range []string{"", "node", "ftp://a.org", "a.org, b.org", "https://"} {
-		_, err := nodeURL(text)
-		require.ErrorContains(t, err, "write it as https://", text)
+		require.Equal(t, cli.ExitUsage, exit.Code, line)
 	}
 }
 
@@ -140,27 +120,8 @@ func TestRefusalsAreForPeople(t *testing.T) {
 	require.ErrorContains(t, err, "use http://")
 }
 
-func TestAddressDefaults(t *testing.T) {
-	for text, want := range map[string]string{
-		"mesh: {listen: ':8946', advertise: 192.0.2.1}":                       "0.0.0.0:8946 192.0.2.1:8946 0.0.0.0:7880",
-		"mesh: {listen: 192.0.2.1}":                                           "192.0.2.1:7946 192.0.2.1:7946 0.0.0.0:7880",
-		"mesh: {listen: [::1]:7946}\nhttp: {listen: 8080}":                    "[::1]:7946 [::1]:7946 0.0.0.0:8080",
-		"mesh: {listen: 192.0.2.1}\nhttp: {listen: localhost:1}":              "192.0.2.1:7946 192.0.2.1:7946 127.0.0.1:1",
-		"mesh: {listen: 192.0.2.1}\nhttp: {listen: '::', tls: {mode: FILES}}": "192.0.2.1:7946 192.0.2.1:7946 [::]:443",
-	} {
-		f, err := parseConfig([]byte(text))
-		require.NoError(t, err, text)
-		cfg, err := f.node()
-		require.NoError(t, err, text)
-		advertise := cfg.Mesh.Advertise
-		if !advertise.IsValid() {
-			advertise = cfg.Mesh.Listen
-		}
-		require.Equal(t, want, strings.Join([]string{cfg.Mesh.Listen.String(), advertise.String(), cfg.HTTP.Listen.String()}, " "), text)
-	}
-	f, err := parseConfig([]byte("mesh: {seeds: [eu-west-1.example.org, 'a:1', 2001:db8::1, '[2001:db8::1]:7']}"))
-	require.NoError(t, err)
-	cfg, err := f.node()
-	require.NoError(t, err)
-	require.Equal(t, []string{"eu-west-1.example.org:7946", "a:1", "[2001:db8::1]:7946", "[2001:db8::1]:7"}, cfg.Mesh.Seeds)
+func TestTildeInAFlagIsTheHomeDirectory(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	require.Equal(t, []string{"dev", "--dir=" + filepath.Join(home, "dev")}, arguments(newRootCommand(), []string{"dev", "--dir=~/dev"}))
 }

@@ -11,22 +11,24 @@ import (
 	_ "time/tzdata" // time zones, for TZ in containers that have none
 
 	_ "golang.org/x/crypto/x509roots/fallback" // root certificates, for machines that have none
+
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := newRootCommand()
-	root.SetArgs(tidy(root, os.Args[1:]))
+	root.SetArgs(arguments(root, os.Args[1:]))
 	err := root.ExecuteContext(ctx)
 	stop()
 	if err == nil {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "meridian: %v\n", err)
-	var exit *exitError
+	var exit *cli.ExitError
 	if errors.As(err, &exit) {
-		os.Exit(exit.code) //nolint:gocritic // stop was called above
+		os.Exit(exit.Code) //nolint:gocritic // stop was called above
 	}
 	os.Exit(1)
 }

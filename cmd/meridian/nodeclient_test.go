@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
 )
 
 func TestEveryCommandFindsItsNode(t *testing.T) {
@@ -54,5 +56,37 @@ http: {listen: '%s', admin_token: %s}
 			_, err := run(args...)
 			require.ErrorContains(t, err, advice, command)
 		}
+	}
+}
+
+func TestNodeURL(t *testing.T) {
+	for text, want := range map[string]string{
+		"https://a.org/":               "https://a.org",
+		"wss://a.org":                  "https://a.org",
+		"WS://a.org:7880":              "http://a.org:7880",
+		"a.org":                        "https://a.org",
+		"localhost:7880":               "http://localhost:7880",
+		"127.0.0.1:7880":               "http://127.0.0.1:7880",
+		"[::1]:7880":                   "http://[::1]:7880",
+		"https://a.org/console":        "https://a.org",
+		"https://a.org/sfu/?room=x#ab": "https://a.org/sfu",
+	} {
+		got, err := nodeapi.ParseURL(" " + text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, got)
+	}
+	for _, text := range []string{"", "node", "ftp://a.org", "a.org, b.org", "https://"} {
+		_, err := nodeapi.ParseURL(text)
+		require.ErrorContains(t, err, "write it as https://", text)
+	}
+}
+
+func TestAskingANodeNeedsNoKeysFile(t *testing.T) {
+	for _, keys := range []string{"b secret", "b: short"} {
+		config := saved(t, "meridian.yaml", "node: {id: a, region: us-east}\ndata_dir: "+t.TempDir()+"\nkeys_file: "+saved(t, "keys.yaml", keys)+
+			"\nmesh: {listen: 127.0.0.1:7946, bootstrap: true}\nhttp: {listen: 127.0.0.1:7000, admin_token: sixteen-characters}\n")
+		c, err := (&nodeapi.Flags{Config: config}).AdminClient()
+		require.NoError(t, err)
+		require.EqualValues(t, 7000, c.Local.Port())
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/plan"
+	plancmd "github.com/meridian-sfu/meridian/cmd/internal/plan"
 )
 
 // The printed example must be valid, and its defaults correct.
@@ -33,7 +34,7 @@ func TestPlanExample(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "mesh.svg"))
 
 	var in plan.Input
-	require.NoError(t, readPlanInput(plan.ExampleFile, &in))
+	require.NoError(t, plancmd.ReadInput(plan.ExampleFile, &in))
 	in.Regions, in.Calls = nil, nil
 	require.Equal(t, plan.DefaultInput(), in, "the example names the defaults")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
@@ -37,7 +38,7 @@ type projectsNode struct {
 func serveProjects(t *testing.T) *projectsNode {
 	n := &projectsNode{Table: project.NewTable(), t: t, bearer: accessAdminToken}
 	cfg := api.DefaultConfig()
-	cfg.Keys, cfg.AdminToken, cfg.RequestTimeout = token.Keys{devKey: devSecret}, accessAdminToken, onlyAHang
+	cfg.Keys, cfg.AdminToken, cfg.RequestTimeout = token.Keys{devmesh.Key: devmesh.Secret}, accessAdminToken, onlyAHang
 	a, err := api.New(cfg, api.Deps{
 		Edges: func(context.Context, api.EdgeQuery) api.EdgeList { return api.EdgeList{} },
 		Ready: func() []string { return nil },

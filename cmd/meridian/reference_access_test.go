@@ -23,6 +23,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -81,7 +83,7 @@ type accessProbe struct {
 func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 	s := newSpecimen(t, specimenCA(t), "us-east", func(c *node.Config) {
 		c.HTTP.AdminToken, c.Media.Recording.Anyone, c.Calls.RingFor = accessAdminToken, anyoneRecords, 5*time.Minute
-		c.Checks.Health = day // The call by which a node checks itself has a room.
+		c.Checks.Health = cli.Day // The call by which a node checks itself has a room.
 		c.Projects.SealKey, c.Calls.Directory = specimenSealKey, true
 		l := &c.Limits
 		l.Joins, l.JoinsPerAddress, l.JoinsPerRoom, l.JoinsPerParticipant, l.RequestsPerAddress = 0, 0, 0, 0, 0
@@ -95,16 +97,16 @@ func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 }
 
 func (p *accessProbe) sign(c token.Claims) string {
-	jwt, err := token.Mint(cmp.Or(p.key, devKey), cmp.Or(p.secret, devSecret), c, time.Hour, time.Now().Add(-time.Minute))
+	jwt, err := token.Mint(cmp.Or(p.key, devmesh.Key), cmp.Or(p.secret, devmesh.Secret), c, time.Hour, time.Now().Add(-time.Minute))
 	require.NoError(p.t, err)
 	return jwt
 }
 
 func (p *accessProbe) voidTokens() []string {
 	all := token.Claims{Identity: "mallory", Grant: token.Grant{RoomJoin: true, RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, Agent: true, Room: "r"}}
-	expired, err := token.Mint(devKey, devSecret, all, time.Hour, time.Now().Add(-2*time.Hour))
+	expired, err := token.Mint(devmesh.Key, devmesh.Secret, all, time.Hour, time.Now().Add(-2*time.Hour))
 	require.NoError(p.t, err)
-	forged, err := token.Mint(devKey, "another secret", all, time.Hour, time.Now())
+	forged, err := token.Mint(devmesh.Key, "another secret", all, time.Hour, time.Now())
 	require.NoError(p.t, err)
 	revoked := p.sign(all)
 	response, text := p.sendWith(revoked, http.MethodPost, "/twirp/livekit.RoomService/RemoveParticipant", "application/json",
@@ -164,7 +166,7 @@ func (p *accessProbe) accepts(route, jwt string) bool {
 	method, pattern, _ := strings.Cut(route, " ")
 	path, contentType, body := wildcard.ReplaceAllString(pattern, "carol"), "application/json", "{}"
 	room, query := "r", url.Values{"user": {"carol"}}
-	if c, err := token.Verify(token.Keys{devKey: devSecret}, jwt, time.Now()); err == nil {
+	if c, err := token.Verify(token.Keys{devmesh.Key: devmesh.Secret}, jwt, time.Now()); err == nil {
 		if room = cmp.Or(c.Grant.Room, room); call.IsGuest(string(c.Identity)) {
 			query = url.Values{"live": {"true"}}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 )
 
@@ -22,7 +23,7 @@ func allCommands(t *testing.T) (all []*cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultVersionFlag()
-	eachCommand(root, func(c *cobra.Command) { all = append(all, c) })
+	cli.EachCommand(root, func(c *cobra.Command) { all = append(all, c) })
 	return all
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 )
 
@@ -21,8 +24,8 @@ import (
 type configKey struct {
 	path     string // "mesh.listen", or "webhooks[].url" for a key of the entries of a list
 	kind     string
-	variable string     // the environment variable that sets it; empty for a key of an entry
-	example  fileConfig // has only this key, with a value that is not its default
+	variable string      // the environment variable that sets it; empty for a key of an entry
+	example  config.File // has only this key, with a value that is not its default
 }
 
 // keyKinds has the name of each type of key, and a value for its environment variable that no key has as its default.
@@ -48,16 +51,16 @@ func kindOfKey(t *testing.T, path string, of reflect.Type) (name, example string
 
 // allKeys returns the keys in the order of the file. It tries each environment variable.
 func allKeys(t *testing.T) (keys []configKey) {
-	eachKey(reflect.ValueOf(fileConfig{}), "", func(path string, v reflect.Value) {
+	config.EachKey(reflect.ValueOf(config.File{}), "", func(path string, v reflect.Value) {
 		kind, example := kindOfKey(t, path, v.Type())
-		key := configKey{path: path, kind: kind, variable: envName(path)}
-		require.NoError(t, key.example.override([]string{key.variable + "=" + example}))
-		eachKey(reflect.ValueOf(key.example), "", func(other string, v reflect.Value) {
+		key := configKey{path: path, kind: kind, variable: config.EnvName(path)}
+		require.NoError(t, key.example.Override([]string{key.variable + "=" + example}))
+		config.EachKey(reflect.ValueOf(key.example), "", func(other string, v reflect.Value) {
 			require.Equal(t, other == path, !v.IsZero(), "%s must set %s and nothing else, see %s", key.variable, path, other)
 		})
 		keys = append(keys, key)
 		if v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct {
-			eachKey(reflect.Zero(v.Type().Elem()), path+"[].", func(path string, v reflect.Value) {
+			config.EachKey(reflect.Zero(v.Type().Elem()), path+"[].", func(path string, v reflect.Value) {
 				kind, _ := kindOfKey(t, path, v.Type())
 				keys = append(keys, configKey{path: path, kind: kind})
 			})
@@ -68,12 +71,18 @@ func allKeys(t *testing.T) (keys []configKey) {
 
 // otherVariables returns the environment variables that the commands read by name.
 func otherVariables(t *testing.T) (names []string) {
-	source := sourceOf(t, "cmd/meridian")
-	for _, use := range source.Uses() {
-		if use.Of == "os.Getenv" || use.Of == "os.LookupEnv" || use.Of == "getenv" {
-			names = append(names, source.Text(use.Args[0]))
+	require.NoError(t, fs.WalkDir(os.DirFS(repository), "cmd", func(dir string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.IsDir() {
+			return err
 		}
-	}
+		source := sourceOf(t, dir)
+		for _, use := range source.Uses() {
+			if use.Of == "os.Getenv" || use.Of == "os.LookupEnv" || use.Of == "getenv" {
+				names = append(names, source.Text(use.Args[0]))
+			}
+		}
+		return nil
+	}))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -93,9 +102,9 @@ func TestReleaseConfig(t *testing.T) {
 }
 
 func TestReferenceConfiguration(t *testing.T) {
-	comments := sourceOf(t, "cmd/meridian").Comments("fileConfig", "yaml")
+	comments := sourceOf(t, "cmd/internal/config").Comments("File", "yaml")
 	describe := func(path string) string {
-		assert.NotEmpty(t, comments[path], "%s has no description: write a comment above its field in fileConfig", path)
+		assert.NotEmpty(t, comments[path], "%s has no description: write a comment above its field in config.File", path)
 		return comments[path]
 	}
 	sections := []string{""} // the keys outside of sections come first
@@ -141,7 +150,7 @@ func TestReferenceConfigurationHasAValidExample(t *testing.T) {
 	example = strings.ReplaceAll(example, "example.org", "mesh.test")
 	file := filepath.Join(t.TempDir(), "meridian.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(example), 0o600))
-	_, err = loadConfig(file)
+	_, err = config.Load(file)
 	require.NoError(t, err)
 }
 
@@ -165,13 +174,13 @@ func defaultOf(t *testing.T, key configKey) string {
 	if key.variable == "" || key.kind == "list" || key.kind == "map" {
 		return ""
 	}
-	fieldsFor := func(f fileConfig) map[string]any {
-		cfg, _ := f.node() // an example need not make sense
+	fieldsFor := func(f config.File) map[string]any {
+		cfg, _ := f.NodeConfig() // an example need not make sense
 		fields := map[string]any{}
 		collectFields(reflect.ValueOf(cfg), "", fields)
 		return fields
 	}
-	changed, with := fieldsFor(fileConfig{}), fieldsFor(key.example)
+	changed, with := fieldsFor(config.File{}), fieldsFor(key.example)
 	maps.DeleteFunc(changed, func(name string, value any) bool { return reflect.DeepEqual(value, with[name]) })
 	if key.kind == "boolean" && len(changed) == 0 { // the example, true, is the default
 		return reference.Code("true")
@@ -181,9 +190,9 @@ func defaultOf(t *testing.T, key configKey) string {
 	}
 	value := slices.Collect(maps.Values(changed))[0]
 	if d, ok := value.(time.Duration); ok {
-		value = duration(d)
-		if d > 0 && d%day == 0 {
-			value = fmt.Sprintf("%dd", d/day)
+		value = config.Duration(d)
+		if d > 0 && d%cli.Day == 0 {
+			value = fmt.Sprintf("%dd", d/cli.Day)
 		}
 	} else if key.kind == "text" && reflect.ValueOf(value).IsZero() {
 		return ""

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -36,7 +37,7 @@ func allMetrics(t *testing.T) (all []metric) {
 	receiver := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(receiver.Close)
 	ca := specimenCA(t)
-	cert, key, err := ca.Issue("clients", day)
+	cert, key, err := ca.Issue("clients", cli.Day)
 	require.NoError(t, err)
 	first := newSpecimen(t, ca, "us-east", func(cfg *node.Config) {
 		cfg.HTTP.TLS = node.TLSConfig{Mode: node.TLSFiles, Read: func() ([]byte, []byte, error) { return cert, key, nil }}

@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -35,7 +37,7 @@ type specimen struct {
 }
 
 func specimenCA(t *testing.T) *meshnet.CA {
-	ca, err := meshnet.NewCA("test", day)
+	ca, err := meshnet.NewCA("test", cli.Day)
 	require.NoError(t, err)
 	return ca
 }
@@ -44,13 +46,13 @@ func specimenCA(t *testing.T) *meshnet.CA {
 func newSpecimen(t *testing.T, ca *meshnet.CA, region string, change func(*node.Config)) *specimen {
 	cfg := node.DefaultConfig()
 	cfg.ID, cfg.Region, cfg.DataDir = mesh.NodeID(region+"-1"), mesh.Region(region), t.TempDir()
-	cfg.Keys = token.Keys{devKey: devSecret}
-	cfg.DrainDeadline, cfg.Checks.Reachability = 0, day
+	cfg.Keys = token.Keys{devmesh.Key: devmesh.Secret}
+	cfg.DrainDeadline, cfg.Checks.Reachability = 0, cli.Day
 	cfg.Media.UDPPort, cfg.Media.TCPPort, cfg.Media.IncludeLoopback = 0, 0, true
 	m := &cfg.Mesh
 	m.Bootstrap, m.Profile = true, "dev"
 	m.CAFile, m.CertFile, m.KeyFile = filepath.Join(cfg.DataDir, "ca.crt"), filepath.Join(cfg.DataDir, "node.crt"), filepath.Join(cfg.DataDir, "node.key")
-	cert, key, err := ca.Issue(cfg.ID, day)
+	cert, key, err := ca.Issue(cfg.ID, cli.Day)
 	require.NoError(t, err)
 	for name, text := range map[string][]byte{m.CAFile: ca.CertPEM(), m.CertFile: cert, m.KeyFile: key} {
 		require.NoError(t, os.WriteFile(name, text, 0o600))

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
@@ -76,7 +77,7 @@ type routeProbe struct {
 }
 
 func (p *routeProbe) send(method, path string, claims token.Claims, contentType, body string) (*http.Response, string) {
-	jwt, err := token.Mint(cmp.Or(p.key, devKey), cmp.Or(p.secret, devSecret), claims, time.Hour, time.Now())
+	jwt, err := token.Mint(cmp.Or(p.key, devmesh.Key), cmp.Or(p.secret, devmesh.Secret), claims, time.Hour, time.Now())
 	require.NoError(p.t, err)
 	return p.sendWith(jwt, method, path, contentType, body)
 }

@@ -5,8 +5,15 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/admin"
+	"github.com/meridian-sfu/meridian/cmd/internal/bench"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/plan"
+	"github.com/meridian-sfu/meridian/cmd/internal/serve"
 )
 
 // version is set by the linker (make build). Otherwise it is Go's build information: a tag or commit with 'go install' and in a
@@ -14,37 +21,10 @@ import (
 var version = "dev"
 
 func init() {
+	cli.Version = version
 	if info, ok := debug.ReadBuildInfo(); ok && version == "dev" && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		version = info.Main.Version
+		cli.Version = info.Main.Version
 	}
-}
-
-// executable returns the path of this program, for commands that start it again.
-func executable() string {
-	self, err := os.Executable()
-	if err != nil {
-		return os.Args[0]
-	}
-	return self
-}
-
-// Exit codes: 0 success, 1 other errors, 2 wrong usage or configuration, 3 the mesh could not be reached, and exitIncomplete.
-const (
-	exitUsage       = 2
-	exitUnreachable = 3
-)
-
-// exitError is an error with an exit code.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e *exitError) Error() string { return e.err.Error() }
-func (e *exitError) Unwrap() error { return e.err }
-
-func usageError(format string, args ...any) error {
-	return &exitError{exitUsage, fmt.Errorf(format, args...)}
 }
 
 func newRootCommand() *cobra.Command {
@@ -65,33 +45,11 @@ Move over:     meridian serve --config livekit.yaml`,
 	}
 	root.SetVersionTemplate("meridian {{.Version}}\n")
 	root.SetOut(os.Stdout) // by default cobra prints to standard error
-	root.AddCommand(
-		newServeCommand(),
-		newCheckConfigCommand(),
-		newMigrateCommand(),
-		newGenerateKeysCommand(),
-		newDoctorCommand(),
-		newDrainCommand(),
-		newUndrainCommand(),
-		newNewDatabaseCommand(),
-		newBackupCommand(),
-		newRestoreCommand(),
-		newCallsCommand(),
-		newDevCommand(),
-		newEdgeCommand(),
-		newStatusCommand(),
-		newSessionsCommand(),
-		newProjectsCommand(),
-		newWebhooksCommand(),
-		newTokenCommand(),
-		newCACommand(),
-		newComposeCommand(),
-		newPlanCommand(),
-		newBenchCommand(),
-		newChaosCommand(),
-		newVersionCommand(),
-	)
-	explainArguments(root)
+	root.AddCommand(serve.Commands()...)
+	root.AddCommand(admin.Commands()...)
+	root.AddCommand(bench.Commands()...)
+	root.AddCommand(plan.Command(), newVersionCommand())
+	cli.ExplainArguments(root)
 	return root
 }
 
@@ -105,5 +63,31 @@ func newVersionCommand() *cobra.Command {
 }
 
 func versionText() string {
-	return fmt.Sprintf("%s %s %s/%s", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("%s %s %s/%s", cli.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}
+
+// arguments returns the command line as root is to parse it.
+func arguments(root *cobra.Command, args []string) []string {
+	return withServe(root, cli.Normalize(root, args))
+}
+
+// withServe puts "serve" before a command line that has only flags and begins with one of that command. LiveKit's server is started that way.
+func withServe(root *cobra.Command, args []string) []string {
+	cmd, _, err := root.Find([]string{"serve"})
+	if err != nil || len(args) == 0 {
+		return args
+	}
+	for i := 0; i < len(args); i++ {
+		name, isFlag := strings.CutPrefix(args[i], "--")
+		name, _, hasValue := strings.Cut(name, "=")
+		switch flag := cmd.Flags().Lookup(name); {
+		case !isFlag || flag == nil && i == 0:
+			return args
+		case flag == nil, name == "keys": // serve says what is wrong with an unknown flag, and with keys that lack their quotes
+			i = len(args)
+		case flag.NoOptDefVal == "" && !hasValue:
+			i++
+		}
+	}
+	return append([]string{"serve"}, args...)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
@@ -61,7 +62,7 @@ func serveSessions(t *testing.T, legs ...session.Part) func(args ...string) (str
 	_, err = ask(t.Context(), &session.Request{Write: legs})
 	require.NoError(t, err)
 	cfg := api.DefaultConfig()
-	cfg.Keys, cfg.AdminToken, cfg.RequestTimeout = token.Keys{devKey: devSecret}, accessAdminToken, onlyAHang
+	cfg.Keys, cfg.AdminToken, cfg.RequestTimeout = token.Keys{devmesh.Key: devmesh.Secret}, accessAdminToken, onlyAHang
 	a, err := api.New(cfg, api.Deps{
 		Edges:    func(context.Context, api.EdgeQuery) api.EdgeList { return api.EdgeList{} },
 		Ready:    func() []string { return nil },
@@ -119,7 +120,10 @@ func TestFromAComplaintToTheVerdict(t *testing.T) {
 		}
 	}
 
-	var found sessionSearch
+	var found struct {
+		report.List
+		Reports []report.Room `json:"reports"`
+	}
 	require.NoError(t, json.Unmarshal([]byte(try("--user", "alice", "--at", "2026-03-01T14:02:00Z", "--json")), &found))
 	require.EqualValues(t, room, found.Sessions[0].Room)
 	require.Equal(t, verdict.Upload, found.Reports[0].Verdicts[0].Cause)
@@ -230,69 +234,4 @@ func TestComplaintInALargeRoom(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `\nalice +-+ +4\.40 `, out)
 	require.Contains(t, out, "Incomplete: the room has too many sessions")
-}
-
-func TestRoomOnATimeAxis(t *testing.T) {
-	second := func(n int) time.Time { return meetingBegan.Add(time.Duration(n) * time.Second) }
-	person := func(id, name string, from, to int, events ...session.Event) report.Participant {
-		timeline := session.Timeline{
-			Who:   session.Who{Session: mesh.ParticipantID("PA_" + id), Identity: mesh.Identity(id), Name: name},
-			Stays: []session.Stay{{Began: second(from), Until: second(to)}},
-		}
-		return report.Participant{Summary: report.Summary{Timeline: timeline, MOS: 4.2, BadShare: 0.05}, Events: events}
-	}
-	text := sessionText{zone: time.FixedZone("CET", 3600), node: "--url https://a.org"}
-	text.report(&report.Room{
-		Room: "stand up", Window: report.Window{From: second(0), To: second(600)},
-		Sessions: []report.Participant{
-			person("a", "Alice", -100, 700),
-			person("b", "Bob", 60, 300),
-			person("c", "王芳", 0, 600, session.Event{At: second(400), Kind: session.Outage, LastedMs: 2000}),
-		},
-		Verdicts: []verdict.Verdict{{From: second(130), To: second(160), Text: "Bob's upload lost 12 %\x1b[2J", Session: "PA_b", Affected: []mesh.ParticipantID{"PA_a", "PA_b"}}},
-	}, "")
-	require.Equal(t, `Room "stand up" from 2026-03-01 15:00:00 to 15:10:00 CET (UTC+01:00)
-
-WHO        |15:00:00                     |15:05:00            15:10:00|  MOS   BAD    SESSION
-Alice (a)  -------------!!!--------------------------------------------  4.20  5.0 %  PA_a
-Bob (b)          -------###--------------                                4.20  5.0 %  PA_b
-王芳 (c)   ----------------------------------------x-------------------  4.20  5.0 %  PA_c
-- in the room   ! suffered   # the cause   x no connection   MOS and BAD are of the whole session
-
-15:02:10 to 15:02:40: Bob's upload lost 12 %\x1b[2J
-
-The samples around the longest bad stretch:
-  meridian sessions show PA_b --from 2026-03-01T15:01:40+01:00 --to 2026-03-01T15:03:10+01:00 --url https://a.org
-Other meetings in this room:
-  meridian sessions --room 'stand up' --url https://a.org
-`, text.text.String())
-}
-
-func TestSamplesAndEventsInOneTable(t *testing.T) {
-	text := sessionText{zone: time.UTC}
-	text.table(text.entries(&report.Measured{
-		Participant: report.Participant{Events: []session.Event{
-			{At: meetingBegan, Kind: session.Connected, Detail: "udp"},
-			{At: meetingBegan.Add(5 * time.Second), Kind: session.Outage, Detail: "network_changed", LastedMs: 3200},
-		}},
-		Samples: []session.Sample{{
-			At: meetingBegan.Add(5 * time.Second), MOS: 2.5, RTTMs: 31, Node: session.NodeLoad{CPU: 0.2},
-			Up:   session.Direction{Loss: 0.12, Kbps: 40, JitterMs: 3},
-			Down: session.Direction{Kbps: 300, Layer: session.Low, Wanted: session.High, FPS: 15, FrozenMs: 1200},
-			Path: session.Path{From: "us-east", RTTMs: 80, Loss: 0.02},
-		}},
-	}))
-	require.Equal(t, `TIME      MOS   RTT    UP LOSS  KBIT/S  JITTER  VIDEO  FROZEN  DOWN LOSS  KBIT/S  JITTER  VIDEO            FROZEN  CPU   STALL  PATH
-14:00:00  * connected udp
-14:00:05  2.50  31 ms  12.0 %   40      3 ms    -      -       0.0 %      300     -       low<high 15 fps  1.2 s   20 %  -      from us-east, 80 ms, lost 2.0 %, 0.0 % after repair
-14:00:05  * outage network changed for 3.2 s
-`, text.text.String())
-}
-
-func TestShellWords(t *testing.T) {
-	for _, name := range []string{"plain", "two words", "it's", "$(echo x) `echo y` $HOME", "~", "*", "a\\", "#1", "{a,b}", "=ls", "王芳", "a\nb\x1b[2J7", "\xff", "--json"} {
-		var text sessionText
-		text.next("Next", shellWord(name))
-		require.Equal(t, [][]string{{name}}, suggested(t, text.text.String()))
-	}
 }

@@ -1,0 +1,23 @@
+package admin
+
+import "github.com/spf13/cobra"
+
+// Commands returns the commands that operate a mesh.
+func Commands() []*cobra.Command {
+	return []*cobra.Command{
+		newDrainCommand(),
+		newUndrainCommand(),
+		newNewDatabaseCommand(),
+		newBackupCommand(),
+		newRestoreCommand(),
+		newCallsCommand(),
+		newEdgeCommand(),
+		newStatusCommand(),
+		newSessionsCommand(),
+		newProjectsCommand(),
+		newWebhooksCommand(),
+		newTokenCommand(),
+		newCACommand(),
+		newComposeCommand(),
+	}
+}

@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/api"
+)
+
+// Names of rooms and participants are chosen by users. They must neither imitate other output nor send control sequences to the
+// terminal.
+func TestStatusShowsNamesAsText(t *testing.T) {
+	names := []string{
+		"standup\nfake  us-east-1  9  eve@us-east-1", "\x1b[2J\x1b[1;1Hgone", "a\tb\tc", "x  us-east-1  5", "\u009b31mred", "\u202egnp.exe", "a\rb", "", "\xff",
+		"bob@us-east-1 eve",
+	}
+	s := &api.Status{Links: []api.LinkStatus{{Peer: "us-east-1"}}}
+	for _, name := range names {
+		s.Rooms = append(s.Rooms, api.RoomStatus{Name: mesh.RoomName(name), Participants: []api.ParticipantStatus{{Identity: mesh.Identity(name), Node: "eu-west-1"}}})
+		s.Links[0].Flows = append(s.Links[0].Flows, api.FlowStatus{Room: mesh.RoomName(name), Encodings: []string{name}})
+	}
+	s.Rooms = append(s.Rooms, api.RoomStatus{Name: "Zoë-🎈", Participants: []api.ParticipantStatus{{Identity: "bob", Node: "us-east-1"}, {Identity: "ada@example.org", Node: "eu-west-1"}}})
+	var out strings.Builder
+	require.NoError(t, printStatus(&out, s))
+	_, rooms, found := strings.Cut(out.String(), "ROOM  ")
+	require.True(t, found)
+	require.Len(t, strings.Split(strings.TrimSpace(rooms[strings.LastIndex(rooms, "PARTICIPANTS"):]), "\n"), 1+len(s.Rooms), out.String())
+	for _, r := range strings.ReplaceAll(out.String(), "\n", "") {
+		require.True(t, r >= ' ' && r != 0x7f && (r < 0x80 || r > 0x9f) && r != 0x202e, "%q reaches the terminal", r)
+	}
+	require.Contains(t, out.String(), `"standup\nfake  us-east-1  9  eve@us-east-1"`)
+	require.Contains(t, out.String(), "Zoë-🎈  ")
+	require.Contains(t, out.String(), "ada@example.org@eu-west-1 bob@us-east-1", "participants are sorted")
+}
+
+func TestStatusWithoutLeader(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, printStatus(&out, &api.Status{Ownership: api.OwnershipStatus{Term: 5, Voters: []mesh.NodeID{"a", "b"}, State: "voter", WaitsFor: "an election"}}))
+	require.Contains(t, out.String(), "Ownership: leader none, term 5, voters a b; this node is voter\nIt waits for an election\nRunning calls continue.")
+}

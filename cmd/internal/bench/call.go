@@ -1,0 +1,144 @@
+package bench
+
+import (
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/meridian-sfu/meridian/bench/call"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
+)
+
+// callFlags holds the flags as entered.
+type callFlags struct {
+	call.Config
+	contestFlags
+	where string
+}
+
+// Positions of the emulated path, and the defaults for an access link.
+const (
+	atOcean  = "ocean"
+	atAccess = "access"
+
+	accessRTT   = 40 * time.Millisecond
+	accessLines = 720
+)
+
+func newCallCommand() *cobra.Command {
+	f := callFlags{Config: call.DefaultConfig(), contestFlags: contestFlags{rounds: 10}}
+	cmd := &cobra.Command{
+		Use:   "call",
+		Short: "Measure what people in browsers see and hear of each other over a bad long-distance path",
+		Long: `Puts two places into network namespaces with an emulated long-distance path between them, and lets people call each other. Each
+is a Chromium with the official SDK, a camera and a microphone. Meridian has a node in each place. With --peer, the same call also runs
+over a LiveKit server in the first place, which people in the other place reach over the long path; the two alternate. With --where access
+Meridian has a single node too, and the path is the access link of the people in the other place.
+
+Reports how long pictures were frozen, the longest freeze, the share of concealed audio, the delay from camera to screen, the time until a
+person was visible, and the traffic on the path. With 3 people, two are in the first place. With
+more there are only two browsers, because two processors cannot run more: the load generator publishes the others, half of them in the
+other place.
+
+A turn takes about 10s longer than --duration. Progress goes to stderr; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun,
+the ip command, Node and Chromium, and the packages of web/ ('make bench-call' installs them).
+
+Results are the median and the worst over all rounds and people. A round starts 3 s after all have seen each other. Cameras have 640×360, or
+1280×720 with --where access. Rounds on an overloaded machine are omitted, and listed below the table.
+  frozen                  total time of pauses and of freezes (webrtc-stats: three times the usual gap, and at least 150 ms longer)
+  longest still picture   70 to 90 ms without a problem
+  sound made up           concealed by the browser (concealedSamples)
+  first picture           since the later of both started to join
+  over the path           all IP packets in that direction, including lost ones`,
+		Example: `  meridian bench call --loss 5% --burst 4
+  meridian bench call --rtt 150ms --loss 2% --peer .tools/livekit-server-v1.13.3 --out bench/results/call.json
+  meridian bench call --outage 300ms --outage-every 10s --rounds 3
+  meridian bench call --where access --loss 5% --burst 4
+  meridian bench call --where access --rate 0.5M
+  meridian bench call --show bench/results/call-*.json`,
+		Args: func(_ *cobra.Command, args []string) error {
+			return f.checkFiles("call", args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.show {
+				return showRuns(cmd.OutOrStdout(), args, call.WriteTable)
+			}
+			if err := f.complete(cmd.Flags().Changed); err != nil {
+				return err
+			}
+			return f.run(cmd)
+		},
+	}
+	f.define(cmd.Flags())
+	return cmd
+}
+
+func (f *callFlags) define(fl *pflag.FlagSet) {
+	fl.StringVar(&f.where, "where", atOcean, `type of the path: "ocean" between two regions, or "access" of one person to a single node`)
+	cli.DurationVar(fl, &f.RTT, "rtt", f.RTT, "round-trip time of the path; the default for --where access is 40ms")
+	cli.ParsedVar(fl, &f.Loss, "loss", "0", parseShare, `share of packets lost in each direction: "2%" or "0.02"`)
+	fl.Float64Var(&f.Burst, "burst", 0, "mean number of consecutive lost packets; 0 or 1: independent losses")
+	cli.ParsedVar(fl, &f.Rate, "rate", "0", parseBitrate, `capacity of the path in each direction, bits per second of IP packets: "0.5M"; 0: unlimited`)
+	cli.DurationVar(fl, &f.Queue, "queue", f.Queue, "maximum wait before --rate drops packets")
+	cli.DurationVar(fl, &f.Outage, "outage", 0, "length of repeated outages of the path")
+	cli.DurationVar(fl, &f.Every, "outage-every", f.Every, "time between the starts of outages")
+	fl.IntVar(&f.People, "people", f.People, "number of people in the call, half of them in the other place: 2 to 9")
+	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera pictures: 180, 360, 540 or 720; the default for --where access is 720")
+	cli.DurationVar(fl, &f.Duration, "duration", f.Duration, "measured time of a turn")
+	fl.StringVar(&f.Screenshots, "screenshots", "", "folder for a screenshot of each browser at the end of each turn")
+	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
+	f.add(fl)
+}
+
+// complete converts the flags to the configuration.
+func (f *callFlags) complete(changed func(string) bool) error {
+	f.Caller = []string{"node", filepath.Join(f.web, "e2e", "caller.mjs")}
+	f.Generator = []string{cli.Executable(), "bench", "load"}
+	f.Key, f.Secret = devmesh.Key, devmesh.Secret
+	if f.where != atOcean && f.where != atAccess {
+		return cli.UsageError(`--where is %q, must be "ocean" or "access"`, f.where)
+	}
+	if err := f.check(); err != nil {
+		return err
+	}
+	f.Access = f.where == atAccess
+	if f.Access && !changed("rtt") {
+		f.RTT = accessRTT
+	}
+	if f.Access && !changed("lines") {
+		f.Lines = accessLines
+	}
+	if err := f.Validate(); err != nil {
+		return cli.UsageError("%w\nsee 'meridian bench call --help'", err)
+	}
+	for _, dir := range []string{f.Screenshots, filepath.Dir(f.out)} {
+		if dir == "" || dir == "." {
+			continue
+		}
+		if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // results are for everybody
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *callFlags) run(cmd *cobra.Command) error {
+	b, err := call.New(f.Config)
+	if err != nil {
+		return err
+	}
+	return contest[call.Turn]{
+		services: f.contestants,
+		turn: func(s service, round int, progress func(string)) (*call.Turn, error) {
+			return b.Run(cmd.Context(), call.Contestant(s), round, progress)
+		},
+		table: call.WriteTable,
+	}.run(cmd, &f.contestFlags)
+}
+
+// contestants writes the configurations for one round into dir.
+func (f *callFlags) contestants(dir string) ([]service, error) { return f.services(dir, !f.Access) }

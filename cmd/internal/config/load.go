@@ -1,0 +1,56 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"reflect"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/config/livekitconfig"
+	"github.com/meridian-sfu/meridian/node"
+)
+
+// Load reads and validates a configuration file. Every error names the file and says what to do.
+func Load(name string) (node.Config, error) {
+	c, err := Source{File: name}.Read()
+	return c.Node, err
+}
+
+// Loaded is what a source says.
+type Loaded struct {
+	File        File
+	Node        node.Config
+	Translation *livekitconfig.Translation // nil for a meridian.yaml
+}
+
+// Read reads the source, then the environment, and returns all problems of both.
+func (s Source) Read() (c Loaded, err error) {
+	var data []byte
+	if data, c.Translation, err = s.text(); err != nil {
+		return c, err
+	}
+	c.File, err = Parse(data)
+	if err != nil && reflect.DeepEqual(c.File, File{}) {
+		return c, cli.UsageError("%s: %w", s.Name(), err) // nothing was read, so missing keys need not be reported
+	}
+	errs := []error{err, c.File.Override(os.Environ()), c.File.expandPaths()}
+	keyless := s.AsClient && c.File.KeyFile != ""
+	if keyless {
+		c.File.KeyFile = ""
+	}
+	c.Node, err = c.File.NodeConfig()
+	c.Node.Trace.URL = traceURL(c.File.Trace.OTLP, os.Getenv)
+	c.Node.Sessions.URL = logsURL(c.File.Sessions.OTLP, os.Getenv)
+	c.Node.AllowShortSecrets = c.Translation != nil
+	errs = append(errs, err)
+	if !keyless { // validation needs the keys
+		errs = append(errs, c.Node.Validate(), leftFromExamples(&c.Node))
+	}
+	switch err = errors.Join(errs...); {
+	case err != nil && c.Translation != nil:
+		return c, cli.UsageError("%s, translated to the keys of a meridian.yaml:\n%w", s.Name(), err)
+	case err != nil:
+		return c, cli.UsageError("%s:\n%w", s.Name(), err)
+	}
+	return c, nil
+}

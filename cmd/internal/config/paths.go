@@ -1,0 +1,37 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+)
+
+// Paths returns the keys whose values are files or folders.
+func (f *File) Paths() map[string]*string {
+	return map[string]*string{
+		"data_dir": &f.DataDir, "keys_file": &f.KeyFile, "geo.database": &f.Geo.Database, "audit.file": &f.Audit.File,
+		"mesh.ca": &f.Mesh.CA, "mesh.cert": &f.Mesh.Cert, "mesh.key": &f.Mesh.Key,
+		"mesh.join_token_file": &f.Mesh.JoinToken, "mesh.issuer": &f.Mesh.Issuer,
+		"http.tls.cert": &f.HTTP.TLS.Cert, "http.tls.key": &f.HTTP.TLS.Key,
+		"calls.push.apns.key_file": &f.Calls.Push.APNs.KeyFile, "calls.push.fcm.credentials_file": &f.Calls.Push.FCM.CredentialsFile,
+		"recording.storage.folder": &f.Recording.Storage.Folder,
+	}
+}
+
+// expandPaths applies cli.ExpandHome to every path of the configuration.
+func (f *File) expandPaths() error {
+	paths := f.Paths()
+	var errs []error
+	for _, key := range configKeys() {
+		if path := paths[key]; path != nil {
+			expanded, err := cli.ExpandHome(*path)
+			if err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", key, err))
+				continue
+			}
+			*path = expanded
+		}
+	}
+	return errors.Join(errs...)
+}

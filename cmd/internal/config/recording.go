@@ -1,0 +1,84 @@
+package config
+
+import (
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/recording/storage"
+)
+
+type recordingSection struct {
+	Storage struct {
+		// A folder that all nodes share. It is not used if there is a bucket. Default: each node keeps its own in `data_dir/recordings`.
+		Folder string `yaml:"folder"`
+		// A key that encrypts the stored files: 32 bytes as hex or base64. `openssl rand -hex 32` makes one.
+		Key string `yaml:"key"`
+		S3  struct {
+			// The URL of a service with the API of S3. It may have a path. Default: Amazon S3.
+			Endpoint string `yaml:"endpoint"`
+			// The region of the bucket. Default: the node asks the service.
+			Region string `yaml:"region"`
+			// The name of a bucket that exists. With it, recordings go to S3.
+			Bucket string `yaml:"bucket"`
+			// A folder in the bucket.
+			Prefix string `yaml:"prefix"`
+			// The ID of the access key for the bucket. Default: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, else `~/.aws/credentials`.
+			AccessKey string `yaml:"access_key"`
+			// The secret of that access key.
+			Secret string `yaml:"secret"`
+			// Always puts the bucket into the path of URLs. Without it, services that are known to want the bucket in the host name get it
+			// there.
+			PathStyle bool `yaml:"path_style"`
+			// Asks the machine's metadata service for credentials if there are no others.
+			InstanceRole bool `yaml:"instance_role"`
+		} `yaml:"s3"`
+	} `yaml:"storage"`
+	// The regions whose nodes record, such as the region of the storage. Default: the node with most of the room's tracks records.
+	Regions []string `yaml:"regions"`
+	// Who is recorded: with `told` everybody who does not decline, with `asked` everybody who agrees. `required` also removes those who do not
+	// agree.
+	Consent string `yaml:"consent"`
+	// Other values of `recording.consent` by patterns of room names: `{"clinic-*": required}`. The strictest match applies. They hold
+	// only in the project `default`.
+	Rooms map[string]string `yaml:"rooms"`
+	// Lets every participant of the project `default` start, see and delete the recordings of their room, without the grant `roomRecord`.
+	Anyone bool `yaml:"anyone"`
+	// Who makes the video of a recording: `node` for the node that recorded it, which needs ffmpeg, or `worker` for `meridian compose
+	// --worker`.
+	Compose string `yaml:"compose"`
+	// How many ended recordings a node composes at once. As many again may have live outputs. Default: half the processors, at least 1.
+	Composers *int `yaml:"composers"`
+	// The time after which a recording ends by itself.
+	MaxDuration *Duration `yaml:"max_duration"`
+	// How long a recording's folder and its outputs in the storage are kept after its end, at least 1h. With 0 it is kept for ever.
+	Keep *Duration `yaml:"keep"`
+	// Networks in which the `webhooks` of an egress request may be, such as `10.0.0.0/8`. Public addresses and the servers in `webhooks` always may.
+	// The streams and buckets of other projects than `default` must be public, or in these networks.
+	WebhookNetworks []string `yaml:"webhook_networks"`
+}
+
+func (s *recordingSection) to(c *recording.Config) {
+	b := &s.Storage.S3
+	c.Storage = storage.Config{Folder: s.Storage.Folder, Key: s.Storage.Key, S3: storage.S3Config{
+		Endpoint: b.Endpoint, Region: b.Region, Bucket: b.Bucket, Prefix: b.Prefix, AccessKey: b.AccessKey, Secret: b.Secret, PathStyle: b.PathStyle,
+		InstanceRole: b.InstanceRole,
+	}}
+	for _, region := range s.Regions {
+		c.Regions = append(c.Regions, mesh.Region(region))
+	}
+	if s.Consent != "" {
+		c.Consent = mesh.ConsentPolicy(s.Consent)
+	}
+	for pattern, policy := range s.Rooms {
+		if c.Rooms == nil {
+			c.Rooms = map[string]mesh.ConsentPolicy{}
+		}
+		c.Rooms[pattern] = mesh.ConsentPolicy(policy)
+	}
+	if s.Compose != "" {
+		c.Compose = s.Compose
+	}
+	c.Anyone = s.Anyone
+	set(&c.Composers, s.Composers)
+	set((*Duration)(&c.MaxDuration), s.MaxDuration)
+	set((*Duration)(&c.Keep), s.Keep)
+}
