@@ -2,7 +2,8 @@ package calibrate
 
 import (
 	"math/rand/v2"
-	"slices"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // nearby is the number of measurements before and after one that indicate the machine's speed: two minutes.
@@ -36,7 +37,7 @@ func evenOut(all []Took) map[string]float64 {
 			even[t.Mix] = append(even[t.Mix], t.Cores/phases[i])
 		}
 		for mix, cores := range even {
-			usual[mix] = median(cores)
+			usual[mix] = stats.Median(cores)
 		}
 		for i := range all {
 			var speed []float64
@@ -45,9 +46,9 @@ func evenOut(all []Took) map[string]float64 {
 					speed = append(speed, t.Cores/usual[t.Mix])
 				}
 			}
-			phases[i] = median(speed)
+			phases[i] = stats.Median(speed)
 		}
-		middle := median(slices.Clone(phases)) // keeps the phases from drifting together
+		middle := stats.Median(phases) // keeps the phases from drifting together
 		for i := range phases {
 			if phases[i] /= middle; !(phases[i] > 0) {
 				phases[i] = 1 // no measurements nearby
@@ -55,13 +56,4 @@ func evenOut(all []Took) map[string]float64 {
 		}
 	}
 	return usual
-}
-
-// median sorts v and returns its median, or 0 if it is empty.
-func median(v []float64) float64 {
-	if len(v) == 0 {
-		return 0
-	}
-	slices.Sort(v)
-	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // The machine is 40 % faster for some minutes at times. The minimum over several rounds would fall into such minutes for some
@@ -51,7 +53,7 @@ func relativeError(got, want []float64) (sum float64) {
 	for i := range got {
 		shares[i] = got[i] / want[i]
 	}
-	middle := median(shares)
+	middle := stats.Median(shares)
 	for _, s := range shares {
 		sum += max(s/middle-1, 1-s/middle) / float64(len(shares))
 	}

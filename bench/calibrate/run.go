@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/bench/plan"
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Runner starts a new mesh for a mix and runs its load. It returns the measurements and the RTP traffic between the nodes.
@@ -108,7 +109,7 @@ func typicalOf(rounds []measured, cores float64) measured {
 		for i, m := range rounds {
 			v[i] = of(m)
 		}
-		return median(v)
+		return stats.Median(v)
 	}
 	return measured{
 		cores:   cores,

@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Gap is the longest time between two packets of sound, and between two decoded pictures.
@@ -71,16 +73,6 @@ type bound struct {
 	most    float64
 }
 
-// percentile is by nearest rank.
-func percentile(trials []Trial, of figure, percent int) float64 {
-	values := make([]float64, len(trials))
-	for i, t := range trials {
-		values[i] = of(t)
-	}
-	slices.Sort(values)
-	return values[(len(values)*percent+99)/100-1]
-}
-
 // row has the trials of one fault with one server.
 type row struct {
 	name   string
@@ -115,10 +107,10 @@ func rowsOf(reports []Report) (rows []row) {
 }
 
 func (r row) spread(of figure) string {
-	if percentile(r.trials, of, 100) == 0 {
+	if stats.QuantileOf(r.trials, of, 1) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%.0f/%.0f/%.0f", percentile(r.trials, of, 50), percentile(r.trials, of, 95), percentile(r.trials, of, 100))
+	return fmt.Sprintf("%.0f/%.0f/%.0f", stats.QuantileOf(r.trials, of, 0.5), stats.QuantileOf(r.trials, of, 0.95), stats.QuantileOf(r.trials, of, 1))
 }
 
 func (r row) kept() int {
@@ -128,7 +120,7 @@ func (r row) kept() int {
 func (r row) missed() string {
 	var list []string
 	for _, b := range r.bounds {
-		if value := percentile(r.trials, b.of, b.percent); value > b.most {
+		if value := stats.QuantileOf(r.trials, b.of, float64(b.percent)/100); value > b.most {
 			list = append(list, fmt.Sprintf("%s p%d %.0f > %.0f", b.what, b.percent, value, b.most))
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/ask"
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Sample holds the resources used by all nodes at one moment.
@@ -113,10 +113,5 @@ func (r Result) Growth() (grown []string) {
 }
 
 func median(samples []Sample, of func(*Sample) float64) float64 {
-	values := make([]float64, 0, len(samples))
-	for i := range samples {
-		values = append(values, of(&samples[i]))
-	}
-	slices.Sort(values)
-	return values[(len(values)-1)/2]
+	return stats.QuantileOf(samples, func(s Sample) float64 { return of(&s) }, 0.5)
 }

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"slices"
 	"sync"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Figure summarizes one measure over the trials, in milliseconds.
@@ -125,12 +126,7 @@ func NewReport(s Scenario, outcomes []Outcome) *Report {
 
 // figure summarizes values. Quantiles are by nearest rank.
 func figure(v []float64) Figure {
-	if len(v) == 0 {
-		return Figure{}
-	}
-	slices.Sort(v)
-	rank := func(q float64) float64 { return v[max(0, int(math.Ceil(q*float64(len(v))))-1)] }
-	return Figure{N: len(v), P50: rank(0.5), P95: rank(0.95), Max: v[len(v)-1]}
+	return Figure{N: len(v), P50: stats.Quantile(v, 0.5), P95: stats.Quantile(v, 0.95), Max: stats.Quantile(v, 1)}
 }
 
 // WriteTable writes reports as a Markdown table.

@@ -2,11 +2,15 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // row identifies a line of the table.
@@ -88,16 +92,10 @@ func quantile(times []*float64, share float64) string {
 	if len(times) == 0 {
 		return "–"
 	}
-	var there []float64
-	for _, t := range times {
-		if t != nil {
-			there = append(there, *t)
-		}
-	}
-	slices.Sort(there)
-	i := max(int(share*float64(len(times))+0.999)-1, 0)
-	if i >= len(there) {
+	never := math.Inf(1)
+	ms := stats.QuantileOf(times, func(t *float64) float64 { return *cmp.Or(t, &never) }, share)
+	if ms == never {
 		return "never"
 	}
-	return fmt.Sprintf("%.0f", there[i])
+	return fmt.Sprintf("%.0f", ms)
 }

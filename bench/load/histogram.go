@@ -2,7 +2,6 @@ package load
 
 import (
 	"math/bits"
-	"slices"
 	"time"
 )
 
@@ -74,13 +73,4 @@ func (h *histogram) quantile(q float64) time.Duration {
 		}
 	}
 	return 0
-}
-
-// quantile sorts values and returns their q-quantile, or 0 if there are none.
-func quantile(values []time.Duration, q float64) time.Duration {
-	if len(values) == 0 {
-		return 0
-	}
-	slices.Sort(values)
-	return values[int(q*float64(len(values)-1)+0.5)]
 }

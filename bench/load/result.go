@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/osprocess"
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Result holds the measurements of a run. Times are milliseconds, shares are between 0 and 1.
@@ -290,9 +291,9 @@ func (l *load) result(before, after snapshot) Result {
 	r.PacketsPerSecond, r.Bitrate = perSecond(sum.received, r.Duration), perSecond(sum.bytes*8, r.Duration)
 	r.DelayP50, r.DelayP99, r.DelaySamples = ms(delays.quantile(0.5)), ms(delays.quantile(0.99)), delays.n
 	r.SendLateP99 = ms(l.jams.lateness(0.99))
-	r.ConnectP50 = ms(quantile(connects, 0.5))
-	r.FirstFrameP50, r.FirstFrameP95 = ms(quantile(frames, 0.5)), ms(quantile(frames, 0.95))
-	r.FrameAgeP50 = ms(quantile(ages, 0.5))
+	r.ConnectP50 = ms(stats.Quantile(connects, 0.5))
+	r.FirstFrameP50, r.FirstFrameP95 = ms(stats.Quantile(frames, 0.5)), ms(stats.Quantile(frames, 0.95))
+	r.FrameAgeP50 = ms(stats.Quantile(ages, 0.5))
 	if sum.received > 0 {
 		perPacket := func(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) / float64(sum.received) }
 		r.GeneratorCPU, r.ReaderCPU = perPacket(after.own-before.own), perPacket(after.reader-before.reader)

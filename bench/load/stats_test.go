@@ -44,14 +44,6 @@ func TestHistogram(t *testing.T) {
 	}
 }
 
-func TestQuantile(t *testing.T) {
-	require.Zero(t, quantile(nil, 0.5))
-	v := []time.Duration{5, 1, 4, 2, 3}
-	require.Equal(t, time.Duration(3), quantile(v, 0.5))
-	require.Equal(t, time.Duration(5), quantile(v, 0.95))
-	require.Equal(t, time.Duration(1), quantile(v, 0))
-}
-
 func TestMostRequests(t *testing.T) {
 	s := func(at ...float64) (out []time.Duration) {
 		for _, x := range at {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
@@ -242,9 +243,5 @@ func medians(joins []Join) string {
 	for _, j := range joins {
 		chosen, connected = append(chosen, j.Chosen), append(connected, j.Connected)
 	}
-	median := func(x []float64) float64 {
-		slices.Sort(x)
-		return (x[(len(x)-1)/2] + x[len(x)/2]) / 2
-	}
-	return fmt.Sprintf("%.0f, %.0f", median(chosen), median(connected))
+	return fmt.Sprintf("%.0f, %.0f", stats.Median(chosen), stats.Median(connected))
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testpush"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -226,12 +227,9 @@ func (r *run) note(ctx context.Context, err error) {
 }
 
 func spread(times []time.Duration) Spread {
-	if len(times) == 0 {
-		return Spread{}
-	}
 	slices.Sort(times)
-	ms := func(percent int) float64 { return float64(times[(len(times)-1)*percent/100].Microseconds()) / 1000 }
-	return Spread{ms(50), ms(95), ms(100)}
+	ms := func(q float64) float64 { return float64(stats.Quantile(times, q).Microseconds()) / 1000 }
+	return Spread{ms(0.5), ms(0.95), ms(1)}
 }
 
 // String returns the result as lines of text.

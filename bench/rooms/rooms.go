@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -91,7 +91,7 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 	if err != nil {
 		return res, err
 	}
-	res.Alone = quantile(took, 0.5)
+	res.Alone = milliseconds(stats.Quantile(took, 0.5))
 	if rest := c.Rooms - first; rest > 0 {
 		start := time.Now()
 		took, err = api.each(ctx, rest, c.AtOnce, "CreateRoom", func(i int) any { return create(first + i) })
@@ -99,7 +99,7 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 			return res, err
 		}
 		res.PerSecond = float64(rest) / time.Since(start).Seconds()
-		res.Median, res.Slow = quantile(took, 0.5), quantile(took, 0.95)
+		res.Median, res.Slow = milliseconds(stats.Quantile(took, 0.5)), milliseconds(stats.Quantile(took, 0.95))
 	}
 	var lists []time.Duration
 	for i := range c.URLs {
@@ -111,12 +111,12 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 		lists = append(lists, time.Since(start))
 		res.Listed = len(all.Rooms)
 	}
-	res.List = quantile(lists, 0.5)
+	res.List = milliseconds(stats.Quantile(lists, 0.5))
 	took, err = api.each(ctx, first, 1, "ListRooms", func(i int) any { return map[string]any{"names": []string{name(i)}} })
 	if err != nil {
 		return res, err
 	}
-	res.ByName = quantile(took, 0.5)
+	res.ByName = milliseconds(stats.Quantile(took, 0.5))
 	res.CPUWith, err = api.cpu(ctx, c.Idle)
 	return res, err
 }
@@ -192,11 +192,4 @@ func (a *client) cpuSeconds(ctx context.Context) (sum float64) {
 	return sum
 }
 
-// quantile returns the q-quantile in milliseconds.
-func quantile(took []time.Duration, q float64) float64 {
-	if len(took) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(took))
-	return float64(sorted[int(q*float64(len(sorted)-1))]) / float64(time.Millisecond)
-}
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

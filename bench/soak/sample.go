@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Sample holds the resources used by the process at one moment.
@@ -75,19 +76,10 @@ func (r Result) Growth() (grown []string) {
 		{"descriptors", func(s Sample) float64 { return float64(s.Descriptors) }, 0, 2},
 		{"lanes", func(s Sample) float64 { return float64(s.Lanes) }, 0.25, 4},
 	} {
-		a, b := median(early, q.of), median(late, q.of)
+		a, b := stats.QuantileOf(early, q.of, 0.5), stats.QuantileOf(late, q.of, 0.5)
 		if b > a*(1+q.slack)+q.plus {
 			grown = append(grown, fmt.Sprintf("%s from %.0f to %.0f", q.name, a, b))
 		}
 	}
 	return grown
-}
-
-func median(samples []Sample, of func(Sample) float64) float64 {
-	values := make([]float64, 0, len(samples))
-	for _, s := range samples {
-		values = append(values, of(s))
-	}
-	slices.Sort(values)
-	return values[len(values)/2]
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
@@ -83,7 +84,7 @@ func (n *bottleneck) packet(came int64, bytes int, wait time.Duration, v testnet
 func (n *bottleneck) report() *bottleneckReport {
 	slices.Sort(n.waits)
 	return &bottleneckReport{
-		StepDown: n.stepDown(), QueueP50: quantile(n.waits, 0.5), QueueP99: quantile(n.waits, 0.99), QueueMax: quantile(n.waits, 1),
+		StepDown: n.stepDown(), QueueP50: stats.Quantile(n.waits, 0.5), QueueP99: stats.Quantile(n.waits, 0.99), QueueMax: stats.Quantile(n.waits, 1),
 		Overflow: n.overflow, Packets: uint64(len(n.waits)),
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // livePlan is what a node of a Live needs from its LiveConfig.
@@ -67,8 +69,7 @@ func (n *node) liveSender(ctx context.Context, peer netip.AddrPort) error {
 			s.send(&ev, raw)
 		}
 	}
-	slices.Sort(lateness)
-	r.LateP99 = quantile(lateness, 0.99)
+	r.LateP99 = stats.Quantile(lateness, 0.99)
 	r.SocketDrops = socketDrops(n.wire.port)
 	return n.parent.Finish(ctx, message{Live: r})
 }
@@ -168,7 +169,7 @@ func (m *liveMeter) report() *LiveReport {
 		slices.Sort(audio)
 		r.Windows = append(r.Windows, WindowReport{
 			Arrived: a.All.Arrived, ArrivedBytes: m.bytes[i], ArrivedAudio: a.Audio.Arrived, LateAudio: a.Audio.Arrived - a.Audio.InTime,
-			P50: a.P50, P99: a.P99, AudioP50: quantile(audio, 0.5), AudioP99: quantile(audio, 0.99),
+			P50: a.P50, P99: a.P99, AudioP50: stats.Quantile(audio, 0.5), AudioP99: stats.Quantile(audio, 0.99),
 		})
 	}
 	return r

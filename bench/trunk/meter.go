@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // maxCounter bounds the counter of a stamp. The longest cell has far fewer packets per stream.
@@ -95,7 +97,7 @@ func (m *meter) report(inTime, late time.Duration) arrivals {
 		}
 	}
 	sorted := slices.Sorted(slices.Values(m.delays))
-	a.P50, a.P99 = quantile(sorted, 0.5), quantile(sorted, 0.99)
+	a.P50, a.P99 = stats.Quantile(sorted, 0.5), stats.Quantile(sorted, 0.99)
 	return a
 }
 
@@ -107,12 +109,4 @@ func (c *count) add(d, inTime, late time.Duration) {
 	if d <= late {
 		c.Late++
 	}
-}
-
-// quantile returns the value below which a share q of the sorted values lies; 0 if there are none.
-func quantile(sorted []time.Duration, q float64) time.Duration {
-	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]
 }

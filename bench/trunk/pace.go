@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // pace sends the workload on schedule and measures the counted time. Traffic continues for more than a round trip after it, so that
@@ -66,8 +68,8 @@ func (n *node) pace(ctx context.Context, s packetSender, p *wakePipe) (*report, 
 		}
 	}
 	slices.Sort(lateness)
-	r.LateP99 = quantile(lateness, 0.99)
-	r.LateMax = quantile(lateness, 1)
+	r.LateP99 = stats.Quantile(lateness, 0.99)
+	r.LateMax = stats.Quantile(lateness, 1)
 	return &r, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
@@ -175,17 +176,7 @@ func within(what string, got, low, high time.Duration) error {
 	return nil
 }
 
-func quantile(trips []trip, q float64) time.Duration {
-	if len(trips) == 0 {
-		return 0
-	}
-	took := make([]time.Duration, len(trips))
-	for i, p := range trips {
-		took[i] = p.took
-	}
-	slices.Sort(took)
-	return took[int(q*float64(len(took)-1))]
-}
+func (p trip) duration() time.Duration { return p.took }
 
 const ms = time.Millisecond
 
@@ -218,7 +209,7 @@ func TestAccuracy(t *testing.T) {
 			require.NoError(t, n.Set("from", "delay", testnet.Link{Delay: delay}))
 			got, _ := m.batches(t, 1, 1228)
 			require.Len(t, got, batchPackets)
-			require.GreaterOrEqual(t, quantile(got, 0), delay)
+			require.GreaterOrEqual(t, stats.QuantileOf(got, trip.duration, 0), delay)
 		}
 	})
 	t.Run("shorter delay first", func(t *testing.T) {
@@ -239,7 +230,7 @@ func TestAccuracy(t *testing.T) {
 			require.True(t, time.Now().Before(end), "only %d packets were overtaken", overtaken)
 			got, _ := m.batches(t, 1, 200)
 			require.Len(t, got, batchPackets)
-			require.GreaterOrEqual(t, quantile(got, 0), 40*ms)
+			require.GreaterOrEqual(t, stats.QuantileOf(got, trip.duration, 0), 40*ms)
 			for i := 1; i < len(got); i++ {
 				if got[i].n < got[i-1].n {
 					overtaken++
@@ -292,13 +283,13 @@ func BenchmarkAccuracy(b *testing.B) {
 			require.NoError(b, n.Set("from", "delay", testnet.Link{Delay: 75 * ms}))
 			got, _ := m.run(500, 500, 1228)
 			require.Len(b, got, 500)
-			b.Logf("configured 75 ms: least %v, median %v, p99 %v", quantile(got, 0), quantile(got, 0.5), quantile(got, 0.99))
-			there := errors.Join(within("least delay", quantile(got, 0), 75*ms, 80*ms), within("median delay", quantile(got, 0.5), 75*ms, 80*ms))
+			b.Logf("configured 75 ms: least %v, median %v, p99 %v", stats.QuantileOf(got, trip.duration, 0), stats.QuantileOf(got, trip.duration, 0.5), stats.QuantileOf(got, trip.duration, 0.99))
+			there := errors.Join(within("least delay", stats.QuantileOf(got, trip.duration, 0), 75*ms, 80*ms), within("median delay", stats.QuantileOf(got, trip.duration, 0.5), 75*ms, 80*ms))
 			got, _ = back.run(200, 500, 1228)
-			here := within("median delay of the other direction", quantile(got, 0.5), 0, 5*ms)
+			here := within("median delay of the other direction", stats.QuantileOf(got, trip.duration, 0.5), 0, 5*ms)
 			require.NoError(b, n.Set("from", "delay", testnet.Link{Delay: 150 * ms}))
 			got, _ = m.run(200, 500, 1228)
-			return errors.Join(there, here, within("median delay after the change", quantile(got, 0.5), 150*ms, 155*ms))
+			return errors.Join(there, here, within("median delay after the change", stats.QuantileOf(got, trip.duration, 0.5), 150*ms, 155*ms))
 		})
 	})
 	b.Run("reorder", func(b *testing.B) {
@@ -312,9 +303,9 @@ func BenchmarkAccuracy(b *testing.B) {
 					late++
 				}
 			}
-			b.Logf("configured 40 to 60 ms: median %v, %d of 1000 overtaken", quantile(got, 0.5), late)
+			b.Logf("configured 40 to 60 ms: median %v, %d of 1000 overtaken", stats.QuantileOf(got, trip.duration, 0.5), late)
 			require.Greater(b, late, 100)
-			return errors.Join(within("least delay", quantile(got, 0), 40*ms, 45*ms), within("median delay", quantile(got, 0.5), 48*ms, 56*ms))
+			return errors.Join(within("least delay", stats.QuantileOf(got, trip.duration, 0), 40*ms, 45*ms), within("median delay", stats.QuantileOf(got, trip.duration, 0.5), 48*ms, 56*ms))
 		})
 	})
 	b.Run("rate", func(b *testing.B) {
@@ -323,8 +314,8 @@ func BenchmarkAccuracy(b *testing.B) {
 			got, counted := m.run(3000, 2000, 1250) // 20 Mbit/s offered
 			require.EqualValues(b, 3000, counted.Passed+counted.Overflow)
 			rate := float64(len(got)-1) * 1250 * 8 / got[len(got)-1].at.Sub(got[0].at).Seconds()
-			b.Logf("configured 10 Mbit/s: measured %.2f Mbit/s; queue 50 ms: median delay %v", rate/1e6, quantile(got, 0.5))
-			err := within("delay behind a full queue", quantile(got, 0.9), 45*ms, 60*ms)
+			b.Logf("configured 10 Mbit/s: measured %.2f Mbit/s; queue 50 ms: median delay %v", rate/1e6, stats.QuantileOf(got, trip.duration, 0.5))
+			err := within("delay behind a full queue", stats.QuantileOf(got, trip.duration, 0.9), 45*ms, 60*ms)
 			if math.Abs(rate/10e6-1) > 0.1 {
 				err = fmt.Errorf("rate is %.0f, want 10 Mbit/s", rate)
 			}
@@ -385,8 +376,8 @@ func BenchmarkRouter(b *testing.B) {
 			used := n.CPU() - before
 			b.ReportMetric(used.Seconds()*1e6/float64(b.N), "cpu-µs/packet")
 			b.ReportMetric(used.Seconds()/elapsed.Seconds()*100, "%core")
-			b.ReportMetric((quantile(got, 0.5)-delay).Seconds()*1000, "p50-ms-late")
-			b.ReportMetric((quantile(got, 0.99)-delay).Seconds()*1000, "p99-ms-late")
+			b.ReportMetric((stats.QuantileOf(got, trip.duration, 0.5)-delay).Seconds()*1000, "p50-ms-late")
+			b.ReportMetric((stats.QuantileOf(got, trip.duration, 0.99)-delay).Seconds()*1000, "p99-ms-late")
 			b.ReportMetric(float64(b.N-len(got)), "lost")
 			b.ReportMetric(float64(b.N)/elapsed.Seconds(), "packets/s")
 			b.ReportMetric(0, "ns/op")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
@@ -74,18 +75,18 @@ func TestRateFindsBottleneck(t *testing.T) {
 			s.path.rate, s.path.queue = x.to, x.queue
 			began := len(s.waits)
 			s.run(20 * time.Second)
-			p99 := s.quantile(0.99, began)
+			p99 := stats.Quantile(s.waits[began:], 0.99)
 			dropped := s.dropped
 			s.path.rate = 0
 			s.run(5 * time.Second)
 			require.NotEmpty(t, s.steppedAt)
 			first := s.steppedAt[0] - 6*time.Second
-			t.Logf("p50 %v p99 %v, dropped %d, first step after %v", s.quantile(0.5, began), p99, dropped, first)
+			t.Logf("p50 %v p99 %v, dropped %d, first step after %v", stats.Quantile(s.waits[began:], 0.5), p99, dropped, first)
 			require.Equal(t, s.rungs, s.level, "all of it again within 5 s")
 			if x.queue > 10*ms {
 				require.Less(t, first, time.Second)
 			}
-			require.Less(t, s.quantile(0.9, began), 50*ms)
+			require.Less(t, stats.Quantile(s.waits[began:], 0.9), 50*ms)
 			got := 0.0
 			for _, h := range s.history[7:25] {
 				got += 8 * float64(h.media) / 18
@@ -161,7 +162,7 @@ func TestRateJoinsTCP(t *testing.T) {
 			for _, h := range s.history[gone+5:] {
 				alone += h.media
 			}
-			p99 := s.quantile(0.99, began+(len(s.waits)-began)/2)
+			p99 := stats.Quantile(s.waits[began+(len(s.waits)-began)/2:], 0.99)
 			t.Logf("media %.1f %%; then alone %.1f Mbit/s in queues of %v at p99", 100*share, 8e-6*float64(alone)/5, p99)
 			require.Greater(t, share, 0.2)
 			require.Less(t, share, 0.8)
@@ -231,8 +232,8 @@ func TestRateOnALongerPath(t *testing.T) {
 			s.path.rate = x.then
 			began := len(s.waits)
 			s.run(10 * time.Second)
-			t.Logf("queue p50 %v p90 %v", s.quantile(0.5, began), s.quantile(0.9, began))
-			require.Less(t, s.quantile(0.9, began), 60*ms, "a queue of its own is one")
+			t.Logf("queue p50 %v p90 %v", stats.Quantile(s.waits[began:], 0.5), stats.Quantile(s.waits[began:], 0.9))
+			require.Less(t, stats.Quantile(s.waits[began:], 0.9), 60*ms, "a queue of its own is one")
 			require.Less(t, float64(s.level)/20*x.demand, x.then)
 		})
 	}

@@ -295,12 +295,6 @@ func (s *sim) tick() {
 	}
 }
 
-func (s *sim) quantile(q float64, from int) time.Duration {
-	w := slices.Clone(s.waits[from:])
-	slices.Sort(w)
-	return w[int(q*float64(len(w)-1))]
-}
-
 // simTCP is a bulk flow: slow start, then Reno (RFC 5681, with the factor 0.7 of QUIC and CUBIC) or CUBIC (RFC 9438).
 type simTCP struct {
 	s        *sim

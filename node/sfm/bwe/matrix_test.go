@@ -2,9 +2,10 @@ package bwe
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // pathVariants are the imperfections of real paths, each in a path of its own.
@@ -47,7 +48,7 @@ func printMatrix(seeds int) {
 				longest, freeze = append(longest, float64(f.longestQueue/ms)), append(freeze, float64(f.freeze/ms))
 			}, r, kind.path)
 			fmt.Printf("%-34s %4d kbit/s: video %2.0f %% of the path (worst run %2.0f), audio late by %2.0f ms at p95 (%3.0f), longest queue %3.0f ms (%3.0f), longest freeze %3.0f ms (%4.0f)\n",
-				kind.name, r/1000, quantileOf(video, 0.5), quantileOf(video, 0), quantileOf(late, 0.5), quantileOf(late, 1), quantileOf(longest, 0.5), quantileOf(longest, 1), quantileOf(freeze, 0.5), quantileOf(freeze, 1))
+				kind.name, r/1000, stats.Quantile(video, 0.5), stats.Quantile(video, 0), stats.Quantile(late, 0.5), stats.Quantile(late, 1), stats.Quantile(longest, 0.5), stats.Quantile(longest, 1), stats.Quantile(freeze, 0.5), stats.Quantile(freeze, 1))
 		}
 		var down, gone, back, whole []float64
 		forEachPath(seeds, func(p path, seed uint64) {
@@ -76,7 +77,7 @@ func printMatrix(seeds int) {
 			}
 		}, 1_500_000, kind.path)
 		fmt.Printf("%-34s steps: to 400 kbit/s no queue of 100 ms after %.1f s (%.1f), to 60 kbit/s no video after %.1f s (%.1f), to 1.5 Mbit/s video after %.1f s (%.1f) and 1 Mbit/s of it in second %.0f (%.0f)\n",
-			kind.name, quantileOf(down, 0.5), quantileOf(down, 0.9), quantileOf(gone, 0.5), quantileOf(gone, 0.9), quantileOf(back, 0.5), quantileOf(back, 0.9), quantileOf(whole, 0.5), quantileOf(whole, 0.9))
+			kind.name, stats.Quantile(down, 0.5), stats.Quantile(down, 0.9), stats.Quantile(gone, 0.5), stats.Quantile(gone, 0.9), stats.Quantile(back, 0.5), stats.Quantile(back, 0.9), stats.Quantile(whole, 0.5), stats.Quantile(whole, 0.9))
 	}
 }
 
@@ -90,15 +91,6 @@ func forEachPath(seeds int, run func(path, uint64), rate Bitrate, p path) {
 			}
 		}
 	}
-}
-
-// arrivals returns a quantile.
-func quantileOf(v []float64, q float64) float64 {
-	if len(v) == 0 {
-		return 0
-	}
-	slices.Sort(v)
-	return v[int(q*float64(len(v)-1))]
 }
 
 // lastAbove returns the time of the last sample between from and to that exceeded most, in seconds after from.

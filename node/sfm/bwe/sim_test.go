@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 const ms = time.Millisecond
@@ -349,9 +351,5 @@ func quantile(all []sample, from, to time.Duration, q float64) time.Duration {
 			v = append(v, x.value)
 		}
 	}
-	if len(v) == 0 {
-		return 0
-	}
-	slices.Sort(v)
-	return v[int(q*float64(len(v)-1))]
+	return stats.Quantile(v, q)
 }

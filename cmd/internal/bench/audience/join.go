@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/load"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -194,11 +195,7 @@ func (r *joinRun) failLocked(err error) {
 }
 
 func percentiles(times []time.Duration) (p50, p95 float64) {
-	if len(times) == 0 {
-		return 0, 0
-	}
-	sorted := slices.Sorted(slices.Values(times))
-	return milliseconds(sorted[(len(sorted)-1)/2]), milliseconds(sorted[(len(sorted)-1)*95/100])
+	return milliseconds(stats.Quantile(times, 0.5)), milliseconds(stats.Quantile(times, 0.95))
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

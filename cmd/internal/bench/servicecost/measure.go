@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meridian-sfu/meridian/bench/plan"
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Services are the names of what can be measured.
@@ -86,7 +87,7 @@ func Measure(ctx context.Context, lab Lab, base plan.Calibration, services []str
 func typical(s plan.ServiceCosts, services []string, rounds []Round) plan.ServiceCosts {
 	for i, c := range costsOf(&s) {
 		if v := values(rounds, i); slices.Contains(services, c.service) {
-			*c.value = max(0, (v[(len(v)-1)/2]+v[len(v)/2])/2)
+			*c.value = max(0, stats.Median(v))
 		}
 	}
 	return s

@@ -26,6 +26,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/bench/rings"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -92,12 +93,9 @@ func classify(err error) (outcome string, proper bool) {
 }
 
 func spread(times []time.Duration) rings.Spread {
-	if len(times) == 0 {
-		return rings.Spread{}
-	}
 	slices.Sort(times)
-	ms := func(percent int) float64 { return float64(times[(len(times)-1)*percent/100].Milliseconds()) }
-	return rings.Spread{P50: ms(50), P95: ms(95), Max: ms(100)}
+	ms := func(q float64) float64 { return float64(stats.Quantile(times, q).Milliseconds()) }
+	return rings.Spread{P50: ms(0.5), P95: ms(0.95), Max: ms(1)}
 }
 
 // Capacity returns the trial with the highest rate that is carried, within a tenth. It tries each rate for a step, beginning with first.
