@@ -3,7 +3,6 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"net/http"
@@ -20,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
@@ -31,10 +32,11 @@ func start(t *testing.T, host *testhosts.Host, name string, args ...string) {
 	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // a killed program leaves its files behind
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
-	require.NoError(t, cmd.Start())
+	child, err := osprocess.Start(name, cmd, nil)
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		host.Kill()
-		_ = cmd.Wait()
+		<-child.Done()
 		if t.Failed() {
 			t.Logf("%s:\n%s", name, out.String())
 		}
@@ -210,19 +212,5 @@ func ask(t *testing.T, client *http.Client, expr string) (bool, error) {
 }
 
 func get(t *testing.T, client *http.Client, address string, into any) error {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, nil)
-	require.NoError(t, err)
-	res, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	if err == nil && res.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", res.Status, text)
-	}
-	if err != nil || into == nil {
-		return err
-	}
-	return json.Unmarshal(text, into)
+	return apiclient.Client{HTTP: client}.Get(t.Context(), address, into)
 }

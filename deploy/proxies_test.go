@@ -30,6 +30,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -168,13 +169,10 @@ func knowsTheClient(t *testing.T, client *http.Client, node *testhosts.Node, add
 	t.Helper()
 	access, err := token.Mint(testhosts.Key, testhosts.Secret, token.Claims{Identity: "backend", Grant: token.Grant{RoomCreate: true}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+proxyName+"/twirp/livekit.RoomService/CreateRoom", strings.NewReader(`{"name":"standup"}`))
+	backend := apiclient.Client{HTTP: client, Base: "https://" + proxyName, Token: access, Header: http.Header{"X-Forwarded-For": {"198.51.100.7"}}}
+	res, err := backend.Do(t.Context(), http.MethodPost, "/twirp/livekit.RoomService/CreateRoom", `{"name":"standup"}`)
 	require.NoError(t, err)
-	req.Header = http.Header{"Authorization": {"Bearer " + access}, "Content-Type": {"application/json"}, "X-Forwarded-For": {"198.51.100.7"}}
-	res, err := client.Do(req)
-	require.NoError(t, err)
-	_ = res.Body.Close()
-	require.Equal(t, http.StatusOK, res.StatusCode)
+	require.Equal(t, http.StatusOK, res.Status)
 	request := res.Header.Get("X-Request-Id")
 	require.NotEmpty(t, request)
 	line := ""

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -22,20 +21,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
-
-// ask sends a request with a token.
-func (n *testNode) ask(t *testing.T, jwt, method, path, body string) (status int, text string) {
-	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, n.http()+path, strings.NewReader(body))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+jwt)
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer res.Body.Close()
-	all, err := io.ReadAll(res.Body)
-	require.NoError(t, err)
-	return res.StatusCode, string(all)
-}
 
 // answers checks the status of a request with a token.
 func (n *testNode) answers(t *testing.T, want int, jwt, route, body string) {

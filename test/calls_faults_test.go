@@ -1,10 +1,7 @@
 package test
 
 import (
-	"io"
-	"net/http"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,14 +15,8 @@ import (
 // userGets sends a user's request, and requires the status of its answer.
 func (n *testNode) userGets(t *testing.T, status int, user, method, path, body string) {
 	t.Helper()
-	req, err := http.NewRequest(method, n.http()+path, strings.NewReader(body))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+userToken(t, user))
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer func() { _ = res.Body.Close() }()
-	text, _ := io.ReadAll(res.Body)
-	require.Equal(t, status, res.StatusCode, "%s", text)
+	got, text := n.ask(t, userToken(t, user), method, path, body)
+	require.Equal(t, status, got, text)
 }
 
 // stoppedMeshWithABlock returns three nodes that were killed after Carol had blocked Bob. The first has the SQLite file.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,14 +30,8 @@ func userToken(t *testing.T, user string) string {
 
 func (n *testNode) asUser(t *testing.T, user, method, path, body string) (a callAnswer) {
 	t.Helper()
-	req, err := http.NewRequest(method, n.http()+path, strings.NewReader(body))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+userToken(t, user))
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode < 300 {
-		require.NoError(t, json.NewDecoder(res.Body).Decode(&a))
+	if status, text := n.ask(t, userToken(t, user), method, path, body); status < 300 {
+		require.NoError(t, json.Unmarshal([]byte(text), &a))
 	}
 	return a
 }

@@ -49,14 +49,9 @@ func (n *testNode) missing(t *testing.T, name mesh.RoomName, who mesh.Identity) 
 
 func (n *testNode) askDrain(t *testing.T, method, path string) (s api.DrainStatus) {
 	t.Helper()
-	req, err := http.NewRequest(method, n.http()+path, nil)
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+testAdminToken)
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer res.Body.Close()
-	require.Equal(t, http.StatusOK, res.StatusCode)
-	require.NoError(t, json.NewDecoder(res.Body).Decode(&s))
+	status, text := n.ask(t, testAdminToken, method, path, "")
+	require.Equal(t, http.StatusOK, status)
+	require.NoError(t, json.Unmarshal([]byte(text), &s))
 	return s
 }
 

@@ -1,7 +1,6 @@
 package test
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,6 +13,8 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -75,11 +76,10 @@ func (in installation) run(t *testing.T) {
 	var log lockedBuffer
 	cmd := server.Meridian(t.Context(), in.args...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append([]string{"MERIDIAN_DATA_DIR=" + t.TempDir(), "PATH=" + os.Getenv("PATH")}, in.env...), &log, &log
-	require.NoError(t, cmd.Start())
-	ended, end := context.WithCancel(context.Background())
-	go func() { _ = cmd.Wait(); end() }()
+	child, err := osprocess.Start("the server", cmd, nil)
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		if <-ended.Done(); t.Failed() {
+		if <-child.Done(); t.Failed() {
 			t.Log(log.String())
 		}
 	})
@@ -88,16 +88,10 @@ func (in installation) run(t *testing.T) {
 	require.NoError(t, err)
 	client := http.Client{Transport: &http.Transport{DialContext: clients.Dial, DisableKeepAlives: true}}
 	status := func(method, path, body string) int {
-		req, _ := http.NewRequestWithContext(t.Context(), method, "http://10.0.0.2:7880"+path, strings.NewReader(body))
-		req.Header = http.Header{"Authorization": {"Bearer " + admin}, "Content-Type": {"application/json"}}
-		res, err := client.Do(req)
-		if err != nil {
-			return 0
-		}
-		_ = res.Body.Close()
-		return res.StatusCode
+		res, _ := apiclient.Client{HTTP: &client, Base: "http://10.0.0.2:7880", Token: admin}.Do(t.Context(), method, path, body)
+		return res.Status
 	}
-	require.Eventually(t, func() bool { return ended.Err() != nil || status("GET", "/", "") == http.StatusOK }, testneed.Patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return child.Exited() != nil || status("GET", "/", "") == http.StatusOK }, testneed.Patience, 50*time.Millisecond)
 	require.Equal(t, http.StatusOK, status("POST", "/twirp/livekit.RoomService/CreateRoom", `{"name":"standup"}`), "as soon as the health check passes")
 	require.Equal(t, http.StatusNotFound, status("GET", "/metrics", ""))
 

@@ -6,9 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -154,28 +153,16 @@ func (d *phone) do(t *testing.T, method, path, body string, into any) error {
 
 // request sends a request. into gets the JSON of the answer, and may be nil.
 func request(ctx context.Context, method, url, jwt, body string, into any) (status int, err error) {
-	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	if err != nil {
-		return 0, err
-	}
-	req.Close = true // a connection that is kept may be that of a node's former process
-	if jwt != "" {
-		req.Header.Set("Authorization", "Bearer "+jwt)
-	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	text, err := io.ReadAll(res.Body)
+	// A connection that is kept may be that of a node's former process.
+	res, err := apiclient.Client{Token: jwt, Header: http.Header{"Connection": {"close"}}}.Do(ctx, method, url, body)
 	switch {
 	case err != nil:
-	case res.StatusCode >= http.StatusMultipleChoices:
-		err = fmt.Errorf("%s %s: %s: %s", method, url, res.Status, text)
+	case res.Status >= http.StatusMultipleChoices:
+		err = &apiclient.StatusError{Response: res, Method: method, URL: url}
 	case into != nil:
-		err = json.Unmarshal(text, into)
+		err = json.Unmarshal(res.Body, into)
 	}
-	return res.StatusCode, err
+	return res.Status, err
 }
 
 // ring starts a call that is meant to have the outcome, and returns when it rings.

@@ -27,6 +27,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -42,7 +43,7 @@ type process struct {
 	id               mesh.NodeID
 	url, config, log string
 	program          string
-	cmd              *exec.Cmd // nil while the node is stopped
+	child            *osprocess.Child // latest process; nil before the first
 
 	inService atomic.Bool  // new connections and requests may go to it
 	requests  sync.RWMutex // held for reading by each request of the calls API, so that none is cut off
@@ -91,26 +92,23 @@ func (n *process) start(t *testing.T, program string) {
 	defer func() { _ = log.Close() }()
 	cmd := exec.Command(program, "serve", "--tethered", "--config", n.config)
 	cmd.Stderr = log
-	_, err = cmd.StdinPipe()
+	child, err := osprocess.Start(string(n.id), cmd, nil)
 	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	n.program, n.cmd = program, cmd
+	n.program, n.child = program, child
 }
 
 // stop ends the node as a service manager does.
 func (n *process) stop(t *testing.T) {
-	cmd := n.cmd
-	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
-	defer time.AfterFunc(patience(t), func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }).Stop() // logs all goroutines
-	n.cmd = nil
-	require.NoError(t, cmd.Wait(), "the exit of %s", n.id)
+	child := n.child
+	require.NoError(t, child.Signal(syscall.SIGTERM))
+	defer time.AfterFunc(patience(t), func() { _ = child.Signal(syscall.SIGQUIT) }).Stop() // logs all goroutines
+	require.NoError(t, child.Wait(), "the exit of %s", n.id)
 }
 
 // kill ends the node at the end of the test, and shows its last warnings if the test has failed.
 func (n *process) kill(t *testing.T) {
-	if n.cmd != nil {
-		_ = n.cmd.Process.Kill()
-		_ = n.cmd.Wait()
+	if n.child != nil {
+		n.child.Kill()
 	}
 	if text, _ := os.ReadFile(n.log); t.Failed() {
 		lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(l string) bool {

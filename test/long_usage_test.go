@@ -50,7 +50,6 @@ func TestUsageAgreesWithTheLoadGenerator(t *testing.T) {
 	}
 	time.Sleep(time.Until(time.Now().Add(length / 2).Truncate(time.Second).Add(900 * time.Millisecond)))
 	victim.kill(t)
-	victim.cmd = nil
 	running.Wait()
 
 	time.Sleep(time.Second) // Nodes take the last leaves.

@@ -2,9 +2,7 @@ package test
 
 import (
 	"cmp"
-	"encoding/json"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,16 +26,7 @@ type meetingAnswer struct {
 // post sends a request that has to succeed. jwt may be empty.
 func (n *testNode) post(t *testing.T, jwt, path, body string) (a meetingAnswer) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.http()+path, strings.NewReader(body))
-	require.NoError(t, err)
-	if jwt != "" {
-		req.Header.Set("Authorization", "Bearer "+jwt)
-	}
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer res.Body.Close()
-	require.NoError(t, json.NewDecoder(res.Body).Decode(&a))
-	require.Less(t, res.StatusCode, 300, "%s: %s", path, a.Code)
+	require.NoError(t, n.apiClient(jwt).Call(t.Context(), http.MethodPost, path, body, &a))
 	return a
 }
 

@@ -56,16 +56,7 @@ func (n *testNode) roomService() *lksdk.RoomServiceClient {
 // askWith sends a request with a token, and returns the status and the body of the answer.
 func (n *testNode) askWith(t *testing.T, method, path, jwt string) (int, string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, n.http()+path, nil)
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+jwt)
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer func() { _ = res.Body.Close() }()
-	var body strings.Builder
-	_, err = copyBody(&body, res)
-	require.NoError(t, err)
-	return res.StatusCode, body.String()
+	return n.ask(t, jwt, method, path, "")
 }
 
 // packetsFrom returns how many packets some nodes send to this one in ten seconds.

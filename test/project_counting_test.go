@@ -56,14 +56,9 @@ func (a application) billedFor(t *testing.T, n *testNode, happen func()) float64
 // asCaller sends a request of a project's user to the API of calls, and reports whether it has succeeded.
 func (a application) asCaller(t *testing.T, n *testNode, user mesh.Identity, method, path, body string) (answer callAnswer, ok bool) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, n.http()+path, strings.NewReader(body))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+a.sign(t, token.Claims{Identity: user}))
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer res.Body.Close()
-	_ = json.NewDecoder(res.Body).Decode(&answer) // Not every answer is a call.
-	return answer, res.StatusCode < 300
+	status, text := n.ask(t, a.sign(t, token.Claims{Identity: user}), method, path, body)
+	_ = json.Unmarshal([]byte(text), &answer) // Not every answer is a call.
+	return answer, status < 300
 }
 
 func TestRecordingIsBilledAndItsRecorderIsNot(t *testing.T) {

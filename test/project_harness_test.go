@@ -38,18 +38,9 @@ var defaultApplication = application{key: testKey, secret: testSecret}
 // asOperator sends a request with the admin token, which has to succeed.
 func (n *testNode) asOperator(t *testing.T, method, path, body string) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), method, n.http()+path, strings.NewReader(body))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+testAdminToken)
-	req.Header.Set("Content-Type", "application/json")
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer res.Body.Close()
-	var text strings.Builder
-	_, err = copyBody(&text, res)
-	require.NoError(t, err)
-	require.Less(t, res.StatusCode, 300, "%s %s: %s", method, path, &text)
-	return text.String()
+	var text string
+	require.NoError(t, n.apiClient(testAdminToken).Call(t.Context(), method, path, body, &text))
+	return text
 }
 
 // newApplication creates a project. more is JSON of further fields, such as `"limits":{"rooms":1}`.

@@ -33,13 +33,8 @@ func consent(t *testing.T, n *testNode, room, name, answer string) {
 	t.Helper()
 	jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: mesh.Identity(name), Grant: token.Grant{RoomJoin: true, Room: room}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, n.http()+"/v1/recordings/consent", strings.NewReader(`{"consent":`+answer+`}`))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+jwt)
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	require.NoError(t, res.Body.Close())
-	require.Equal(t, http.StatusNoContent, res.StatusCode)
+	status, _ := n.ask(t, jwt, http.MethodPut, "/v1/recordings/consent", `{"consent":`+answer+`}`)
+	require.Equal(t, http.StatusNoContent, status)
 }
 
 // noticeOf returns what a participant's record says that it was told.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
@@ -68,24 +68,8 @@ func restoreMesh(t *testing.T, archive []byte, change func(*node.Config)) []*tes
 
 // tryAs sends a request of a user, and returns the body of an answer that is a success.
 func (n *testNode) tryAs(t *testing.T, user, method, path, body string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(t.Context(), method, n.http()+path, strings.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Authorization", "Bearer "+userToken(t, user))
-	return bodyOf(req)
-}
-
-func bodyOf(req *http.Request) ([]byte, error) {
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	if res.StatusCode >= 300 {
-		return nil, fmt.Errorf("%s: %s: %s", req.URL.Path, res.Status, text)
-	}
+	var text []byte
+	err := n.apiClient(userToken(t, user)).Call(t.Context(), method, path, body, &text)
 	return text, err
 }
 
@@ -140,10 +124,9 @@ func (n *testNode) publicState(t *testing.T, c require.TestingT) publicState {
 		if e.Status == livekit.EgressStatus_EGRESS_COMPLETE {
 			file := e.FileResults[0]
 			s.Recordings[e.EgressId] = fmt.Sprint(e.RoomName, e.StartedAt, e.EndedAt, file.Filename, file.Size, file.Duration)
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, file.Location, nil)
-			require.NoError(c, err)
-			s.Files[e.EgressId], err = bodyOf(req)
-			require.NoError(c, err)
+			var content []byte
+			require.NoError(c, apiclient.Client{}.Get(t.Context(), file.Location, &content))
+			s.Files[e.EgressId] = content
 			require.Len(c, s.Files[e.EgressId], int(file.Size))
 		}
 	}

@@ -1,9 +1,7 @@
 package test
 
 import (
-	"encoding/json"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -55,16 +53,10 @@ func TestRemovedForGood(t *testing.T) {
 // derive returns the token that a node gives to a client with another one.
 func derive(t *testing.T, n *testNode, jwt string) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, n.http()+"/v1/edge", strings.NewReader("{}"))
-	require.NoError(t, err)
-	req.Header.Set("Authorization", "Bearer "+jwt)
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	defer res.Body.Close()
 	var body struct {
 		Token string `json:"participant_token"`
 	}
-	require.NoError(t, json.NewDecoder(res.Body).Decode(&body))
+	require.NoError(t, n.apiClient(jwt).Call(t.Context(), http.MethodPost, "/v1/edge", "{}", &body))
 	require.NotEmpty(t, body.Token)
 	return body.Token
 }

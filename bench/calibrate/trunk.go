@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 )
 
 // pollInterval is how often nodes are asked for their traffic.
@@ -63,7 +63,7 @@ func middle(seconds []Trunk) Trunk {
 // sent returns the traffic that nodes have sent to others so far.
 func sent(ctx context.Context, urls []string) (sum Trunk, err error) {
 	for _, url := range urls {
-		metrics, err := ask.Scrape(ctx, url)
+		metrics, err := apiclient.Scrape(ctx, url)
 		if err != nil {
 			return sum, fmt.Errorf("calibrate: %w", err)
 		}

@@ -2,16 +2,15 @@ package call
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 )
@@ -99,44 +98,23 @@ type run struct {
 // person is a participant with a browser.
 type person struct {
 	name    string
-	browser *stage.Program
+	browser browser.Browser[message]
 	joined  int64 // time of joining, in milliseconds since 1970
-
-	mu      sync.Mutex
-	ready   bool           // guarded by mu
-	samples []stage.Sample // guarded by mu
-	saved   int            // guarded by mu; number of screenshots
 }
 
-func (p *person) hear(line []byte) {
-	var s struct {
-		stage.Sample
-		Saved string `json:"saved"`
-	}
-	if json.Unmarshal(line, &s) != nil {
-		return // judge notices missing samples
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.ready = true
-	if s.Saved != "" {
-		p.saved++
-	}
-	if s.At > 0 {
-		p.samples = append(p.samples, s.Sample)
-	}
+// message is a line of web/e2e/caller.mjs.
+type message struct {
+	stage.Sample
+	Saved string `json:"saved"` // file of a screenshot
 }
 
-func (p *person) isReady() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.ready
-}
-
-func (p *person) seen() []stage.Sample {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.samples[:len(p.samples):len(p.samples)]
+func (p *person) seen() (samples []stage.Sample) {
+	for _, m := range p.browser.Messages() {
+		if m.At > 0 {
+			samples = append(samples, m.Sample)
+		}
+	}
+	return samples
 }
 
 // open starts servers, browsers and generators, and waits until all are ready.
@@ -153,8 +131,8 @@ func (r *run) open(c Contestant) error {
 		if err != nil {
 			return err
 		}
-		command := slices.Concat(r.cfg.Caller, []string{url[place], jwt, strconv.Itoa(r.cfg.Lines), strconv.Itoa(r.cfg.People - 1)})
-		if p.browser, err = r.Start(place, "the browser "+p.name, command, p.hear); err != nil {
+		err = p.browser.Start(r.Stage, place, "the browser "+p.name, r.cfg.Caller, url[place], jwt, strconv.Itoa(r.cfg.Lines), strconv.Itoa(r.cfg.People-1))
+		if err != nil {
 			return err
 		}
 		r.people = append(r.people, p)
@@ -168,7 +146,7 @@ func (r *run) open(c Contestant) error {
 		}
 	}
 	for _, p := range r.people {
-		if err := r.Until(p.browser, p.isReady); err != nil {
+		if err := r.Until(p.browser.Program, p.browser.Ready); err != nil {
 			return err
 		}
 	}
@@ -204,11 +182,11 @@ func (r *run) join() error {
 		if err := p.browser.Tell("join"); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
-		if err := r.Until(p.browser, func() bool { return len(p.seen()) > 0 }); err != nil {
+		if err := r.Until(p.browser.Program, func() bool { return len(p.seen()) > 0 }); err != nil {
 			return err
 		}
 		if i < len(r.people)-1 {
-			if err := r.Wait(publishes, p.browser); err != nil {
+			if err := r.Wait(publishes, p.browser.Program); err != nil {
 				return err
 			}
 		}
@@ -236,7 +214,7 @@ func (r *run) met() bool {
 
 func (r *run) browsers() (all []*stage.Program) {
 	for _, p := range r.people {
-		all = append(all, p.browser)
+		all = append(all, p.browser.Program)
 	}
 	return all
 }
@@ -317,10 +295,8 @@ func (r *run) screenshots(dir, name string) error {
 		if err := p.browser.Tell(filepath.Join(dir, fmt.Sprintf("%s-%s.png", name, p.name))); err != nil {
 			return err
 		}
-		if err := r.Until(p.browser, func() bool {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			return p.saved > 0
+		if err := r.Until(p.browser.Program, func() bool {
+			return slices.ContainsFunc(p.browser.Messages(), func(m message) bool { return m.Saved != "" })
 		}); err != nil {
 			return err
 		}

@@ -1,22 +1,20 @@
 package chaos
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/stage"
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 )
 
 const browserTimeout = time.Minute
 
-// browser runs callers: see web/e2e/stamped.mjs. In a native run it is test/sdk/native.mjs, which takes the same commands.
-type browser struct {
-	program *stage.Program
-	answers chan []byte
+// driver runs callers: see web/e2e/stamped.mjs. In a native run it is test/sdk/native.mjs, which takes the same commands.
+type driver struct {
+	browser browser.Browser[json.RawMessage]
 }
 
 type command struct {
@@ -55,37 +53,21 @@ type caller struct {
 	Ended  int      // tracks that it received and lost
 }
 
-func (r *run) startBrowser(name, host string) (b *browser, err error) {
-	b = &browser{answers: make(chan []byte, 1)}
-	b.program, err = r.stage.Start(host, "the callers of "+name, logged(r.Logs, name, r.Browser), func(line []byte) {
-		select {
-		case b.answers <- bytes.Clone(line):
-		default: // nobody has asked
-		}
-	})
-	return b, err
+func (r *run) startBrowser(name, host string) (b *driver, err error) {
+	b = new(driver)
+	return b, b.browser.Start(r.stage, host, "the callers of "+name, logged(r.Logs, name, r.Browser))
 }
 
 // ask runs a command. It must not be called concurrently.
-func (b *browser) ask(ctx context.Context, c command) (v view, err error) {
-	line, err := json.Marshal(c)
-	if err == nil {
-		err = b.program.Tell(string(line))
-	}
+func (b *driver) ask(ctx context.Context, c command) (v view, err error) {
+	reply, err := b.browser.Ask(c, browserTimeout)
 	if err != nil {
-		return v, fmt.Errorf("the callers' program: %w: %s", err, b.program.Said())
+		return v, errors.Join(ctx.Err(), fmt.Errorf("the callers do not %s: %w", c.Do, err))
 	}
-	select {
-	case answer := <-b.answers:
-		if err = json.Unmarshal(answer, &v); v.Error != "" {
-			err = fmt.Errorf("caller %d cannot %s: %s", c.Caller, c.Do, v.Error)
-		}
-		return v, err
-	case <-b.program.Done():
-		return v, errors.Join(ctx.Err(), fmt.Errorf("the callers' program ended: %s", b.program.Said()))
-	case <-time.After(browserTimeout):
-		return v, fmt.Errorf("the callers' program does not %s within %v", c.Do, browserTimeout)
+	if err = json.Unmarshal(reply, &v); v.Error != "" {
+		err = fmt.Errorf("caller %d cannot %s: %s", c.Caller, c.Do, v.Error)
 	}
+	return v, err
 }
 
 // askBoth runs a command in both browsers, and joins their views.

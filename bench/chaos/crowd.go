@@ -72,7 +72,7 @@ func gatherCrowd(ctx context.Context, t *trial) (err error) {
 	return err
 }
 
-func (t *trial) joinHidden(ctx context.Context, b *browser, number int) (err error) {
+func (t *trial) joinHidden(ctx context.Context, b *driver, number int) (err error) {
 	c := command{Do: "listen", Caller: number, URL: t.victim.name(), Hears: b == t.listening}
 	claims := token.Claims{Identity: mesh.Identity(fmt.Sprint("listener-", number)), Grant: token.Grant{RoomJoin: true, Room: t.room, Hidden: true}}
 	if c.Token, err = token.Mint(t.Key, t.Secret, claims, time.Hour, time.Now()); err == nil {

@@ -131,7 +131,7 @@ func (m *meeting) meet(ctx context.Context, lines int) error {
 			return err
 		}
 		command := slices.Concat(m.Browser, []string{p.node.name(), jwt, strconv.Itoa(lines), strconv.Itoa(peopleCount)}) // With three others its tiles are small.
-		if p.program, err = m.stage.Start(p.host, "the browser of "+string(p.name), logged(m.Logs, string(p.name), command), p.takeSample); err != nil {
+		if err := p.browser.Start(m.stage, p.host, "the browser of "+string(p.name), logged(m.Logs, string(p.name), command)); err != nil {
 			return err
 		}
 	}
@@ -139,12 +139,12 @@ func (m *meeting) meet(ctx context.Context, lines int) error {
 		return err
 	}
 	for _, p := range m.people {
-		if err := m.stage.Until(p.program, func() bool { return len(p.sampled()) > 0 }); err != nil {
+		if err := m.stage.Until(p.browser.Program, p.browser.Ready); err != nil {
 			return err
 		}
 	}
 	for _, p := range m.people {
-		if err := errors.Join(p.program.Tell("join"), m.stage.Until(p.program, func() bool { return len(p.sampled()) > 1 })); err != nil {
+		if err := errors.Join(p.browser.Tell("join"), m.stage.Until(p.browser.Program, func() bool { return len(p.browser.Messages()) > 1 })); err != nil {
 			return err
 		}
 	}
@@ -167,7 +167,7 @@ func (m *meeting) pairs() iter.Seq2[*person, *person] {
 
 // settle gives the call time to recover, and returns since when everybody has heard everybody.
 func (m *meeting) settle(ctx context.Context) (whole time.Time, err error) {
-	if err := m.stage.Wait(recoverFor, m.people[alice].program, m.people[bob].program, m.people[carol].program); err != nil {
+	if err := m.stage.Wait(recoverFor, m.people[alice].browser.Program, m.people[bob].browser.Program, m.people[carol].browser.Program); err != nil {
 		return whole, err
 	}
 	err = until(ctx, wholeWithin, func() error {

@@ -1,23 +1,19 @@
 package chaos
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/stage"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -102,29 +98,9 @@ func (n *node) poll(ctx context.Context) {
 func (n *node) request(ctx context.Context, method, path, bearer, body string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+n.addr.String()+path, strings.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	if bearer != "" {
-		req.Header.Set("Authorization", "Bearer "+bearer)
-	}
-	res, err := n.run.client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	text, err := io.ReadAll(res.Body)
-	switch plain, _ := into.(*string); {
-	case err != nil:
-		return err
-	case res.StatusCode >= http.StatusMultipleChoices:
-		return fmt.Errorf("%s of %s: %s", path, n.ID, bytes.TrimSpace(text))
-	case plain != nil:
-		*plain = string(text)
-	case into != nil:
-		return json.Unmarshal(text, into)
+	client := apiclient.Client{HTTP: n.run.client, Base: "http://" + n.addr.String(), Token: bearer}
+	if err := client.Call(ctx, method, path, body, into); err != nil {
+		return fmt.Errorf("%s: %w", n.ID, err)
 	}
 	return nil
 }
@@ -135,9 +111,7 @@ func (n *node) metric(ctx context.Context, name string) (float64, error) {
 	if err := n.request(ctx, http.MethodGet, "/metrics", "", "", &text); err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(text, "\n"+name+" ")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strconv.ParseFloat(value, 64)
+	return apiclient.Metrics(text).Sum(name)
 }
 
 // unready returns why the node is not a working member of a whole mesh, or nil.

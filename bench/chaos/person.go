@@ -1,11 +1,9 @@
 package chaos
 
 import (
-	"encoding/json"
-	"slices"
-	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -14,26 +12,8 @@ import (
 type person struct {
 	name    mesh.Identity
 	host    string
-	node    *node // that it joins
-	program *stage.Program
-
-	mu      sync.Mutex
-	samples []stage.Sample // guarded by mu; the first is empty, and says that the browser is ready
-}
-
-func (p *person) takeSample(line []byte) {
-	var s stage.Sample
-	if json.Unmarshal(line, &s) == nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.samples = append(p.samples, s)
-	}
-}
-
-func (p *person) sampled() []stage.Sample {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.Clip(p.samples)
+	node    *node                         // that it joins
+	browser browser.Browser[stage.Sample] // the first sample is empty, and says that the browser is ready
 }
 
 // hearsSince returns since when sound of another person has arrived between any two samples. It reports false if none arrives now.
@@ -46,7 +26,7 @@ func (p *person) hearsSince(other *person) (time.Time, bool) {
 		}
 		return sum
 	}
-	samples := p.sampled()
+	samples := p.browser.Messages()
 	i := len(samples) - 1
 	for i > 0 && packets(&samples[i]) > packets(&samples[i-1]) {
 		i--
@@ -62,7 +42,7 @@ type Noticed struct {
 
 // add takes in what a person has counted of another between two moments.
 func (n *Noticed) add(p, other *person, from, to time.Time) {
-	samples, who := stage.Window(p.sampled(), from.UnixMilli(), to.UnixMilli()), string(other.name)
+	samples, who := stage.Window(p.browser.Messages(), from.UnixMilli(), to.UnixMilli()), string(other.name)
 	concealed := stage.Since(samples, who, "audio", func(s stage.Source) int64 { return s.Concealed + s.Silent })
 	all := stage.Since(samples, who, "audio", func(s stage.Source) int64 { return s.Samples })
 	n.Concealed = max(n.Concealed, float64(concealed)/float64(max(all, 1)))

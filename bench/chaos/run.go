@@ -35,8 +35,8 @@ type run struct {
 	stage           *stage.Stage
 	client          *http.Client // in the host of the application
 	nodes           []*node
-	home, away      *browser
-	listening, idle *browser // of the crowd; nil until they are needed
+	home, away      *driver
+	listening, idle *driver // of the crowd; nil until they are needed
 	watchdog        *machine.Watchdog
 	owners          owners
 	backend         *backend // nil with a peer

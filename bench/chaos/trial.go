@@ -152,7 +152,7 @@ func (t *trial) meet(ctx context.Context) error {
 	return errors.Join(t.join(ctx, t.away, firstOther, t.others[0]), t.join(ctx, t.away, secondOther, t.others[len(t.others)-1]), <-home)
 }
 
-func (t *trial) join(ctx context.Context, b *browser, who int, n *node) error {
+func (t *trial) join(ctx context.Context, b *driver, who int, n *node) error {
 	jwt, err := stage.Token(t.Key, t.Secret, t.room, string(identityOf(who)), true, true)
 	if err != nil {
 		return err

@@ -59,12 +59,14 @@ func TestEachFaultNeedsExactlyOneVerdict(t *testing.T) {
 func TestSoundIsBackAfterItsLastGap(t *testing.T) {
 	p, other := new(person), &person{name: "Bob"}
 	for i, packets := range []int64{10, 20, 20, 0, 5, 15} {
-		p.samples = append(p.samples, stage.Sample{At: int64(i), Sources: []stage.Source{{Who: "Bob", Kind: "audio", Packets: packets}}})
+		p.browser.Add(stage.Sample{At: int64(i), Sources: []stage.Source{{Who: "Bob", Kind: "audio", Packets: packets}}})
 	}
 	since, hears := p.hearsSince(other)
 	require.True(t, hears)
 	require.Equal(t, time.UnixMilli(3), since)
-	p.samples = p.samples[:3]
+	early := p.browser.Messages()[:3]
+	p.browser.Clear()
+	p.browser.Add(early...)
 	_, hears = p.hearsSince(other)
 	require.False(t, hears)
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
@@ -58,13 +58,13 @@ func takeSample(ctx context.Context, urls []string) (s Sample, err error) {
 func (s *Sample) add(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	metrics, err := ask.Scrape(ctx, url)
+	metrics, err := apiclient.Scrape(ctx, url)
 	if err != nil {
 		return fmt.Errorf("churn: %w", err)
 	}
 	for name, field := range gauges {
 		value, err := metrics.Sum(name)
-		if optional := name == "meridian_cascade_flows_open"; err != nil && (!optional || !errors.Is(err, ask.ErrNoMetric)) { // a single node has no links
+		if optional := name == "meridian_cascade_flows_open"; err != nil && (!optional || !errors.Is(err, apiclient.ErrNoMetric)) { // a single node has no links
 			return fmt.Errorf("churn: %w", err)
 		}
 		*field(s) += value

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 // The scenarios with browsers, which resume their session.
@@ -49,25 +50,22 @@ func RunResumes(ctx context.Context, s Scenario, command []string, binary string
 	cmd := exec.CommandContext(ctx, command[0], args...) // #nosec G204 -- the caller's own script
 	cmd.Env = append(os.Environ(), "MERIDIAN_BIN="+binary)
 	cmd.Stderr = log
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("failover: %w", err)
-	}
 	var outcomes []ResumeOutcome
 	var bad error
-	for lines := bufio.NewScanner(out); lines.Scan(); {
+	child, err := osprocess.Start("the browsers", cmd, func(line []byte) {
 		var o ResumeOutcome
-		if err := json.Unmarshal(lines.Bytes(), &o); err != nil {
+		if err := json.Unmarshal(line, &o); err != nil {
 			bad = fmt.Errorf("failover: result of a browser: %w", err)
-			continue
+			return
 		}
 		outcomes = append(outcomes, o)
 		_, _ = fmt.Fprintf(log, "%s: %d of %d trials\n", s, len(outcomes), trials)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("failover: %w", err)
 	}
-	return NewResumeReport(s, outcomes), errors.Join(bad, cmd.Wait())
+	err = child.Wait()
+	return NewResumeReport(s, outcomes), errors.Join(bad, err)
 }
 
 // NewResumeReport summarizes trials.

@@ -2,14 +2,13 @@ package join
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
@@ -102,10 +101,7 @@ type run struct {
 type person struct {
 	name, place string
 	shares      bool // a screen
-	browser     *stage.Program
-
-	mu     sync.Mutex
-	events []event // guarded by mu; since the latest call of forget
+	browser     browser.Browser[event]
 }
 
 // event is a line of output of web/e2e/joiner.mjs.
@@ -116,25 +112,14 @@ type event struct {
 	Source string `json:"source"`
 }
 
-func (p *person) hear(line []byte) {
-	var e event
-	if json.Unmarshal(line, &e) != nil {
-		return // not an event
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.events = append(p.events, e)
-}
-
 // when returns the time of the first event with this name, person and source, and false if there was none.
 func (p *person) when(what, who, source string) (at int64, ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	i := slices.IndexFunc(p.events, func(e event) bool { return e.Event == what && e.Who == who && e.Source == source })
+	events := p.browser.Messages()
+	i := slices.IndexFunc(events, func(e event) bool { return e.Event == what && e.Who == who && e.Source == source })
 	if i < 0 {
 		return 0, false
 	}
-	return p.events[i].At, true
+	return events[i].At, true
 }
 
 func (p *person) has(what string) func() bool {
@@ -142,12 +127,6 @@ func (p *person) has(what string) func() bool {
 		_, ok := p.when(what, "", "")
 		return ok
 	}
-}
-
-func (p *person) forget() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.events = nil
 }
 
 // open starts servers and browsers, and waits until the browsers are ready.
@@ -165,12 +144,11 @@ func (r *run) open(c Contestant) error {
 		r.people[r.cfg.People-1].place = away
 	}
 	for _, p := range r.people {
-		command := append(slices.Clone(r.cfg.Joiner), url[p.place], strconv.Itoa(r.cfg.Lines))
+		args := []string{url[p.place], strconv.Itoa(r.cfg.Lines)}
 		if p.shares {
-			command = append(command, strconv.Itoa(r.cfg.Screen))
+			args = append(args, strconv.Itoa(r.cfg.Screen))
 		}
-		var err error
-		if p.browser, err = r.Start(p.place, "the browser of "+p.name, command, p.hear); err != nil {
+		if err := p.browser.Start(r.Stage, p.place, "the browser of "+p.name, r.cfg.Joiner, args...); err != nil {
 			return err
 		}
 	}
@@ -183,7 +161,7 @@ func (r *run) open(c Contestant) error {
 		}
 	}
 	for _, p := range r.people {
-		if err := r.Until(p.browser, p.has("ready")); err != nil {
+		if err := r.Until(p.browser.Program, p.has("ready")); err != nil {
 			return err
 		}
 	}
@@ -205,7 +183,7 @@ func (r *run) meet(room string) (views []View, err error) {
 		}
 	}
 	for _, p := range r.people {
-		p.forget()
+		p.browser.Clear()
 		if err := r.join(p, room, " publish"); err != nil {
 			return nil, err
 		}
@@ -226,7 +204,7 @@ func (r *run) meet(room string) (views []View, err error) {
 		}
 	}
 	for _, p := range r.people {
-		p.forget()
+		p.browser.Clear()
 	}
 	if err := r.join(last, room, ""); err != nil {
 		return nil, err
@@ -256,7 +234,7 @@ func (r *run) leave(people ...*person) error {
 		}
 	}
 	for _, p := range people {
-		if err := r.Until(p.browser, p.has("left")); err != nil {
+		if err := r.Until(p.browser.Program, p.has("left")); err != nil {
 			return err
 		}
 	}
@@ -297,7 +275,7 @@ func (r *run) untilSeen(from, to []*person) error {
 func (r *run) pause(d time.Duration) error {
 	var browsers []*stage.Program
 	for _, p := range r.people {
-		browsers = append(browsers, p.browser)
+		browsers = append(browsers, p.browser.Program)
 	}
 	return r.Wait(d, browsers...)
 }

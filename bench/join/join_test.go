@@ -15,7 +15,7 @@ func told(name, place string, events ...event) *person {
 	p := &person{name: name, place: place}
 	for _, e := range events {
 		e.At += begin
-		p.events = append(p.events, e)
+		p.browser.Add(e)
 	}
 	return p
 }

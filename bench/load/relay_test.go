@@ -6,7 +6,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 )
 
@@ -17,7 +17,7 @@ func TestRelayed(t *testing.T) {
 	r, err := Run(t.Context(), sc, nil)
 	require.NoError(t, err)
 	require.Equal(t, 1, r.SubscribersConnected, r.Failures)
-	metrics, err := ask.Scrape(t.Context(), "http"+url[len("ws"):]+"/metrics")
+	metrics, err := apiclient.Scrape(t.Context(), "http"+url[len("ws"):]+"/metrics")
 	require.NoError(t, err)
 	for _, direction := range []string{`direction="in"`, `direction="out"`} {
 		relayed, err := metrics.Sum("meridian_turn_bytes_total", direction)

@@ -12,8 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
@@ -78,8 +80,7 @@ type Config struct {
 type run struct {
 	*stage.Stage
 	cfg     Config
-	browser *stage.Program
-	lines   chan []byte
+	browser browser.Browser[json.RawMessage]
 	rooms   int
 }
 
@@ -91,7 +92,7 @@ func Run(ctx context.Context, cfg Config, progress func(what string)) (joins []J
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	r := &run{Stage: st, cfg: cfg, lines: make(chan []byte, 1)}
+	r := &run{Stage: st, cfg: cfg}
 	if err := r.open(ctx); err != nil {
 		return nil, err
 	}
@@ -118,13 +119,7 @@ func Run(ctx context.Context, cfg Config, progress func(what string)) (joins []J
 
 // open starts the browser and the nodes, and waits until each node lists all.
 func (r *run) open(ctx context.Context) (err error) {
-	command := append(slices.Clone(r.cfg.Browser), fmt.Sprintf("https://%s:%d", Nodes[0].Address, r.cfg.Servers[0].Port))
-	r.browser, err = r.Start(browserHost, "the browser", command, func(line []byte) {
-		select {
-		case r.lines <- slices.Clone(line):
-		default: // Each command has one answer.
-		}
-	})
+	err = r.browser.Start(r.Stage, browserHost, "the browser", r.cfg.Browser, fmt.Sprintf("https://%s:%d", Nodes[0].Address, r.cfg.Servers[0].Port))
 	if err != nil {
 		return err
 	}
@@ -139,30 +134,16 @@ func (r *run) open(ctx context.Context) (err error) {
 			DialContext: r.Net.Host(n.Region).DialContext, DisableKeepAlives: true,
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // The certificates are made up for the run.
 		}}
-		base := fmt.Sprintf("https://%s:%d", n.Address, r.cfg.Servers[i].Port)
+		server := apiclient.Client{HTTP: client, Base: fmt.Sprintf("https://%s:%d", n.Address, r.cfg.Servers[i].Port)}
 		ready := func() bool {
 			var list struct{ Edges []struct{} }
-			return get(ctx, client, base+"/readyz", new(any)) && get(ctx, client, base+"/v1/edges", &list) && len(list.Edges) == len(Nodes)
+			return server.Get(ctx, "/readyz", nil) == nil && server.Get(ctx, "/v1/edges", &list) == nil && len(list.Edges) == len(Nodes)
 		}
 		if err := r.Until(programs[i], ready); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// get reports whether a URL answers with status 200 and JSON.
-func get(ctx context.Context, client *http.Client, url string, into any) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return false
-	}
-	res, err := client.Do(req)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = res.Body.Close() }()
-	return res.StatusCode == http.StatusOK && json.NewDecoder(res.Body).Decode(into) == nil
 }
 
 func (r *run) set(s Scene) (err error) {
@@ -190,17 +171,11 @@ func (r *run) join(j Join) (Join, error) {
 	case j.Way == ByTheMesh && r.cfg.Page: // Only a region keeps the page from probing.
 		order["region"] = Nodes[0].Region
 	}
-	line, err := json.Marshal(order)
+	reply, err := r.browser.Ask(order, 2*time.Minute)
 	if err != nil {
 		return j, err
 	}
-	if err := r.browser.Tell(string(line)); err != nil {
-		return j, err
-	}
-	if err := r.Until(r.browser, func() bool { return len(r.lines) > 0 }); err != nil {
-		return j, err
-	}
-	err = json.Unmarshal(<-r.lines, &j)
+	err = json.Unmarshal(reply, &j)
 	return j, err
 }
 

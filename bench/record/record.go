@@ -14,7 +14,6 @@ package record
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -26,8 +25,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/load"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -209,14 +208,11 @@ func (m *Mesh) Record(ctx context.Context, sc load.Scenario) (ids []string, err 
 		if sc.Rooms > 1 {
 			room += "-" + strconv.Itoa(i)
 		}
-		var answer []byte
 		var info struct {
 			ID string `json:"egress_id"`
 		}
-		server, request := "http"+strings.TrimPrefix(m.URLs[0], "ws"), fmt.Appendf(nil, `{"room_name":%q,"file_outputs":[{}]}`, room)
-		if answer, err = ask.Twirp(ctx, server, "Egress/StartRoomCompositeEgress", jwt, request); err == nil {
-			err = json.Unmarshal(answer, &info)
-		}
+		server := apiclient.Client{Base: "http" + strings.TrimPrefix(strings.TrimSuffix(m.URLs[0], "/"), "ws"), Token: jwt}
+		err = server.Twirp(ctx, "Egress/StartRoomCompositeEgress", fmt.Sprintf(`{"room_name":%q,"file_outputs":[{}]}`, room), &info)
 		ids = append(ids, info.ID)
 	}
 	return ids, err
@@ -224,7 +220,7 @@ func (m *Mesh) Record(ctx context.Context, sc load.Scenario) (ids []string, err 
 
 // metric returns a node's metric of recordings; 0 if it cannot be read.
 func (m *Mesh) metric(ctx context.Context, node int, name string) float64 {
-	metrics, _ := ask.Scrape(ctx, m.Metrics[node])
+	metrics, _ := apiclient.Scrape(ctx, m.Metrics[node])
 	value, _ := metrics.Sum("meridian_recording_" + name)
 	return value
 }

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
@@ -45,7 +45,8 @@ type Running struct {
 	Node
 	Namespace string
 	PID       int
-	exited    chan struct{} // closed when it has ended
+	child     *osprocess.Child
+	exited    chan struct{} // closed once its exit is logged
 }
 
 // Rehearsal is a running mesh. It is safe for concurrent use.
@@ -96,10 +97,9 @@ func Up(ctx context.Context, cfg Config) (r *Rehearsal, err error) {
 			return r, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, cfg.Ready)
-	defer cancel()
+	deadline := time.Now().Add(cfg.Ready)
 	for _, n := range r.Nodes {
-		if err := r.await(ctx, n); err != nil {
+		if err := r.await(ctx, n, time.Until(deadline).Round(time.Millisecond)); err != nil {
 			return r, err
 		}
 	}
@@ -161,15 +161,16 @@ func (r *Rehearsal) start(ctx context.Context, n Node, root string, log io.Write
 	out := (&osprocess.LineWriter{To: log}).Prefixed(n.Name + ": ")
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("rehearsal: %s: %w", n.Name, err)
+	child, err := osprocess.Start(n.Name, cmd, nil)
+	if err != nil {
+		return fmt.Errorf("rehearsal: %w", err)
 	}
-	running := &Running{Node: n, Namespace: host.Namespace(), PID: cmd.Process.Pid, exited: make(chan struct{})}
+	running := &Running{Node: n, Namespace: host.Namespace(), PID: child.PID(), child: child, exited: make(chan struct{})}
 	r.Nodes = append(r.Nodes, running)
 	go func() {
 		defer close(running.exited)
 		how := "ended"
-		if err := cmd.Wait(); err != nil {
+		if err := child.Wait(); err != nil {
 			how = err.Error()
 		}
 		_, _ = fmt.Fprintf(out, "%s\n", how)
@@ -178,7 +179,7 @@ func (r *Rehearsal) start(ctx context.Context, n Node, root string, log io.Write
 }
 
 // await waits until a node reports that it is ready, like a load balancer in its region.
-func (r *Rehearsal) await(ctx context.Context, n *Running) error {
+func (r *Rehearsal) await(ctx context.Context, n *Running, timeout time.Duration) error {
 	from := r.net.Host("at-" + n.Region)
 	url := "http" + strings.TrimPrefix(n.URL, "ws") + "/readyz"
 	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{
@@ -186,21 +187,9 @@ func (r *Rehearsal) await(ctx context.Context, n *Running) error {
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // only checks readiness; browsers verify the certificate
 	}}
 	defer client.CloseIdleConnections()
-	last := errors.New("not asked yet")
-	for {
-		_, err := ask.Get(ctx, client, url)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-n.exited:
-			return fmt.Errorf("rehearsal: %s ended before it was ready: see its log", n.Name)
-		case <-ctx.Done():
-			return fmt.Errorf("rehearsal: %s was not ready in time: %w", n.Name, last)
-		case <-time.After(200 * time.Millisecond):
-		}
+	probe := func(ctx context.Context) error { return apiclient.Client{HTTP: client}.Get(ctx, url, nil) }
+	if err := n.child.AwaitReady(ctx, timeout, probe); err != nil {
+		return fmt.Errorf("rehearsal: %w: see its log", err)
 	}
+	return nil
 }

@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -128,15 +127,8 @@ type client struct {
 }
 
 func (a *client) call(ctx context.Context, i int, method string, request, answer any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return fmt.Errorf("rooms: %w", err)
-	}
-	text, err := ask.Twirp(ctx, a.urls[i%len(a.urls)], "RoomService/"+method, a.token, body)
-	if err == nil && answer != nil {
-		err = json.Unmarshal(text, answer)
-	}
-	if err != nil {
+	server := apiclient.Client{Base: strings.TrimSuffix(a.urls[i%len(a.urls)], "/"), Token: a.token}
+	if err := server.Twirp(ctx, "RoomService/"+method, request, answer); err != nil {
 		return fmt.Errorf("rooms: %s: %w", method, err)
 	}
 	return nil
@@ -185,7 +177,7 @@ func (a *client) cpu(ctx context.Context, during time.Duration) (float64, error)
 
 func (a *client) cpuSeconds(ctx context.Context) (sum float64) {
 	for _, url := range a.urls {
-		metrics, _ := ask.Scrape(ctx, strings.TrimSuffix(url, "/")+"/metrics") // a server without metrics counts as 0
+		metrics, _ := apiclient.Scrape(ctx, strings.TrimSuffix(url, "/")+"/metrics") // a server without metrics counts as 0
 		seconds, _ := metrics.Sum("process_cpu_seconds_total")
 		sum += seconds
 	}

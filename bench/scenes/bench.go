@@ -2,14 +2,13 @@ package scenes
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
 )
@@ -86,7 +85,7 @@ func (b *Bench) Run(ctx context.Context, s Server, progress Progress) (res *Resu
 			return nil, err
 		}
 	}
-	samples := r.seen()
+	samples := r.viewer.Messages()
 	for i, step := range b.cfg.Steps {
 		res.Steps = append(res.Steps, Judge(samples, step, began[i], b.cfg.Publishers))
 	}
@@ -101,9 +100,7 @@ type run struct {
 	url      string
 	progress Progress
 
-	viewer  *stage.Program
-	mu      sync.Mutex
-	samples []Sample // guarded by mu
+	viewer browser.Browser[Sample]
 }
 
 // begin starts a server in a network in which each other host has a link to it. Close removes both.
@@ -150,26 +147,11 @@ func (r *run) view() error {
 	if err != nil {
 		return err
 	}
-	r.viewer, err = r.Start(viewerHost, "the viewer", append(r.cfg.Viewer[:len(r.cfg.Viewer):len(r.cfg.Viewer)], r.url, jwt), func(line []byte) {
-		var s Sample
-		if json.Unmarshal(line, &s) != nil {
-			return // Judge notices missing samples
-		}
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.samples = append(r.samples, s)
-	})
-	if err != nil {
+	if err := r.viewer.Start(r.Stage, viewerHost, "the viewer", r.cfg.Viewer, r.url, jwt); err != nil {
 		return err
 	}
-	return r.Until(r.viewer, func() bool { return len(r.seen()) > 0 })
-}
-
-func (r *run) seen() []Sample {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.samples[:len(r.samples):len(r.samples)]
+	return r.Until(r.viewer.Program, r.viewer.Ready)
 }
 
 // wait waits for the duration of a step, or until the viewer fails.
-func (r *run) wait(d time.Duration) error { return r.Wait(d, r.viewer) }
+func (r *run) wait(d time.Duration) error { return r.Wait(d, r.viewer.Program) }

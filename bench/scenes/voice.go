@@ -2,12 +2,12 @@ package scenes
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
@@ -71,22 +71,11 @@ func (b *Bench) Listen(ctx context.Context, s Server, v Voice, progress Progress
 	if err != nil {
 		return nil, err
 	}
-	said := make(chan given, 1) // the latest report
-	p, err := r.Start(speakerHost, "the speaker", append(v.Speaker[:len(v.Speaker):len(v.Speaker)], r.url, token, redundancy(v.Redundant)), func(line []byte) {
-		var g given
-		if json.Unmarshal(line, &g) != nil {
-			return
-		}
-		select {
-		case <-said:
-		default:
-		}
-		said <- g
-	})
-	if err != nil {
+	var publisher browser.Browser[given]
+	if err := publisher.Start(r.Stage, speakerHost, "the speaker", v.Speaker, r.url, token, redundancy(v.Redundant)); err != nil {
 		return nil, err
 	}
-	if err := r.Until(p, func() bool { return len(said) > 0 }); err != nil {
+	if err := r.Until(publisher.Program, publisher.Ready); err != nil {
 		return nil, err
 	}
 	r.progress("listener")
@@ -101,11 +90,11 @@ func (b *Bench) Listen(ctx context.Context, s Server, v Voice, progress Progress
 		return nil, err
 	}
 	r.progress("measuring")
-	before, from := <-said, time.Now().UnixMilli()
-	if err := r.wait(v.Duration); err != nil {
+	before, from := publisher.Latest(), time.Now().UnixMilli()
+	if err := r.Wait(v.Duration, r.viewer.Program, publisher.Program); err != nil {
 		return nil, err
 	}
-	after, heard := <-said, stage.Window(r.seen(), from, time.Now().UnixMilli())
+	after, heard := publisher.Latest(), stage.Window(r.viewer.Messages(), from, time.Now().UnixMilli())
 	h = &Heard{
 		Server: s.Name, Redundant: v.Redundant, Concealed: concealed(heard),
 		Sent: after.Packets - before.Packets, Asked: after.Asked - before.Asked, Again: after.Again - before.Again,

@@ -13,7 +13,7 @@
 //
 // # Goroutines
 //
-// One per started program, which reads its output and ends with it, and the router of bench/wan. Close waits for them.
+// Two per started program, which read its output and wait for its exit, and the router of bench/wan. Close waits for them.
 //
 // # Units and limits
 //

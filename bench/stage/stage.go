@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/wan"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 )
 
 // patience is the maximum time for a program to become ready.
@@ -26,7 +27,7 @@ type Stage struct {
 	end  context.CancelFunc
 	dir  string // temporary files of the programs
 	nice int
-	wg   sync.WaitGroup // goroutines that read programs' output
+	wg   sync.WaitGroup // running programs
 }
 
 // Up creates the network. nice is the scheduling priority of all programs, -20 (first) to 19. The error names what is missing on
@@ -76,41 +77,27 @@ func (s *Stage) Answers(host string, port int, path string) func() bool {
 	url := fmt.Sprintf("http://%s:%d%s", h.Addr(), port, path)
 	client := &http.Client{Transport: &http.Transport{DialContext: h.DialContext, DisableKeepAlives: true}, Timeout: 2 * time.Second}
 	return func() bool {
-		req, err := http.NewRequestWithContext(s.ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return false
-		}
-		res, err := client.Do(req)
-		if err != nil {
-			return false
-		}
-		_ = res.Body.Close()
-		return res.StatusCode == http.StatusOK
+		res, err := apiclient.Client{HTTP: client}.Do(s.ctx, http.MethodGet, url, nil)
+		return err == nil && res.Status == http.StatusOK
 	}
 }
 
 // Until waits for a program to be ready. The error is that of the context, or contains the program's last output.
 func (s *Stage) Until(p *Program, ready func() bool) error {
-	deadline := time.Now().Add(patience)
-	for !ready() {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s is not ready after %v: %s", p.name, patience, &p.last)
+	return p.child.AwaitReady(s.ctx, patience, func(context.Context) error {
+		if !ready() {
+			return errors.New("timed out")
 		}
-		if err := s.Wait(50*time.Millisecond, p); err != nil {
-			return err
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // Wait waits for the given time. It returns early, with an error, if the context or one of the programs ends.
 func (s *Stage) Wait(d time.Duration, programs ...*Program) error {
 	for end := time.Now().Add(d); ; {
 		for _, p := range programs {
-			select {
-			case <-p.gone:
-				return errors.Join(s.ctx.Err(), fmt.Errorf("%s ended: %s", p.name, &p.last))
-			default:
+			if err := p.child.Exited(); err != nil {
+				return errors.Join(s.ctx.Err(), err)
 			}
 		}
 		left := time.Until(end)

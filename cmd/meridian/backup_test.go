@@ -16,8 +16,9 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
-	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
@@ -25,10 +26,10 @@ import (
 
 func TestBackupByURL(t *testing.T) {
 	const adminToken = "the-admin-token-of-this-test"
-	s := newSpecimen(t, specimenCA(t), "eu-west", func(c *node.Config) { c.HTTP.AdminToken, c.Calls.DatabaseNode = adminToken, "gone-1" })
-	s.run(t)
+	s := newNode(t, testnode.NewCA(t), "eu-west", func(c *node.Config) { c.HTTP.AdminToken, c.Calls.DatabaseNode = adminToken, "gone-1" })
+	s.Start(t)
 	require.Eventually(t, func() bool { return len(s.NotReady()) == 0 }, testneed.Patience, 10*time.Millisecond)
-	dir, url := t.TempDir(), "http://"+s.cfg.HTTP.Listen.String()
+	dir, url := t.TempDir(), "http://"+s.Config.HTTP.Listen.String()
 	file := filepath.Join(dir, "mesh.tar")
 	for _, c := range []struct{ admin, secret, want string }{
 		{adminToken, "", "needs an API key"},
@@ -64,8 +65,8 @@ func TestBackupByURL(t *testing.T) {
 
 	participant, err := token.Mint(devmesh.Key, devmesh.Secret, token.Claims{Identity: "ada", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: "r"}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	client := &nodeapi.Client{HTTP: http.DefaultClient, Base: url, Token: adminToken, Header: http.Header{"Meridian-Access-Token": {participant}}}
-	require.ErrorContains(t, client.Send(t.Context(), http.MethodGet, "/v1/backup", testneed.Patience, nil), "needs an access token")
+	client := apiclient.Client{Base: url, Token: adminToken, Header: http.Header{"Meridian-Access-Token": {participant}}}
+	require.ErrorContains(t, client.Get(t.Context(), "/v1/backup", nil), "needs an access token")
 }
 
 func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
@@ -85,9 +86,9 @@ func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
 }
 
 func TestNodeDoesNotStartDuringARestore(t *testing.T) {
-	s := newSpecimen(t, specimenCA(t), "eu-west", func(*node.Config) {})
-	s.run(t)
-	cfg := s.cfg
+	s := newNode(t, testnode.NewCA(t), "eu-west", func(*node.Config) {})
+	s.Start(t)
+	cfg := s.Config
 	cfg.DataDir = t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(cfg.DataDir, ".restoring"), nil, 0o600))
 	_, err := node.New(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())

@@ -27,6 +27,7 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -81,16 +82,16 @@ type accessProbe struct {
 }
 
 func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
-	s := newSpecimen(t, specimenCA(t), "us-east", func(c *node.Config) {
+	s := newNode(t, testnode.NewCA(t), "us-east", func(c *node.Config) {
 		c.HTTP.AdminToken, c.Media.Recording.Anyone, c.Calls.RingFor = accessAdminToken, anyoneRecords, 5*time.Minute
 		c.Checks.Health = cli.Day // The call by which a node checks itself has a room.
-		c.Projects.SealKey, c.Calls.Directory = specimenSealKey, true
+		c.Projects.SealKey, c.Calls.Directory = testSealKey, true
 		l := &c.Limits
 		l.Joins, l.JoinsPerAddress, l.JoinsPerRoom, l.JoinsPerParticipant, l.RequestsPerAddress = 0, 0, 0, 0, 0
 	})
-	s.run(t)
+	s.Start(t)
 	require.Eventually(t, func() bool { return len(s.NotReady()) == 0 }, onlyAHang, 20*time.Millisecond)
-	p := &routeProbe{t: t, base: "http://" + s.cfg.HTTP.Listen.String(), sessions: map[string]string{}}
+	p := &routeProbe{t: t, base: "http://" + s.Config.HTTP.Listen.String(), sessions: map[string]string{}}
 	p.client = &http.Client{Transport: &http.Transport{}, Timeout: onlyAHang}
 	t.Cleanup(p.client.CloseIdleConnections)
 	return &accessProbe{routeProbe: p}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -36,19 +37,19 @@ var openLabels = []string{"alpn", "country", "door", "key", "node", "peer", "pro
 func allMetrics(t *testing.T) (all []metric) {
 	receiver := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(receiver.Close)
-	ca := specimenCA(t)
+	ca := testnode.NewCA(t)
 	cert, key, err := ca.Issue("clients", cli.Day)
 	require.NoError(t, err)
-	first := newSpecimen(t, ca, "us-east", func(cfg *node.Config) {
+	first := newNode(t, ca, "us-east", func(cfg *node.Config) {
 		cfg.HTTP.TLS = node.TLSConfig{Mode: node.TLSFiles, Read: func() ([]byte, []byte, error) { return cert, key, nil }}
 		cfg.DNS = node.DNSConfig{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Zone: "call.example.org"}
-		cfg.Webhooks, cfg.Projects.SealKey = []node.Webhook{{URL: receiver.URL}}, specimenSealKey
+		cfg.Webhooks, cfg.Projects.SealKey = []node.Webhook{{URL: receiver.URL}}, testSealKey
 	})
 
 	// The first sight of a family counts. Before the node runs, that has exactly the values of labels that it registers in advance.
 	families := map[string]*dto.MetricFamily{}
 	gather := func(t require.TestingT) {
-		gathered, err := first.metrics.Gather()
+		gathered, err := first.Registry.Gather()
 		require.NoError(t, err)
 		for _, f := range gathered {
 			if families[f.GetName()] == nil {
@@ -57,14 +58,14 @@ func allMetrics(t *testing.T) (all []metric) {
 		}
 	}
 	gather(t)
-	first.run(t)
-	second := newSpecimen(t, ca, "eu-west", func(cfg *node.Config) {
-		cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = false, []string{first.cfg.Mesh.Listen.String()}
-		cfg.HTTP.AdminToken, cfg.Projects.SealKey = accessAdminToken, specimenSealKey
+	first.Start(t)
+	second := newNode(t, ca, "eu-west", func(cfg *node.Config) {
+		cfg.Mesh.Bootstrap, cfg.Mesh.Seeds = false, []string{first.Config.Mesh.Listen.String()}
+		cfg.HTTP.AdminToken, cfg.Projects.SealKey = accessAdminToken, testSealKey
 	})
-	second.run(t)
+	second.Start(t)
 	setAllLimits(t, second)
-	registered := registeredNames(first.metrics)
+	registered := registeredNames(first.Registry)
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		if gather(t); len(families["meridian_project_limit"].GetMetric()) < 5 { // The node is still adding their series.
 			delete(families, "meridian_project_limit")
@@ -94,8 +95,8 @@ func allMetrics(t *testing.T) (all []metric) {
 }
 
 // setAllLimits gives the default project every limit, because only a limit that is set has series.
-func setAllLimits(t *testing.T, s *specimen) {
-	p := &routeProbe{t: t, base: "http://" + s.cfg.HTTP.Listen.String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+func setAllLimits(t *testing.T, s *testnode.Node) {
+	p := &routeProbe{t: t, base: "http://" + s.Config.HTTP.Listen.String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		response, text := p.sendWith(accessAdminToken, http.MethodPatch, "/v1/projects/default", "application/json",
 			`{"limits":{"participants":9,"rooms":9,"recordings":9,"requests":9,"mbit":9}}`)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/agents"
@@ -132,10 +133,10 @@ func (p *routeProbe) has(route string) bool {
 }
 
 func TestReleaseRoutes(t *testing.T) {
-	s := newSpecimen(t, specimenCA(t), "us-east", func(*node.Config) {})
-	s.run(t)
+	s := newNode(t, testnode.NewCA(t), "us-east", func(*node.Config) {})
+	s.Start(t)
 	require.Eventually(t, func() bool { return len(s.NotReady()) == 0 }, onlyAHang, 20*time.Millisecond)
-	p := &routeProbe{t: t, base: "http://" + s.cfg.HTTP.Listen.String(), sessions: map[string]string{}}
+	p := &routeProbe{t: t, base: "http://" + s.Config.HTTP.Listen.String(), sessions: map[string]string{}}
 	p.client = &http.Client{Transport: &http.Transport{}, Timeout: onlyAHang}
 	defer p.client.CloseIdleConnections()
 	for _, route := range []string{"GET /nothing", "GET /v1/nothing", "GET /v1/calls/x/nothing", "PUT /v1/edge", "POST /twirp/livekit.Egress/Nothing"} {

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os/exec"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/pion/stun/v4"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
@@ -185,12 +185,9 @@ func (c *cloud) reach(p *runningPod, url, mesh, udp, tcp string) {
 	})
 	c.until("its address in the mesh is "+mesh, func() bool {
 		base := strings.ToLower(p.Spec.Containers[0].LivenessProbe.HTTPGet.Scheme) + "://" + p.address + ":7880"
-		req, _ := http.NewRequest("GET", base+"/v1/status", nil)
-		req.Header.Set("Authorization", "Bearer "+adminToken)
-		res, err := clientOn(p.host).Do(req)
+		res, err := apiclient.Client{HTTP: clientOn(p.host), Base: base, Token: adminToken}.Do(c.t.Context(), "GET", "/v1/status", nil)
 		require.NoError(c.t, err)
-		defer res.Body.Close()
-		out, _ = io.ReadAll(res.Body)
+		out = res.Body
 		return strings.Contains(string(out), strconv.Quote(mesh))
 	})
 }

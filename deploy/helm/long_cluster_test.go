@@ -3,17 +3,14 @@
 package helm
 
 import (
-	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -25,6 +22,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
@@ -160,19 +159,15 @@ func background(t *testing.T, name string, cmd *exec.Cmd) <-chan struct{} {
 	require.NoError(t, err)
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	require.NoError(t, cmd.Start())
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait()
-		close(ended)
-	}()
+	child, err := osprocess.Start(name, cmd, nil)
+	require.NoError(t, err)
 	t.Cleanup(func() {
-		<-ended
+		<-child.Done()
 		if text, _ := os.ReadFile(log.Name()); t.Failed() {
 			t.Logf("%s (%s):\n%s", name, cmd.ProcessState, text[max(0, len(text)-3000):])
 		}
 	})
-	return ended
+	return child.Done()
 }
 
 // until waits for a condition, which it evaluates on the test's goroutine.
@@ -187,43 +182,17 @@ func until(t *testing.T, what string, holds func() bool) {
 func status(client *http.Client, url string) int {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	req, _ := http.NewRequestWithContext(ctx, "GET", url, nil)
-	req.Close = true
-	res, err := client.Do(req)
-	if err != nil {
-		return 0
-	}
-	res.Body.Close()
-	return res.StatusCode
+	res, _ := apiclient.Client{HTTP: client, Header: http.Header{"Connection": {"close"}}}.Do(ctx, "GET", url, nil)
+	return res.Status
 }
 
 // request calls the API server. It may be called on any goroutine.
 func (c *cluster) request(method, path string, body, into any) error {
-	var text []byte
-	if body != nil {
-		text, _ = json.Marshal(body)
-	}
-	req, _ := http.NewRequest(method, c.url+path, bytes.NewReader(text))
-	req.Header.Set("Authorization", "Bearer "+c.token)
-	req.Header.Set("Content-Type", "application/json")
+	client := apiclient.Client{HTTP: c.http, Base: c.url, Token: c.token}
 	if method == "PATCH" {
-		req.Header.Set("Content-Type", "application/merge-patch+json")
+		client.Header = http.Header{"Content-Type": {"application/merge-patch+json"}}
 	}
-	res, err := c.http.Do(req)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	answer, err := io.ReadAll(res.Body)
-	switch {
-	case err != nil:
-		return err
-	case res.StatusCode >= 300:
-		return fmt.Errorf("%s %s: %s: %s", method, path, res.Status, answer)
-	case into == nil:
-		return nil
-	}
-	return json.Unmarshal(answer, into)
+	return client.Call(context.Background(), method, path, body, into)
 }
 
 // fields is an object for the API server, or a part of one.

@@ -1,6 +1,7 @@
 // Package osprocess wraps operating system functions for processes, on every supported system.
 //
-//	CPUTime      processor time, for a node's load and the cost per packet in benchmarks
+//	Start        launches a node, a browser or another server as a [Child], for the dev mesh, benchmarks and tests
+//	CPUTime      CPU time, for a node's load and the cost per packet in benchmarks
 //	OwnGroup     for a child that does not receive Ctrl-C from the terminal: its parent stops it in an orderly way
 //	Stop         asks a child to end in an orderly way
 //	TellManager  tells systemd that a node is ready, or that it stops
@@ -8,7 +9,7 @@
 //
 // # Goroutines
 //
-// None of its own. All functions are safe for concurrent use.
+// One per Child, which reads its output and ends with it. All functions are safe for concurrent use.
 //
 // # References
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -70,20 +71,8 @@ func (c client) mint(claims token.Claims, at time.Time) string {
 // send makes a request such as "GET /readyz".
 func (c client) send(request, jwt, body string) (status int, answer []byte, err error) {
 	method, target, _ := strings.Cut(request, " ")
-	req, err := http.NewRequestWithContext(c.t.Context(), method, c.url+target, strings.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	if jwt != "" {
-		req.Header.Set("Authorization", "Bearer "+jwt)
-	}
-	res, err := c.http.Do(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	answer, err = io.ReadAll(res.Body)
-	return res.StatusCode, answer, errors.Join(err, res.Body.Close())
+	res, err := apiclient.Client{HTTP: c.http, Base: c.url, Token: jwt}.Do(c.t.Context(), method, target, body)
+	return res.Status, res.Body, err
 }
 
 func (c client) must(request, jwt, body string) []byte {

@@ -3,7 +3,6 @@ package stored
 import (
 	"bytes"
 	"compress/gzip"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +20,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/admission"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
 
@@ -248,12 +248,10 @@ func (p program) run(args ...string) []byte {
 
 // start starts the program, which runs until stop is called or the test ends.
 func (p program) start(args ...string) (stop func()) {
-	cmd := p.command(args)
-	_, err := cmd.StdinPipe()
-	require.NoError(p.t, errors.Join(err, cmd.Start()))
+	child, err := osprocess.Start(args[0], p.command(args), nil)
+	require.NoError(p.t, err)
 	stop = sync.OnceFunc(func() {
-		require.NoError(p.t, cmd.Process.Signal(syscall.SIGTERM))
-		if err := cmd.Wait(); args[0] == "serve" { // an interrupted benchmark fails
+		if err := child.Stop(testneed.Patience); args[0] == "serve" { // an interrupted benchmark fails
 			require.NoError(p.t, err)
 		}
 	})

@@ -2,7 +2,7 @@
 //
 // # Entry points
 //
-// The benchmark calls [Start], and the process calls [Serve]. [Tail] keeps the last output of any program for an error.
+// The benchmark calls [Start], and the process calls [Serve].
 //
 // # Goroutines
 //

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 // Process is a running child that sends messages of type M.
@@ -17,7 +19,7 @@ type Process[M any] struct {
 	cmd      *exec.Cmd
 	in       io.WriteCloser
 	messages chan json.RawMessage // It is closed when the process closes its output.
-	stderr   Tail
+	stderr   osprocess.Tail
 }
 
 // Start starts a process and sends it its job. launch must call cmd.Start, and may set how the process is scheduled.

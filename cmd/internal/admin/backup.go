@@ -118,7 +118,7 @@ func (f *backupFlags) source(ctx context.Context) (func(io.Writer) (*backup.Mani
 	}
 	grant := token.Grant{RoomCreate: true, RoomList: true, RoomRecord: true}
 	access, err := token.Mint(key, secret, token.Claims{Grant: grant}, 10*time.Minute, time.Now().Add(-5*time.Minute))
-	client.Header = http.Header{"Meridian-Access-Token": {access}}
+	client.API.Header = http.Header{"Meridian-Access-Token": {access}}
 	return func(w io.Writer) (*backup.Manifest, error) {
 		return downloadBackup(ctx, client, w, local, f.withoutRecordings)
 	}, err

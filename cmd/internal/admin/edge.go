@@ -122,7 +122,7 @@ func (f *edgeFlags) list(ctx context.Context) (*api.Edges, error) {
 		return nil, err
 	}
 	if f.clientIP == "" && f.room == "" {
-		client.Token = "" // the list is public
+		client.API.Token = "" // the list is public
 	}
 	query := url.Values{"explain": {"1"}}
 	for name, value := range map[string]string{"region": f.region, "client_ip": f.clientIP, "room": f.room, "project": f.project} {
@@ -135,18 +135,18 @@ func (f *edgeFlags) list(ctx context.Context) (*api.Edges, error) {
 		return nil, err
 	}
 	if f.room != "" && answer.Why == nil && len(answer.Edges) > 0 {
-		return nil, fmt.Errorf("%s runs an older release, which ignores --room: ask a newer node", client.Base)
+		return nil, fmt.Errorf("%s runs an older release, which ignores --room: ask a newer node", client.API.Base)
 	}
 	if f.clientIP == "" {
 		return &answer, nil
 	}
 	// The answer does not have the client's address. But a node of any release refuses a malformed one only if it heeds the parameter.
-	var refused *nodeapi.AnswerError
+	var refused *nodeapi.ResponseError
 	switch err := client.Send(ctx, http.MethodGet, "/v1/edges?client_ip=none", nodeapi.Timeout, nil); {
 	case err == nil && answer.Why == nil:
-		return nil, fmt.Errorf("%s ignores --client-ip: it runs an older release, which needs http.allow_fake_address for that", client.Base)
+		return nil, fmt.Errorf("%s ignores --client-ip: it runs an older release, which needs http.allow_fake_address for that", client.API.Base)
 	case err == nil:
-		return nil, fmt.Errorf("%s ignores --client-ip: pass http.admin_token of its configuration with --admin-token or MERIDIAN_ADMIN_TOKEN", client.Base)
+		return nil, fmt.Errorf("%s ignores --client-ip: pass http.admin_token of its configuration with --admin-token or MERIDIAN_ADMIN_TOKEN", client.API.Base)
 	case !errors.As(err, &refused) || refused.Status != http.StatusBadRequest:
 		return nil, &cli.ExitError{Code: cli.ExitUnreachable, Err: client.Explain(err)}
 	}

@@ -36,9 +36,9 @@ func (o *projectsOptions) ask(ctx context.Context, method, path string, body, in
 	}
 	err = c.Do(ctx, method, "/v1/projects"+path, reportTime, into)
 	if answer, ok := into.(*api.ProjectAnswer); ok && err == nil && *answer == (api.ProjectAnswer{}) {
-		return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the server at %s is not a Meridian node", c.Base)}
+		return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the server at %s is not a Meridian node", c.API.Base)}
 	}
-	var refused *nodeapi.AnswerError
+	var refused *nodeapi.ResponseError
 	if !errors.As(err, &refused) || refused.Hint == "" || refused.Text == "no such path" {
 		return err
 	}

@@ -56,7 +56,7 @@ func (f *sessionFlags) ask(ctx context.Context, path string, params map[string]s
 		}
 	}
 	err = c.Do(ctx, http.MethodGet, "/v1/sessions"+path+"?"+query.Encode(), reportTime, into)
-	var refused *nodeapi.AnswerError
+	var refused *nodeapi.ResponseError
 	switch {
 	case !errors.As(err, &refused):
 	case refused.Status == http.StatusBadRequest:

@@ -15,8 +15,8 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/bench/audience"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
-	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
-	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 type audienceFlags struct {
@@ -167,34 +167,23 @@ const peerStartTimeout = 30 * time.Second
 // startPeer runs a LiveKit server on loopback, and waits until it answers.
 func startPeer(ctx context.Context, program string, port int) (s audience.Server, stop func(), err error) {
 	url := fmt.Sprintf("127.0.0.1:%d", port)
-	if answers(ctx, url) {
+	client := apiclient.Client{HTTP: &http.Client{Timeout: time.Second}, Base: "http://" + url}
+	probe := func(ctx context.Context) error { return client.Get(ctx, "/", nil) }
+	if probe(ctx) == nil {
 		return s, nil, fmt.Errorf("another server listens on %s: choose another --port", url)
 	}
 	config := fmt.Sprintf(`{port: %d, bind_addresses: [127.0.0.1], keys: {%s: %s}, logging: {level: error}, rtc: {tcp_port: %d, udp_port: %d,
  use_external_ip: false, node_ip: 127.0.0.1, enable_loopback_candidate: true, ips: {includes: [127.0.0.1/32]}}}`, port, devmesh.Key, devmesh.Secret, port+1, port+2)
-	ctx, cancel := context.WithCancel(ctx)
-	peer := exec.CommandContext(ctx, program, "--config-body", config) //nolint:gosec // a program that its user names
-	if err := peer.Start(); err != nil {
-		cancel()
+	cmd := exec.CommandContext(ctx, program, "--config-body", config) //nolint:gosec // a program that its user names
+	cmd.WaitDelay = time.Second                                       // the children of a wrapper script may keep its output open
+	peer, err := osprocess.Start(program, cmd, nil)
+	if err != nil {
 		return s, nil, fmt.Errorf("--peer: %w", err)
 	}
-	ended := make(chan error, 1)
-	go func() {
-		ended <- peer.Wait()
-		cancel()
-	}()
-	for began := time.Now(); !answers(ctx, url); {
-		if time.Since(began) > peerStartTimeout || !wait.For(ctx, 100*time.Millisecond) {
-			cancel()
-			return s, nil, fmt.Errorf("--peer %s did not begin to answer on %s (%w): is it LiveKit's server?", program, url, cmp.Or(<-ended, errors.New("it ended")))
-		}
+	if err := peer.AwaitReady(ctx, peerStartTimeout, probe); err != nil {
+		peer.Kill()
+		return s, nil, fmt.Errorf("--peer did not begin to answer on %s: is it LiveKit's server?\n%w", url, err)
 	}
-	s = audience.Server{Name: "peer", URLs: []string{"ws://" + url}, PIDs: []int{peer.Process.Pid}, Key: devmesh.Key, Secret: devmesh.Secret}
-	return s, func() { cancel(); <-ended }, nil
-}
-
-// answers reports whether an HTTP server at a host and port is ready.
-func answers(ctx context.Context, address string) bool {
-	client := nodeapi.Client{HTTP: http.DefaultClient, Base: "http://" + address}
-	return client.Send(ctx, http.MethodGet, "/", time.Second, nil) == nil
+	s = audience.Server{Name: "peer", URLs: []string{"ws://" + url}, PIDs: []int{peer.PID()}, Key: devmesh.Key, Secret: devmesh.Secret}
+	return s, peer.Kill, nil
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/spf13/pflag"
 )
 
 // needBrowsers returns an error that names what is missing on this machine for running browsers with the scripts in a folder.
@@ -26,4 +28,14 @@ func needBrowsers(web string) error {
 		return fmt.Errorf("the packages of %q are missing: run 'npm ci' there", web)
 	}
 	return nil
+}
+
+// addWebFlag defines --web.
+func addWebFlag(fl *pflag.FlagSet, web *string) {
+	fl.StringVar(web, "web", "web", "directory with the browser scripts and their packages")
+}
+
+// browserCommand returns the command that runs a script of web/e2e.
+func browserCommand(web, script string) []string {
+	return []string{"node", filepath.Join(web, "e2e", script)}
 }

@@ -96,7 +96,7 @@ func (f *callFlags) define(fl *pflag.FlagSet) {
 
 // complete converts the flags to the configuration.
 func (f *callFlags) complete(changed func(string) bool) error {
-	f.Caller = []string{"node", filepath.Join(f.web, "e2e", "caller.mjs")}
+	f.Caller = browserCommand(f.web, "caller.mjs")
 	f.Generator = []string{cli.Executable(), "bench", "load"}
 	f.Key, f.Secret = devmesh.Key, devmesh.Secret
 	if f.where != atOcean && f.where != atAccess {

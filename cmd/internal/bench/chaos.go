@@ -88,7 +88,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
 	fl.StringVar(&f.former, "from", "", "program of the release that 'upgrade' starts from (default: this one)")
 	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to measure instead, with Redis")
-	fl.StringVar(&f.web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &f.web)
 	fl.BoolVar(&f.Native, "native", false, "callers use LiveKit's SDK for Node.js instead of Chromium")
 	fl.StringVar(&f.sdk, "sdk", "test/sdk", "folder with the script of --native and its packages")
 	fl.StringVar(&f.Logs, "logs", "", "folder for the logs of nodes and browsers")
@@ -101,7 +101,7 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 
 // complete sets the key, the browser and the servers of a run, or says what this machine lacks.
 func (f *chaosFlags) complete() error {
-	f.Key, f.Secret, f.Browser = devmesh.Key, devmesh.Secret, []string{"node", filepath.Join(f.web, "e2e", "stamped.mjs")}
+	f.Key, f.Secret, f.Browser = devmesh.Key, devmesh.Secret, browserCommand(f.web, "stamped.mjs")
 	needed := []string{"ffmpeg"}
 	f.Setup = chaosMesh{regions: 3, former: f.former}.write
 	if f.Peer {

@@ -26,7 +26,7 @@ func (f *contestFlags) add(fl *pflag.FlagSet) {
 	fl.IntVar(&f.rounds, "rounds", f.rounds, "number of turns per server")
 	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
 	fl.StringVar(&f.only, "only", "", `run only this server: "meridian" or "peer"`)
-	fl.StringVar(&f.web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &f.web)
 	fl.BoolVar(&f.json, "json", false, "print JSON instead of a table: all turns, and what each person saw of each other")
 	fl.StringVar(&f.out, "out", "", "file for the JSON")
 	fl.BoolVar(&f.show, "show", false, "measure nothing: print the table of the given --out files")

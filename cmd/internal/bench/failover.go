@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -67,7 +66,7 @@ routes if a third region costs at most 80 ms more round trip. On a small machine
 	cli.DurationVar(fl, &cfg.Jitter, "jitter", cfg.Jitter, "maximum random addition to the delay of each packet")
 	cli.ParsedVar(fl, &cfg.Loss, "loss", "0", parseShare, `share of packets lost on every path: "2%" or "0.02"`)
 	cli.DurationVar(fl, &cfg.Outage, "outage", cfg.Outage, "length of the failure")
-	fl.StringVar(&resumes.web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &resumes.web)
 	fl.IntVar(&resumes.trials, "browser-trials", resumes.trials, "number of trials per scenario with browsers")
 	fl.IntVar(&resumes.port, "port", resumes.port, "first of 30 local ports for the meshes of these scenarios")
 	fl.BoolVar(&asJSON, "json", false, "print JSON: an array with one object per scenario")
@@ -130,7 +129,7 @@ func (f *resumeFlags) run(cmd *cobra.Command, scenarios []string, asJSON bool) e
 	var reports []*failover.ResumeReport
 	var errs []error
 	for _, s := range scenarios {
-		r, err := failover.RunResumes(cmd.Context(), failover.Scenario(s), []string{"node", filepath.Join(f.web, "e2e", "resumer.mjs")}, cli.Executable(), f.trials, f.port, cmd.ErrOrStderr())
+		r, err := failover.RunResumes(cmd.Context(), failover.Scenario(s), browserCommand(f.web, "resumer.mjs"), cli.Executable(), f.trials, f.port, cmd.ErrOrStderr())
 		errs = append(errs, err)
 		if r != nil && r.Trials > 0 {
 			reports = append(reports, r)

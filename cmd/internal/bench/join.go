@@ -1,8 +1,6 @@
 package bench
 
 import (
-	"path/filepath"
-
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/bench/join"
@@ -40,7 +38,7 @@ and the packages of web/ ('make bench-join' installs them).`,
 			if f.show {
 				return showRuns(cmd.OutOrStdout(), args, join.WriteTable)
 			}
-			f.Joiner = []string{"node", filepath.Join(f.web, "e2e", "joiner.mjs")}
+			f.Joiner = browserCommand(f.web, "joiner.mjs")
 			f.Key, f.Secret = devmesh.Key, devmesh.Secret
 			if err := f.check(); err != nil {
 				return err

@@ -16,7 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/bench/surge"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
-	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -198,9 +198,9 @@ func settledTerm(ctx context.Context, nodes []string) (term uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	for _, url := range nodes {
-		for client := (nodeapi.Client{HTTP: http.DefaultClient, Base: url}); ; {
+		for client := (apiclient.Client{HTTP: &http.Client{Timeout: time.Minute}, Base: url}); ; {
 			var status api.Status
-			err := client.Send(ctx, http.MethodGet, "/v1/status", time.Minute, &status)
+			err := client.Get(ctx, "/v1/status", &status)
 			if raft := status.Ownership; err == nil && raft.Leader != "" && (len(raft.Voters) >= 3 || len(nodes) < 3) {
 				term = max(term, raft.Term)
 				break

@@ -3,7 +3,6 @@ package bench
 import (
 	"errors"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -48,7 +47,7 @@ A round takes about 40s. Needs Linux, root, /dev/net/tun, the ip command, Node a
 			if cfg.Servers, err = meridianServers(dir, probedNodes()...); err != nil {
 				return err
 			}
-			cfg.Browser = []string{"node", filepath.Join(web, "e2e", "prober.mjs")}
+			cfg.Browser = browserCommand(web, "prober.mjs")
 			joins, err := probe.Run(cmd.Context(), cfg, func(what string) { cmd.PrintErrln(what) })
 			if len(joins) == 0 {
 				return err
@@ -59,7 +58,7 @@ A round takes about 40s. Needs Linux, root, /dev/net/tun, the ip command, Node a
 	fl := cmd.Flags()
 	fl.IntVar(&cfg.Rounds, "rounds", 3, "number of times that each join is measured")
 	fl.BoolVar(&cfg.Page, "page", false, "join with the call page instead of an app with the helper")
-	fl.StringVar(&web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &web)
 	fl.BoolVar(&asJSON, "json", false, "print JSON instead of a table: each join")
 	return cmd
 }

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -66,7 +65,7 @@ A note below the table lists times when the browser had no processor for over 10
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
-	fl.StringVar(&f.web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &f.web)
 	fl.StringSliceVar(&f.steps, "steps", nil, "rates of the path and how long they last: 50M:20s,300k:30s")
 	fl.IntVar(&f.rounds, "rounds", 1, "number of turns per server")
 	fl.IntVar(&cfg.Publishers, "publishers", cfg.Publishers, "cameras and microphones in the room")
@@ -99,7 +98,7 @@ func (f *scenesFlags) parseSteps(cfg *scenes.Config) error {
 
 func (f *scenesFlags) newBench(cfg scenes.Config) (*scenes.Bench, error) {
 	cfg.Generator = []string{cli.Executable(), "bench", "load"}
-	cfg.Viewer = []string{"node", filepath.Join(f.web, "e2e", "viewer.mjs")}
+	cfg.Viewer = browserCommand(f.web, "viewer.mjs")
 	cfg.Key, cfg.Secret = devmesh.Key, devmesh.Secret
 	return scenes.New(cfg)
 }

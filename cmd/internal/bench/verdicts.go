@@ -37,7 +37,7 @@ and the packages of web/ ('make verdicts' installs them).`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cfg.Scenes, cfg.Key, cfg.Secret = args, devmesh.Key, devmesh.Secret
-			cfg.Browser, cfg.Setup = []string{"node", filepath.Join(web, "e2e", "caller.mjs")}, chaosMesh{regions: 2, keeper: true}.write
+			cfg.Browser, cfg.Setup = browserCommand(web, "caller.mjs"), chaosMesh{regions: 2, keeper: true}.write
 			if err := cfg.Validate(); err != nil {
 				return cli.UsageError("%w\nsee 'meridian bench verdicts --help'", err)
 			}
@@ -57,7 +57,7 @@ and the packages of web/ ('make verdicts' installs them).`,
 	fl.DurationVar(&cfg.RTT, "rtt", cfg.RTT, "round trip between the regions")
 	fl.IntVar(&cfg.Lines, "lines", cfg.Lines, "height of the cameras' pictures: 180, 360, 540 or 720")
 	fl.IntVar(&cfg.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
-	fl.StringVar(&web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &web)
 	fl.StringVar(&cfg.Logs, "logs", "", "folder for the logs of nodes and browsers")
 	fl.StringVar(&out, "out", "", "file for the scenes, verdicts and timelines as JSON")
 	return cmd

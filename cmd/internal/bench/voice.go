@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +25,7 @@ stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and 
   meridian bench voice --burst 2 --peer .tools/livekit-server-v1.13.3`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v.Speaker = []string{"node", filepath.Join(f.web, "e2e", "speaker.mjs")}
+			v.Speaker = browserCommand(f.web, "speaker.mjs")
 			if err := v.Validate(); err != nil {
 				return cli.UsageError("%w\nsee 'meridian bench voice --help'", err)
 			}
@@ -35,7 +34,7 @@ stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and 
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
-	fl.StringVar(&f.web, "web", "web", "folder with the browser scripts and their packages")
+	addWebFlag(fl, &f.web)
 	cli.DurationVar(fl, &v.RTT, "rtt", v.RTT, "round-trip time of the speaker's path")
 	fl.Float64Var(&v.Loss, "loss", v.Loss, "share of the speaker's packets that are lost, 0 to 0.5")
 	fl.Float64Var(&v.Burst, "burst", v.Burst, "mean number of consecutive lost packets")

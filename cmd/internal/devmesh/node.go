@@ -3,9 +3,7 @@ package devmesh
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"net"
-	"os/exec"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/chaos"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
@@ -52,10 +51,7 @@ type Node struct {
 	Address string // default: loopback address
 	Port    int
 	Options
-	cmd    *exec.Cmd
-	tether io.Closer     // stays open while this process lives, so that nodes end by themselves if it is killed
-	exited chan struct{} // closed when the process has ended
-	err    error         // result of the process; read after exited is closed
+	child *osprocess.Child // nil until Run starts it
 }
 
 func (n *Node) listen(port int) string {
@@ -89,7 +85,6 @@ func ParseRegions(s string, basePort int) ([]*Node, error) {
 				ID:     mesh.NodeID(fmt.Sprintf("%s-%d", name, count[name])),
 				Region: region,
 				Port:   basePort + portsPerNode*len(nodes),
-				exited: make(chan struct{}),
 			})
 		}
 	}

@@ -11,11 +11,12 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
-	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
@@ -49,23 +50,22 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 		if err != nil {
 			return err
 		}
-		n.cmd = exec.CommandContext(context.WithoutCancel(ctx), cli.Executable(), "serve", "--config", name, "--tethered") // ended by stopAll, in an orderly way
-		if n.tether, err = n.cmd.StdinPipe(); err != nil {
-			return err
+		cmd := exec.CommandContext(context.WithoutCancel(ctx), cli.Executable(), "serve", "--config", name, "--tethered") // ended by stopAll, in an orderly way
+		cmd.Env = config.WithoutOverrides(os.Environ())                                                                   // a variable such as MERIDIAN_MESH_LISTEN cannot apply to all nodes
+		cmd.Stderr = out.Prefixed("[" + string(n.ID) + "] ")
+		cmd.SysProcAttr = osprocess.OwnGroup() // only this process receives Ctrl-C, and then stops the nodes in an orderly way
+		if n.child, err = osprocess.Start("node "+string(n.ID), cmd, nil); err != nil {
+			return fmt.Errorf("dev: %w", err)
 		}
-		n.cmd.Env = config.WithoutOverrides(os.Environ()) // a variable such as MERIDIAN_MESH_LISTEN cannot apply to all nodes
-		n.cmd.Stderr = out.Prefixed("[" + string(n.ID) + "] ")
-		n.cmd.SysProcAttr = osprocess.OwnGroup() // only this process receives Ctrl-C, and then stops the nodes in an orderly way
-		if err := n.cmd.Start(); err != nil {
-			return fmt.Errorf("dev: start %s: %w", n.ID, err)
-		}
-		go func() {
-			n.err = n.cmd.Wait()
-			close(n.exited)
-		}()
 	}
-	if err := waitReady(ctx, nodes); err != nil {
-		return err
+	for _, n := range nodes {
+		err := n.child.AwaitReady(ctx, readyTimeout, func(ctx context.Context) error { return n.probe(ctx, len(nodes)) })
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("dev: %w: its log is above", err)
+		}
 	}
 	type region struct {
 		Name    mesh.Region `json:"name"`
@@ -81,7 +81,7 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 	}{Event: "ready"}
 	for _, n := range nodes {
 		ready.Regions = append(ready.Regions, region{
-			n.Region, n.ID, "ws" + strings.TrimPrefix(n.http(), "http"), n.http(), n.http() + "/metrics", n.cmd.Process.Pid,
+			n.Region, n.ID, "ws" + strings.TrimPrefix(n.http(), "http"), n.http(), n.http() + "/metrics", n.child.PID(),
 		})
 	}
 	if err := json.NewEncoder(stdout).Encode(ready); err != nil {
@@ -96,7 +96,7 @@ func supervise(ctx context.Context, nodes []*Node, out io.Writer) error {
 	gone := make(chan *Node)
 	for _, n := range nodes {
 		go func() {
-			<-n.exited
+			<-n.child.Done()
 			select {
 			case gone <- n:
 			case <-ctx.Done():
@@ -109,68 +109,32 @@ func supervise(ctx context.Context, nodes []*Node, out io.Writer) error {
 			return nil
 		case n := <-gone:
 			left--
-			_, _ = fmt.Fprintf(out, "node %s ended (%v); %d left\n", n.ID, n.err, left)
+			_, _ = fmt.Fprintf(out, "node %s ended (%v); %d left\n", n.ID, n.child.Wait(), left)
 		}
 	}
 	return errors.New("dev: every node has ended")
 }
 
 func stopAll(nodes []*Node) {
+	var wg sync.WaitGroup
 	for _, n := range nodes {
-		if n.cmd != nil && n.cmd.Process != nil {
-			if osprocess.Stop(n.cmd.Process) != nil {
-				_ = n.tether.Close() // ends a tethered node on systems without a signal for it
-			}
+		if n.child != nil {
+			wg.Go(func() { _ = n.child.Stop(stopTimeout) }) // its log has any error
 		}
 	}
-	deadline := time.After(stopTimeout)
-	for _, n := range nodes {
-		if n.cmd == nil || n.cmd.Process == nil {
-			continue
-		}
-		select {
-		case <-n.exited:
-		case <-deadline:
-			_ = n.cmd.Process.Kill()
-			<-n.exited
-		}
-	}
+	wg.Wait()
 }
 
-// waitReady returns when every node is ready and sees all others.
-func waitReady(ctx context.Context, nodes []*Node) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-	for _, n := range nodes {
-		for {
-			err := askReady(ctx, n, len(nodes))
-			if err == nil {
-				break
-			}
-			select {
-			case <-n.exited:
-				return fmt.Errorf("dev: node %s ended before it was ready (%w): its log is above", n.ID, n.err)
-			case <-ctx.Done():
-				if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-					return fmt.Errorf("dev: node %s was not ready after %s: %w", n.ID, readyTimeout, err)
-				}
-				return nil
-			case <-time.After(50 * time.Millisecond):
-			}
-		}
-	}
-	return nil
-}
-
-func askReady(ctx context.Context, n *Node, members int) error {
-	client := nodeapi.Client{HTTP: http.DefaultClient, Base: n.http()}
-	if err := client.Send(ctx, http.MethodGet, "/readyz", nodeapi.Timeout, nil); err != nil {
+// probe returns nil if the node is ready and sees all members.
+func (n *Node) probe(ctx context.Context, members int) error {
+	client := apiclient.Client{HTTP: &http.Client{Timeout: 5 * time.Second}, Base: n.http()}
+	if err := client.Get(ctx, "/readyz", nil); err != nil {
 		return err
 	}
 	var edges struct {
 		Edges []json.RawMessage `json:"edges"`
 	}
-	if err := client.Send(ctx, http.MethodGet, "/v1/edges", nodeapi.Timeout, &edges); err != nil {
+	if err := client.Get(ctx, "/v1/edges", &edges); err != nil {
 		return err
 	}
 	if len(edges.Edges) < members {

@@ -1,7 +1,6 @@
 package devmesh
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"sync"
+
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 // Mesh is a mesh on this machine, started by a benchmark with 'meridian dev'.
@@ -27,20 +29,24 @@ func Start(ctx context.Context, stderr io.Writer, program []string, regions stri
 	dev.Cancel = func() error { return dev.Process.Signal(os.Interrupt) }
 	dev.WaitDelay = 2 * stopTimeout
 	dev.Stderr = stderr
-	out, err := dev.StdoutPipe()
+	first := make(chan []byte, 1)
+	var once sync.Once
+	child, err := osprocess.Start("the mesh", dev, func(line []byte) { once.Do(func() { first <- slices.Clone(line) }) })
 	if err != nil {
-		cancel()
-		return Mesh{}, err
-	}
-	if err := dev.Start(); err != nil {
 		cancel()
 		return Mesh{}, err
 	}
 	stop := func() {
 		cancel()
-		_ = dev.Wait() // ended by our signal
+		_ = child.Wait() // ended by our signal
 	}
-	m, err := readReady(out)
+	var m Mesh
+	select {
+	case line := <-first:
+		m, err = parseReady(line)
+	case <-child.Done():
+		err = errors.New("the mesh did not start: its log is above")
+	}
 	if err != nil {
 		stop()
 		return Mesh{}, err
@@ -49,12 +55,8 @@ func Start(ctx context.Context, stderr io.Writer, program []string, regions stri
 	return m, nil
 }
 
-// readReady reads the line with the addresses of a mesh's nodes.
-func readReady(r io.Reader) (Mesh, error) {
-	line, err := bufio.NewReader(r).ReadBytes('\n')
-	if err != nil {
-		return Mesh{}, errors.New("the mesh did not start: its log is above")
-	}
+// parseReady parses the line with the addresses of a mesh's nodes.
+func parseReady(line []byte) (Mesh, error) {
 	var ready struct {
 		Regions []struct {
 			URL, HTTP, Metrics string

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
-	"io"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -17,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -25,12 +23,9 @@ const Timeout = 5 * time.Second
 
 // Client is a client of a node's HTTP API.
 type Client struct {
-	HTTP   *http.Client
-	Base   string
-	Token  string
-	Header http.Header    // further headers of each request
-	Body   []byte         // JSON for each request; may be empty
-	Local  netip.AddrPort // valid for a node on this machine, which may turn out to have no TLS
+	API   apiclient.Client
+	Body  []byte         // JSON for each request; may be empty
+	Local netip.AddrPort // valid for a node on this machine, which may turn out to have no TLS
 }
 
 // NewLocalClient returns a client for a node on this machine, with or without TLS, depending on the node. The traffic does not leave the
@@ -47,7 +42,7 @@ func NewLocalClient(cfg *node.Config, token string) *Client {
 		},
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 	}}
-	return &Client{HTTP: client, Base: "https://" + net.JoinHostPort(name, strconv.Itoa(int(addr.Port()))), Token: token, Local: addr}
+	return &Client{API: apiclient.Client{HTTP: client, Base: "https://" + net.JoinHostPort(name, strconv.Itoa(int(addr.Port()))), Token: token}, Local: addr}
 }
 
 // LocalAddr returns the address of the HTTP port of a node on this machine.
@@ -67,10 +62,10 @@ func LocalAddr(cfg *node.Config) netip.AddrPort {
 func (c *Client) Do(ctx context.Context, method, path string, timeout time.Duration, into any) error {
 	err := c.Send(ctx, method, path, timeout, into)
 	if c.Local.IsValid() && errors.Is(err, http.ErrSchemeMismatch) { // the handshake has failed, so the request was not sent
-		c.Base = strings.Replace(c.Base, "https", "http", 1)
+		c.API.Base = strings.Replace(c.API.Base, "https", "http", 1)
 		err = c.Send(ctx, method, path, timeout, into)
 	}
-	if refused := new(AnswerError); errors.As(err, &refused) && refused.Text == "no such project" {
+	if refused := new(ResponseError); errors.As(err, &refused) && refused.Text == "no such project" {
 		return cli.UsageError("no such project: 'meridian projects list' shows the projects")
 	}
 	if err != nil {
@@ -82,38 +77,17 @@ func (c *Client) Do(ctx context.Context, method, path string, timeout time.Durat
 // errNeedsTLS is the answer of a port with TLS to plain HTTP.
 var errNeedsTLS = errors.New("the port speaks TLS")
 
-// Send is do with errors as they come. If into is nil, the body of the answer is not decoded. If it is a func(*http.Response), that reads the body.
+// Send is Do without the advice. into is as for apiclient.Client.Call.
 func (c *Client) Send(ctx context.Context, method, path string, timeout time.Duration, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, c.Base+path, bytes.NewReader(c.Body))
-	if err != nil {
+	err := c.API.Call(ctx, method, path, c.Body, into)
+	switch res, refused := errors.AsType[*apiclient.StatusError](err); {
+	case !refused:
 		return err
-	}
-	maps.Copy(req.Header, c.Header)
-	if len(c.Body) > 0 {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	if c.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.Token)
-	}
-	res, err := c.HTTP.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	if read, ok := into.(func(*http.Response)); ok && res.StatusCode == http.StatusOK {
-		read(res)
-		return nil
-	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, 16<<20))
-	switch {
-	case res.StatusCode == http.StatusBadRequest && res.TLS == nil && bytes.Contains(body, []byte("HTTPS")): // so say net/http and nginx
+	case res.Status == http.StatusBadRequest && strings.HasPrefix(c.API.Base, "http://") && bytes.Contains(res.Body, []byte("HTTPS")): // so say net/http and nginx
 		return errNeedsTLS
-	case res.StatusCode/100 != 2:
-		return newAnswerError(res, body)
-	case err != nil || into == nil:
-		return err
+	default:
+		return newResponseError(res.Response)
 	}
-	return json.Unmarshal(body, into)
 }

@@ -8,10 +8,12 @@ import (
 	"net/http"
 	"strings"
 	"syscall"
+
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 )
 
 // explainRefusal converts a node's error to one for users of the command line.
-func explainRefusal(base string, r *AnswerError) error {
+func explainRefusal(base string, r *ResponseError) error {
 	switch r.Status {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		if strings.Contains(r.Text, "project") || strings.Contains(r.Text, "operator of") {
@@ -30,21 +32,21 @@ func explainRefusal(base string, r *AnswerError) error {
 	return fmt.Errorf("%s: %w", base, r)
 }
 
-// AnswerError is an HTTP response with a status other than 2xx.
-type AnswerError struct {
+// ResponseError is an HTTP response with a status other than 2xx.
+type ResponseError struct {
 	Status     int
 	Text, Hint string // from the response, or else the text of the HTTP status
 }
 
-func newAnswerError(res *http.Response, body []byte) *AnswerError {
+func newResponseError(res apiclient.Response) *ResponseError {
 	var said struct{ Error, Hint string }
-	if json.Unmarshal(body, &said) != nil || said.Error == "" {
-		return &AnswerError{Status: res.StatusCode, Text: "it answered " + res.Status}
+	if json.Unmarshal(res.Body, &said) != nil || said.Error == "" {
+		return &ResponseError{Status: res.Status, Text: fmt.Sprintf("it answered %d %s", res.Status, http.StatusText(res.Status))}
 	}
-	return &AnswerError{res.StatusCode, said.Error, said.Hint}
+	return &ResponseError{res.Status, said.Error, said.Hint}
 }
 
-func (e *AnswerError) Error() string {
+func (e *ResponseError) Error() string {
 	if e.Hint == "" {
 		return e.Text
 	}
@@ -53,18 +55,18 @@ func (e *AnswerError) Error() string {
 
 // Explain converts the error of a request to one for users of the command line.
 func (c *Client) Explain(err error) error {
-	var refused *AnswerError
+	var refused *ResponseError
 	switch {
 	case errors.As(err, &refused):
-		return explainRefusal(c.Base, refused)
+		return explainRefusal(c.API.Base, refused)
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return fmt.Errorf("%s uses plain HTTP: use http:// in --url", c.Base)
+		return fmt.Errorf("%s uses plain HTTP: use http:// in --url", c.API.Base)
 	case errors.Is(err, errNeedsTLS):
-		return fmt.Errorf("%s uses TLS: use https:// and the node's name in --url, or --config on its machine", c.Base)
-	case strings.HasPrefix(c.Base, "http://") && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)): // net/http explains TLS to some methods only
-		return fmt.Errorf("%s closed the connection without an answer: if the node uses TLS, use https:// in --url", c.Base)
+		return fmt.Errorf("%s uses TLS: use https:// and the node's name in --url, or --config on its machine", c.API.Base)
+	case strings.HasPrefix(c.API.Base, "http://") && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)): // net/http explains TLS to some methods only
+		return fmt.Errorf("%s closed the connection without an answer: if the node uses TLS, use https:// in --url", c.API.Base)
 	case c.Local.IsValid():
 		return fmt.Errorf("%w\ncheck that the node is running, and listens at %s; one that is still joining opens no port, and its log says why", err, c.Local)
 	}
-	return fmt.Errorf("%w\ncheck that a node is running at %s ('meridian dev' starts a mesh; --url or --config selects another node)", err, c.Base)
+	return fmt.Errorf("%w\ncheck that a node is running at %s ('meridian dev' starts a mesh; --url or --config selects another node)", err, c.API.Base)
 }

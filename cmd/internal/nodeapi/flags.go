@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 )
 
 // DefaultURL is the default node for commands that ask one: the first node of 'meridian dev'.
@@ -66,7 +67,7 @@ func (f *Flags) Client() (*Client, error) {
 		return NewLocalClient(&c.Node, cmp.Or(token, c.Node.HTTP.AdminToken)), nil
 	}
 	base, err := ParseURL(f.URL)
-	return &Client{HTTP: http.DefaultClient, Base: base, Token: token}, err
+	return &Client{API: apiclient.Client{Base: base, Token: token}}, err
 }
 
 // setAdminToken says how a node gets an admin token. A livekit.yaml has no key for it.
@@ -76,7 +77,7 @@ const setAdminToken = "start the node with http.admin_token or MERIDIAN_HTTP_ADM
 func (f *Flags) AdminClient() (*Client, error) {
 	c, err := f.Client()
 	switch {
-	case err != nil || c.Token != "":
+	case err != nil || c.API.Token != "":
 		return c, err
 	case f.Config != "":
 		return nil, cli.UsageError("%s has no admin token, which the node requires: %s", f.Config, setAdminToken)

@@ -92,7 +92,7 @@ func (f *fromFlags) read(ctx context.Context, prices plan.Prices) (in plan.Input
 // explain words an error of the node's client for --from.
 func (f *fromFlags) explain(err error) error {
 	text := strings.NewReplacer("--url or --config", "--from", "--url", "--from", "--config", "its configuration file").Replace(err.Error())
-	if refused, ok := errors.AsType[*nodeapi.AnswerError](err); ok && refused.Status == http.StatusNotFound {
+	if refused, ok := errors.AsType[*nodeapi.ResponseError](err); ok && refused.Status == http.StatusNotFound {
 		text += "\nonly an upgraded node keeps a history: ask one of those, at the URL that 'meridian status' takes"
 	} else if _, ok := errors.AsType[*json.SyntaxError](err); ok {
 		text = fmt.Sprintf("the server at %s is not a Meridian node, because it does not answer with JSON: use the URL that 'meridian status' takes", f.source)

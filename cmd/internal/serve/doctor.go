@@ -190,7 +190,7 @@ func askRunning(ctx context.Context, cfg *node.Config, token string) []api.Findi
 }
 
 func explainExamine(err error) string {
-	var refused *nodeapi.AnswerError
+	var refused *nodeapi.ResponseError
 	if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
 		return "its release is older: restart it with this one"
 	}

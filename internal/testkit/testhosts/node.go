@@ -6,19 +6,18 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -41,10 +40,8 @@ type Node struct {
 
 	program  string
 	settings Settings
-	cmd      *exec.Cmd
+	child    *osprocess.Child // latest process
 	log      log
-	exited   chan struct{} // closed when the process has ended
-	err      error         // result of the process; read after exited is closed
 }
 
 // Start runs a node on the host and waits until it is ready. The first node of a test starts the mesh; later ones join it.
@@ -99,15 +96,11 @@ func (n *Node) launch(changed Settings) {
 	h := n.Host
 	h.net.t.Helper()
 	n.Configure(changed)
-	n.cmd = h.Command(context.Background(), n.program, "serve", "--config", n.Config()) // runs until Kill, or until the host is closed
-	n.cmd.Stdout, n.cmd.Stderr = &n.log, &n.log
-	h.net.must(n.cmd.Start())
-	exited := make(chan struct{})
-	n.exited = exited
-	go func() {
-		n.err = n.cmd.Wait()
-		close(exited)
-	}()
+	cmd := h.Command(context.Background(), n.program, "serve", "--config", n.Config()) // runs until Kill, or until the host is closed
+	cmd.Stdout, cmd.Stderr = &n.log, &n.log
+	child, err := osprocess.Start(n.ID, cmd, nil)
+	h.net.must(err)
+	n.child = child
 }
 
 // Configure changes the settings for Config and for the next start.
@@ -145,37 +138,17 @@ func (n *Node) Config() string {
 // Ready waits until the node reports that it is ready. It fails the test if the node ends before.
 func (n *Node) Ready() {
 	n.Host.net.t.Helper()
-	last := ""
-	for end := time.Now().Add(testneed.Patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		select {
-		case <-n.exited:
-			n.Host.net.t.Fatalf("testhosts: %s ended before it was ready: %v", n.ID, n.err)
-		default:
-		}
-		status, body, err := n.get("/readyz")
-		if err == nil && status == http.StatusOK {
-			return
-		}
-		last = fmt.Sprint(status, " ", string(body), " ", err)
-	}
-	n.Host.net.t.Fatalf("testhosts: %s was not ready in time: %s", n.ID, last)
+	n.Host.net.must(n.child.AwaitReady(context.Background(), testneed.Patience, func(ctx context.Context) error {
+		return n.client(Secret).Get(ctx, "/readyz", nil)
+	}))
 }
 
 // Get returns the node's answer to GET path, requested on its own host with the admin token.
 func (n *Node) Get(path string) (status int, body []byte) {
 	n.Host.net.t.Helper()
-	status, body, err := n.get(path)
+	res, err := n.client(Secret).Do(context.Background(), http.MethodGet, path, nil)
 	n.Host.net.must(err)
-	return status, body
-}
-
-func (n *Node) get(path string) (int, []byte, error) {
-	req, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http"+strings.TrimPrefix(n.URL, "ws")+path, nil)
-	if err != nil {
-		return 0, nil, err
-	}
-	req.Header.Set("Authorization", "Bearer "+Secret)
-	return n.ask(req)
+	return res.Status, res.Body
 }
 
 // API calls the room service like LiveKit's server SDKs: API("CreateRoom", map[string]any{"name": "standup"}, "standup"). The
@@ -184,49 +157,27 @@ func (n *Node) API(method string, request any, room string) (status int, body []
 	n.Host.net.t.Helper()
 	access, err := token.Mint(Key, Secret, token.Claims{Identity: "test", Grant: token.Grant{RoomCreate: true, RoomList: true, RoomAdmin: true, Room: room}}, time.Hour, time.Now())
 	n.Host.net.must(err)
-	text, err := json.Marshal(request)
+	res, err := n.client(access).Do(context.Background(), http.MethodPost, "/twirp/livekit.RoomService/"+method, request)
 	n.Host.net.must(err)
-	req, err := http.NewRequestWithContext(context.Background(), http.MethodPost, "http"+strings.TrimPrefix(n.URL, "ws")+"/twirp/livekit.RoomService/"+method, bytes.NewReader(text))
-	n.Host.net.must(err)
-	req.Header.Set("Authorization", "Bearer "+access)
-	req.Header.Set("Content-Type", "application/json")
-	status, body, err = n.ask(req)
-	n.Host.net.must(err)
-	return status, body
+	return res.Status, res.Body
 }
 
-// ask sends a request from the node's own host.
-func (n *Node) ask(req *http.Request) (int, []byte, error) {
-	client := &http.Client{Timeout: testneed.Patience, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       n.Host.Dial,
-	}}
-	res, err := client.Do(req)
-	if err != nil {
-		return 0, nil, err
+// client returns a client on the node's own host.
+func (n *Node) client(bearer string) apiclient.Client {
+	return apiclient.Client{
+		HTTP: &http.Client{Timeout: testneed.Patience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: n.Host.Dial}},
+		Base: "http" + strings.TrimPrefix(n.URL, "ws"), Token: bearer,
 	}
-	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(res.Body)
-	return res.StatusCode, body, err
 }
 
 // Stop asks the node to end, like a service manager, waits for it and returns the result of the process.
-func (n *Node) Stop() error {
-	_ = n.cmd.Process.Signal(syscall.SIGTERM) // may have ended already
-	return n.Wait()
-}
+func (n *Node) Stop() error { return n.child.Stop(testneed.Patience) }
 
 // Wait waits until the node's process ends by itself, and returns its result.
-func (n *Node) Wait() error {
-	<-n.exited
-	return n.err
-}
+func (n *Node) Wait() error { return n.child.Wait() }
 
 // Kill ends the node immediately, as in a power failure.
-func (n *Node) Kill() {
-	_ = n.cmd.Process.Kill() // may have ended already
-	<-n.exited
-}
+func (n *Node) Kill() { n.child.Kill() }
 
 // Restart starts a node that has ended again, with the same data folder and changed settings, and waits until it is ready.
 func (n *Node) Restart(changed Settings) {

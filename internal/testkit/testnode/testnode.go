@@ -1,4 +1,4 @@
-// Package testnode runs a mesh of one node on loopback, for tests of the load generators.
+// Package testnode runs nodes in the test's process, on loopback and the real clock.
 package testnode
 
 import (
@@ -44,29 +44,62 @@ func StartWithTURN(t *testing.T) string {
 
 func start(t *testing.T, relays bool) string {
 	t.Helper()
-	ca, err := meshnet.NewCA("test", time.Hour)
+	n := New(t, NewCA(t), func(cfg *node.Config) {
+		cfg.Rooms.DepartureTimeout, cfg.TURN.Enabled = 100*time.Millisecond, &relays
+	})
+	n.Registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.Start(t)
+	require.Eventually(t, func() bool { return len(n.NotReady()) == 0 }, testneed.Patience, 10*time.Millisecond)
+	return "ws://" + n.Config.HTTP.Listen.String()
+}
+
+const certificateLife = 24 * time.Hour
+
+// NewCA returns the CA of a new mesh.
+func NewCA(t *testing.T) *meshnet.CA {
+	t.Helper()
+	ca, err := meshnet.NewCA("test", certificateLife)
 	require.NoError(t, err)
-	dir := t.TempDir()
-	require.NoError(t, ca.Save(dir))
-	certPEM, keyPEM, err := ca.Issue("alone", time.Hour)
-	require.NoError(t, err)
+	return ca
+}
+
+// Node is a node with its configuration and metrics.
+type Node struct {
+	*node.Node
+	Config   node.Config
+	Registry *prometheus.Registry
+}
+
+// New creates a node on free ports. It bootstraps a mesh, unless change gives it seeds.
+func New(t *testing.T, ca *meshnet.CA, change func(*node.Config)) *Node {
+	t.Helper()
 	cfg := node.DefaultConfig()
 	cfg.ID, cfg.Region, cfg.Keys = "alone", "us-east", token.Keys{Key: Secret}
-	cfg.Mesh.Profile, cfg.Mesh.Bootstrap, cfg.Rooms.DepartureTimeout = "dev", true, 100*time.Millisecond
-	cfg.TURN.Enabled = &relays
 	cfg.Media.UDPPort, cfg.Media.TCPPort, cfg.Media.IncludeLoopback = 0, 0, true
-	cfg.Mesh.CAFile, cfg.Mesh.CertFile, cfg.Mesh.KeyFile = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "n.crt"), filepath.Join(dir, "n.key")
-	require.NoError(t, os.WriteFile(cfg.Mesh.CertFile, certPEM, 0o600))
-	require.NoError(t, os.WriteFile(cfg.Mesh.KeyFile, keyPEM, 0o600))
-	var n *node.Node
-	for taken := true; taken; taken = errors.Is(err, syscall.EADDRINUSE) { // another program may take the port before the node
-		cfg.DataDir, cfg.HTTP.Listen = t.TempDir(), freePort(t)
-		cfg.Mesh.Listen = cfg.HTTP.Listen // one is TCP, the other UDP
-		reg := prometheus.NewRegistry()
-		reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-		n, err = node.New(cfg, slog.New(slog.DiscardHandler), reg)
-	}
+	m := &cfg.Mesh
+	m.Profile, m.Bootstrap = "dev", true
+	change(&cfg)
+	cert, key, err := ca.Issue(cfg.ID, certificateLife)
 	require.NoError(t, err)
+	for attempt := 0; ; attempt++ {
+		cfg.DataDir, cfg.HTTP.Listen = t.TempDir(), freePort(t)
+		m.Listen = cfg.HTTP.Listen // one is TCP, the other UDP
+		m.CAFile, m.CertFile, m.KeyFile = filepath.Join(cfg.DataDir, "ca.crt"), filepath.Join(cfg.DataDir, "node.crt"), filepath.Join(cfg.DataDir, "node.key")
+		for name, text := range map[string][]byte{m.CAFile: ca.CertPEM(), m.CertFile: cert, m.KeyFile: key} {
+			require.NoError(t, os.WriteFile(name, text, 0o600))
+		}
+		n := &Node{Config: cfg, Registry: prometheus.NewRegistry()}
+		n.Node, err = node.New(cfg, slog.New(slog.DiscardHandler), n.Registry)
+		if errors.Is(err, syscall.EADDRINUSE) && attempt < 100 {
+			continue // another process took the port first
+		}
+		require.NoError(t, err)
+		return n
+	}
+}
+
+// Start runs the node until the test ends.
+func (n *Node) Start(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- n.Run(ctx) }()
@@ -74,8 +107,6 @@ func start(t *testing.T, relays bool) string {
 		cancel()
 		require.NoError(t, <-ended)
 	})
-	require.Eventually(t, func() bool { return len(n.NotReady()) == 0 }, testneed.Patience, 10*time.Millisecond)
-	return "ws://" + cfg.HTTP.Listen.String()
 }
 
 // freePort returns a TCP port of loopback that was free a moment ago.

@@ -6,11 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"syscall"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -73,26 +73,15 @@ func (r *run) poll(ctx context.Context, n *node, q request) reply {
 }
 
 func (r *run) exchange(ctx context.Context, n *node, q request) (status int, body []byte, err error) {
+	var payload any // a nil map would be sent as null
 	if q.body != nil {
-		if body, err = json.Marshal(q.body); err != nil {
-			return 0, nil, err
-		}
+		payload = q.body
 	}
-	req, err := http.NewRequestWithContext(ctx, q.method, "http://"+r.world.Addr(n.slot).String()+q.path, bytes.NewReader(body))
+	res, err := apiclient.Client{HTTP: r.client, Base: "http://" + r.world.Addr(n.slot).String(), Token: q.bearer}.Do(ctx, q.method, q.path, payload)
 	if err != nil {
 		return 0, nil, err
 	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("Authorization", "Bearer "+q.bearer)
-	res, err := r.client.Do(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	if body, err = io.ReadAll(res.Body); err != nil {
-		return 0, nil, err
-	}
-	return res.StatusCode, body, nil
+	return res.Status, res.Body, nil
 }
 
 // apiKey signs tokens.

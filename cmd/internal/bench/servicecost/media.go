@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/bench/plan"
 	"github.com/meridian-sfu/meridian/bench/record"
+	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
 const micro = 1e-6
@@ -156,17 +157,16 @@ func (t *trials) compose(ctx context.Context, folder, output string, seconds flo
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // our own program
 	var said strings.Builder
 	cmd.Stdout, cmd.Stderr = &said, &said
-	if err := cmd.Start(); err != nil {
+	child, err := osprocess.Start("the compositor", cmd, nil)
+	if err != nil {
 		return 0, 0, err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
 	for {
 		select {
 		case <-time.After(200 * time.Millisecond):
-			memory = max(memory, float64(load.ReadUsage(family(cmd.Process.Pid)).Memory))
-		case err := <-ended:
-			if err != nil {
+			memory = max(memory, float64(load.ReadUsage(family(child.PID())).Memory))
+		case <-child.Done():
+			if err := child.Wait(); err != nil {
 				return 0, 0, fmt.Errorf("composing, which needs ffmpeg: %w\n%s", err, said.String())
 			}
 			// The times include those of ffmpeg. A composer that follows a live call keeps its memory all the time, which is the larger need.
