@@ -33,10 +33,10 @@ var columns = []struct {
 	figure        func(View) *float64
 }{
 	{"frozen, s", "%.2f", func(v View) *float64 { return &v.Frozen }},
-	{"longest still picture, ms", "%.0f", func(v View) *float64 { return &v.Still }},
-	{"sound made up, %", "%.2f", func(v View) *float64 { return scaled(v.Concealed, 100) }},
+	{"longest freeze, ms", "%.0f", func(v View) *float64 { return &v.Still }},
+	{"audio concealed, %", "%.2f", func(v View) *float64 { return scaled(v.Concealed, 100) }},
 	{"camera to screen, ms", "%.0f", func(v View) *float64 { return v.Delay }},
-	{"first picture, s", "%.1f", func(v View) *float64 { return scaled(v.First, 0.001) }},
+	{"first frame, s", "%.1f", func(v View) *float64 { return scaled(v.First, 0.001) }},
 }
 
 func scaled(x *float64, by float64) *float64 {

@@ -62,7 +62,7 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 		}
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s | first picture after, ms: p50 | p90 | worst | pictures |\n|---|---|---|---|---|\n", strings.Join(servers, " / "))
+	fmt.Fprintf(&b, "| %s | first frame after, ms: p50 | p90 | worst | pictures |\n|---|---|---|---|---|\n", strings.Join(servers, " / "))
 	for _, r := range rows {
 		fmt.Fprintf(&b, "| %v |", r)
 		for _, share := range []float64{0.5, 0.9, 1} {

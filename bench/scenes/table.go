@@ -49,7 +49,7 @@ var columns = []struct {
 	text  func(*Outcome) string
 }{
 	{"longest freeze, ms (over 500 ms)", func(o *Outcome) string { return fmt.Sprintf("%.0f (%d)", o.Freeze, o.Freezes) }},
-	{"sound made up, %", func(o *Outcome) string { return fmt.Sprintf("%.1f", o.Concealed*100) }},
+	{"audio concealed, %", func(o *Outcome) string { return fmt.Sprintf("%.1f", o.Concealed*100) }},
 	{"path used for video, %", func(o *Outcome) string { return fmt.Sprintf("%.0f", o.Video*100) }},
 	{"speaker, fps (px)", func(o *Outcome) string { return fmt.Sprintf("%.0f (%d)", o.FPS, o.Width) }},
 	{"others, fps (paused)", func(o *Outcome) string { return fmt.Sprintf("%.0f (%.1f)", o.Tiles, o.Paused) }},

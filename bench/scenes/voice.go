@@ -114,7 +114,7 @@ func redundancy(on bool) string {
 
 // WriteVoices writes the results as Markdown, one line each.
 func WriteVoices(w io.Writer, all []*Heard) error {
-	if _, err := fmt.Fprint(w, "| server | redundancy | sound made up | kept back | asked for | sent again |\n|---|---|---|---|---|---|\n"); err != nil {
+	if _, err := fmt.Fprint(w, "| server | redundancy | audio concealed | kept back | asked for | sent again |\n|---|---|---|---|---|---|\n"); err != nil {
 		return err
 	}
 	for _, h := range all {

@@ -30,13 +30,13 @@ func init() {
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "meridian",
-		Short: "One call, every continent: a self-hosted, edge-distributed SFU mesh",
-		Long: `Meridian is a mesh of Selective Forwarding Units. Every region runs the same program. Nodes find each other, assign an owner to
-every room, and send each track once to every region that watches it. LiveKit client SDKs connect without changes.
+		Short: "A self-hosted, cascading WebRTC SFU mesh",
+		Long: `Meridian is a mesh of WebRTC Selective Forwarding Units (SFUs). Every region runs the same binary. Nodes find each other by gossip,
+assign room owners with Raft, and cascade each track once to every region that subscribes to it. LiveKit client SDKs connect without changes.
 
 Try it:        meridian dev
 Run a node:    meridian ca init && meridian ca issuer && meridian serve --config meridian.yaml   (mesh.issuer: issuer.pem)
-Move over:     meridian serve --config livekit.yaml`,
+Migrate:       meridian serve --config livekit.yaml`,
 		Version:       versionText(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -56,7 +56,7 @@ Move over:     meridian serve --config livekit.yaml`,
 func newVersionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of this program",
+		Short: "Print the version of this binary",
 		Args:  cobra.NoArgs,
 		Run:   func(cmd *cobra.Command, _ []string) { cmd.Println("meridian " + versionText()) },
 	}

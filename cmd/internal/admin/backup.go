@@ -38,9 +38,9 @@ func newBackupCommand() *cobra.Command {
 	var flags backupFlags
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write all that a running mesh stores into one file",
+		Short: "Back up a running mesh into one file",
 		Long: `Asks one node for the calls database, the open rooms, the recordings and the data of all nodes, while calls go on. FILE is a tar archive
-that appears whole or not at all, and only its owner can read it. With - it goes to standard output.
+that is written atomically, and only its owner can read it. With - it goes to standard output.
 
 With --config, on a node's machine, the backup also has that node's configuration and private keys. No node sends those over the network.
 With --url it needs MERIDIAN_ADMIN_TOKEN, MERIDIAN_API_KEY and MERIDIAN_API_SECRET.

@@ -17,8 +17,8 @@ func newCACommand() *cobra.Command {
 	ca := &cobra.Command{
 		Use:   "ca",
 		Short: "Create the mesh CA and certificates for nodes",
-		Long: `Nodes identify each other by certificates of one mesh CA, the only trust root between them. Keep ca.key off the nodes: it is only
-needed to create issuers, join tokens and the list of revocations.
+		Long: `Nodes authenticate each other by mutual TLS under one mesh CA, the only trust root between them. Keep ca.key off the nodes: it is only
+needed to create intermediate CAs (issuers), join tokens and the revocation list.
 
 To let nodes certify each other, create an issuer for the first node and a join token for each further one:
   meridian ca init && meridian ca issuer && meridian ca token --region eu-west
@@ -58,7 +58,7 @@ func newCAInitCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "folder for ca.crt and ca.key")
+	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory for ca.crt and ca.key")
 	cmd.Flags().StringVar(&name, "name", "Meridian mesh", "name of the CA in its certificate")
 	cmd.Flags().IntVar(&days, "days", 3650, "days the CA is valid")
 	return cmd
@@ -105,9 +105,9 @@ func newCAIssueCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "folder with ca.crt and ca.key")
+	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt and ca.key")
 	cmd.Flags().StringVar(&node, "node", "", "node ID, as in the node's configuration (required)")
-	cmd.Flags().StringVar(&out, "out", "", "folder for the certificate and key (default: the CA's)")
+	cmd.Flags().StringVar(&out, "out", "", "directory for the certificate and key (default: the CA's)")
 	cmd.Flags().IntVar(&days, "days", 365, "days the certificate is valid")
 	_ = cmd.MarkFlagRequired("node")
 	return cmd

@@ -31,7 +31,7 @@ func newCAIssuerCommand() *cobra.Command {
 	var days int
 	cmd := &cobra.Command{
 		Use:   "issuer",
-		Short: "Create an issuer, with which a node certifies others: issuer.pem",
+		Short: "Create an intermediate CA, with which a node issues certificates: issuer.pem",
 		Long: `Creates an intermediate CA: a file with a certificate and key that can sign certificates of nodes and nothing else. Give it to the
 first node, and to one or two more in other regions, as mesh.issuer. Nodes with an issuer certify themselves and joining nodes, and renew
 the certificates of all others; ca.key stays offline.`,
@@ -65,10 +65,10 @@ the certificates of all others; ca.key stays offline.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "folder with ca.crt and ca.key")
-	cmd.Flags().StringVar(&out, "out", "issuer.pem", "file to write, relative to the current folder")
-	cmd.Flags().StringVar(&name, "name", "Meridian issuer", "name of the issuer, as its certificate shows it")
-	cmd.Flags().IntVar(&days, "days", 365, "days the issuer is valid")
+	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt and ca.key")
+	cmd.Flags().StringVar(&out, "out", "issuer.pem", "file to write, relative to the current directory")
+	cmd.Flags().StringVar(&name, "name", "Meridian issuer", "name of the intermediate CA, as its certificate shows it")
+	cmd.Flags().IntVar(&days, "days", 365, "days the intermediate CA is valid")
 	return cmd
 }
 
@@ -108,7 +108,7 @@ needs no network.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "folder with ca.crt and ca.key")
+	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt and ca.key")
 	cmd.Flags().StringVar(&region, "region", "", "region of the machines (required)")
 	cmd.Flags().IntVar(&uses, "uses", 1, "number of machines that may join with it")
 	cli.DurationVar(cmd.Flags(), &ttl, "ttl", time.Hour, "how long it is valid")
@@ -124,8 +124,8 @@ func newCARevokeCommand() *cobra.Command {
 	var tell []string
 	cmd := &cobra.Command{
 		Use:   "revoke (--node ID | --issuer FILE | --token ID) [--tell HOST:PORT]",
-		Short: "Remove a node, an issuer or a join token from the mesh",
-		Long: `Adds an entry to the list of revocations next to the CA and signs the list. Any node that gets the list forwards it: send it to one with
+		Short: "Revoke a node, an intermediate CA or a join token",
+		Long: `Adds an entry to the revocation list next to the CA and signs the list. Any node that gets the list forwards it: send it to one with
 --tell, or copy the file "revoked" into its data_dir. Connections of revoked nodes are closed at once; no quorum is needed.
 
 --node revokes every certificate the node has now; a new join token admits it again. --issuer revokes an issuer (given by its file, or the
@@ -171,7 +171,7 @@ sent. Keep the list next to the CA, because nodes use only the latest one.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "folder with ca.crt, ca.key and the list")
+	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt, ca.key and the list")
 	cmd.Flags().StringVar(&node, "node", "", "node ID")
 	cmd.Flags().StringVar(&issuer, "issuer", "", "file of 'meridian ca issuer', or SHA-256 of its certificate in hex")
 	cmd.Flags().StringVar(&token, "token", "", "ID of a join token (its claim id)")

@@ -38,24 +38,24 @@ func newComposeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "compose RECORDING",
 		SuggestFor: []string{"render", "record", "egress", "export"},
-		Short:      "Make a video or a stream of a recorded call",
-		Long: `Makes one picture and one sound of the sources that a node recorded. It needs ffmpeg 5.1 or later.
+		Short:      "Composite a recording into a video file or a live stream",
+		Long: `Composites the video and mixes the audio of the tracks that a node recorded. It needs ffmpeg 5.1 or later.
 
-RECORDING is the folder of a recording, or its ID (EG_…) in the storage that the file of --config names under recording.storage. The
+RECORDING is the directory of a recording, or its ID (EG_…) in the storage that the file of --config names under recording.storage. The
 form of each --output chooses its format, and all outputs are made at once:
 
   FILE.mp4                  H.264 and AAC
   FILE.webm                 VP8 and Opus
-  FILE.ogg                  Opus, without a picture
-  FILE.mp3                  MP3, without a picture
+  FILE.ogg                  Opus, audio only
+  FILE.mp3                  MP3, audio only
   FILE.m3u8                 HLS, with its segments beside it
   rtmp[s]://HOST/APP/KEY    a stream, in real time
   srt://HOST:PORT           the same by SRT
-  ws[s]://HOST/PATH         its sound as samples, to a WebSocket
+  ws[s]://HOST/PATH         raw PCM audio, to a WebSocket
   http[s]://HOST/PATH#TOKEN a stream by WHIP, with a bearer token
   @FILE                     what FILE holds, which keeps a stream key off the command line
 
-After an interruption, the same command goes on where it was. With --live, Ctrl-C completes the outputs, and a second one interrupts.
+After an interruption, the same command resumes. With --live, Ctrl-C completes the outputs, and a second one interrupts.
 
 With --worker it composes what nodes with 'recording.compose: worker' leave in their storage. Any number of workers can share one
 storage, and of the configuration they need only recording.storage.`,
@@ -71,21 +71,21 @@ storage, and of the configuration they need only recording.storage.`,
 	f.StringArrayVarP(&c.outputs, "output", "o", nil, "`file` or URL to make; may be repeated (default RECORDING.mp4, here)")
 	f.StringVar(&c.job.Layout, "layout", "", "grid, speaker, single-speaker or presentation, also with -light (default: as it was chosen in the call)")
 	f.StringVar(&c.size, "size", "720p", "360p, 540p, 720p, 1080p, or WIDTHxHEIGHT")
-	f.IntVar(&c.job.Framerate, "framerate", 0, "frames a second (default 30; without --live, 15 if five or more pictures are shown at once)")
-	f.IntVar(&c.job.VideoKbps, "video-kbps", 0, "highest bit rate of the picture (default 3000 at 720p)")
-	f.IntVar(&c.job.AudioKbps, "audio-kbps", compose.DefaultAudioKbps, "bit rate of the sound")
-	f.BoolVar(&c.job.AudioOnly, "audio-only", false, "leave out the picture")
-	f.BoolVar(&c.job.VideoOnly, "video-only", false, "leave out the sound")
+	f.IntVar(&c.job.Framerate, "framerate", 0, "frames per second (default 30; without --live, 15 if five or more videos are shown at once)")
+	f.IntVar(&c.job.VideoKbps, "video-kbps", 0, "highest video bitrate (default 3000 at 720p)")
+	f.IntVar(&c.job.AudioKbps, "audio-kbps", compose.DefaultAudioKbps, "audio bitrate")
+	f.BoolVar(&c.job.AudioOnly, "audio-only", false, "leave out the video")
+	f.BoolVar(&c.job.VideoOnly, "video-only", false, "leave out the audio")
 	f.BoolVar(&c.job.Live, "live", false, "follow a recording that still runs, some seconds behind, until it ends")
 	f.StringVar(&c.job.Key, "key", "", "`passphrase` of an end-to-end encrypted call, or its link with #key=")
 	f.StringVar(&c.keyFile, "key-file", "", "`file` that holds what --key takes")
 	f.StringVarP(&c.config, "config", "c", "", "configuration `file` of a node, for its recording.storage")
-	f.StringVar(&c.storageKeyFile, "storage-key-file", "", "`file` with the key of a folder that is encrypted at rest (default: that of --config)")
-	f.StringVar(&c.job.WorkDir, "work-dir", "", "`folder` for unfinished work (default: beside the first output; for a worker, in the user's cache)")
+	f.StringVar(&c.storageKeyFile, "storage-key-file", "", "`file` with the key of a directory that is encrypted at rest (default: that of --config)")
+	f.StringVar(&c.job.WorkDir, "work-dir", "", "`directory` for unfinished work (default: beside the first output; for a worker, in the user's cache)")
 	f.BoolVar(&c.force, "force", false, "replace outputs that exist")
-	f.StringVar(&c.export, "export", "", "copy the timeline and the file of each source to this `folder`, decrypted, and compose nothing")
+	f.StringVar(&c.export, "export", "", "copy the timeline and the file of each track to this `directory`, decrypted, and compose nothing")
 	f.BoolVar(&c.worker, "worker", false, "compose the jobs that nodes leave in the storage, until stopped")
-	f.IntVar(&c.jobs, "jobs", 1, "jobs that a worker does at once; a live job takes a place for as long as its call lasts")
+	f.IntVar(&c.jobs, "jobs", 1, "jobs that a worker does at once; a live job takes a slot for as long as its call lasts")
 	f.StringVar(&c.jobFile, "job", "", "for nodes: with -, read a job as JSON from standard input, and report in lines of JSON")
 	cmd.MarkFlagsMutuallyExclusive("key", "key-file")
 	cmd.MarkFlagsMutuallyExclusive("audio-only", "video-only")

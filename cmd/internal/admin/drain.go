@@ -19,7 +19,7 @@ func newDrainCommand() *cobra.Command {
 	var within time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain",
-		Short: "Move a node's clients to other nodes, and wait until it is empty",
+		Short: "Move a node's clients to other nodes, for maintenance or a rolling upgrade",
 		Long: `The node accepts no new clients (/readyz returns 503; other nodes and their clients are notified) and asks its clients to reconnect to
 other nodes, a few per second. It keeps running: stop it, or accept clients again with 'meridian undrain'. Stopping a node (SIGTERM) drains
 it in the same way, within node.drain_deadline.

@@ -55,7 +55,7 @@ func newEdgeCommand() *cobra.Command {
 		Long: `Lists the edges in the order that the mesh gives to this machine, and says why the first one is the first.
 
 With --probe it measures up to 64 edges at once, without their handshakes, and lists them in the measured order. An edge that does not answer
-within 3s, or is not ready, comes last and has no rtt_ms. The results are kept for this network for 10 minutes, in the user's cache folder.`,
+within 3s, or is not ready, comes last and has no rtt_ms. The results are kept for this network for 10 minutes, in the user's cache directory.`,
 		Example: `  meridian edge --url https://any-node.example.org
   meridian edge --probe --json
   meridian edge --client-ip 81.2.69.142 --room standup   # with the admin token, or under 'meridian dev'`,
@@ -68,8 +68,8 @@ within 3s, or is not ready, comes last and has no rtt_ms. The results are kept f
 	fl.StringVar(&f.clientIP, "client-ip", "", "rank for a client with this address (needs the admin token, or http.allow_fake_address as in 'meridian dev')")
 	fl.StringVar(&f.room, "room", "", "rank for a client of this room (needs the admin token, or http.open_status as in 'meridian dev')")
 	fl.StringVar(&f.project, "project", "", "the project of --room (default: default)")
-	fl.BoolVar(&f.probe, "probe", false, "measure the round trips from this machine, and order the edges by them")
-	fl.BoolVar(&f.refresh, "refresh", false, "as --probe, but without remembered results")
+	fl.BoolVar(&f.probe, "probe", false, "measure the RTTs from this machine, and order the edges by them")
+	fl.BoolVar(&f.refresh, "refresh", false, "as --probe, but without cached results")
 	fl.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }

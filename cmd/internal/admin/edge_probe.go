@@ -38,7 +38,7 @@ const (
 // probeResult is what has been measured of an edge.
 type probeResult struct {
 	RTTMs   float64   `json:"rtt_ms,omitempty"`
-	Failure string    `json:"failure,omitempty"` // It says why there is no round trip.
+	Failure string    `json:"failure,omitempty"` // why there is no RTT
 	At      time.Time `json:"at"`
 }
 

@@ -11,7 +11,7 @@ func newNewDatabaseCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "new-database",
-		Short: "Begin an empty calls database in place of one that is lost",
+		Short: "Create an empty calls database in place of one that is lost",
 		Long: `A mesh that has had a calls database does not replace a missing one by itself, so that no users, blocks and history vanish unnoticed.
 If you have no backup, this command creates an empty one. Running nodes use it within seconds. It never changes a database that exists.
 

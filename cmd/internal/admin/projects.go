@@ -21,7 +21,7 @@ import (
 )
 
 // projectsOptions are the flags that all commands about projects have.
-type projectsOptions struct{ answerFlags }
+type projectsOptions struct{ outputFlags }
 
 // ask sends a request to a route at or below /v1/projects. Unless body is nil, it is sent as JSON.
 func (o *projectsOptions) ask(ctx context.Context, method, path string, body, into any) error {
@@ -66,12 +66,12 @@ func newProjectsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "projects",
 		SuggestFor: []string{"project", "tenants", "apps", "keys", "usage"},
-		Short:      "Manage the applications that share a mesh: their keys, limits and settings",
+		Short:      "Manage the tenants of a mesh (multi-tenancy): their keys, limits and settings",
 		Long: `A project has its own API keys, rooms, users, recordings, webhooks and limits. The keys of the configuration files are the project default. A change
 takes effect on all nodes, without a restart.
 
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine. The token of a
-project's administrators is given in the same way. It shows that project, and adds and withdraws its keys.`,
+project's administrators is given in the same way. It shows that project, and adds and revokes its keys.`,
 		Example: `  meridian projects create shop --name "Web shop" --max-participants 500
   meridian projects set shop --webhook https://shop.example.org/events
   meridian projects keys add shop --name backend
@@ -215,7 +215,7 @@ func projectSuspendCommand(o *projectsOptions) *cobra.Command {
 	return o.setsState(project.Suspended, &cobra.Command{
 		Use:        "suspend ID",
 		SuggestFor: []string{"pause", "disable"},
-		Short:      "Put a project's people out and refuse its requests, but keep its data",
+		Short:      "Disconnect a project's participants and refuse its requests, but keep its data",
 		Long:       "Its administrators can still read. 'meridian projects resume' ends the suspension.",
 		Example:    "  meridian projects suspend shop",
 	})
@@ -258,7 +258,7 @@ func projectDeleteCommand(o *projectsOptions) *cobra.Command {
 		Use:        "delete ID",
 		SuggestFor: []string{"remove", "rm"},
 		Short:      "Delete a project with all its data, and wait until that is done",
-		Long: `Its people are put out and its keys end at once. Then every node deletes its users, calls, recordings and timelines. Only its usage stays, for the last
+		Long: `Its participants are disconnected and its keys revoked at once. Then every node deletes its users, calls, recordings and timelines. Only its usage stays, for the last
 bill. This cannot be undone, so the command asks for the ID again.
 
 The nodes go on if the command is interrupted. The exit code is 1 if they have not finished after --wait.`,
@@ -335,7 +335,7 @@ func (o *projectsOptions) watchDeletion(cmd *cobra.Command, answer *api.ProjectA
 func projectResealCommand(o *projectsOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reseal",
-		Short: "Seal the secrets of all projects with the present seal key",
+		Short: "Re-encrypt the secrets of all projects with the current projects.seal_key (key rotation)",
 		Long: `Run it when all nodes have the new key as projects.seal_key, and the former one as projects.old_seal_key. Once it has succeeded, no project needs the
 former key. It changes nothing else, and may be repeated.`,
 		Example: "  meridian projects reseal --config /etc/meridian/meridian.yaml",

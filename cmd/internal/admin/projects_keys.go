@@ -17,8 +17,8 @@ import (
 func projectKeysCommand(o *projectsOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
-		Short: "Add and withdraw a project's API keys",
-		Long:  "To replace a key, add another, give that to the application, and then withdraw the first. 'meridian projects show' lists the keys.",
+		Short: "Add and revoke a project's API keys",
+		Long:  "To rotate a key, add another, give that to the application, and then withdraw the first. 'meridian projects show' lists the keys.",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -31,7 +31,7 @@ func projectKeysAddCommand(o *projectsOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "add ID",
 		SuggestFor: []string{"create", "new"},
-		Short:      "Make a further API key of a project, and print its secret this once",
+		Short:      "Create another API key for a project, and print its secret this once",
 		Example:    "  meridian projects keys add shop --name backend",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var answer api.ProjectAnswer
@@ -53,7 +53,7 @@ func projectKeysWithdrawCommand(o *projectsOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "withdraw KEY",
 		SuggestFor: []string{"remove", "rm", "delete", "revoke"},
-		Short:      "End an API key, and with it the tokens that it has signed",
+		Short:      "Revoke an API key, and with it the tokens that it has signed",
 		Long: `The key names its project. A key that a webhook names cannot be withdrawn, and a key of the configuration files is removed there.
 Webhooks that name no key are signed with the project's first: let their receivers accept the next one before you withdraw it.`,
 		Example: "  meridian projects keys withdraw mpk_shop_7hQk2mXw9TzB",
@@ -78,8 +78,8 @@ func projectAdminTokenCommand(o *projectsOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "admin-token ID",
 		SuggestFor: []string{"token"},
-		Short:      "Replace the token of a project's administrators, and print it this once",
-		Long: `The former token ends at once. The token opens the console and these commands for one project: its rooms, sessions, usage and keys. It does not change
+		Short:      "Rotate the token of a project's administrators, and print it this once",
+		Long: `The old token is revoked at once. The token opens the console and these commands for one project: its rooms, sessions, usage and keys. It does not change
 limits or settings.`,
 		Example: "  meridian projects admin-token shop",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -20,12 +20,12 @@ func newRestoreCommand() *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Put a backup into an empty node, or check it",
-		Long: `Run this on each node that is lost, before you start it. It fills the node's data folder, and also the database in calls.database and the
-folder or bucket in recording.storage. If those have survived, or another node has restored them, add '--only data'.
+		Short: "Restore a backup into an empty node, or verify it",
+		Long: `Run this on each node that is lost, before you start it. It fills the node's data directory, and also the database in calls.database and the
+directory or bucket in recording.storage. If those have survived, or another node has restored them, add '--only data'.
 
 The whole backup and all targets are checked before anything is changed, and nothing is overwritten. If the command is interrupted, run it
-again. A backup of SQLite can be restored into PostgreSQL, and the reverse. As root, it gives the files to the owner of the data folder.
+again. A backup of SQLite can be restored into PostgreSQL, and the reverse. As root, it gives the files to the owner of the data directory.
 
 With --check it only reads and lists the backup, which may then be - for standard input. The exit code is then 4 for an incomplete one.`,
 		Example: `  meridian restore --check mesh.tar
@@ -46,7 +46,7 @@ With --check it only reads and lists the backup, which may then be - for standar
 		},
 	}
 	cmd.Flags().StringVarP(&config, "config", "c", "", "configuration file of the node")
-	cmd.Flags().StringSliceVar(&only, "only", nil, "restore only these: data (the data folder, with SQLite if this node keeps it), database, storage")
+	cmd.Flags().StringSliceVar(&only, "only", nil, "restore only these: data (the data directory, with SQLite if this node keeps it), database, storage")
 	cmd.Flags().BoolVar(&check, "check", false, "check and list the backup, and change nothing")
 	cmd.MarkFlagsMutuallyExclusive("check", "config")
 	cmd.MarkFlagsMutuallyExclusive("check", "only")

@@ -29,12 +29,12 @@ const (
 
 // sessionFlags are the flags that all commands about sessions have.
 type sessionFlags struct {
-	answerFlags
+	outputFlags
 	project string
 }
 
 func (f *sessionFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
-	f.answerFlags.add(cmd, args)
+	f.outputFlags.add(cmd, args)
 	cmd.Flags().StringVar(&f.project, "project", "", "the project (default: that of an administrator's token, else default)")
 }
 
@@ -84,7 +84,7 @@ func (f *sessionFlags) print(cmd *cobra.Command, answer any, text func(*sessionT
 		t.node = shellFlag("url", f.URL)
 	}
 	t.node = strings.TrimSpace(shellFlag("project", f.project) + " " + t.node)
-	return f.answerFlags.print(cmd, answer, func(out *terminalText) {
+	return f.outputFlags.print(cmd, answer, func(out *terminalText) {
 		text(&t)
 		out.text.WriteString(t.text.String())
 	})
@@ -115,7 +115,7 @@ func newSessionsCommand() *cobra.Command {
 		SuggestFor: []string{"session", "timeline", "timelines", "quality", "history"},
 		Short:      "Find the sessions of a person or a room, and learn why a call was bad",
 		Long: `Lists sessions, the latest first. A session is one participant's stay in a room. With --at and a person, room or call, it also shows what happened in
-those rooms at that time, and names the cause of each bad stretch. Each output ends with the commands that lead further.
+those rooms at that time, and names the cause of each period of bad quality. Each output ends with the commands that lead further.
 
 Times are in this machine's zone, unless they name one: 14:02, 2:02pm, "yesterday 14:02", "2026-03-01 14:02", "14:02 UTC", "20m ago", or RFC 3339. A time
 without a day is the latest such time.
@@ -228,7 +228,7 @@ func newSessionsReportCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "report",
-		Short: "Show all participants of a room on one time axis, with a verdict for each bad stretch",
+		Short: "Show all participants of a room on one time axis, with a diagnosis for each period of bad quality",
 		Long: `Without a time it shows the room's latest meeting: the sessions that overlap each other. A report covers at most 12 hours and 200 sessions, and says so
 if it leaves something out. 'meridian sessions --help' says how times are written.`,
 		Example: `  meridian sessions report --room standup
@@ -267,9 +267,9 @@ func newSessionsShowCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
-		Short: "Show the samples and events of one session, and the verdicts that concern it",
-		Long: `Up is from the client to its node, and down from the node to the client. The path is the worst way between regions by which its media came. Loss is
-counted before repair. 'meridian sessions' lists the IDs, and its help says how times are written. Without --project, the operator
+		Short: "Show the samples and events of one session, and the diagnoses that concern it",
+		Long: `Up is from the client to its node, and down from the node to the client. The path is the worst route between regions by which its media came. Loss is
+counted before retransmission and FEC. 'meridian sessions' lists the IDs, and its help says how times are written. Without --project, the operator
 finds the session in any project.`,
 		Example: `  meridian sessions show PA_7hQk2mXw9TzB
   meridian sessions show PA_7hQk2mXw9TzB --at 14:02`,

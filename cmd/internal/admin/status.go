@@ -44,7 +44,7 @@ func newWebhooksCommand() *cobra.Command {
 		Use:        "webhooks",
 		SuggestFor: []string{"hooks", "events"},
 		Short:      "Show the webhook events that wait on each node, and why",
-		Long: `Asks all nodes, through one of them, which events their receivers have not taken yet. A node repeats each event until the receiver answers with
+		Long: `Asks all nodes, through one of them, which events their receivers have not acknowledged yet. A node retries each event until the receiver answers with
 2xx, and sends the room's next event after that.
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -22,13 +22,13 @@ import (
 // maxNameRunes is where a name in a table is cut.
 const maxNameRunes = 48
 
-// answerFlags select a node, and the form in which its answer is printed.
-type answerFlags struct {
+// outputFlags select a node, and the form in which its answer is printed.
+type outputFlags struct {
 	nodeapi.Flags
 	asJSON bool
 }
 
-func (f *answerFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
+func (f *outputFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 	f.Flags.Add(cmd, "URL of any node of the mesh")
 	f.AddAdminToken(cmd)
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
@@ -36,7 +36,7 @@ func (f *answerFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 }
 
 // print writes an answer as JSON, or else with the function text.
-func (f *answerFlags) print(cmd *cobra.Command, answer any, text func(*terminalText)) error {
+func (f *outputFlags) print(cmd *cobra.Command, answer any, text func(*terminalText)) error {
 	if f.asJSON {
 		var b bytes.Buffer
 		if err := cli.PrintJSON(&b, answer); err != nil {

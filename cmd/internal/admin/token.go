@@ -121,7 +121,7 @@ func newTokenCommand() *cobra.Command {
 	f.StringVar(&userID, "user", "", "a user of the calls API, by the application's ID")
 	f.StringVar(&name, "name", "", "display name of the participant")
 	f.StringVar(&metadata, "metadata", "", "metadata of the participant")
-	f.StringVar(&regions, "regions", "", "pin the room to these regions, such as eu-west,eu-central")
+	f.StringVar(&regions, "regions", "", "pin the room to these regions (data residency), such as eu-west,eu-central")
 	cli.DurationVar(f, &ttl, "ttl", 6*time.Hour, "how long the token is valid")
 	f.BoolVar(&admin, "admin", false, "allow the server API: list, create and moderate rooms")
 	f.BoolVar(&record, "record", false, "allow recording: of all rooms, or with --identity of the participant's own")

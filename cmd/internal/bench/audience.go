@@ -36,15 +36,15 @@ func newAudienceCommand() *cobra.Command {
 		Use:   "audience",
 		Short: "Measure one room with thousands of listeners",
 		Long: `Starts a mesh on this machine ('meridian dev', with the default limits). Listeners join one room over WebSockets at a steady rate,
-spread over the nodes, and only signal. For each thousand it prints how long a join takes until its JoinResponse, and the processor time
+spread over the nodes, and only signal. For each thousand it prints how long a join takes until its JoinResponse, and the CPU time
 of all nodes for a join, which includes their work for those who are there. It fails if a listener of Meridian does not get in or is
 disconnected. Meridian counts such listeners, but does not announce them to each other, because their media never connects.
 
 With --media, viewers receive the camera and the microphone of one speaker. Their number is doubled, each time with a new server, until
-loss or delay passes its bound, and is then narrowed down to an eighth. Every viewer learns of all others, unless they are --hidden.
+loss or latency passes its bound, and is then narrowed down to an eighth. Every viewer learns of all others, unless they are --hidden.
 The viewers run on this machine too, so the result is that of the machine, and a server alone on it would hold more.
 
-With --peer or --baseline the same is measured for that program, after Meridian. Progress goes to stderr. Processor time needs Linux.`,
+With --peer or --baseline the same is measured for that binary, after Meridian. Progress goes to stderr. CPU time needs Linux.`,
 		Example: `  meridian bench audience
   meridian bench audience --listeners 3000 --rate 100 --regions us-east --peer ./livekit-server
   meridian bench audience --media --hidden --peer ./livekit-server`,
@@ -53,21 +53,21 @@ With --peer or --baseline the same is measured for that program, after Meridian.
 	}
 	fl := cmd.Flags()
 	fl.IntVar(&f.joining.Listeners, "listeners", 10_000, "listeners that only signal")
-	fl.Float64Var(&f.joining.Rate, "rate", 300, "joins a second of these listeners")
+	fl.Float64Var(&f.joining.Rate, "rate", 300, "joins per second of these listeners")
 	cli.DurationVar(fl, &f.joining.Stay, "stay", 5*time.Second, "how long they stay after the last join")
 	cli.DurationVar(fl, &f.joining.Patience, "patience", 10*time.Second, "time after which a join has failed")
 	fl.BoolVar(&f.joining.Hidden, "hidden", false, "give listeners and viewers the grant hidden")
 	fl.BoolVar(&f.media, "media", false, "search for the most viewers of one speaker instead")
 	fl.IntVar(&f.viewing.First, "viewers", 100, "with --media: viewers of the first trial")
 	fl.IntVar(&f.viewing.Last, "max-viewers", 6400, "with --media: viewers of the largest trial")
-	cli.ParsedVar(fl, &f.viewing.VideoRate, "video-rate", "1M", parseBitrate, "with --media: bits a second of the camera")
+	cli.ParsedVar(fl, &f.viewing.VideoRate, "video-rate", "1M", parseBitrate, "with --media: bits per second of the camera")
 	cli.DurationVar(fl, &f.viewing.Duration, "duration", 10*time.Second, "with --media: measured time of a trial")
-	cli.ParsedVar(fl, &f.viewing.MaxLoss, "max-loss", "0.1%", parseShare, "with --media: the share of packets that may be lost, before repair")
-	cli.DurationVar(fl, &f.viewing.MaxDelay, "max-delay", 200*time.Millisecond, "with --media: the delay from speaker to viewer that is allowed at p99")
+	cli.ParsedVar(fl, &f.viewing.MaxLoss, "max-loss", "0.1%", parseShare, "with --media: the share of packets that may be lost, before retransmission and FEC")
+	cli.DurationVar(fl, &f.viewing.MaxDelay, "max-delay", 200*time.Millisecond, "with --media: the latency from speaker to viewer that is allowed at p99")
 	fl.StringVar(&f.regions, "regions", "", "regions of the mesh, as for 'meridian dev' (default: three, and one with --media)")
-	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
-	fl.StringVar(&f.baseline, "baseline", "", "program of another release of Meridian to compare with")
-	fl.IntVar(&f.port, "port", devmesh.BasePort+1000, "HTTP port of the first node, and of the peer")
+	fl.StringVar(&f.peer, "peer", "", "binary of a LiveKit server to compare with")
+	fl.StringVar(&f.baseline, "baseline", "", "binary of another release of Meridian to compare with")
+	fl.IntVar(&f.port, "port", devmesh.BasePort+1000, "HTTP port of the first node, and of LiveKit")
 	fl.BoolVar(&f.json, "json", false, "print JSON instead of tables")
 	return cmd
 }

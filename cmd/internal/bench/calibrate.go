@@ -31,7 +31,7 @@ func newCalibrateCommand() *cobra.Command {
 		Long: `Starts meshes on this machine ('meridian dev'), puts several mixes of calls on them one after the other, and derives the cost of a
 packet and of a client. Then it compares the plan's model with three mixes that were not used for that. Run it on an idle machine of
 the type you will deploy. A round takes nine minutes. On a shared machine, --rounds 4 separates the cost of a mix from variations in the
-machine's speed. Nodes use one half of the processors, the load generator the other.
+machine's speed. Nodes use one half of the cores, the load generator the other.
 
 Afterwards it measures TURN, recording, rings and audiences, for three more minutes a round; recording needs ffmpeg. With --base it measures
 only these, and takes the costs of forwarding from a calibration that you have.`,
@@ -106,7 +106,7 @@ only these, and takes the costs of forwarding from a calibration that you have.`
 	fl.StringVar(&name, "machine", "", "name of the machine type, shown in plans")
 	fl.IntVar(&rounds, "rounds", rounds, "how often each mix is measured, in varying order, to separate its cost from variations in the machine's speed")
 	fl.StringSliceVar(&names, "services", names, "what to measure beside forwarding: all, none, or some of "+strings.Join(servicecost.Services, ","))
-	fl.StringVar(&base, "base", "", "calibration whose costs of forwarding are kept, so that only --services are measured; built-in: that of this program")
+	fl.StringVar(&base, "base", "", "calibration whose costs of forwarding are kept, so that only --services are measured; built-in: that of this binary")
 	fl.IntVar(&port, "port", port, "HTTP port of the first node")
 	return cmd
 }

@@ -33,16 +33,16 @@ func newCallCommand() *cobra.Command {
 	f := callFlags{Config: call.DefaultConfig(), contestFlags: contestFlags{rounds: 10}}
 	cmd := &cobra.Command{
 		Use:   "call",
-		Short: "Measure what people in browsers see and hear of each other over a bad long-distance path",
-		Long: `Puts two places into network namespaces with an emulated long-distance path between them, and lets people call each other. Each
-is a Chromium with the official SDK, a camera and a microphone. Meridian has a node in each place. With --peer, the same call also runs
-over a LiveKit server in the first place, which people in the other place reach over the long path; the two alternate. With --where access
-Meridian has a single node too, and the path is the access link of the people in the other place.
+		Short: "Measure video freezes and audio concealment in browsers over a lossy WAN link",
+		Long: `Puts two regions into network namespaces with an emulated WAN link between them, and lets people call each other. Each
+is a Chromium with the official SDK, a camera and a microphone. Meridian has a node in each region. With --peer, the same call also runs
+over a LiveKit server in the first region, which people in the other region reach over the WAN link; the two alternate. With --where access
+Meridian has a single node too, and the path is the access link of the people in the other region.
 
-Reports how long pictures were frozen, the longest freeze, the share of concealed audio, the delay from camera to screen, the time until a
-person was visible, and the traffic on the path. With 3 people, two are in the first place. With
-more there are only two browsers, because two processors cannot run more: the load generator publishes the others, half of them in the
-other place.
+Reports how long video was frozen, the longest freeze, the share of concealed audio, the glass-to-glass latency, the time until a
+person was visible, and the traffic on the path. With 3 people, two are in the first region. With
+more there are only two browsers, because two cores cannot run more: the load generator publishes the others, half of them in the
+other region.
 
 A turn takes about 10s longer than --duration. Progress goes to stderr; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun,
 the ip command, Node and Chromium, and the packages of web/ ('make bench-call' installs them).
@@ -50,9 +50,9 @@ the ip command, Node and Chromium, and the packages of web/ ('make bench-call' i
 Results are the median and the worst over all rounds and people. A round starts 3 s after all have seen each other. Cameras have 640×360, or
 1280×720 with --where access. Rounds on an overloaded machine are omitted, and listed below the table.
   frozen                  total time of pauses and of freezes (webrtc-stats: three times the usual gap, and at least 150 ms longer)
-  longest still picture   70 to 90 ms without a problem
-  sound made up           concealed by the browser (concealedSamples)
-  first picture           since the later of both started to join
+  longest freeze          70 to 90 ms without a problem
+  audio concealed         concealed by the browser (concealedSamples)
+  first frame             since the later of both started to join
   over the path           all IP packets in that direction, including lost ones`,
 		Example: `  meridian bench call --loss 5% --burst 4
   meridian bench call --rtt 150ms --loss 2% --peer .tools/livekit-server-v1.13.3 --out bench/results/call.json
@@ -79,17 +79,17 @@ Results are the median and the worst over all rounds and people. A round starts 
 
 func (f *callFlags) define(fl *pflag.FlagSet) {
 	fl.StringVar(&f.where, "where", atOcean, `type of the path: "ocean" between two regions, or "access" of one person to a single node`)
-	cli.DurationVar(fl, &f.RTT, "rtt", f.RTT, "round-trip time of the path; the default for --where access is 40ms")
+	cli.DurationVar(fl, &f.RTT, "rtt", f.RTT, "RTT of the path; the default for --where access is 40ms")
 	cli.ParsedVar(fl, &f.Loss, "loss", "0", parseShare, `share of packets lost in each direction: "2%" or "0.02"`)
 	fl.Float64Var(&f.Burst, "burst", 0, "mean number of consecutive lost packets; 0 or 1: independent losses")
 	cli.ParsedVar(fl, &f.Rate, "rate", "0", parseBitrate, `capacity of the path in each direction, bits per second of IP packets: "0.5M"; 0: unlimited`)
 	cli.DurationVar(fl, &f.Queue, "queue", f.Queue, "maximum wait before --rate drops packets")
 	cli.DurationVar(fl, &f.Outage, "outage", 0, "length of repeated outages of the path")
 	cli.DurationVar(fl, &f.Every, "outage-every", f.Every, "time between the starts of outages")
-	fl.IntVar(&f.People, "people", f.People, "number of people in the call, half of them in the other place: 2 to 9")
-	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera pictures: 180, 360, 540 or 720; the default for --where access is 720")
+	fl.IntVar(&f.People, "people", f.People, "number of people in the call, half of them in the other region: 2 to 9")
+	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera video: 180, 360, 540 or 720; the default for --where access is 720")
 	cli.DurationVar(fl, &f.Duration, "duration", f.Duration, "measured time of a turn")
-	fl.StringVar(&f.Screenshots, "screenshots", "", "folder for a screenshot of each browser at the end of each turn")
+	fl.StringVar(&f.Screenshots, "screenshots", "", "directory for a screenshot of each browser at the end of each turn")
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
 	f.add(fl)
 }

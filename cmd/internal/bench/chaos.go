@@ -37,7 +37,7 @@ func newChaosCommand() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:   "chaos [FAULT...]",
-		Short: "Break a mesh on this machine under a running call, and check what callers notice",
+		Short: "Inject faults into a local mesh during a call, and measure failover at the clients",
 		Long: `Starts a mesh in network namespaces, with four callers in Chromium. Two are on the victim, which owns the room: one with the client helper, one
 with the plain SDK behind a load balancer. Meanwhile the call is recorded, a user is rung, and webhooks are taken. Without arguments it causes all faults:
 
@@ -45,7 +45,7 @@ with the plain SDK behind a load balancer. Meanwhile the call is recorded, a use
 With --native the callers use @livekit/rtc-node, which has libwebrtc as phones do. Those on the victim have one and two peer connections, and
 the faults are ` + strings.Join(chaos.NativeFaults(), ", ") + `. That needs the packages of test/sdk and the ss command, but no browser.
 
-Prints the longest gap in sound or pictures as p50/p95/maximum in ms, and the bounds that were missed. Ends with an error if something was lost, came twice or leaked,
+Prints the longest gap in audio or video as p50/p95/maximum in ms, and the bounds that were missed. Ends with an error if something was lost, came twice or leaked,
 or the call did not recover. A trial takes about 10 s; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun, ip, nft, ffmpeg, Node, Chromium
 and the packages of web/ ('make chaos' installs them); the disks need loop devices and mkfs.ext4, --peer needs redis-server. docs/planning/reliability.md explains the table.`,
 		Example: `  meridian chaos kill --trials 5
@@ -80,18 +80,18 @@ and the packages of web/ ('make chaos' installs them); the disks need loop devic
 	fl := cmd.Flags()
 	fl.IntVar(&f.Trials, "trials", f.Trials, "trials of each fault; with --random, of all together")
 	fl.BoolVar(&f.Random, "random", false, "draw the fault of each trial")
-	fl.BoolVar(&f.Diagnose, "diagnose", false, "also require that the mesh's verdicts explain each gap over 2 s")
+	fl.BoolVar(&f.Diagnose, "diagnose", false, "also require that the mesh's diagnoses explain each gap over 2 s")
 	fl.Uint64Var(&f.Seed, "seed", 0, "repeats the faults, victims and delays of an earlier run (default: random)")
 	fl.IntVar(&f.Nodes, "nodes", f.Nodes, "number of nodes, in up to three regions")
-	fl.DurationVar(&f.RTT, "rtt", f.RTT, "round trip between nodes; callers have half of it")
+	fl.DurationVar(&f.RTT, "rtt", f.RTT, "RTT between nodes; callers have half of it")
 	fl.DurationVar(&f.Hold, "hold", f.Hold, "length of the faults that do not end by themselves")
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
-	fl.StringVar(&f.former, "from", "", "program of the release that 'upgrade' starts from (default: this one)")
-	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to measure instead, with Redis")
+	fl.StringVar(&f.former, "from", "", "binary of the release that 'upgrade' starts from (default: this one)")
+	fl.StringVar(&f.peer, "peer", "", "binary of a LiveKit server to measure instead, with Redis")
 	addWebFlag(fl, &f.web)
 	fl.BoolVar(&f.Native, "native", false, "callers use LiveKit's SDK for Node.js instead of Chromium")
-	fl.StringVar(&f.sdk, "sdk", "test/sdk", "folder with the script of --native and its packages")
-	fl.StringVar(&f.Logs, "logs", "", "folder for the logs of nodes and browsers")
+	fl.StringVar(&f.sdk, "sdk", "test/sdk", "directory with the script of --native and its packages")
+	fl.StringVar(&f.Logs, "logs", "", "directory for the logs of nodes and browsers")
 	fl.StringVar(&f.out, "out", "", "file for all trials as JSON")
 	fl.StringVar(&f.figure, "figure", "", "file for a figure of the gaps, as SVG")
 	fl.BoolVar(&f.show, "show", false, "measure nothing: the arguments are files of --out")

@@ -24,7 +24,7 @@ type contestFlags struct {
 
 func (f *contestFlags) add(fl *pflag.FlagSet) {
 	fl.IntVar(&f.rounds, "rounds", f.rounds, "number of turns per server")
-	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
+	fl.StringVar(&f.peer, "peer", "", "binary of a LiveKit server to compare with")
 	fl.StringVar(&f.only, "only", "", `run only this server: "meridian" or "peer"`)
 	addWebFlag(fl, &f.web)
 	fl.BoolVar(&f.json, "json", false, "print JSON instead of a table: all turns, and what each person saw of each other")

@@ -14,17 +14,17 @@ func newEdgesCommand() *cobra.Command {
 	figure, asJSON := "", false
 	cmd := &cobra.Command{
 		Use:   "edges",
-		Short: "Compare how well the map, learning and probing choose the edges of people around the world",
+		Short: "Compare how well GeoIP, learned RTTs and probing choose the edges of people around the world",
 		Long: `Replays calls from the world's cities, weighted by population, against meshes in Azure's regions. The code that nodes run chooses each
-edge by the map and by what it has learned from the network's earlier calls, and names the edges that a client probes. The result is the share
-of people whose edge is more than 20 ms slower than their best one, and the round trips of all, for the second half of each network's calls.
+edge by GeoIP and by what it has learned from the network's earlier calls, and names the edges that a client probes. The result is the share
+of people whose edge is more than 20 ms slower than their best one, and the RTTs of all, for the second half of each network's calls.
 Calls that the mesh sends to another region as a trial count against learning.
 
 A city reaches the nearest of Azure's regions in the time that its distance suggests, and the others from there in the time that Azure has
-published. A node measures that plus 10 ms on average, and a probe adds 5 ms. The map knows each city's true place. Time is simulated and
+published. A node measures that plus 10 ms on average, and a probe adds 5 ms. GeoIP knows each city's true location. Time is simulated and
 nothing is sent, so it takes some seconds, and a seed always gives the same result.
 
-The round trips are from Microsoft's "Azure network round-trip latency statistics", and the cities from GeoNames. Both are under CC BY 4.0.`,
+The RTTs are from Microsoft's "Azure network round-trip latency statistics", and the cities from GeoNames. Both are under CC BY 4.0.`,
 		Example: `  meridian bench edges
   meridian bench edges --interval 24h --figure edges.svg
   meridian bench edges --regions eastus,westeurope,uaenorth,southeastasia --json`,

@@ -20,18 +20,18 @@ func newFailoverCommand() *cobra.Command {
 	resumes := resumeFlags{trials: 5, port: 17880}
 	cmd := &cobra.Command{
 		Use:   "failover",
-		Short: "Measure how long media is interrupted when a path, a gateway or a relay fails",
-		Long: `Runs meshes of three and four nodes in this process over an emulated network. It blocks the direct path between publisher and watcher
-("blackhole"), kills the gateway of the watcher's region ("gateway") or the node that replaces a dead path ("relay"), and reports the
+		Short: "Measure failover: how long media is interrupted when a path, a gateway or a relay fails",
+		Long: `Runs meshes of three and four nodes in this process over an emulated network. It blocks the direct path between publisher and subscriber
+("blackhole"), kills the gateway of the subscriber's region ("gateway") or the node that replaces a dead path ("relay"), and reports the
 longest time without a packet of video and of audio, after the failure and after the recovery. It takes about two and a half minutes.
 Progress goes to stderr; Ctrl-C prints the results so far.
 
 The scenarios "resume" (a client's signalling is cut), "takeover" (its node is killed) and "drain" (its node drains) measure what two people in
 browsers see of each other while one of them resumes, on the same node or on another. They need Node, Chromium and the packages of web/.
 
-Regions are 40 to 150 ms of round trip apart, and a black hole lasts 2 s. Without a failure the longest gap is 33 ms for video and 20 for audio,
+Regions are 40 to 150 ms of RTT apart, and a black hole lasts 2 s. Without a failure the longest gap is 33 ms for video and 20 for audio,
 and 40 ms in browsers. After a black hole it takes 150 ms until the link is suspected, then 80 to 300 ms of round trips. Audio is sent by two
-routes if a third region costs at most 80 ms more round trip. On a small machine use --parallel 3.`,
+routes if a third region costs at most 80 ms more RTT. On a small machine use --parallel 3.`,
 		Example: `  meridian bench failover
   meridian bench failover --scenario blackhole --trials 50 --json
   meridian bench failover --scenario resume,takeover,drain`,
@@ -60,9 +60,9 @@ routes if a third region costs at most 80 ms more round trip. On a small machine
 	fl.StringSliceVar(&scenarios, "scenario", all, "what fails")
 	fl.IntVar(&cfg.Trials, "trials", cfg.Trials, "number of trials per scenario, without those disturbed by the machine")
 	fl.IntVar(&cfg.Parallel, "parallel", cfg.Parallel, "trials at the same time; each has its own mesh")
-	fl.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "seed of the round-trip times and the moments of failure")
-	cli.DurationVar(fl, &cfg.MinRTT, "min-rtt", cfg.MinRTT, "minimum round-trip time between two regions")
-	cli.DurationVar(fl, &cfg.MaxRTT, "max-rtt", cfg.MaxRTT, "maximum round-trip time between two regions")
+	fl.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "seed of the RTTs and the moments of failure")
+	cli.DurationVar(fl, &cfg.MinRTT, "min-rtt", cfg.MinRTT, "minimum RTT between two regions")
+	cli.DurationVar(fl, &cfg.MaxRTT, "max-rtt", cfg.MaxRTT, "maximum RTT between two regions")
 	cli.DurationVar(fl, &cfg.Jitter, "jitter", cfg.Jitter, "maximum random addition to the delay of each packet")
 	cli.ParsedVar(fl, &cfg.Loss, "loss", "0", parseShare, `share of packets lost on every path: "2%" or "0.02"`)
 	cli.DurationVar(fl, &cfg.Outage, "outage", cfg.Outage, "length of the failure")

@@ -21,7 +21,7 @@ func newFairnessCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "fairness",
-		Short: "Measure how Meridian's link and real TCP share a bottleneck",
+		Short: "Measure how fairly the cascade's congestion control shares a bottleneck with TCP",
 		Long: `Runs Meridian's link between two node processes and connections of the kernel's TCP, which send as fast as they can, through one
 bottleneck with one queue between two network namespaces. Reports the share of each: TCP alone, media joining it, media alone, TCP joining
 media, TCP alone again. Progress goes to stderr. Needs Linux, root, /dev/net/tun and the ip command. It takes about a minute and a half;
@@ -52,9 +52,9 @@ Results:
 		},
 	}
 	fl := cmd.Flags()
-	cli.DurationVar(fl, &cfg.RTT, "rtt", cfg.RTT, "round-trip time of the path without queues")
+	cli.DurationVar(fl, &cfg.RTT, "rtt", cfg.RTT, "RTT of the path without queues")
 	cli.ParsedVar(fl, &cfg.Rate, "rate", "20M", parseBitrate, "capacity of the bottleneck in bits per second of IP packets")
-	fl.StringVar(&queue, "queue", "100ms", `maximum wait at the bottleneck: a duration, or "bdp" for one round-trip time`)
+	fl.StringVar(&queue, "queue", "100ms", `maximum wait at the bottleneck: a duration, or "bdp" for one RTT`)
 	cli.ParsedVar(fl, &cfg.Loss, "loss", "0", parseShare, `share of packets lost on the path independently of the bottleneck: "2%" or "0.02"`)
 	cli.ParsedVar(fl, &cfg.Offered, "offered", "20M", parseBitrate, "RTP offered, bits per second")
 	fl.StringVar(&cfg.Control, "tcp", cfg.Control, "congestion control of TCP: "+strings.Join(fairness.Controls, ", "))

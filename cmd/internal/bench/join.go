@@ -18,12 +18,12 @@ func newJoinCommand() *cobra.Command {
 	f := joinFlags{Config: join.DefaultConfig(), contestFlags: contestFlags{rounds: 2}}
 	cmd := &cobra.Command{
 		Use:   "join",
-		Short: "Measure how soon people in browsers see each other",
+		Short: "Measure the time to the first video frame in browsers",
 		Long: `Lets people meet repeatedly, each a Chromium with the official SDK, a camera and a microphone. They join together; then the last person leaves,
 joins again late, and finally publishes. With --peer, they also meet over a LiveKit server; the two alternate.
 
-Reports when the first picture was on screen, counted from connect() of the person who joined, or from publishTrack() of the newcomer. With --rtt,
-the last person is in another region, where Meridian has a second node; the peer has a single server in the first region.
+Reports when the first frame was on screen, counted from connect() of the person who joined, or from publishTrack() of the newcomer. With --rtt,
+the last person is in another region, where Meridian has a second node; LiveKit has a single server in the first region.
 --json has each step. A note below the table names rounds in which other programs used the machine.
 
 A meeting takes about 4s. Progress goes to stderr; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium,
@@ -59,8 +59,8 @@ and the packages of web/ ('make bench-join' installs them).`,
 	fl := cmd.Flags()
 	fl.IntVar(&f.People, "people", f.People, "number of people: 2 or 3")
 	fl.IntVar(&f.Meetings, "meetings", f.Meetings, "number of measured meetings per turn")
-	cli.DurationVar(fl, &f.RTT, "rtt", f.RTT, "round-trip time to the region of the last person; 0: all are in the same region")
-	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera pictures: 180, 360, 540 or 720")
+	cli.DurationVar(fl, &f.RTT, "rtt", f.RTT, "RTT to the region of the last person; 0: all are in the same region")
+	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera video: 180, 360, 540 or 720")
 	fl.IntVar(&f.Screen, "screen", f.Screen, "height of the screen that the first person shares, up to 1080; 0: none")
 	cli.DurationVar(fl, &f.Stay, "stay", f.Stay, "time that people see each other before the last person leaves or publishes")
 	fl.IntVar(&f.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")

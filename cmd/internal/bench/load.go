@@ -29,9 +29,9 @@ func newLoadCommand() *cobra.Command {
 	f := loadFlags{Scenario: load.DefaultScenario()}
 	cmd := &cobra.Command{
 		Use:   "load",
-		Short: "Put publishers and subscribers on a server, and measure what they receive and what it costs",
+		Short: "Load test a server with publishers and subscribers, and measure quality and CPU cost",
 		Long: `Joins rooms of a running mesh, or of any server that supports LiveKit client SDKs, as many publishers and subscribers. Reports loss,
-delay, bit rate, freezes and time to the first frame, and the server's processor time and memory if its PID is given. With --joins,
+latency, bitrate, freezes and time to the first frame, and the server's CPU time and memory if its PID is given. With --joins,
 subscribers join one after the other and leave again, and the keyframe requests that reach the publisher are counted. The traffic goes to
 the servers you name, so use only your own. Progress goes to stderr.
 
@@ -40,11 +40,11 @@ second. --room NAME --subscribers 0 publishes for browsers in that room. To load
 media of 90 % of the subscribers unread; garbage collection then delays packets by up to 100 ms, so run for minutes.
 
 Results:
-  CPU µs/packet   the servers' processor time for each packet received. Pin server and generator to different cores (taskset). Servers need
+  CPU µs/packet   the servers' CPU time for each packet received. Pin server and generator to different cores (taskset). Servers need
                   10 to 25 % less with this generator than with a process for each client
   loss            packets that never arrived; repaired: those that arrived after newer ones
   freezes         gaps between frames of three times the usual one, or 150 ms longer, unless the server announced a pause
-  complete        the share that arrived of microphones and best encodings; lower if a server sends smaller pictures or fewer speakers
+  complete        the share that arrived of microphones and best encodings; lower if a server sends lower resolutions or fewer speakers
   delay           from the publisher's write to the subscriber's read, without what a late generator sent in a burst (delay_left_out);
                   delay_by_cpu_cores groups it by the server's load
   first frame     from the first byte of signalling to the last packet of a complete keyframe`,
@@ -71,7 +71,7 @@ Results:
 	fl.StringSliceVar(&f.URLs, "urls", nil, "the same as --url")
 	fl.StringVar(&f.Key, "key", os.Getenv("MERIDIAN_API_KEY"), "API key (default: MERIDIAN_API_KEY)")
 	fl.StringVar(&f.Secret, "secret", "", "API secret (default: MERIDIAN_API_SECRET)")
-	fl.IntSliceVar(&f.ServerPIDs, "server-pid", nil, "process ID of the server on this machine, for its processor time and memory; several are added up")
+	fl.IntSliceVar(&f.ServerPIDs, "server-pid", nil, "process ID of the server on this machine, for its CPU time and memory; several are added up")
 	fl.StringVar(&f.Room, "room", "", "name of the room, so that others can join it too (default: a new one)")
 	fl.StringVar(&f.Name, "name", "publisher", "prefix of the publishers' identities; generators that share a room need different ones")
 	fl.IntVar(&f.Rooms, "rooms", f.Rooms, "number of rooms")
@@ -79,13 +79,13 @@ Results:
 	fl.IntVar(&f.Subscribers, "subscribers", f.Subscribers, "total number of subscribers; 0 with --room only publishes")
 	fl.StringVar(&f.Media, "media", f.Media, "what publishers send: video, audio or both")
 	fl.IntVar(&f.Encodings, "encodings", f.Encodings, "simulcast encodings of a camera, 1 to 3")
-	cli.ParsedVar(fl, &f.VideoRate, "rate", "2M", parseBitrate, "bit rate of the highest encoding; each lower one has a quarter")
-	cli.ParsedVar(fl, &f.AudioRate, "audio-rate", "40k", parseBitrate, "bit rate of speaking publishers")
+	cli.ParsedVar(fl, &f.VideoRate, "rate", "2M", parseBitrate, "bitrate of the highest encoding; each lower one has a quarter")
+	cli.ParsedVar(fl, &f.AudioRate, "audio-rate", "40k", parseBitrate, "bitrate of speaking publishers")
 	fl.IntVar(&f.Speakers, "speakers", 0, "number of speaking publishers per room, the others are silent; 0: all")
 	fl.Float64Var(&f.Unread, "unread", 0, "share of subscribers whose media is discarded unread, so that one core can load a whole server core; the others are measured (Linux)")
 	fl.BoolVar(&f.Relayed, "relayed", false, "send all media through the server's TURN over plain TCP, as 'meridian dev' offers it")
 	fl.StringVar(&f.Layout, "layout", f.Layout, "what subscribers show: "+strings.Join(load.Layouts(), ", "))
-	fl.Float64Var(&f.Churn, "churn", 0, "changes per second: subscribers leave and return, publishers mute, pictures change size")
+	fl.Float64Var(&f.Churn, "churn", 0, "changes per second: subscribers leave and return, publishers mute, resolutions change")
 	cli.DurationVar(fl, &f.MuteStorm, "mute-storm", 0, "interval at which all publishers mute at once for a second; 0: never")
 	cli.DurationVar(fl, &f.Warmup, "warmup", f.Warmup, "time between the last join and the start of the measurement")
 	cli.DurationVar(fl, &f.Duration, "duration", f.Duration, "measured time; 0: until every subscriber has received media")
@@ -93,11 +93,11 @@ Results:
 	cli.DurationVar(fl, &f.JoinWindow, "join-window", f.JoinWindow, "time over which --joins are distributed")
 	cli.DurationVar(fl, &f.Stay, "stay", f.Stay, "how long each of --joins stays")
 	fl.IntVar(&f.Sessions, "sessions", 0, "number of additional clients that join during the measurement and only signal, in rooms of ten")
-	fl.Float64Var(&f.SessionRate, "session-rate", f.SessionRate, "how many --sessions join a second")
+	fl.Float64Var(&f.SessionRate, "session-rate", f.SessionRate, "how many --sessions join per second")
 	fl.IntVar(&f.Parallel, "parallel", f.Parallel, "number of clients that connect at the same time at the start")
 	fl.DurationVar(&f.Patience, "patience", f.Patience, "how long a client may take to connect and to get its first packet")
 	fl.BoolVar(&f.Strict, "strict", false, "stop as soon as a subscriber cannot join at the start")
-	fl.IntVar(&f.Sample, "sample", f.Sample, "decrypt one of this many packets to measure its delay")
+	fl.IntVar(&f.Sample, "sample", f.Sample, "decrypt one of this many packets to measure its latency")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object instead of a table")
 	fl.BoolVar(&f.details, "details", false, "include a line for each subscriber in the JSON")
 	fl.BoolVar(&f.show, "show", false, "measure nothing: print the table of the given --out files")

@@ -41,7 +41,7 @@ func newOverloadCommand() *cobra.Command {
 	var f overloadFlags
 	cmd := &cobra.Command{
 		Use:   "overload",
-		Short: "Measure a mesh that gets more joins or rings than it can carry",
+		Short: "Measure load shedding in a mesh that gets more joins or rings than it can carry",
 		Long: `Starts meshes on this machine ('meridian dev', with the default limits). On the first it searches for the capacity: the highest rate
 of which 99 % complete, within 300 ms at p95. The second gets three times that rate, and the third a burst of 4000 joins or 3000 rings.
 A client that joins only signals, and leaves after two seconds. A device that rings declines. Nobody repeats a refused request.
@@ -59,7 +59,7 @@ Nodes and clients share this machine's cores. 'ulimit -n' should allow 20000 fil
 	fl := cmd.Flags()
 	fl.StringSliceVar(&f.loads, "load", []string{"joins", "rings"}, "what is offered: joins, rings")
 	fl.StringSliceVar(&f.shapes, "shape", []string{"steady", "burst"}, "how it is offered: steady, burst")
-	fl.Float64Var(&f.capacity, "capacity", 0, "requests a second that the mesh carries (default: search for it)")
+	fl.Float64Var(&f.capacity, "capacity", 0, "requests per second that the mesh carries (default: search for it)")
 	fl.Float64Var(&f.factor, "factor", 3, "multiple of the capacity that is offered")
 	cli.DurationVar(fl, &f.step, "step", 4*time.Second, "how long the search tries each rate")
 	cli.DurationVar(fl, &f.duration, "duration", 15*time.Second, "how long the steady overload lasts")

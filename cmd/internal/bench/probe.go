@@ -21,8 +21,8 @@ func newProbeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "probe",
 		Short: "Measure which edge a browser chooses by probing, and how long that takes",
-		Long: `Runs three nodes with TLS and a Chromium with the client helper in an emulated network. The first node is the nearest on the map, and the
-browser asks it for the list. The round trips to the nodes are 150, 30 and 200 ms; then 200, 100 and a dead path; then 100, 130 and 250.
+		Long: `Runs three nodes with TLS and a Chromium with the client helper in an emulated network. The first node is the nearest by GeoIP, and the
+browser asks it for the list. The RTTs to the nodes are 150, 30 and 200 ms; then 200, 100 and a dead path; then 100, 130 and 250.
 
 A new browser profile joins twice, with probing and without. The table has the edges that it got, and the median milliseconds from the helper's
 connect() until the edge was chosen, and until the room was connected. With --page they count from the request for the call page, whose link

@@ -24,7 +24,7 @@ func newRecordCommand() *cobra.Command {
 		Use:   "record",
 		Short: "Measure what recording costs a node, or what a recording loses with its node",
 		Long: `Starts a node on this machine, and runs the same calls on it with and without recordings, in turn. Everybody sends a camera in three
-sizes and a microphone, and receives all. The node uses one half of the processors, the load generator the other. With --kill it starts three
+sizes and a microphone, and receives all. The node uses one half of the cores, the load generator the other. With --kill it starts three
 nodes, records one call, kills the recording node, and reads what has reached the storage. A round takes about a minute; it needs ffmpeg.`,
 		Example: `  meridian bench record --rooms 4 --rounds 5
   meridian bench record --kill --rounds 10`,

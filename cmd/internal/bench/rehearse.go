@@ -26,8 +26,8 @@ func newRehearseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rehearse --files FOLDER",
 		Short: "Run a mesh on this machine from the files it will be deployed with",
-		Long: `Takes one folder per node with the files it will have (terraform/examples/files writes them). Each node gets a root directory with only
-these files and this program, and its own public address in a network namespace. Delays match the distances between the regions. When all
+		Long: `Takes one directory per node with the files it will have (terraform/examples/files writes them). Each node gets a root directory with only
+these files and this binary, and its own public address in a network namespace. Delays match the distances between the regions. When all
 nodes are ready, it prints one line of JSON with the nodes and a namespace for clients in each region. Ctrl-C ends it and removes everything.
 
 Nothing leaves this machine: it uses the addresses of the deployment, but contacts no other machine. Needs Linux, root, /dev/net/tun and ip.`,
@@ -38,7 +38,7 @@ Nothing leaves this machine: it uses the addresses of the deployment, but contac
 			return rehearse(cmd.Context(), files, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	cmd.Flags().StringVar(&files, "files", "", "folder with one folder per node: eu-west-1/etc/meridian/meridian.yaml (required)")
+	cmd.Flags().StringVar(&files, "files", "", "directory with one directory per node: eu-west-1/etc/meridian/meridian.yaml (required)")
 	_ = cmd.MarkFlagRequired("files")
 	return cmd
 }

@@ -35,7 +35,7 @@ func newRingsCommand() *cobra.Command {
 		Long: `Starts a mesh on this machine ('meridian dev') and connects devices to all its nodes. Users call each other at a steady rate, and
 decline. Some are reached by Web Push, through a service in this process. It fails if a call did not ring or is not in the database.
 
-With --database-rtt it runs twice: first with the database as near as it is, then with that round trip added. A --pause of more than two
+With --database-rtt it runs twice: first with the database as near as it is, then with that RTT added. A --pause of more than two
 minutes lets the nodes forget the users who are not connected, so that each push has to ask the database.
 
 With --nodes it measures a mesh of each size, and ends with a table that compares them with the first.`,
@@ -49,16 +49,16 @@ With --nodes it measures a mesh of each size, and ends with a table that compare
 	}
 	fl := cmd.Flags()
 	fl.IntVar(&f.Devices, "devices", 3000, "connected devices, one for each user")
-	fl.Float64Var(&f.Rate, "rate", 500, "calls a second")
+	fl.Float64Var(&f.Rate, "rate", 500, "calls per second")
 	fl.IntVar(&f.PushEvery, "push-every", 50, "one of so many calls goes to a user who is not connected; 0: none")
 	cli.DurationVar(fl, &f.Duration, "duration", 20*time.Second, "how long users call")
 	fl.StringVar(&f.regions, "regions", "us-east,eu-west,ap-south", "regions of the mesh, as for 'meridian dev'")
 	fl.IntSliceVar(&f.sizes, "nodes", nil, "sizes of meshes to compare, each spread over --regions: 3,12,24")
-	fl.StringVar(&f.baseline, "baseline", "", "program of another release, whose meshes are measured first")
-	cli.DurationVar(fl, &f.Idle, "idle", 0, "how long the processor time of idle nodes is measured, before devices connect")
+	fl.StringVar(&f.baseline, "baseline", "", "binary of another release, whose meshes are measured first")
+	cli.DurationVar(fl, &f.Idle, "idle", 0, "how long the CPU time of idle nodes is measured, before devices connect")
 	fl.StringVar(&f.delays, "delay", "", "emulated one-way delays between regions: us-east:eu-west=40ms,…")
 	fl.StringVar(&f.database, "database", "", "URL of a PostgreSQL database without real users (default: SQLite)")
-	cli.DurationVar(fl, &f.databaseRTT, "database-rtt", 0, "emulated round trip between all nodes and --database")
+	cli.DurationVar(fl, &f.databaseRTT, "database-rtt", 0, "emulated RTT between all nodes and --database")
 	cli.DurationVar(fl, &f.Pause, "pause", 0, "time between connecting the devices and the first call")
 	fl.IntVar(&f.port, "port", devmesh.BasePort+1000, "HTTP port of the first node")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object for each run")
@@ -99,7 +99,7 @@ func (f *ringsFlags) run(cmd *cobra.Command) error {
 
 // ringsMesh is a mesh to measure.
 type ringsMesh struct {
-	program string // It is empty for this program.
+	program string // empty for this program
 	regions string
 	nodes   []*devmesh.Node
 	delay   map[[2]mesh.Region]time.Duration

@@ -17,7 +17,7 @@ func newRoomsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rooms",
 		Short: "Measure how fast rooms are created and listed, and the cost of keeping them",
-		Long: `Creates many rooms through the server API, lists them, and measures the processor time of the nodes while all rooms are empty. It starts a
+		Long: `Creates many rooms through the server API, lists them, and measures the CPU time of the nodes while all rooms are empty. It starts a
 mesh on this machine ('meridian dev'), or measures the nodes given with --url, which can be any server with LiveKit's RoomService. It deletes
 the rooms at the end.`,
 		Example: `  meridian bench rooms
@@ -54,7 +54,7 @@ the rooms at the end.`,
 	fl.StringVar(&cfg.Secret, "secret", cfg.Secret, "API secret")
 	fl.IntVar(&cfg.Rooms, "rooms", cfg.Rooms, "number of rooms")
 	fl.IntVar(&cfg.AtOnce, "at-once", cfg.AtOnce, "number of concurrent requests")
-	fl.DurationVar(&cfg.Idle, "idle", cfg.Idle, "how long to measure the nodes' processor time, both without and with the rooms")
+	fl.DurationVar(&cfg.Idle, "idle", cfg.Idle, "how long to measure the nodes' CPU time, both without and with the rooms")
 	fl.StringVar(&regions, "regions", regions, "regions of the started mesh, one node each")
 	fl.IntVar(&port, "port", devmesh.BasePort+1200, "HTTP port of the first started node")
 	fl.BoolVar(&asJSON, "json", false, "print one JSON object")

@@ -23,22 +23,22 @@ func newScenesCommand() *cobra.Command {
 	var f scenesFlags
 	cmd := &cobra.Command{
 		Use:   "scenes",
-		Short: "Measure what a browser receives of a call over a narrow path",
+		Short: "Measure congestion control and layer selection for a browser behind a bottleneck",
 		Long: `Puts a server, nine publishers and a browser into network namespaces with an emulated path between browser and server: 1.5 Mbit/s, then
 400 kbit/s, 60 kbit/s, and back. Reports freezes, concealed audio, how much of the path was used, and how long it took until the call was
 stable again, for Meridian and, with --peer, for a LiveKit server, which alternate. Progress goes to stderr. Needs Linux, root,
 /dev/net/tun, the ip command, Node and Chromium, and the packages of web/ ('make bench-scenes' installs them).
 
-The browser shows one large video and nine tiles. The peer runs twice: with defaults, and with allow_pause, which lets it pause videos.
+The browser shows one large video and nine tiles. LiveKit runs twice: with defaults, and with allow_pause, which lets it pause videos.
 
 Results:
   freeze             the longest time without a new frame of any video that is not announced as paused
-  stable after       from then on no freeze exceeds 500 ms, and less than 1 % of the speaker's sound is concealed
-  audio only after   no video moved, and the sound was complete
+  stable after       from then on no freeze exceeds 500 ms, and less than 1 % of the speaker's audio is concealed
+  audio only after   no video moved, and the audio was complete
   seen after         the first new frame of the speaker, and of the last of the others
-  missed             at 1.5 Mbit/s: no freeze over 500 ms, concealed sound under 1 %, 80 % of the path used; at 400 kbit/s stable within 3 s;
+  missed             at 1.5 Mbit/s: no freeze over 500 ms, concealed audio under 1 %, 80 % of the path used; at 400 kbit/s stable within 3 s;
                      at 60 kbit/s audio only within 3 s; then the speaker's video within 5 s
-A note below the table lists times when the browser had no processor for over 100 ms, which may have caused freezes.`,
+A note below the table lists times when the browser had no CPU for over 100 ms, which may have caused freezes.`,
 		Example: `  meridian bench scenes
   meridian bench scenes --steps 50M:20s
   meridian bench scenes --peer .tools/livekit-server-v1.13.3 --rounds 2 --out bench/results/scenes.json`,
@@ -64,13 +64,13 @@ A note below the table lists times when the browser had no processor for over 10
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
+	fl.StringVar(&f.peer, "peer", "", "binary of a LiveKit server to compare with")
 	addWebFlag(fl, &f.web)
 	fl.StringSliceVar(&f.steps, "steps", nil, "rates of the path and how long they last: 50M:20s,300k:30s")
 	fl.IntVar(&f.rounds, "rounds", 1, "number of turns per server")
 	fl.IntVar(&cfg.Publishers, "publishers", cfg.Publishers, "cameras and microphones in the room")
-	cli.DurationVar(fl, &cfg.RTT, "rtt", cfg.RTT, "round-trip time of the path without queues")
-	cli.DurationVar(fl, &cfg.Queue, "queue", cfg.Queue, "maximum wait at the narrow path")
+	cli.DurationVar(fl, &cfg.RTT, "rtt", cfg.RTT, "RTT of the path without queues")
+	cli.DurationVar(fl, &cfg.Queue, "queue", cfg.Queue, "maximum wait at the bottleneck")
 	fl.IntVar(&cfg.Nice, "nice", cfg.Nice, "scheduling priority of all processes, -20 (first) to 19")
 	fl.BoolVar(&f.json, "json", false, "print JSON instead of a table: all runs, with values for every second")
 	fl.StringVar(&f.out, "out", "", "file for the JSON")

@@ -30,25 +30,25 @@ func newTrunkCommand() *cobra.Command {
 	f := trunkFlags{Config: trunk.DefaultConfig()}
 	cmd := &cobra.Command{
 		Use:   "trunk",
-		Short: "Measure a link between two nodes over an emulated long path",
-		Long: `Sends mixed audio and simulcast video between two processes on this machine over an emulated long path: over Meridian's own
+		Short: "Measure a cascade link between two nodes over an emulated WAN link",
+		Long: `Sends mixed audio and simulcast video between two processes on this machine over an emulated WAN link: over Meridian's own
 link, over a plain QUIC connection with datagrams and over plain UDP. Reports what arrived in time, how late it was and what it cost.
 With --rtt, --loss, --burst, --jitter, --bottleneck or --rate it measures that single cell. Without them it measures the whole matrix of
-6 losses × 4 round trips × 3 rates, and the rates of small calls, in about 20 minutes on two processors, or 11 with --quick. Cells run
+6 losses × 4 RTTs × 3 rates, and the rates of small calls, in about 20 minutes on two cores, or 11 with --quick. Cells run
 in parallel as long as half of the machine stays idle. Cells disturbed by the machine (it stalled, or ran late) are repeated alone, at
 most twice, by the same rule for all. Progress goes to stderr; Ctrl-C keeps the results so far.
 
-cpu_us_per_packet is the contestant's own processor time in both nodes per received packet: the measured time (…_gross) minus that of the
+cpu_us_per_packet is the contestant's own CPU time in both nodes per received packet: the measured time (…_gross) minus that of the
 harness (baseline.harness_us_per_packet: scheduling, building and counting packets, measured without a link). The path runs in a separate
 process and is not included.
 
-The QUIC connection has a queue of 64 datagrams, and UDP no repair. Encoders do not adapt, so packets that Meridian withholds count as lost.
+The QUIC connection has a queue of 64 datagrams, and UDP has no FEC or retransmission. Encoders do not adapt, so packets that Meridian withholds count as lost.
 
 Results (column, JSON field):
   lost, +60 ms (residual_loss)            not received within the one-way delay + 60 ms: lost, late or never sent
-  lost, +RTT+60 ms (residual_loss_late)   the same with another round trip; never_arrived: at any time
+  lost, +RTT+60 ms (residual_loss_late)   the same with another RTT; never_arrived: at any time
   delay                                   from the sender's write to the receiver's sink, in steps of 0.5 ms; the path's + 1 ms means none was added
-  overhead                                UDP payload beyond the RTP bytes: 20 a datagram, 6 to 10 a packet, repair (repair_overhead), probes, reports
+  overhead                                UDP payload beyond the RTP bytes: 20 a datagram, 6 to 10 a packet, FEC and RTX (repair_overhead), probes, reports
   CPU (cpu_us_per_packet)                 mostly wake-ups at low rates: compare at 60 Mbit/s, with --bare
   disturbed                               the machine was late or dropped datagrams in all three attempts: delays and losses are not reliable
   impossible (run.doubts)                 a measuring error
@@ -85,7 +85,7 @@ A bottleneck (--bottleneck 10M --warmup 3s) makes a link withhold layers: see wi
 		},
 	}
 	fl := cmd.Flags()
-	cli.DurationVar(fl, &f.cell.RTT, "rtt", 150*time.Millisecond, "round-trip time of the path")
+	cli.DurationVar(fl, &f.cell.RTT, "rtt", 150*time.Millisecond, "RTT of the path")
 	cli.ParsedVar(fl, &f.cell.Loss, "loss", "0", parseShare, `share of packets lost in each direction: "2%" or "0.02"`)
 	fl.Float64Var(&f.cell.Burst, "burst", 0, "mean number of consecutive lost packets; 0 or 1: independent losses")
 	cli.DurationVar(fl, &f.cell.Jitter, "jitter", 0, "maximum random addition to the delay of each packet")
@@ -102,7 +102,7 @@ A bottleneck (--bottleneck 10M --warmup 3s) makes a link withhold layers: see wi
 	fl.BoolVar(&f.Bare, "bare", false, "no emulated path: the cost of a packet on a real socket; one cell")
 	fl.StringSliceVar(&f.only, "only", nil, "only these contestants: "+strings.Join(trunk.Contestants, ", "))
 	fl.BoolVar(&f.json, "json", false, "print JSON: one object for a cell, an array for the matrix")
-	fl.StringVar(&f.out, "out", "", "folder for results.json, table.md and trunk.svg")
+	fl.StringVar(&f.out, "out", "", "directory for results.json, table.md and trunk.svg")
 	return cmd
 }
 

@@ -24,11 +24,11 @@ func newVerdictsCommand() *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:   "verdicts [SCENE...]",
-		Short: "Cause faults under a call in browsers, and check that the verdicts name them",
+		Short: "Inject faults under a call in browsers, and check that the diagnoses name them",
 		Long: `Starts three nodes in two regions, in network namespaces. Each has one caller with the plain SDK in Chromium. Without arguments their call has all scenes:
 
 ` + scenes.String() + `
-Then it asks a node for the verdicts. Ends with an error unless each fault has one that names its cause, its person, node or regions, and its beginning and
+Then it asks a node for the diagnoses. Ends with an error unless each fault has one that names its cause, its person, node or regions, and its beginning and
 end within ` + chaos.Tolerance.String() + `, and there is no other. A fault takes about 45 s. Needs an idle machine with Linux, root, /dev/net/tun, ip, nft, Node, Chromium
 and the packages of web/ ('make verdicts' installs them).`,
 		Example: `  meridian bench verdicts
@@ -54,11 +54,11 @@ and the packages of web/ ('make verdicts' installs them).`,
 	fl := cmd.Flags()
 	fl.DurationVar(&cfg.Clean, "clean", cfg.Clean, "length of the scene 'clean'")
 	fl.DurationVar(&cfg.Hold, "hold", cfg.Hold, "length of the faults that do not end by themselves")
-	fl.DurationVar(&cfg.RTT, "rtt", cfg.RTT, "round trip between the regions")
-	fl.IntVar(&cfg.Lines, "lines", cfg.Lines, "height of the cameras' pictures: 180, 360, 540 or 720")
+	fl.DurationVar(&cfg.RTT, "rtt", cfg.RTT, "RTT between the regions")
+	fl.IntVar(&cfg.Lines, "lines", cfg.Lines, "height of the camera video: 180, 360, 540 or 720")
 	fl.IntVar(&cfg.Nice, "nice", 0, "scheduling priority of all processes, -20 (first) to 19")
 	addWebFlag(fl, &web)
-	fl.StringVar(&cfg.Logs, "logs", "", "folder for the logs of nodes and browsers")
-	fl.StringVar(&out, "out", "", "file for the scenes, verdicts and timelines as JSON")
+	fl.StringVar(&cfg.Logs, "logs", "", "directory for the logs of nodes and browsers")
+	fl.StringVar(&out, "out", "", "file for the scenes, diagnoses and timelines as JSON")
 	return cmd
 }

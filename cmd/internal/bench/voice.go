@@ -14,9 +14,9 @@ func newVoiceCommand() *cobra.Command {
 	f := scenesFlags{contestFlags: contestFlags{rounds: 2}, audio: true}
 	cmd := &cobra.Command{
 		Use:   "voice",
-		Short: "Measure what is heard of a speaker whose path loses packets",
+		Short: "Measure audio concealment under uplink packet loss, with and without RED",
 		Long: `Puts a server and two browsers into network namespaces. One speaks behind an emulated path that loses packets, the other listens next to
-the server. Reports the share of concealed audio, how long audio was buffered, and what was requested and retransmitted: with redundancy
+the server. Reports the share of concealed audio, how long audio was buffered, and what was requested and retransmitted: with RED
 (each packet repeats the previous one) and without, as for music, encrypted calls, Firefox and Safari. It measures
 Meridian and, with --peer, a LiveKit server; the two alternate. Progress goes to
 stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and the packages of web/ ('make bench-scenes' installs them).`,
@@ -33,9 +33,9 @@ stderr. Needs Linux, root, /dev/net/tun, the ip command, Node and Chromium, and 
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.peer, "peer", "", "program of a LiveKit server to compare with")
+	fl.StringVar(&f.peer, "peer", "", "binary of a LiveKit server to compare with")
 	addWebFlag(fl, &f.web)
-	cli.DurationVar(fl, &v.RTT, "rtt", v.RTT, "round-trip time of the speaker's path")
+	cli.DurationVar(fl, &v.RTT, "rtt", v.RTT, "RTT of the speaker's path")
 	fl.Float64Var(&v.Loss, "loss", v.Loss, "share of the speaker's packets that are lost, 0 to 0.5")
 	fl.Float64Var(&v.Burst, "burst", v.Burst, "mean number of consecutive lost packets")
 	cli.DurationVar(fl, &v.Duration, "duration", v.Duration, "measured time of each run")

@@ -16,13 +16,13 @@ type callsSection struct {
 	RingFor *Duration `yaml:"ring_for"`
 	// How many users one user may ring in a minute.
 	RingsPerMinute *int `yaml:"rings_per_minute"`
-	// Lets two users who both allow it send media to each other without the mesh. They then learn each other's addresses.
+	// Lets two users who both allow it send media peer to peer (P2P), without the SFU. They then learn each other's addresses.
 	Direct *bool `yaml:"direct"`
 	// Lets users [find everybody by name](../apps/calls.md#find-people-by-name), except those who show their presence to nobody.
 	Directory bool `yaml:"directory"`
-	// How long calls and their quality are kept, at least 1h. With 0 they are kept for ever.
+	// How long calls and their quality are kept, at least 1h. With 0 they are kept forever.
 	KeepHistory *Duration `yaml:"keep_history"`
-	// How long a user or device is kept after its last use, at least 2d. With 0 they are kept for ever.
+	// How long a user or device is kept after its last use, at least 2d. With 0 they are kept forever.
 	KeepUsers *Duration `yaml:"keep_users"`
 	Push      struct {
 		// An `https` URL or an e-mail address at which [push services](../apps/push.md) can reach you. Default: this node's URL.
@@ -68,7 +68,7 @@ type authSection struct {
 	OIDC struct {
 		// The URL of an OpenID Connect provider whose ID tokens are accepted.
 		Issuer string `yaml:"issuer"`
-		// The audience of those ID tokens. The built-in page signs in as this client.
+		// The audience of those ID tokens. The built-in web app signs in as this client.
 		ClientID string `yaml:"client_id"`
 		// The claim of an ID token that is the user's ID. Default: `sub`.
 		UserClaim string `yaml:"user_claim"`

@@ -99,8 +99,8 @@ func CheckData(cfg node.Config) (running bool, err error) {
 	if running, err = node.DryRunData(cfg); !running {
 		return false, err
 	}
-	papers := cfg.Admission()
-	if err := papers.Usable(); errors.Is(err, admission.ErrOtherNode) {
+	enrollment := cfg.Admission()
+	if err := enrollment.Usable(); errors.Is(err, admission.ErrOtherNode) {
 		return true, fmt.Errorf("%s is in use, and %w: correct node.id or data_dir", cfg.DataDir, err)
 	}
 	return true, nil
@@ -165,8 +165,8 @@ func (r *Findings) checkDir(key, dir string) {
 // checkIdentity checks the node's certificate, or the means to get one.
 func (r *Findings) checkIdentity(cfg *node.Config) {
 	m := cfg.Mesh
-	papers := cfg.Admission()
-	err := papers.Usable()
+	enrollment := cfg.Admission()
+	err := enrollment.Usable()
 	renews := m.IssuerFile != "" || m.JoinTokenFile != ""
 	switch {
 	case err == nil:

@@ -11,7 +11,7 @@ import (
 // The comments of its fields and sections are Markdown, and become docs/reference/configuration.md. That page takes a default from the program,
 // unless the comment ends with "Required." or "Default: …".
 type File struct {
-	// The name and the place of this node.
+	// The name and location of this node.
 	Node struct {
 		// The name of this node, which is also in its certificate: up to 63 of a-z, 0-9 and inner hyphens. Required.
 		ID string `yaml:"id"`
@@ -25,19 +25,19 @@ type File struct {
 		// The longitude of this node in degrees. Default: that of a known region.
 		Longitude *float64 `yaml:"longitude"`
 
-		// How long a stopping node takes at most to move its clients to other nodes.
+		// How long a stopping node takes at most to drain its clients to other nodes, as in a rolling upgrade.
 		DrainDeadline *Duration `yaml:"drain_deadline"`
 		// Marks a node whose disk ends with it, as an autoscaled one's does. It votes in Raft only while there are too few other nodes.
 		Ephemeral bool `yaml:"ephemeral"`
 	} `yaml:"node"`
-	// The folder for everything that the node stores, such as the log of room owners, its certificates and waiting webhooks. Required.
+	// The directory for everything that the node stores, such as the Raft log, its certificates and queued webhooks. Required.
 	DataDir string `yaml:"data_dir"`
 	// The API keys that sign access tokens, each with a secret of at least 32 characters. Set either `keys` or `keys_file`.
 	Keys map[string]string `yaml:"keys"`
-	// A YAML file with one `key: secret` on each line. The node notices changes without a restart. Only the node should be able to read the
+	// A YAML file with one `key: secret` on each line. The node reloads it without a restart. Only the node should be able to read the
 	// file.
 	KeyFile string `yaml:"keys_file"`
-	// Connections to other nodes. They use one UDP port, and both sides prove themselves with a certificate.
+	// Connections to other nodes. They use one UDP port, with QUIC and mutual TLS.
 	Mesh struct {
 		// The UDP address and port for other nodes.
 		Listen string `yaml:"listen"`
@@ -48,27 +48,27 @@ type File struct {
 		// Nodes through which this one joins the mesh, as `host:port`. One of them must be reachable. The node also remembers the nodes that
 		// it has met.
 		Seeds []string `yaml:"seeds"`
-		// Lets this node found a new mesh. Set it on the first node. It may stay set: once there are other nodes, this one joins them.
+		// Lets this node bootstrap a new mesh. Set it on the first node. It may stay set: once there are other nodes, this one joins them.
 		Bootstrap bool `yaml:"bootstrap"`
 		// The file with the mesh CAs that this node trusts. It has several during a rotation. Default: `ca.crt` in `data_dir`.
 		CA string `yaml:"ca"`
-		// The file with this node's certificate. With a join token or an issuer, the node writes and renews it. Default: `node.crt` in
+		// The file with this node's certificate. With a join token or an intermediate CA, the node writes and renews it. Default: `node.crt` in
 		// `data_dir`.
 		Cert string `yaml:"cert"`
 		// The file with the key of that certificate. The node never sends it. Default: `node.key` in `data_dir`.
 		Key string `yaml:"key"`
 		// A file with a token from `meridian ca token`. The node uses it to get a certificate while it has no valid one.
 		JoinToken string `yaml:"join_token_file"`
-		// A file from `meridian ca issuer`. With it this node issues certificates to other nodes, and to itself at its first start.
+		// The intermediate CA, a file from `meridian ca issuer`. With it this node issues certificates to other nodes, and to itself at its first start.
 		Issuer string `yaml:"issuer"`
-		// Makes the first node create the mesh's CA and its own issuer at its first start, in `mesh-ca` under `data_dir`. The CA's key then lies
+		// Makes the first node create the mesh's CA and an intermediate CA at its first start, in `mesh-ca` under `data_dir`. The CA's key then stays
 		// on the node until you move `ca.key` away. Default: `false`.
 		CreateCA bool `yaml:"create_ca"`
 		// How long another node keeps sending a track after its last subscriber on this node has left.
 		Linger *Duration `yaml:"linger"`
-		// The number of media connections with which a link to another node starts, from 2 to 128.
+		// The number of QUIC connections for media with which a link to another node starts, from 2 to 128.
 		Lanes *int `yaml:"lanes"`
-		// Sends media to other nodes as encrypted UDP packets outside QUIC, on the same port. That takes less processor time.
+		// Sends media to other nodes as encrypted UDP packets outside QUIC, on the same port. That takes less CPU time.
 		Direct *bool `yaml:"direct"`
 		// The timings of gossip, by which nodes learn of each other: `wan`, `lan` or `dev`.
 		Profile string `yaml:"profile"`
@@ -83,13 +83,13 @@ type File struct {
 		// that the node finds. Default: from the first of `http.tls.acme.domains`, else this node's name in `dns.zone`, else `http.listen`, else
 		// the public address.
 		URL string `yaml:"url"`
-		// The addresses or networks of proxies whose `X-Forwarded-For` header the node believes, such as `10.0.0.0/8`.
+		// The addresses or networks of proxies whose `X-Forwarded-For` header the node trusts, such as `10.0.0.0/8`.
 		TrustedProxies []string `yaml:"trusted_proxies"`
 		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/examine` and `/debug`, with at
 		// least 16 characters. Without it they are closed.
 		AdminToken string `yaml:"admin_token"`
 		// Lets anyone read `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/statistics` and `/debug`, and together with `http.open_tokens` also
-		// `/v1/sessions` of the default project. A node with both and no admin token lets programs on its own machine manage projects. For development only.
+		// `/v1/sessions` of the default project. A node with both and no admin token lets processes on its own machine manage projects. For development only.
 		OpenStatus bool `yaml:"open_status"`
 		// Lets anyone get an access token for any room from `/v1/edge`. For development only.
 		OpenTokens bool `yaml:"open_tokens"`
@@ -99,38 +99,38 @@ type File struct {
 		Metrics *bool      `yaml:"metrics"`
 		TLS     tlsSection `yaml:"tls"`
 	} `yaml:"http"`
-	// The mesh's own DNS server, which resolves one name to the nodes nearest to each client. It is optional.
+	// The built-in GeoDNS server, which resolves one name to the nodes nearest to each client. It is optional.
 	DNS dnsSection `yaml:"dns"`
-	// The relay for clients whose network allows only web traffic. It shares the port of `http.listen`.
+	// The built-in TURN server, for clients whose network allows only web traffic. It shares the port of `http.listen`.
 	TURN turnSection `yaml:"turn"`
-	// Limits on the clients of this node. The value 0 turns a limit off, except `limits.tracks`. A join above a rate waits for up to 4 s and
+	// Capacity and rate limits for the clients of this node. The value 0 turns a limit off, except `limits.tracks`. A join above a rate waits for up to 4 s and
 	// is then refused. Ten seconds' worth of joins may come at once, but only half a second's worth for `limits.joins`.
 	Limits struct {
 		// The participants that this node carries; `meridian plan` estimates the number. Further ones are passed to other nodes. If all are
 		// full, only running calls get in, with up to a quarter more.
 		Participants *int `yaml:"participants"`
-		// Joins a second at this node. The limit protects running calls. Default: 100 for each processor.
+		// Joins per second at this node. The limit protects running calls. Default: 100 for each core.
 		Joins *int `yaml:"joins"`
-		// Joins a second from one IPv4 address or one IPv6 /64. Many phones share the address of their carrier.
+		// Joins per second from one IPv4 address or one IPv6 /64. Many phones share the address of their carrier.
 		JoinsPerAddress *int `yaml:"joins_per_address"`
-		// Joins a second with the access tokens of one API key.
+		// Joins per second with the access tokens of one API key.
 		JoinsPerKey *int `yaml:"joins_per_key"`
-		// Joins a second into one room.
+		// Joins per second into one room.
 		JoinsPerRoom *int `yaml:"joins_per_room"`
-		// Joins a second of one identity into one room.
+		// Joins per second of one identity into one room.
 		JoinsPerParticipant *int `yaml:"joins_per_participant"`
-		// Signalling messages a second from one participant, at least 20. Further ones are read later.
+		// Signalling messages per second from one participant, at least 20. Further ones are read later.
 		Messages *int `yaml:"messages"`
-		// Kilobytes of signalling a second from one participant.
+		// Kilobytes of signalling per second from one participant.
 		MessageKB *int `yaml:"message_kb"`
-		// Kilobytes of data messages a second from one participant, at least 100. Beyond that reliable messages wait, and unreliable ones are
+		// Kilobytes of data messages per second from one participant, at least 100. Beyond that reliable messages wait, and unreliable ones are
 		// dropped.
 		DataKB *int `yaml:"data_kb"`
 		// Tracks that one participant publishes at once, from 1 to 64.
 		Tracks *int `yaml:"tracks"`
 		// Tracks that one participant receives at once. Further ones wait until others end.
 		Subscriptions *int `yaml:"subscriptions"`
-		// Requests a second from one address to `/v1/edge`, `/v1/edges`, `/settings/regions` and `/v1/recordings`. Further ones get status
+		// Requests per second from one address to `/v1/edge`, `/v1/edges`, `/settings/regions` and `/v1/recordings`. Further ones get status
 		// 429.
 		RequestsPerAddress *int `yaml:"requests_per_address"`
 		// How long a new join, ring or API request waits at an overloaded node before it is refused with `Retry-After`, from 50ms to 4s. 0 turns
@@ -141,9 +141,9 @@ type File struct {
 	Media struct {
 		// The one port for all media over UDP.
 		UDPPort *int `yaml:"udp_port"`
-		// The port for media over TCP, for clients whose network blocks UDP. With 0 there is none.
+		// The port for ICE-TCP, for clients whose network blocks UDP. With 0 there is none.
 		TCPPort *int `yaml:"tcp_port"`
-		// Exactly the IP addresses that clients get. Default: the addresses of this machine, and with `mesh.advertise: public` the public
+		// The exact IP addresses that clients get as ICE candidates. Default: the addresses of this machine, and with `mesh.advertise: public` the public
 		// address too.
 		Addresses []string `yaml:"addresses"`
 		// STUN servers, as `host:port`, that the node asks for its public address every 5 s. Clients get that address. With a fixed
@@ -170,18 +170,18 @@ type File struct {
 		EmptyTimeout *Duration `yaml:"empty_timeout"`
 		// The time after which a room closes once its last participant has left.
 		DepartureTimeout *Duration `yaml:"departure_timeout"`
-		// The most participants of a room in the whole mesh, without recorders and agents. With 0 there is no limit.
+		// The maximum number of participants in a room in the whole mesh, without recorders and agents. With 0 there is no limit.
 		MaxParticipants *uint32 `yaml:"max_participants"`
 		// How many participants can be heard at the same time, from 1 to 50. In a room with more microphones, only likely speakers are
 		// forwarded.
 		Speakers *int `yaml:"speakers"`
 		// Lets the server API unmute a participant's microphone or camera. It is the same on all nodes.
 		RemoteUnmute bool `yaml:"remote_unmute"`
-		// The least time that browsers wait before they show a picture, which smooths video on bad networks.
+		// The minimum playout delay of browsers' jitter buffers, which smooths video on bad networks.
 		MinPlayoutDelay *Duration `yaml:"min_playout_delay"`
-		// The most time that they wait. With 0 the browser decides.
+		// The maximum playout delay. With 0 the browser decides.
 		MaxPlayoutDelay *Duration `yaml:"max_playout_delay"`
-		// Makes browsers play a participant's audio and video in step, which matters with a playout delay.
+		// Makes browsers play a participant's audio and video in sync (lip sync), which matters with a playout delay.
 		SyncStreams bool `yaml:"sync_streams"`
 	} `yaml:"rooms"`
 	// The receivers of all events of rooms, participants and tracks. The list is the same on all nodes, and each entry has the next two keys.
@@ -192,12 +192,12 @@ type File struct {
 	Auth authSection `yaml:"auth"`
 	// Where and how rooms are recorded, which [Recording](../apps/recording.md) describes. These keys are the same on all nodes.
 	Recording recordingSection `yaml:"recording"`
-	// How the secrets of [projects](../operations/projects.md) are kept. These keys are the same on all nodes.
+	// How the secrets of [projects](../operations/projects.md) (tenants) are encrypted. These keys are the same on all nodes.
 	Projects struct {
-		// The key that seals projects in Raft, on disk and in backups, with at least 32 characters. `openssl rand -hex 32` makes one. Without it
+		// The key that encrypts projects at rest, in Raft, on disk and in backups, with at least 32 characters. `openssl rand -hex 32` makes one. Without it
 		// there is only the project `default`. If it is lost, so are the API keys and credentials of all projects.
 		SealKey string `yaml:"seal_key"`
-		// A further key that opens projects, while you [replace the seal key](../operations/security.md#replace-the-seal-key).
+		// A second key that decrypts projects, while you [rotate the seal key](../operations/security.md#replace-the-seal-key).
 		OldSealKey string `yaml:"old_seal_key"`
 	} `yaml:"projects"`
 	// Where the [timeline of each session](../operations/sessions.md) goes. These keys are the same on all nodes, except `sessions.otlp`.
@@ -206,7 +206,7 @@ type File struct {
 		Store *bool `yaml:"store"`
 		// How long a timeline is kept, at least 1h.
 		Keep *Duration `yaml:"keep"`
-		// The region in which the PostgreSQL of `calls.database` stands. It gets the timelines of a
+		// The region in which the PostgreSQL of `calls.database` runs, for data residency. It gets the timelines of a
 		// [pinned room](../operations/edges.md#pin-a-room-to-regions) only if the pin has this region.
 		DatabaseRegion string `yaml:"database_region"`
 		// The URL of a collector's OTLP/HTTP receiver, such as `http://collector.example:4318`. It gets the timelines of all rooms as log
@@ -215,9 +215,9 @@ type File struct {
 	} `yaml:"sessions"`
 	// The node's log, which goes to standard error.
 	Log struct {
-		// The least important messages that are logged: `debug`, `info`, `warn` or `error`. Default: `info`.
+		// The minimum log level: `debug`, `info`, `warn` or `error`. Default: `info`.
 		Level string `yaml:"level"`
-		// The form of a line: `text` or `json`. Default: `text`.
+		// The log format: `text` or `json`. Default: `text`.
 		Format string `yaml:"format"`
 	} `yaml:"log"`
 	// The [audit log](../operations/security.md), which has a line of JSON for each administrative action.
@@ -225,7 +225,7 @@ type File struct {
 		// The path of the audit log. The node opens it again after a rotation. Default: the node's log, with `"msg":"audit"`.
 		File string `yaml:"file"`
 	} `yaml:"audit"`
-	// Traces that show [what delays a join](../runbook/trace-a-join.md).
+	// OpenTelemetry traces that show [what delays a join](../runbook/trace-a-join.md).
 	Trace struct {
 		// The URL of a collector's OTLP/HTTP receiver, such as `http://collector.example:4318`. Default: OpenTelemetry's
 		// [variables](#other-environment-variables), else no traces.

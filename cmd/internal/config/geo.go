@@ -11,15 +11,15 @@ import (
 )
 
 type geoSection struct {
-	// The path of a GeoIP2 or GeoLite2 City file, or of an Enterprise one, which also names each address's AS. The node notices changes without a
-	// restart. Default: a small database in the program.
+	// The path of a GeoIP2 or GeoLite2 City file, or of an Enterprise one, which also names each address's AS. The node reloads it without a
+	// restart. Default: a small database in the binary.
 	Database string `yaml:"database"`
-	// Lets the mesh learn the round trips from clients' networks, and choose edges by them. With `false` the node also deletes what it has learned.
+	// Lets the mesh learn the RTTs from clients' networks, and choose edges by them. With `false` the node also deletes what it has learned.
 	// It is the same on all nodes. Default: `true`.
 	Learn *bool `yaml:"learn"`
 	// Lets this node move a running call to an edge that is known to be much nearer to its client. Default: `true`.
 	Move *bool `yaml:"move"`
-	// Where ranges of addresses are, such as offices, VPNs and private networks. The narrowest range decides. The list is the same on all nodes, and
+	// The locations of IP ranges, such as offices, VPNs and private networks. The narrowest range decides. The list is the same on all nodes, and
 	// each entry has the next five keys.
 	Networks []NetworkSection `yaml:"networks"`
 }

@@ -20,7 +20,7 @@ type tlsSection struct {
 	// Where the certificate for clients comes from: `acme` orders it from a certificate authority, whose terms you thereby accept; `files`
 	// reads yours; `plain` leaves TLS to a proxy in front. Set it unless `http.listen` is a loopback address.
 	Mode string `yaml:"mode"`
-	// With `files`: the certificate chain as PEM. The node notices changes without a restart. Default: none.
+	// With `files`: the certificate chain as PEM. The node reloads it without a restart. Default: none.
 	Cert string `yaml:"cert"`
 	// With `files`: the key of the certificate as PEM. Default: none.
 	Key string `yaml:"key"`
@@ -52,13 +52,13 @@ type dnsSection struct {
 
 // turnSection is the section turn.
 type turnSection struct {
-	// Turns the relay on or off. Default: `true` if the node does TLS itself.
+	// Turns the TURN server on or off. Default: `true` if the node does TLS itself.
 	Enabled *bool `yaml:"enabled"`
 	// A host name that leads to this node only. Set it if `http.url` leads to several nodes. Default: the host of `http.url`.
 	Host string `yaml:"host"`
 	// A port at which the node also relays over UDP, such as 443. With 0 it does not.
 	UDPPort int `yaml:"udp_port"`
-	// The most that is relayed for one participant in each direction, in Mbit/s.
+	// The maximum bitrate relayed for one participant in each direction, in Mbit/s.
 	MaxMbit *int `yaml:"max_mbit"`
 	// Other TURN or STUN servers that clients get as well. Each entry has the next five keys.
 	Servers []turnServer `yaml:"servers"`

@@ -8,18 +8,18 @@ import (
 
 type recordingSection struct {
 	Storage struct {
-		// A folder that all nodes share. It is not used if there is a bucket. Default: each node keeps its own in `data_dir/recordings`.
+		// A directory that all nodes share. It is not used if there is a bucket. Default: each node keeps its own in `data_dir/recordings`.
 		Folder string `yaml:"folder"`
-		// A key that encrypts the stored files: 32 bytes as hex or base64. `openssl rand -hex 32` makes one.
+		// A key that encrypts recordings at rest: 32 bytes as hex or base64. `openssl rand -hex 32` makes one.
 		Key string `yaml:"key"`
 		S3  struct {
-			// The URL of a service with the API of S3. It may have a path. Default: Amazon S3.
+			// The URL of an S3-compatible service. It may have a path. Default: Amazon S3.
 			Endpoint string `yaml:"endpoint"`
 			// The region of the bucket. Default: the node asks the service.
 			Region string `yaml:"region"`
 			// The name of a bucket that exists. With it, recordings go to S3.
 			Bucket string `yaml:"bucket"`
-			// A folder in the bucket.
+			// A key prefix in the bucket.
 			Prefix string `yaml:"prefix"`
 			// The ID of the access key for the bucket. Default: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, else `~/.aws/credentials`.
 			AccessKey string `yaml:"access_key"`
@@ -42,14 +42,14 @@ type recordingSection struct {
 	Rooms map[string]string `yaml:"rooms"`
 	// Lets every participant of the project `default` start, see and delete the recordings of their room, without the grant `roomRecord`.
 	Anyone bool `yaml:"anyone"`
-	// Who makes the video of a recording: `node` for the node that recorded it, which needs ffmpeg, or `worker` for `meridian compose
+	// Who composites a recording: `node` for the node that recorded it, which needs ffmpeg, or `worker` for `meridian compose
 	// --worker`.
 	Compose string `yaml:"compose"`
-	// How many ended recordings a node composes at once. As many again may have live outputs. Default: half the processors, at least 1.
+	// How many ended recordings a node composes at once. As many again may have live outputs. Default: half the cores, at least 1.
 	Composers *int `yaml:"composers"`
 	// The time after which a recording ends by itself.
 	MaxDuration *Duration `yaml:"max_duration"`
-	// How long a recording's folder and its outputs in the storage are kept after its end, at least 1h. With 0 it is kept for ever.
+	// How long a recording's directory and its outputs in the storage are kept after its end, at least 1h. With 0 it is kept forever.
 	Keep *Duration `yaml:"keep"`
 	// Networks in which the `webhooks` of an egress request may be, such as `10.0.0.0/8`. Public addresses and the servers in `webhooks` always may.
 	// The streams and buckets of other projects than `default` must be public, or in these networks.

@@ -89,11 +89,11 @@ func (s Source) Name() string {
 
 // text returns the configuration as a meridian.yaml. The translation is nil if it was written as one.
 func (s Source) text() ([]byte, *livekitconfig.Translation, error) {
-	data, foreign, err := s.open()
+	data, liveKit, err := s.open()
 	if err != nil {
 		return nil, nil, err
 	}
-	if !foreign {
+	if !liveKit {
 		if len(s.Flags) > 0 {
 			return nil, nil, cli.UsageError("--%s is for a livekit.yaml, and %s is a meridian.yaml: set the key there", slices.Min(slices.Collect(maps.Keys(s.Flags))), s.File)
 		}
@@ -125,7 +125,7 @@ func (s Source) hasSettings() bool {
 }
 
 // open returns the text of the file, if there is one, and whether the source is that of LiveKit's server.
-func (s Source) open() (data []byte, foreign bool, err error) {
+func (s Source) open() (data []byte, liveKit bool, err error) {
 	if s.WithoutFile() {
 		return nil, true, nil
 	}

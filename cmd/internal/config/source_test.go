@@ -32,9 +32,9 @@ func saved(t *testing.T, name, text string) string {
 
 func TestKindOfFile(t *testing.T) {
 	isLiveKit := func(name, text string) bool {
-		_, foreign, err := Source{File: saved(t, name, text)}.open()
+		_, liveKit, err := Source{File: saved(t, name, text)}.open()
 		require.NoError(t, err)
-		return foreign
+		return liveKit
 	}
 	for _, c := range []struct {
 		name, text string

@@ -20,7 +20,7 @@ type chooseFlags struct {
 }
 
 func (f *chooseFlags) add(fl *pflag.FlagSet) {
-	fl.IntVar(&f.request.Regions, "choose-regions", 0, "choose this many regions with the least mean delay, and compare all smaller numbers")
+	fl.IntVar(&f.request.Regions, "choose-regions", 0, "choose this many regions with the lowest mean latency, and compare all smaller numbers")
 	fl.StringSliceVar(&f.request.Clouds, "clouds", nil, "clouds to choose from: aws, gcp, hetzner (default: all of the price table)")
 	fl.StringSliceVar(&f.request.Keep, "keep", nil, "regions that every choice has: names of the scenario or of a cloud, such as eu-west-1")
 	fl.StringSliceVar(&f.request.Exclude, "exclude", nil, "regions not to choose: names, patterns such as 'us-*', or opt-in for those that an account must enable")

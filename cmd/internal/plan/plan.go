@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 		Long: `Estimates from the expected calls how many nodes each region needs at peak and trough, the traffic between regions, the monthly cost of
 traffic and nodes, which resource reaches its limit first, and whether the other regions can take over if one fails.
 
-With --choose-regions it first picks the regions that give the scenario's people the least delay, and shows delay and cost for each number
+With --choose-regions it first picks the regions that give the scenario's users the lowest latency, and shows latency and cost for each number
 of regions. With --terraform it writes a configuration that creates the planned mesh.
 
 With --from it takes the scenario from the last week of a running mesh, and says how full each region is and when it will be full. The keys
@@ -65,7 +65,7 @@ their table: replace them with your own.`,
 	fl.StringVarP(&f.scenario, "scenario", "s", "", "expected regions, calls and sizes (--print-example explains each key)")
 	fl.StringVar(&f.prices, "prices", "", "price table (default: the built-in one)")
 	fl.StringVar(&f.calibration, "calibration", "", "file written by 'meridian bench calibrate' (default: the reference machine)")
-	fl.StringVar(&f.svg, "svg", "", "file for a picture of the mesh, or of the choice of regions")
+	fl.StringVar(&f.svg, "svg", "", "file for a diagram of the mesh, or of the choice of regions")
 	fl.BoolVar(&f.json, "json", false, "print one JSON object instead of tables")
 	fl.BoolVar(&f.example, "print-example", false, "print an example for --scenario")
 	fl.BoolVar(&f.showPrices, "print-prices", false, "print the built-in price table")

@@ -15,11 +15,11 @@ type terraformFlags struct {
 }
 
 func (f *terraformFlags) add(fl *pflag.FlagSet) {
-	fl.StringVar(&f.options.Dir, "terraform", "", "folder for a Terraform configuration of the planned mesh")
-	fl.StringVar(&f.options.Modules, "modules", "", "folder terraform/modules of a checkout, or its address for Terraform (default: the repository at this program's version)")
-	fl.BoolVar(&f.options.Force, "force", false, "replace main.tf in a folder that has a configuration")
+	fl.StringVar(&f.options.Dir, "terraform", "", "directory for a Terraform configuration of the planned mesh")
+	fl.StringVar(&f.options.Modules, "modules", "", "directory terraform/modules of a checkout, or its address for Terraform (default: the repository at this binary's version)")
+	fl.BoolVar(&f.options.Force, "force", false, "replace main.tf in a directory that has a configuration")
 	fl.StringSliceVar(&f.options.Quotas, "quota", nil, "a quota of your account, such as aws.addresses=20 or aws.eu-west-1.vcpus=64 (default: those of a new account)")
-	fl.IntVar(&f.voters, "voters", 0, "for a plan of one or two nodes: 3 adds nodes so that the mesh survives the loss of one, and 1 does without")
+	fl.IntVar(&f.voters, "voters", 0, "for a plan of one or two nodes: 3 adds nodes for high availability (Raft keeps its quorum if one fails), and 1 does without")
 }
 
 // check refuses flags that would have no effect.

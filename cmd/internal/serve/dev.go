@@ -18,7 +18,7 @@ func newDevCommand() *cobra.Command {
 		Use:        "dev",
 		SuggestFor: []string{"demo"},
 		Short:      "Run a whole mesh on this machine, one process per node",
-		Long: `Starts one node per region on loopback, each in its own process, with a temporary CA and data folder. When all nodes are ready, it
+		Long: `Starts one node per region on loopback, each in its own process, with a temporary CA and data directory. When all nodes are ready, it
 prints one line of JSON to stdout; logs go to stderr. Node i serves HTTP and WebSocket on 127.0.0.1:7880+10·i.
 API key "` + devmesh.Key + `", secret "` + token.DevSecret + `", as LiveKit's examples and 'lk --dev' expect. Ctrl-C stops all nodes.
 
@@ -51,9 +51,9 @@ API key "` + devmesh.Key + `", secret "` + token.DevSecret + `", as LiveKit's ex
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&regions, "regions", "us-east,eu-west,ap-south", "comma-separated regions; us-east*2 starts two nodes there. An unknown name gets a made-up place")
+	f.StringVar(&regions, "regions", "us-east,eu-west,ap-south", "comma-separated regions; us-east*2 starts two nodes there. An unknown name gets a made-up location")
 	f.StringVar(&delays, "delay", "", "emulated one-way delays between regions: us-east:eu-west=40ms,…")
-	f.StringVar(&dir, "dir", "", "folder for CA, data and configuration (default: a temporary one, removed at the end)")
+	f.StringVar(&dir, "dir", "", "directory for CA, data and configuration (default: a temporary one, removed at the end)")
 	f.StringVar(&logLevel, "log", "info", "log level of the nodes: debug, info, warn, error")
 	f.IntVar(&basePort, "port", devmesh.BasePort, "HTTP port of the first node")
 	f.StringSliceVar(&options.Hooks, "webhook", nil, "URL that gets the events of all rooms, such as http://127.0.0.1:3000/hooks")

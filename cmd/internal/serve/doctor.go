@@ -37,7 +37,7 @@ func newDoctorCommand() *cobra.Command {
 		SuggestFor: []string{"diagnose", "test", "health"},
 		Short:      "Check what clients will encounter at this node, before the first call",
 		Long: `Runs the checks of 'meridian check-config', then checks the network: the addresses offered to clients, whether other nodes can reach
-them, the node's URL and its mesh port, whether DNS points here, whether clients will accept the certificate, the packet size to other
+them, the node's URL and its mesh port, whether DNS points here, whether clients will accept the certificate, the path MTU to other
 nodes, and whether the clocks agree. Run it on the node's machine, as the same user as the node.
 
 A running node is asked to check itself, at its port on this machine, with http.admin_token. If the node is stopped, its ports are opened

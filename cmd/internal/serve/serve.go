@@ -31,7 +31,7 @@ func newServeCommand() *cobra.Command {
 		SuggestFor: []string{"run", "start", "server", "up"},
 		Short:      "Run a node of a mesh",
 		Long: `Runs a node until it receives SIGINT or SIGTERM. Then it moves its clients to other nodes, for at most node.drain_deadline, and
-leaves the mesh in an orderly way. docs/reference/configuration.md explains every key of the file, and deploy/meridian.yaml is an example.
+leaves the mesh gracefully. docs/reference/configuration.md explains every key of the file, and deploy/meridian.yaml is an example.
 
 The file may also be a livekit.yaml. The node then takes the place of that livekit-server as a mesh of its own, reads the same flags and
 LIVEKIT_ variables, and says at its start what became of each setting. With those flags the word serve may be left out.`,
@@ -98,11 +98,11 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 
 // obtainCertificate is admission.Obtain, but neither spends a token nor replaces another node's certificate in a folder that this node cannot use.
 func obtainCertificate(ctx context.Context, cfg node.Config, log *slog.Logger) error {
-	papers := cfg.Admission()
-	if errors.Is(papers.Usable(), admission.ErrOtherNode) {
+	enrollment := cfg.Admission()
+	if errors.Is(enrollment.Usable(), admission.ErrOtherNode) {
 		if _, err := config.CheckData(cfg); err != nil {
 			return fmt.Errorf("data_dir: %w", err)
 		}
 	}
-	return admission.Obtain(ctx, papers, log)
+	return admission.Obtain(ctx, enrollment, log)
 }

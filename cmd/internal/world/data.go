@@ -34,9 +34,9 @@ const regionColumns = 5
 // Region is a region of Azure, with its measured round trips.
 type Region struct {
 	Name  mesh.Region
-	Part  string // It is the part of the world: apac, americas, europe or mea.
+	Part  string // part of the world: apac, americas, europe or mea
 	Place geo.Place
-	RTT   map[mesh.Region]time.Duration // It is the mean of the published directions. The region itself is 0 away.
+	RTT   map[mesh.Region]time.Duration // mean of the published directions; 0 to itself
 }
 
 // City is a place with its inhabitants.

@@ -23,9 +23,9 @@ const dominance = 5
 // index holds the people of each name. Its keys are folded.
 type index struct {
 	countries map[string][]City // by code and by each name
-	cities    map[string][]City // The namesakes are ordered by size, the largest first.
-	spellings map[string]string // They are the names as they are written, without the codes.
-	known     []string          // They are the keys of spellings: countries, then cities by size.
+	cities    map[string][]City // namesakes, largest first
+	spellings map[string]string // names as they are written, without the codes
+	known     []string          // keys of spellings: countries, then cities by size
 }
 
 var theIndex = sync.OnceValue(func() *index {

@@ -12,13 +12,13 @@ import (
 
 // Config says what is replayed.
 type Config struct {
-	Sizes    []int         `json:"sizes"`             // They are the numbers of regions in a mesh.
+	Sizes    []int         `json:"sizes"`             // numbers of regions in a mesh
 	Meshes   int           `json:"meshes"`            // So many are drawn of each size.
 	Anywhere bool          `json:"anywhere"`          // Regions are drawn without regard to their part of the world.
-	Regions  []string      `json:"regions,omitempty"` // If there are any, all meshes have these, and Sizes and Anywhere are not used.
+	Regions  []string      `json:"regions,omitempty"` // regions of every mesh; overrides Sizes and Anywhere
 	Networks int           `json:"networks"`          // So many client networks call each mesh.
 	Calls    int           `json:"calls"`             // Each network makes so many.
-	Interval time.Duration `json:"interval_ns"`       // It is the mean time between two calls of a network.
+	Interval time.Duration `json:"interval_ns"`       // mean time between two calls of a network
 	Seed     uint64        `json:"seed"`
 }
 

@@ -27,13 +27,13 @@ type Result struct {
 	Learning  Figures    `json:"learning"`
 	Probing   Figures    `json:"probing"`
 	Best      Figures    `json:"best"`
-	FarByCall []float64  `json:"learning_far_by_call"` // It is Learning.Far for a network's first call, its second, and so on.
-	Meshes    [][]string `json:"meshes"`               // They are the regions of each mesh.
+	FarByCall []float64  `json:"learning_far_by_call"` // Learning.Far for a network's first call, its second, and so on
+	Meshes    [][]string `json:"meshes"`               // regions of each mesh
 }
 
 // Figures describe one way to choose. Round trips are those of the paths, without noise.
 type Figures struct {
-	Far       float64   `json:"far"` // It is the share of people whose edge is more than 20 ms slower than their best.
+	Far       float64   `json:"far"` // share of people whose edge is more than 20 ms slower than their best
 	FarByMesh []float64 `json:"far_by_mesh"`
 	MeanMs    float64   `json:"mean_ms"`
 	P95Ms     int       `json:"p95_ms"`
@@ -43,7 +43,7 @@ type Figures struct {
 type tally struct {
 	calls, far int
 	sumMs      float64
-	byMs       map[int]int // It counts the calls by their rounded round trip.
+	byMs       map[int]int // calls by rounded RTT
 }
 
 func (t *tally) add(rtt, best time.Duration) {

@@ -35,7 +35,7 @@ type Region struct {
 	PeakAt       time.Time          `json:"peak_at,omitzero"`        // the beginning of that hour
 	Usage        map[string]float64 `json:"usage_at_peak,omitempty"` // by resource: cpu, memory, network, participants
 	First        string             `json:"ends_first,omitempty"`
-	Headroom     float64            `json:"headroom,omitempty"` // It is full at this multiple of its peak.
+	Headroom     float64            `json:"headroom,omitempty"` // multiple of the peak at which it is full
 
 	Weeks      int      `json:"weeks_of_history"`
 	SeenGrowth *float64 `json:"seen_growth_per_month,omitempty"` // absent with too few weeks

@@ -17,7 +17,7 @@ const (
 type trend struct {
 	compound     bool
 	today, slope float64 // the line's value today, and its rise in a day
-	doubt        float64 // The slope is within this much of the true one in nine of ten cases.
+	doubt        float64 // half-width of the slope's 90 % confidence interval
 }
 
 // weeksOf returns the middle day and the mean daily peak of each whole week with participants, counting back from yesterday. A mean of

@@ -19,8 +19,8 @@ const hoursPerMonth = 730
 // use is one mention of a name in a scenario.
 type use struct {
 	name    string
-	key     string  // It says where the name stands, for errors.
-	minutes float64 // They are the minutes that its participants spend in calls in an average hour.
+	key     string  // YAML key of the name, for errors
+	minutes float64 // minutes that its participants spend in calls in an average hour
 }
 
 // usesOf returns all mentions of groups, regions and places.

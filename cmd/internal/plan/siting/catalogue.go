@@ -20,7 +20,7 @@ const optIn = "opt-in"
 
 // Site is a region that a mesh has or could have.
 type Site struct {
-	Name      string  `json:"name"` // It is the name in the scenario, or else is made from the city.
+	Name      string  `json:"name"` // name in the scenario, or else is made from the city
 	Cloud     string  `json:"cloud"`
 	Place     string  `json:"place"`
 	Machine   string  `json:"machine"`
@@ -29,7 +29,7 @@ type Site struct {
 	Longitude float64 `json:"longitude"`
 	OptIn     bool    `json:"opt_in"`
 	Estimate  string  `json:"estimated_prices,omitempty"`
-	People    float64 `json:"share_of_people"` // It is the share of the people who are nearest to this region.
+	People    float64 `json:"share_of_people"` // share of the people who are nearest to this region
 }
 
 func (s Site) place() geo.Place { return geo.Place{Latitude: s.Latitude, Longitude: s.Longitude} }

@@ -21,10 +21,10 @@ const tie = 1e-5
 
 // Request says among which regions to choose, and how many.
 type Request struct {
-	Regions  int      // It includes those that are kept.
-	Clouds   []string // If there are none, all are allowed.
-	Keep     []string // They are regions of the scenario, places of the price table, or patterns of either.
-	Exclude  []string // They are like Keep, or "opt-in".
+	Regions  int      // including those of Keep
+	Clouds   []string // empty: all
+	Keep     []string // regions of the scenario, places of the price table, or patterns of either
+	Exclude  []string // like Keep, or "opt-in"
 	Machines []string // A region gets the first of these types that it offers, else a type that the scenario uses, else its cheapest.
 
 	// Progress is called with each number of regions before its plan is made. It may be nil.
@@ -40,12 +40,12 @@ type Choice struct {
 	Credits    []string `json:"credits"`
 
 	people *people
-	delays []float64 // They are those of the people's places with the last option.
+	delays []float64 // RTT of each place with the last option
 }
 
 // Option is a set of regions, with its cost and the round trips of the people to their nearest region.
 type Option struct {
-	Regions   []Site  `json:"regions"` // They are ordered by their share of the people.
+	Regions   []Site  `json:"regions"` // ordered by their share of the people
 	Cost      float64 `json:"cost_per_month"`
 	Nodes     int     `json:"nodes_at_peak"`
 	Mean      float64 `json:"mean_round_trip_ms"`

@@ -62,7 +62,7 @@ func (c *Choice) WriteFigure(w io.Writer) error {
 // view is an equirectangular projection onto the map.
 type view struct {
 	centre geo.Place
-	scale  float64 // It is in pixels per degree.
+	scale  float64 // in pixels per degree
 }
 
 // view returns the projection that shows all people and regions.
@@ -108,7 +108,7 @@ func (f *figure) land(v view) {
 func (f *figure) people(v view, c *Choice) {
 	type dot struct {
 		pixel
-		share, delays float64 // The delays are weighted by the shares.
+		share, delays float64 // delays weighted by share
 	}
 	var dots []*dot
 	index := map[pixel]*dot{}

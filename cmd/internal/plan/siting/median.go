@@ -15,8 +15,8 @@ const (
 
 // medians is a p-median problem.
 type medians struct {
-	weights []float64   // They are the shares of the places.
-	delays  [][]float64 // They are indexed by candidate, then by place.
+	weights []float64   // shares of the places
+	delays  [][]float64 // indexed by candidate, then by place
 	kept    int         // So many of the first candidates are in every set.
 }
 

@@ -19,11 +19,11 @@ const regionRadius = 1000
 // people are the places of a scenario's participants.
 type people struct {
 	places  []world.Point
-	weights []float64           // They are the shares of the places in all minutes of all participants.
+	weights []float64           // shares of the places in all minutes of all participants
 	groups  map[string][]member // Each name that the calls use has one.
 	guessed bool                // Some are known only by their region.
 
-	index map[geo.Place]int // It finds an entry of places.
+	index map[geo.Place]int // index into places
 }
 
 // member is a place with its share of a group.

@@ -8,8 +8,8 @@ import (
 
 // node is the use of one machine of a region.
 type node struct {
-	idle    plan.Usage // It is the use without clients, but with the devices that wait for a ring.
-	planned plan.Usage // It is what the clients of the peak add.
+	idle    plan.Usage // use without clients, but with the devices that wait for a ring
+	planned plan.Usage // what the clients of the peak add
 	clients float64    // So many are on the node at peak.
 }
 

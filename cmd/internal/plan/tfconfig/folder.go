@@ -17,10 +17,10 @@ import (
 // Options says where a configuration goes, and what it uses.
 type Options struct {
 	Dir     string
-	Force   bool     // It allows a folder that has a configuration, and replaces its main.tf.
-	Modules string   // It is a local folder or an address of Terraform. If it is empty, the modules are those of Version.
-	Version string   // It is the version of this program.
-	Quotas  []string // They are the user's own, as "KEY=NUMBER".
+	Force   bool     // replace an existing main.tf
+	Modules string   // directory or Terraform source address; empty: the modules of Version
+	Version string   // version of this program
+	Quotas  []string // user's own, as "KEY=NUMBER"
 }
 
 // Config is a configuration that is ready to be written.

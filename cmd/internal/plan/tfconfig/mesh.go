@@ -34,7 +34,7 @@ var (
 type Mesh struct {
 	Regions []Region `json:"regions"` // The first starts the mesh.
 	Voters  int      `json:"voters"`
-	Added   int      `json:"nodes_added_for_voters"` // They are not in the plan.
+	Added   int      `json:"nodes_added_for_voters"` // not in the plan
 }
 
 // Region is an entry of the modules' variable regions.
@@ -43,10 +43,10 @@ type Region struct {
 	Cloud     string `json:"cloud"`
 	Location  string `json:"location"`
 	Size      string `json:"size"`
-	Nodes     int    `json:"nodes"`                 // They have fixed names and addresses.
-	Capacity  int    `json:"participants_per_node"` // It is 0, for no limit, if the region has no planned clients.
-	Edges     int    `json:"edges_at_most"`         // They come and go with the load.
-	TargetCPU int    `json:"target_cpu,omitempty"`  // It is the load of the processors, in percent, at which edges are added.
+	Nodes     int    `json:"nodes"`                 // with fixed names and addresses
+	Capacity  int    `json:"participants_per_node"` // 0, for no limit, if the region has no planned clients
+	Edges     int    `json:"edges_at_most"`         // autoscaled nodes
+	TargetCPU int    `json:"target_cpu,omitempty"`  // CPU percentage at which edges are added
 
 	site   *plan.Site
 	cores  float64

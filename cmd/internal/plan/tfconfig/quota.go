@@ -16,10 +16,10 @@ import (
 // quota is a limit that a cloud sets for an account.
 type quota struct {
 	cloud, name string
-	title       string // It is what the cloud calls the things that it counts.
-	regional    bool   // It counts for each location by itself.
-	usual       int    // It is the quota of a new account, or 0 if accounts differ too much to assume one.
-	taken       int    // A new account has used so much of it.
+	title       string // what the cloud calls the things that it counts
+	regional    bool   // counted per location
+	usual       int    // quota of a new account, or 0 if accounts differ too much to assume one
+	taken       int    // used already in a new account
 	of          func(Region) int
 }
 
@@ -42,10 +42,10 @@ var quotas = []quota{
 
 // Need is what a mesh takes of a quota.
 type Need struct {
-	Key    string `json:"quota"` // It names the quota in --quota: "aws.addresses" or "aws.eu-west-1.addresses".
+	Key    string `json:"quota"` // name in --quota: "aws.addresses" or "aws.eu-west-1.addresses".
 	Title  string `json:"of"`
 	Amount int    `json:"needed"`
-	Limit  *int   `json:"limit"` // It is nil if the quota is unknown.
+	Limit  *int   `json:"limit"` // nil if the quota is unknown
 }
 
 // Needs returns what the mesh takes of all quotas. stated has the user's own, as "KEY=NUMBER". The error joins the statements that are
