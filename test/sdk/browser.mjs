@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
-import { chromiumPath } from '../../web/e2e/chromium.mjs'
+import { launchChromium } from '../../web/e2e/chromium.mjs'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 const types = { '.mjs': 'text/javascript', '.html': 'text/html' }
@@ -33,13 +33,7 @@ export async function servePages() {
   return { url: `http://localhost:${server.address().port}`, result, close: () => server.close() }
 }
 
-export const openChromium = () => chromium.launch({
-  executablePath: chromiumPath,
-  args: [
-    '--no-sandbox', '--autoplay-policy=no-user-gesture-required', '--disable-background-networking', '--disable-component-update', '--disable-sync',
-    '--disable-backgrounding-occluded-windows', '--disable-renderer-backgrounding', '--disable-background-timer-throttling', '--disable-features=WebRtcHideLocalIpsWithMdns',
-  ],
-})
+export const openChromium = () => launchChromium(chromium)
 
 // https://firefox-source-docs.mozilla.org: a profile's user.js is read at each start.
 const preferences = {

@@ -3,14 +3,8 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { chromium } from 'playwright-core'
-import { chromiumPath } from './chromium.mjs'
+import { chromiumPath, launchChromium } from './chromium.mjs'
 import { patience, results } from './mesh.mjs'
-
-const flags = [
-  '--no-sandbox', '--use-fake-device-for-media-stream=fps=10', '--use-fake-ui-for-media-stream', '--autoplay-policy=no-user-gesture-required',
-  '--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-backgrounding-occluded-windows', '--disable-renderer-backgrounding',
-  '--disable-background-timer-throttling', '--disable-features=WebRtcHideLocalIpsWithMdns',
-]
 
 /** A freeze longer than this, in seconds, fails a test. */
 export const maxFreeze = 0.5
@@ -51,7 +45,7 @@ export async function until(what, probe, { timeout = patience, interval = 150 } 
 
 /** executablePath may be a script that starts the browser in another network namespace. */
 export async function openBrowser(more = [], executablePath = chromiumPath) {
-  const browser = await chromium.launch({ executablePath, headless: true, timeout: patience, args: [...flags, ...more] })
+  const browser = await launchChromium(chromium, { executablePath, timeout: patience, cameraFps: 10, args: more })
   const people = new Set()
   return {
     browser,

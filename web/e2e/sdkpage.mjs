@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'
 import { chromium } from 'playwright-core'
-import { chromiumPath } from './chromium.mjs'
+import { launchChromium } from './chromium.mjs'
 
 export const sdkPath = `${dirname(createRequire(import.meta.url).resolve('livekit-client'))}/livekit-client.umd.js`
 
@@ -12,19 +12,11 @@ export const sdkPath = `${dirname(createRequire(import.meta.url).resolve('liveki
  * For a browser in another network, executablePath is a script that runs it there, and at is the URL of a page there that gets the SDK.
  * args are further arguments of the browser.
  */
-export async function openSDKPage({ executablePath = chromiumPath, at, args = [] } = {}) {
+export async function openSDKPage({ executablePath, at, args = [] } = {}) {
   // The page must come from this host, because browsers do not let other pages connect to private addresses.
   const pages = createServer((_, res) => res.setHeader('content-type', 'text/html').end('<!doctype html><body style="margin:0">'))
   await new Promise((listening) => pages.listen(0, '127.0.0.1', listening))
-  const browser = await chromium.launch({
-    executablePath,
-    headless: true,
-    args: [
-      '--no-sandbox', '--autoplay-policy=no-user-gesture-required', '--disable-background-networking', '--disable-component-update', '--disable-sync',
-      '--disable-backgrounding-occluded-windows', '--disable-renderer-backgrounding', '--disable-background-timer-throttling', '--disable-features=WebRtcHideLocalIpsWithMdns',
-      ...args,
-    ],
-  })
+  const browser = await launchChromium(chromium, { executablePath, args })
   const page = await browser.newPage({ bypassCSP: at !== undefined, viewport: { width: 1200, height: 900 } })
   page.on('close', () => pages.close())
   page.on('pageerror', (err) => process.stderr.write(`page: ${err.stack ?? err}\n`))

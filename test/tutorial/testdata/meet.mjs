@@ -2,15 +2,11 @@
 // Bob closes his window. The Go test that runs this script has the deadline.
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
-import { chromiumPath } from '../../../web/e2e/chromium.mjs'
+import { launchChromium } from '../../../web/e2e/chromium.mjs'
 
 const { chromium } = createRequire(new URL('../../../web/', import.meta.url))('playwright-core')
 const interrupted = once(process, 'SIGINT')
-const browser = await chromium.launch({
-  executablePath: chromiumPath,
-  handleSIGINT: false,
-  args: ['--no-sandbox', '--use-fake-device-for-media-stream=fps=5', '--use-fake-ui-for-media-stream', '--disable-background-networking', '--disable-component-update'],
-})
+const browser = await launchChromium(chromium, { cameraFps: 5, stock: true, handleSIGINT: false })
 
 async function join(name) {
   const page = await browser.newPage({ viewport: { width: 900, height: 420 }, permissions: ['camera', 'microphone'] })
