@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Defaults as YAML, which only cmd/meridian reads.
+// Defaults as YAML, which only the command reads.
 var (
 	//go:embed prices.yaml
 	PricesFile []byte
