@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/stats"
 )
 
 // Sample holds the resources used by all nodes at one moment.
@@ -58,13 +58,13 @@ func takeSample(ctx context.Context, urls []string) (s Sample, err error) {
 func (s *Sample) add(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	metrics, err := ask.Scrape(ctx, url)
+	metrics, err := apiclient.Scrape(ctx, url)
 	if err != nil {
 		return fmt.Errorf("churn: %w", err)
 	}
 	for name, field := range gauges {
 		value, err := metrics.Sum(name)
-		if optional := name == "meridian_cascade_flows_open"; err != nil && (!optional || !errors.Is(err, ask.ErrNoMetric)) { // a single node has no links
+		if optional := name == "meridian_cascade_flows_open"; err != nil && (!optional || !errors.Is(err, apiclient.ErrNoMetric)) { // a single node has no links
 			return fmt.Errorf("churn: %w", err)
 		}
 		*field(s) += value
@@ -113,10 +113,5 @@ func (r Result) Growth() (grown []string) {
 }
 
 func median(samples []Sample, of func(*Sample) float64) float64 {
-	values := make([]float64, 0, len(samples))
-	for i := range samples {
-		values = append(values, of(&samples[i]))
-	}
-	slices.Sort(values)
-	return values[(len(values)-1)/2]
+	return stats.QuantileOf(samples, func(s Sample) float64 { return of(&s) }, 0.5)
 }

@@ -2,17 +2,16 @@ package rooms
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/bench/internal/ask"
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -91,7 +90,7 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 	if err != nil {
 		return res, err
 	}
-	res.Alone = quantile(took, 0.5)
+	res.Alone = milliseconds(stats.Quantile(took, 0.5))
 	if rest := c.Rooms - first; rest > 0 {
 		start := time.Now()
 		took, err = api.each(ctx, rest, c.AtOnce, "CreateRoom", func(i int) any { return create(first + i) })
@@ -99,7 +98,7 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 			return res, err
 		}
 		res.PerSecond = float64(rest) / time.Since(start).Seconds()
-		res.Median, res.Slow = quantile(took, 0.5), quantile(took, 0.95)
+		res.Median, res.Slow = milliseconds(stats.Quantile(took, 0.5)), milliseconds(stats.Quantile(took, 0.95))
 	}
 	var lists []time.Duration
 	for i := range c.URLs {
@@ -111,12 +110,12 @@ func Run(ctx context.Context, c Config) (res Result, err error) {
 		lists = append(lists, time.Since(start))
 		res.Listed = len(all.Rooms)
 	}
-	res.List = quantile(lists, 0.5)
+	res.List = milliseconds(stats.Quantile(lists, 0.5))
 	took, err = api.each(ctx, first, 1, "ListRooms", func(i int) any { return map[string]any{"names": []string{name(i)}} })
 	if err != nil {
 		return res, err
 	}
-	res.ByName = quantile(took, 0.5)
+	res.ByName = milliseconds(stats.Quantile(took, 0.5))
 	res.CPUWith, err = api.cpu(ctx, c.Idle)
 	return res, err
 }
@@ -128,15 +127,8 @@ type client struct {
 }
 
 func (a *client) call(ctx context.Context, i int, method string, request, answer any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return fmt.Errorf("rooms: %w", err)
-	}
-	text, err := ask.Twirp(ctx, a.urls[i%len(a.urls)], "RoomService/"+method, a.token, body)
-	if err == nil && answer != nil {
-		err = json.Unmarshal(text, answer)
-	}
-	if err != nil {
+	server := apiclient.Client{Base: strings.TrimSuffix(a.urls[i%len(a.urls)], "/"), Token: a.token}
+	if err := server.Twirp(ctx, "RoomService/"+method, request, answer); err != nil {
 		return fmt.Errorf("rooms: %s: %w", method, err)
 	}
 	return nil
@@ -185,18 +177,11 @@ func (a *client) cpu(ctx context.Context, during time.Duration) (float64, error)
 
 func (a *client) cpuSeconds(ctx context.Context) (sum float64) {
 	for _, url := range a.urls {
-		metrics, _ := ask.Scrape(ctx, strings.TrimSuffix(url, "/")+"/metrics") // a server without metrics counts as 0
+		metrics, _ := apiclient.Scrape(ctx, strings.TrimSuffix(url, "/")+"/metrics") // a server without metrics counts as 0
 		seconds, _ := metrics.Sum("process_cpu_seconds_total")
 		sum += seconds
 	}
 	return sum
 }
 
-// quantile returns the q-quantile in milliseconds.
-func quantile(took []time.Duration, q float64) float64 {
-	if len(took) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(took))
-	return float64(sorted[int(q*float64(len(sorted)-1))]) / float64(time.Millisecond)
-}
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

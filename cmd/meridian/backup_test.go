@@ -14,7 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
+	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
@@ -22,22 +26,22 @@ import (
 
 func TestBackupByURL(t *testing.T) {
 	const adminToken = "the-admin-token-of-this-test"
-	s := newSpecimen(t, specimenCA(t), "eu-west", func(c *node.Config) { c.HTTP.AdminToken, c.Calls.DatabaseNode = adminToken, "gone-1" })
-	s.run(t)
+	s := newNode(t, testnode.NewCA(t), "eu-west", func(c *node.Config) { c.HTTP.AdminToken, c.Calls.DatabaseNode = adminToken, "gone-1" })
+	s.Start(t)
 	require.Eventually(t, func() bool { return len(s.NotReady()) == 0 }, testneed.Patience, 10*time.Millisecond)
-	dir, url := t.TempDir(), "http://"+s.cfg.HTTP.Listen.String()
+	dir, url := t.TempDir(), "http://"+s.Config.HTTP.Listen.String()
 	file := filepath.Join(dir, "mesh.tar")
 	for _, c := range []struct{ admin, secret, want string }{
 		{adminToken, "", "needs an API key"},
 		{adminToken, "another-secret-of-32-characters-", "does not take the API key"},
-		{"", devSecret, "admin token"},
-		{"another", devSecret, "the admin token is missing or wrong"},
-		{adminToken, devSecret, "the backup is incomplete"},
+		{"", devmesh.Secret, "admin token"},
+		{"another", devmesh.Secret, "the admin token is missing or wrong"},
+		{adminToken, devmesh.Secret, "the backup is incomplete"},
 	} {
 		left, _ := os.ReadDir(dir)
 		require.Empty(t, left)
 		t.Setenv("MERIDIAN_ADMIN_TOKEN", c.admin)
-		t.Setenv("MERIDIAN_API_KEY", devKey)
+		t.Setenv("MERIDIAN_API_KEY", devmesh.Key)
 		t.Setenv("MERIDIAN_API_SECRET", c.secret)
 		_, err := run("backup", file, "--url", url, "--without-recordings")
 		require.ErrorContains(t, err, c.want)
@@ -49,9 +53,9 @@ func TestBackupByURL(t *testing.T) {
 	require.ErrorContains(t, err, "replaces no file")
 
 	text, err := run("restore", "--check", file)
-	var exit *exitError
+	var exit *cli.ExitError
 	require.ErrorAs(t, err, &exit)
-	require.Equal(t, exitIncomplete, exit.code)
+	require.Equal(t, cli.ExitIncomplete, exit.Code)
 	require.Contains(t, text, "MISSING: the calls database: node gone-1 does not answer")
 	require.Contains(t, text, "left out: the files of all recordings")
 
@@ -59,10 +63,10 @@ func TestBackupByURL(t *testing.T) {
 	_, err = run("restore", "--check", file)
 	require.ErrorIs(t, err, backup.ErrCutShort)
 
-	participant, err := token.Mint(devKey, devSecret, token.Claims{Identity: "ada", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: "r"}}, time.Hour, time.Now())
+	participant, err := token.Mint(devmesh.Key, devmesh.Secret, token.Claims{Identity: "ada", Grant: token.Grant{RoomJoin: true, RoomRecord: true, Room: "r"}}, time.Hour, time.Now())
 	require.NoError(t, err)
-	client := &nodeClient{http: http.DefaultClient, base: url, token: adminToken, header: http.Header{"Meridian-Access-Token": {participant}}}
-	require.ErrorContains(t, client.send(t.Context(), http.MethodGet, "/v1/backup", testneed.Patience, nil), "needs an access token")
+	client := apiclient.Client{Base: url, Token: adminToken, Header: http.Header{"Meridian-Access-Token": {participant}}}
+	require.ErrorContains(t, client.Get(t.Context(), "/v1/backup", nil), "needs an access token")
 }
 
 func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
@@ -72,8 +76,8 @@ func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
 		w.Header().Set("Meridian-Error", "node us-east-1: the disk has failed")
 	}))
 	defer server.Close()
-	t.Setenv("MERIDIAN_API_KEY", devKey)
-	t.Setenv("MERIDIAN_API_SECRET", devSecret)
+	t.Setenv("MERIDIAN_API_KEY", devmesh.Key)
+	t.Setenv("MERIDIAN_API_SECRET", devmesh.Secret)
 	dir := t.TempDir()
 	_, err := run("backup", filepath.Join(dir, "mesh.tar"), "--url", server.URL, "--admin-token", "any")
 	require.EqualError(t, err, "no backup was made: node us-east-1: the disk has failed")
@@ -82,9 +86,9 @@ func TestBackupThatBreaksOffLeavesNoFile(t *testing.T) {
 }
 
 func TestNodeDoesNotStartDuringARestore(t *testing.T) {
-	s := newSpecimen(t, specimenCA(t), "eu-west", func(*node.Config) {})
-	s.run(t)
-	cfg := s.cfg
+	s := newNode(t, testnode.NewCA(t), "eu-west", func(*node.Config) {})
+	s.Start(t)
+	cfg := s.Config
 	cfg.DataDir = t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(cfg.DataDir, ".restoring"), nil, 0o600))
 	_, err := node.New(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())

@@ -16,7 +16,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnode"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/agents"
@@ -76,7 +78,7 @@ type routeProbe struct {
 }
 
 func (p *routeProbe) send(method, path string, claims token.Claims, contentType, body string) (*http.Response, string) {
-	jwt, err := token.Mint(cmp.Or(p.key, devKey), cmp.Or(p.secret, devSecret), claims, time.Hour, time.Now())
+	jwt, err := token.Mint(cmp.Or(p.key, devmesh.Key), cmp.Or(p.secret, devmesh.Secret), claims, time.Hour, time.Now())
 	require.NoError(p.t, err)
 	return p.sendWith(jwt, method, path, contentType, body)
 }
@@ -131,10 +133,10 @@ func (p *routeProbe) has(route string) bool {
 }
 
 func TestReleaseRoutes(t *testing.T) {
-	s := newSpecimen(t, specimenCA(t), "us-east", func(*node.Config) {})
-	s.run(t)
+	s := newNode(t, testnode.NewCA(t), "us-east", func(*node.Config) {})
+	s.Start(t)
 	require.Eventually(t, func() bool { return len(s.NotReady()) == 0 }, onlyAHang, 20*time.Millisecond)
-	p := &routeProbe{t: t, base: "http://" + s.cfg.HTTP.Listen.String(), sessions: map[string]string{}}
+	p := &routeProbe{t: t, base: "http://" + s.Config.HTTP.Listen.String(), sessions: map[string]string{}}
 	p.client = &http.Client{Transport: &http.Transport{}, Timeout: onlyAHang}
 	defer p.client.CloseIdleConnections()
 	for _, route := range []string{"GET /nothing", "GET /v1/nothing", "GET /v1/calls/x/nothing", "PUT /v1/edge", "POST /twirp/livekit.Egress/Nothing"} {
