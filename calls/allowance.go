@@ -48,4 +48,5 @@ func (rl *rateLimits) sweep(now time.Time) {
 	rl.rings.Sweep(now)
 	rl.refusals.Sweep(now)
 	rl.requests.Sweep(now)
+	rl.searches.Sweep(now)
 }
