@@ -9,7 +9,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// This file carries the placement of the database to and from nodes of release fc90cf29, in the messages of the default project.
+// This file carries the placement of the database to and from nodes of release 0.3, in the messages of the default project.
 
 // AskPlacement implements db.Legacy.
 func (ms *messenger) AskPlacement(ctx context.Context) error {

@@ -33,7 +33,7 @@ type messenger struct {
 
 // notice tells a node what has changed.
 type notice struct {
-	db.Placement      // only from and to nodes of release fc90cf29
+	db.Placement      // only from and to nodes of release 0.3
 	Compare      bool `json:"compare,omitempty"` // asks for the receiver's placement
 
 	Users    []*user.User `json:"users,omitempty"`
@@ -53,7 +53,7 @@ type request struct {
 	Command *command  `json:"command,omitempty"`
 	Erase   string    `json:"erase,omitempty"` // a user
 	Logged  *logQuery `json:"logged,omitempty"`
-	Refusal *roomNews `json:"refusal,omitempty"` // ignored by release fc90cf29
+	Refusal *roomNews `json:"refusal,omitempty"` // ignored by release 0.3
 
 	// The others are for the home of a user.
 	Query    *query     `json:"query,omitempty"`
@@ -71,7 +71,7 @@ type answer struct {
 	States     []*userState `json:"standings,omitempty"`
 	Taken      bool         `json:"taken,omitempty"`    // key reserved by another node
 	Crossed    string       `json:"crossed,omitempty"`  // ID of the call in the other direction
-	Unlogged   bool         `json:"unlogged,omitempty"` // never set by release fc90cf29, which has no log
+	Unlogged   bool         `json:"unlogged,omitempty"` // never set by release 0.3, which has no log
 	Problem    string       `json:"problem,omitempty"`
 
 	db.Placement

@@ -63,7 +63,7 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// A keeper of release fc90cf29 announces itself, asks all nodes whether the mesh has had a database, and only then creates its file.
+// A keeper of release 0.3 announces itself, asks all nodes whether the mesh has had a database, and only then creates its file.
 func TestKeeperOfTheLastReleaseMayCreateItsFile(t *testing.T) {
 	yes := func() bool { return true }
 	s, err := New(DefaultConfig(), Deps{

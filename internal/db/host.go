@@ -54,7 +54,7 @@ func (d *DB) Maintains() bool {
 	return d.Host() == d.self || d.IsPostgres() && d.firstMember() == d.self
 }
 
-// firstMember returns the first member by name that is not known to be silent. Ephemeral ones come last, unless a node of release fc90cf29
+// firstMember returns the first member by name that is not known to be silent. Ephemeral ones come last, unless a node of release 0.3
 // has to make the same choice.
 func (d *DB) firstMember() mesh.NodeID {
 	members := d.cluster.MemberIDs()

@@ -2,7 +2,7 @@ package db
 
 import "context"
 
-// Legacy exchanges the placement with nodes of release fc90cf29, which know it only from the messages of calls.
+// Legacy exchanges the placement with nodes of release 0.3, which know it only from the messages of calls.
 type Legacy interface {
 	// AskPlacement passes what each other member knows to LearnFrom. It fails if one that is not gone has not answered.
 	AskPlacement(ctx context.Context) error
@@ -13,7 +13,7 @@ type Legacy interface {
 // UseLegacy sets the exchange. It is called before Run.
 func (d *DB) UseLegacy(l Legacy) { d.legacy.Store(&l) }
 
-// LearnFrom takes the placement in a message. A node of release fc90cf29 names calls.database_node as a host without a time.
+// LearnFrom takes the placement in a message. A node of release 0.3 names calls.database_node as a host without a time.
 func (d *DB) LearnFrom(p Placement) {
 	if p.Host.Since.IsZero() {
 		p.Host = host{}

@@ -22,7 +22,7 @@ type Raft interface {
 	View() *RaftView
 	// Put stores a record, unless the group has a later version, or the same one with other data. It reports whether it has.
 	Put(ctx context.Context, key string, r RaftRecord) (stored bool, err error)
-	// Mixed reports whether a member runs release fc90cf29, whose calls neither read nor write Raft.
+	// Mixed reports whether a member runs release 0.3, whose calls neither read nor write Raft.
 	Mixed() bool
 }
 
@@ -64,7 +64,7 @@ func ChangeRecord(ctx context.Context, raft Raft, key string, change func(data s
 	}
 }
 
-// localRaft keeps the records in this node's memory. Nodes then exchange the placement as those of release fc90cf29 do.
+// localRaft keeps the records in this node's memory. Nodes then exchange the placement as those of release 0.3 do.
 type localRaft struct{ view atomic.Pointer[RaftView] }
 
 func newLocalRaft() *localRaft {

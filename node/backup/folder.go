@@ -56,7 +56,7 @@ var dataFolder = map[string]treatment{
 	"calls/pending.jsonl": anew,                        // Its calls are running, or about to reach the database.
 	"calls/aside":         anew,                        // These files are not the mesh's database.
 	"public-address":      anew,                        // The machine may be another one.
-	"webhooks/signer":     anew,                        // Release fc90cf29 would refuse an archive with it.
+	"webhooks/signer":     anew,                        // Release 0.3 would refuse an archive with it.
 	"recorder/spool":      anew, "recorder/work": anew, // They belong to recordings that have not ended.
 	"recorder/copies": anew, // The nodes that list these recordings send them again.
 }

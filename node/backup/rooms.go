@@ -102,7 +102,7 @@ func (s *Service) writeRooms(ctx context.Context, w *writer, m *Manifest) error 
 // restoredRooms is the content of roomsFile.
 type restoredRooms struct {
 	Mesh    string    `json:"mesh"`    // of which the backup was made; empty if that had no leader
-	Created time.Time `json:"created"` // identifies the backup; zero from release fc90cf29, which lists only the node's own rooms
+	Created time.Time `json:"created"` // identifies the backup; zero from release 0.3, which lists only the node's own rooms
 	Rooms   []Room    `json:"rooms"`
 }
 

@@ -54,7 +54,7 @@ func (g *Registry) subscribedElsewhere(id mesh.SourceID) {
 	}
 }
 
-// allSendNotices reports whether every node sends a subscribedNotice. Those of release fc90cf29 do not, so beside them a pull has to count as one.
+// allSendNotices reports whether every node sends a subscribedNotice. Those of release 0.3 do not, so beside them a pull has to count as one.
 func (g *Registry) allSendNotices() bool {
 	c := g.deps.Cluster
 	return c != nil && !slices.ContainsFunc(c.Members(), func(n mesh.NodeInfo) bool { return n.Protocol == 0 && n.ID != g.cfg.Node })
