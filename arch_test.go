@@ -16,247 +16,302 @@ import (
 const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
-var leaves = []string{"internal/mesh", "internal/media/rtpstream", "internal/media/videoheader", "internal/media/srtp", "internal/token", "internal/media/udpbatch", "node/internal/gather", "node/internal/rawtcp", "internal/audit", "internal/trace", "internal/disk", "internal/userinput", "internal/osprocess", "internal/gctuning", "internal/media/congestion", "node/internal/dispatch", "internal/wait", "internal/logonce", "calls/internal/workers", "internal/media/prefetch", "internal/ratelimit", "internal/overload", "internal/metric", "internal/session", "internal/project"}
+var leaves = []string{
+	"internal/audit", "internal/disk", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
+	"internal/media/prefetch", "internal/media/rtpstream", "internal/media/srtp", "internal/media/udpbatch", "internal/media/videoheader", "internal/mesh",
+	"internal/metric", "internal/osprocess", "internal/overload", "internal/project", "internal/ratelimit", "internal/session",
+	"internal/stats", "internal/token", "internal/trace", "internal/userinput", "internal/wait",
+}
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here, and
 // a part in ARCHITECTURE.md.
 var allowed = map[string][]string{
-	"":                            {},
-	"cmd/meridian":                {"node", "node/api", "node/certificate", "node/turn", "node/backup", "internal/session/report", "internal/session/verdict", "calls/store", "admission", "internal/meshnet", "cmd/internal/livekitconfig", "bench/trunk", "bench/failover", "bench/fairness", "bench/churn", "bench/rooms", "bench/load", "bench/scenes", "bench/stage", "bench/call", "bench/join", "bench/probe", "bench/soak", "bench/plan", "bench/calibrate", "bench/rehearsal", "bench/rings", "internal/usage", "cmd/meridian/internal/observed", "cmd/meridian/internal/servicecost", "cmd/meridian/internal/audience", "cmd/meridian/internal/surge", "cmd/meridian/internal/replay", "cmd/meridian/internal/siting", "cmd/meridian/internal/tfconfig", "geo", "calls", "calls/auth", "calls/push", "calls/user", "recording", "recording/*", "bench/record", "bench/chaos"},
-	"bench/load":                  {},
-	"bench/churn":                 {"bench/internal/problems", "bench/internal/ask", "bench/load"},
-	"bench/rooms":                 {"bench/internal/problems", "bench/internal/ask"},
-	"bench/plan":                  {"bench/internal/problems"},
-	"bench/calibrate":             {"bench/internal/ask", "bench/load", "bench/plan"},
-	"bench/stage":                 {"bench/internal/child", "bench/internal/machine", "bench/wan"},
-	"bench/scenes":                {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
-	"bench/call":                  {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
-	"bench/join":                  {"bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
-	"bench/probe":                 {"bench/stage", "bench/wan", "internal/testkit/testnet"},
-	"bench/rehearsal":             {"bench/internal/ask", "bench/wan", "internal/testkit/testnet", "geo"},
-	"bench/trunk":                 {"bench/internal/problems", "bench/internal/child", "bench/internal/machine", "cascade", "internal/meshnet", "internal/testkit/testnet"},
-	"node":                        {"node/*", "node/backup", "node/internal/registry", "node/internal/quota", "internal/participant", "node/internal/publicaddr", "recording", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "gossip", "gossip/ownership", "admission", "geo", "geo/nameserver", "geo/nearest", "internal/usage", "node/internal/meter", "node/internal/journal", "internal/cluster", "internal/meshnet", "internal/testkit/testnet", "web"},
-	"node/backup":                 {"calls", "calls/call", "calls/store", "recording", "recording/compose", "recording/storage", "internal/cluster"},
-	"node/signal":                 {},
-	"node/api":                    {"geo", "internal/session/report", "recording", "recording/compose", "recording/storage", "recording/timeline"},
-	"node/certificate":            {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
-	"node/localroom":              {"internal/cluster", "geo/nearest", "internal/participant", "node/signal", "node/room", "node/directory", "node/sfm", "node/sfm/handover", "cascade/upstream"},
-	"node/room":                   {},
-	"node/reachability":           {"internal/cluster", "internal/meshnet", "internal/meshpb/knockpb"},
-	"node/directory":              {"node/directory/*", "internal/cluster", "internal/meshnet", "internal/meshpb/directorypb"},
-	"node/knock":                  {"node/reachability"},
-	"node/warnings":               {"node/api"},
-	"node/revocation":             {"internal/cluster", "internal/meshnet", "internal/meshpb/revocationpb"},
-	"node/health":                 {},
-	"node/whip":                   {},
-	"node/survey":                 {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
-	"node/webhook":                {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
-	"node/agents":                 {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb"},
-	"node/sfm":                    {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
-	"node/media":                  {"node/media/*", "node/sfm/bwe", "node/transport"},
-	"node/media/layers":           {"node/sfm/bwe"},
-	"node/media/loss":             {},
-	"node/sfm/bwe":                {},
-	"node/transport":              {},
-	"node/turn":                   {},
-	"node/limits":                 {},
-	"cascade":                     {"cascade/internal/*", "internal/meshnet", "internal/meshpb/cascadepb"},
-	"cascade/route":               {},
-	"cascade/upstream":            {"cascade", "cascade/route"},
-	"gossip":                      {"internal/meshnet", "internal/meshpb/gossippb"},
-	"gossip/ownership":            {"internal/meshnet", "internal/meshpb/ownershippb"},
-	"admission":                   {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
-	"geo":                         {},
-	"geo/mkdb":                    {"geo"},
-	"geo/nearest":                 {"geo", "internal/cluster"},
-	"geo/nameserver":              {"geo"},
-	"deploy":                      {},
-	"deploy/grafana":              {},
-	"deploy/helm":                 {},
-	"deploy/sbom":                 {},
-	"internal/usage":              {},
-	"internal/session":            {},
-	"node/internal/quota":         {"internal/cluster"},
-	"node/internal/registry":      {"gossip/ownership", "internal/cluster"},
-	"node/internal/meter":         {"calls/store", "internal/cluster"},
-	"internal/project":            {},
-	"internal/audit":              {},
-	"internal/trace":              {},
-	"internal/mesh":               {},
-	"internal/participant":        {},
-	"internal/media/rtpstream":    {},
-	"internal/media/srtp":         {},
-	"node/internal/rawtcp":        {},
-	"internal/token":              {},
-	"internal/media/udpbatch":     {},
-	"node/internal/gather":        {},
-	"internal/disk":               {},
-	"internal/osprocess":          {},
-	"internal/media/congestion":   {},
-	"node/internal/dispatch":      {},
-	"internal/gctuning":           {},
-	"internal/userinput":          {},
-	"internal/wait":               {},
-	"internal/logonce":            {},
-	"calls/internal/workers":      {},
-	"internal/media/prefetch":     {},
-	"internal/overload":           {},
-	"internal/ratelimit":          {},
-	"internal/metric":             {},
-	"internal/meshnet":            {},
-	"internal/testkit/testnet":    {},
-	"internal/testkit/netns":      {},
-	"internal/testkit/testhosts":  {"internal/testkit/netns", "internal/meshnet", "internal/testkit/testneed"},
-	"internal/testkit/testacme":   {},
-	"internal/testkit/testscript": {},
-	"test/tutorial":               {},
-	"internal/testkit/reference":  {},
-	"internal/testkit/goapi":      {},
-	"internal/testkit/testneed":   {"internal/testkit/netns"},
-	"bench/wan":                   {"bench/internal/machine", "internal/testkit/testnet", "internal/testkit/netns"},
-	"bench/soak":                  {"bench/internal/problems", "cascade", "internal/meshnet", "internal/testkit/testnet"},
-	"bench/failover":              {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testkit/testnet"},
-	"bench/fairness":              {"bench/internal/problems", "bench/internal/child", "bench/trunk", "bench/wan", "internal/testkit/testnet"},
-	"web":                         {},
-	"test":                        {},
-	"test/stored":                 {},
+	"": {},
 
-	"node/internal/journal":    {},
-	"internal/session/verdict": {},
-	"internal/session/report":  {"internal/session/verdict"},
+	"admission": {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
 
-	"cmd/meridian/internal/surge":    {"bench/load", "bench/rings"},
-	"cmd/meridian/internal/audience": {"bench/load"},
-	"cmd/meridian/internal/replay":   {"geo", "geo/nearest", "cmd/meridian/internal/world"},
-	"cmd/meridian/internal/siting":   {"geo", "bench/plan", "cmd/meridian/internal/world"},
-	"cmd/meridian/internal/tfconfig": {"bench/plan"},
-	"cmd/meridian/internal/world":    {"geo"},
+	"bench/calibrate":          {"bench/load", "bench/plan", "internal/apiclient"},
+	"bench/call":               {"bench/internal/browser", "bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/chaos":              {"bench/chaos/internal/sim", "bench/internal/browser", "bench/internal/machine", "bench/stage", "bench/wan", "internal/apiclient", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
+	"bench/chaos/internal/sim": {"internal/apiclient", "internal/testkit/testnet", "node/api"},
+	"bench/churn":              {"bench/internal/problems", "bench/load", "internal/apiclient"},
+	"bench/failover":           {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testkit/testnet"},
+	"bench/fairness":           {"bench/internal/child", "bench/internal/problems", "bench/trunk", "bench/wan", "internal/testkit/testnet"},
+	"bench/internal/browser":   {"bench/stage"},
+	"bench/internal/child":     {},
+	"bench/internal/machine":   {},
+	"bench/internal/problems":  {},
+	"bench/join":               {"bench/internal/browser", "bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/load":               {},
+	"bench/plan":               {"bench/internal/problems"},
+	"bench/probe":              {"bench/internal/browser", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/testnet"},
+	"bench/record":             {"bench/load", "internal/apiclient", "recording/storage", "recording/timeline", "recording/track"},
+	"bench/rehearsal":          {"bench/wan", "geo", "internal/apiclient", "internal/testkit/testnet"},
+	"bench/rings":              {"bench/load", "internal/testkit/testpush"},
+	"bench/rooms":              {"bench/internal/problems", "internal/apiclient"},
+	"bench/scenes":             {"bench/internal/browser", "bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/soak":               {"bench/internal/problems", "cascade", "internal/meshnet", "internal/testkit/testnet"},
+	"bench/stage":              {"bench/internal/machine", "bench/wan", "internal/apiclient"},
+	"bench/trunk":              {"bench/internal/child", "bench/internal/machine", "bench/internal/problems", "cascade", "internal/meshnet", "internal/testkit/testnet"},
+	"bench/wan":                {"bench/internal/machine", "internal/testkit/netns", "internal/testkit/testnet"},
 
-	"cmd/meridian/internal/observed":    {"bench/plan", "cmd/meridian/internal/world", "geo", "internal/usage"},
-	"cmd/meridian/internal/servicecost": {"bench/calibrate", "bench/load", "bench/plan", "bench/record", "bench/rings", "cmd/meridian/internal/audience"},
-
-	"cascade/internal/fec":      {"cascade/internal/loss", "cascade/internal/stats", "cascade/internal/wire", "cascade/internal/work"},
-	"cascade/internal/layers":   {},
-	"cascade/internal/linktest": {"cascade/internal/carrier", "cascade/internal/wire", "internal/meshnet", "internal/meshpb/cascadepb"},
-	"cascade/internal/loss":     {},
-	"cascade/internal/rate":     {"cascade/internal/wire"},
-	"cascade/internal/carrier":  {"internal/meshnet"},
-	"cascade/internal/receiver": {"cascade/internal/*", "internal/meshpb/cascadepb"},
-	"cascade/internal/sender":   {"cascade/internal/*", "internal/meshnet", "internal/meshpb/cascadepb"},
-	"cascade/internal/flowid":   {"cascade/internal/wire"},
-	"cascade/internal/liveness": {},
-	"cascade/test":              {},
-	"cascade/internal/stats":    {},
-	"cascade/internal/watch":    {},
-	"cascade/internal/work":     {},
-	"cascade/internal/wire":     {"cascade/internal/stats", "internal/meshpb/cascadepb"},
-
-	"bench/internal/testnode":             {"node", "internal/meshnet", "internal/testkit/testneed"},
-	"internal/testkit/testbubble":         {"internal/testkit/testnet"},
-	"internal/testkit/testbubble/pionnet": {"internal/testkit/testnet"},
-
-	"calls":       {"calls/call", "calls/internal/denylist", "calls/internal/wal", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster"},
-	"calls/api":   {"calls", "calls/auth", "calls/call", "calls/store", "calls/user"},
-	"calls/auth":  {"calls/call", "calls/user"},
-	"calls/call":  {},
-	"calls/peers": {"internal/cluster"},
-	"calls/push":  {"calls/call", "calls/user"},
-	"calls/store": {"calls/call", "calls/user"},
-	"calls/test":  {},
-	"calls/user":  {},
-
+	"calls":                   {"calls/call", "calls/internal/denylist", "calls/internal/wal", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster", "internal/db", "internal/db/sqldb", "internal/db/writebehind"},
+	"calls/api":               {"calls", "calls/auth", "calls/call", "calls/internal/workers", "calls/store", "calls/user"},
+	"calls/auth":              {"calls/call", "calls/user"},
+	"calls/call":              {},
 	"calls/internal/denylist": {"calls/user"},
 	"calls/internal/wal":      {},
+	"calls/internal/workers":  {},
+	"calls/peers":             {"calls/internal/workers", "internal/cluster"},
+	"calls/push":              {"calls/call", "calls/user"},
+	"calls/store":             {"calls/call", "calls/user", "internal/db/sqldb"},
+	"calls/test":              {},
+	"calls/user":              {},
 
-	"bench/rings":               {"bench/load", "internal/testkit/testpush"},
-	"internal/testkit/testdb":   {"internal/testkit/testneed"},
-	"internal/testkit/testlog":  {},
-	"internal/testkit/testpush": {},
+	"cascade":                   {"cascade/internal/*", "internal/meshnet", "internal/meshpb/cascadepb"},
+	"cascade/internal/carrier":  {"internal/meshnet"},
+	"cascade/internal/fec":      {"cascade/internal/loss", "cascade/internal/stats", "cascade/internal/wire", "cascade/internal/work"},
+	"cascade/internal/flowid":   {"cascade/internal/wire"},
+	"cascade/internal/layers":   {},
+	"cascade/internal/linktest": {"cascade/internal/carrier", "cascade/internal/wire", "internal/meshnet", "internal/meshpb/cascadepb"},
+	"cascade/internal/liveness": {},
+	"cascade/internal/loss":     {},
+	"cascade/internal/rate":     {"cascade/internal/wire"},
+	"cascade/internal/receiver": {"cascade/internal/*", "internal/meshpb/cascadepb"},
+	"cascade/internal/sender":   {"cascade/internal/*", "internal/meshnet", "internal/meshpb/cascadepb"},
+	"cascade/internal/stats":    {},
+	"cascade/internal/watch":    {},
+	"cascade/internal/wire":     {"cascade/internal/stats", "internal/meshpb/cascadepb"},
+	"cascade/internal/work":     {},
+	"cascade/route":             {},
+	"cascade/test":              {},
+	"cascade/upstream":          {"cascade", "cascade/route"},
+
+	"cmd/internal/admin":                {"admission", "calls/store", "calls/user", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "internal/session/report", "internal/session/verdict", "node/api", "node/backup", "recording/compose", "recording/storage", "recording/timeline"},
+	"cmd/internal/bench":                {"bench/calibrate", "bench/call", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
+	"cmd/internal/bench/audience":       {"bench/load"},
+	"cmd/internal/bench/replay":         {"cmd/internal/world", "geo", "geo/nearest"},
+	"cmd/internal/bench/servicecost":    {"bench/calibrate", "bench/load", "bench/plan", "bench/record", "bench/rings", "cmd/internal/bench/audience"},
+	"cmd/internal/bench/surge":          {"bench/load", "bench/rings"},
+	"cmd/internal/cli":                  {},
+	"cmd/internal/config":               {"admission", "calls", "calls/auth", "calls/push", "cmd/internal/cli", "cmd/internal/config/livekitconfig", "geo", "internal/meshnet", "node", "node/certificate", "node/turn", "recording", "recording/storage"},
+	"cmd/internal/config/livekitconfig": {},
+	"cmd/internal/devmesh":              {"bench/chaos", "cmd/internal/cli", "cmd/internal/config", "internal/apiclient", "internal/meshnet", "node"},
+	"cmd/internal/nodeapi":              {"cmd/internal/cli", "cmd/internal/config", "internal/apiclient", "node"},
+	"cmd/internal/plan":                 {"bench/plan", "cmd/internal/cli", "cmd/internal/nodeapi", "cmd/internal/plan/observed", "cmd/internal/plan/siting", "cmd/internal/plan/tfconfig", "internal/usage"},
+	"cmd/internal/plan/observed":        {"bench/plan", "cmd/internal/world", "geo", "internal/usage"},
+	"cmd/internal/plan/siting":          {"bench/plan", "cmd/internal/world", "geo"},
+	"cmd/internal/plan/tfconfig":        {"bench/plan"},
+	"cmd/internal/serve":                {"admission", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/config/livekitconfig", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "node", "node/api", "node/certificate"},
+	"cmd/internal/world":                {"geo"},
+	"cmd/meridian":                      {"cmd/internal/admin", "cmd/internal/bench", "cmd/internal/cli", "cmd/internal/plan", "cmd/internal/serve"},
+
+	"deploy":         {},
+	"deploy/grafana": {},
+	"deploy/helm":    {},
+	"deploy/sbom":    {},
+
+	"geo":            {},
+	"geo/mkdb":       {},
+	"geo/nameserver": {"geo"},
+	"geo/nearest":    {"geo", "internal/cluster"},
+
+	"gossip":           {"internal/meshnet", "internal/meshpb/gossippb"},
+	"gossip/ownership": {"internal/meshnet", "internal/meshpb/ownershippb"},
+
+	"internal/apiclient":                  {},
+	"internal/audit":                      {},
+	"internal/cluster":                    {"internal/meshnet", "internal/meshpb/clusterpb"},
+	"internal/db":                         {"internal/cluster", "internal/db/sqldb"},
+	"internal/db/sqldb":                   {},
+	"internal/db/writebehind":             {},
+	"internal/disk":                       {},
+	"internal/gctuning":                   {},
+	"internal/httpapi":                    {},
+	"internal/logonce":                    {},
+	"internal/media/congestion":           {},
+	"internal/media/prefetch":             {},
+	"internal/media/rtpstream":            {},
+	"internal/media/srtp":                 {},
+	"internal/media/udpbatch":             {},
+	"internal/media/videoheader":          {},
+	"internal/mesh":                       {},
+	"internal/meshnet":                    {},
+	"internal/meshpb/admissionpb":         {},
+	"internal/meshpb/agentspb":            {},
+	"internal/meshpb/cascadepb":           {},
+	"internal/meshpb/challengepb":         {},
+	"internal/meshpb/clusterpb":           {},
+	"internal/meshpb/directorypb":         {},
+	"internal/meshpb/gossippb":            {},
+	"internal/meshpb/handoverpb":          {},
+	"internal/meshpb/knockpb":             {},
+	"internal/meshpb/ownershippb":         {},
+	"internal/meshpb/revocationpb":        {},
+	"internal/meshpb/surveypb":            {},
+	"internal/meshpb/webhookpb":           {},
+	"internal/metric":                     {},
+	"internal/osprocess":                  {},
+	"internal/overload":                   {},
+	"internal/participant":                {},
+	"internal/project":                    {},
+	"internal/ratelimit":                  {},
+	"internal/session":                    {},
+	"internal/session/report":             {"internal/session/verdict"},
+	"internal/session/verdict":            {},
+	"internal/stats":                      {},
+	"internal/testkit/clustertest":        {"internal/cluster", "internal/meshnet", "internal/testkit/testbubble", "internal/testkit/testnet"},
+	"internal/testkit/goapi":              {},
+	"internal/testkit/netns":              {},
+	"internal/testkit/reference":          {},
+	"internal/testkit/testacme":           {},
+	"internal/testkit/testbubble":         {"internal/testkit/testnet"},
+	"internal/testkit/testbubble/pionnet": {"internal/testkit/testnet"},
+	"internal/testkit/testdb":             {"internal/testkit/testneed"},
+	"internal/testkit/testhosts":          {"internal/apiclient", "internal/meshnet", "internal/testkit/netns", "internal/testkit/testneed"},
+	"internal/testkit/testlog":            {},
+	"internal/testkit/testneed":           {"internal/testkit/netns"},
+	"internal/testkit/testnet":            {},
+	"internal/testkit/testnode":           {"internal/meshnet", "internal/testkit/testneed", "node"},
+	"internal/testkit/testpush":           {},
+	"internal/testkit/tests3":             {},
+	"internal/testkit/testscript":         {},
+	"internal/token":                      {},
+	"internal/trace":                      {},
+	"internal/usage":                      {},
+	"internal/userinput":                  {},
+	"internal/wait":                       {},
+
+	"node":                      {"admission", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "geo", "geo/nameserver", "geo/nearest", "gossip", "gossip/ownership", "internal/cluster", "internal/db", "internal/meshnet", "internal/participant", "internal/testkit/testnet", "internal/usage", "node/*", "recording", "web"},
+	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb", "node/internal/dispatch"},
+	"node/api":                  {"internal/session/report", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
+	"node/backup":               {"calls/call", "internal/cluster", "internal/db", "internal/db/sqldb", "node/internal/dispatch", "recording", "recording/compose", "recording/storage"},
+	"node/certificate":          {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
+	"node/directory":            {"internal/cluster", "internal/meshnet", "internal/meshpb/directorypb", "node/directory/*"},
+	"node/directory/peerstream": {"internal/meshnet", "node/directory/wire"},
+	"node/directory/roster":     {},
+	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
+	"node/health":               {},
+	"node/internal/dispatch":    {},
+	"node/internal/gather":      {},
+	"node/internal/journal":     {"internal/db/writebehind"},
+	"node/internal/meter":       {"internal/cluster", "internal/db/sqldb", "internal/db/writebehind"},
+	"node/internal/publicaddr":  {},
+	"node/internal/quota":       {"internal/cluster"},
+	"node/internal/rawtcp":      {},
+	"node/internal/registry":    {"gossip/ownership", "internal/cluster"},
+	"node/knock":                {"node/reachability"},
+	"node/limits":               {},
+	"node/localroom":            {"cascade/upstream", "geo/nearest", "internal/cluster", "internal/participant", "node/directory", "node/room", "node/sfm", "node/sfm/handover", "node/signal"},
+	"node/media":                {"node/internal/gather", "node/media/*", "node/sfm/bwe", "node/transport"},
+	"node/media/layers":         {"node/sfm/bwe"},
+	"node/media/loss":           {},
+	"node/reachability":         {"internal/cluster", "internal/meshnet", "internal/meshpb/knockpb"},
+	"node/revocation":           {"internal/cluster", "internal/meshnet", "internal/meshpb/revocationpb"},
+	"node/room":                 {},
+	"node/sfm":                  {"node/media", "node/media/layers", "node/sfm/*", "node/transport"},
+	"node/sfm/bwe":              {},
+	"node/sfm/description":      {"node/media", "node/media/layers"},
+	"node/sfm/handover":         {"internal/meshnet", "internal/meshpb/handoverpb", "node/media"},
+	"node/signal":               {"node/internal/dispatch"},
+	"node/survey":               {"internal/cluster", "internal/meshnet", "internal/meshpb/surveypb"},
+	"node/transport":            {"node/internal/gather"},
+	"node/turn":                 {},
+	"node/warnings":             {"node/api"},
+	"node/webhook":              {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
+	"node/whip":                 {},
 
 	"recording":                   {"internal/cluster", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
-	"bench/record":                {"bench/internal/ask", "bench/load", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose":           {"recording/compose/*", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose/broadcast": {},
 	"recording/compose/canvas":    {"recording/compose/scene", "recording/timeline"},
 	"recording/compose/ffmpeg":    {"recording/track"},
 	"recording/compose/framekey":  {"recording/track"},
 	"recording/compose/scene":     {"recording/timeline"},
-	"bench/internal/child":        {},
-	"bench/internal/ask":          {},
-	"bench/internal/problems":     {},
-	"bench/internal/machine":      {},
-	"bench/chaos":                 {"bench/chaos/internal/sim", "bench/internal/machine", "bench/stage", "bench/wan", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
-	"bench/chaos/internal/sim":    {"internal/testkit/testnet", "node/api"},
-	"recording/timeline":          {},
 	"recording/storage":           {},
+	"recording/timeline":          {},
 	"recording/track":             {},
-	"internal/media/videoheader":  {},
-	"internal/testkit/tests3":     {},
 
-	"internal/cluster":             {"internal/meshnet", "internal/meshpb/clusterpb"},
-	"internal/testkit/clustertest": {"internal/cluster", "internal/meshnet", "internal/testkit/testnet", "internal/testkit/testbubble", "internal/testkit/testlog"},
-	"internal/meshpb/clusterpb":    {},
+	"test":          {},
+	"test/stored":   {},
+	"test/tutorial": {},
 
-	"cmd/internal/livekitconfig": {},
-	"node/internal/publicaddr":   {},
-
-	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
-	"node/directory/roster":     {},
-	"node/directory/peerstream": {"node/directory/wire", "internal/cluster", "internal/meshnet"},
-
-	"node/sfm/handover":            {"node/media", "internal/meshnet", "internal/meshpb/handoverpb"},
-	"node/sfm/description":         {"node/media", "node/media/layers"},
-	"internal/meshpb/admissionpb":  {},
-	"internal/meshpb/cascadepb":    {},
-	"internal/meshpb/challengepb":  {},
-	"internal/meshpb/directorypb":  {},
-	"internal/meshpb/gossippb":     {},
-	"internal/meshpb/handoverpb":   {},
-	"internal/meshpb/knockpb":      {},
-	"internal/meshpb/ownershippb":  {},
-	"internal/meshpb/revocationpb": {},
-	"internal/meshpb/surveypb":     {},
-	"internal/meshpb/webhookpb":    {},
-	"internal/meshpb/agentspb":     {},
+	"web": {},
 }
 
 // exclusive lists the packages that may import a large dependency outside tests, with the reason for choosing it. Its version is in
 // go.mod.
 var exclusive = map[string][]string{
-	"github.com/pion/":                {"node/sfm", "node/sfm/description", "node/sfm/handover", "node/media", "node/transport", "node/turn", "node/internal/publicaddr", "bench/load", "internal/media/videoheader", "recording/compose/broadcast", "internal/testkit/testbubble/pionnet", "bench/chaos/internal/sim"}, // the only complete WebRTC in Go; test clients need it, too
-	"github.com/pion/webrtc/":         {"node/sfm", "bench/load", "recording/compose/broadcast", "internal/testkit/testbubble/pionnet", "bench/chaos/internal/sim"},                                                                                                                                                     // negotiates; media does not pass through it
-	"github.com/pion/turn/":           {"node/turn", "bench/load"},                                                                                                                                                                                                                                                      // the TURN server of the same family, with a replaceable relay
-	"google.golang.org/grpc":          {"internal/cluster"},                                                                                                                                                                                                                                                             // deadlines, cancellation and flow control on any stream; the trace exporter links it already
-	"github.com/quic-go/":             {"internal/meshnet"},                                                                                                                                                                                                                                                             // has DATAGRAM frames, and several ALPNs on one socket; x/net/quic has no DATAGRAMs
-	"github.com/livekit/":             {"node/signal", "node/api", "node/agents", "node/internal/dispatch", "bench/load", "bench/chaos/internal/sim"},                                                                                                                                                                   // LiveKit's own client messages: copies would become outdated; 18 MB of the program
-	"github.com/hashicorp/memberlist": {"gossip"},                                                                                                                                                                                                                                                                       // SWIM with a replaceable transport
-	"github.com/hashicorp/serf":       {"gossip"},                                                                                                                                                                                                                                                                       // Vivaldi coordinates as a small pure package
-	"github.com/hashicorp/raft":       {"gossip/ownership"},                                                                                                                                                                                                                                                             // has a replaceable transport and a log on disk; with etcd's Raft we would have to write both
-	"github.com/oschwald/":            {"geo", "geo/mkdb"},                                                                                                                                                                                                                                                              // reads the databases that operators have
-	"github.com/maxmind/":             {"geo", "geo/mkdb"},                                                                                                                                                                                                                                                              // the only writer of the format
-	"github.com/spf13/":               {"cmd/meridian"},                                                                                                                                                                                                                                                                 // subcommands, help and completion
-	"github.com/miekg/dns":            {"geo/nameserver"},                                                                                                                                                                                                                                                               // parses, packs and serves
-	"github.com/mholt/acmez":          {"node/certificate"},                                                                                                                                                                                                                                                             // ACME with renewal information. autocert has no DNS-01; with certmagic every node would order the same certificate
-	"github.com/letsencrypt/":         {"internal/testkit/testacme"},                                                                                                                                                                                                                                                    // Let's Encrypt's test server as a library
-	"github.com/coder/websocket":      {"node/signal", "node/agents", "calls/api", "bench/load", "bench/rings", "bench/chaos", "recording/compose/broadcast", "bench/chaos/internal/sim"},                                                                                                                               // takes a context; gorilla's needs a lock and deadlines
-	"go.yaml.in/yaml":                 {"cmd/meridian", "internal/userinput", "cmd/internal/livekitconfig"},                                                                                                                                                                                                             // the maintained successor of yaml.v3, strict
-	"golang.org/x/time":               {"internal/ratelimit"},                                                                                                                                                                                                                                                           // the Go project's own rate limiter
-	"github.com/go-json-experiment/":  {"internal/cluster", "calls", "calls/call", "calls/internal/wal", "bench/rings"},                                                                                                                                                                                                 // Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
-	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},                                                                                                                                                                                                                                                     // a cache of a fixed size; Raft's libraries use it too
-	"github.com/golang-jwt/":          {"internal/token"},                                                                                                                                                                                                                                                               // checks algorithms strictly
-	"modernc.org/":                    {"calls/store"},                                                                                                                                                                                                                                                                  // SQLite without a C compiler
-	"github.com/jackc/":               {"calls/store", "internal/testkit/testdb"},                                                                                                                                                                                                                                       // the maintained driver of PostgreSQL
-	"github.com/pressly/":             {"calls/store"},                                                                                                                                                                                                                                                                  // migrates both from the same embedded files
-	"github.com/coreos/go-oidc":       {"calls/auth"},                                                                                                                                                                                                                                                                   // discovery, keys and checks of OpenID Connect, as Kubernetes uses them
-	"github.com/go-jose/":             {"calls/auth"},                                                                                                                                                                                                                                                                   // keys and signatures of ID tokens; go-oidc uses it too
-	"github.com/sideshow/":            {"calls/push"},                                                                                                                                                                                                                                                                   // the usual client of APNs
-	"github.com/SherClockHolmes/":     {"calls/push"},                                                                                                                                                                                                                                                                   // encrypts and signs Web Push
-	"github.com/minio/":               {"recording/storage"},                                                                                                                                                                                                                                                            // speaks to all services that have the API of S3
-	"github.com/at-wat/":              {"recording/track"},                                                                                                                                                                                                                                                              // writes the headers of Matroska
-	"github.com/bluenviron/":          {"recording/compose", "recording/compose/ffmpeg", "recording/compose/broadcast"},                                                                                                                                                                                                 // MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
-	"github.com/datarhei/gosrt":       {"recording/compose/broadcast"},                                                                                                                                                                                                                                                  // the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
-	"golang.org/x/image":              {"recording/compose/canvas"},                                                                                                                                                                                                                                                     // draws names without installed fonts
-	"go.opentelemetry.io/":            {"internal/trace"},                                                                                                                                                                                                                                                               // the protocol of trace collectors, with retries and batches
+	// the only complete WebRTC in Go; test clients need it, too
+	"github.com/pion/": {"bench/chaos/internal/sim", "bench/load", "internal/media/videoheader", "internal/testkit/testbubble/pionnet", "node/internal/publicaddr", "node/media", "node/sfm", "node/sfm/description", "node/sfm/handover", "node/transport", "node/turn", "recording/compose/broadcast"},
+	// negotiates; media does not pass through it
+	"github.com/pion/webrtc/": {"bench/chaos/internal/sim", "bench/load", "internal/testkit/testbubble/pionnet", "node/sfm", "recording/compose/broadcast"},
+	// the TURN server of the same family, with a replaceable relay
+	"github.com/pion/turn/": {"bench/load", "node/turn"},
+	// deadlines, cancellation and flow control on any stream; the trace exporter links it already
+	"google.golang.org/grpc": {"internal/cluster"},
+	// has DATAGRAM frames, and several ALPNs on one socket; x/net/quic has no DATAGRAMs
+	"github.com/quic-go/": {"internal/meshnet"},
+	// LiveKit's own client messages: copies would become outdated; 18 MB of the program
+	"github.com/livekit/": {"bench/chaos/internal/sim", "bench/load", "node/agents", "node/api", "node/internal/dispatch", "node/signal"},
+	// SWIM with a replaceable transport
+	"github.com/hashicorp/memberlist": {"gossip"},
+	// Vivaldi coordinates as a small pure package
+	"github.com/hashicorp/serf": {"gossip"},
+	// has a replaceable transport and a log on disk; with etcd's Raft we would have to write both
+	"github.com/hashicorp/raft": {"gossip/ownership"},
+	// reads the databases that operators have
+	"github.com/oschwald/": {"geo", "geo/mkdb"},
+	// the only writer of the format
+	"github.com/maxmind/": {"geo/mkdb"},
+	// subcommands, help and completion
+	"github.com/spf13/": {"cmd/internal/admin", "cmd/internal/bench", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/nodeapi", "cmd/internal/plan", "cmd/internal/serve", "cmd/meridian"},
+	// parses, packs and serves
+	"github.com/miekg/dns": {"geo/nameserver"},
+	// ACME with renewal information. autocert has no DNS-01; with certmagic every node would order the same certificate
+	"github.com/mholt/acmez": {"node/certificate"},
+	// Let's Encrypt's test server as a library
+	"github.com/letsencrypt/": {"internal/testkit/testacme"},
+	// takes a context; gorilla's needs a lock and deadlines
+	"github.com/coder/websocket": {"bench/chaos", "bench/chaos/internal/sim", "bench/load", "bench/rings", "calls/api", "node/agents", "node/signal", "recording/compose/broadcast"},
+	// the maintained successor of yaml.v3, strict
+	"go.yaml.in/yaml": {"cmd/internal/bench", "cmd/internal/config", "cmd/internal/config/livekitconfig", "cmd/internal/devmesh", "cmd/internal/plan", "internal/userinput"},
+	// the Go project's own rate limiter
+	"golang.org/x/time": {"internal/ratelimit"},
+	// Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
+	"github.com/go-json-experiment/": {"bench/rings", "calls", "calls/call", "calls/internal/wal", "internal/cluster"},
+	// a cache of a fixed size; Raft's libraries use it too
+	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},
+	// checks algorithms strictly
+	"github.com/golang-jwt/": {"internal/token"},
+	// SQLite without a C compiler
+	"modernc.org/": {"internal/db/sqldb"},
+	// the maintained driver of PostgreSQL
+	"github.com/jackc/": {"internal/db/sqldb", "internal/testkit/testdb"},
+	// migrates both from the same embedded files
+	"github.com/pressly/": {"internal/db/sqldb"},
+	// discovery, keys and checks of OpenID Connect, as Kubernetes uses them
+	"github.com/coreos/go-oidc": {"calls/auth"},
+	// keys and signatures of ID tokens; go-oidc uses it too
+	"github.com/go-jose/": {"calls/auth"},
+	// the usual client of APNs
+	"github.com/sideshow/": {"calls/push"},
+	// encrypts and signs Web Push
+	"github.com/SherClockHolmes/": {"calls/push"},
+	// speaks to all services that have the API of S3
+	"github.com/minio/": {"recording/storage"},
+	// writes the headers of Matroska
+	"github.com/at-wat/": {"recording/track"},
+	// MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
+	"github.com/bluenviron/": {"recording/compose/broadcast", "recording/compose/ffmpeg"},
+	// the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
+	"github.com/datarhei/gosrt": {"recording/compose/broadcast"},
+	// draws names without installed fonts
+	"golang.org/x/image": {"recording/compose/canvas"},
+	// the protocol of trace collectors, with retries and batches
+	"go.opentelemetry.io/": {"internal/trace"},
+	// exponential backoff with jitter; the trace exporter links it already
+	"github.com/cenkalti/": {"internal/wait"},
 }
 
 // goFile is what the tests of the architecture know of a file, for whichever platform it is built.

@@ -65,3 +65,27 @@ func TestImportsPointDownTheLayers(t *testing.T) {
 		require.True(t, slices.Contains(used, pattern), "ARCHITECTURE.md names %s, which has no package", pattern)
 	}
 }
+
+func TestDirectoriesImportOneWay(t *testing.T) {
+	picture := regexp.MustCompile("(?s)## Directories.*?```text\n(.*?)\n```").FindStringSubmatch(readText(t, "ARCHITECTURE.md"))
+	require.NotNil(t, picture)
+	depth := map[string]int{}
+	for i, line := range strings.Split(picture[1], "\n") {
+		for name := range strings.SplitSeq(line, " · ") {
+			depth[name] = i
+		}
+	}
+	for _, f := range goFiles(t) {
+		if f.pkg == "" || f.test || f.pkg == "internal/testkit/testnode" {
+			continue
+		}
+		from, _, _ := strings.Cut(f.pkg, "/")
+		require.Contains(t, depth, from, "ARCHITECTURE.md lacks this directory")
+		for _, imp := range f.imports {
+			pkg, own := strings.CutPrefix(imp, module)
+			if to, _, _ := strings.Cut(pkg, "/"); own && to != from && depth[to] <= depth[from] {
+				t.Errorf("%s imports %s, which is not below %s in ARCHITECTURE.md", f.path, pkg, from)
+			}
+		}
+	}
+}
