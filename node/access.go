@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/revocation"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -36,29 +37,39 @@ func (n *Node) buildRevocation() (err error) {
 	rc.File = filepath.Join(n.cfg.DataDir, "revocations")
 	n.revocations, err = revocation.New(rc, revocation.Deps{
 		Cluster: n.cluster, Table: records{n.ownership},
-		Changed: func() { n.rooms.RemoveRevoked(n.tokenRevoked) }, // this node may have been away when the participant was removed
+		Changed: func() { n.rooms.RemoveRevoked(n.access.tokenRevoked) }, // this node may have been away when the participant was removed
 	}, n.log)
 	return err
 }
 
+// accessPolicy decides what the bearer of a verified token may do now.
+type accessPolicy struct {
+	cfg         *Config
+	projects    *project.Table
+	revocations *revocation.Store
+	directory   *directory.Directory
+	calls       *calls.Service
+	pins        *regionPins
+}
+
 // tokenRevoked reports whether a token is revoked. Tokens without a room or an identity, such as those of applications, cannot be.
-func (n *Node) tokenRevoked(c *token.Claims) bool {
-	return c.Identity != "" && c.Grant.Room != "" && n.revocations.Revoked(c.Room(), c.Identity, c.NotBefore)
+func (ap *accessPolicy) tokenRevoked(c *token.Claims) bool {
+	return c.Identity != "" && c.Grant.Room != "" && ap.revocations.Revoked(c.Room(), c.Identity, c.NotBefore)
 }
 
 // checkRevocation refuses a token that is revoked, or may be. It asks again, because the caller may have asked before the node had caught up.
-func (n *Node) checkRevocation(ctx context.Context, c *token.Claims) error {
+func (ap *accessPolicy) checkRevocation(ctx context.Context, c *token.Claims) error {
 	if c.Identity == "" || c.Grant.Room == "" {
 		return nil
 	}
 	select {
-	case <-n.revocations.CaughtUp():
+	case <-ap.revocations.CaughtUp():
 	case <-time.After(catchUpTimeout):
 		return errCatchingUp
 	case <-ctx.Done():
 		return errCatchingUp
 	}
-	if n.tokenRevoked(c) {
+	if ap.tokenRevoked(c) {
 		return token.ErrRevoked
 	}
 	return nil
@@ -71,21 +82,21 @@ func undecided(err error) bool {
 
 // allows returns why the bearer of a token may not do something in its room as an identity. resumes is true if the bearer continues the session for
 // which a node made the token.
-func (n *Node) allows(ctx context.Context, c *token.Claims, identity mesh.Identity, use token.Use, resumes bool) error {
-	if err := n.checkRevocation(ctx, c); err != nil {
+func (ap *accessPolicy) allows(ctx context.Context, c *token.Claims, identity mesh.Identity, use token.Use, resumes bool) error {
+	if err := ap.checkRevocation(ctx, c); err != nil {
 		return err
 	}
-	if err := n.projects.Current().Admit(c.Project); err != nil {
+	if err := ap.projects.Current().Admit(c.Project); err != nil {
 		return err
 	}
-	if err := n.calls.Allows(ctx, c, identity, use); err != nil || c.Guest == "" || resumes {
+	if err := ap.calls.Allows(ctx, c, identity, use); err != nil || c.Guest == "" || resumes {
 		return err
 	}
 	// A join also searches for a room that has no owner yet. Asking for an edge does not wait for that.
-	if room := c.Room(); use == token.Join || use == token.Route && n.directory.Knows(room) && n.pinOf(room).Allows(n.cfg.Region) {
+	if room := c.Room(); use == token.Join || use == token.Route && ap.directory.Knows(room) && ap.pins.pinOf(room).Allows(ap.cfg.Region) {
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
-		if holder, err := (*roomsAPI)(n).GetParticipant(ctx, room, identity); err == nil && holder.Attributes[mesh.GuestAttribute] != c.Guest {
+		if holder, err := findParticipant(ctx, ap.directory, room, identity); err == nil && holder.Attributes[mesh.GuestAttribute] != c.Guest {
 			return errIdentityTaken
 		}
 	}
@@ -93,8 +104,8 @@ func (n *Node) allows(ctx context.Context, c *token.Claims, identity mesh.Identi
 }
 
 // allowJoin returns the refusal of a client whose token does not hold.
-func (n *Node) allowJoin(ctx context.Context, req signal.JoinRequest) error {
-	switch err := n.allows(ctx, req.Claims, req.Identity, token.Join, req.Reconnect && req.Claims.Participant == req.ParticipantID); {
+func (ap *accessPolicy) allowJoin(ctx context.Context, req signal.JoinRequest) error {
+	switch err := ap.allows(ctx, req.Claims, req.Identity, token.Join, req.Reconnect && req.Claims.Participant == req.ParticipantID); {
 	case err == nil:
 		return nil
 	case undecided(err):
@@ -105,28 +116,35 @@ func (n *Node) allowJoin(ctx context.Context, req signal.JoinRequest) error {
 }
 
 // allowRequest is api.Deps.Allows.
-func (n *Node) allowRequest(ctx context.Context, c *token.Claims, use token.Use) error {
-	err := n.allows(ctx, c, c.Identity, use, false)
+func (ap *accessPolicy) allowRequest(ctx context.Context, c *token.Claims, use token.Use) error {
+	err := ap.allows(ctx, c, c.Identity, use, false)
 	if undecided(err) {
 		return api.Fail(api.ErrUnavailable, err.Error())
 	}
 	return err
 }
 
-func (n *Node) suspended(id mesh.Project) bool {
-	return n.projects.Current().Of(id).State != project.Active
+func (ap *accessPolicy) suspended(id mesh.Project) bool {
+	return ap.projects.Current().Of(id).State != project.Active
 }
 
-func (n *Node) replaced(req *signal.JoinRequest) bool { return n.calls.Moved(req.Claims, req.Identity) }
+func (ap *accessPolicy) replaced(req *signal.JoinRequest) bool {
+	return ap.calls.Moved(req.Claims, req.Identity)
+}
 
 // expels is localroom.Deps.Expels.
-func (n *Node) expels(req *signal.JoinRequest) (signal.LeaveReason, bool) {
-	if n.suspended(req.Room.Project()) {
+func (ap *accessPolicy) expels(req *signal.JoinRequest) (signal.LeaveReason, bool) {
+	if ap.suspended(req.Room.Project()) {
 		return signal.LeaveRoomDeleted, true
 	}
-	out, ended := n.calls.Expels(req.Claims, req.Identity)
+	out, ended := ap.calls.Expels(req.Claims, req.Identity)
 	if ended {
 		return signal.LeaveRoomDeleted, true
 	}
 	return signal.LeaveParticipantRemoved, out
+}
+
+// silences is localroom.Deps.Silences.
+func (ap *accessPolicy) silences(req *signal.JoinRequest) (silenced, known bool) {
+	return ap.calls.Silences(req.Claims, req.Identity)
 }

@@ -24,8 +24,8 @@ func (c *Config) Admission() admission.Config {
 }
 
 // spendToken counts one use of a join token in the ownership group, so that all nodes share the count.
-func (n *Node) spendToken(ctx context.Context, use admission.Use) error {
-	err := n.ownership.Spend(ctx, ownership.TokenUse{
+func spendToken(ctx context.Context, group *ownership.Ownership, use admission.Use) error {
+	err := group.Spend(ctx, ownership.TokenUse{
 		Token: use.Token.ID, Uses: use.Token.Uses, Expires: use.Token.Expires, Spender: use.Spender, Now: time.Now().Unix(),
 	})
 	if errors.Is(err, ownership.ErrTokenSpent) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -17,27 +18,30 @@ import (
 
 func (n *Node) buildAgents(reg prometheus.Registerer) {
 	n.agents = agents.New(agents.Deps{
-		Cluster: n.cluster, Rooms: agentRooms{n}, Keys: n.apiKeys, Projects: n.projects, Revoked: n.tokenRevoked, ClientAddr: n.clientAddr,
+		Cluster: n.cluster, Rooms: agentRooms{n.ownership, n.directory}, Keys: n.keys.current, Projects: n.projects, Revoked: n.access.tokenRevoked, ClientAddr: n.cfg.clientAddr,
 		Accepts:  func() bool { return !n.drain.active.Load() },
 		RoomInfo: api.DescribeRoom, ParticipantInfo: api.DescribeParticipant, Server: n.signal.Info(),
 	}, n.log, reg)
-	n.observers.Add(n.observeAgents)
+	n.observers.Add(func(e directory.Event) { observeAgents(n.agents, e) })
 }
 
 // agentRooms adapts the directory to package agents.
-type agentRooms struct{ n *Node }
+type agentRooms struct {
+	ownership *ownership.Ownership
+	directory *directory.Directory
+}
 
 var _ agents.Rooms = agentRooms{}
 
 // Owner implements agents.Rooms.
 func (r agentRooms) Owner(room mesh.RoomName) (mesh.NodeID, bool) {
-	e, ok := r.n.ownership.Lookup(room)
+	e, ok := r.ownership.Lookup(room)
 	return e.Owner, ok
 }
 
 // Owned implements agents.Rooms.
 func (r agentRooms) Owned() (rooms []mesh.Room) {
-	for _, s := range r.n.directory.Rooms() {
+	for _, s := range r.directory.Rooms() {
 		if s.Role == directory.RoleOwner {
 			rooms = append(rooms, s.Room)
 		}
@@ -47,55 +51,55 @@ func (r agentRooms) Owned() (rooms []mesh.Room) {
 
 // View implements agents.Rooms.
 func (r agentRooms) View(room mesh.RoomName) (mesh.Room, []mesh.Participant, bool) {
-	return r.n.directory.Owned(room)
+	return r.directory.Owned(room)
 }
 
 // SetAgents implements agents.Rooms.
 func (r agentRooms) SetAgents(ctx context.Context, room mesh.RoomName, epoch uint64, text string) {
-	r.n.directory.SetAgents(ctx, room, epoch, text)
+	r.directory.SetAgents(ctx, room, epoch, text)
 }
 
 // Remove implements agents.Rooms.
 func (r agentRooms) Remove(ctx context.Context, room mesh.RoomName, who mesh.Identity) {
-	_ = r.n.directory.Moderate(ctx, room, who, directory.Evict{Reason: directory.ReasonRemoved}) // it may have left meanwhile
+	_ = r.directory.Moderate(ctx, room, who, directory.Evict{Reason: directory.ReasonRemoved}) // it may have left meanwhile
 }
 
 var _ api.Dispatcher = (*roomsAPI)(nil)
 
 // CreateDispatch implements api.Dispatcher.
-func (n *roomsAPI) CreateDispatch(ctx context.Context, room mesh.RoomName, d dispatch.Dispatch) error {
-	if _, ok := n.ownership.Lookup(room); !ok {
-		if n.cfg.Rooms.NoAutoCreate { // the grant roomAdmin does not create rooms
-			if _, open := (*Node)(n).openRoom(ctx, room); !open {
+func (ra *roomsAPI) CreateDispatch(ctx context.Context, room mesh.RoomName, d dispatch.Dispatch) error {
+	if _, ok := ra.ownership.Lookup(room); !ok {
+		if ra.cfg.Rooms.NoAutoCreate { // the grant roomAdmin does not create rooms
+			if _, open := openRoom(ctx, ra.directory, room); !open {
 				return api.ErrNoRoom
 			}
 		}
-		pin, err := (*Node)(n).withProjectPin(room, "")
+		pin, err := ra.pins.withProjectPin(room, "")
 		if err == nil {
-			_, err = (*Node)(n).createRoom(ctx, mesh.Room{Name: room, CreatedAt: time.Now(), Regions: pin})
+			_, err = ra.quotas.createRoom(ctx, mesh.Room{Name: room, CreatedAt: time.Now(), Regions: pin})
 		}
 		if err != nil {
 			return apiError(err)
 		}
 	}
-	return agentsError(n.agents.Dispatch(ctx, room, d))
+	return agentsError(ra.agents.Dispatch(ctx, room, d))
 }
 
 // DeleteDispatch implements api.Dispatcher.
-func (n *roomsAPI) DeleteDispatch(ctx context.Context, room mesh.RoomName, id string) (dispatch.Dispatch, error) {
-	if _, ok := n.ownership.Lookup(room); !ok {
+func (ra *roomsAPI) DeleteDispatch(ctx context.Context, room mesh.RoomName, id string) (dispatch.Dispatch, error) {
+	if _, ok := ra.ownership.Lookup(room); !ok {
 		return dispatch.Dispatch{}, api.ErrNotFound
 	}
-	d, err := n.agents.Withdraw(ctx, room, id)
+	d, err := ra.agents.Withdraw(ctx, room, id)
 	return d, agentsError(err)
 }
 
 // ListDispatches implements api.Dispatcher. A room that is not open has none.
-func (n *roomsAPI) ListDispatches(ctx context.Context, room mesh.RoomName) ([]dispatch.Dispatch, error) {
-	if _, ok := n.ownership.Lookup(room); !ok {
+func (ra *roomsAPI) ListDispatches(ctx context.Context, room mesh.RoomName) ([]dispatch.Dispatch, error) {
+	if _, ok := ra.ownership.Lookup(room); !ok {
 		return nil, nil
 	}
-	all, err := n.agents.Dispatches(ctx, room)
+	all, err := ra.agents.Dispatches(ctx, room)
 	if errors.Is(err, agents.ErrNotFound) {
 		return nil, nil
 	}
@@ -113,7 +117,7 @@ func agentsError(err error) error {
 }
 
 // sendAgents sends the agents of a CreateRoom request into a room that was open already, except those that it has.
-func (n *roomsAPI) sendAgents(ctx context.Context, room mesh.Room, asked []dispatch.Dispatch) error {
+func (ra *roomsAPI) sendAgents(ctx context.Context, room mesh.Room, asked []dispatch.Dispatch) error {
 	has := dispatch.Parse(room.Agents).Dispatches
 	for _, d := range asked {
 		same := func(o dispatch.Dispatch) bool {
@@ -122,7 +126,7 @@ func (n *roomsAPI) sendAgents(ctx context.Context, room mesh.Room, asked []dispa
 		if slices.ContainsFunc(has, same) {
 			continue
 		}
-		if err := n.agents.Dispatch(ctx, room.Name, d); err != nil {
+		if err := ra.agents.Dispatch(ctx, room.Name, d); err != nil {
 			return agentsError(err)
 		}
 	}
@@ -130,11 +134,11 @@ func (n *roomsAPI) sendAgents(ctx context.Context, room mesh.Room, asked []dispa
 }
 
 // observeAgents passes on what happens in the rooms that this node owns.
-func (n *Node) observeAgents(e directory.Event) {
+func observeAgents(a *agents.Agents, e directory.Event) {
 	switch e.Type {
 	case directory.ParticipantLeft, directory.ConnectionAborted:
-		n.agents.Left(e.Room.Name, e.Participant.Identity, e.Participant.DisconnectReason)
+		a.Left(e.Room.Name, e.Participant.Identity, e.Participant.DisconnectReason)
 	default:
-		n.agents.Changed(e.Room.Name)
+		a.Changed(e.Room.Name)
 	}
 }

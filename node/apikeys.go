@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -22,9 +23,7 @@ const keysInterval = 5 * time.Second
 
 // keyRing has the valid API keys: those of the configuration, and those that the mesh has made for projects. It is safe for concurrent use.
 type keyRing struct {
-	all    atomic.Pointer[token.Keys]
-	signer atomic.Value // string: the key that signs webhooks by default
-	stale  atomic.Bool  // the latest reload has failed
+	all atomic.Pointer[token.Keys]
 
 	mu               sync.Mutex
 	configured, made token.Keys // guarded by mu
@@ -59,8 +58,8 @@ func (r *keyRing) mergeLocked() {
 	r.all.Store(&all)
 }
 
-// apiKeys returns the valid API keys of all projects. The caller must not change them.
-func (n *Node) apiKeys() token.Keys { return *n.keys.all.Load() }
+// current returns the valid API keys of all projects. The caller must not change them.
+func (r *keyRing) current() token.Keys { return *r.all.Load() }
 
 // checkKeys returns the problems of the configuration's keys. A key of the form that the mesh makes would pass for one of a project.
 func (c *Config) checkKeys(keys token.Keys) error {
@@ -73,43 +72,54 @@ func (c *Config) checkKeys(keys token.Keys) error {
 	return errors.Join(errs...)
 }
 
-// watchKeys replaces the API keys when their files change. If the new keys are invalid, the current ones stay valid.
-func (n *Node) watchKeys(ctx context.Context) error {
+// keyReloader follows the files of the configured API keys.
+type keyReloader struct {
+	cfg    *Config
+	log    *slog.Logger
+	audit  *audit.Log
+	keys   *keyRing
+	signer *webhookSigner
+
+	stale atomic.Bool // the latest reload has failed
+}
+
+// run replaces the API keys when their files change. If the new keys are invalid, the current ones stay valid.
+func (kr *keyReloader) run(ctx context.Context) error {
 	var logged logonce.Latest
 	for wait.For(ctx, keysInterval) {
-		if n.cfg.ReadKeys == nil {
+		if kr.cfg.ReadKeys == nil {
 			continue
 		}
-		if err := n.rereadKeys(); logged.IsNew(err) {
-			n.log.Error("API keys not reloaded, the previous ones stay valid", "err", err)
+		if err := kr.reload(); logged.IsNew(err) {
+			kr.log.Error("API keys not reloaded, the previous ones stay valid", "err", err)
 		}
 	}
 	return nil
 }
 
-func (n *Node) rereadKeys() error {
-	next, err := n.cfg.ReadKeys()
+func (kr *keyReloader) reload() error {
+	next, err := kr.cfg.ReadKeys()
 	if err == nil {
-		err = n.cfg.checkKeys(next)
+		err = kr.cfg.checkKeys(next)
 	}
-	n.keys.stale.Store(err != nil)
+	kr.stale.Store(err != nil)
 	if err != nil {
 		return err
 	}
-	before := n.keys.setConfigured(next)
+	before := kr.keys.setConfigured(next)
 	if next.Equal(before) {
 		return nil
 	}
-	n.log.Info("API keys changed", "keys", len(next), "previous", len(before))
-	n.auditKeys(before, next)
-	n.keepSigner()
+	kr.log.Info("API keys changed", "keys", len(next), "previous", len(before))
+	kr.auditChanges(before, next)
+	kr.signer.update()
 	return nil
 }
 
-// auditKeys logs which API keys were added, changed or removed. Key IDs are not secret.
-func (n *Node) auditKeys(before, next token.Keys) {
+// auditChanges logs which API keys were added, changed or removed. Key IDs are not secret.
+func (kr *keyReloader) auditChanges(before, next token.Keys) {
 	record := func(action, key string) {
-		n.audit.Add(audit.Entry{Actor: "files", Action: action, Object: "key/" + key, Outcome: audit.OK})
+		kr.audit.Add(audit.Entry{Actor: "files", Action: action, Object: "key/" + key, Outcome: audit.OK})
 	}
 	for _, key := range slices.Sorted(maps.Keys(next)) {
 		if secret, known := before[key]; !known {

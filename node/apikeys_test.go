@@ -14,29 +14,34 @@ import (
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
+func newTestSigner(dir string) *webhookSigner {
+	return &webhookSigner{cfg: &Config{DataDir: dir}, log: slog.New(slog.DiscardHandler), keys: new(keyRing)}
+}
+
 func TestAPIKeysReload(t *testing.T) {
 	const oldKey, secret = "old", "secret-secret-secret-secret-secret"
 	var kept strings.Builder
 	log, err := audit.New("a", &kept, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
-	n := &Node{log: slog.New(slog.DiscardHandler), audit: log, cfg: Config{DataDir: t.TempDir()}}
+	signer := newTestSigner(t.TempDir())
+	r := &keyReloader{cfg: signer.cfg, log: signer.log, audit: log, keys: signer.keys, signer: signer}
 	old := token.Keys{oldKey: secret}
-	n.keys.setConfigured(old)
+	r.keys.setConfigured(old)
 	next := token.Keys{oldKey: secret, "new": secret + "2"}
-	n.cfg.ReadKeys = func() (token.Keys, error) { return next, nil }
-	require.NoError(t, n.rereadKeys())
-	require.Equal(t, next, n.apiKeys(), "the old and the new key are valid")
+	r.cfg.ReadKeys = func() (token.Keys, error) { return next, nil }
+	require.NoError(t, r.reload())
+	require.Equal(t, next, r.keys.current(), "the old and the new key are valid")
 	next = token.Keys{"new": "short"}
-	require.Error(t, n.rereadKeys())
-	require.Len(t, n.apiKeys(), 2, "invalid keys are ignored")
+	require.Error(t, r.reload())
+	require.Len(t, r.keys.current(), 2, "invalid keys are ignored")
 	made, madeSecret := token.NewKey("shop")
 	next = token.Keys{made: secret}
-	require.ErrorContains(t, n.rereadKeys(), "that the mesh makes")
-	n.keys.setProjects(project.NewSet(&project.Project{ID: "shop", Keys: []project.Key{{ID: made, Secret: madeSecret}}}))
+	require.ErrorContains(t, r.reload(), "that the mesh makes")
+	r.keys.setProjects(project.NewSet(&project.Project{ID: "shop", Keys: []project.Key{{ID: made, Secret: madeSecret}}}))
 	next = token.Keys{"new": secret + "2"}
-	require.NoError(t, n.rereadKeys())
-	require.Equal(t, token.Keys{"new": secret + "2", made: madeSecret}, n.apiKeys(), "the keys of projects stay")
-	key, _ := n.apiKeys().SignerFor("", oldKey)
+	require.NoError(t, r.reload())
+	require.Equal(t, token.Keys{"new": secret + "2", made: madeSecret}, r.keys.current(), "the keys of projects stay")
+	key, _ := r.keys.current().SignerFor("", oldKey)
 	require.Equal(t, "new", key, "clients that joined with the old key get tokens signed with the new one")
 
 	ended, cancel := context.WithCancel(context.Background())
@@ -51,14 +56,14 @@ func TestAPIKeysReload(t *testing.T) {
 func TestWebhookSignerStaysUntilItIsRemoved(t *testing.T) {
 	dir := t.TempDir()
 	signerAfterStart := func(named string, keys ...string) string {
-		n := &Node{log: slog.New(slog.DiscardHandler), cfg: Config{DataDir: dir}}
+		signer := newTestSigner(dir)
 		all := token.Keys{}
 		for _, key := range keys {
 			all[key] = "secret of " + key
 		}
-		n.keys.setConfigured(all)
-		n.loadSigner()
-		key, secret := n.webhookSigner(named)
+		signer.keys.setConfigured(all)
+		signer.load()
+		key, secret := signer.keyFor(named)
 		require.Equal(t, all[key], secret)
 		return key
 	}

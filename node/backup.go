@@ -2,13 +2,14 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/node/directory"
 )
 
 // Stores says where the node stores things, for the commands of this module that back them up and restore them.
@@ -21,8 +22,9 @@ func (c *Config) Stores() backup.Node {
 }
 
 func (n *Node) buildBackups(prometheus.Registerer) error {
+	n.backupRooms = backupRooms{projects: n.projects, ownership: n.ownership, directory: n.directory}
 	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
-		Cluster: n.cluster, Database: n.db, Absent: n.absentNodes, Rooms: n.openRooms, Reopen: n.reopenRoom,
+		Cluster: n.cluster, Database: n.db, Absent: n.members.absentNodes, Rooms: n.backupRooms.list, Reopen: n.backupRooms.reopen,
 		UnstoredCalls: func() int { return n.calls.Database().Waiting },
 		Founded:       ownership.Founded, UpdateRecord: records{n.ownership}.Update,
 		Record: func(key string) string { return n.ownership.Record(key).Data },
@@ -36,28 +38,25 @@ func (n *Node) buildBackups(prometheus.Registerer) error {
 	return nil
 }
 
-func (n *Node) absentNodes() map[mesh.NodeID]time.Time {
-	seen := map[mesh.NodeID]time.Time{}
-	for _, p := range n.gossip.Absent() {
-		if !p.Ephemeral && !n.revoked(p.Node) {
-			seen[p.Node] = p.Seen
-		}
-	}
-	return seen
+// backupRooms lists the open rooms for a backup, and reopens them after a restore.
+type backupRooms struct {
+	projects  *project.Table
+	ownership *ownership.Ownership
+	directory *directory.Directory
 }
 
-func (n *Node) openRooms(ctx context.Context) (rooms []mesh.Room, unanswered map[mesh.RoomName]bool, _ error) {
+func (br *backupRooms) list(ctx context.Context) (rooms []mesh.Room, unanswered map[mesh.RoomName]bool, _ error) {
 	unanswered = map[mesh.RoomName]bool{}
-	for _, f := range n.directory.Figures(ctx, (*roomsAPI)(n).roomNames()) {
+	for _, f := range br.directory.Figures(ctx, roomNames(br.ownership, br.directory)) {
 		rooms, unanswered[f.Room.Name] = append(rooms, f.Room), f.Unanswered
 	}
 	return rooms, unanswered, ctx.Err()
 }
 
-func (n *Node) reopenRoom(ctx context.Context, room mesh.Room) error {
-	if _, open := n.ownership.Lookup(room.Name); open || n.projects.Current().Of(room.Name.Project()).State.Gone() {
+func (br *backupRooms) reopen(ctx context.Context, room mesh.Room) error {
+	if _, open := br.ownership.Lookup(room.Name); open || br.projects.Current().Of(room.Name.Project()).State.Gone() {
 		return nil
 	}
-	_, err := n.directory.Create(ctx, room)
+	_, err := br.directory.Create(ctx, room)
 	return err
 }

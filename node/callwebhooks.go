@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"log/slog"
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
@@ -12,8 +13,9 @@ import (
 
 // callWebhooks queues the milestones of calls. A call's events have a queue of their own, because they do not come from the owner of its room.
 type callWebhooks struct {
-	n       *Node
-	project mesh.Project
+	webhooks *webhook.Webhooks
+	log      *slog.Logger
+	project  mesh.Project
 }
 
 var _ calls.Webhooks = callWebhooks{}
@@ -23,26 +25,26 @@ func (n *Node) webhooksOfCalls(id mesh.Project) calls.Webhooks {
 	if id == mesh.DefaultProject && len(n.cfg.Webhooks) == 0 {
 		return nil
 	}
-	return callWebhooks{n, id}
+	return callWebhooks{n.webhooks, n.log, id}
 }
 
 // Add implements calls.Webhooks.
 func (w callWebhooks) Add(c *call.Call, m call.Milestone, epoch uint32) {
-	if !w.n.webhooks.Wanted(w.project) {
+	if !w.webhooks.Wanted(w.project) {
 		return
 	}
 	text, _ := json.Marshal(c) // plain data
 	e := api.CallEvent{Name: m.Name, Time: m.At, Call: c.ID, Room: c.Room, JSON: text}
 	body, err := e.Webhook()
 	if err != nil {
-		w.n.log.Error("webhook event not sent", "room", w.project.Room(c.Room), "err", err)
+		w.log.Error("webhook event not sent", "room", w.project.Room(c.Room), "err", err)
 		return
 	}
-	w.n.webhooks.Add(webhook.Event{ID: e.ID(), Name: m.Name, Room: w.project.Room(c.ID), Epoch: uint64(epoch), Body: body})
+	w.webhooks.Add(webhook.Event{ID: e.ID(), Name: m.Name, Room: w.project.Room(c.ID), Epoch: uint64(epoch), Body: body})
 }
 
 // Safe implements calls.Webhooks.
 func (w callWebhooks) Safe(id string, m call.Milestone) bool {
 	e := api.CallEvent{Name: m.Name, Call: id}
-	return w.n.webhooks.Safe(w.project.Room(id), e.ID())
+	return w.webhooks.Safe(w.project.Room(id), e.ID())
 }

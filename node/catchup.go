@@ -26,14 +26,14 @@ const notCaughtUp = `{"status":503,"code":"unavailable","msg":"this node has not
 
 // refusedUntilCaughtUp answers a request of an application with status 503 while this node may not know of a withdrawn key or a suspension.
 // A mesh without a seal key has neither.
-func (n *Node) refusedUntilCaughtUp(w http.ResponseWriter, r *http.Request) bool {
-	if n.cfg.Projects.SealKey == "" || n.registry.CaughtUp() || !dependsOnProjects(r) {
+func (rd *readiness) refusedUntilCaughtUp(w http.ResponseWriter, r *http.Request) bool {
+	if rd.cfg.Projects.SealKey == "" || rd.registry.CaughtUp() || !dependsOnProjects(r) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), projectsWait)
 	defer cancel()
 	for wait.For(ctx, projectsPoll) {
-		if n.registry.CaughtUp() {
+		if rd.registry.CaughtUp() {
 			return false
 		}
 	}

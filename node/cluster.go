@@ -32,10 +32,3 @@ func (n *Node) buildCluster(incarnation uint64, reg prometheus.Registerer) {
 		}
 	})
 }
-
-// ownerAlive answers the leader, which another node has asked for the owner's room. It also has the owner probed, because no neighbour reports one
-// that has lost only some of its paths. The other node repeats its request.
-func (n *Node) ownerAlive(owner mesh.NodeID) bool {
-	n.cluster.Check(owner)
-	return n.cluster.Alive(owner)
-}

@@ -328,7 +328,7 @@ func (c *HTTPConfig) validate() error {
 	return errors.Join(errs...)
 }
 
-// clientURL returns the URL for clients as far as the configuration tells it. A running node has Node.clientURL.
+// clientURL returns the URL for clients as far as the configuration tells it. A running node has publicAddress.clientURL.
 func (c *HTTPConfig) clientURL() string { return c.clientURLAt(netip.Addr{}) }
 
 // clientURLAt returns the URL for clients of a node with a public address.

@@ -19,8 +19,8 @@ import (
 var _ api.Controls = (*roomsAPI)(nil)
 
 // UpdateSubscriptions implements api.Controls.
-func (n *roomsAPI) UpdateSubscriptions(ctx context.Context, room mesh.RoomName, id mesh.Identity, sources []mesh.SourceID, subscribe bool) error {
-	people, err := n.directory.Participants(ctx, room)
+func (ra *roomsAPI) UpdateSubscriptions(ctx context.Context, room mesh.RoomName, id mesh.Identity, sources []mesh.SourceID, subscribe bool) error {
+	people, err := ra.directory.Participants(ctx, room)
 	if err != nil {
 		return apiError(err)
 	}
@@ -38,7 +38,7 @@ func (n *roomsAPI) UpdateSubscriptions(ctx context.Context, room mesh.RoomName, 
 	if subscribe && len(sources) > 0 && !slices.ContainsFunc(sources, func(s mesh.SourceID) bool { return known[s] }) {
 		return api.Fail(api.ErrNotFound, api.ErrNoTrack.Error()+": no participant of this room publishes "+join(sources))
 	}
-	return apiError(n.directory.Moderate(ctx, room, id, directory.Subscribe{Sources: sources, Want: subscribe}))
+	return apiError(ra.directory.Moderate(ctx, room, id, directory.Subscribe{Sources: sources, Want: subscribe}))
 }
 
 // refuseForwarded returns an error if a participant is only shown in this room. Changes have to be made where its client is.
@@ -53,13 +53,13 @@ func refuseForwarded(p *mesh.Participant) error {
 
 // RevokeTokens implements api.Controls. A user of a call leaves that first, so that the user gets no new token. Then the tokens are revoked, so
 // that the participant cannot return.
-func (n *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
-	identities, undecided := (*Node)(n).removeFromCall(ctx, room, id)
+func (ra *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
+	identities, undecided := ra.callBridge.remove(ctx, room, id)
 	identities = append(identities, id)
 	slices.Sort(identities)
 	var all errgroup.Group
 	for _, identity := range slices.Compact(identities) {
-		all.Go(func() error { return n.revokeIdentity(ctx, room, identity, before) })
+		all.Go(func() error { return ra.revokeIdentity(ctx, room, identity, before) })
 	}
 	err := all.Wait()
 	if err == nil && undecided != nil {
@@ -68,10 +68,10 @@ func (n *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh
 	return err
 }
 
-func (n *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
+func (ra *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
 	result := make(chan error, 1)
-	go func() { result <- n.revocations.Revoke(ctx, room, id, before) }() // The removal must not wait for a quorum.
-	err := n.RemoveParticipant(ctx, room, id)
+	go func() { result <- ra.revocations.Revoke(ctx, room, id, before) }() // The removal must not wait for a quorum.
+	err := ra.RemoveParticipant(ctx, room, id)
 	revoked := <-result
 	if errors.Is(err, api.ErrNotFound) {
 		err = nil // the participant has left, perhaps because its node already knows of the revocation
@@ -92,8 +92,8 @@ func (n *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id me
 }
 
 // PerformRPC implements api.Controls.
-func (n *roomsAPI) PerformRPC(ctx context.Context, room mesh.RoomName, id mesh.Identity, c api.RPC) (string, error) {
-	out, err := n.directory.Perform(ctx, room, id, directory.Call(c))
+func (ra *roomsAPI) PerformRPC(ctx context.Context, room mesh.RoomName, id mesh.Identity, c api.RPC) (string, error) {
+	out, err := ra.directory.Perform(ctx, room, id, directory.Call(c))
 	if err != nil {
 		return "", apiError(err)
 	}
@@ -104,20 +104,20 @@ func (n *roomsAPI) PerformRPC(ctx context.Context, room mesh.RoomName, id mesh.I
 }
 
 // MoveParticipant implements api.Controls.
-func (n *roomsAPI) MoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName) error {
-	if err := n.mayReach(ctx, room, id, to, false); err != nil {
+func (ra *roomsAPI) MoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName) error {
+	if err := ra.mayReach(ctx, room, id, to, false); err != nil {
 		return err
 	}
-	pin, err := (*Node)(n).withProjectPin(to, (*Node)(n).pinOf(room))
+	pin, err := ra.pins.withProjectPin(to, ra.pins.pinOf(room))
 	if err != nil {
 		return api.Fail(api.ErrConflict, err.Error())
 	}
-	dest, err := (*Node)(n).createRoom(ctx, mesh.Room{Name: to, CreatedAt: time.Now(), Regions: pin})
+	dest, err := ra.quotas.createRoom(ctx, mesh.Room{Name: to, CreatedAt: time.Now(), Regions: pin})
 	if err != nil {
 		return apiError(err)
 	}
-	release := n.quota.Reserve(ctx, participantPlace(to, id))
-	if err = n.perform(ctx, room, id, directory.Move{To: dest}); err != nil {
+	release := ra.quota.Reserve(ctx, participantPlace(to, id))
+	if err = ra.perform(ctx, room, id, directory.Move{To: dest}); err != nil {
 		release()
 		return err
 	}
@@ -126,25 +126,25 @@ func (n *roomsAPI) MoveParticipant(ctx context.Context, room mesh.RoomName, id m
 }
 
 // ForwardParticipant implements api.Controls.
-func (n *roomsAPI) ForwardParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName) error {
-	if err := n.mayReach(ctx, room, id, to, true); err != nil {
+func (ra *roomsAPI) ForwardParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName) error {
+	if err := ra.mayReach(ctx, room, id, to, true); err != nil {
 		return err
 	}
-	from := (*Node)(n).pinOf(room) // The other room opens with this pin.
-	if pin, err := (*Node)(n).withProjectPin(to, from); err != nil || pin != from && !n.directory.Knows(to) {
+	from := ra.pins.pinOf(room) // The other room opens with this pin.
+	if pin, err := ra.pins.withProjectPin(to, from); err != nil || pin != from && !ra.directory.Knows(to) {
 		return api.Fail(api.ErrConflict, "the participant's room was opened outside the regions that its project has now: move the participant instead")
 	}
-	return (*Node)(n).opening(ctx, to, func() error { return n.perform(ctx, room, id, directory.Forward{To: to}) })
+	return ra.quotas.opening(ctx, to, func() error { return ra.perform(ctx, room, id, directory.Forward{To: to}) })
 }
 
 // mayReach checks that a participant can get into a second room: there is a seat, and nobody else has its identity. A participant that may have been
 // forwarded there already is checked by its own node.
-func (n *roomsAPI) mayReach(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName, forwarded bool) error {
-	p, err := n.GetParticipant(ctx, room, id)
+func (ra *roomsAPI) mayReach(ctx context.Context, room mesh.RoomName, id mesh.Identity, to mesh.RoomName, forwarded bool) error {
+	p, err := ra.GetParticipant(ctx, room, id)
 	if err != nil {
 		return err
 	}
-	switch other, err := n.GetParticipant(ctx, to, id); {
+	switch other, err := ra.GetParticipant(ctx, to, id); {
 	case err == nil && forwarded && other.Node == p.Node:
 		return nil
 	case err == nil:
@@ -152,14 +152,14 @@ func (n *roomsAPI) mayReach(ctx context.Context, room mesh.RoomName, id mesh.Ide
 	case !errors.Is(err, api.ErrNotFound):
 		return err
 	}
-	if errors.Is(n.directory.MayJoin(ctx, to, directory.Newcomer{Identity: id, Helper: p.Helper()}), directory.ErrFull) {
+	if errors.Is(ra.directory.MayJoin(ctx, to, directory.Newcomer{Identity: id, Helper: p.Helper()}), directory.ErrFull) {
 		return api.Fail(api.ErrConflict, "the destination room is full")
 	}
 	return nil
 }
 
-func (n *roomsAPI) perform(ctx context.Context, room mesh.RoomName, id mesh.Identity, t directory.Task) error {
-	out, err := n.directory.Perform(ctx, room, id, t)
+func (ra *roomsAPI) perform(ctx context.Context, room mesh.RoomName, id mesh.Identity, t directory.Task) error {
+	out, err := ra.directory.Perform(ctx, room, id, t)
 	if err == nil && out.Problem != 0 {
 		return api.Fail(api.ErrConflict, out.Text)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/node/warnings"
 )
 
 func (c *Config) callsDir() string { return filepath.Join(c.DataDir, "calls") }
@@ -35,14 +33,9 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 
 func (n *Node) buildDatabase(prometheus.Registerer) error {
 	raft := &databaseRaft{group: n.ownership, members: n.gossip.Members}
-	n.db = db.New(n.cfg.database(), db.Deps{Cluster: n.cluster, Raft: raft, Joined: n.joinedMesh, ClockBehind: n.clockBehind}, n.log)
+	n.db = db.New(n.cfg.database(), db.Deps{Cluster: n.cluster, Raft: raft, Joined: n.readiness.joinedMesh, ClockBehind: n.members.clockBehind}, n.log)
 	return nil
 }
-
-// joinedMesh reports whether the node has been part of its mesh since it started.
-func (n *Node) joinedMesh() bool { return n.ready.Load() || n.ownership.Status().Ready }
-
-func (n *Node) clockBehind() time.Duration { return warnings.ClockBehind(n.gossip.Clocks()) }
 
 const databaseKeyPrefix = "calls/"
 

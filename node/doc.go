@@ -4,8 +4,9 @@
 //	clients ─ws─▶ signal ─▶ localroom ─┬─▶ sfm ─▶ cascade ─QUIC─▶ other nodes
 //	                                   └─▶ directory ─▶ ownership ─▶ gossip: the members
 //
-// It also contains the functions that involve several components: it admits participants (join.go), moves them to other nodes before a
-// shutdown (drain.go), and reports the node's state to operators (status.go, warnings.go).
+// It also contains the jobs that involve several components. Each is a private type that holds its own state and the components it needs,
+// never the Node: admitter admits participants (join.go), edgeSelector ranks edges (edges.go), drainer empties the node before a shutdown
+// (drain.go), statusReporter describes it to operators (status.go), and so on. The fields of Node list them all.
 //
 // # Entry points
 //
@@ -15,10 +16,10 @@
 //
 //   - Run: one per component (meshnet, gossip, ownership, cascade, directory, sfm, signal, HTTP server and others), stopped in the
 //     reverse order of their start.
-//   - runLoad: publishes this node's load by gossip.
-//   - reportFailures: tells the rooms of nodes that fail, with one more goroutine for each that it asks other nodes about.
-//   - runDrain: while the node drains, asks a few clients per second to move to other nodes.
-//   - runMoves: asks clients to move to edges that are much nearer to them, at most two per second.
+//   - loadReporter.run: publishes this node's load by gossip.
+//   - meshObserver.reportFailures: tells the rooms of nodes that fail, with one more goroutine for each that it asks other nodes about.
+//   - drainer.run: while the node drains, asks a few clients per second to move to other nodes.
+//   - edgeMover.run: asks clients to move to edges that are much nearer to them, at most two per second.
 //   - handoff.run: an HTTP server for clients whose signalling another node forwards to this one.
 //
 // # References

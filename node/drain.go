@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
@@ -21,7 +26,7 @@ import (
 
 // This file drains a node before it shuts down, or when an operator requests it:
 //
-//	startDrain  stops accepting clients: other nodes rank this one last, and its readiness check fails
+//	start       stops accepting clients: other nodes rank this one last, and its readiness check fails
 //	moveGroup   asks a few clients per second, of different rooms, to move to other nodes
 //	handOver    transfers the ownership of rooms to nodes with participants in them
 //	HandOver    passes on the node's Raft seat and leadership (package ownership)
@@ -46,8 +51,20 @@ const (
 	lastWritesTime = 5 * time.Second
 )
 
-// drain is the progress of the node's drain.
-type drain struct {
+// drainer moves the node's clients, rooms and Raft seat to other nodes.
+type drainer struct {
+	cfg       *Config
+	log       *slog.Logger
+	gossip    *gossip.Gossip
+	cluster   *cluster.Cluster
+	ownership *ownership.Ownership
+	directory *directory.Directory
+	rooms     *localroom.Registry
+	db        *db.DB
+	handoff   *handoff
+	pins      *regionPins
+	edges     *edgeSelector
+
 	active   atomic.Bool // the node is draining
 	mu       sync.Mutex
 	since    time.Time // guarded by mu; zero while the node is not draining
@@ -56,84 +73,84 @@ type drain struct {
 	warning  string    // guarded by mu; of what stays on the node
 }
 
-// startDrain starts to move all clients to other nodes within the given time. If the node is draining already, only the deadline changes.
-func (n *Node) startDrain(within time.Duration) {
-	now, warning := time.Now(), n.unmovedData()
-	n.drain.mu.Lock()
-	starts := n.drain.since.IsZero()
+// start starts to move all clients to other nodes within the given time. If the node is draining already, only the deadline changes.
+func (d *drainer) start(within time.Duration) {
+	now, warning := time.Now(), d.unmovedData()
+	d.mu.Lock()
+	starts := d.since.IsZero()
 	if starts {
-		n.drain.since, n.drain.asked = now, 0
+		d.since, d.asked = now, 0
 	}
-	n.drain.deadline, n.drain.warning = now.Add(within), warning
-	n.drain.mu.Unlock()
+	d.deadline, d.warning = now.Add(within), warning
+	d.mu.Unlock()
 	if starts {
-		n.drain.active.Store(true)
-		n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Draining = true })
-		n.log.Info("draining", "participants", n.rooms.Attached(), "within", within)
-		if warning != "" && len(n.cluster.Others()) > 0 { // in a mesh of one node, nobody expects data to move
-			n.log.Warn("a drain does not move all data", "problem", warning)
+		d.active.Store(true)
+		d.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Draining = true })
+		d.log.Info("draining", "participants", d.rooms.Attached(), "within", within)
+		if warning != "" && len(d.cluster.Others()) > 0 { // in a mesh of one node, nobody expects data to move
+			d.log.Warn("a drain does not move all data", "problem", warning)
 		}
 	}
 }
 
 // unmovedData describes the data of which this node has the only copy. It is empty if there is none.
-func (n *Node) unmovedData() string {
+func (d *drainer) unmovedData() string {
 	var what []string
-	if _, err := os.Stat(filepath.Join(n.cfg.callsDir(), "calls.db")); err == nil && n.db.Host() == n.cfg.ID {
-		what = append(what, "the calls database (in "+n.cfg.callsDir()+"; without this node, only connected devices ring)")
+	if _, err := os.Stat(filepath.Join(d.cfg.callsDir(), "calls.db")); err == nil && d.db.Host() == d.cfg.ID {
+		what = append(what, "the calls database (in "+d.cfg.callsDir()+"; without this node, only connected devices ring)")
 	}
-	if files, _ := os.ReadDir(n.cfg.RecordingsFolder()); len(files) > 0 { // there is no folder before the first recording
-		what = append(what, "recordings (in "+n.cfg.RecordingsFolder()+")")
+	if files, _ := os.ReadDir(d.cfg.RecordingsFolder()); len(files) > 0 { // there is no folder before the first recording
+		what = append(what, "recordings (in "+d.cfg.RecordingsFolder()+")")
 	}
 	if len(what) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s has the only copy of %s: keep its disk, or make a backup before you remove the node", n.cfg.ID, strings.Join(what, " and of "))
+	return fmt.Sprintf("%s has the only copy of %s: keep its disk, or make a backup before you remove the node", d.cfg.ID, strings.Join(what, " and of "))
 }
 
-// stopDrain accepts clients again. Clients that have moved stay on their new nodes.
-func (n *Node) stopDrain() {
-	n.drain.mu.Lock()
-	draining := !n.drain.since.IsZero()
-	n.drain.since, n.drain.deadline, n.drain.warning = time.Time{}, time.Time{}, ""
-	n.drain.mu.Unlock()
+// cancel accepts clients again. Clients that have moved stay on their new nodes.
+func (d *drainer) cancel() {
+	d.mu.Lock()
+	draining := !d.since.IsZero()
+	d.since, d.deadline, d.warning = time.Time{}, time.Time{}, ""
+	d.mu.Unlock()
 	if draining {
-		n.drain.active.Store(false)
-		n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Draining = false })
-		n.log.Info("draining cancelled")
+		d.active.Store(false)
+		d.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.Draining = false })
+		d.log.Info("draining cancelled")
 	}
 }
 
-// drainStatus returns the progress of the drain.
-func (n *Node) drainStatus() api.DrainStatus {
-	n.drain.mu.Lock()
-	s := api.DrainStatus{Node: n.cfg.ID, Draining: !n.drain.since.IsZero(), Since: n.drain.since, Deadline: n.drain.deadline, Asked: n.drain.asked}
-	s.Warning = n.drain.warning
-	n.drain.mu.Unlock()
-	s.Participants, s.PassedOn = n.rooms.Attached(), int(n.handoff.forwarded.Load())
-	for _, m := range n.gossip.Members() {
-		if m.ID != n.cfg.ID && !m.Draining && n.cluster.Alive(m.ID) {
+// status returns the progress of the drain.
+func (d *drainer) status() api.DrainStatus {
+	d.mu.Lock()
+	s := api.DrainStatus{Node: d.cfg.ID, Draining: !d.since.IsZero(), Since: d.since, Deadline: d.deadline, Asked: d.asked}
+	s.Warning = d.warning
+	d.mu.Unlock()
+	s.Participants, s.PassedOn = d.rooms.Attached(), int(d.handoff.forwarded.Load())
+	for _, m := range d.gossip.Members() {
+		if m.ID != d.cfg.ID && !m.Draining && d.cluster.Alive(m.ID) {
 			s.Refuges++
 		}
 	}
 	return s
 }
 
-// drainBeforeStop drains a node that shuts down, and returns when it is empty, no other node can take its clients, or the deadline is
+// beforeStop drains a node that shuts down, and returns when it is empty, no other node can take its clients, or the deadline is
 // reached. A drain that is already running keeps its deadline.
-func (n *Node) drainBeforeStop() {
-	if !n.drainStatus().Draining {
-		n.startDrain(n.cfg.DrainDeadline)
+func (d *drainer) beforeStop() {
+	if !d.status().Draining {
+		d.start(d.cfg.DrainDeadline)
 	}
-	defer n.stopLast(time.Now())
-	defer n.handOverSeat(time.Now().Add(seatTimeout))
+	defer d.stopLast(time.Now())
+	defer d.handOverSeat(time.Now().Add(seatTimeout))
 	for {
-		s := n.drainStatus()
+		s := d.status()
 		if s.Empty() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
-			if n.cfg.Ephemeral && s.Refuges > 0 {
+			if d.cfg.Ephemeral && s.Refuges > 0 {
 				time.Sleep(announceTime - time.Since(s.Since))
 			}
-			n.handOver(context.Background())
+			d.handOver(context.Background())
 			if s.Empty() && s.Asked > 0 {
 				time.Sleep(changeOverTime)
 			}
@@ -144,40 +161,40 @@ func (n *Node) drainBeforeStop() {
 }
 
 // stopLast keeps the database of this node reachable while all other nodes stop, so that they can write their last timelines.
-func (n *Node) stopLast(began time.Time) {
+func (d *drainer) stopLast(began time.Time) {
 	hasClients := func(m mesh.NodeInfo) bool {
-		return m.ID != n.cfg.ID && m.Load.Participants > 0 && n.cluster.Alive(m.ID)
+		return m.ID != d.cfg.ID && m.Load.Participants > 0 && d.cluster.Alive(m.ID)
 	}
-	if n.db.TimelinesNode() != n.cfg.ID || !slices.ContainsFunc(n.gossip.Members(), hasClients) {
+	if d.db.TimelinesNode() != d.cfg.ID || !slices.ContainsFunc(d.gossip.Members(), hasClients) {
 		return
 	}
 	time.Sleep(noticeTime - time.Since(began))
 	deadline := time.Now().Add(lastWritesTime)
-	for time.Now().Before(deadline) && n.drainStatus().Refuges == 0 && slices.ContainsFunc(n.cluster.Others(), n.cluster.Alive) {
+	for time.Now().Before(deadline) && d.status().Refuges == 0 && slices.ContainsFunc(d.cluster.Others(), d.cluster.Alive) {
 		time.Sleep(20 * time.Millisecond)
 	}
 }
 
 // handOverSeat waits until the Raft group can do without this node. After a drain that outlasted the deadline, it only has to ask.
-func (n *Node) handOverSeat(deadline time.Time) {
+func (d *drainer) handOverSeat(deadline time.Time) {
 	ctx, cancel := context.WithTimeout(context.Background(), max(time.Until(deadline), 2*handOverTimeout))
 	defer cancel()
-	if err := n.ownership.HandOver(ctx); err != nil {
-		n.log.Warn("this node stops without having passed on its Raft seat: the mesh may need its data folder again", "err", err)
+	if err := d.ownership.HandOver(ctx); err != nil {
+		d.log.Warn("this node stops without having passed on its Raft seat: the mesh may need its data folder again", "err", err)
 	}
 }
 
-// runDrain moves clients and rooms once a second while the node is draining.
-func (n *Node) runDrain(ctx context.Context) error {
+// run moves clients and rooms once a second while the node is draining.
+func (d *drainer) run(ctx context.Context) error {
 	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case now := <-tick.C:
-			if s := n.drainStatus(); s.Draining && s.Refuges > 0 {
-				n.handOver(ctx) // first, so that the moves are ordered by an owner that stays
-				n.rooms.Draining(s.Deadline)
-				n.moveGroup(s.Deadline.Sub(now) - min(moveTime, s.Deadline.Sub(s.Since)/2))
+			if s := d.status(); s.Draining && s.Refuges > 0 {
+				d.handOver(ctx) // first, so that the moves are ordered by an owner that stays
+				d.rooms.Draining(s.Deadline)
+				d.moveGroup(s.Deadline.Sub(now) - min(moveTime, s.Deadline.Sub(s.Since)/2))
 			}
 		case <-ctx.Done():
 			return nil
@@ -186,24 +203,24 @@ func (n *Node) runDrain(ctx context.Context) error {
 }
 
 // moveGroup asks the next few clients to move. Their number is such that the last client is asked when the time left is over.
-func (n *Node) moveGroup(left time.Duration) {
+func (d *drainer) moveGroup(left time.Duration) {
 	var waiting [][]*localroom.Session
-	for _, r := range n.rooms.All() {
-		if n.mayLeave(r.Name()) { // The clients of a room with no other node in its regions stay until this one stops.
+	for _, r := range d.rooms.All() {
+		if d.pins.mayLeave(r.Name()) { // The clients of a room with no other node in its regions stay until this one stops.
 			waiting = append(waiting, r.Connected())
 		}
 	}
 	group := nextGroup(waiting, left)
 	for _, s := range group {
 		var to []signal.Destination
-		for _, e := range n.drainTargets(s.From()) {
+		for _, e := range d.edges.drainTargets(s.From()) {
 			to = append(to, signal.Destination{Region: e.Region, URL: e.ClientURL, Distance: e.Distance})
 		}
 		s.Move(to)
 	}
-	n.drain.mu.Lock()
-	n.drain.asked += len(group)
-	n.drain.mu.Unlock()
+	d.mu.Lock()
+	d.asked += len(group)
+	d.mu.Unlock()
 }
 
 // nextGroup selects the clients to move now from those waiting in each room: one per room and at most maxGroupSize, unless the time left
@@ -231,22 +248,22 @@ func nextGroup[T any](waiting [][]T, left time.Duration) []T {
 
 // handOver transfers the rooms that this node owns to nodes with participants in them. Otherwise those nodes would first have to detect that
 // the owner is gone.
-func (n *Node) handOver(ctx context.Context) {
+func (d *drainer) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	for _, r := range n.directory.Rooms() {
+	for _, r := range d.directory.Rooms() {
 		if r.Role != directory.RoleOwner {
 			continue
 		}
 		to := slices.IndexFunc(r.Nodes, func(id mesh.NodeID) bool {
-			m, ok := n.gossip.Lookup(id)
-			return ok && !m.Draining && n.cluster.Alive(id)
+			m, ok := d.gossip.Lookup(id)
+			return ok && !m.Draining && d.cluster.Alive(id)
 		})
 		if to < 0 {
 			continue
 		}
-		if _, err := n.ownership.Reassign(ctx, r.Room.Name, r.Room.Epoch, r.Nodes[to]); err != nil && !errors.Is(err, context.Canceled) {
-			n.log.Warn("ownership of room not transferred", "room", r.Room.Name, "node", r.Nodes[to], "err", err)
+		if _, err := d.ownership.Reassign(ctx, r.Room.Name, r.Room.Epoch, r.Nodes[to]); err != nil && !errors.Is(err, context.Canceled) {
+			d.log.Warn("ownership of room not transferred", "room", r.Room.Name, "node", r.Nodes[to], "err", err)
 		}
 	}
 }

@@ -12,10 +12,14 @@ import (
 
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/metric"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/health"
+	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/room"
 )
 
@@ -46,37 +50,52 @@ func (n *Node) buildEdges(reg prometheus.Registerer) (err error) {
 	}, func() float64 { return float64(table.Len()) }))
 }
 
+// edgeSelector ranks the nodes of the mesh for clients, and learns from their RTTs.
+type edgeSelector struct {
+	cfg       *Config
+	gossip    *gossip.Gossip
+	cluster   *cluster.Cluster
+	ownership *ownership.Ownership
+	rooms     *localroom.Registry
+	geo       *geo.File
+	chooser   *nearest.Chooser
+	reasons   *reasonCounter
+	load      *load
+	address   *publicAddress
+	pins      *regionPins
+}
+
 // learn counts what this node has measured of a client's path.
-func (n *Node) learn(client netip.Addr, rtt time.Duration, loss float64) {
-	if math.Float64frombits(n.load.cpu.Load()) >= tooBusyToLearn {
+func (es *edgeSelector) learn(client netip.Addr, rtt time.Duration, loss float64) {
+	if math.Float64frombits(es.load.cpu.Load()) >= tooBusyToLearn {
 		return
 	}
-	n.chooser.Learn(time.Now(), nearest.Sample{Client: client, Region: n.cfg.Region, RTT: rtt, Loss: loss}, n.candidates())
+	es.chooser.Learn(time.Now(), nearest.Sample{Client: client, Region: es.cfg.Region, RTT: rtt, Loss: loss}, es.candidates())
 }
 
 // plan returns what this node knows of a client and its room. edges are those that the client may get.
-func (n *Node) plan(q api.EdgeQuery, edges []geo.Edge) nearest.Plan {
-	p := n.chooser.Plan(time.Now(), nearest.Request{Client: nearest.Host(q.Client), Region: q.Region, Trial: q.Trial}, edges)
-	p.Query.Asked, _ = n.gossip.Lookup(n.cfg.ID)
+func (es *edgeSelector) plan(q api.EdgeQuery, edges []geo.Edge) nearest.Plan {
+	p := es.chooser.Plan(time.Now(), nearest.Request{Client: nearest.Host(q.Client), Region: q.Region, Trial: q.Trial}, edges)
+	p.Query.Asked, _ = es.gossip.Lookup(es.cfg.ID)
 	if q.Room != "" {
-		p.Query.RoomName, p.Query.Link = q.Room, n.gossip.Distance
-		p.Query.Room, p.Query.Talkers = n.nodesOfRoom(q.Room)
+		p.Query.RoomName, p.Query.Link = q.Room, es.gossip.Distance
+		p.Query.Room, p.Query.Talkers = es.nodesOfRoom(q.Room)
 	}
 	return p
 }
 
 // planForDNS is plan for a question to the mesh's name server, which names no room.
-func (n *Node) planForDNS(client netip.Prefix, edges []geo.Edge) geo.Query {
-	return n.chooser.Plan(time.Now(), nearest.Request{Client: client, Trial: true}, edges).Query
+func (es *edgeSelector) planForDNS(client netip.Prefix, edges []geo.Edge) geo.Query {
+	return es.chooser.Plan(time.Now(), nearest.Request{Client: client, Trial: true}, edges).Query
 }
 
 // nodesOfRoom returns the nodes that carry a room, and one for each region in which somebody has a microphone on. A node that has nobody in the room
 // knows only its owner, which is mostly the node of its first participant.
-func (n *Node) nodesOfRoom(name mesh.RoomName) (carriers, talkers []mesh.NodeInfo) {
+func (es *edgeSelector) nodesOfRoom(name mesh.RoomName) (carriers, talkers []mesh.NodeInfo) {
 	var in, talking []mesh.NodeID
-	if r := n.rooms.Find(name); r != nil {
+	if r := es.rooms.Find(name); r != nil {
 		r.View(func(state *room.Room) {
-			in = append(state.RemoteNodes(), n.cfg.ID)
+			in = append(state.RemoteNodes(), es.cfg.ID)
 			var regions []mesh.Region
 			for p := range state.Publishers() {
 				talks := slices.ContainsFunc(p.Sources, func(s mesh.Source) bool { return s.Kind == mesh.Audio && !s.Muted })
@@ -85,12 +104,12 @@ func (n *Node) nodesOfRoom(name mesh.RoomName) (carriers, talkers []mesh.NodeInf
 				}
 			}
 		})
-	} else if e, ok := n.ownership.Lookup(name); ok {
+	} else if e, ok := es.ownership.Lookup(name); ok {
 		in = []mesh.NodeID{e.Owner}
 	}
 	members := func(ids []mesh.NodeID) (list []mesh.NodeInfo) {
 		for _, id := range ids {
-			if m, ok := n.gossip.Lookup(id); ok {
+			if m, ok := es.gossip.Lookup(id); ok {
 				list = append(list, m)
 			}
 		}
@@ -99,15 +118,15 @@ func (n *Node) nodesOfRoom(name mesh.RoomName) (carriers, talkers []mesh.NodeInf
 	return members(in), members(talking)
 }
 
-// edges ranks the nodes of the mesh for a client.
-func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
-	edges, pin, err := n.edgesFor(q, n.candidates())
+// rank ranks the nodes of the mesh for a client.
+func (es *edgeSelector) rank(_ context.Context, q api.EdgeQuery) api.EdgeList {
+	edges, pin, err := es.pins.edgesFor(q, es.candidates())
 	if err != nil {
 		return api.EdgeList{Refusal: err}
 	}
 	asks := q.Trial
 	q.Trial = asks && pin == "" // A pinned region may be no candidate, and then its trials would teach nothing.
-	p := n.plan(q, edges)
+	p := es.plan(q, edges)
 	place, known := p.Query.Place, p.Query.Known
 	list := api.EdgeList{Client: api.ClientPlace{
 		Known: known, Country: place.Country, City: place.City, Latitude: place.Latitude, Longitude: place.Longitude,
@@ -115,7 +134,7 @@ func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
 	if q.Client.IsValid() {
 		list.Client.Network = nearest.Network(q.Client).String()
 	}
-	if known && p.Rule == nil && n.geo.Database().Embedded() {
+	if known && p.Rule == nil && es.geo.Database().Embedded() {
 		list.Attribution = geo.Attribution
 	}
 	ranked := geo.Rank(p.Query, edges)
@@ -136,17 +155,39 @@ func (n *Node) edges(_ context.Context, q api.EdgeQuery) api.EdgeList {
 			list.Why.Pinned, list.Why.Text = pin.Regions(), "The room is pinned to "+string(pin)+". "+list.Why.Text
 		}
 	} else if asks && len(ranked) > 0 {
-		n.reasons.count(time.Now(), &p, ranked)
+		es.reasons.count(time.Now(), &p, ranked)
 	}
 	return list
 }
 
 // candidates returns all nodes, in the form that package geo ranks for a client.
-func (n *Node) candidates() []geo.Edge {
-	members := n.gossip.Members()
+func (es *edgeSelector) candidates() []geo.Edge {
+	members := es.gossip.Members()
 	edges, outlier := make([]geo.Edge, 0, len(members)), health.Outliers(members)
 	for _, m := range members {
-		edges = append(edges, geo.Edge{NodeInfo: m, Healthy: m.ClientURL != "" && n.cluster.Alive(m.ID) && !outlier(m)})
+		edges = append(edges, geo.Edge{NodeInfo: m, Healthy: m.ClientURL != "" && es.cluster.Alive(m.ID) && !outlier(m)})
 	}
 	return edges
+}
+
+// nearestURL returns the URL of a client's nearest edge for a room: that of this node, if none is healthy.
+func (es *edgeSelector) nearestURL(q api.EdgeQuery, room mesh.RoomName, all []geo.Edge) string {
+	q.Room = room
+	edges, pin, _ := es.pins.edgesFor(q, all) // The join is refused with the reason.
+	q.Trial = pin == ""
+	if best, ok := geo.Best(es.plan(q, edges).Query, edges); ok {
+		return best.ClientURL
+	}
+	return es.address.clientURL()
+}
+
+// drainTargets returns the nodes that can take over a client of this one, best first.
+func (es *edgeSelector) drainTargets(client netip.Addr, room mesh.RoomName) []api.RankedEdge {
+	var out []api.RankedEdge
+	for _, e := range es.rank(context.Background(), api.EdgeQuery{Client: client, Room: room}).Edges {
+		if e.Node != es.cfg.ID && !e.Draining {
+			out = append(out, e)
+		}
+	}
+	return out
 }

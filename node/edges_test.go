@@ -57,7 +57,7 @@ func benchmarkMesh(b *testing.B, regions ...mesh.Region) (first *Node) {
 			first = n
 		}
 	}
-	require.Eventually(b, func() bool { return len(first.NotReady()) == 0 && len(first.candidates()) == len(regions) }, time.Minute, 10*time.Millisecond)
+	require.Eventually(b, func() bool { return len(first.NotReady()) == 0 && len(first.edges.candidates()) == len(regions) }, time.Minute, 10*time.Millisecond)
 	return first
 }
 
@@ -84,7 +84,7 @@ func BenchmarkEdge(b *testing.B) {
 		}
 	}
 	b.Run("map", run)
-	edges := n.candidates()
+	edges := n.edges.candidates()
 	for _, c := range clients {
 		for _, e := range geo.Rank(n.chooser.Plan(time.Now(), nearest.Request{Client: nearest.Host(c)}, edges).Query, edges)[:nearest.Candidates] {
 			for range 3 {

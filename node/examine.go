@@ -40,18 +40,18 @@ func (o *examination) add(check, state, format string, args ...any) {
 }
 
 // examine checks whether clients and other nodes can reach this running node.
-func (n *Node) examine(ctx context.Context) []api.Finding {
-	o := examination{addressFindings(n.finder.Addresses(), n.finder.Problem())}
+func (rp *reachabilityProber) examine(ctx context.Context) []api.Finding {
+	o := examination{addressFindings(rp.finder.Addresses(), rp.finder.Problem())}
 	var seeds []string
-	for _, id := range n.witnesses() {
-		if info, ok := n.gossip.Lookup(id); ok {
+	for _, id := range rp.members.witnesses() {
+		if info, ok := rp.gossip.Lookup(id); ok {
 			seeds = append(seeds, info.MeshAddr.String())
 		}
 	}
 	var reachable []api.Finding
 	var wg sync.WaitGroup
-	wg.Go(func() { reachable = n.examineReachability(ctx, n.witnesses(), netip.AddrPort{}) })
-	o.reportVisits(visitAll(ctx, n.cfg.Admission(), seeds))
+	wg.Go(func() { reachable = rp.examineReachability(ctx, rp.members.witnesses(), netip.AddrPort{}) })
+	o.reportVisits(visitAll(ctx, rp.cfg.Admission(), seeds))
 	wg.Wait()
 	return append(o.findings, reachable...)
 }
@@ -116,7 +116,7 @@ func Examine(ctx context.Context, cfg Config) []api.Finding {
 		_ = n.finder.First(ctx) // The findings have the problem.
 		o.findings = append(o.findings, addressFindings(n.finder.Addresses(), n.finder.Problem())...)
 	}
-	o.findings = append(o.findings, n.examineReachability(ctx, slices.Collect(maps.Keys(found)), n.meshAddress())...)
+	o.findings = append(o.findings, n.prober.examineReachability(ctx, slices.Collect(maps.Keys(found)), n.advertiser.meshAddress())...)
 	stop()
 	wg.Wait()
 	n.unbind()
@@ -210,21 +210,21 @@ func clockText(off time.Duration) string {
 }
 
 // examineReachability asks up to two other nodes to test the addresses that clients connect to and, if port is valid, the port for other nodes.
-func (n *Node) examineReachability(ctx context.Context, peers []mesh.NodeID, port netip.AddrPort) (out []api.Finding) {
+func (rp *reachabilityProber) examineReachability(ctx context.Context, peers []mesh.NodeID, port netip.AddrPort) (out []api.Finding) {
 	add := func(check, state, text string) {
 		out = append(out, api.Finding{Check: check, State: state, Text: text})
 	}
 	if len(peers) == 0 {
 		return nil
 	}
-	addresses := n.clientAddresses()
+	addresses := rp.clientAddresses()
 	peers = peers[:min(len(peers), reachability.Witnesses)]
 	found, inward, errs := make([]reachability.Findings, len(peers)), make([]reachability.Findings, len(peers)), make([]error, len(peers))
 	var wg sync.WaitGroup
 	for i, id := range peers {
-		wg.Go(func() { found[i], errs[i] = n.checker.Ask(ctx, id, addresses) })
+		wg.Go(func() { found[i], errs[i] = rp.checker.Ask(ctx, id, addresses) })
 		if port.IsValid() {
-			wg.Go(func() { inward[i], _ = n.checker.Ask(ctx, id, reachability.Addresses{UDP: []netip.AddrPort{port}}) })
+			wg.Go(func() { inward[i], _ = rp.checker.Ask(ctx, id, reachability.Addresses{UDP: []netip.AddrPort{port}}) })
 		}
 	}
 	wg.Wait()

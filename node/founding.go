@@ -1,15 +1,11 @@
 package node
 
 import (
-	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 const (
@@ -35,38 +31,4 @@ func (n *Node) foundingConfig(oc *ownership.Config) {
 	if n.cfg.Mesh.Profile == gossip.ProfileDev {
 		oc.BootstrapWait = contactTimeoutDev
 	}
-}
-
-// awaitedNodes describes the nodes that this one has to reach before it may found a mesh. It is empty if there are none.
-func (n *Node) awaitedNodes() string {
-	if refusal := n.gossip.Status().Refusal; refusal != "" {
-		return "an upgrade of the other nodes: " + refusal
-	}
-	missing := slices.DeleteFunc(n.gossip.Missing(), func(p gossip.Peer) bool { return n.revoked(p.Node) })
-	if len(missing) > 0 {
-		names := make([]string, 0, maxNamedNodes)
-		for _, p := range missing[:min(len(missing), maxNamedNodes)] {
-			names = append(names, fmt.Sprintf("%s (%s)", p.Node, p.Address))
-		}
-		if more := len(missing) - len(names); more > 0 {
-			names = append(names, fmt.Sprintf("%d more", more))
-		}
-		return fmt.Sprintf("one of the nodes it was in a mesh with: %s. If they no longer exist, remove %s, and it founds a new mesh",
-			strings.Join(names, ", "), n.cfg.peersFile())
-	}
-	if left := seedTimeout + time.Duration(n.firstSearch.Load()) - time.Since(n.started); left > 0 && n.gossip.Status().Expects {
-		return fmt.Sprintf("an answer from mesh.seeds, for %s at most", seedTimeout)
-	}
-	return ""
-}
-
-// revoked reports whether an operator has revoked a node ('meridian ca revoke --node') that has not joined again since.
-func (n *Node) revoked(id mesh.NodeID) bool {
-	r := n.mesh.Identity().Revocations()
-	if r == nil {
-		return false
-	}
-	until, out := r.Nodes[id]
-	last, known := n.gossip.Remembered(id)
-	return out && (!known || last.Joined.Before(time.Unix(until, 0).Add(revocationDelay)))
 }

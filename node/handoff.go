@@ -19,8 +19,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/internal/wait"
-	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/node/whip"
 )
 
 // handoffLimits are those of the streams on which nodes forward signalling, WHIP and WHEP as HTTP/1.1, one for each request. All clients of a
@@ -37,10 +37,14 @@ const traceHeader = "Traceparent"
 // draining node for another minute. The requests go over the mesh, so the nodes may have any URLs. Media goes directly to the other node.
 // It does the same for clients that have moved to a nearer edge (moves.go).
 type handoff struct {
-	node   *Node
-	log    *slog.Logger
-	ctx    context.Context // ends when run returns
-	cancel context.CancelFunc
+	cfg         *Config
+	cluster     *cluster.Cluster
+	signalling  *signalHandler
+	whip        *whip.Server // set by buildServers
+	meshAddress func() netip.AddrPort
+	log         *slog.Logger
+	ctx         context.Context // ends when run returns
+	cancel      context.CancelFunc
 
 	conns    *cluster.ConnMethod
 	incoming chan net.Conn // requests forwarded by other nodes
@@ -52,17 +56,17 @@ type handoff struct {
 	active    sync.WaitGroup // requests being forwarded; Add only under mu and before ended is set
 }
 
-func newHandoff(n *Node) *handoff {
-	h := &handoff{node: n, log: n.log, incoming: make(chan net.Conn)}
+func newHandoff(cfg *Config, peers *cluster.Cluster, signalling *signalHandler, meshAddress func() netip.AddrPort, log *slog.Logger) *handoff {
+	h := &handoff{cfg: cfg, cluster: peers, signalling: signalling, meshAddress: meshAddress, log: log, incoming: make(chan net.Conn)}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.server = &http.Server{
 		Handler:           http.HandlerFunc(h.serve),
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       10 * time.Second,
 		MaxHeaderBytes:    64 << 10,
-		ErrorLog:          slog.NewLogLogger(n.log.Handler(), slog.LevelDebug),
+		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
-	h.conns = cluster.NewConnMethod(n.cluster.Service("handoff", handoffLimits), "http", func(_ mesh.NodeID, c net.Conn) {
+	h.conns = cluster.NewConnMethod(peers.Service("handoff", handoffLimits), "http", func(_ mesh.NodeID, c net.Conn) {
 		select {
 		case h.incoming <- c:
 		case <-h.ctx.Done():
@@ -108,34 +112,10 @@ func (h *handoff) serve(w http.ResponseWriter, r *http.Request) {
 	r.Header.Del("X-Forwarded-For")
 	r = r.WithContext(context.WithValue(r.Context(), forwardedKey{}, true))
 	if !signal.Handles(r.URL.Path) {
-		h.node.whip.ServeHTTP(w, r)
+		h.whip.ServeHTTP(w, r)
 		return
 	}
-	h.node.serveSignal(w, r, h.node.trace.Continue(r.Header.Get(traceHeader), "join"))
-}
-
-// redirect returns the error by which a client that this node does not take is forwarded to the best other node. A client that was
-// forwarded already is refused.
-func (n *Node) redirect(ctx context.Context, req signal.JoinRequest) error {
-	if ctx.Value(forwardedKey{}) != nil {
-		return signal.ErrDraining
-	}
-	to := n.targetsFor(req)
-	if len(to) == 0 {
-		return n.noTarget(req)
-	}
-	return &signal.HandoffError{Handler: n.handoff.proxyTo(to[0].Node)}
-}
-
-// drainTargets returns the nodes that can take over a client of this one, best first.
-func (n *Node) drainTargets(client netip.Addr, room mesh.RoomName) []api.RankedEdge {
-	var out []api.RankedEdge
-	for _, e := range n.edges(context.Background(), api.EdgeQuery{Client: client, Room: room}).Edges {
-		if e.Node != n.cfg.ID && !e.Draining {
-			out = append(out, e)
-		}
-	}
-	return out
+	h.signalling.serve(w, r, h.signalling.trace.Continue(r.Header.Get(traceHeader), "join"))
 }
 
 // proxyTo returns a handler that forwards requests to a node.
@@ -159,7 +139,7 @@ const (
 
 // tryProxy forwards a WebSocket to a node, until it ends. If that node does not accept it, it returns false and has written nothing.
 func (h *handoff) tryProxy(id mesh.NodeID, w http.ResponseWriter, r *http.Request) (accepted bool) {
-	if !h.node.cluster.Alive(id) {
+	if !h.cluster.Alive(id) {
 		return false
 	}
 	ctx, giveUp := context.WithCancel(r.Context())
@@ -168,7 +148,7 @@ func (h *handoff) tryProxy(id mesh.NodeID, w http.ResponseWriter, r *http.Reques
 	defer stopWaiting()
 	go func() {
 		for end := time.Now().Add(acceptTimeout); wait.For(waiting, acceptPoll); {
-			if !h.node.cluster.Alive(id) || time.Now().After(end) {
+			if !h.cluster.Alive(id) || time.Now().After(end) {
 				giveUp()
 			}
 		}
@@ -193,7 +173,7 @@ func (h *handoff) newProxy(id mesh.NodeID) *httputil.ReverseProxy {
 	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = "http", string(id)
-			client := h.node.clientAddr(r.In)
+			client := h.cfg.clientAddr(r.In)
 			if !client.IsValid() {
 				client = netip.IPv6Unspecified()
 			}
@@ -274,5 +254,5 @@ func (l handoffListener) Close() error { l.h.cancel(); return nil }
 
 // Addr implements net.Listener.
 func (l handoffListener) Addr() net.Addr {
-	return net.UDPAddrFromAddrPort(l.h.node.meshAddress())
+	return net.UDPAddrFromAddrPort(l.h.meshAddress())
 }

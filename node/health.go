@@ -3,9 +3,13 @@ package node
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/health"
+	"github.com/meridian-sfu/meridian/node/internal/registry"
 	"github.com/meridian-sfu/meridian/node/reachability"
 )
 
@@ -14,10 +18,10 @@ func (n *Node) buildHealth() {
 	n.health = &health.Monitor{
 		CallSelf: n.sfm.CallSelf, Interval: n.cfg.Checks.Health, Log: n.log,
 		Others: func() []mesh.NodeID {
-			return slices.DeleteFunc(n.witnesses(), func(id mesh.NodeID) bool { return !n.cluster.Alive(id) })
+			return slices.DeleteFunc(n.members.witnesses(), func(id mesh.NodeID) bool { return !n.cluster.Alive(id) })
 		},
 		Probe: func(ctx context.Context, witness mesh.NodeID) map[string]string {
-			a := n.clientAddresses()
+			a := n.prober.clientAddresses()
 			a.TCP = nil // few clients need it
 			found, err := n.checker.Ask(ctx, witness, a)
 			if err != nil {
@@ -31,24 +35,39 @@ func (n *Node) buildHealth() {
 
 // NotReady returns the reasons why the node cannot accept clients, if any. Once the node has been ready, the loss of quorum is no such reason:
 // calls continue, and new rooms are provisional.
-func (n *Node) NotReady() []string {
+func (n *Node) NotReady() []string { return n.readiness.problems() }
+
+// readiness decides whether the node can serve clients and applications.
+type readiness struct {
+	cfg       *Config
+	registry  *registry.Registry
+	gossip    *gossip.Gossip
+	ownership *ownership.Ownership
+	servers   *clientServers
+	health    *health.Monitor
+	draining  *atomic.Bool
+
+	ready atomic.Bool // stays true once set: a node that loses quorum keeps serving
+}
+
+func (rd *readiness) problems() []string {
 	var why []string
-	if n.drain.active.Load() {
+	if rd.draining.Load() {
 		why = append(why, "the node is draining")
 	}
-	if self, _ := n.gossip.Lookup(n.cfg.ID); self.Failing && health.Outliers(n.gossip.Members())(self) {
-		why = append(why, "the node serves clients badly: "+n.health.Problem())
+	if self, _ := rd.gossip.Lookup(rd.cfg.ID); self.Failing && health.Outliers(rd.gossip.Members())(self) {
+		why = append(why, "the node serves clients badly: "+rd.health.Problem())
 	}
-	if n.servers.certificate != nil {
-		if p := n.servers.certificate.Problem(); p != "" {
+	if rd.servers.certificate != nil {
+		if p := rd.servers.certificate.Problem(); p != "" {
 			why = append(why, p)
 		}
 	}
-	if !n.ready.Load() {
-		switch group := n.ownership.Status(); {
-		case len(n.cfg.Mesh.Seeds) > 0 && !n.cfg.Mesh.Bootstrap && len(n.gossip.Members()) < 2:
+	if !rd.ready.Load() {
+		switch group := rd.ownership.Status(); {
+		case len(rd.cfg.Mesh.Seeds) > 0 && !rd.cfg.Mesh.Bootstrap && len(rd.gossip.Members()) < 2:
 			text := "no other node of the mesh answers yet: start the others, or check mesh.seeds and that UDP is open between the nodes"
-			if last := n.gossip.Status().JoinError; last != "" { // for example, a certificate that is not valid by this machine's clock
+			if last := rd.gossip.Status().JoinError; last != "" { // for example, a certificate that is not valid by this machine's clock
 				text += "; the last error: " + last
 			}
 			why = append(why, text)
@@ -56,11 +75,14 @@ func (n *Node) NotReady() []string {
 			why = append(why, "the ownership group has no leader yet: this node waits for "+group.WaitsFor)
 		case !group.Ready:
 			why = append(why, "the ownership group has no leader yet")
-		case !n.registry.CaughtUp():
+		case !rd.registry.CaughtUp():
 			why = append(why, "the node has not caught up with the ownership group yet")
 		default:
-			n.ready.Store(true)
+			rd.ready.Store(true)
 		}
 	}
 	return why
 }
+
+// joinedMesh reports whether the node has been part of its mesh since it started.
+func (rd *readiness) joinedMesh() bool { return rd.ready.Load() || rd.ownership.Status().Ready }

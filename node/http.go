@@ -112,14 +112,14 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 	n.servers.http = &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			n.proxies.Note(r)
-			if misdirected(w, r) || n.refusedUntilCaughtUp(w, r) {
+			if misdirected(w, r) || n.readiness.refusedUntilCaughtUp(w, r) {
 				return
 			}
 			switch path := r.URL.Path; {
 			case slices.ContainsFunc(named, func(prefix string) bool { return strings.HasPrefix(path, prefix) }):
 				mux.ServeHTTP(w, r)
 			case signal.Handles(path):
-				n.serveSignal(w, r, n.traceJoin(r))
+				n.signalling.serve(w, r, n.signalling.traceJoin(r))
 			case agents.Handles(path):
 				n.agents.ServeHTTP(w, r)
 			default:
@@ -129,7 +129,7 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,
-		ErrorLog:          n.httpLog(),
+		ErrorLog:          httpLog(n.log),
 	}
 	if n.servers.certificate != nil {
 		n.servers.http.TLSConfig = n.servers.certificate.TLSConfig()
@@ -141,7 +141,7 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 }
 
 // httpLog receives the errors of net/http. Failed TLS handshakes are logged at debug level, because port scanners cause many.
-func (n *Node) httpLog() *log.Logger { return log.New(httpErrors{n.log}, "", 0) }
+func httpLog(to *slog.Logger) *log.Logger { return log.New(httpErrors{to}, "", 0) }
 
 type httpErrors struct{ log *slog.Logger }
 
@@ -180,24 +180,30 @@ func serveHTTP(ctx context.Context, srv *http.Server, l net.Listener) error {
 	return nil
 }
 
-// traceJoin begins the trace of a WebSocket request, if joins are traced.
-func (n *Node) traceJoin(r *http.Request) *trace.Span {
-	if n.trace == nil || r.Header.Get("Upgrade") == "" {
-		return nil
-	}
-	return n.trace.Begin("join")
+// signalHandler serves signalling requests, each under the trace of its join.
+type signalHandler struct {
+	trace  *trace.Tracer
+	signal *signal.Server
 }
 
-// serveSignal serves a signalling request. join is its trace or nil.
-func (n *Node) serveSignal(w http.ResponseWriter, r *http.Request, join *trace.Span) {
+// traceJoin begins the trace of a WebSocket request, if joins are traced.
+func (sh *signalHandler) traceJoin(r *http.Request) *trace.Span {
+	if sh.trace == nil || r.Header.Get("Upgrade") == "" {
+		return nil
+	}
+	return sh.trace.Begin("join")
+}
+
+// serve serves a signalling request. join is its trace or nil.
+func (sh *signalHandler) serve(w http.ResponseWriter, r *http.Request, join *trace.Span) {
 	if join != nil {
 		defer join.End(nil)
 		r = r.WithContext(trace.NewContext(r.Context(), join))
 	}
-	n.signal.ServeHTTP(w, r)
+	sh.signal.ServeHTTP(w, r)
 }
 
 // clientAddr returns the address a request came from. X-Forwarded-For counts only if a trusted proxy sent it.
-func (n *Node) clientAddr(r *http.Request) netip.Addr {
-	return api.ClientAddr(r, n.cfg.HTTP.TrustedProxies)
+func (c *Config) clientAddr(r *http.Request) netip.Addr {
+	return api.ClientAddr(r, c.HTTP.TrustedProxies)
 }

@@ -30,6 +30,6 @@ type Parts struct {
 func (n *Node) Parts() Parts {
 	return Parts{
 		Socket: n.socket, Gossip: n.gossip, Ownership: n.ownership, Cascade: n.cascade, Upstreams: n.upstreams,
-		Directory: n.directory, Rooms: n.rooms, Entrance: entrance{n}, Reachability: n.reachability(),
+		Directory: n.directory, Rooms: n.rooms, Entrance: &n.admitter, Reachability: n.reachability(),
 	}
 }

@@ -5,9 +5,15 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/http"
+	"sync/atomic"
 
+	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/agents"
+	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/node/internal/quota"
 	"github.com/meridian-sfu/meridian/node/limits"
+	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/signal"
 	"github.com/meridian-sfu/meridian/recording"
 )
@@ -42,12 +48,31 @@ const (
 	joinRecorder                    // this node's recorder
 )
 
+// admitter takes participants through the steps of a join. It implements participant.Rooms.
+type admitter struct {
+	cfg             *Config
+	quota           *quota.Quota
+	gossip          *gossip.Gossip
+	directory       *directory.Directory
+	rooms           *localroom.Registry
+	agents          *agents.Agents
+	handoff         *handoff
+	draining        *atomic.Bool
+	redirector      *redirector
+	access          *accessPolicy
+	throttle        *joinThrottle
+	quotas          *projectQuotas
+	callBridge      *callBridge
+	recordingBridge *recordingBridge
+	timelines       *timelineStore
+}
+
 // joinAttempt is a participant on its way into a room. A protocol may pause between two steps, to resume a session or to read an offer, but cannot
 // leave one out. An error is final; it is one of signal.Joiner, or a *signal.HandoffError.
 type joinAttempt struct {
-	node *Node
-	kind joinKind
-	req  signal.JoinRequest
+	admitter *admitter
+	kind     joinKind
+	req      signal.JoinRequest
 
 	next         joinStep            // first step not passed yet
 	releaseQuota func()              // nil unless stepQuota holds places
@@ -56,7 +81,7 @@ type joinAttempt struct {
 
 // enter runs the remaining steps, calls seat to enter the room, and starts the recordings and agents that the token asks for.
 func (j *joinAttempt) enter(ctx context.Context, seat func(signal.JoinRequest) error) error {
-	n, req := j.node, &j.req
+	a, req := j.admitter, &j.req
 	err := j.advance(ctx, lastStep)
 	if j.releaseQuota != nil {
 		defer j.releaseQuota() // By then the seat holds the places.
@@ -64,15 +89,15 @@ func (j *joinAttempt) enter(ctx context.Context, seat func(signal.JoinRequest) e
 	if err != nil {
 		return err
 	}
-	startsRecordings := len(j.recordings) > 0 && !n.directory.Knows(req.Room)
+	startsRecordings := len(j.recordings) > 0 && !a.directory.Knows(req.Room)
 	if err := seat(*req); err != nil {
 		return j.refused(err)
 	}
 	if startsRecordings {
-		n.startConfiguredRecordings(ctx, req, j.recordings)
+		a.recordingBridge.startConfigured(ctx, req, j.recordings)
 	}
 	if req.RoomConfig.Agents != "" && req.Claims.Participant == "" { // An SDK that joins again by itself asks for nothing new.
-		n.agents.Summon(req.Room, req.RoomConfig.Agents)
+		a.agents.Summon(req.Room, req.RoomConfig.Agents)
 	}
 	return nil
 }
@@ -103,14 +128,14 @@ func (j *joinAttempt) exempt(step joinStep) bool {
 }
 
 func (j *joinAttempt) check(ctx context.Context, step joinStep) (err error) {
-	n, req := j.node, &j.req
+	a, req := j.admitter, &j.req
 	switch step {
 	case stepOverload:
-		return n.passGate(ctx, req)
+		return a.throttle.passGate(ctx, req)
 	case stepPin:
-		return n.keepInside(ctx, req)
+		return a.redirector.keepInside(ctx, req)
 	case stepToken:
-		return n.allowJoin(ctx, *req)
+		return a.access.allowJoin(ctx, *req)
 	case stepDrain:
 		return j.checkDrain(ctx)
 	case stepCapacity:
@@ -118,21 +143,21 @@ func (j *joinAttempt) check(ctx context.Context, step joinStep) (err error) {
 	case stepQuota:
 		return joinRefusal(j.takeQuota(ctx))
 	case stepRate:
-		return n.awaitTurn(ctx, *req)
+		return a.throttle.awaitTurn(ctx, *req)
 	case stepRoomExists:
-		return n.refuseUnmade(ctx, req)
+		return a.access.refuseUnmade(ctx, req)
 	case stepRecordings:
-		j.recordings, err = n.configuredRecordings(req)
+		j.recordings, err = a.recordingBridge.configured(req)
 	}
 	return err
 }
 
 // checkDrain forwards a resume too: its session may be on the node that the client was forwarded to before.
 func (j *joinAttempt) checkDrain(ctx context.Context) error {
-	if !j.node.drain.active.Load() {
+	if !j.admitter.draining.Load() {
 		return nil
 	}
-	err := j.node.redirect(ctx, j.req)
+	err := j.admitter.redirector.redirect(ctx, j.req)
 	if j.kind == joinWHIP && handoffOf(err) == nil {
 		return nil // No other node is left: this one serves the client until it stops.
 	}
@@ -141,37 +166,37 @@ func (j *joinAttempt) checkDrain(ctx context.Context) error {
 
 // checkCapacity forwards a client from a full node to one with room. Otherwise it keeps the last places for running calls.
 func (j *joinAttempt) checkCapacity(ctx context.Context) error {
-	n := j.node
-	if n.cfg.Limits.Participants == 0 {
+	a := j.admitter
+	if a.cfg.Limits.Participants == 0 {
 		return nil
 	}
-	here := n.rooms.Attached()
-	if !n.cfg.Limits.Full(here) {
+	here := a.rooms.Attached()
+	if !a.cfg.Limits.Full(here) {
 		return nil
 	}
 	if j.kind != joinWHIP && ctx.Value(forwardedKey{}) == nil { // The body of a WHIP request has been read by now.
 		var others []mesh.NodeInfo
-		for _, e := range n.targetsFor(j.req) {
-			if m, ok := n.gossip.Lookup(e.Node); ok {
+		for _, e := range a.redirector.targetsFor(j.req) {
+			if m, ok := a.gossip.Lookup(e.Node); ok {
 				others = append(others, m)
 			}
 		}
 		if id, ok := limits.Spread(others, rand.Float64()); ok { // #nosec G404 -- spreads load
-			return &signal.HandoffError{Handler: n.handoff.proxyTo(id)}
+			return &signal.HandoffError{Handler: a.handoff.proxyTo(id)}
 		}
 	}
-	if !n.directory.Knows(j.req.Room) || n.cfg.Limits.Overfull(here) {
+	if !a.directory.Knows(j.req.Room) || a.cfg.Limits.Overfull(here) {
 		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "this node is full (limits.participants): try again later"}
 	}
 	return nil
 }
 
 func (j *joinAttempt) takeQuota(ctx context.Context) error {
-	places := j.node.placesFor(&j.req)
+	places := j.admitter.quotas.placesFor(&j.req)
 	if j.kind == joinValidation {
-		return j.node.quota.Check(ctx, places...)
+		return j.admitter.quota.Check(ctx, places...)
 	}
-	release, err := j.node.quota.Take(ctx, places...)
+	release, err := j.admitter.quota.Take(ctx, places...)
 	if err == nil {
 		j.releaseQuota = release
 	}
@@ -183,7 +208,7 @@ func (j *joinAttempt) refused(err error) error {
 	if j.next == stepToken || j.kind == joinValidation || j.kind == joinWHIPSession || j.kind == joinRecorder {
 		return err
 	}
-	return j.node.noteRefusal(&j.req, err)
+	return j.admitter.timelines.noteRefusal(&j.req, err)
 }
 
 // handoffOf returns the handler with which an error forwards its client to another node, or nil.

@@ -7,7 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/cascade"
+	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/node/localroom"
+	"github.com/meridian-sfu/meridian/node/sfm"
 )
 
 // cpuStep is the change of its processors' load from which a node publishes it.
@@ -19,36 +25,49 @@ type load struct {
 	cpu   atomic.Uint64 // share of all processors in use, 0 to 1, as the bits of a float64
 }
 
-// runLoad publishes this node's load until ctx ends.
-func (n *Node) runLoad(ctx context.Context) error {
+// loadReporter measures the node's load and gossips it.
+type loadReporter struct {
+	cfg        *Config
+	gossip     *gossip.Gossip
+	cascade    *cascade.Cascade
+	directory  *directory.Directory
+	rooms      *localroom.Registry
+	sfm        *sfm.SFM
+	calls      *calls.Service
+	load       *load
+	advertiser *advertiser
+}
+
+// run publishes this node's load until ctx ends.
+func (lr *loadReporter) run(ctx context.Context) error {
 	tick := time.NewTicker(loadInterval)
 	defer tick.Stop()
-	usage := newCPUMeter(n.cfg.cpuTime)
+	usage := newCPUMeter(lr.cfg.cpuTime)
 	for {
 		select {
 		case <-tick.C:
-			n.load.rates.update(time.Now(), n.sfm.EgressBytes(), n.cascade.Links())
-			n.publishLoad(usage.share())
-			n.gossip.Observe(n.directory.Census())
+			lr.load.rates.update(time.Now(), lr.sfm.EgressBytes(), lr.cascade.Links())
+			lr.publish(usage.share())
+			lr.gossip.Observe(lr.directory.Census())
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// publishLoad publishes this node's load by gossip.
-func (n *Node) publishLoad(cpu float64) {
-	n.publishURL()
-	n.load.cpu.Store(math.Float64bits(cpu))
-	participants := n.rooms.Attached()
-	calls, unstored := n.calls.Decides()
-	n.gossip.UpdateSelf(func(self *mesh.NodeInfo) {
+// publish publishes this node's load by gossip.
+func (lr *loadReporter) publish(cpu float64) {
+	lr.advertiser.publishURL()
+	lr.load.cpu.Store(math.Float64bits(cpu))
+	participants := lr.rooms.Attached()
+	calls, unstored := lr.calls.Decides()
+	lr.gossip.UpdateSelf(func(self *mesh.NodeInfo) {
 		// Small changes are not published, to save gossip traffic.
 		if d := cpu - self.Load.CPU; d > cpuStep || d < -cpuStep {
 			self.Load.CPU = cpu
 		}
 		self.Load.Participants, self.Load.Calls, self.Load.Unstored = uint32(participants), uint32(calls), uint32(unstored)
-		if e := n.load.rates.total(); e > self.Load.EgressBitrate+self.Load.EgressBitrate/10 || e < self.Load.EgressBitrate-self.Load.EgressBitrate/10 {
+		if e := lr.load.rates.total(); e > self.Load.EgressBitrate+self.Load.EgressBitrate/10 || e < self.Load.EgressBitrate-self.Load.EgressBitrate/10 {
 			self.Load.EgressBitrate = e
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/reachability"
 	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/node/signal"
 )
 
 func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
@@ -23,7 +24,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.cascade, err = cascade.New(cc, cascade.Deps{
-		Net: cascade.Over(n.mesh), Resolve: n.gossip.Resolve, Local: n.mediaFor, Relay: n.upstreams.Relay,
+		Net: cascade.Over(n.mesh), Resolve: n.gossip.Resolve, Local: n.pins.mediaFor, Relay: n.upstreams.Relay,
 	}, n.log, reg)
 	if err != nil {
 		return err
@@ -34,19 +35,30 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	dc.EmptyTimeout, dc.DepartureTimeout, dc.Seats = n.cfg.Rooms.EmptyTimeout, n.cfg.Rooms.DepartureTimeout, n.cfg.Rooms.MaxParticipants
 	dc.MinPlayoutDelay, dc.MaxPlayoutDelay, dc.SyncStreams = n.cfg.Rooms.MinPlayoutDelay, n.cfg.Rooms.MaxPlayoutDelay, n.cfg.Rooms.SyncStreams
 	n.directory, err = directory.New(dc, directory.Deps{
-		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace, Observe: n.observers.Observe, Opened: n.holdRoom,
+		Cluster: n.cluster, Owners: owners{n.ownership, n.cfg.ID}, Handler: n.rooms, RTT: n.gossip.RTT, Trace: n.trace,
+		Observe: n.observers.Observe, Opened: n.quotas.holdRoom,
 	}, n.log, reg)
 	if err != nil {
 		return err
 	}
-	n.onDelete("rooms", n.endRoomsOf)
+	n.pins = regionPins{
+		cfg: &n.cfg, projects: n.projects, gossip: n.gossip, cluster: n.cluster, directory: n.directory, rooms: n.rooms, regions: &n.regions,
+	}
+	n.edges = edgeSelector{
+		cfg: &n.cfg, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, rooms: n.rooms, geo: n.geo, chooser: n.chooser,
+		reasons: n.reasons, load: &n.load, address: &n.address, pins: &n.pins,
+	}
+	n.origins = originCache{cfg: &n.cfg, rooms: n.rooms, geo: n.geo, chooser: n.chooser, edges: &n.edges}
+	n.quotas = projectQuotas{cfg: &n.cfg, projects: n.projects, quota: n.quota, ownership: n.ownership, directory: n.directory, rooms: n.rooms}
+	n.meshObserver = meshObserver{gossip: n.gossip, cluster: n.cluster, cascade: n.cascade, rooms: n.rooms}
+	n.purges.add("rooms", n.roomsAPI.endRoomsOf)
 	n.buildSurvey()
-	reg.MustRegister(newOriginMetrics(n.clientOrigins))
+	reg.MustRegister(newOriginMetrics(n.origins.current))
 	n.checker = reachability.NewChecker(n.cluster, n.log)
 	n.checker.Dial = n.cfg.dialer()
 	sc := n.cfg.sfm()
-	sc.CodecsOf = n.codecsOf
-	sc.Awaits, sc.Public, sc.HideOwn = n.checker.Awaits, n.offeredPublic, n.cfg.onlySTUN()
+	sc.CodecsOf = n.codecs.enabled
+	sc.Awaits, sc.Public, sc.HideOwn = n.checker.Awaits, n.address.offered, n.cfg.onlySTUN()
 	if err = n.cfg.emulateMedia(&sc); err != nil {
 		return err
 	}
@@ -56,11 +68,22 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	if err = n.buildTURN(reg); err != nil {
 		return err
 	}
+	n.prober = reachabilityProber{
+		cfg: &n.cfg, gossip: n.gossip, sfm: n.sfm, finder: n.finder, observing: n.observing, checker: n.checker, address: &n.address,
+		members: &n.members,
+	}
 	n.buildHealth()
+	n.readiness = readiness{
+		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, servers: &n.servers, health: n.health,
+		draining: &n.drain.active,
+	}
 	n.rooms.Use(localroom.Deps{
-		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.apiKeys, ICEServers: n.iceServers, Left: n.turn.Revoke,
-		Seated: n.holdParticipant, Expels: n.expels, Silences: n.silences, Measured: n.rateCall, Outcome: n.health.Outcome, Learn: n.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
-		Way: n.way, CPUTime: n.cpuTimeEach, Timeline: n.openTimeline, Noted: n.noteInCall, Suspended: n.suspended, Replaced: n.replaced,
+		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.keys.current, Left: n.turn.Revoke,
+		ICEServers: func(p mesh.ParticipantID, apiKey string) []signal.ICEServer { return iceServers(n.turn, p, apiKey) },
+		Seated:     n.quotas.holdParticipant, Expels: n.access.expels, Silences: n.access.silences, Measured: n.callBridge.measured,
+		Outcome: n.health.Outcome, Learn: n.edges.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
+		Way: n.meshObserver.way, CPUTime: n.cfg.cpuTimeEach, Timeline: n.timelines.open, Noted: n.callBridge.noteEvent,
+		Suspended: n.access.suspended, Replaced: n.access.replaced,
 	})
 	return nil
 }

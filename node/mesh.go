@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -35,10 +36,10 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 	gc := gossip.DefaultConfig()
 	gc.Seeds, gc.Advertise, gc.Profile = n.cfg.Mesh.Seeds, n.cfg.Mesh.advertise(), n.cfg.Mesh.Profile
 	gc.PeersFile = n.cfg.peersFile()
-	v4, v6 := n.cfg.publicAddrs(n.offeredPublic()...)
+	v4, v6 := n.cfg.publicAddrs(n.address.offered()...)
 	incarnation := cluster.NewIncarnation()
 	n.gossip, err = gossip.New(gc, n.mesh, mesh.NodeInfo{
-		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.clientURL(),
+		ID: n.cfg.ID, Region: n.cfg.Region, Zone: n.cfg.Zone, MeshAddr: n.cfg.Mesh.advertise(), ClientURL: n.address.clientURL(),
 		Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude, Version: n.cfg.Version,
 		IPv4: v4, IPv6: v6, NameServer: n.cfg.DNS.Listen.IsValid(), Load: mesh.Load{Capacity: uint32(min(n.cfg.Limits.Participants, math.MaxInt32))},
 		Ephemeral: n.cfg.Ephemeral, Issuer: n.cfg.Mesh.IssuerFile != "", Incarnation: incarnation, Protocol: mesh.Protocol,
@@ -48,8 +49,13 @@ func (n *Node) buildMesh(reg prometheus.Registerer) error {
 	}
 	n.mesh.SetResolver(n.gossip.Resolve)
 	n.buildCluster(incarnation, reg)
+	n.members = membership{cfg: &n.cfg, started: n.started, mesh: n.mesh, gossip: n.gossip, cluster: n.cluster, address: &n.address}
+	n.advertiser = advertiser{
+		cfg: &n.cfg, log: n.log, mesh: n.mesh, gossip: n.gossip, servers: &n.servers, address: &n.address,
+		addressChanged: make(chan struct{}, 1),
+	}
 	n.buildObservers()
-	n.handoff = newHandoff(n)
+	n.handoff = newHandoff(&n.cfg, n.cluster, &n.signalling, n.advertiser.meshAddress, n.log)
 	return nil
 }
 
@@ -60,18 +66,19 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 	n.ownership, err = ownership.New(oc, ownership.Deps{
 		Net:     ownership.OverMeshnet(n.mesh),
 		Members: n.gossip.Members,
-		Alive:   n.ownerAlive,
+		Alive:   n.members.ownerAlive,
 		AnnounceCluster: func(id string) {
 			n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
 		},
-		Awaits: n.awaitedNodes, Dismissed: n.revoked,
+		Awaits: n.members.awaitedNodes, Dismissed: n.members.revoked,
 		Trace: n.trace,
 	}, n.log, reg)
 	if err != nil {
 		return err
 	}
 	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
-		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Spend: n.spendToken, Audit: n.audit.Add,
+		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Audit: n.audit.Add,
+		Spend: func(ctx context.Context, use admission.Use) error { return spendToken(ctx, n.ownership, use) },
 	}, n.log, reg)
 	if err != nil {
 		return err

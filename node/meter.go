@@ -9,27 +9,40 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/internal/meter"
+	"github.com/meridian-sfu/meridian/node/localroom"
+	"github.com/meridian-sfu/meridian/recording"
 )
 
 // This file connects the meter to the parts that count, to the database and to the API.
 
 func (n *Node) buildMeter(reg prometheus.Registerer) error {
+	n.meterBridge = meterBridge{ownership: n.ownership, rooms: n.rooms, recordings: n.recordings}
 	n.meter = meter.New(meter.Deps{
 		Cluster: n.cluster, Projects: n.projects, Region: n.cfg.Region, File: filepath.Join(n.cfg.DataDir, "meter.json"),
-		Read: n.readTallies, Database: n.db.Usage, HasDatabase: func() bool { return !n.db.Unplaced() },
+		Read: n.meterBridge.readTallies, Database: n.db.Usage, HasDatabase: func() bool { return !n.db.Unplaced() },
 	}, n.log, reg)
+	n.meterBridge.meter = n.meter
 	return nil
 }
 
-func (n *Node) readTallies() map[mesh.Project]meter.Reading {
+// meterBridge feeds the usage meter, and reads its reports for the API.
+type meterBridge struct {
+	meter      *meter.Meter
+	ownership  *ownership.Ownership
+	rooms      *localroom.Registry
+	recordings *recording.Service
+}
+
+func (mb *meterBridge) readTallies() map[mesh.Project]meter.Reading {
 	all := map[mesh.Project]meter.Reading{}
-	for p, t := range n.rooms.Tally() {
+	for p, t := range mb.rooms.Tally() {
 		all[p] = meter.Reading{Participants: t.Participants, Connected: t.Connected, BytesIn: t.BytesIn, BytesOut: t.BytesOut}
 	}
-	for p, t := range n.recordings.Tally() {
+	for p, t := range mb.recordings.Tally() {
 		r := all[p]
 		r.Recordings, r.Recorded = t.Started, t.Recorded
 		all[p] = r
@@ -38,14 +51,14 @@ func (n *Node) readTallies() map[mesh.Project]meter.Reading {
 }
 
 // countPush is calls.Deps.Pushed. The meter is built after the calls.
-func (n *Node) countPush(p mesh.Project) { n.meter.Pushed(p) }
+func (mb *meterBridge) countPush(p mesh.Project) { mb.meter.Pushed(p) }
 
 // projectUsage is api.Deps.ProjectUsage.
-func (n *Node) projectUsage(ctx context.Context, id *mesh.Project, first, last time.Time) (api.ProjectUsage, error) {
-	report, err := n.meter.Report(ctx, id, first, last)
+func (mb *meterBridge) projectUsage(ctx context.Context, id *mesh.Project, first, last time.Time) (api.ProjectUsage, error) {
+	report, err := mb.meter.Report(ctx, id, first, last)
 	if errors.Is(err, meter.ErrOff) {
 		err = api.ErrUsageOff
-	} else if err != nil && !n.ownership.Status().Ready {
+	} else if err != nil && !mb.ownership.Status().Ready {
 		err = fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	if err != nil {

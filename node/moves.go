@@ -2,7 +2,8 @@ package node
 
 import (
 	"context"
-	"net/http"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,16 +30,27 @@ func (n *Node) buildMoves(reg prometheus.Registerer) error {
 	return metric.Register(reg, n.moves)
 }
 
-// runMoves looks at one client after the other, until ctx ends.
-func (n *Node) runMoves(ctx context.Context) error {
-	if n.cfg.Geo.NoMoves || n.cfg.Geo.NoLearning {
+// edgeMover moves connected clients to nearer edges.
+type edgeMover struct {
+	cfg      *Config
+	log      *slog.Logger
+	rooms    *localroom.Registry
+	moves    prometheus.Counter
+	draining *atomic.Bool
+	pins     *regionPins
+	edges    *edgeSelector
+}
+
+// run looks at one client after the other, until ctx ends.
+func (em *edgeMover) run(ctx context.Context) error {
+	if em.cfg.Geo.NoMoves || em.cfg.Geo.NoLearning {
 		<-ctx.Done()
 	}
 	for wait.For(ctx, moveRoundPause) {
-		for _, r := range n.rooms.All() {
+		for _, r := range em.rooms.All() {
 			for _, c := range r.Movable() {
 				pause := moveCheckPause
-				if n.moveIfFar(c) {
+				if em.moveIfFar(c) {
 					pause = movePause
 				}
 				if !wait.For(ctx, pause) {
@@ -51,39 +63,22 @@ func (n *Node) runMoves(ctx context.Context) error {
 }
 
 // moveIfFar asks a client to move if another edge is much better for it, and reports whether it did.
-func (n *Node) moveIfFar(c localroom.Movable) bool {
-	if n.drain.active.Load() {
+func (em *edgeMover) moveIfFar(c localroom.Movable) bool {
+	if em.draining.Load() {
 		return false
 	}
 	q := api.EdgeQuery{Client: c.Client, Room: c.Room}
-	edges, _, err := n.edgesFor(q, n.candidates())
+	edges, _, err := em.pins.edgesFor(q, em.edges.candidates())
 	if err != nil {
 		return false
 	}
-	p := n.plan(q, edges)
-	to, ok := p.Better(n.cfg.ID, c.RTT, edges)
+	p := em.edges.plan(q, edges)
+	to, ok := p.Better(em.cfg.ID, c.RTT, edges)
 	if !ok || !c.Session.Relocate(to.ID, signal.Destination{Region: to.Region, URL: to.ClientURL, Distance: to.Distance}) {
 		return false
 	}
-	n.moves.Inc()
-	n.log.Info("moving a participant to a nearer edge", "room", c.Room, "participant", c.Session.Participant(), "node", to.ID,
+	em.moves.Inc()
+	em.log.Info("moving a participant to a nearer edge", "room", c.Room, "participant", c.Session.Participant(), "node", to.ID,
 		"rtt", c.RTT.Round(time.Millisecond).String(), "expected", to.ExpectedRTT.Round(time.Millisecond).String())
 	return true
-}
-
-// edgeFailedKey is the context key that marks a resume which the client's own edge has not accepted.
-type edgeFailedKey struct{}
-
-// passOnIfMoved returns the error by which the resume of a client that has moved is forwarded to its edge, or nil. Clients resume at the URL with
-// which they began, and would otherwise be taken back. If that edge does not accept the client, this node serves it.
-func (n *Node) passOnIfMoved(ctx context.Context, req signal.JoinRequest) error {
-	edge := req.Claims.Edge
-	if edge == "" || edge == n.cfg.ID || ctx.Value(forwardedKey{}) != nil || ctx.Value(edgeFailedKey{}) != nil {
-		return nil
-	}
-	return &signal.HandoffError{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !n.handoff.tryProxy(edge, w, r) {
-			n.signal.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), edgeFailedKey{}, true)))
-		}
-	})}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/geo/nameserver"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/certificate"
 )
@@ -46,12 +45,12 @@ func (n *Node) buildNames(reg prometheus.Registerer) (err error) {
 	if n.cfg.DNS.Listen.IsValid() {
 		dc := nameserver.DefaultConfig()
 		dc.Listen, dc.Zone, dc.ServerDomain = n.cfg.DNS.Listen, n.cfg.DNS.Zone, n.cfg.DNS.ServerDomain
-		n.servers.nameserver, err = nameserver.New(dc, nameserver.Deps{Edges: n.candidates, Asked: n.cfg.ID, Query: n.planForDNS, TXT: n.servers.challenges.TXT}, n.log, reg)
+		n.servers.nameserver, err = nameserver.New(dc, nameserver.Deps{Edges: n.edges.candidates, Asked: n.cfg.ID, Query: n.edges.planForDNS, TXT: n.servers.challenges.TXT}, n.log, reg)
 		if err != nil {
 			return fmt.Errorf("node: dns: %w", err)
 		}
 	}
-	n.publishURL()
+	n.advertiser.publishURL()
 	return nil
 }
 
@@ -72,7 +71,7 @@ func (n *Node) nameComponents() []component {
 			}
 			return serveHTTP(ctx, &http.Server{
 				Handler: certificate.Redirect(n.servers.challenges, port), ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second,
-				MaxHeaderBytes: 16 << 10, ErrorLog: n.httpLog(),
+				MaxHeaderBytes: 16 << 10, ErrorLog: httpLog(n.log),
 			}, n.servers.plain)
 		}})
 	}
@@ -94,13 +93,4 @@ func (n *Node) keepCertificate(ctx context.Context) error {
 		}
 	}
 	return n.servers.certificate.Run(ctx)
-}
-
-// publishURL publishes the URL for clients by gossip, or an empty one while the node has no valid certificate, for example at its first start.
-func (n *Node) publishURL() {
-	url := n.clientURL()
-	if n.servers.certificate != nil && n.servers.certificate.Problem() != "" {
-		url = ""
-	}
-	n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.ClientURL = url })
 }

@@ -7,8 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/netip"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -59,7 +57,7 @@ const (
 	loadInterval = 2 * time.Second
 )
 
-// Node is one process of the mesh. It owns all components and connects them.
+// Node is one process of the mesh. It builds the components, connects them through its jobs, and starts and stops them.
 type Node struct {
 	cfg     Config
 	log     *slog.Logger
@@ -72,7 +70,7 @@ type Node struct {
 	projects *project.Table
 	registry *registry.Registry
 	quota    *quota.Quota
-	purges   []purge
+	purges   purgeList
 	meter    *meter.Meter
 
 	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
@@ -115,11 +113,8 @@ type Node struct {
 	servers  clientServers
 
 	// These fields find the node's public address.
-	finder         *publicaddr.Finder
-	observing      *cluster.Observers
-	ownAddress     netip.Addr // It stands in for the public address while that is not known.
-	addressChanged chan struct{}
-	firstSearch    atomic.Int64 // It is the nanoseconds by which looking for the address has delayed the start.
+	finder    *publicaddr.Finder
+	observing *cluster.Observers
 
 	// These fields follow the node's own state.
 	checker   *reachability.Checker
@@ -129,13 +124,44 @@ type Node struct {
 	proxies   warnings.Proxies
 	load      load
 	usage     *usage.Keeper
-	origins   origins
-	drain     drain
 	handoff   *handoff
 	regions   seenRegions
-	ready     atomic.Bool // stays true once set: a node that loses quorum keeps serving
 
-	emulatedProbe func() // replaces the probe of admission control on an emulated host, whose work takes no time
+	// The jobs. Components and jobs depend on each other in cycles, so a job is a value here: its address and its methods can be handed out
+	// before it is filled in. It is filled in once, after the components that it holds and before its first use. A component whose constructor
+	// may call the job is added to it afterwards.
+	reloader        keyReloader
+	signer          webhookSigner
+	codecs          codecPolicy
+	address         publicAddress
+	advertiser      advertiser
+	members         membership
+	prober          reachabilityProber
+	pins            regionPins
+	edges           edgeSelector
+	origins         originCache
+	mover           edgeMover
+	redirector      redirector
+	drain           drainer
+	access          accessPolicy
+	throttle        joinThrottle
+	quotas          projectQuotas
+	admitter        admitter
+	whipBridge      whipBridge
+	signalling      signalHandler
+	roomsAPI        roomsAPI
+	callBridge      callBridge
+	webhookBridge   webhookBridge
+	recordingBridge recordingBridge
+	meterBridge     meterBridge
+	backupRooms     backupRooms
+	timelines       timelineStore
+	meshObserver    meshObserver
+	loadReporter    loadReporter
+	readiness       readiness
+	reporter        statusReporter
+	diagnostics     diagnostics
+	sampler         usageSampler
 }
 
 // New creates a node and binds all its ports, so that a port in use is reported here. Run starts the components. If reg is also a
@@ -154,7 +180,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if place, ok := PlaceOfRegion(cfg.Region); ok && cfg.Latitude == 0 && cfg.Longitude == 0 {
 		cfg.Latitude, cfg.Longitude = place.Latitude, place.Longitude
 	}
-	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable(), emulatedProbe: func() {}}
+	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable()}
 	n.proxies.Trusted = cfg.HTTP.TrustedProxies
 	n.keys.setConfigured(cfg.Keys)
 	n.reachable = n.registerMetrics(reg)
@@ -172,7 +198,13 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
 	}
-	for _, build := range []func(prometheus.Registerer) error{n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia, n.buildWebhooks, n.buildRecordings, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers} {
+	n.signer = webhookSigner{cfg: &n.cfg, log: n.log, keys: &n.keys}
+	n.reloader = keyReloader{cfg: &n.cfg, log: n.log, audit: n.audit, keys: &n.keys, signer: &n.signer}
+	n.codecs = codecPolicy{cfg: &n.cfg, projects: n.projects}
+	for _, build := range []func(prometheus.Registerer) error{
+		n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia,
+		n.buildWebhooks, n.buildRecordings, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers,
+	} {
 		if err := build(reg); err != nil {
 			n.unbind()
 			return nil, err
@@ -204,18 +236,21 @@ func (n *Node) unbind() {
 func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	sc := signal.DefaultConfig()
 	sc.NodeID, sc.Region, sc.SoftwareVersion = n.cfg.ID, n.cfg.Region, n.cfg.Version
-	sc.ClientAddr = n.clientAddr
-	sc.CodecsOf = func(id mesh.Project) []signal.Codec { return publishCodecs(sc.PublishCodecs, n.codecsOf(id)) }
-	sc.Revoked = n.tokenRevoked
+	sc.ClientAddr = n.cfg.clientAddr
+	sc.CodecsOf = func(id mesh.Project) []signal.Codec { return publishCodecs(sc.PublishCodecs, n.codecs.enabled(id)) }
+	sc.Revoked = n.access.tokenRevoked
 	sc.Admit = func(id mesh.Project) error { return joinRefusal(n.projects.Current().Admit(id)) }
 	sc.MessageRate, sc.MessageByteRate = n.cfg.Limits.Messages, n.cfg.Limits.MessageKB*1000
 	n.gate = overload.New(n.cfg.Limits.QueueDelay, reg)
 	n.joins = limits.New(n.cfg.Limits, reg)
-	if n.signal, err = signal.New(sc, n.apiKeys, n, n.log, reg); err != nil {
+	if n.signal, err = signal.New(sc, n.keys.current, n, n.log, reg); err != nil {
 		return err
 	}
 	n.buildAgents(reg)
+	n.wireAdmission()
+	n.wireOperations()
 	n.whip = whip.New(n.cfg.ID, n.whipDeps(), n.log, reg)
+	n.handoff.whip = n.whip
 	ac := api.DefaultConfig()
 	ac.Keys, ac.TrustedProxies, ac.AdminToken = n.cfg.Keys, n.cfg.HTTP.TrustedProxies, n.cfg.HTTP.AdminToken
 	ac.AllowFakeAddress, ac.OpenStatus, ac.ServeMetrics = n.cfg.HTTP.AllowFakeAddress, n.cfg.HTTP.OpenStatus, n.cfg.HTTP.Metrics
@@ -224,9 +259,16 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		ac.TokenPolicy = api.TokensOpen
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
-	deps := api.Deps{Gate: n.gate, Keys: n.apiKeys, Projects: n.projects, Manager: n.registry, Admit: n.admitRequest, Revoked: n.tokenRevoked, Allows: n.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn, ProjectNow: n.projectNow, ProjectWarnings: n.projectWarnings, Edges: n.edges, Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.status, Mesh: n.meshView, Usage: n.meshUsage, ProjectUsage: n.projectUsage, Rooms: (*roomsAPI)(n), Gatherer: gatherer, Audit: n.audit.Add, Examine: n.examine, Backup: n.backups.Write, Sessions: n.askSessions, SessionsNotStored: n.sessionsNotStored, Drain: &api.Drainer{
-		Start: n.startDrain, Stop: n.stopDrain, Status: n.drainStatus, Within: n.cfg.DrainDeadline,
-	}}
+	deps := api.Deps{
+		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: n.registry, Admit: n.quotas.admitRequest,
+		Revoked: n.access.tokenRevoked, Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
+		ProjectNow: n.quotas.projectNow, ProjectWarnings: n.diagnostics.projectWarnings, Edges: n.edges.rank,
+		Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
+		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
+		Audit: n.audit.Add, Examine: n.prober.examine, Backup: n.backups.Write, Sessions: n.timelines.query,
+		SessionsNotStored: n.timelines.whyNotStored,
+		Drain:             &api.Drainer{Start: n.drain.start, Stop: n.drain.cancel, Status: n.drain.status, Within: n.cfg.DrainDeadline},
+	}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
 		return err
 	}
@@ -234,6 +276,51 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	return n.buildHTTP(reg)
+}
+
+// wireAdmission connects the jobs that decide about joins and API requests.
+func (n *Node) wireAdmission() {
+	n.access = accessPolicy{
+		cfg: &n.cfg, projects: n.projects, revocations: n.revocations, directory: n.directory, calls: n.calls, pins: &n.pins,
+	}
+	n.throttle = joinThrottle{cfg: &n.cfg, gate: n.gate, joins: n.joins, calls: n.calls, emulatedProbe: func() {}}
+	n.redirector = redirector{
+		cfg: &n.cfg, gossip: n.gossip, cluster: n.cluster, signal: n.signal, handoff: n.handoff, pins: &n.pins, edges: &n.edges,
+	}
+	n.admitter = admitter{
+		cfg: &n.cfg, quota: n.quota, gossip: n.gossip, directory: n.directory, rooms: n.rooms, agents: n.agents, handoff: n.handoff,
+		draining: &n.drain.active, redirector: &n.redirector, access: &n.access, throttle: &n.throttle, quotas: &n.quotas,
+		callBridge: &n.callBridge, recordingBridge: &n.recordingBridge, timelines: &n.timelines,
+	}
+	n.signalling = signalHandler{trace: n.trace, signal: n.signal}
+	n.whipBridge = whipBridge{keys: &n.keys, signal: n.signal, codecs: &n.codecs, admitter: &n.admitter}
+	n.roomsAPI = roomsAPI{
+		cfg: &n.cfg, quota: n.quota, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, revocations: n.revocations,
+		directory: n.directory, recordings: n.recordings, agents: n.agents, pins: &n.pins, quotas: &n.quotas, callBridge: &n.callBridge,
+	}
+}
+
+// wireOperations connects the jobs that move clients away and report on the node.
+func (n *Node) wireOperations() {
+	n.drain = drainer{
+		cfg: &n.cfg, log: n.log, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, directory: n.directory, rooms: n.rooms,
+		db: n.db, handoff: n.handoff, pins: &n.pins, edges: &n.edges,
+	}
+	n.mover = edgeMover{cfg: &n.cfg, log: n.log, rooms: n.rooms, moves: n.moves, draining: &n.drain.active, pins: &n.pins, edges: &n.edges}
+	n.loadReporter = loadReporter{
+		cfg: &n.cfg, gossip: n.gossip, cascade: n.cascade, directory: n.directory, rooms: n.rooms, sfm: n.sfm, calls: n.calls, load: &n.load,
+		advertiser: &n.advertiser,
+	}
+	n.reporter = statusReporter{
+		cfg: &n.cfg, started: n.started, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, cascade: n.cascade,
+		directory: n.directory, rooms: n.rooms, webhooks: n.webhooks, survey: n.survey, warnings: n.warnings, load: &n.load,
+		draining: &n.drain.active, address: &n.address, origins: &n.origins,
+	}
+	n.diagnostics = diagnostics{
+		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, admission: n.admission, calls: n.calls,
+		sessions: n.sessions, geo: n.geo, servers: &n.servers, finder: n.finder, health: n.health, proxies: &n.proxies, regions: &n.regions,
+		reloader: &n.reloader, timelines: &n.timelines,
+	}
 }
 
 // component is a part of the node that runs for as long as the node does.
@@ -245,7 +332,7 @@ type component struct {
 // Run runs the node until ctx ends or a component fails. Then it stops the components in the reverse order of their start: the HTTP
 // server first, the mesh network and the logs last. It returns the error of the component that failed, or nil.
 func (n *Node) Run(ctx context.Context) error {
-	if err := n.findAddress(ctx); err != nil {
+	if err := n.address.find(ctx); err != nil {
 		n.unbind()
 		return err
 	}
@@ -267,7 +354,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"agents", n.agents.Run},
 		{"sfm", n.sfm.Run},
 		{"rooms", n.rooms.Run},
-		{"failures", n.reportFailures},
+		{"failures", n.meshObserver.reportFailures},
 		{"recordings", n.recordings.Run},
 		{"turn", n.turn.Run},
 		{"database", n.db.Run}, // It stops after its users.
@@ -276,18 +363,20 @@ func (n *Node) Run(ctx context.Context) error {
 		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
 		{"meter", n.meter.Run},       // So does this.
 		{"backups", n.backups.Run},
-		{"load", n.runLoad},
+		{"load", n.loadReporter.run},
 		{"usage", n.usage.Run},
-		{"overload", n.runGate},
+		{"overload", n.throttle.run},
 		{"signal", n.signal.Run},
-		{"keys", n.watchKeys},
+		{"keys", n.reloader.run},
 		{"handoff", n.handoff.run},
-		{"drain", n.runDrain},
-		{"moves", n.runMoves},
+		{"drain", n.drain.run},
+		{"moves", n.mover.run},
 		{"reachability", n.reachability().Run},
 		{"health", n.health.Run},
 		{"geo", func(ctx context.Context) error { return n.geo.Run(ctx, n.log) }},
-		{"warnings", func(ctx context.Context) error { return n.warnings.Watch(ctx, n.cfg.Checks.Warnings, n.findWarnings) }},
+		{"warnings", func(ctx context.Context) error {
+			return n.warnings.Watch(ctx, n.cfg.Checks.Warnings, n.diagnostics.findWarnings)
+		}},
 	}
 	if n.cfg.findsAddress() {
 		components = append(components, component{"address", n.finder.Run})
@@ -312,11 +401,11 @@ func (n *Node) Run(ctx context.Context) error {
 		}()
 		stops = append(stops, func() { cancel(); <-done })
 	}
-	n.log.Info("node started", "node", n.cfg.ID, "region", n.cfg.Region, "http", n.servers.listener.Addr().String(), "mesh", n.meshAddress().String())
+	n.log.Info("node started", "node", n.cfg.ID, "region", n.cfg.Region, "http", n.servers.listener.Addr().String(), "mesh", n.advertiser.meshAddress().String())
 	var err error
 	select {
 	case <-ctx.Done():
-		n.drainBeforeStop()
+		n.drain.beforeStop()
 	case err = <-failed:
 	}
 	for i := len(stops) - 1; i >= 0; i-- {

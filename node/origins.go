@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/localroom"
 )
 
 // This file sums up where this node's clients come from, for the console and for metrics.
@@ -23,8 +24,14 @@ const (
 	unknownCountry = "unknown"
 )
 
-// origins has the latest summary. It is made when somebody asks, and contains no address.
-type origins struct {
+// originCache holds the latest summary, which is made on demand and contains no address.
+type originCache struct {
+	cfg     *Config
+	rooms   *localroom.Registry
+	geo     *geo.File
+	chooser *nearest.Chooser
+	edges   *edgeSelector
+
 	mu      sync.Mutex
 	at      time.Time     // guarded by mu
 	summary originSummary // guarded by mu; never changed once it is made
@@ -43,25 +50,24 @@ type placedClient struct {
 	rtt   time.Duration // It is 0 if unknown.
 }
 
-func (n *Node) clientOrigins() originSummary {
-	o := &n.origins
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (oc *originCache) current() originSummary {
+	oc.mu.Lock()
+	defer oc.mu.Unlock()
 	now := time.Now()
-	if now.Sub(o.at) < originsMaxAge {
-		return o.summary
+	if now.Sub(oc.at) < originsMaxAge {
+		return oc.summary
 	}
-	paths, edges := n.rooms.ClientPaths(), n.candidates()
+	paths, edges := oc.rooms.ClientPaths(), oc.edges.candidates()
 	clients := make([]placedClient, len(paths))
 	for i, path := range paths {
-		p := n.chooser.Plan(now, nearest.Request{Client: nearest.Host(path.Addr)}, edges)
+		p := oc.chooser.Plan(now, nearest.Request{Client: nearest.Host(path.Addr)}, edges)
 		clients[i] = placedClient{place: p.Query.Place, known: p.Query.Known, rule: p.Rule, rtt: path.RTT}
 	}
-	o.at, o.summary = now, summarizeOrigins(geo.Place{Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude}, clients)
-	if n.geo.Database().Embedded() && slices.ContainsFunc(clients, func(c placedClient) bool { return c.place.City != "" }) {
-		o.summary.view.Attribution = geo.Attribution
+	oc.at, oc.summary = now, summarizeOrigins(geo.Place{Latitude: oc.cfg.Latitude, Longitude: oc.cfg.Longitude}, clients)
+	if oc.geo.Database().Embedded() && slices.ContainsFunc(clients, func(c placedClient) bool { return c.place.City != "" }) {
+		oc.summary.view.Attribution = geo.Attribution
 	}
-	return o.summary
+	return oc.summary
 }
 
 // summarizeOrigins groups the clients of a node at here. The clients of one country or rule within a cell of one degree have one origin.

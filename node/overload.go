@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/node/limits"
@@ -13,10 +14,20 @@ import (
 
 // This file decides when a join may start. A newcomer is shed before the node does anything for it. Whoever has got further is served.
 
-// runGate runs admission control until ctx ends.
-func (n *Node) runGate(ctx context.Context) error {
-	if n.cfg.Host != nil {
-		n.gate.Run(ctx, n.emulatedProbe)
+// joinThrottle applies load shedding and rate limits to joins.
+type joinThrottle struct {
+	cfg   *Config
+	gate  *overload.Gate
+	joins *limits.Joins
+	calls *calls.Service
+
+	emulatedProbe func() // replaces the probe of admission control on an emulated host, whose work takes no time
+}
+
+// run runs admission control until ctx ends.
+func (jt *joinThrottle) run(ctx context.Context) error {
+	if jt.cfg.Host != nil {
+		jt.gate.Run(ctx, jt.emulatedProbe)
 		return nil
 	}
 	poller, err := overload.NewPoller()
@@ -24,7 +35,7 @@ func (n *Node) runGate(ctx context.Context) error {
 		return err
 	}
 	defer poller.Close()
-	n.gate.Run(ctx, func() { poller.Probe(); n.calls.Probe() }) // With many cores, rings queue at a mutex.
+	jt.gate.Run(ctx, func() { poller.Probe(); jt.calls.Probe() }) // With many cores, rings queue at a mutex.
 	return nil
 }
 
@@ -34,14 +45,14 @@ func inRunningCall(req *signal.JoinRequest) bool {
 }
 
 // passGate waits until the node has time for a join, or refuses it. A resume does not wait.
-func (n *Node) passGate(ctx context.Context, req *signal.JoinRequest) error {
+func (jt *joinThrottle) passGate(ctx context.Context, req *signal.JoinRequest) error {
 	switch {
 	case req.Reconnect:
 		return nil
 	case inRunningCall(req):
-		return gateRefusal(n.gate.Continue(ctx, req.Room.Project()))
+		return gateRefusal(jt.gate.Continue(ctx, req.Room.Project()))
 	}
-	return gateRefusal(n.gate.Admit(ctx, req.Room.Project(), overload.Join))
+	return gateRefusal(jt.gate.Admit(ctx, req.Room.Project(), overload.Join))
 }
 
 func gateRefusal(err error) error {
@@ -52,8 +63,8 @@ func gateRefusal(err error) error {
 }
 
 // awaitTurn waits until a client may join by the limits on the rate of joins.
-func (n *Node) awaitTurn(ctx context.Context, req signal.JoinRequest) error {
-	delay, err := n.joins.Reserve(limits.Who{Address: req.RemoteAddr, Key: req.Claims.APIKey, Room: req.Room, Identity: req.Identity, Running: inRunningCall(&req)})
+func (jt *joinThrottle) awaitTurn(ctx context.Context, req signal.JoinRequest) error {
+	delay, err := jt.joins.Reserve(limits.Who{Address: req.RemoteAddr, Key: req.Claims.APIKey, Room: req.Room, Identity: req.Identity, Running: inRunningCall(&req)})
 	if exceeded, ok := errors.AsType[*limits.ExceededError](err); ok {
 		return &signal.RefusedError{Status: http.StatusTooManyRequests, Text: exceeded.Error()}
 	}
@@ -63,5 +74,5 @@ func (n *Node) awaitTurn(ctx context.Context, req signal.JoinRequest) error {
 	if err := wait.Sleep(ctx, delay); err != nil {
 		return err
 	}
-	return gateRefusal(n.gate.Continue(ctx, req.Room.Project())) // The limits may allow more than the node can do.
+	return gateRefusal(jt.gate.Continue(ctx, req.Room.Project())) // The limits may allow more than the node can do.
 }

@@ -38,7 +38,7 @@ func runSlowNode(t *testing.T) *Node {
 	require.NoError(t, os.WriteFile(c.Mesh.KeyFile, key, 0o600))
 	n, err := New(c, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
-	n.emulatedProbe = func() { time.Sleep(20 * time.Millisecond) }
+	n.throttle.emulatedProbe = func() { time.Sleep(20 * time.Millisecond) }
 	var running sync.WaitGroup
 	running.Go(func() { assert.NoError(t, n.Run(t.Context())) })
 	t.Cleanup(running.Wait)

@@ -10,15 +10,15 @@ import (
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
-// entrance implements participant.Rooms.
-type entrance struct{ n *Node }
+var _ participant.Rooms = (*admitter)(nil)
 
-func (e entrance) Enter(ctx context.Context, r participant.Request, p participant.Participant) (seat participant.Seat, err error) {
+// Enter implements participant.Rooms.
+func (a *admitter) Enter(ctx context.Context, r participant.Request, p participant.Participant) (seat participant.Seat, err error) {
 	_, badIdentity := mesh.ParseIdentity(string(r.Identity))
 	if err := cmp.Or(r.Room.Check(), badIdentity); err != nil {
 		return nil, err
 	}
-	j := &joinAttempt{node: e.n, kind: joinInProcess, req: signal.JoinRequest{
+	j := &joinAttempt{admitter: a, kind: joinInProcess, req: signal.JoinRequest{
 		Room: r.Room, Identity: r.Identity, Metadata: r.Metadata, Attributes: r.Attributes, Permission: r.Permission, AutoSubscribe: r.AutoSubscribe,
 		RemoteAddr: r.RemoteAddr, Client: signal.ClientInfo{SDK: r.Protocol},
 		Claims: &token.Claims{
@@ -30,7 +30,7 @@ func (e entrance) Enter(ctx context.Context, r participant.Request, p participan
 	}
 	ctx = context.WithValue(ctx, forwardedKey{}, true) // Like a forwarded client, it cannot be passed on to another node.
 	err = j.enter(ctx, func(req signal.JoinRequest) (err error) {
-		seat, err = e.n.rooms.Enter(ctx, req, p)
+		seat, err = a.rooms.Enter(ctx, req, p)
 		return err
 	})
 	return seat, err

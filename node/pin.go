@@ -1,19 +1,20 @@
 package node
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/meridian-sfu/meridian/geo"
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/node/localroom"
 )
 
 // This file keeps the clients and the media of a pinned room in its regions. Package directory does the same for its records and its owner.
@@ -53,9 +54,20 @@ func (s *seenRegions) all() (names []string) {
 	return names
 }
 
+// regionPins resolves the regions to which rooms are pinned.
+type regionPins struct {
+	cfg       *Config
+	projects  *project.Table
+	gossip    *gossip.Gossip
+	cluster   *cluster.Cluster
+	directory *directory.Directory
+	rooms     *localroom.Registry
+	regions   *seenRegions
+}
+
 // pinOf returns the pin of a room, which is empty if the room is not open.
-func (n *Node) pinOf(room mesh.RoomName) mesh.Pin {
-	pin, _ := n.directory.Pin(room)
+func (rp *regionPins) pinOf(room mesh.RoomName) mesh.Pin {
+	pin, _ := rp.directory.Pin(room)
 	return pin
 }
 
@@ -70,13 +82,13 @@ func pinOfRegions(regions []mesh.Region) (mesh.Pin, error) {
 
 // withProjectPin returns the pin that a request for a room asks for: its own if that is within the regions of the room's project, or else
 // those regions. A room that was opened before its project had them goes on where it is.
-func (n *Node) withProjectPin(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
-	regions := n.projects.Current().Of(room.Project()).Settings.Regions
+func (rp *regionPins) withProjectPin(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
+	regions := rp.projects.Current().Of(room.Project()).Settings.Regions
 	if len(regions) == 0 {
 		return asked, nil
 	}
 	allowed, err := pinOfRegions(regions)
-	switch pin, open := n.directory.Pin(room); {
+	switch pin, open := rp.directory.Pin(room); {
 	case err != nil:
 		return asked, err
 	case open && !pin.Within(allowed), asked.Within(allowed):
@@ -89,16 +101,16 @@ func (n *Node) withProjectPin(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, err
 }
 
 // pinFor returns the pin that a room has, or will have if it is opened with the asked one. The error says why the asked one cannot be had.
-func (n *Node) pinFor(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
-	asked, err := n.withProjectPin(room, asked)
+func (rp *regionPins) pinFor(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
+	asked, err := rp.withProjectPin(room, asked)
 	if err != nil {
 		return asked, err
 	}
-	if pin, open := n.directory.Pin(room); open || asked == "" {
+	if pin, open := rp.directory.Pin(room); open || asked == "" {
 		return pin, directory.CheckPin(pin, asked)
 	}
 	for _, region := range asked.Regions() {
-		if _, common := PlaceOfRegion(region); !common && region != n.cfg.Region && !n.regions.has(region) {
+		if _, common := PlaceOfRegion(region); !common && region != rp.cfg.Region && !rp.regions.has(region) {
 			return asked, fmt.Errorf("the room cannot be pinned to %s: this mesh has no such region; GET /v1/edges lists its regions", region)
 		}
 	}
@@ -107,17 +119,17 @@ func (n *Node) pinFor(room mesh.RoomName, asked mesh.Pin) (mesh.Pin, error) {
 
 // edgesFor returns those of some edges that the client of a query may get, which are the ones in its room's regions. It does not change all. The
 // error is that of pinFor, or says that none of them is healthy.
-func (n *Node) edgesFor(q api.EdgeQuery, all []geo.Edge) (edges []geo.Edge, pin mesh.Pin, err error) {
+func (rp *regionPins) edgesFor(q api.EdgeQuery, all []geo.Edge) (edges []geo.Edge, pin mesh.Pin, err error) {
 	if q.Room == "" {
 		return all, "", nil
 	}
-	if pin, err = n.pinFor(q.Room, q.Pin); err != nil {
+	if pin, err = rp.pinFor(q.Room, q.Pin); err != nil {
 		return nil, pin, api.Fail(api.ErrConflict, err.Error())
 	} else if pin == "" {
 		return all, "", nil
 	}
 	for _, e := range all {
-		if e.Healthy && n.cluster.Inside(pin, e.ID) {
+		if e.Healthy && rp.cluster.Inside(pin, e.ID) {
 			edges = append(edges, e)
 		}
 	}
@@ -127,62 +139,19 @@ func (n *Node) edgesFor(q api.EdgeQuery, all []geo.Edge) (edges []geo.Edge, pin 
 	return edges, pin, err
 }
 
-// keepInside returns nil if the room of a join may be on this node. Otherwise it returns the error by which the client is forwarded to a node in
-// the room's regions, or refused. It gives the join the pin of its project.
-func (n *Node) keepInside(ctx context.Context, req *signal.JoinRequest) error {
-	var pin mesh.Pin
-	asked, err := n.withProjectPin(req.Room, req.RoomConfig.Regions)
-	if err == nil {
-		req.RoomConfig.Regions = asked
-		pin, err = n.pinFor(req.Room, asked)
-	}
-	switch {
-	case err != nil:
-		return &signal.RefusedError{Status: http.StatusForbidden, Text: "not admitted: " + err.Error()}
-	case pin.Allows(n.cfg.Region):
-		return nil
-	case ctx.Value(forwardedKey{}) != nil:
-		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("the room is pinned to %s: try again", pin)}
-	}
-	if req.Reconnect && n.cluster.Inside(pin, req.Claims.Edge) {
-		if err := n.passOnIfMoved(ctx, *req); err != nil {
-			return err
-		}
-	}
-	return n.redirect(ctx, *req)
-}
-
-// targetsFor returns the other nodes that can take the client of a join, best first.
-func (n *Node) targetsFor(req signal.JoinRequest) []api.RankedEdge {
-	pin, _ := n.pinFor(req.Room, req.RoomConfig.Regions) // keepInside has refused a pin that cannot be had.
-	to := slices.DeleteFunc(n.drainTargets(req.RemoteAddr, req.Room), func(e api.RankedEdge) bool { return !n.cluster.Inside(pin, e.Node) })
-	if req.Reconnect && len(to) > 1 && to[0].Node == req.Claims.Edge { // The client's own edge has been tried.
-		return to[1:]
-	}
-	return to
-}
-
-// noTarget returns the refusal of a client for which targetsFor has no node.
-func (n *Node) noTarget(req signal.JoinRequest) error {
-	if pin, _ := n.pinFor(req.Room, req.RoomConfig.Regions); pin != "" {
-		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: fmt.Sprintf("the room is pinned to %s, and no node is available there: try again later", pin)}
-	}
-	return signal.ErrDraining
-}
-
 // mayLeave reports whether a node that does not drain can take the clients of a room.
-func (n *Node) mayLeave(room mesh.RoomName) bool {
-	pin := n.pinOf(room)
-	return pin == "" || slices.ContainsFunc(n.cluster.Among(pin, n.cluster.Others()), func(id mesh.NodeID) bool {
-		m, ok := n.gossip.Lookup(id)
+func (rp *regionPins) mayLeave(room mesh.RoomName) bool {
+	pin := rp.pinOf(room)
+	return pin == "" || slices.ContainsFunc(rp.cluster.Among(pin, rp.cluster.Others()), func(id mesh.NodeID) bool {
+		m, ok := rp.gossip.Lookup(id)
 		return ok && !m.Draining
 	})
 }
 
 // mediaFor is cascade.Deps.Local.
-func (n *Node) mediaFor(peer mesh.NodeID, room mesh.RoomName, id mesh.SourceID) (*rtpstream.Source, bool) {
-	if !n.cluster.Inside(n.pinOf(room), peer) {
+func (rp *regionPins) mediaFor(peer mesh.NodeID, room mesh.RoomName, id mesh.SourceID) (*rtpstream.Source, bool) {
+	if !rp.cluster.Inside(rp.pinOf(room), peer) {
 		return nil, false
 	}
-	return n.rooms.MediaFor(peer, room, id)
+	return rp.rooms.MediaFor(peer, room, id)
 }

@@ -47,7 +47,7 @@ func (n *Node) buildRegistry(reg prometheus.Registerer) (err error) {
 	n.projects.Watch(n.keys.setProjects)
 	n.registry, err = registry.New(registry.Config{
 		SealKey: n.cfg.Projects.SealKey, OldSealKey: n.cfg.Projects.OldSealKey, File: filepath.Join(n.cfg.DataDir, "projects.json"),
-	}, registry.Deps{Store: n.ownership, Cluster: n.cluster, Table: n.projects, Check: n.cfg.checkSettings, Purge: n.purgeProject}, n.log, reg)
+	}, registry.Deps{Store: n.ownership, Cluster: n.cluster, Table: n.projects, Check: n.cfg.checkSettings, Purge: n.purges.run}, n.log, reg)
 	return err
 }
 
@@ -83,15 +83,18 @@ type purge struct {
 	run  func(context.Context, mesh.Project) error
 }
 
-// onDelete adds a purge. Purges run in the order in which the parts are built.
-func (n *Node) onDelete(part string, run func(context.Context, mesh.Project) error) {
-	n.purges = append(n.purges, purge{part, run})
+// purgeList has the purges of all parts.
+type purgeList []purge
+
+// add adds a purge. Purges run in the order in which the parts are built.
+func (l *purgeList) add(part string, run func(context.Context, mesh.Project) error) {
+	*l = append(*l, purge{part, run})
 }
 
-// purgeProject runs all purges. One that fails does not hold up the others.
-func (n *Node) purgeProject(ctx context.Context, id mesh.Project) error {
+// run runs all purges. One that fails does not hold up the others.
+func (l *purgeList) run(ctx context.Context, id mesh.Project) error {
 	var errs []error
-	for _, p := range n.purges {
+	for _, p := range *l {
 		if err := p.run(ctx, id); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", p.part, err))
 		}

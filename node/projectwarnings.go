@@ -11,8 +11,8 @@ import (
 )
 
 // projectWarnings is api.Deps.ProjectWarnings. Such settings are not refused, because a region or a database may be about to follow.
-func (n *Node) projectWarnings(s *project.Settings) (warnings []string) {
-	known := append(n.regions.all(), string(n.cfg.Region))
+func (dg *diagnostics) projectWarnings(s *project.Settings) (warnings []string) {
+	known := append(dg.regions.all(), string(dg.cfg.Region))
 	slices.Sort(known)
 	known = slices.Compact(known)
 	for _, region := range s.Regions {
@@ -25,7 +25,7 @@ func (n *Node) projectWarnings(s *project.Settings) (warnings []string) {
 		}
 		warnings = append(warnings, fmt.Sprintf("settings.regions: this mesh has no region %s, so joins can fail: %s", region, hint))
 	}
-	if why := n.sessionsNotStored(s); why != "" {
+	if why := dg.timelines.whyNotStored(s); why != "" {
 		warnings = append(warnings, "settings.regions: "+why)
 	}
 	isOpus := func(mime string) bool { return strings.EqualFold(mime, description.MimeOpus) }

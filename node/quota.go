@@ -7,11 +7,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/internal/quota"
+	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/recording"
 )
 
 // This file applies the limits of projects. Whatever opens a room or brings a participant takes a place first. The directory and the rooms hold a
@@ -27,18 +31,29 @@ const (
 
 func (n *Node) buildQuota(reg prometheus.Registerer) error {
 	n.quota = quota.New(quota.Deps{
-		Cluster: n.cluster, Projects: n.projects, Present: n.isPresent, Recordings: n.recordingPlaces, Bytes: n.projectBytes,
+		Cluster: n.cluster, Projects: n.projects, Present: n.quotas.isPresent, Recordings: n.quotas.recordingPlaces, Bytes: n.quotas.projectBytes,
 		Subscribers: func(f func(mesh.Project, int64, int64) int64) { n.sfm.SetCeilings(f) },
 	}, reg)
 	return nil
 }
 
+// projectQuotas counts requests, rooms, participants and recordings against their project's limits.
+type projectQuotas struct {
+	cfg        *Config
+	projects   *project.Table
+	quota      *quota.Quota
+	ownership  *ownership.Ownership
+	directory  *directory.Directory
+	rooms      *localroom.Registry
+	recordings *recording.Service
+}
+
 // admitRequest returns a *project.Refusal if a request to an API is not served for the sake of its project.
-func (n *Node) admitRequest(id mesh.Project) error {
-	if err := n.projects.Current().Admit(id); err != nil {
+func (pq *projectQuotas) admitRequest(id mesh.Project) error {
+	if err := pq.projects.Current().Admit(id); err != nil {
 		return err
 	}
-	return n.quota.Request(id)
+	return pq.quota.Request(id)
 }
 
 func participantPlace(room mesh.RoomName, who mesh.Identity) quota.Place {
@@ -47,16 +62,16 @@ func participantPlace(room mesh.RoomName, who mesh.Identity) quota.Place {
 
 func roomPlace(room mesh.RoomName) quota.Place { return quota.Place{Kind: quota.Room, Room: room} }
 
-func (n *Node) holdParticipant(room mesh.RoomName, who mesh.Identity) func() {
-	return n.quota.Hold(participantPlace(room, who))
+func (pq *projectQuotas) holdParticipant(room mesh.RoomName, who mesh.Identity) func() {
+	return pq.quota.Hold(participantPlace(room, who))
 }
 
-func (n *Node) holdRoom(room mesh.RoomName) func() { return n.quota.Hold(roomPlace(room)) }
+func (pq *projectQuotas) holdRoom(room mesh.RoomName) func() { return pq.quota.Hold(roomPlace(room)) }
 
 // placesFor returns the places that a join needs. A room with an owner has its place.
-func (n *Node) placesFor(req *signal.JoinRequest) []quota.Place {
+func (pq *projectQuotas) placesFor(req *signal.JoinRequest) []quota.Place {
 	places := []quota.Place{participantPlace(req.Room, req.Identity)}
-	if _, open := n.ownership.Lookup(req.Room); !open {
+	if _, open := pq.ownership.Lookup(req.Room); !open {
 		places = append(places, roomPlace(req.Room))
 	}
 	return places
@@ -70,36 +85,36 @@ func joinRefusal(err error) error {
 	return err
 }
 
-func (n *Node) isPresent(ctx context.Context, p quota.Place) bool {
-	if !n.directory.Knows(p.Room) {
+func (pq *projectQuotas) isPresent(ctx context.Context, p quota.Place) bool {
+	if !pq.directory.Knows(p.Room) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 	defer cancel()
-	_, err := (*roomsAPI)(n).GetParticipant(ctx, p.Room, mesh.Identity(p.Name))
+	_, err := findParticipant(ctx, pq.directory, p.Room, mesh.Identity(p.Name))
 	return err == nil
 }
 
 // createRoom is Directory.Create within the project's limit.
-func (n *Node) createRoom(ctx context.Context, meta mesh.Room) (created mesh.Room, err error) {
-	err = n.opening(ctx, meta.Name, func() (err error) {
-		created, err = n.directory.Create(ctx, meta)
+func (pq *projectQuotas) createRoom(ctx context.Context, meta mesh.Room) (created mesh.Room, err error) {
+	err = pq.opening(ctx, meta.Name, func() (err error) {
+		created, err = pq.directory.Create(ctx, meta)
 		return err
 	})
 	return created, err
 }
 
 // opening calls open, which may open a room on any node, unless the project has no place for that room.
-func (n *Node) opening(ctx context.Context, room mesh.RoomName, open func() error) error {
-	if _, owned := n.ownership.Lookup(room); owned {
+func (pq *projectQuotas) opening(ctx context.Context, room mesh.RoomName, open func() error) error {
+	if _, owned := pq.ownership.Lookup(room); owned {
 		return open()
 	}
-	release, err := n.quota.Take(ctx, roomPlace(room))
+	release, err := pq.quota.Take(ctx, roomPlace(room))
 	if err != nil {
 		return err
 	}
 	err = open()
-	if e, _ := n.ownership.Lookup(room); err == nil && e.Owner != n.cfg.ID {
+	if e, _ := pq.ownership.Lookup(room); err == nil && e.Owner != pq.cfg.ID {
 		time.AfterFunc(passesWithin, release)
 	} else {
 		release()
@@ -108,31 +123,31 @@ func (n *Node) opening(ctx context.Context, room mesh.RoomName, open func() erro
 }
 
 // admitRecording is recording.Deps.Admit.
-func (n *Node) admitRecording(ctx context.Context, room mesh.RoomName, id string) error {
-	release, err := n.quota.Take(ctx, quota.Place{Kind: quota.Recording, Room: room, Name: id})
+func (pq *projectQuotas) admitRecording(ctx context.Context, room mesh.RoomName, id string) error {
+	release, err := pq.quota.Take(ctx, quota.Place{Kind: quota.Recording, Room: room, Name: id})
 	if err == nil {
 		time.AfterFunc(passesWithin, release)
 	}
 	return err
 }
 
-func (n *Node) recordingPlaces() (places []quota.Place) {
-	for id, room := range n.recordings.Running() {
+func (pq *projectQuotas) recordingPlaces() (places []quota.Place) {
+	for id, room := range pq.recordings.Running() {
 		places = append(places, quota.Place{Kind: quota.Recording, Room: room, Name: id})
 	}
 	return places
 }
 
-func (n *Node) projectBytes() map[mesh.Project]quota.Bytes {
+func (pq *projectQuotas) projectBytes() map[mesh.Project]quota.Bytes {
 	bytes := map[mesh.Project]quota.Bytes{}
-	for id, t := range n.rooms.Tally() {
+	for id, t := range pq.rooms.Tally() {
 		bytes[id] = quota.Bytes{In: t.BytesIn, Out: t.BytesOut}
 	}
 	return bytes
 }
 
 // projectNow is api.Deps.ProjectNow.
-func (n *Node) projectNow(ctx context.Context, id mesh.Project) (api.ProjectNow, error) {
-	t, err := n.quota.Now(ctx, id)
+func (pq *projectQuotas) projectNow(ctx context.Context, id mesh.Project) (api.ProjectNow, error) {
+	t, err := pq.quota.Now(ctx, id)
 	return api.ProjectNow(t), err
 }

@@ -1,44 +1,79 @@
 package node
 
 import (
-	"math/rand/v2"
+	"context"
 	"net/netip"
 	"strings"
+	"sync"
+	"time"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/node/reachability"
+	"github.com/meridian-sfu/meridian/node/sfm"
 )
+
+// addressTestTimeout is how long a node waits for a test packet. Another node needs two round trips and a half to send it.
+const addressTestTimeout = 2 * time.Second
 
 // reachability returns the component that asks other nodes to test whether clients can reach this one.
 func (n *Node) reachability() *reachability.Monitor {
 	return &reachability.Monitor{
-		Checker: n.checker, Node: n.cfg.ID, Addresses: n.clientAddresses, Others: n.witnesses, Delay: n.cfg.Checks.Reachability,
-		Changed: n.addressChanged, Reachable: n.reachable, Log: n.log,
+		Checker: n.checker, Node: n.cfg.ID, Addresses: n.prober.clientAddresses, Others: n.members.witnesses, Delay: n.cfg.Checks.Reachability,
+		Changed: n.advertiser.addressChanged, Reachable: n.reachable, Log: n.log,
 	}
 }
 
+// reachabilityProber has other nodes observe and test this node's addresses.
+type reachabilityProber struct {
+	cfg       *Config
+	gossip    *gossip.Gossip
+	sfm       *sfm.SFM
+	finder    *publicaddr.Finder
+	observing *cluster.Observers
+	checker   *reachability.Checker
+	address   *publicAddress
+	members   *membership
+}
+
 // clientAddresses returns the addresses at which clients connect to this node.
-func (n *Node) clientAddresses() reachability.Addresses {
-	d := reachability.Addresses{URL: "http" + strings.TrimPrefix(n.clientURL(), "ws")}
-	for _, a := range n.sfm.Addresses() {
-		d.UDP = append(d.UDP, netip.AddrPortFrom(a, uint16(n.sfm.UDPPort())))
-		if port := n.sfm.TCPPort(); port != 0 {
+func (rp *reachabilityProber) clientAddresses() reachability.Addresses {
+	d := reachability.Addresses{URL: "http" + strings.TrimPrefix(rp.address.clientURL(), "ws")}
+	for _, a := range rp.sfm.Addresses() {
+		d.UDP = append(d.UDP, netip.AddrPortFrom(a, uint16(rp.sfm.UDPPort())))
+		if port := rp.sfm.TCPPort(); port != 0 {
 			d.TCP = append(d.TCP, netip.AddrPortFrom(a, uint16(port)))
 		}
 	}
 	return d
 }
 
-// witnesses returns the other nodes in random order, nodes of other regions first: a firewall may admit only the region of this node.
-func (n *Node) witnesses() (ids []mesh.NodeID) {
-	members := n.gossip.Members()
-	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
-	for _, near := range []bool{false, true} {
-		for _, m := range members {
-			if m.ID != n.cfg.ID && (m.Region == n.cfg.Region) == near {
-				ids = append(ids, m.ID)
-			}
-		}
+func (rp *reachabilityProber) askObservers(ctx context.Context) (reports []publicaddr.Report, only bool) {
+	seen, only := rp.observing.Ask(ctx)
+	for _, o := range seen {
+		reports = append(reports, publicaddr.Report{Node: o.Node, Addr: o.Seen})
 	}
-	return ids
+	return reports, only
+}
+
+// testAddress has packets sent to the media port at an address, and reports whether one has arrived here.
+func (rp *reachabilityProber) testAddress(ctx context.Context, addr netip.Addr, by publicaddr.Senders) bool {
+	token, arrived, done := rp.checker.Expect()
+	defer done()
+	to := netip.AddrPortFrom(addr, uint16(rp.sfm.UDPPort()))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithTimeout(ctx, addressTestTimeout)
+	defer cancel()
+	wg.Go(func() { rp.checker.Knock(ctx, to, token) })
+	if by.Others {
+		wg.Go(func() { rp.observing.Knock(ctx, to, token, by.Except) })
+	}
+	select {
+	case <-arrived:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

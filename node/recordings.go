@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/participant"
@@ -34,46 +37,60 @@ const (
 func (c *Config) RecordingsFolder() string { return filepath.Join(c.DataDir, "recordings") }
 
 func (n *Node) buildRecordings(reg prometheus.Registerer) (err error) {
+	n.recordingBridge = recordingBridge{log: n.log, audit: n.audit, keys: &n.keys, gossip: n.gossip, webhooks: n.webhooks}
+	rooms := recordedRooms{directory: n.directory, ownership: n.ownership, calls: &n.callBridge, entrance: &n.admitter}
 	n.recordings, err = recording.New(n.cfg.Media.Recording, recording.Deps{
-		Cluster: n.cluster, Rooms: recordedRooms{n, entrance{n}}, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
-		Projects: n.projects, Pin: n.pinOf, Admit: n.admitRecording, Announce: n.announceRecording, Audit: n.audit.Add,
+		Cluster: n.cluster, Rooms: rooms, Folder: n.cfg.RecordingsFolder(), Dir: filepath.Join(n.cfg.DataDir, "recorder"),
+		Projects: n.projects, Pin: n.pins.pinOf, Admit: n.quotas.admitRecording, Announce: n.recordingBridge.announce, Audit: n.audit.Add,
 		CheckWebhook: func(p mesh.Project, w recording.Webhook) error {
 			return n.webhooks.CheckRequestedBy(p, webhook.Receiver{URL: w.URL, Key: w.Key})
 		},
 	}, n.log, reg)
-	n.onDelete("recordings", n.recordings.DeleteProject)
+	n.recordingBridge.recordings, n.quotas.recordings = n.recordings, n.recordings
+	n.purges.add("recordings", n.recordings.DeleteProject)
 	return err
 }
 
-// announceRecording queues a webhook. A recording's events have a queue of their own, because they do not come from the room's owner.
-func (n *Node) announceRecording(r recording.Recording) {
+// recordingBridge starts the recordings that tokens ask for, and sends the webhooks of all recordings.
+type recordingBridge struct {
+	log        *slog.Logger
+	audit      *audit.Log
+	keys       *keyRing
+	gossip     *gossip.Gossip
+	recordings *recording.Service
+	webhooks   *webhook.Webhooks
+}
+
+// announce queues a webhook. A recording's events have a queue of their own, because they do not come from the room's owner.
+func (rb *recordingBridge) announce(r recording.Recording) {
 	in := r.Request.Room.Project()
-	if n.recordings.In(in).NeedsLinks() {
-		key, secret := n.apiKeys().SignerFor(in, "")
-		r = api.WithLinks(r, (*roomsAPI)(n).ClientURL(r.Node), key, secret, time.Now().Add(webhookLinkTTL))
+	if rb.recordings.In(in).NeedsLinks() {
+		key, secret := rb.keys.current().SignerFor(in, "")
+		recorder, _ := rb.gossip.Lookup(r.Node)
+		r = api.WithLinks(r, recorder.ClientURL, key, secret, time.Now().Add(webhookLinkTTL))
 	}
 	id, name, body, err := api.RecordingWebhook(&r)
 	if err != nil {
-		n.log.Error("webhook event not sent", "recording", r.ID, "err", err)
+		rb.log.Error("webhook event not sent", "recording", r.ID, "err", err)
 		return
 	}
 	e := webhook.Event{ID: id, Name: name, Room: in.Room(r.ID), Regions: r.Regions, Epoch: uint64(r.Leg), Body: body} // #nosec G115 -- positive
-	n.webhooks.Add(e)
+	rb.webhooks.Add(e)
 	for i, w := range r.Request.Webhooks {
 		if slices.Contains(w.Events, name) {
-			n.webhooks.AddFor(webhook.Receiver{URL: w.URL, Key: w.Key}, i, e)
+			rb.webhooks.AddFor(webhook.Receiver{URL: w.URL, Key: w.Key}, i, e)
 		}
 	}
 }
 
-// configuredRecordings returns the recordings that a token asks for if its join opens the room.
-func (n *Node) configuredRecordings(req *signal.JoinRequest) ([]recording.Request, error) {
+// configured returns the recordings that a token asks for if its join opens the room.
+func (rb *recordingBridge) configured(req *signal.JoinRequest) ([]recording.Request, error) {
 	if !bytes.Contains(req.Claims.RoomConfig, []byte(`"egress"`)) {
 		return nil, nil
 	}
 	all, err := api.RoomRecordings(req.Room, req.Claims.RoomConfig)
 	for i := range all {
-		err = cmp.Or(err, n.recordings.CanServe(&all[i]), n.recordings.CanKeepInside(req.RoomConfig.Regions))
+		err = cmp.Or(err, rb.recordings.CanServe(&all[i]), rb.recordings.CanKeepInside(req.RoomConfig.Regions))
 	}
 	if err != nil {
 		return nil, &signal.RefusedError{Status: http.StatusBadRequest, Text: "the token's roomConfig: " + err.Error()}
@@ -81,9 +98,9 @@ func (n *Node) configuredRecordings(req *signal.JoinRequest) ([]recording.Reques
 	return all, nil
 }
 
-// startConfiguredRecordings starts, in the background, the recordings of a token whose join has opened the room.
-func (n *Node) startConfiguredRecordings(ctx context.Context, req *signal.JoinRequest, requests []recording.Request) {
-	n.audit.Add(audit.Entry{
+// startConfigured starts, in the background, the recordings of a token whose join has opened the room.
+func (rb *recordingBridge) startConfigured(ctx context.Context, req *signal.JoinRequest, requests []recording.Request) {
+	rb.audit.Add(audit.Entry{
 		Project: req.Room.Project(), Actor: "key:" + req.Claims.APIKey, Identity: string(req.Identity), Action: audit.RecordingStart,
 		Object: audit.Room(req.Room.Local()), Change: "roomConfig", Outcome: audit.OK,
 	})
@@ -92,13 +109,13 @@ func (n *Node) startConfiguredRecordings(ctx context.Context, req *signal.JoinRe
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), configuredWithin)
 		defer cancel()
 		for _, q := range requests {
-			_, err := n.recordings.StartAutomatic(ctx, q)
+			_, err := rb.recordings.StartAutomatic(ctx, q)
 			for (errors.Is(err, recording.ErrNotFound) || errors.Is(err, recording.ErrUnavailable)) && ctx.Err() == nil { // the room has no owner yet
 				wait.For(ctx, time.Second/10)
-				_, err = n.recordings.StartAutomatic(ctx, q)
+				_, err = rb.recordings.StartAutomatic(ctx, q)
 			}
 			if err != nil && !errors.Is(err, recording.ErrExists) {
-				n.log.Error("the recording in a token's roomConfig did not start", "room", room, "err", err)
+				rb.log.Error("the recording in a token's roomConfig did not start", "room", room, "err", err)
 			}
 		}
 	}()
@@ -107,30 +124,32 @@ func (n *Node) startConfiguredRecordings(ctx context.Context, req *signal.JoinRe
 var _ api.Recorder = (*roomsAPI)(nil)
 
 // Recordings implements api.Recorder.
-func (n *roomsAPI) Recordings() api.Recordings { return n.RecordingsOf(mesh.DefaultProject) }
+func (ra *roomsAPI) Recordings() api.Recordings { return ra.RecordingsOf(mesh.DefaultProject) }
 
 // RecordingsOf returns the recordings of a project, for package api.
-func (n *roomsAPI) RecordingsOf(p mesh.Project) api.Recordings { return n.recordings.In(p) }
+func (ra *roomsAPI) RecordingsOf(p mesh.Project) api.Recordings { return ra.recordings.In(p) }
 
 // ClientURL implements api.Recorder.
-func (n *roomsAPI) ClientURL(id mesh.NodeID) string {
-	info, _ := n.gossip.Lookup(id)
+func (ra *roomsAPI) ClientURL(id mesh.NodeID) string {
+	info, _ := ra.gossip.Lookup(id)
 	return info.ClientURL
 }
 
 // recordedRooms adapts the directory and the rooms of this node to package recording.
 type recordedRooms struct {
-	n        *Node
-	entrance participant.Rooms
+	directory *directory.Directory
+	ownership *ownership.Ownership
+	calls     *callBridge
+	entrance  participant.Rooms
 }
 
 // Find implements recording.Rooms.
 func (r recordedRooms) Find(ctx context.Context, room mesh.RoomName) (mesh.RoomID, []mesh.Participant, error) {
-	people, err := r.n.directory.Participants(ctx, room)
+	people, err := r.directory.Participants(ctx, room)
 	if errors.Is(err, directory.ErrNoRoom) {
 		err = recording.ErrNotFound
 	}
-	entry, _ := r.n.ownership.Lookup(room)
+	entry, _ := r.ownership.Lookup(room)
 	return entry.ID, people, err
 }
 
@@ -141,14 +160,14 @@ func (r recordedRooms) Join(ctx context.Context, room mesh.RoomName, as mesh.Ide
 	if err != nil {
 		return nil, err
 	}
-	r.n.recorderChanged(room)
-	return roomRecorder{seat.(participant.Member), rec.SceneChanged, r.n, room, r.n.callHasKeys(ctx, room)}, nil
+	r.calls.recorderChanged(room)
+	return roomRecorder{seat.(participant.Member), rec.SceneChanged, r.calls, room, r.calls.hasKeys(ctx, room)}, nil
 }
 
 type roomRecorder struct {
 	member  participant.Member
 	changed <-chan struct{}
-	n       *Node
+	calls   *callBridge
 	room    mesh.RoomName
 	// keyed is set in a call whose devices make its keys. Nobody could decrypt what they send until they have turned that off.
 	keyed bool
@@ -160,7 +179,7 @@ func (r roomRecorder) Changed() <-chan struct{} { return r.changed }
 // Leave implements recording.Recorder.
 func (r roomRecorder) Leave() {
 	r.member.Leave()
-	r.n.recorderChanged(r.room)
+	r.calls.recorderChanged(r.room)
 }
 
 // Look implements recording.Recorder.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -27,14 +29,14 @@ const (
 // refuseUnmade refuses a join that would open its room, if rooms are not created automatically. The exceptions are a token with the grant
 // roomCreate, as with LiveKit's server, and the token of a call, whose room the calls API has named. It marks any other join, since the room may
 // end before the client is in it.
-func (n *Node) refuseUnmade(ctx context.Context, req *signal.JoinRequest) error {
-	if !n.cfg.Rooms.NoAutoCreate || req.Claims.Grant.RoomCreate {
+func (ap *accessPolicy) refuseUnmade(ctx context.Context, req *signal.JoinRequest) error {
+	if !ap.cfg.Rooms.NoAutoCreate || req.Claims.Grant.RoomCreate {
 		return nil
 	}
-	if n.calls.IsUser(req.Claims) {
+	if ap.calls.IsUser(req.Claims) {
 		return nil
 	}
-	room, open := n.openRoom(ctx, req.Room)
+	room, open := openRoom(ctx, ap.directory, req.Room)
 	if !open {
 		return signal.ErrNoSuchRoom
 	}
@@ -43,18 +45,24 @@ func (n *Node) refuseUnmade(ctx context.Context, req *signal.JoinRequest) error 
 }
 
 // openRoom returns a room that is open on any node, even if that node created it a moment ago.
-func (n *Node) openRoom(ctx context.Context, name mesh.RoomName) (mesh.Room, bool) {
+func openRoom(ctx context.Context, dir *directory.Directory, name mesh.RoomName) (mesh.Room, bool) {
 	ctx, cancel := context.WithTimeout(ctx, roomLookupTimeout)
 	defer cancel()
-	if found := n.directory.Figures(ctx, []mesh.RoomName{name}); len(found) > 0 {
+	if found := dir.Figures(ctx, []mesh.RoomName{name}); len(found) > 0 {
 		return found[0].Room, true
 	}
 	return mesh.Room{}, false
 }
 
-// codecsOf returns the codecs that a project's clients may publish on this node, as a description.Enabled.
-func (n *Node) codecsOf(id mesh.Project) []string {
-	return description.Enabled(n.cfg.Media.Codecs).Narrow(n.projects.Current().Of(id).Settings.Codecs)
+// codecPolicy combines the node's enabled codecs with those of a project.
+type codecPolicy struct {
+	cfg      *Config
+	projects *project.Table
+}
+
+// enabled returns the codecs that a project's clients may publish on this node, as a description.Enabled.
+func (cp *codecPolicy) enabled(id mesh.Project) []string {
+	return description.Enabled(cp.cfg.Media.Codecs).Narrow(cp.projects.Current().Of(id).Settings.Codecs)
 }
 
 // publishCodecs returns those of the supported codecs that are enabled, video first and otherwise in the operator's order. An SDK whose codec is
@@ -77,11 +85,11 @@ func publishCodecs(supported []signal.Codec, enabled []string) (out []signal.Cod
 // CheckOffer refuses a client of WHIP that offers a track in no enabled codec. Such a client cannot be asked to take another.
 func (g whipGuest) CheckOffer(offer string) error {
 	id, rule := g.req.Room.Project(), "rooms.enabled_codecs"
-	enabled := description.Enabled(g.node.codecsOf(id))
+	enabled := description.Enabled(g.codecs.enabled(id))
 	if enabled.Suffice(offer) {
 		return nil
 	}
-	if len(g.node.projects.Current().Of(id).Settings.Codecs) > 0 {
+	if len(g.codecs.projects.Current().Of(id).Settings.Codecs) > 0 {
 		rule = "project " + id.String()
 	}
 	return httpapi.Coded(http.StatusUnprocessableEntity, "unsupported",

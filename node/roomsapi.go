@@ -8,14 +8,34 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/agents"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/internal/dispatch"
+	"github.com/meridian-sfu/meridian/node/internal/quota"
+	"github.com/meridian-sfu/meridian/node/revocation"
+	"github.com/meridian-sfu/meridian/recording"
 )
 
 // roomsAPI implements the server API's methods for rooms. The directory forwards them to the owners of the rooms.
-type roomsAPI Node
+type roomsAPI struct {
+	cfg         *Config
+	quota       *quota.Quota
+	gossip      *gossip.Gossip
+	cluster     *cluster.Cluster
+	ownership   *ownership.Ownership
+	revocations *revocation.Store
+	directory   *directory.Directory
+	recordings  *recording.Service
+	agents      *agents.Agents
+	pins        *regionPins
+	quotas      *projectQuotas
+	callBridge  *callBridge
+}
 
 var (
 	_ api.Rooms  = (*roomsAPI)(nil)
@@ -44,11 +64,11 @@ func apiError(err error) error {
 }
 
 // ListRooms implements api.Rooms. It lists all rooms with an owner, and the rooms of this node that have none yet.
-func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.RoomInfo, error) {
+func (ra *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.RoomInfo, error) {
 	if len(names) == 0 {
-		names = n.roomNames()
+		names = roomNames(ra.ownership, ra.directory)
 	}
-	figures, recorded := n.figures(ctx, names, names)
+	figures, recorded := ra.figures(ctx, names, names)
 	out := make([]api.RoomInfo, len(figures))
 	for i, f := range figures {
 		out[i] = api.RoomInfo{Room: f.Room, Participants: f.Participants, Publishers: f.Publishers, Recording: recorded[f.Room.Name]}
@@ -57,19 +77,19 @@ func (n *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api.
 }
 
 // CheckList keeps the server API from listing rooms before this node knows them.
-func (n *roomsAPI) CheckList() error {
-	if !n.ownership.CaughtUp() {
+func (ra *roomsAPI) CheckList() error {
+	if !ra.ownership.CaughtUp() {
 		return errRoomsUnknown
 	}
 	return nil
 }
 
 // roomNames returns the names of all rooms that may be open.
-func (n *roomsAPI) roomNames() (names []mesh.RoomName) {
-	for _, e := range n.ownership.Entries() {
+func roomNames(table *ownership.Ownership, dir *directory.Directory) (names []mesh.RoomName) {
+	for _, e := range table.Entries() {
 		names = append(names, e.Room)
 	}
-	for _, r := range n.directory.Rooms() {
+	for _, r := range dir.Rooms() {
 		if r.Role == directory.RoleProvisional {
 			names = append(names, r.Room.Name)
 		}
@@ -78,18 +98,18 @@ func (n *roomsAPI) roomNames() (names []mesh.RoomName) {
 }
 
 // RoomNames implements api.Lister.
-func (n *roomsAPI) RoomNames(p mesh.Project) []mesh.RoomName {
-	return slices.DeleteFunc(n.roomNames(), func(room mesh.RoomName) bool { return room.Project() != p })
+func (ra *roomsAPI) RoomNames(p mesh.Project) []mesh.RoomName {
+	return slices.DeleteFunc(roomNames(ra.ownership, ra.directory), func(room mesh.RoomName) bool { return room.Project() != p })
 }
 
 // info adds the numbers of participants to the record of a room. A room that is new has no recording yet, so its homes are not asked.
-func (n *roomsAPI) info(ctx context.Context, meta mesh.Room, isNew bool) api.RoomInfo {
+func (ra *roomsAPI) info(ctx context.Context, meta mesh.Room, isNew bool) api.RoomInfo {
 	names := []mesh.RoomName{meta.Name}
 	recordable := names
 	if isNew {
 		recordable = nil
 	}
-	figures, recorded := n.figures(ctx, names, recordable)
+	figures, recorded := ra.figures(ctx, names, recordable)
 	info := api.RoomInfo{Room: meta, Recording: recorded[meta.Name]}
 	for _, f := range figures {
 		info.Participants, info.Publishers = f.Participants, f.Publishers
@@ -98,17 +118,17 @@ func (n *roomsAPI) info(ctx context.Context, meta mesh.Room, isNew bool) api.Roo
 }
 
 // figures asks the owners of some rooms for their figures, and meanwhile the homes of some whether they are being recorded.
-func (n *roomsAPI) figures(ctx context.Context, names, recordable []mesh.RoomName) ([]directory.RoomFigures, map[mesh.RoomName]bool) {
+func (ra *roomsAPI) figures(ctx context.Context, names, recordable []mesh.RoomName) ([]directory.RoomFigures, map[mesh.RoomName]bool) {
 	recorded := make(chan map[mesh.RoomName]bool, 1)
-	go func() { recorded <- n.recordings.RecordedAmong(ctx, recordable) }()
-	return n.directory.Figures(ctx, names), <-recorded
+	go func() { recorded <- ra.recordings.RecordedAmong(ctx, recordable) }()
+	return ra.directory.Figures(ctx, names), <-recorded
 }
 
 // CreateRoom implements api.Rooms. A new room gets the node's defaults for zero fields; an open room keeps its values.
-func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomInfo, error) {
+func (ra *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomInfo, error) {
 	var err error
-	if c.Regions, err = (*Node)(n).withProjectPin(c.Name, c.Regions); err == nil {
-		_, err = (*Node)(n).pinFor(c.Name, c.Regions)
+	if c.Regions, err = ra.pins.withProjectPin(c.Name, c.Regions); err == nil {
+		_, err = ra.pins.pinFor(c.Name, c.Regions)
 	}
 	if err != nil && !errors.Is(err, directory.ErrPinned) { // Create asks the owner about that.
 		return api.RoomInfo{}, api.Fail(api.ErrConflict, err.Error())
@@ -121,7 +141,7 @@ func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomIn
 		}
 	}
 	now := time.Now()
-	created, err := (*Node)(n).createRoom(ctx, mesh.Room{
+	created, err := ra.quotas.createRoom(ctx, mesh.Room{
 		Agents: agents, Regions: c.Regions,
 		Name: c.Name, Metadata: c.Metadata, CreatedAt: now,
 		EmptyTimeout: c.EmptyTimeout, DepartureTimeout: c.DepartureTimeout, MaxParticipants: c.MaxParticipants,
@@ -130,26 +150,26 @@ func (n *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomIn
 	if err != nil {
 		return api.RoomInfo{}, apiError(err)
 	}
-	if err = n.sendAgents(ctx, created, dispatches); err != nil {
+	if err = ra.sendAgents(ctx, created, dispatches); err != nil {
 		return api.RoomInfo{}, err
 	}
-	return n.info(ctx, created, created.CreatedAt.Equal(now)), nil
+	return ra.info(ctx, created, created.CreatedAt.Equal(now)), nil
 }
 
 // DeleteRoom implements api.Rooms.
-func (n *roomsAPI) DeleteRoom(ctx context.Context, room mesh.RoomName) error {
-	return apiError(n.directory.EndRoom(ctx, room))
+func (ra *roomsAPI) DeleteRoom(ctx context.Context, room mesh.RoomName) error {
+	return apiError(ra.directory.EndRoom(ctx, room))
 }
 
 // endRoomsOf is the purge of a project's rooms. Each node ends those that it owns, many at a time, since each waits for its commit.
-func (n *Node) endRoomsOf(ctx context.Context, p mesh.Project) error {
+func (ra *roomsAPI) endRoomsOf(ctx context.Context, p mesh.Project) error {
 	const parallel = 64
-	rooms := slices.DeleteFunc(n.directory.Rooms(), func(r directory.RoomStatus) bool { return r.Room.Name.Project() != p || r.Role == directory.RoleEdge })
+	rooms := slices.DeleteFunc(ra.directory.Rooms(), func(r directory.RoomStatus) bool { return r.Room.Name.Project() != p || r.Role == directory.RoleEdge })
 	var g errgroup.Group
 	g.SetLimit(parallel)
 	for _, r := range rooms {
 		g.Go(func() error {
-			if err := n.directory.EndRoom(ctx, r.Room.Name); !errors.Is(err, directory.ErrNoRoom) {
+			if err := ra.directory.EndRoom(ctx, r.Room.Name); !errors.Is(err, directory.ErrNoRoom) {
 				return err
 			}
 			return nil
@@ -159,23 +179,28 @@ func (n *Node) endRoomsOf(ctx context.Context, p mesh.Project) error {
 }
 
 // UpdateRoomMetadata implements api.Rooms.
-func (n *roomsAPI) UpdateRoomMetadata(ctx context.Context, room mesh.RoomName, metadata string) (api.RoomInfo, error) {
-	meta, err := n.directory.UpdateRoom(ctx, room, metadata)
+func (ra *roomsAPI) UpdateRoomMetadata(ctx context.Context, room mesh.RoomName, metadata string) (api.RoomInfo, error) {
+	meta, err := ra.directory.UpdateRoom(ctx, room, metadata)
 	if err != nil {
 		return api.RoomInfo{}, apiError(err)
 	}
-	return n.info(ctx, meta, false), nil
+	return ra.info(ctx, meta, false), nil
 }
 
 // ListParticipants implements api.Rooms.
-func (n *roomsAPI) ListParticipants(ctx context.Context, room mesh.RoomName) ([]mesh.Participant, error) {
-	people, err := n.directory.Participants(ctx, room)
+func (ra *roomsAPI) ListParticipants(ctx context.Context, room mesh.RoomName) ([]mesh.Participant, error) {
+	people, err := ra.directory.Participants(ctx, room)
 	return people, apiError(err)
 }
 
 // GetParticipant implements api.Rooms.
-func (n *roomsAPI) GetParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) (mesh.Participant, error) {
-	people, err := n.directory.Participants(ctx, room)
+func (ra *roomsAPI) GetParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) (mesh.Participant, error) {
+	return findParticipant(ctx, ra.directory, room, id)
+}
+
+// findParticipant looks a participant up on any node. Its errors are those of package api.
+func findParticipant(ctx context.Context, dir *directory.Directory, room mesh.RoomName, id mesh.Identity) (mesh.Participant, error) {
+	people, err := dir.Participants(ctx, room)
 	if err != nil {
 		return mesh.Participant{}, apiError(err)
 	}
@@ -188,17 +213,17 @@ func (n *roomsAPI) GetParticipant(ctx context.Context, room mesh.RoomName, id me
 }
 
 // RemoveParticipant implements api.Rooms.
-func (n *roomsAPI) RemoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) error {
-	err := n.directory.Moderate(ctx, room, id, directory.Evict{Reason: directory.ReasonRemoved})
-	if errors.Is(err, directory.ErrNoRoom) && !n.cluster.Quorum() { // Callers take "not found" for done.
+func (ra *roomsAPI) RemoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) error {
+	err := ra.directory.Moderate(ctx, room, id, directory.Evict{Reason: directory.ReasonRemoved})
+	if errors.Is(err, directory.ErrNoRoom) && !ra.cluster.Quorum() { // Callers take "not found" for done.
 		return api.Fail(api.ErrUnavailable, "this node has no quorum, and the room may be open on nodes that it cannot reach: repeat the request")
 	}
 	return apiError(err)
 }
 
 // UpdateParticipant implements api.Rooms. It returns the record as it will be after the participant's node has applied the change.
-func (n *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, u api.ParticipantUpdate) (mesh.Participant, error) {
-	p, err := n.GetParticipant(ctx, room, id)
+func (ra *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, u api.ParticipantUpdate) (mesh.Participant, error) {
+	p, err := ra.GetParticipant(ctx, room, id)
 	if err == nil {
 		err = refuseForwarded(&p)
 	}
@@ -226,15 +251,15 @@ func (n *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, id
 			p.Attributes[k] = v
 		}
 	}
-	return p, apiError(n.directory.Moderate(ctx, room, id, change))
+	return p, apiError(ra.directory.Moderate(ctx, room, id, change))
 }
 
 // errRemoteUnmute protects participants: the server API must not open a microphone or camera without their consent.
 var errRemoteUnmute = api.Fail(api.ErrConflict, "remote unmute not enabled: only the participant can unmute a track, unless rooms.remote_unmute is on")
 
 // MuteSource implements api.Rooms.
-func (n *roomsAPI) MuteSource(ctx context.Context, room mesh.RoomName, id mesh.Identity, source mesh.SourceID, muted bool) (mesh.Source, error) {
-	p, err := n.GetParticipant(ctx, room, id)
+func (ra *roomsAPI) MuteSource(ctx context.Context, room mesh.RoomName, id mesh.Identity, source mesh.SourceID, muted bool) (mesh.Source, error) {
+	p, err := ra.GetParticipant(ctx, room, id)
 	if err != nil {
 		return mesh.Source{}, err
 	}
@@ -242,15 +267,15 @@ func (n *roomsAPI) MuteSource(ctx context.Context, room mesh.RoomName, id mesh.I
 	if !ok {
 		return mesh.Source{}, api.ErrNoTrack
 	}
-	if !muted && !n.cfg.Rooms.RemoteUnmute {
+	if !muted && !ra.cfg.Rooms.RemoteUnmute {
 		return mesh.Source{}, errRemoteUnmute
 	}
 	out := *s
 	out.Muted = muted
-	return out, apiError(n.directory.Moderate(ctx, room, id, directory.Mute{Source: source, Muted: muted}))
+	return out, apiError(ra.directory.Moderate(ctx, room, id, directory.Mute{Source: source, Muted: muted}))
 }
 
 // SendData implements api.Rooms.
-func (n *roomsAPI) SendData(ctx context.Context, room mesh.RoomName, m mesh.DataMessage) error {
-	return apiError(n.directory.SendData(ctx, room, m))
+func (ra *roomsAPI) SendData(ctx context.Context, room mesh.RoomName, m mesh.DataMessage) error {
+	return apiError(ra.directory.SendData(ctx, room, m))
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/cascade"
+	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/localroom"
@@ -14,25 +16,33 @@ import (
 
 // This file tells the rooms what their timelines say of the mesh: the ways of sources, the node's load, and the nodes that fail.
 
+// meshObserver reports cascade paths and node failures to the rooms.
+type meshObserver struct {
+	gossip  *gossip.Gossip
+	cluster *cluster.Cluster
+	cascade *cascade.Cascade
+	rooms   *localroom.Registry
+}
+
 // way implements localroom.Deps.Way. Of a link before the last one, this node knows only what the relay reports.
-func (n *Node) way(hop localroom.Hop) localroom.Way {
-	link := n.cascade.Reception(hop.From)
-	origin, _ := n.gossip.Lookup(hop.Origin)
+func (mo *meshObserver) way(hop localroom.Hop) localroom.Way {
+	link := mo.cascade.Reception(hop.From)
+	origin, _ := mo.gossip.Lookup(hop.Origin)
 	w := localroom.Way{From: origin.Region, RTT: link.RTT, Packets: link.Packets, Missed: link.Missed, Lost: link.Lost, Frozen: link.Frozen}
 	if hop.From != hop.Origin {
-		earlier := n.cascade.Leg(hop.From, hop.Origin)
+		earlier := mo.cascade.Leg(hop.From, hop.Origin)
 		w.RTT, w.EarlierLoss = w.RTT+earlier.RTT, earlier.LossIn
 	}
 	if hop.Detour {
-		relay, _ := n.gossip.Lookup(hop.From)
+		relay, _ := mo.gossip.Lookup(hop.From)
 		w.Via = relay.Region
 	}
 	return w
 }
 
 // cpuTimeEach implements localroom.Deps.CPUTime.
-func (n *Node) cpuTimeEach() time.Duration {
-	return n.cfg.cpuTime() / time.Duration(runtime.GOMAXPROCS(0))
+func (c *Config) cpuTimeEach() time.Duration {
+	return c.cpuTime() / time.Duration(runtime.GOMAXPROCS(0))
 }
 
 // maxUnreported bounds the nodes that are gone and wait for reportFailures. More at once mean that this node is the one that is cut off.
@@ -43,7 +53,7 @@ const unnoticedSilence = 2 * time.Second
 
 // reportFailures tells the rooms of the nodes that fail, until ctx ends. A node has not failed if it has drained or left the mesh, or if others
 // still hear it. One that has restarted has failed, although it is heard.
-func (n *Node) reportFailures(ctx context.Context) error {
+func (mo *meshObserver) reportFailures(ctx context.Context) error {
 	type gone struct {
 		node      mesh.NodeID
 		heardAt   time.Time
@@ -51,19 +61,19 @@ func (n *Node) reportFailures(ctx context.Context) error {
 	}
 	unreported := make(chan gone, maxUnreported)
 	silent := map[mesh.NodeID]uint64{} // It has the incarnation of each member that has fallen silent, and belongs to the cluster's goroutine.
-	n.cluster.Subscribe(func(c cluster.Change) {
-		m, member := n.gossip.Lookup(c.Node)
+	mo.cluster.Subscribe(func(c cluster.Change) {
+		m, member := mo.gossip.Lookup(c.Node)
 		if was, ok := silent[c.Node]; ok && c.Live && was == m.Incarnation {
-			n.rooms.NodeReturned(c.Node)
+			mo.rooms.NodeReturned(c.Node)
 		}
 		maps.DeleteFunc(silent, func(id mesh.NodeID, _ uint64) bool {
-			_, listed := n.gossip.Lookup(id)
+			_, listed := mo.gossip.Lookup(id)
 			return id == c.Node || !listed
 		})
 		if c.Live || !member || m.Draining {
 			return
 		}
-		g := gone{c.Node, n.cluster.LastHeard(c.Node), !n.cluster.Gone(c.Node)}
+		g := gone{c.Node, mo.cluster.LastHeard(c.Node), !mo.cluster.Gone(c.Node)}
 		if g.restarted { // It is the new process that was heard.
 			g.heardAt = g.heardAt.Add(-unnoticedSilence)
 		} else {
@@ -82,8 +92,8 @@ func (n *Node) reportFailures(ctx context.Context) error {
 			return nil
 		case g := <-unreported:
 			asking.Go(func() {
-				if g.restarted || !n.cluster.HeardByOthers(ctx, g.node, string(g.node)) {
-					n.rooms.NodeFailed(g.node, g.heardAt)
+				if g.restarted || !mo.cluster.HeardByOthers(ctx, g.node, string(g.node)) {
+					mo.rooms.NodeFailed(g.node, g.heardAt)
 				}
 			})
 		}

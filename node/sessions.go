@@ -9,11 +9,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
+	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
@@ -28,10 +31,11 @@ func (c *Config) validateSessions() error {
 }
 
 func (n *Node) buildSessions(reg prometheus.Registerer) error {
+	n.timelines = timelineStore{cfg: &n.cfg, cluster: n.cluster, rooms: n.rooms, db: n.db, pins: &n.pins}
 	deps := journal.Deps{
 		Database: n.db.Timelines,
-		Projects: n.projects, Pin: n.pinOf, Inside: n.storesInside, Expires: n.expiresSessions,
-		ClockBehind: n.clockBehind,
+		Projects: n.projects, Pin: n.pins.pinOf, Inside: n.timelines.storesInside, Expires: n.timelines.runsExpiry,
+		ClockBehind: n.members.clockBehind,
 	}
 	if to := n.cfg.Sessions.URL; to != "" {
 		logs, err := trace.NewLogs(to, n.cfg.collectorClient(), n.cfg.ID, n.cfg.Region, n.cfg.Version)
@@ -41,30 +45,41 @@ func (n *Node) buildSessions(reg prometheus.Registerer) error {
 		deps.Collector = logs.Send
 	}
 	n.sessions = journal.New(n.cfg.Sessions, deps, n.log, reg)
-	n.onDelete("timelines", n.sessions.Delete)
+	n.timelines.sessions = n.sessions
+	n.purges.add("timelines", n.sessions.Delete)
 	return nil
 }
 
-// openTimeline is localroom.Deps.Timeline.
-func (n *Node) openTimeline(leg session.Leg) *session.Log {
+// timelineStore opens and queries the timelines of sessions, and decides where they may be stored.
+type timelineStore struct {
+	cfg      *Config
+	cluster  *cluster.Cluster
+	rooms    *localroom.Registry
+	db       *db.DB
+	sessions *journal.Journal
+	pins     *regionPins
+}
+
+// open is localroom.Deps.Timeline.
+func (ts *timelineStore) open(leg session.Leg) *session.Log {
 	if id, ok := call.OfRoom(leg.Room.Local()); ok {
 		leg.Call = id
 	}
-	return n.sessions.Open(leg)
+	return ts.sessions.Open(leg)
 }
 
-// askSessions is api.Deps.Sessions. It returns session.ErrOff if timelines are not stored.
-func (n *Node) askSessions(ctx context.Context, r *session.Request) (*session.Response, error) {
-	if !n.cfg.Sessions.Store {
+// query is api.Deps.Sessions. It returns session.ErrOff if timelines are not stored.
+func (ts *timelineStore) query(ctx context.Context, r *session.Request) (*session.Response, error) {
+	if !ts.cfg.Sessions.Store {
 		return nil, session.ErrOff
 	}
 	if r.Sum != nil {
 		r = new(*r)
 		r.StaleBefore = time.Now().Add(-storedWithin)
 	}
-	found, err := n.db.Timelines(ctx, r)
+	found, err := ts.db.Timelines(ctx, r)
 	if err == nil {
-		n.markAbandoned(found.Parts)
+		ts.markAbandoned(found.Parts)
 	}
 	return found, err
 }
@@ -78,7 +93,7 @@ const (
 
 // markAbandoned marks the legs whose node has failed before it could end them. That node is gone, or its next process does not go on with the
 // leg, or the client has long been in a later one.
-func (n *Node) markAbandoned(legs []session.Part) {
+func (ts *timelineStore) markAbandoned(legs []session.Part) {
 	type client struct {
 		room     mesh.RoomName
 		identity mesh.Identity
@@ -93,55 +108,55 @@ func (n *Node) markAbandoned(legs []session.Part) {
 	for i := range legs {
 		l := &legs[i]
 		silence := time.Since(l.Until)
-		l.NodeFailed = l.Reason == "" && (silence > storedWithin && n.cluster.Gone(l.Node) || silence > sampledWithin && l.Totals.MeasuredMs > 0 ||
+		l.NodeFailed = l.Reason == "" && (silence > storedWithin && ts.cluster.Gone(l.Node) || silence > sampledWithin && l.Totals.MeasuredMs > 0 ||
 			rejoined[client{l.Room, l.Identity}].After(l.Until))
 	}
 }
 
 // noteRefusal keeps a join as a session if err refuses it, and returns err. A join whose pin is invalid is not kept, because no region may store it.
-func (n *Node) noteRefusal(req *signal.JoinRequest, err error) error {
+func (ts *timelineStore) noteRefusal(req *signal.JoinRequest, err error) error {
 	if refused, ok := errors.AsType[*signal.RefusedError](err); ok && !req.Reconnect {
-		if pin, invalid := n.pinFor(req.Room, req.RoomConfig.Regions); invalid == nil {
-			n.rooms.NoteRefusal(req, pin, refused.Text)
+		if pin, invalid := ts.pins.pinFor(req.Room, req.RoomConfig.Regions); invalid == nil {
+			ts.rooms.NoteRefusal(req, pin, refused.Text)
 		}
 	}
 	return err
 }
 
 // storesInside is journal.Deps.Inside.
-func (n *Node) storesInside(pin mesh.Pin) (bool, error) {
-	switch host := n.db.TimelinesNode(); {
+func (ts *timelineStore) storesInside(pin mesh.Pin) (bool, error) {
+	switch host := ts.db.TimelinesNode(); {
 	case host == "":
-		return pin.Allows(n.cfg.Sessions.DatabaseRegion), nil
-	case n.cluster.Inside(pin, host):
+		return pin.Allows(ts.cfg.Sessions.DatabaseRegion), nil
+	case ts.cluster.Inside(pin, host):
 		return true, nil
-	case n.cluster.Outside(pin, host):
+	case ts.cluster.Outside(pin, host):
 		return false, nil
 	default:
 		return false, fmt.Errorf("node %s keeps the database, and is not in the mesh", host)
 	}
 }
 
-// sessionsNotStored is api.Deps.SessionsNotStored.
-func (n *Node) sessionsNotStored(s *project.Settings) string {
+// whyNotStored is api.Deps.SessionsNotStored.
+func (ts *timelineStore) whyNotStored(s *project.Settings) string {
 	pin, err := pinOfRegions(s.Regions)
-	if len(s.Regions) == 0 || err != nil || !n.cfg.Sessions.Store {
+	if len(s.Regions) == 0 || err != nil || !ts.cfg.Sessions.Store {
 		return ""
 	}
-	if inside, err := n.storesInside(pin); err != nil || inside {
+	if inside, err := ts.storesInside(pin); err != nil || inside {
 		return ""
 	}
 	hint := "if it is inside, name its region in sessions.database_region"
-	if host := n.db.TimelinesNode(); host != "" {
+	if host := ts.db.TimelinesNode(); host != "" {
 		hint = fmt.Sprintf("add the region of node %s, which keeps it", host)
 	}
 	return "the project's timelines are not stored, because the database is outside the regions to which it is pinned: " + hint
 }
 
-// expiresSessions is journal.Deps.Expires. It chooses the node with the SQLite file, or any one with PostgreSQL.
-func (n *Node) expiresSessions() bool {
-	if host := n.db.TimelinesNode(); host != "" {
-		return host == n.cfg.ID
+// runsExpiry is journal.Deps.Expires. It chooses the node with the SQLite file, or any one with PostgreSQL.
+func (ts *timelineStore) runsExpiry() bool {
+	if host := ts.db.TimelinesNode(); host != "" {
+		return host == ts.cfg.ID
 	}
-	return n.cluster.Homes("sessions", 1)[0] == n.cfg.ID
+	return ts.cluster.Homes("sessions", 1)[0] == ts.cfg.ID
 }

@@ -6,50 +6,77 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/cascade"
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/sfm"
+	"github.com/meridian-sfu/meridian/node/survey"
+	"github.com/meridian-sfu/meridian/node/warnings"
+	"github.com/meridian-sfu/meridian/node/webhook"
 )
 
+// statusReporter describes the node and its mesh for the status API and the console.
+type statusReporter struct {
+	cfg       *Config
+	started   time.Time
+	gossip    *gossip.Gossip
+	cluster   *cluster.Cluster
+	ownership *ownership.Ownership
+	cascade   *cascade.Cascade
+	directory *directory.Directory
+	rooms     *localroom.Registry
+	webhooks  *webhook.Webhooks
+	survey    *survey.Survey
+	warnings  *warnings.Warnings
+	load      *load
+	draining  *atomic.Bool
+	address   *publicAddress
+	origins   *originCache
+}
+
 // status returns the state of the mesh as known to this node.
-func (n *Node) status(context.Context) api.Status {
+func (sr *statusReporter) status(context.Context) api.Status {
 	s := api.Status{
-		Node: n.cfg.ID, Region: n.cfg.Region, Version: n.cfg.Version,
-		Time: time.Now(), UptimeSec: time.Since(n.started).Seconds(), Draining: n.drain.active.Load(), Warnings: n.warnings.Texts(),
-		PublicAddresses: n.addressStatuses(), Ownership: n.ownershipStatus(), Nodes: n.nodeStatuses(), Rooms: n.roomStatuses(),
+		Node: sr.cfg.ID, Region: sr.cfg.Region, Version: sr.cfg.Version,
+		Time: time.Now(), UptimeSec: time.Since(sr.started).Seconds(), Draining: sr.draining.Load(), Warnings: sr.warnings.Texts(),
+		PublicAddresses: sr.address.statuses(), Ownership: sr.ownershipStatus(), Nodes: sr.nodeStatuses(), Rooms: sr.roomStatuses(),
 	}
-	for _, l := range n.cascade.Links() {
-		s.Links = append(s.Links, n.linkStatus(l))
+	for _, l := range sr.cascade.Links() {
+		s.Links = append(s.Links, sr.linkStatus(l))
 	}
 	return s
 }
 
-func (n *Node) ownershipStatus() api.OwnershipStatus {
-	o := n.ownership.Status()
+func (sr *statusReporter) ownershipStatus() api.OwnershipStatus {
+	o := sr.ownership.Status()
 	return api.OwnershipStatus{State: string(o.Role), Leader: o.Leader, Term: o.Term, Applied: o.Applied, Voters: append([]mesh.NodeID{}, o.Voters...), WaitsFor: o.WaitsFor}
 }
 
 // nodeStatuses returns the members of the mesh, as known by gossip.
-func (n *Node) nodeStatuses() []api.NodeStatus {
+func (sr *statusReporter) nodeStatuses() []api.NodeStatus {
 	rtt := map[mesh.NodeID]time.Duration{}
-	for _, l := range n.cascade.Links() {
+	for _, l := range sr.cascade.Links() {
 		rtt[l.Peer] = l.RTT
 	}
 	nodes := []api.NodeStatus{}
-	for _, m := range n.gossip.Members() {
+	for _, m := range sr.gossip.Members() {
 		state := "alive"
-		if !n.cluster.Alive(m.ID) {
+		if !sr.cluster.Alive(m.ID) {
 			state = "suspect"
 		}
 		r := rtt[m.ID]
 		if r == 0 {
-			r, _ = n.gossip.RTT(m.ID)
+			r, _ = sr.gossip.RTT(m.ID)
 		}
 		nodes = append(nodes, api.NodeStatus{
 			ID: m.ID, Region: m.Region, Zone: m.Zone, URL: m.ClientURL, MeshAddr: m.MeshAddr.String(), Version: m.Version,
@@ -60,8 +87,8 @@ func (n *Node) nodeStatuses() []api.NodeStatus {
 	return nodes
 }
 
-func (n *Node) linkStatus(l cascade.LinkStatus) api.LinkStatus {
-	rates := n.load.rates.link(l.Peer)
+func (sr *statusReporter) linkStatus(l cascade.LinkStatus) api.LinkStatus {
+	rates := sr.load.rates.link(l.Peer)
 	out := api.LinkStatus{
 		Peer: l.Peer, State: "down", RTTMs: milliseconds(l.RTT), Loss: l.LossIn, ResidualLoss: l.LossRepaired, Lanes: l.Lanes,
 		PacketsSent: l.Out.AudioPackets + l.Out.VideoPackets, PacketsReceived: l.In.AudioPackets + l.In.VideoPackets,
@@ -73,7 +100,7 @@ func (n *Node) linkStatus(l cascade.LinkStatus) api.LinkStatus {
 		out.State = "suspect"
 	} else if l.Up {
 		out.State = "up"
-	} else if _, wasUp := n.cascade.Alive(l.Peer); !wasUp {
+	} else if _, wasUp := sr.cascade.Alive(l.Peer); !wasUp {
 		out.State = "connecting"
 	}
 	for _, dropped := range l.Drops {
@@ -84,7 +111,7 @@ func (n *Node) linkStatus(l cascade.LinkStatus) api.LinkStatus {
 		if f.Direction == "in" {
 			flow.Direction = "receive"
 		}
-		flow.Origin = n.originOf(f.Room, f.Source)
+		flow.Origin = sr.originOf(f.Room, f.Source)
 		for e := range uint8(rtpstream.MaxEncodings) {
 			if f.Encodings.Has(e) {
 				flow.Encodings = append(flow.Encodings, strconv.Itoa(int(e)))
@@ -96,8 +123,8 @@ func (n *Node) linkStatus(l cascade.LinkStatus) api.LinkStatus {
 }
 
 // originOf returns the node where a source is published, or an empty ID if this node does not know it.
-func (n *Node) originOf(name mesh.RoomName, id mesh.SourceID) (origin mesh.NodeID) {
-	if r := n.rooms.Find(name); r != nil {
+func (sr *statusReporter) originOf(name mesh.RoomName, id mesh.SourceID) (origin mesh.NodeID) {
+	if r := sr.rooms.Find(name); r != nil {
 		r.View(func(state *room.Room) {
 			if p, _, ok := state.Publisher(id); ok {
 				origin = p.Node
@@ -108,16 +135,16 @@ func (n *Node) originOf(name mesh.RoomName, id mesh.SourceID) (origin mesh.NodeI
 }
 
 // roomStatuses returns the rooms with participants on this node, and those that it only owns or mirrors.
-func (n *Node) roomStatuses() []api.RoomStatus {
+func (sr *statusReporter) roomStatuses() []api.RoomStatus {
 	var rooms []api.RoomStatus
 	here := map[mesh.RoomName]bool{}
-	for _, r := range n.rooms.All() {
+	for _, r := range sr.rooms.All() {
 		if status, ok := detailedRoomStatus(r); ok {
 			here[status.Name] = true
 			rooms = append(rooms, status)
 		}
 	}
-	for _, r := range n.directory.Rooms() {
+	for _, r := range sr.directory.Rooms() {
 		if !here[r.Room.Name] {
 			rooms = append(rooms, roomStatus(r.Room))
 		}

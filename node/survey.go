@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/usage"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/survey"
@@ -30,7 +31,7 @@ func (n *Node) buildSurvey() {
 		Cluster: n.cluster,
 		Usage:   func() ([]byte, error) { return n.usage.Encode() },
 		View: func(room mesh.RoomName) []byte {
-			b, err := json.Marshal(n.view(room))
+			b, err := json.Marshal(n.reporter.view(room))
 			if err != nil { // for example NaN
 				n.log.Error("view not encoded as JSON", "err", err)
 				return nil
@@ -41,12 +42,12 @@ func (n *Node) buildSurvey() {
 }
 
 // meshView asks all nodes for their views of themselves.
-func (n *Node) meshView(ctx context.Context, room mesh.RoomName) (api.Mesh, error) {
-	answers, err := n.survey.Ask(ctx, room)
+func (sr *statusReporter) meshView(ctx context.Context, room mesh.RoomName) (api.Mesh, error) {
+	answers, err := sr.survey.Ask(ctx, room)
 	if err != nil {
 		return api.Mesh{}, err
 	}
-	m := api.Mesh{Node: n.cfg.ID, Time: time.Now(), Ownership: n.ownershipStatus(), Nodes: n.nodeStatuses(), Views: make([]api.NodeAnswer, 0, len(answers))}
+	m := api.Mesh{Node: sr.cfg.ID, Time: time.Now(), Ownership: sr.ownershipStatus(), Nodes: sr.nodeStatuses(), Views: make([]api.NodeAnswer, 0, len(answers))}
 	for _, a := range answers {
 		out := api.NodeAnswer{Node: a.Node}
 		if a.Err == nil {
@@ -83,11 +84,11 @@ func readView(b []byte) (*api.NodeView, error) {
 }
 
 // view describes this node and, unless room is empty, that room.
-func (n *Node) view(room mesh.RoomName) api.NodeView {
-	v := api.NodeView{Version: n.cfg.Version, UptimeSec: time.Since(n.started).Seconds(), Warnings: n.warnings.Texts(), Links: []api.LinkView{}, Rooms: []api.NodeRoom{}}
-	v.Webhooks, v.Origins = n.webhookStatus(), n.clientOrigins().view
+func (sr *statusReporter) view(room mesh.RoomName) api.NodeView {
+	v := api.NodeView{Version: sr.cfg.Version, UptimeSec: time.Since(sr.started).Seconds(), Warnings: sr.warnings.Texts(), Links: []api.LinkView{}, Rooms: []api.NodeRoom{}}
+	v.Webhooks, v.Origins = sr.webhookStatus(), sr.origins.current().view
 	flowsOut := map[mesh.RoomName]int{}
-	for _, l := range n.cascade.Links() {
+	for _, l := range sr.cascade.Links() {
 		all := l.Flows
 		l.Flows = nil
 		for _, f := range all {
@@ -98,9 +99,9 @@ func (n *Node) view(room mesh.RoomName) api.NodeView {
 				l.Flows = append(l.Flows, f)
 			}
 		}
-		v.Links = append(v.Links, api.LinkView{LinkStatus: n.linkStatus(l), FlowCount: len(all)})
+		v.Links = append(v.Links, api.LinkView{LinkStatus: sr.linkStatus(l), FlowCount: len(all)})
 	}
-	for _, r := range n.directory.Rooms() {
+	for _, r := range sr.directory.Rooms() {
 		v.Rooms = append(v.Rooms, api.NodeRoom{
 			Name: r.Room.Name, Owner: r.Room.Owner, Epoch: r.Room.Epoch, CreatedAt: r.Room.CreatedAt, Participants: r.Local, Helpers: r.Helpers,
 			FlowsOut: flowsOut[r.Room.Name], Regions: r.Room.Regions,
@@ -116,13 +117,13 @@ func (n *Node) view(room mesh.RoomName) api.NodeView {
 	if over := len(v.Rooms) - maxViewRooms; over > 0 {
 		v.Rooms, v.RoomsLeftOut = v.Rooms[:maxViewRooms], over
 	}
-	if r := n.rooms.Find(room); r != nil {
-		v.Room = n.roomView(r)
+	if r := sr.rooms.Find(room); r != nil {
+		v.Room = sr.roomView(r)
 	}
 	return v
 }
 
-func (n *Node) roomView(r *localroom.Room) *api.RoomView {
+func (sr *statusReporter) roomView(r *localroom.Room) *api.RoomView {
 	status, ok := detailedRoomStatus(r)
 	if !ok {
 		return nil
@@ -135,7 +136,7 @@ func (n *Node) roomView(r *localroom.Room) *api.RoomView {
 			}
 		}
 		switch {
-		case p.Node != n.cfg.ID:
+		case p.Node != sr.cfg.ID:
 		case len(v.Participants) == maxViewParticipants:
 			v.ParticipantsLeftOut++
 		default:
@@ -146,4 +147,33 @@ func (n *Node) roomView(r *localroom.Room) *api.RoomView {
 		}
 	}
 	return v
+}
+
+// meshUsage asks all nodes for their histories.
+func (sr *statusReporter) meshUsage(ctx context.Context) (any, error) {
+	answers, err := sr.survey.AskUsage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := usage.Report{Time: time.Now()}
+	for _, a := range answers {
+		if m, ok := sr.gossip.Lookup(a.Node); ok { // Otherwise it has left.
+			report.Add(usage.Node{
+				ID: string(m.ID), Zone: m.Zone, Version: m.Version, Latitude: m.Latitude, Longitude: m.Longitude, Draining: m.Draining,
+				Capacity: m.Load.Capacity, Problem: surveyProblem(a.Err), Machine: usage.Machine{Region: string(m.Region)},
+			}, a.View)
+		}
+	}
+	return report, nil
+}
+
+func (sr *statusReporter) webhookStatus() (all []api.WebhookStatus) {
+	for _, s := range sr.webhooks.Status() {
+		out := api.WebhookStatus{Project: s.Project, URL: s.URL, Waiting: s.Waiting, Bytes: s.Bytes, Copies: s.Copies, Oldest: s.Oldest, Problem: s.Problem}
+		for _, r := range s.Rooms {
+			out.Rooms = append(out.Rooms, api.WebhookRoom(r))
+		}
+		all = append(all, out)
+	}
+	return all
 }

@@ -91,16 +91,16 @@ func (c *TURNConfig) validate() error {
 // buildTURN creates the TURN server, which the HTTP server passes connections to.
 func (n *Node) buildTURN(reg prometheus.Registerer) (err error) {
 	current := func() turn.Config {
-		if found := n.offeredPublic(); len(found) > 0 {
+		if found := n.address.offered(); len(found) > 0 {
 			return n.cfg.turn(found[0])
 		}
 		if strings.Contains(n.cfg.HTTP.ClientURL, publicHost) {
-			return n.cfg.turn(n.publicAddress())
+			return n.cfg.turn(n.address.current())
 		}
 		return n.cfg.turn(netip.Addr{})
 	}
 	n.turn, err = turn.New(current(), turn.Deps{
-		Relay: n.sfm.Relay, Addresses: n.sfm.Addresses, Keys: n.apiKeys, URLs: func() []string { return current().URLs },
+		Relay: n.sfm.Relay, Addresses: n.sfm.Addresses, Keys: n.keys.current, URLs: func() []string { return current().URLs },
 	}, n.log, reg)
 	if err != nil {
 		return fmt.Errorf("node: turn.udp_port: %w", err)
@@ -109,8 +109,8 @@ func (n *Node) buildTURN(reg prometheus.Registerer) (err error) {
 }
 
 // iceServers returns the TURN servers for a participant, with credentials that end when the participant leaves this node.
-func (n *Node) iceServers(p mesh.ParticipantID, apiKey string) (out []signal.ICEServer) {
-	for _, s := range n.turn.Servers(p, apiKey) {
+func iceServers(relay *turn.Server, p mesh.ParticipantID, apiKey string) (out []signal.ICEServer) {
+	for _, s := range relay.Servers(p, apiKey) {
 		out = append(out, signal.ICEServer{URLs: s.URLs, Username: s.Username, Credential: s.Credential})
 	}
 	return out

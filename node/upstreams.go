@@ -24,7 +24,7 @@ func (n *Node) upstreamDeps() upstream.Deps {
 			m, ok := n.gossip.Lookup(id)
 			return m.Region, ok
 		},
-		Pin:       n.pinOf,
+		Pin:       n.pins.pinOf,
 		Distance:  n.gossip.Distance,
 		Subscribe: func(f func()) (cancel func()) { return n.gossip.Subscribe(func(gossip.Event) { f() }) },
 	}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"math"
 	"os"
 	"path/filepath"
@@ -11,17 +10,26 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/usage"
+	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/room"
 )
 
-// This file takes the samples of the node's history, and collects the histories of all nodes.
+// This file takes the samples of the node's history.
 
-// usageSampler looks at a node. Only the goroutine of usage.Keeper uses it.
+// usageSampler takes the samples. Only the goroutine of usage.Keeper uses it.
 type usageSampler struct {
-	*Node
-	metrics   prometheus.Gatherer    // It may be nil.
+	cfg     *Config
+	gossip  *gossip.Gossip
+	cluster *cluster.Cluster
+	rooms   *localroom.Registry
+	load    *load
+	origins *originCache
+
+	metrics   prometheus.Gatherer    // may be nil
 	audiences map[mesh.RoomName]bool // of the sample before
 }
 
@@ -30,9 +38,9 @@ func (n *Node) buildUsage(reg prometheus.Registerer) error {
 	if n.cfg.Host == nil { // An emulated host shares its machine with others.
 		m.Cores, m.Memory = runtime.GOMAXPROCS(0), usage.MachineMemory(os.DirFS("/"))
 	}
-	s := &usageSampler{Node: n}
-	s.metrics, _ = reg.(prometheus.Gatherer)
-	n.usage = usage.NewKeeper(filepath.Join(n.cfg.DataDir, "usage.json"), m, s.look, n.log)
+	n.sampler = usageSampler{cfg: &n.cfg, gossip: n.gossip, cluster: n.cluster, rooms: n.rooms, load: &n.load, origins: &n.origins}
+	n.sampler.metrics, _ = reg.(prometheus.Gatherer)
+	n.usage = usage.NewKeeper(filepath.Join(n.cfg.DataDir, "usage.json"), m, n.sampler.look, n.log)
 	return nil
 }
 
@@ -48,7 +56,7 @@ func (s *usageSampler) look(since, now time.Time) usage.Sample {
 		}
 	}
 	s.audiences = audiences
-	for country, group := range s.clientOrigins().countries {
+	for country, group := range s.origins.current().countries {
 		if country != unknownCountry {
 			sample.AddCountry(country, group.Clients)
 		}
@@ -58,10 +66,10 @@ func (s *usageSampler) look(since, now time.Time) usage.Sample {
 }
 
 // regionLevel adds up what the nodes of this region have published.
-func (n *Node) regionLevel() (l usage.Level) {
-	unlimited, own := false, math.Float64frombits(n.load.cpu.Load())
-	for _, m := range n.gossip.Members() {
-		if m.Region != n.cfg.Region || !n.cluster.Alive(m.ID) {
+func (s *usageSampler) regionLevel() (l usage.Level) {
+	unlimited, own := false, math.Float64frombits(s.load.cpu.Load())
+	for _, m := range s.gossip.Members() {
+		if m.Region != s.cfg.Region || !s.cluster.Alive(m.ID) {
 			continue
 		}
 		l.Participants, l.CPU, l.Egress = l.Participants+float64(m.Load.Participants), l.CPU+likelyCPU(m.Load.CPU, own), l.Egress+float64(m.Load.EgressBitrate)
@@ -146,22 +154,4 @@ func (s *usageSampler) readMetrics(to *usage.Sample) {
 		}
 	}
 	sums.Devices *= usage.Interval.Seconds()
-}
-
-// meshUsage asks all nodes for their histories.
-func (n *Node) meshUsage(ctx context.Context) (any, error) {
-	answers, err := n.survey.AskUsage(ctx)
-	if err != nil {
-		return nil, err
-	}
-	report := usage.Report{Time: time.Now()}
-	for _, a := range answers {
-		if m, ok := n.gossip.Lookup(a.Node); ok { // Otherwise it has left.
-			report.Add(usage.Node{
-				ID: string(m.ID), Zone: m.Zone, Version: m.Version, Latitude: m.Latitude, Longitude: m.Longitude, Draining: m.Draining,
-				Capacity: m.Load.Capacity, Problem: surveyProblem(a.Err), Machine: usage.Machine{Region: string(m.Region)},
-			}, a.View)
-		}
-	}
-	return report, nil
 }

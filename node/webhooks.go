@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"mime"
 	"net"
 	"net/http"
@@ -47,26 +48,34 @@ func (n *Node) buildWebhooks(reg prometheus.Registerer) (err error) {
 	wc := webhook.DefaultConfig()
 	wc.Receivers, wc.Dir = n.cfg.Webhooks, filepath.Join(n.cfg.DataDir, "webhooks")
 	wc.Networks = n.cfg.Media.Recording.WebhookNetworks
-	n.loadSigner()
+	n.signer.load()
 	n.webhooks, err = webhook.New(wc, webhook.Deps{
-		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects, Ended: n.endedSubjects, Execute: n.executeWill,
+		Cluster: n.cluster, Joined: n.cluster.Quorum, Projects: n.projects, Ended: n.webhookBridge.endedSubjects, Execute: n.webhookBridge.executeWill,
 		Draining: func(id mesh.NodeID) bool {
 			m, listed := n.gossip.Lookup(id)
 			return !listed || m.Draining
 		},
-		Signer: n.webhookSigner, Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
+		Signer: n.signer.keyFor, Own: n.cfg.isClientAddr, Transport: n.cfg.transport(),
 	}, n.log, reg)
-	n.observers.Add(n.sendWebhook)
-	n.onDelete("webhooks", func(ctx context.Context, p mesh.Project) error {
+	n.webhookBridge = webhookBridge{log: n.log, directory: n.directory, webhooks: n.webhooks}
+	n.observers.Add(n.webhookBridge.send)
+	n.purges.add("webhooks", func(ctx context.Context, p mesh.Project) error {
 		_, err := n.webhooks.EraseIn(ctx, p, "") // Its receivers have gone with their events, and this rewrites the file.
 		return err
 	})
 	return err
 }
 
-// sendWebhook queues an event for the receivers.
-func (n *Node) sendWebhook(e directory.Event) {
-	if !n.webhooks.Wanted(e.Room.Name.Project()) {
+// webhookBridge turns the events of rooms into webhooks.
+type webhookBridge struct {
+	log       *slog.Logger
+	directory *directory.Directory
+	webhooks  *webhook.Webhooks
+}
+
+// send queues an event for the receivers.
+func (wb *webhookBridge) send(e directory.Event) {
+	if !wb.webhooks.Wanted(e.Room.Name.Project()) {
 		return
 	}
 	event, err := webhookOf(e)
@@ -76,11 +85,11 @@ func (n *Node) sendWebhook(e directory.Event) {
 	}
 	switch {
 	case err != nil:
-		n.log.Error("webhook event not sent", "room", e.Room.Name, "err", err)
+		wb.log.Error("webhook event not sent", "room", e.Room.Name, "err", err)
 	case will.ID == "":
-		n.webhooks.Add(event)
+		wb.webhooks.Add(event)
 	default:
-		n.webhooks.Begin(event, will, webhook.Subject{Room: e.Room.ID, Participant: e.Participant.ID, Absences: e.Absences})
+		wb.webhooks.Begin(event, will, webhook.Subject{Room: e.Room.ID, Participant: e.Participant.ID, Absences: e.Absences})
 	}
 }
 
@@ -118,16 +127,16 @@ func willOf(e directory.Event) (webhook.Event, error) {
 }
 
 // endedSubjects is webhook.Deps.Ended. What the directory cannot tell now is asked again later.
-func (n *Node) endedSubjects(ctx context.Context, room mesh.RoomName, subjects []webhook.Subject) map[webhook.Subject]bool {
+func (wb *webhookBridge) endedSubjects(ctx context.Context, room mesh.RoomName, subjects []webhook.Subject) map[webhook.Subject]bool {
 	byRoom, ended := map[mesh.RoomID][]webhook.Subject{}, map[webhook.Subject]bool{}
 	for _, s := range subjects {
 		byRoom[s.Room] = append(byRoom[s.Room], s)
 	}
 	for id, subjects := range byRoom {
 		var present map[mesh.ParticipantID]bool
-		open, err := n.directory.IsOpen(ctx, room, id)
+		open, err := wb.directory.IsOpen(ctx, room, id)
 		if open && slices.ContainsFunc(subjects, func(s webhook.Subject) bool { return s.Participant != "" }) {
-			present, err = n.directory.Attendance(ctx, room, id)
+			present, err = wb.directory.Attendance(ctx, room, id)
 		}
 		for _, s := range subjects {
 			if err == nil && (!open || s.Participant != "" && !present[s.Participant]) {
@@ -139,9 +148,9 @@ func (n *Node) endedSubjects(ctx context.Context, room mesh.RoomName, subjects [
 }
 
 // executeWill is webhook.Deps.Execute. It gives the event the present time.
-func (n *Node) executeWill(ctx context.Context, room mesh.RoomName, of webhook.Subject, body []byte) ([]byte, error) {
+func (wb *webhookBridge) executeWill(ctx context.Context, room mesh.RoomName, of webhook.Subject, body []byte) ([]byte, error) {
 	if of.Participant != "" {
-		n.directory.NoteAbsent(ctx, room, of.Room, of.Participant, of.Absences)
+		wb.directory.NoteAbsent(ctx, room, of.Room, of.Participant, of.Absences)
 	}
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(body, &fields) != nil || fields == nil {
@@ -149,17 +158,6 @@ func (n *Node) executeWill(ctx context.Context, room mesh.RoomName, of webhook.S
 	}
 	fields["createdAt"] = fmt.Appendf(nil, `"%d"`, time.Now().Unix())
 	return json.Marshal(fields)
-}
-
-func (n *Node) webhookStatus() (all []api.WebhookStatus) {
-	for _, s := range n.webhooks.Status() {
-		out := api.WebhookStatus{Project: s.Project, URL: s.URL, Waiting: s.Waiting, Bytes: s.Bytes, Copies: s.Copies, Oldest: s.Oldest, Problem: s.Problem}
-		for _, r := range s.Rooms {
-			out.Rooms = append(out.Rooms, api.WebhookRoom(r))
-		}
-		all = append(all, out)
-	}
-	return all
 }
 
 func (c *Config) validateWebhooks() error {

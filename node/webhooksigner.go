@@ -1,9 +1,11 @@
 package node
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -14,38 +16,47 @@ import (
 
 func (c *Config) signerFile() string { return filepath.Join(c.DataDir, "webhooks", "signer") }
 
-// webhookSigner is webhook.Deps.Signer.
-func (n *Node) webhookSigner(named string) (key, secret string) {
-	keys := n.apiKeys()
+// webhookSigner chooses the API key that signs a webhook.
+type webhookSigner struct {
+	cfg  *Config
+	log  *slog.Logger
+	keys *keyRing
+
+	defaultKey atomic.Value // string: ID of the key for receivers that name none
+}
+
+// keyFor is webhook.Deps.Signer.
+func (ws *webhookSigner) keyFor(named string) (key, secret string) {
+	keys := ws.keys.current()
 	if named == "" {
-		named, _ = n.keys.signer.Load().(string)
+		named, _ = ws.defaultKey.Load().(string)
 	} else if _, known := keys[named]; !known { // removed since the start
 		return named, ""
 	}
 	return keys.SignerFor(mesh.DefaultProject, named)
 }
 
-// loadSigner restores the signer of the former process.
-func (n *Node) loadSigner() {
-	stored, _ := os.ReadFile(n.cfg.signerFile()) // Without it, the first key by name signs.
-	n.keys.signer.Store(string(stored))
-	n.keepSigner()
+// load restores the signer of the former process.
+func (ws *webhookSigner) load() {
+	stored, _ := os.ReadFile(ws.cfg.signerFile()) // Without it, the first key by name signs.
+	ws.defaultKey.Store(string(stored))
+	ws.update()
 }
 
-// keepSigner follows a change of the configured keys.
-func (n *Node) keepSigner() {
-	key, _ := n.webhookSigner("")
-	if n.keys.signer.Swap(key) != key {
-		err := os.MkdirAll(filepath.Dir(n.cfg.signerFile()), 0o700)
+// update follows a change of the configured keys.
+func (ws *webhookSigner) update() {
+	key, _ := ws.keyFor("")
+	if ws.defaultKey.Swap(key) != key {
+		err := os.MkdirAll(filepath.Dir(ws.cfg.signerFile()), 0o700)
 		if err == nil {
-			err = disk.Replace(n.cfg.signerFile(), []byte(key), 0o600)
+			err = disk.Replace(ws.cfg.signerFile(), []byte(key), 0o600)
 		}
 		if err != nil {
-			n.log.Warn("webhook signing key not stored, so a restart may change it: set webhooks[].key", "key", key, "err", err)
+			ws.log.Warn("webhook signing key not stored, so a restart may change it: set webhooks[].key", "key", key, "err", err)
 		}
 	}
-	first, _ := n.apiKeys().SignerFor(mesh.DefaultProject, "")
-	if first != key && slices.ContainsFunc(n.cfg.Webhooks, func(r Webhook) bool { return r.Key == "" }) {
-		n.log.Warn("a new node would sign webhooks with another API key than this one: set webhooks[].key", "key", key, "other", first)
+	first, _ := ws.keys.current().SignerFor(mesh.DefaultProject, "")
+	if first != key && slices.ContainsFunc(ws.cfg.Webhooks, func(r Webhook) bool { return r.Key == "" }) {
+		ws.log.Warn("a new node would sign webhooks with another API key than this one: set webhooks[].key", "key", key, "other", first)
 	}
 }

@@ -20,13 +20,21 @@ import (
 
 // whipDeps returns what package whip needs of the node.
 func (n *Node) whipDeps() whip.Deps {
-	return whip.Deps{Admit: n.admitWHIP, Project: n.projectOf, ReadOffer: readWHIPOffer, Forward: n.forwardWHIP}
+	return whip.Deps{Admit: n.whipBridge.admit, Project: n.whipBridge.projectOf, ReadOffer: readWHIPOffer, Forward: n.redirector.forwardWHIP}
+}
+
+// whipBridge authenticates WHIP and WHEP requests, and starts their admission.
+type whipBridge struct {
+	keys     *keyRing
+	signal   *signal.Server
+	codecs   *codecPolicy
+	admitter *admitter
 }
 
 // projectOf is whip.Deps.Project.
-func (n *Node) projectOf(r *http.Request) (mesh.Project, bool) {
+func (wb *whipBridge) projectOf(r *http.Request) (mesh.Project, bool) {
 	raw, _ := token.FromRequest(r)
-	claims, err := token.Verify(n.apiKeys(), raw, time.Now())
+	claims, err := token.Verify(wb.keys.current(), raw, time.Now())
 	if err != nil {
 		return mesh.DefaultProject, false
 	}
@@ -36,6 +44,7 @@ func (n *Node) projectOf(r *http.Request) (mesh.Project, bool) {
 // whipGuest is a client of WHIP or WHEP.
 type whipGuest struct {
 	*joinAttempt
+	codecs *codecPolicy
 	watch  mesh.Identity // the participant whose sources a viewer gets; empty: everybody's
 	inside http.Handler  // forwards the client to its room's regions; nil if this node is in them
 }
@@ -45,12 +54,12 @@ var (
 	_ whip.OfferChecker = whipGuest{}
 )
 
-func (n *Node) admitWHIP(r *http.Request, role whip.Role) (whip.Guest, error) {
-	req, err := n.signal.Admit(r)
+func (wb *whipBridge) admit(r *http.Request, role whip.Role) (whip.Guest, error) {
+	req, err := wb.signal.Admit(r)
 	if err != nil {
 		return nil, whipRefusal(err)
 	}
-	g := whipGuest{joinAttempt: &joinAttempt{node: n, kind: joinWHIP, req: req}}
+	g := whipGuest{joinAttempt: &joinAttempt{admitter: wb.admitter, kind: joinWHIP, req: req}, codecs: wb.codecs}
 	if r.Method != http.MethodPost {
 		g.kind = joinWHIPSession
 	}
@@ -142,19 +151,11 @@ func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) 
 	}
 	var p *localroom.PeerSession
 	err := g.enter(ctx, func(req signal.JoinRequest) (err error) {
-		p, err = g.node.rooms.JoinPeer(ctx, req, terms, c)
+		p, err = g.admitter.rooms.JoinPeer(ctx, req, terms, c)
 		return err
 	})
 	if err != nil {
 		return nil, whipRefusal(err) // not p: a nil pointer in the interface would not be nil
 	}
 	return whipParticipant{p}, nil
-}
-
-// forwardWHIP returns a handler that forwards requests for a session to the node that made it.
-func (n *Node) forwardWHIP(ctx context.Context, id mesh.NodeID) http.Handler {
-	if _, known := n.gossip.Lookup(id); !known || id == n.cfg.ID || ctx.Value(forwardedKey{}) != nil {
-		return nil
-	}
-	return n.handoff.proxyTo(id)
 }

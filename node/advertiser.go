@@ -1,0 +1,59 @@
+package node
+
+import (
+	"log/slog"
+	"net/netip"
+
+	"github.com/meridian-sfu/meridian/gossip"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/wait"
+)
+
+// advertiser publishes the node's addresses and client URL by gossip.
+type advertiser struct {
+	cfg     *Config
+	log     *slog.Logger
+	mesh    *meshnet.Network
+	gossip  *gossip.Gossip
+	servers *clientServers
+	address *publicAddress
+
+	addressChanged chan struct{} // wakes the reachability monitor
+}
+
+// followAddress tells the mesh a new public address. Candidates and TURN read the address whenever a client joins.
+func (ad *advertiser) followAddress() {
+	former, to := ad.meshAddress(), netip.AddrPortFrom(ad.address.current(), ad.cfg.Mesh.PublicPort)
+	present := *ad.cfg
+	if present.Mesh.PublicPort != 0 {
+		present.Mesh.Advertise = to // The configuration has the address of the start.
+	}
+	v4, v6 := present.publicAddrs(ad.address.offered()...)
+	ad.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.IPv4, self.IPv6 = v4, v6 })
+	ad.publishURL()
+	wait.Wake(ad.addressChanged)
+	if ad.cfg.Mesh.PublicPort == 0 || to == former {
+		return
+	}
+	if err := ad.gossip.Move(to); err != nil {
+		ad.log.Error("other nodes cannot be told the public address", "addr", to, "err", err)
+	} else if mesh.IsPublic(former.Addr()) && former.Addr().Is4() == to.Addr().Is4() {
+		ad.mesh.Moved()
+	}
+}
+
+// publishURL publishes the URL for clients by gossip, or an empty one while the node has no valid certificate, for example at its first start.
+func (ad *advertiser) publishURL() {
+	url := ad.address.clientURL()
+	if ad.servers.certificate != nil && ad.servers.certificate.Problem() != "" {
+		url = ""
+	}
+	ad.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.ClientURL = url })
+}
+
+// meshAddress returns the address at which other nodes are told to reach this one.
+func (ad *advertiser) meshAddress() netip.AddrPort {
+	addr, _ := ad.gossip.Resolve(ad.cfg.ID)
+	return addr
+}
