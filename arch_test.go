@@ -262,7 +262,7 @@ var exclusive = map[string][]string{
 // goFile is what the tests of the architecture know of a file, for whichever platform it is built.
 type goFile struct {
 	path       string
-	pkg        string // It is the file's folder, or empty in the root of the module.
+	pkg        string // the file's directory; empty in the module's root
 	test       bool
 	documented bool // The file has a package comment.
 	imports    []string

@@ -13,7 +13,7 @@ import (
 // This file finds a call that this node does not have, by its ID.
 
 const (
-	findTimeout = 3 * time.Second // It is longer than it takes to notice that a node is gone.
+	findTimeout = 3 * time.Second // longer than it takes to notice that a node is gone
 	findRetry   = 100 * time.Millisecond
 )
 

@@ -70,7 +70,7 @@ type link struct {
 	pulled flowid.Pool // IDs of the flows that this node pulls; used by the peer's goroutine only
 
 	bytesIn   atomic.Uint32 // It counts the bytes of datagrams received on all lanes, modulo 2³².
-	lowestRTT atomic.Int64  // It is the lowest round trip since the ticker read it, as a time.Duration, or 0 if there was none.
+	lowestRTT atomic.Int64  // lowest RTT since the ticker read it, as a time.Duration; 0 if there was none
 	offered   atomic.Uint64 // The flows bring this many bits of RTP per second.
 	drained   atomic.Uint64 // The lanes take this many bits of datagrams per second.
 	withheld  atomic.Int32  // This many outgoing flows are not sent in full.

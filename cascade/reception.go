@@ -11,7 +11,7 @@ import (
 
 // Reception counts how media has come from a node, over all links to it. The difference of two readings describes the time between them.
 type Reception struct {
-	RTT     time.Duration // It is 0 without a link.
+	RTT     time.Duration // 0 without a link
 	Packets int64         // The node has sent so many.
 	Missed  int64         // They were lost before repair.
 	Lost    int64         // They never arrived.

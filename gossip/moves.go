@@ -37,7 +37,7 @@ const (
 type location struct {
 	listed, announced netip.AddrPort
 	next              time.Time     // The announced address is not tried before.
-	pause             time.Duration // It is the time since the attempt before.
+	pause             time.Duration // time since the attempt before
 }
 
 // Move changes the address at which other nodes reach this one.

@@ -133,7 +133,7 @@ func refuseAsDraining(w http.ResponseWriter) {
 }
 
 const (
-	acceptTimeout = 5 * time.Second       // It is longer than a node looks for the record of a client that resumes.
+	acceptTimeout = 5 * time.Second       // longer than a node looks for the record of a client that resumes
 	acceptPoll    = 20 * time.Millisecond // So often the node is checked for being alive meanwhile.
 )
 

@@ -74,7 +74,7 @@ type Node struct {
 	meter    *meter.Meter
 
 	// These components connect the nodes, and agree on the members of the mesh and the owners of rooms.
-	socket      net.PacketConn // It is the mesh port with emulated delays, or nil if package meshnet opens the port.
+	socket      net.PacketConn // mesh port with emulated delays, or nil if package meshnet opens the port
 	mesh        *meshnet.Network
 	gossip      *gossip.Gossip
 	cluster     *cluster.Cluster

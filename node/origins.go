@@ -47,7 +47,7 @@ type placedClient struct {
 	place geo.Place
 	known bool
 	rule  *nearest.Rule
-	rtt   time.Duration // It is 0 if unknown.
+	rtt   time.Duration // 0 if unknown
 }
 
 func (oc *originCache) current() originSummary {

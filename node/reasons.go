@@ -18,7 +18,7 @@ const reasonInterval = 10 * time.Millisecond
 type reasonCounter struct {
 	answers *prometheus.CounterVec
 	waiting atomic.Int64 // These answers are not counted yet.
-	slot    atomic.Int64 // It is the Unix time of the latest answer, in units of reasonInterval.
+	slot    atomic.Int64 // Unix time of the latest answer, in units of reasonInterval
 }
 
 func newReasonCounter() *reasonCounter {

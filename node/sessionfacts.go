@@ -60,7 +60,7 @@ func (mo *meshObserver) reportFailures(ctx context.Context) error {
 		restarted bool
 	}
 	unreported := make(chan gone, maxUnreported)
-	silent := map[mesh.NodeID]uint64{} // It has the incarnation of each member that has fallen silent, and belongs to the cluster's goroutine.
+	silent := map[mesh.NodeID]uint64{} // incarnation of each member that has fallen silent; owned by the cluster's goroutine
 	mo.cluster.Subscribe(func(c cluster.Change) {
 		m, member := mo.gossip.Lookup(c.Node)
 		if was, ok := silent[c.Node]; ok && c.Live && was == m.Incarnation {

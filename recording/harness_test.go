@@ -40,7 +40,7 @@ type testMesh struct {
 	media     map[mesh.SourceID]*rtpstream.Source
 	closed    bool
 	pin       mesh.Pin
-	admit     func(mesh.RoomName) error // It is called with mu held.
+	admit     func(mesh.RoomName) error // called with mu held
 	skew      atomic.Uint32             // added to the timestamps of all microphones
 	recorders int
 	joins     atomic.Int32

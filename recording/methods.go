@@ -11,7 +11,7 @@ import (
 // This file has the requests between nodes, which are JSON. No answer has secrets.
 
 const (
-	briefTimeout  = 2 * time.Second // It is for questions that other nodes can answer as well.
+	briefTimeout  = 2 * time.Second // for questions that other nodes can answer as well
 	askTimeout    = 10 * time.Second
 	createTimeout = 30 * time.Second // It leaves time to try several nodes.
 	filesTimeout  = 10 * time.Minute // A recording may have thousands of segments in a bucket.

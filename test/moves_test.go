@@ -61,7 +61,7 @@ type farCall struct {
 	*mover
 	slow, fast *testNode
 	others     []*testNode
-	door       *testNode // It has the only URL that alice knows.
+	door       *testNode // node with the only URL that alice knows
 	bob        *person
 	published  *livekit.TrackPublishedResponse
 	speak      func()

@@ -35,7 +35,7 @@ const (
 
 const (
 	browserHost = "browser"
-	linkDelay   = 20 * time.Millisecond // It is the delay between two nodes, in each direction.
+	linkDelay   = 20 * time.Millisecond // one-way latency between two nodes
 )
 
 // Scene has the round trips from the browser to Nodes, in milliseconds. With 0 the node does not answer the browser.
@@ -63,15 +63,15 @@ type Join struct {
 	Second    bool    `json:"second"` // The same profile has joined some minutes before.
 	Region    string  `json:"region"`
 	RTT       float64 `json:"rtt_ms,omitempty"` // The helper has measured it.
-	Chosen    float64 `json:"chosen_ms"`        // It is the time until the SDK begins to connect.
+	Chosen    float64 `json:"chosen_ms"`        // time until the SDK begins to connect
 	Connected float64 `json:"connected_ms"`
 }
 
 // Config configures a run.
 type Config struct {
-	Servers     []stage.Server // They are those of Nodes, with TLS.
-	Browser     []string       // It is the command of web/e2e/prober.mjs. The URL of the first node is appended.
-	Key, Secret string         // They are an API key of the nodes.
+	Servers     []stage.Server // servers of Nodes, with TLS
+	Browser     []string       // command of web/e2e/prober.mjs; the first node's URL is appended
+	Key, Secret string         // API key of the nodes
 	Page        bool           // The nodes' call page joins, in place of an app with the helper.
 	Scenes      []Scene
 	Rounds      int

@@ -113,10 +113,10 @@ type request struct {
 	w     http.ResponseWriter
 	id    auth.Identity
 	who   calls.Who
-	admin bool // It has the admin token.
+	admin bool // the request has the admin token
 
 	project mesh.Project
-	calls   *calls.Service // It is that of the project, and nil until that is known.
+	calls   *calls.Service // the project's service; nil until the project is known
 }
 
 // written is the result of a handler that has written the response itself.

@@ -53,7 +53,7 @@ type socket struct {
 	calls        *calls.Service
 	user, device string
 	signer       signer
-	key, secret  string // They have signed the device's token. Empty for a guest, and for a token of an identity provider.
+	key, secret  string // API key that signed the device's token; empty for a guest, and for a token of an identity provider
 	edge         destination
 	expires      time.Time
 

@@ -90,7 +90,7 @@ type Call struct {
 	Metadata   string `json:"metadata,omitempty"`    // of the application; at most MaxMetadata bytes
 	MetadataBy string `json:"metadata_by,omitempty"` // "backend" or "user": whose token has set it
 
-	Meeting bool   `json:"meeting,omitempty"` // It has or had a link, so it goes on while a user is alone in it.
+	Meeting bool   `json:"meeting,omitempty"` // has or had a link, so it goes on while a user is alone in it
 	Title   string `json:"title,omitempty"`
 	Link    string `json:"link,omitempty"` // the ID of the link with which it was started
 	Locked  bool   `json:"locked,omitempty"`

@@ -33,8 +33,8 @@ const (
 // Key describes the latest key of a call.
 type Key struct {
 	Epoch  uint32 `json:"epoch"`
-	By     string `json:"by,omitempty"`     // It is empty once somebody has come or gone.
-	Sealed string `json:"sealed,omitempty"` // It is set only in the view of a user.
+	By     string `json:"by,omitempty"`     // empty once somebody has come or gone
+	Sealed string `json:"sealed,omitempty"` // set only in the view of a user
 }
 
 // SealedKey is the key of a call for one device.

@@ -37,7 +37,7 @@ func churn(t *testing.T, seed uint64, faults int) {
 	}
 	type pair struct {
 		caller, callee, id string
-		at                 *node // It has the callee's device.
+		at                 *node // node of the callee's device
 		phone              *device
 	}
 	// expect waits for an event. One that was acknowledged just before a failure may come again.

@@ -19,9 +19,9 @@ const (
 	margin = 5 * time.Millisecond // A candidate has to beat the map's choice by this, beyond the spread of both.
 	maxRTT = 5 * time.Second      // A longer round trip says nothing about a path.
 
-	firstTrials   = 1.0 / 4  // It is the share of clients that try a candidate of which nothing is known.
-	furtherTrials = 1.0 / 2  // It is the share once the candidate looks better.
-	lateTrials    = 1.0 / 50 // It is the share for a candidate that was worse, because paths change.
+	firstTrials   = 1.0 / 4  // share of clients that try a candidate of which nothing is known
+	furtherTrials = 1.0 / 2  // share once the candidate looks better
+	lateTrials    = 1.0 / 50 // share for a candidate that was worse, because paths change
 	retryAfter    = time.Hour
 	patientCalls  = 40 // Beyond so many calls of a network its trials become rarer: its clients may be unable to reach the candidate.
 )
@@ -44,7 +44,7 @@ func New(locate Locator, list []Rule, table *Table) (*Chooser, error) {
 
 // Request describes a client that needs an edge.
 type Request struct {
-	Client netip.Prefix // It is the client's address (Host), or as much of it as a resolver tells. It may be invalid.
+	Client netip.Prefix // client's address (Host), or as much of it as a resolver tells; may be invalid
 	Region mesh.Region  // The client prefers it. It may be empty.
 	Trial  bool         // The client may be sent to a candidate in order to measure that.
 }
@@ -52,11 +52,11 @@ type Request struct {
 // Plan is what is known of a client. The caller adds the room to Query, and ranks the edges with package geo.
 type Plan struct {
 	Query geo.Query
-	Rule  *Rule  // It is the operator's rule for the client, or nil.
-	AS    uint32 // It is 0 if unknown.
+	Rule  *Rule  // operator's rule for the client, or nil
+	AS    uint32 // 0 if unknown
 
 	trial             bool // Query.Region is being tried.
-	network, provider key  // They are 0 if nothing is learned under them.
+	network, provider key  // 0 if nothing is learned under them
 	candidates        [Candidates]candidate
 	found             int // It counts the candidates, once they have been looked for.
 }
@@ -241,9 +241,9 @@ func (p *Plan) lot(now uint32, calls float64) float64 {
 type Sample struct {
 	// Client is the address at which the client gets its media. It has answered there, so unlike a forwarding header it cannot be forged.
 	Client netip.Addr
-	Region mesh.Region   // It is that of the node.
-	RTT    time.Duration // It is the lowest of some seconds, so that queues do not count.
-	Loss   float64       // It is the share of packets, 0 to 1.
+	Region mesh.Region   // region of the node
+	RTT    time.Duration // minimum over some seconds, so that queues do not count
+	Loss   float64       // share of packets lost, 0 to 1
 }
 
 // Learn counts a call, and reports whether it did. It does not for a client without a place, or at a region that is none of its candidates.

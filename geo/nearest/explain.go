@@ -52,7 +52,7 @@ const (
 	ByAsking   Reason = "asked"     // The client has no place, and gets the node that it asked.
 	ByLoad     Reason = "load"      // A nearer edge is busy, full or draining.
 	ByRoom     Reason = "room"      // It shortens the delay to those who talk.
-	ByLearning Reason = "learned"   // It has been faster than the nearest on the map.
+	ByLearning Reason = "learned"   // measured as faster than the nearest on the map
 	ByDistance Reason = "distance"
 )
 

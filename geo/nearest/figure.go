@@ -30,16 +30,16 @@ const (
 
 // figure is what is known of the path between a network and a region. It is stored and sent as a whole, and the later of two wins.
 type figure struct {
-	region      uint32 // It is the hash of the region's name.
-	at          uint32 // It is the Unix time of the last call, or 0 if there is no figure.
-	rtt, spread uint16 // They are a moving mean and its mean deviation, in rttUnit.
-	calls       uint16 // It is their number at the time of the last one, in callsUnit.
-	loss        uint8  // It is in lossUnit.
+	region      uint32 // hash of the region's name
+	at          uint32 // Unix time of the last call, or 0 if there is no figure
+	rtt, spread uint16 // moving mean and its mean deviation, in rttUnit
+	calls       uint16 // number of calls at the time of the last one, in callsUnit
+	loss        uint8  // in lossUnit
 	step        uint8  // It counts the changes within the second at.
 
 	// A call is odd if it is further from the mean than the spread explains. It is set aside until the next ones tell a jump from a wide spread.
-	odd     uint16 // It is the mean round trip of the odd calls in a row.
-	oddRun  uint8  // It is their number.
+	odd     uint16 // mean RTT of the odd calls in a row
+	oddRun  uint8  // number of those calls
 	suspect bool   // Another path of the network has jumped since the last call, so this one may have, too.
 }
 
@@ -128,13 +128,13 @@ func (f figure) replaces(old figure, now uint32) bool {
 // Learned is what the mesh knows of the path between a client's network and a region.
 type Learned struct {
 	RTT, Spread time.Duration
-	Loss        float64       // It is the share of packets, 0 to 1.
-	Calls       float64       // It is their number, of which older ones count less. It is 0 if nothing is known.
-	Age         time.Duration // It is the time since the last call.
+	Loss        float64       // share of packets lost, 0 to 1
+	Calls       float64       // number of calls, older ones weighted less; 0 if nothing is known
+	Age         time.Duration // time since the last call
 	OfProvider  bool          // The calls are the first ones of other networks of the same provider.
 
 	suspect bool
-	odd     time.Duration // It is the round trip of the latest calls if those were odd, or else 0.
+	odd     time.Duration // RTT of the latest calls if those were odd, or else 0
 }
 
 func (f figure) learned(now uint32) Learned {

@@ -52,7 +52,7 @@ type shardRequest struct {
 
 type shardAnswer struct {
 	Records []byte `json:"records"`
-	Next    int    `json:"next"` // It is the first shard that Records lacks.
+	Next    int    `json:"next"` // first shard that Records lacks
 }
 
 // NewKeeper returns the keeper of a table. If that is nil, the node takes no figures from others, and its file is deleted.

@@ -12,10 +12,10 @@ import (
 type key uint64
 
 const (
-	kindIPv4       key = iota << 62 // It has a one, and then 24 bits of the address.
-	kindIPv6                        // It has 48 bits of the address, or a one and 40 of them.
-	kindAS                          // It has the number of an AS, and then 12 bits of a cell.
-	kindAllocation                  // It has 32 bits of an IPv6 address, and then 12 bits of a cell.
+	kindIPv4       key = iota << 62 // a 1 bit, then 24 bits of the address
+	kindIPv6                        // 48 bits of the address, or a 1 bit and 40 of them
+	kindAS                          // number of an AS, and then 12 bits of a cell
+	kindAllocation                  // 32 bits of an IPv6 address, and then 12 bits of a cell
 	kindMask       = kindAllocation
 )
 

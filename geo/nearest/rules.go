@@ -13,7 +13,7 @@ import (
 
 // Rule is the operator's word on where some addresses are. It has either a region or a place.
 type Rule struct {
-	Name      string // It is shown in explanations, and may be empty.
+	Name      string // shown in explanations; may be empty
 	Addresses []netip.Prefix
 	Region    mesh.Region // Its edges come first, and nothing is learned.
 	Place     *geo.Place  // It takes the place of the database's.

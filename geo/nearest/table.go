@@ -56,7 +56,7 @@ type Table struct {
 	networks atomic.Int64
 	changes  atomic.Uint64
 
-	mu          sync.Mutex      // It is taken after a shard's.
+	mu          sync.Mutex      // taken after a shard's
 	allocations map[uint32]int  // guarded by mu; it counts the networks of each /32 of IPv6
 	news        map[path]figure // guarded by mu; other nodes have yet to get these
 }

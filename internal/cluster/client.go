@@ -42,7 +42,7 @@ type client struct {
 	conn    *grpc.ClientConn
 	dialled atomic.Bool
 	stream  atomic.Pointer[peerConn]
-	cause   atomic.Pointer[error] // It is the first reason why the stream is of no use, or nil.
+	cause   atomic.Pointer[error] // first reason why the stream is of no use, or nil
 	discard func()
 	users   int       // guarded by Service.mu
 	usedAt  time.Time // guarded by Service.mu
@@ -237,7 +237,7 @@ const emptySettings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 type peerConn struct {
 	io.ReadWriteCloser
 	peer    mesh.NodeID
-	preface []byte      // It is read before the stream.
+	preface []byte      // read before the stream
 	failed  func(error) // It gets the errors of the stream, and may be nil.
 	closed  func()
 	closing sync.Once
@@ -288,12 +288,12 @@ func (a nodeAddr) String() string { return string(a) }
 
 // grpcPipe is either end of a gRPC stream as a Pipe.
 type grpcPipe struct {
-	ctx    context.Context //nolint:containedctx // It is that of the stream.
+	ctx    context.Context //nolint:containedctx // the stream's context
 	stream interface {
 		SendMsg(m any) error
 		RecvMsg(m any) error
 	}
-	client *client // It is nil at the server's end.
+	client *client // nil at the server's end
 }
 
 func (p grpcPipe) Send(b []byte) error { return p.client.explain(p.ctx, p.stream.SendMsg(&b)) }

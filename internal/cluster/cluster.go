@@ -30,7 +30,7 @@ type Network interface {
 // Deps has what a cluster needs of its node. Net and Members are required. No function may block.
 type Deps struct {
 	Net         Network
-	Incarnation uint64                 // It is the number from NewIncarnation that gossip tells the others.
+	Incarnation uint64                 // number from NewIncarnation that gossip tells the others
 	Members     func() []mesh.NodeInfo // It returns the nodes that gossip lists, with or without this one.
 
 	// Link returns the state of the media link to a node. Answers returns, for each link that is or was up, when its latest probe was answered.
@@ -57,7 +57,7 @@ type Cluster struct {
 
 	relist    atomic.Bool // Deps.Members has changed.
 	listEvery time.Duration
-	kept      map[mesh.NodeID]func() // It has the links to the neighbours, and belongs to Run.
+	kept      map[mesh.NodeID]func() // links to the neighbours; owned by Run
 
 	witness  *Method[sighting, sighting]
 	requests requestMetric

@@ -29,7 +29,7 @@ const maxErrorText = 1000
 var errorCodes = [...]struct {
 	err     error
 	code    codes.Code
-	outcome string // It is the label in the metric.
+	outcome string // label in the metric
 }{
 	{ErrDown, codes.Unavailable, "down"},
 	{ErrUnknown, codes.Unimplemented, "unknown"},

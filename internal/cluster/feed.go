@@ -61,10 +61,10 @@ type Feed[M any] struct {
 	service  *Service
 	cfg      FeedConfig[M]
 	name     string
-	limit    int // It is the size of the largest message.
+	limit    int // size of the largest message
 	batches  *StreamMethod[pb.Batch, pb.Ack]
 	again    *Method[pb.Again, pb.Again]
-	sessions atomic.Uint64 // It is the latest session with any peer.
+	sessions atomic.Uint64 // latest session with any peer
 
 	mu     sync.Mutex
 	out    map[mesh.NodeID]*outFeed[M] // guarded by mu

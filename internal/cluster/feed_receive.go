@@ -16,8 +16,8 @@ const ackEvery = 300 * time.Millisecond
 
 // inFeed is the receiving end of a feed from one peer.
 type inFeed struct {
-	turn        chan struct{} // It has an element while messages are handled, or the feature is told about the peer.
-	incarnation atomic.Uint64 // It is that of the peer's latest process, and is changed by the holder of the turn.
+	turn        chan struct{} // full while messages are handled, or the feature is told about the peer
+	incarnation atomic.Uint64 // of the peer's latest process; changed by the holder of the turn
 	former      uint64        // guarded by turn; the incarnation before, whose messages may still be on their way
 
 	mu    sync.Mutex

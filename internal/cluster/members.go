@@ -20,10 +20,10 @@ type peer struct {
 	region mesh.Region
 	member bool
 	fixed  bool // keeps its disk
-	live   bool // It is the state that subscribers were last told.
+	live   bool // state that subscribers were last told
 
-	incarnation uint64 // It is that of the latest process that is known.
-	listed      uint64 // It is the incarnation that gossip lists, which can be behind the one in a probe.
+	incarnation uint64 // of the latest known process
+	listed      uint64 // incarnation that gossip lists, which can be behind the one in a probe
 	restarted   bool   // Subscribers have yet to learn of it.
 
 	hearing

@@ -21,7 +21,7 @@ const (
 	lookAhead      = 3 // For each node that has just stopped answering, so many further ones are probed.
 
 	// These limits hold for each node that reports.
-	maxOpenReports  = 32 // They are being checked.
+	maxOpenReports  = 32 // reports being checked at once
 	maxFalseReports = 12 // They were refuted within a minute.
 	maxReporters    = 4096
 )

@@ -32,12 +32,12 @@ const (
 // observeQuestion asks for the address of its sender.
 type observeQuestion struct {
 	Knock netip.AddrPort `json:",omitzero"`  // The node sends a test packet there before it answers.
-	Token []byte         `json:",omitempty"` // It is the 12 bytes in that packet.
+	Token []byte         `json:",omitempty"` // 12 bytes in that packet
 }
 
 type observeAnswer struct {
 	Seen   netip.Addr
-	Others []netip.AddrPort `json:",omitempty"` // They are some further members, for a node that knows none.
+	Others []netip.AddrPort `json:",omitempty"` // some further members, for a node that knows none
 }
 
 // Observation is the address at which another node sees this one.
@@ -59,7 +59,7 @@ type ObserverDeps struct {
 	Seeds  func(context.Context) []netip.AddrPort
 	Absent func() []Contact                                             // It returns former members.
 	Knock  func(ctx context.Context, to netip.AddrPort, token [12]byte) // It sends a test packet.
-	Called func()                                                       // It is told that another node has begun to ask, and must not block.
+	Called func()                                                       // called when another node has begun to ask; must not block
 }
 
 // Observers asks a few other nodes at which address they see this one, and tells them theirs. It is safe for concurrent use.

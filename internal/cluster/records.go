@@ -70,12 +70,12 @@ type Records[V any] struct {
 	byPlace  map[string][]*record[V]
 	byWriter map[mesh.NodeID]*writer[V]
 	taken    map[mesh.NodeID]int // It counts the records by the node that sent them first.
-	fresh    *V                  // It is the version that is being put, or received straight from its writer's Put.
+	fresh    *V                  // version that is being put, or received straight from its writer's Put
 
-	watching   map[mesh.NodeID]func() // It has the writers and holders whose failure no neighbour would report.
+	watching   map[mesh.NodeID]func() // writers and holders whose failure no neighbour would report
 	placedFor  *view                  // The own records have their copies at the homes of this view.
-	orphansDue time.Time              // It is when placeOrphans is to run, or zero.
-	holdBack   time.Duration          // It is for how long this node still succeeds nobody.
+	orphansDue time.Time              // when placeOrphans is to run, or zero
+	holdBack   time.Duration          // how much longer this node succeeds nobody
 
 	moving    map[*record[V]]struct{} // own records with holders that are no longer targets
 	releasing bool                    // releaseFormer waits for confirmations
@@ -88,11 +88,11 @@ type record[V any] struct {
 	from  mesh.NodeID
 
 	holders   []mesh.NodeID // The writer has sent this version to them.
-	followers []mesh.NodeID // They have asked the writer for the versions.
+	followers []mesh.NodeID // nodes that have asked the writer for the versions
 
 	asked       bool   // This node has asked the writer for the versions, and has got none since.
 	unsure      bool   // The writer's feed was lost since it sent this version.
-	incarnation uint64 // It is that of the writer at that time.
+	incarnation uint64 // the writer's incarnation at that time
 	offeredTo   mesh.NodeID
 	offeredAt   time.Time
 	rescuedFor  *view

@@ -35,7 +35,7 @@ type Service struct {
 	*transport
 	prefix  string              // It precedes the names of a part's methods.
 	ctx     context.Context     //nolint:containedctx // It ends with the cluster, or when a part is removed.
-	stop    func()              // It is nil unless the service is a part.
+	stop    func()              // nil unless the service is a part
 	serving map[mesh.NodeID]int // guarded by mu
 }
 

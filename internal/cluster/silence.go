@@ -11,10 +11,10 @@ import (
 
 // These are the steps of a watched node's silence.
 const (
-	probeAfter   = 500 * time.Millisecond  // It is probed.
+	probeAfter   = 500 * time.Millisecond  // until the node is probed
 	suspectAfter = time.Second             // Its neighbours report it, if their links have not gone down before.
-	overdueAfter = 1500 * time.Millisecond // It is not alive. The probe has had time for a handshake on the longest path.
-	goneAfter    = 2 * time.Second         // It is gone.
+	overdueAfter = 1500 * time.Millisecond // until it is not alive; leaves the probe time for a handshake on the longest path
+	goneAfter    = 2 * time.Second         // until it is gone
 )
 
 // hearing is what this node has heard of a peer. It is guarded by Cluster.mu.
@@ -26,7 +26,7 @@ type hearing struct {
 	linkDown   bool
 	overdue    bool
 	silent     bool
-	endProbe   func() // It is nil unless a probe is under way.
+	endProbe   func() // nil unless a probe is under way
 
 	ctx  context.Context //nolint:containedctx // It ends when the node falls silent.
 	fail func()

@@ -27,7 +27,7 @@ func (c Config) quietQUIC() *quic.Config {
 // traffic is what closeUnanswered last saw of a connection.
 type traffic struct {
 	sent, received uint64
-	owedSince      time.Time // It is when packets were first seen to be sent without any being received, or zero.
+	owedSince      time.Time // when packets were first seen to be sent without any being received, or zero
 }
 
 // closeUnanswered closes the quiet connections whose packets have had no answer for Config.IdleTimeout, until the network ends.

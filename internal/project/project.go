@@ -33,13 +33,13 @@ func (s State) Gone() bool { return s == Deleting || s == Deleted }
 // Project is one application. It holds secrets: what is shown to anybody is its Public form.
 type Project struct {
 	ID      mesh.Project `json:"id"`
-	Name    string       `json:"name,omitempty"` // It is any text, for people.
+	Name    string       `json:"name,omitempty"` // free-form display name
 	State   State        `json:"state"`
 	Created time.Time    `json:"created,omitzero"`
 	Version uint64       `json:"version"` // It grows with each change, and is 0 for a default project that was never changed.
 
 	Keys       []Key    `json:"keys,omitempty"`
-	AdminToken string   `json:"admin_token,omitempty"` // It is the HashToken of the token of the project's administrators, or empty.
+	AdminToken string   `json:"admin_token,omitempty"` // HashToken of the token of the project's administrators, or empty
 	Limits     Limits   `json:"limits"`
 	Settings   Settings `json:"settings"`
 

@@ -34,7 +34,7 @@ type Push struct {
 
 // APNs is a signing key of an Apple developer account.
 type APNs struct {
-	Key    string `json:"key,omitempty"` // It is the text of the .p8 file.
+	Key    string `json:"key,omitempty"` // text of the .p8 file
 	KeyID  string `json:"key_id,omitempty"`
 	TeamID string `json:"team_id,omitempty"`
 	Topic  string `json:"topic,omitempty"`
@@ -43,7 +43,7 @@ type APNs struct {
 
 // FCM is a service account of a Firebase project.
 type FCM struct {
-	Credentials string `json:"credentials,omitempty"` // It is the text of its JSON file.
+	Credentials string `json:"credentials,omitempty"` // text of its JSON file
 	URL         string `json:"url,omitempty"`         // It replaces Google's server.
 }
 

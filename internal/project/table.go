@@ -77,7 +77,7 @@ func (r *Refusal) Error() string { return r.Text + ": " + r.Hint }
 type Table struct {
 	current atomic.Pointer[Set]
 
-	mu       sync.Mutex   // It is held while watchers are called, so they get the sets in order.
+	mu       sync.Mutex   // held while watchers are called, so they get the sets in order
 	watchers []func(*Set) // guarded by mu
 }
 

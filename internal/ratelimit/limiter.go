@@ -29,7 +29,7 @@ func At(d time.Duration) time.Time { return time.Unix(0, int64(d)) }
 type Limiter struct {
 	bucket *rate.Limiter
 
-	mu     sync.Mutex // It is held while events are counted.
+	mu     sync.Mutex // held while events are counted
 	latest time.Time  // guarded by mu
 }
 

@@ -86,7 +86,7 @@ const (
 	Muted          EventKind = "muted"           // Detail: the type of source.
 	Unmuted        EventKind = "unmuted"         // Detail: the type of source.
 	MutedByServer  EventKind = "muted_by_server" // A host or the server API has caused the Muted that follows. Detail: the type of source.
-	Refusal        EventKind = "refusal"         // It is the only event of a refused join. Detail: what the client was told.
+	Refusal        EventKind = "refusal"         // only event of a refused join; Detail: what the client was told
 	PublishRefused EventKind = "publish_refused" // Detail: the type of source and the reason, such as "camera: not allowed".
 	NoCodec        EventKind = "no_codec"        // No codec is enabled for a kind of track that the client may publish. Detail: "audio" or "video".
 	Disconnected   EventKind = "disconnected"
@@ -102,7 +102,7 @@ const (
 	// Outage means that nothing came from the client from At on. It is written when it is over, so it follows later entries, and may begin
 	// before its leg. Detail: NetworkChanged, NodeLost or NeverConnected, if that is known to be the cause.
 	Outage  EventKind = "outage"
-	Ended   EventKind = "ended"   // It is the last of a leg. Detail: the Reason.
+	Ended   EventKind = "ended"   // last event of a leg; Detail: the Reason
 	Dropped EventKind = "dropped" // The block has too many events, and lacks those that follow.
 )
 

@@ -12,8 +12,8 @@ type Who struct {
 	Room     mesh.RoomName      `json:"room"`
 	Identity mesh.Identity      `json:"identity"`
 	Name     string             `json:"name,omitempty"`
-	User     string             `json:"user,omitempty"` // It is set if the token names a user.
-	Call     string             `json:"call,omitempty"` // It is set if the room is that of a call.
+	User     string             `json:"user,omitempty"` // set if the token names a user
+	Call     string             `json:"call,omitempty"` // set if the room is that of a call
 	Kind     string             `json:"kind"`           // "standard", "agent", "ingress" and so on
 	Client   Client             `json:"client"`
 }
@@ -33,8 +33,8 @@ type Leg struct {
 	Node   mesh.NodeID `json:"node"`
 	Region mesh.Region `json:"region"`
 	Began  time.Time   `json:"began"`
-	Until  time.Time   `json:"until"`            // It is the end, or else the latest moment of which something is known.
-	Reason Reason      `json:"reason,omitempty"` // It is empty while the leg goes on, and stays so if its node fails.
+	Until  time.Time   `json:"until"`            // end, or else the latest moment of which something is known
+	Reason Reason      `json:"reason,omitempty"` // empty while the leg goes on, and for good if its node fails
 	Totals Totals      `json:"totals"`
 	// NodeFailed says that a leg without a Reason will get none. It is not stored: the node that reads the leg decides it.
 	NodeFailed bool `json:"node_failed,omitempty"`

@@ -11,7 +11,7 @@ import (
 // Timeline is a session with the legs and entries that were found of it, each in the order of time.
 type Timeline struct {
 	Who
-	Room    string    `json:"room"` // It is the name within the project, and hides Who.Room from JSON.
+	Room    string    `json:"room"` // name within the project; hides Who.Room from JSON
 	Began   time.Time `json:"began"`
 	Until   time.Time `json:"until"`
 	Reason  Reason    `json:"reason,omitempty"` // of the last leg

@@ -27,13 +27,13 @@ const (
 type ProjectInfo struct {
 	project.Project
 	Keys     []ProjectKey `json:"keys"`
-	Warnings []string     `json:"warnings,omitempty"` // They are about its settings, in the mesh as it is now.
+	Warnings []string     `json:"warnings,omitempty"` // about its settings, in the mesh as it is now
 }
 
 // ProjectKey is an API key. Only the answer that creates it has its secret.
 type ProjectKey struct {
 	project.Key
-	Configured bool `json:"configured,omitempty"` // It is in the configuration files of the node that answers, and is withdrawn there.
+	Configured bool `json:"configured,omitempty"` // listed in the answering node's configuration files, and withdrawn there
 }
 
 // ProjectList is the answer of GET /v1/projects.
@@ -45,7 +45,7 @@ type ProjectList struct {
 // ProjectAnswer is the answer of the routes of one project. Each route fills its own fields.
 type ProjectAnswer struct {
 	Project    *ProjectInfo `json:"project,omitempty"`
-	Now        *ProjectNow  `json:"now,omitempty"` // It is absent if the node cannot tell.
+	Now        *ProjectNow  `json:"now,omitempty"` // absent if the node cannot tell
 	Key        *ProjectKey  `json:"key,omitempty"`
 	AdminToken string       `json:"admin_token,omitempty"`
 }

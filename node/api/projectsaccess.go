@@ -166,7 +166,7 @@ func (a *API) forProject(h projectHandler) http.HandlerFunc {
 type projectChange struct {
 	*http.Request
 	response http.ResponseWriter
-	id       mesh.Project // It is that of the path, if the path has one.
+	id       mesh.Project // project in the path, if any
 	entry    *audit.Entry // The handler adds what only it knows.
 }
 

@@ -33,7 +33,7 @@ type editable struct {
 	State    project.State    `json:"state"`
 	Limits   project.Limits   `json:"limits"`
 	Settings project.Settings `json:"settings"`
-	Version  *uint64          `json:"version,omitempty"` // It is a condition: the patch applies only to this version.
+	Version  *uint64          `json:"version,omitempty"` // precondition: the patch applies only to this version
 }
 
 func (e editable) object() (o jsonObject) {

@@ -32,7 +32,7 @@ type ProjectUsage struct {
 	To   string `json:"to"`
 	// Complete says that every node has stored what it had counted a second before the request. Otherwise the figures may still grow.
 	Complete bool       `json:"complete"`
-	Usage    []UsageRow `json:"usage"` // It is sorted by day, project and region.
+	Usage    []UsageRow `json:"usage"` // sorted by day, project and region
 }
 
 // UsageRow is what a project has used in a region on a day of UTC.

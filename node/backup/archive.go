@@ -309,7 +309,7 @@ func (r *reader) checkEnd() error {
 	}
 	want := make([]byte, endBytes-blockBytes)
 	copy(want, line)
-	const unchecked = 155 // It is the space that ends the header's own checksum, which covers all other bytes.
+	const unchecked = 155 // space that ends the header's own checksum, which covers all other bytes
 	if h, err := tar.NewReader(bytes.NewReader(end)).Next(); err != nil || h.Name != checksumName || end[unchecked] != ' ' || !bytes.Equal(end[blockBytes:], want) {
 		return fmt.Errorf("%w: its checksum is wrong", ErrDamaged)
 	}

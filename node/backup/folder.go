@@ -13,13 +13,13 @@ import (
 type treatment int
 
 const (
-	unknown    treatment = iota // It is named as left out.
-	parent                      // It has entries of the table below.
+	unknown    treatment = iota // named as left out
+	parent                      // directory with entries in the table below
 	copied                      // It travels as it is.
 	secret                      // Only a backup on the node's machine has it.
 	identity                    // So it is with this, and only if the node cannot get a new one.
-	recordings                  // It is read as a storage, which knows the files that still grow.
-	anew                        // It is not copied, for the reason in the table.
+	recordings                  // read as a storage, which knows the files that still grow
+	anew                        // not copied, for the reason in the table
 )
 
 func (t treatment) private() bool { return t == secret || t == identity }
@@ -41,7 +41,7 @@ const (
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
 	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied,
-	projectsFile: copied,                                 // It is sealed. The node puts its records into Raft again.
+	projectsFile: copied,                                 // encrypted at rest; the node puts its records into Raft again
 	"webhooks":   parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,

@@ -27,7 +27,7 @@ const (
 
 // Room is an open room, without its participants.
 type Room struct {
-	Name             mesh.RoomName `json:"name"` // It is qualified by its project.
+	Name             mesh.RoomName `json:"name"` // qualified by its project
 	Owner            mesh.NodeID   `json:"owner"`
 	Metadata         string        `json:"metadata,omitempty"`
 	Regions          mesh.Pin      `json:"regions,omitempty"`

@@ -39,13 +39,13 @@ type Directory struct {
 	metrics  *metrics
 	self     mesh.NodeID
 	began    time.Time
-	started  chan struct{} // It is closed when Run begins.
+	started  chan struct{} // closed when Run begins
 	problems logonce.Problems
 
 	frames    *cluster.Feed[pb.Frame]
 	lossy     *cluster.Feed[pb.Frame]
 	requests  *cluster.OrderedMethod[pb.Request, pb.Response]
-	ownerless *cluster.Index // It has the rooms for which a node lacks an owner; see search.go.
+	ownerless *cluster.Index // rooms for which a node lacks an owner; see search.go
 
 	mu      sync.Mutex
 	ctx     context.Context // guarded by mu; nil unless Run is running

@@ -61,7 +61,7 @@ type announcer struct {
 
 	reports     uint64                                   // number of the latest report to an owner
 	unconfirmed map[mesh.ParticipantID]unconfirmedReport // the latest report of each participant that the owner may not have announced
-	reportOrder []reportedID                             // It has the entries of unconfirmed, and outdated ones, by their numbers.
+	reportOrder []reportedID                             // entries of unconfirmed, and outdated ones, by their numbers
 	closed      map[mesh.ParticipantID]bool              // who has left since this node became the owner; nil after settlingTime
 	since       time.Time                                // when this node became the owner
 

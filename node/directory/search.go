@@ -41,7 +41,7 @@ type search struct {
 
 // listing is a room's entry in the index.
 type listing struct {
-	item  string // It is empty if there is no entry. A later room of the same name has another item.
+	item  string // empty without an entry; differs for a later room of the same name
 	until time.Time
 }
 

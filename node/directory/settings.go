@@ -17,7 +17,7 @@ import (
 // has no edge that could send them to a new owner.
 
 const (
-	saveInterval = time.Second      // It is the time between two changes of the table, unless the second is urgent.
+	saveInterval = time.Second      // time between two changes of the table, unless the second is urgent
 	saveRetry    = 30 * time.Second // It replaces saveInterval after a failed change.
 
 	// Urgent changes of one room are limited too, because the voters write each to disk and send it to all nodes.

@@ -51,7 +51,7 @@ type Joins struct {
 	delayed prometheus.Counter
 	refused *prometheus.CounterVec
 
-	mu     sync.Mutex // It is held while a join is counted, because a refused one counts for no limit.
+	mu     sync.Mutex // held while a join is counted, because a refused one counts for no limit
 	shares *shares    // guarded by mu; nil without a limit of the node
 }
 

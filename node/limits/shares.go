@@ -23,7 +23,7 @@ type party struct {
 // another party. It still takes a turn, which the storm then lacks. A nil *shares gives nobody a share.
 type shares struct {
 	turns   *ratelimit.Keyed[party] // Each has the node's whole rate, and a join costs one for each party that is joining.
-	joining map[party]time.Time     // It has the latest join of each, for maxWait.
+	joining map[party]time.Time     // latest join of each, for maxWait
 }
 
 func newShares(turns ratelimit.Rate) *shares {

@@ -9,8 +9,8 @@ import (
 
 // ClientPath is the path to a WebRTC client whose media is up.
 type ClientPath struct {
-	Addr netip.Addr    // It is the address that the client signals from, as for the choice of its edge. It may be invalid.
-	RTT  time.Duration // It is 0 if unknown.
+	Addr netip.Addr    // address that the client signals from, as for the choice of its edge; may be invalid
+	RTT  time.Duration // 0 if unknown
 }
 
 // ClientPaths returns the paths to this node's clients, as of the latest rating of each room. It waits for no room.

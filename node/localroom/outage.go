@@ -37,8 +37,8 @@ const (
 type outages struct {
 	judged  time.Time     // The silences that ended by then have been judged.
 	movedAt time.Time     // The client's address last changed then.
-	latest  session.Event // It is the latest outage.
-	lost    failure       // It is the latest that was noted.
+	latest  session.Event // latest outage
+	lost    failure       // latest failure noted
 	cuts    []cut         // failures that may turn out to be partitions
 }
 
@@ -269,7 +269,7 @@ func (f *failures) lastHeard(node mesh.NodeID) (at time.Time, failed bool) {
 
 // nodeHistory has the other nodes with participants in a room, and those that have had some recently.
 type nodeHistory struct {
-	present []mesh.NodeID // They are sorted.
+	present []mesh.NodeID // sorted
 	until   map[mesh.NodeID]time.Time
 }
 

@@ -18,7 +18,7 @@ const (
 // sampled describes the latest sample of a session's path.
 type sampled struct {
 	client netip.Addr
-	at     time.Time // It is zero before the first sample.
+	at     time.Time // zero before the first sample
 }
 
 // tickPath gives a sample as soon as a path is known well, and again every sampleInterval.

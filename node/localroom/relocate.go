@@ -17,7 +17,7 @@ const steadyChecks = 5
 // relocation is the state of a session's move to a nearer edge.
 type relocation struct {
 	done  bool        // The client has been asked, so it is never asked again.
-	to    mesh.NodeID // It is the nearer edge, or empty once the client has come back.
+	to    mesh.NodeID // nearer edge, or empty once the client has come back
 	tried bool        // This node has passed on a resume of the client.
 }
 

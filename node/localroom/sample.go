@@ -74,7 +74,7 @@ type span struct {
 	rtt         time.Duration
 	find        func(mesh.SourceID) (mesh.Source, bool)
 	mutes       mutes
-	frames      map[mesh.SourceID]float64 // It has the usual frame rate of each camera that the client sends.
+	frames      map[mesh.SourceID]float64 // usual frame rate of each camera that the client sends
 	heldBack    bool                      // The limit of the project has held back video, which therefore says nothing of the connection.
 }
 
@@ -206,7 +206,7 @@ type video struct {
 	sizes, size, wanted int
 	frames              int64
 	frozen              time.Duration
-	usualRate           float64 // It is 0 if it is not known.
+	usualRate           float64 // 0 if it is not known
 }
 
 func (v *video) layer(size int) session.Layer {

@@ -11,7 +11,7 @@ import (
 type ceiling struct {
 	rate       atomic.Int64 // 0 is none
 	used, wish atomic.Int64 // of the latest division under a ceiling
-	heldAt     atomic.Int64 // It has last held back video then. 0 is never.
+	heldAt     atomic.Int64 // when video was last held back; 0 if never
 }
 
 // SetCeiling sets the rate from which on the client's video gives way, as on a path of that bandwidth. Audio goes on. 0 is none.

@@ -32,11 +32,11 @@ type PublishedCounters struct {
 
 // SubscriptionCounters has the counters of a source that a client receives.
 type SubscriptionCounters struct {
-	Since          time.Duration // It is when the counters began, by the Forwarder's clock.
+	Since          time.Duration // when the counters began, by the Forwarder's clock
 	Packets, Bytes int64
 	Missing        int64         // These packets never came to the node, so the client sees gaps.
 	Reported       Delivery      // It follows the client's receiver reports, and leaves out Missing.
-	Jitter         time.Duration // It is that of the latest receiver report.
+	Jitter         time.Duration // from the latest receiver report
 	Redundant      bool          // Audio packets have RED.
 
 	Frames int64
@@ -117,7 +117,7 @@ func (s *Sender) missingLocked() int64 {
 // reportedDelivery follows the receiver reports on a subscription.
 type reportedDelivery struct {
 	since    time.Duration
-	first    uint64 // It is the extended sequence number of the first packet with media.
+	first    uint64 // extended sequence number of the first packet with media
 	begun    bool   // A report has come.
 	base     Delivery
 	reported Delivery // It counts from base, which is the first report.

@@ -23,7 +23,7 @@ type Silence struct {
 
 // Hearing says when a client was not heard.
 type Hearing struct {
-	Past    [4]Silence // They are the latest that lasted MinSilence, the oldest first. Those that have not happened are zero.
+	Past    [4]Silence // latest silences that lasted MinSilence, oldest first; unused entries are zero
 	Present Silence    // It ends now, and may be short. It is zero before the first packet.
 	MovedAt time.Time  // The client's media changed to another IP address then. It is zero if it never did.
 }

@@ -21,11 +21,11 @@ const (
 
 // PathStats describes the path on which a client gets its media.
 type PathStats struct {
-	Client   netip.Addr    // It is invalid before the first measurement, and for a client behind a TURN relay.
-	RTT      time.Duration // It is the lowest of the latest measurements.
-	Latest   time.Duration // It is the latest round trip.
+	Client   netip.Addr    // invalid before the first measurement, and for a client behind a TURN relay
+	RTT      time.Duration // lowest of the latest measurements
+	Latest   time.Duration // latest RTT
 	Measured int           // It counts the measurements since the client has had this address.
-	Loss     float64       // It is the share of audio packets, in the worse direction.
+	Loss     float64       // share of audio packets lost, in the worse direction
 	Movable  bool          // Another node can go on with the connection and its keys.
 }
 
@@ -34,7 +34,7 @@ type pathMeter struct {
 	client         netip.Addr
 	rtts           [pathChecks]time.Duration
 	measured       int
-	answers        uint64 // It is Pion's count at the latest measurement.
+	answers        uint64 // Pion's count at the latest measurement
 	received, lost int64  // They count the client's audio packets before it had this address.
 }
 

@@ -32,7 +32,7 @@ const (
 type claiming struct {
 	done      map[mesh.RoomName]claim    // the rooms whose owner this node is or was
 	running   map[mesh.RoomName]*attempt // the claims in progress
-	asking    map[mesh.NodeID][]*attempt // It has those that wait for the next request to a node, and an entry while askNode runs for it.
+	asking    map[mesh.NodeID][]*attempt // attempts that wait for the next request to a node; has an entry while askNode runs for it
 	stalled   map[mesh.NodeID]bool       // These nodes have not answered their last request.
 	delivered map[string]time.Time       // keys of events that were delivered during a request, and may still be in an answer
 	unclaimed []*room                    // rooms to claim

@@ -26,16 +26,16 @@ type copying struct {
 	uncopied []*event
 	leaving  bool                     // This node is stopping.
 	again    bool                     // The homes have changed, so all events are looked at.
-	outbox   map[mesh.NodeID][]*event // It has an entry while copyTo runs for a node.
+	outbox   map[mesh.NodeID][]*event // has an entry while copyTo runs for a node
 	senders  map[mesh.NodeID]*sender
-	returned map[mesh.NodeID]time.Time // They have not been asked about the copies since.
+	returned map[mesh.NodeID]time.Time // nodes not asked about the copies since their return
 	wake     chan struct{}
 }
 
 // sender is a node of whose events this one has copies. The cluster watches it meanwhile.
 type sender struct {
 	unwatch func()
-	adoptAt time.Time // It is put off for as long as the node is not gone.
+	adoptAt time.Time // put off for as long as the node is not gone
 }
 
 // copy has an event copied if it still waits after Config.CopyAfter. The caller holds mu.

@@ -42,8 +42,8 @@ type event struct {
 
 	copies    []mesh.NodeID // They may have a copy, and learn of the delivery.
 	released  []mesh.NodeID // They were told to drop the latest copy that they were sent, so its confirmation is void.
-	keeper    mesh.NodeID   // It has confirmed its copy. It is empty if none has.
-	takenFrom []mesh.NodeID // They have handed the event over to this node.
+	keeper    mesh.NodeID   // node that has confirmed its copy; empty if none has
+	takenFrom []mesh.NodeID // nodes that have handed the event over to this one
 
 	rejected   string // the problem of the last attempt, once later events may pass this one
 	inRound    bool   // it is rejected, and due for another attempt

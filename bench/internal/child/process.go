@@ -18,7 +18,7 @@ type Process[M any] struct {
 	Name     string // Errors begin with it.
 	cmd      *exec.Cmd
 	in       io.WriteCloser
-	messages chan json.RawMessage // It is closed when the process closes its output.
+	messages chan json.RawMessage // closed when the process closes its output
 	stderr   osprocess.Tail
 }
 

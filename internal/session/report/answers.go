@@ -9,7 +9,7 @@ import (
 
 // Summary describes a session with all its legs.
 type Summary struct {
-	session.Timeline         // It has no samples and no events.
+	session.Timeline         // without samples and events
 	MOS              float64 `json:"mos"` // 0 if nothing was measured
 	BadShare         float64 `json:"bad_share"`
 	Bad              bool    `json:"bad,omitempty"` // passes Filter.Bad
@@ -34,7 +34,7 @@ type Window struct {
 
 // Room describes what happened in a room.
 type Room struct {
-	Room string `json:"room"` // It is the name within the project, or empty for a call of which nothing was found.
+	Room string `json:"room"` // name within the project, or empty for a call of which nothing was found
 	Window
 	Sessions []Participant     `json:"sessions"` // the earliest first
 	Verdicts []verdict.Verdict `json:"verdicts"` // They overlap the window, and may name sessions outside it.
@@ -64,7 +64,7 @@ type Measured struct {
 
 // Overview compares a period with the equally long one before it. In each list the rows that got worse come first.
 type Overview struct {
-	Project    string    `json:"project,omitempty"` // It is "-" for all.
+	Project    string    `json:"project,omitempty"` // "-" for all
 	From       time.Time `json:"from"`
 	To         time.Time `json:"to"`
 	BeforeFrom time.Time `json:"before_from"`

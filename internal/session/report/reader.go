@@ -35,7 +35,7 @@ var (
 type Reader struct {
 	ask   func(context.Context, *session.Request) (*session.Response, error)
 	judge func([]session.Timeline) []verdict.Verdict
-	busy  chan struct{} // It has an element for each report that is being made.
+	busy  chan struct{} // one element per report in progress
 
 	// turns has a channel for each project other than the default one, with an element while that makes a report or waits for busy. So no such
 	// project keeps the others waiting.

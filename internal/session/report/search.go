@@ -10,7 +10,7 @@ import (
 
 // roomLegs is the result of a search for the legs of a room.
 type roomLegs struct {
-	timelines []session.Timeline // They have no entries, and may lack legs.
+	timelines []session.Timeline // without entries; may lack legs
 	used      session.Period     // from the first join to the last leave of those that were asked for
 	lacks     string             // the hint, if the search has stopped at a limit
 }

@@ -44,7 +44,7 @@ type event struct {
 // source says when a session sent one type of source.
 type source struct {
 	on    []span
-	known bool // It is false if the events that would tell are missing.
+	known bool // false if the events that would tell are missing
 }
 
 func (s source) mayBeOnFor(all span) bool {

@@ -17,7 +17,7 @@ import (
 
 type recordedScene struct {
 	Name string
-	Want verdict.Verdict // It has no cause if the scene was clean.
+	Want verdict.Verdict // without a cause if the scene was clean
 }
 
 // Each file is a call in Chromium, as 'meridian bench verdicts --out' wrote it. In narrow-paths, its three lossy paths were limited instead: the

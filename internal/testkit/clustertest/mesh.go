@@ -56,12 +56,12 @@ type Node struct {
 	Net      meshnet.Services
 	Addr     netip.Addr
 	NoQuorum atomic.Bool
-	Metrics  *prometheus.Registry // It has those of the cluster.
+	Metrics  *prometheus.Registry // the cluster's metrics
 
 	mesh    *Mesh
 	info    mesh.NodeInfo
 	socket  *testnet.Endpoint
-	reports *testnet.Endpoint // It is nil without Mesh.Neighbours.
+	reports *testnet.Endpoint // nil without Mesh.Neighbours
 	streams streams
 	stop    func()
 }

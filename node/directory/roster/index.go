@@ -25,8 +25,8 @@ func (x byIdentity) remove(who mesh.Identity, at place) {
 
 // Count has the numbers of one node's records.
 type Count struct {
-	People     int // They are no helpers.
-	Visible    int // They are neither helpers nor hidden.
+	People     int // participants other than helpers
+	Visible    int // neither helpers nor hidden
 	Publishers int // They publish, and are not hidden.
 }
 

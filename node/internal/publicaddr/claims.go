@@ -11,12 +11,12 @@ import (
 
 // Report is the address that one witness sees.
 type Report struct {
-	Node mesh.NodeID // It is empty for a STUN server.
+	Node mesh.NodeID // empty for a STUN server
 	Addr netip.Addr
 
-	server string         // It is the STUN server as the operator has named it.
-	from   netip.AddrPort // It is that server's address.
-	err    error          // It is why the server has told no address.
+	server string         // STUN server as the operator has named it
+	from   netip.AddrPort // that server's address
+	err    error          // why the server has told no address
 }
 
 // witness names the author of a report for an operator.

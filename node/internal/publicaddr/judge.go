@@ -31,8 +31,8 @@ const (
 // family is what a Finder knows of IPv4 or of IPv6.
 type family struct {
 	current   Address
-	confirmed time.Time // It is when a witness last named the current address, or zero if none has since the start.
-	previous  []claim   // They are the claims of the round before.
+	confirmed time.Time // when a witness last named the current address, or zero if none has since the start
+	previous  []claim   // claims of the round before
 	waited    bool      // In the round before, a claim lacked only its repetition.
 	failed    map[netip.Addr]failedTest
 }
@@ -44,7 +44,7 @@ type failedTest struct {
 
 // verdict is the outcome of a round for one family.
 type verdict struct {
-	winner claim  // It has no votes if the address stays.
+	winner claim  // without votes if the address stays
 	proof  string // It says why the winner is believed.
 	waits  bool   // A claim lacks only its repetition.
 }

@@ -41,8 +41,8 @@ type Bytes struct{ In, Out uint64 }
 type traffic struct {
 	In, Out float64
 	Used    float64       `json:",omitempty"` // Subscribers are given this much, without retransmissions and padding.
-	Most    float64       `json:",omitempty"` // It is the largest wish of a subscriber.
-	Wishes  map[int]group `json:",omitempty"` // They are grouped by their number of binary digits.
+	Most    float64       `json:",omitempty"` // largest wish of a subscriber
+	Wishes  map[int]group `json:",omitempty"` // grouped by their number of binary digits
 }
 
 // group is subscribers that want about the same.

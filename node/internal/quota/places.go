@@ -36,7 +36,7 @@ type counts [Recording + 1]int
 type Place struct {
 	Kind Kind
 	Room mesh.RoomName
-	Name string // It is the participant's identity or the recording's ID, and empty for a room.
+	Name string // participant's identity or recording's ID; empty for a room
 }
 
 // key stands for a place. Its lowest two bits are the Kind.
@@ -94,7 +94,7 @@ type question struct {
 	ask
 	verdict
 	decided bool
-	done    chan struct{} // It is closed when the question is decided.
+	done    chan struct{} // closed when the question is decided
 }
 
 // Take gets places of one project, each of another kind, and holds them until release is called. A participant comes first. A place that any node

@@ -15,7 +15,7 @@ import (
 const (
 	reportInterval = time.Second
 	callTimeout    = 3 * time.Second
-	messageBytes   = 16 << 20 // It is enough for 700,000 places.
+	messageBytes   = 16 << 20 // enough for 700,000 places
 )
 
 // Deps has what a Quota needs of its node. All but Projects are required, and only Present may block.
@@ -44,7 +44,7 @@ type Quota struct {
 	wake    chan struct{}
 	capping bool // Subscribers may have ceilings. It belongs to Run.
 
-	following  sync.Mutex       // It is held while the recordings are read.
+	following  sync.Mutex       // held while the recordings are read
 	recordings map[Place]func() // guarded by following; each with its release
 
 	mu       sync.Mutex

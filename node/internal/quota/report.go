@@ -72,7 +72,7 @@ type account struct {
 
 	sending bool
 	home    mesh.NodeID // It got the latest report.
-	after   uint64      // It is the number of the report that the home has, or 0.
+	after   uint64      // number of the report that the home has, or 0
 	stale   bool        // The limits have changed since then, and with them the kinds of places that are reported.
 
 	answeredAt     time.Time

@@ -30,7 +30,7 @@ func (b *bucket) refill(rate float64, now time.Time) {
 // share is a node's part in a project's requests.
 type share struct {
 	bucket
-	part    float64 // It is the node's part of the rate. With 0 the node knows of no other, and has all of it.
+	part    float64 // the node's share of the rate; 0 if it knows of no other node, and has all of it
 	served  int     // since the latest report
 	demand  float64 // requests a second at askedAt, as a moving average over a second
 	askedAt time.Time

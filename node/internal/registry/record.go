@@ -37,8 +37,8 @@ var (
 type envelope struct {
 	Format  int             `json:"format"`
 	Outline project.Project `json:"outline"`
-	Key     string          `json:"key,omitempty"`    // It is the sealKey.id.
-	Sealed  []byte          `json:"sealed,omitempty"` // It is the whole project as JSON. One that is gone has only its outline.
+	Key     string          `json:"key,omitempty"`    // sealKey.id
+	Sealed  []byte          `json:"sealed,omitempty"` // whole project as JSON; only the outline of one that is gone
 }
 
 // outline returns what a node has to obey even if it cannot open the record. It has no secret.
@@ -101,8 +101,8 @@ func (keys keyring) seal(p *project.Project) (ownership.Record, error) {
 // entry is a record, with what this node makes of it.
 type entry struct {
 	record   ownership.Record
-	project  *project.Project // It is only the outline if problem is set.
-	sealedBy string           // It is a sealKey.id.
+	project  *project.Project // only the outline if problem is set
+	sealedBy string           // sealKey.id
 	problem  error
 
 	unconfirmed bool      // read from the file; the project lacks its keys, which may have been withdrawn since

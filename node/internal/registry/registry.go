@@ -28,7 +28,7 @@ const (
 type Config struct {
 	SealKey    string // It seals records. Empty: no project can be changed.
 	OldSealKey string // It only opens records. Optional.
-	File       string // It is the path of this node's copy of the records.
+	File       string // path of this node's copy of the records
 }
 
 // Store keeps records for the whole mesh. It is an *ownership.Ownership.
@@ -57,7 +57,7 @@ type Registry struct {
 	log      *slog.Logger
 	keys     keyring
 	states   *prometheus.GaugeVec
-	changing chan struct{} // It has capacity 1, and is full during a change by this node.
+	changing chan struct{} // capacity 1; full during a change by this node
 	toFollow chan struct{} // It wakes follow.
 	toPurge  chan struct{} // It wakes runDeletions.
 	followed atomic.Bool   // the table has been filled from Raft
@@ -66,7 +66,7 @@ type Registry struct {
 	askKeys   *cluster.Method[struct{}, []string]
 	askPurged *cluster.Method[struct{}, []mesh.Project]
 
-	mu         sync.Mutex             // It is held while the table is changed, so that sets are stored in order.
+	mu         sync.Mutex             // held while the table is changed, so that sets are stored in order
 	entries    map[mesh.Project]entry // guarded by mu
 	purges     map[mesh.Project]int   // guarded by mu; how many purges of each project have succeeded on this node
 	unpurged   map[mesh.Project]error // guarded by mu; why the latest purge has failed

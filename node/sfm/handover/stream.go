@@ -27,7 +27,7 @@ const (
 type Request struct {
 	Room        mesh.RoomName
 	Participant mesh.ParticipantID
-	Subscriber  bool // It is the subscriber connection of a client that has two, and not the one on which the client offers.
+	Subscriber  bool // subscriber connection of a client that has two, and not the one on which the client offers
 }
 
 // Connection is what the new node needs to answer the client and to receive its packets.

@@ -20,7 +20,7 @@ func WriteFigure(w io.Writer, r Report) error {
 		{"probing", "#0072b2", "none", func(r Result) []float64 { return []float64{r.Probing.Far, r.Probing.Far} }},
 		{"best possible", "#000", "2 4", func(r Result) []float64 { return []float64{r.Best.Far, r.Best.Far} }},
 	}
-	step := 1.0 // It is the distance between two lines of the grid, in percent.
+	step := 1.0 // distance between two lines of the grid, in percent
 	for _, res := range r.Results {
 		step = max(step, math.Ceil(100*max(res.Map.Far, slices.Max(res.FarByCall))/ticks))
 	}
