@@ -31,7 +31,7 @@ const patience = 20 * time.Second // of virtual time
 
 // testMesh is the state shared by the members of a mesh, which real nodes keep in gossip and Raft.
 type testMesh struct {
-	private bool         // The keepers get no cluster.
+	private bool         // The managers get no cluster.
 	quorum  func() error // is awaited before a use is counted; may be nil
 
 	t   testing.TB
@@ -124,13 +124,13 @@ func (m *testMesh) token(region mesh.Region, uses int, ttl time.Duration) string
 }
 
 type member struct {
-	*Keeper
+	*CertManager
 	net *meshnet.Network
 	err chan error // the result of Run
 }
 
-// keeper creates the keeper of a node after Obtain. The node's network does not run yet.
-func (m *testMesh) keeper(t testing.TB, cfg Config) *Keeper {
+// manager creates the manager of a node after Obtain. The node's network does not run yet.
+func (m *testMesh) manager(t testing.TB, cfg Config) *CertManager {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	id, err := meshnet.LoadIdentity(cfg.CAFile, cfg.CertFile, cfg.KeyFile)
@@ -160,19 +160,19 @@ func (m *testMesh) keeper(t testing.TB, cfg Config) *Keeper {
 // start runs a member.
 func (m *testMesh) start(cfg Config) *member {
 	m.t.Helper()
-	k := m.keeper(m.t, cfg)
-	net := k.deps.Net
+	cm := m.manager(m.t, cfg)
+	net := cm.deps.Net
 	m.mu.Lock()
 	m.members = append(m.members, mesh.NodeInfo{ID: cfg.Node, Region: cfg.Region, MeshAddr: net.LocalAddr(), Issuer: cfg.IssuerFile != ""})
 	m.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
-	n := &member{Keeper: k, net: net, err: make(chan error, 1)}
+	n := &member{CertManager: cm, net: net, err: make(chan error, 1)}
 	var running sync.WaitGroup
 	running.Go(func() { _ = net.Run(ctx) })
 	if !m.private {
-		running.Go(func() { _ = k.deps.Cluster.Run(ctx) })
+		running.Go(func() { _ = cm.deps.Cluster.Run(ctx) })
 	}
-	running.Go(func() { n.err <- k.Run(ctx) })
+	running.Go(func() { n.err <- cm.Run(ctx) })
 	m.t.Cleanup(func() { cancel(); running.Wait() })
 	return n
 }

@@ -35,67 +35,67 @@ type requester struct {
 }
 
 // answerJoining serves a node that has no certificate. Package meshnet limits the number, rate and duration of such requests.
-func (k *Keeper) answerJoining(ctx context.Context, from netip.AddrPort, s net.Conn) {
-	k.answer(ctx, requester{from: from}, s)
+func (cm *CertManager) answerJoining(ctx context.Context, from netip.AddrPort, s net.Conn) {
+	cm.answer(ctx, requester{from: from}, s)
 }
 
 // answerMember serves a member.
-func (k *Keeper) answerMember(ctx context.Context, peer mesh.NodeID, req *admissionpb.Request) (*admissionpb.Answer, error) {
+func (cm *CertManager) answerMember(ctx context.Context, peer mesh.NodeID, req *admissionpb.Request) (*admissionpb.Answer, error) {
 	w := requester{member: peer, region: cluster.PeerRegion(ctx)}
-	if k.malformed(w, req, nil) {
+	if cm.malformed(w, req, nil) {
 		return nil, cluster.ErrInvalid
 	}
-	return k.decide(ctx, w, req), nil
+	return cm.decide(ctx, w, req), nil
 }
 
 // answer serves the one request on a stream.
-func (k *Keeper) answer(ctx context.Context, w requester, s io.ReadWriter) {
+func (cm *CertManager) answer(ctx context.Context, w requester, s io.ReadWriter) {
 	req := &admissionpb.Request{}
-	if k.malformed(w, req, meshnet.ReadMessage(s, maxRequestBytes, req)) {
+	if cm.malformed(w, req, meshnet.ReadMessage(s, maxRequestBytes, req)) {
 		return
 	}
-	if err := meshnet.WriteMessage(s, k.decide(ctx, w, req)); err != nil {
-		k.log.Debug("admission answer not sent", "addr", w.from, "err", err)
+	if err := meshnet.WriteMessage(s, cm.decide(ctx, w, req)); err != nil {
+		cm.log.Debug("admission answer not sent", "addr", w.from, "err", err)
 	}
 }
 
 // malformed reports and counts a request that could not be read, or has no version.
-func (k *Keeper) malformed(w requester, req *admissionpb.Request, err error) bool {
+func (cm *CertManager) malformed(w requester, req *admissionpb.Request, err error) bool {
 	if err == nil && req.GetVersion() != 0 {
 		return false
 	}
-	k.metrics.count(kindOther, admissionpb.Code_CODE_INVALID)
-	k.log.Debug("malformed admission request", "node", w.member, "addr", w.from, "err", err)
+	cm.metrics.count(kindOther, admissionpb.Code_CODE_INVALID)
+	cm.log.Debug("malformed admission request", "node", w.member, "addr", w.from, "err", err)
 	return true
 }
 
 // decide returns the answer to a request, and records it.
-func (k *Keeper) decide(ctx context.Context, w requester, req *admissionpb.Request) *admissionpb.Answer {
-	kind, a := k.respond(ctx, w, req)
+func (cm *CertManager) decide(ctx context.Context, w requester, req *admissionpb.Request) *admissionpb.Answer {
+	kind, a := cm.respond(ctx, w, req)
 	a.Version, a.NowUnix = wireVersion, time.Now().Unix()
-	k.metrics.count(kind, a.GetCode())
-	k.auditAnswer(w, kind, req, a)
+	cm.metrics.count(kind, a.GetCode())
+	cm.auditAnswer(w, kind, req, a)
 	if kind != kindRevocations {
 		about := string(w.member)
 		if join := req.GetJoin(); join != nil {
 			about = join.GetNode()
 		}
-		k.log.Info("certificate requested", "kind", kind, "node", about[:min(len(about), maxNameShown)], "via", w.member, "addr", w.from,
+		cm.log.Info("certificate requested", "kind", kind, "node", about[:min(len(about), maxNameShown)], "via", w.member, "addr", w.from,
 			"result", result(a.GetCode()), "detail", a.GetDetail())
 	}
 	return a
 }
 
-func (k *Keeper) respond(ctx context.Context, w requester, req *admissionpb.Request) (kind string, a *admissionpb.Answer) {
+func (cm *CertManager) respond(ctx context.Context, w requester, req *admissionpb.Request) (kind string, a *admissionpb.Answer) {
 	switch body := req.GetBody().(type) {
 	case *admissionpb.Request_Join:
-		return kindJoin, k.admit(ctx, w, req, body.Join)
+		return kindJoin, cm.admit(ctx, w, req, body.Join)
 	case *admissionpb.Request_Renew:
 		if w.member != "" {
-			return kindRenew, k.certify(w.member, w.region, body.Renew.GetCsr())
+			return kindRenew, cm.certify(w.member, w.region, body.Renew.GetCsr())
 		}
 	case *admissionpb.Request_Revocations:
-		return kindRevocations, k.compareList(w, body.Revocations.GetStatement())
+		return kindRevocations, cm.compareList(w, body.Revocations.GetStatement())
 	}
 	return kindOther, refuse(admissionpb.Code_CODE_INVALID, "this release does not answer such requests here")
 }
@@ -106,16 +106,16 @@ func refuse(code admissionpb.Code, format string, args ...any) *admissionpb.Answ
 
 // admit answers a node that presents a join token. Without an issuer of its own, this node forwards the request to a member that
 // has one; that member does not forward it again.
-func (k *Keeper) admit(ctx context.Context, w requester, req *admissionpb.Request, join *admissionpb.JoinRequest) *admissionpb.Answer {
-	token, refused := k.check(join)
+func (cm *CertManager) admit(ctx context.Context, w requester, req *admissionpb.Request, join *admissionpb.JoinRequest) *admissionpb.Answer {
+	token, refused := cm.check(join)
 	if refused != nil {
 		return refused
 	}
-	if k.ownIssuer() == nil {
+	if cm.ownIssuer() == nil {
 		if w.member != "" {
-			return refuse(admissionpb.Code_CODE_NO_ISSUER, "%s has no issuer", k.cfg.Node)
+			return refuse(admissionpb.Code_CODE_NO_ISSUER, "%s has no issuer", cm.cfg.Node)
 		}
-		a, err := k.askIssuer(ctx, req)
+		a, err := cm.askIssuer(ctx, req)
 		if err != nil {
 			return refuse(admissionpb.Code_CODE_NO_ISSUER, "%v", err)
 		}
@@ -127,7 +127,7 @@ func (k *Keeper) admit(ctx context.Context, w requester, req *admissionpb.Reques
 	}
 	spending, cancel := context.WithTimeout(ctx, spendTimeout)
 	defer cancel()
-	err = k.deps.Spend(spending, Use{Token: token, Spender: join.GetNode() + " " + key.String()})
+	err = cm.deps.Spend(spending, Use{Token: token, Spender: join.GetNode() + " " + key.String()})
 	switch {
 	case errors.Is(err, ErrSpent):
 		return refuse(admissionpb.Code_CODE_TOKEN_SPENT, "token %s allows %d", token.ID, token.Uses)
@@ -135,14 +135,14 @@ func (k *Keeper) admit(ctx context.Context, w requester, req *admissionpb.Reques
 		return refuse(admissionpb.Code_CODE_UNAVAILABLE, "counting the token's use needs a quorum: start the voters that are away, or if this node "+
 			"is one of them, give it a certificate from 'meridian ca issue' (%s)", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
-	if _, refused := k.check(join); refused != nil { // A revocation may have come meanwhile.
+	if _, refused := cm.check(join); refused != nil { // A revocation may have come meanwhile.
 		return refused
 	}
-	return k.certify(mesh.NodeID(join.GetNode()), token.Region, join.GetCsr())
+	return cm.certify(mesh.NodeID(join.GetNode()), token.Region, join.GetCsr())
 }
 
 // check validates a token in every respect except its number of uses.
-func (k *Keeper) check(join *admissionpb.JoinRequest) (Token, *admissionpb.Answer) {
+func (cm *CertManager) check(join *admissionpb.JoinRequest) (Token, *admissionpb.Answer) {
 	text := strings.TrimSpace(join.GetToken())
 	token, err := ParseToken(text)
 	if err != nil {
@@ -151,7 +151,7 @@ func (k *Keeper) check(join *admissionpb.JoinRequest) (Token, *admissionpb.Answe
 	if _, err := mesh.ParseNodeID(join.GetNode()); err != nil {
 		return token, refuse(admissionpb.Code_CODE_INVALID, "%v", err)
 	}
-	if err := verifyToken(k.deps.Net.Identity(), text); err != nil {
+	if err := verifyToken(cm.deps.Net.Identity(), text); err != nil {
 		return token, refuse(admissionpb.Code_CODE_FOREIGN_TOKEN, "%v", err)
 	}
 	if now := time.Now(); now.After(token.Expiry()) {
@@ -161,7 +161,7 @@ func (k *Keeper) check(join *admissionpb.JoinRequest) (Token, *admissionpb.Answe
 	if string(token.Region) != join.GetRegion() {
 		return token, refuse(admissionpb.Code_CODE_WRONG_REGION, "%s, not %.40q", token.Region, join.GetRegion())
 	}
-	if r := k.list().list; r != nil {
+	if r := cm.list().list; r != nil {
 		if _, void := r.Tokens[token.ID]; void {
 			return token, refuse(admissionpb.Code_CODE_REVOKED, "token %s", token.ID)
 		}
@@ -170,7 +170,7 @@ func (k *Keeper) check(join *admissionpb.JoinRequest) (Token, *admissionpb.Answe
 				join.GetNode(), time.Unix(until, 0).UTC().Format(time.DateTime))
 		}
 	}
-	for _, m := range k.deps.Members() {
+	for _, m := range cm.deps.Members() {
 		if string(m.ID) == join.GetNode() {
 			return token, refuse(admissionpb.Code_CODE_NODE_ALIVE, "%s in %s, at %s", m.ID, m.Region, m.MeshAddr)
 		}
@@ -179,47 +179,47 @@ func (k *Keeper) check(join *admissionpb.JoinRequest) (Token, *admissionpb.Answe
 }
 
 // certify signs a certificate with this node's own issuer.
-func (k *Keeper) certify(node mesh.NodeID, region mesh.Region, csr []byte) *admissionpb.Answer {
-	issuer := k.ownIssuer()
+func (cm *CertManager) certify(node mesh.NodeID, region mesh.Region, csr []byte) *admissionpb.Answer {
+	issuer := cm.ownIssuer()
 	if issuer == nil {
-		return refuse(admissionpb.Code_CODE_NO_ISSUER, "%s has no issuer", k.cfg.Node)
+		return refuse(admissionpb.Code_CODE_NO_ISSUER, "%s has no issuer", cm.cfg.Node)
 	}
-	chain, err := issuer.Sign(node, region, csr, k.cfg.Lifetime)
+	chain, err := issuer.Sign(node, region, csr, cm.cfg.Lifetime)
 	switch {
 	case errors.Is(err, meshnet.ErrExpiredCertificate):
-		return refuse(admissionpb.Code_CODE_NO_ISSUER, "the issuer of %s has expired: create a new one with 'meridian ca issuer'", k.cfg.Node)
+		return refuse(admissionpb.Code_CODE_NO_ISSUER, "the issuer of %s has expired: create a new one with 'meridian ca issuer'", cm.cfg.Node)
 	case err != nil:
 		return refuse(admissionpb.Code_CODE_INVALID, "%v", err)
 	}
-	return &admissionpb.Answer{Code: admissionpb.Code_CODE_OK, Chain: chain, Cas: k.deps.Net.Identity().CAs()}
+	return &admissionpb.Answer{Code: admissionpb.Code_CODE_OK, Chain: chain, Cas: cm.deps.Net.Identity().CAs()}
 }
 
 // compareList accepts a newer list of revocations, or returns ours if that is newer. The list is not secret: revoked nodes may read
 // it.
-func (k *Keeper) compareList(w requester, text string) *admissionpb.Answer {
-	r, err := parseRevoked(k.deps.Net.Identity(), text)
+func (cm *CertManager) compareList(w requester, text string) *admissionpb.Answer {
+	r, err := parseRevoked(cm.deps.Net.Identity(), text)
 	if err != nil {
 		return refuse(admissionpb.Code_CODE_INVALID, "%v", err)
 	}
 	a := &admissionpb.Answer{Code: admissionpb.Code_CODE_OK}
-	if mine := k.list(); mine.number() > r.number() {
+	if mine := cm.list(); mine.number() > r.number() {
 		a.Revocations = &admissionpb.Revocations{Statement: mine.text}
-	} else if err := k.applyRevocations(w, r); err != nil {
+	} else if err := cm.applyRevocations(w, r); err != nil {
 		return refuse(admissionpb.Code_CODE_UNAVAILABLE, "%v", err)
 	}
 	return a
 }
 
 // askIssuer asks the members that have an issuer, in random order, until one answers.
-func (k *Keeper) askIssuer(ctx context.Context, req *admissionpb.Request) (*admissionpb.Answer, error) {
+func (cm *CertManager) askIssuer(ctx context.Context, req *admissionpb.Request) (*admissionpb.Answer, error) {
 	err := errors.New("no member of the mesh has an issuer")
-	members := k.deps.Members()
+	members := cm.deps.Members()
 	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	for _, m := range members {
-		if !m.Issuer || m.ID == k.cfg.Node {
+		if !m.Issuer || m.ID == cm.cfg.Node {
 			continue
 		}
-		a, askErr := k.ask(ctx, m.ID, req)
+		a, askErr := cm.ask(ctx, m.ID, req)
 		if askErr == nil && a.GetCode() != admissionpb.Code_CODE_NO_ISSUER {
 			return a, nil
 		}
@@ -231,7 +231,7 @@ func (k *Keeper) askIssuer(ctx context.Context, req *admissionpb.Request) (*admi
 }
 
 // ask sends one request to a member.
-func (k *Keeper) ask(ctx context.Context, peer mesh.NodeID, req *admissionpb.Request) (*admissionpb.Answer, error) {
+func (cm *CertManager) ask(ctx context.Context, peer mesh.NodeID, req *admissionpb.Request) (*admissionpb.Answer, error) {
 	req.Version = wireVersion
-	return k.member.Call(ctx, peer, req)
+	return cm.member.Call(ctx, peer, req)
 }

@@ -13,14 +13,14 @@ import (
 // actorFiles stands for everybody who can change this node's files.
 const actorFiles = "files"
 
-func (k *Keeper) audit(e audit.Entry) {
-	if k.deps.Audit != nil {
-		k.deps.Audit(e)
+func (cm *CertManager) audit(e audit.Entry) {
+	if cm.deps.Audit != nil {
+		cm.deps.Audit(e)
 	}
 }
 
 // auditAnswer records admissions, rejections and renewals.
-func (k *Keeper) auditAnswer(w requester, kind string, req *admissionpb.Request, a *admissionpb.Answer) {
+func (cm *CertManager) auditAnswer(w requester, kind string, req *admissionpb.Request, a *admissionpb.Answer) {
 	e := audit.Entry{Outcome: audit.OK}
 	if code := a.GetCode(); code != admissionpb.Code_CODE_OK {
 		e.Outcome = result(code)
@@ -47,24 +47,24 @@ func (k *Keeper) auditAnswer(w requester, kind string, req *admissionpb.Request,
 	default:
 		return
 	}
-	k.audit(e)
+	cm.audit(e)
 }
 
 // auditIdentity records changes of the node's identity and who made them.
-func (k *Keeper) auditIdentity(actor string, before, now identityFiles, id *meshnet.Identity) {
-	e := audit.Entry{Actor: actor, Object: "node/" + string(k.cfg.Node), Outcome: audit.OK}
+func (cm *CertManager) auditIdentity(actor string, before, now identityFiles, id *meshnet.Identity) {
+	e := audit.Entry{Actor: actor, Object: "node/" + string(cm.cfg.Node), Outcome: audit.OK}
 	if now.cert != before.cert || now.key != before.key {
 		e.Action, e.Change = audit.CertificateChange, "expires="+id.NotAfter().UTC().Format("2006-01-02T15:04:05Z")
-		k.audit(e)
+		cm.audit(e)
 	}
 	if now.ca != before.ca {
 		e.Action, e.Change = audit.CAChange, ""
-		k.audit(e)
+		cm.audit(e)
 	}
 }
 
 // auditRevoked records new revocations and who forwarded them.
-func (k *Keeper) auditRevoked(before, now *meshnet.Revocations, w requester) {
+func (cm *CertManager) auditRevoked(before, now *meshnet.Revocations, w requester) {
 	if before == nil {
 		before = &meshnet.Revocations{}
 	}
@@ -77,7 +77,7 @@ func (k *Keeper) auditRevoked(before, now *meshnet.Revocations, w requester) {
 	}
 	add := func(action, object string) {
 		e.Action, e.Object = action, object
-		k.audit(e)
+		cm.audit(e)
 	}
 	for _, id := range newer(before.Nodes, now.Nodes) {
 		add(audit.NodeRevoke, "node/"+string(id))
@@ -96,7 +96,7 @@ func newer[K cmp.Ordered](before, now map[K]int64) []K {
 }
 
 // auditIssuer records that this node's issuer was replaced or removed.
-func (k *Keeper) auditIssuer(before, now *meshnet.Issuer) {
+func (cm *CertManager) auditIssuer(before, now *meshnet.Issuer) {
 	name := func(i *meshnet.Issuer) string {
 		if i == nil {
 			return ""
@@ -104,6 +104,6 @@ func (k *Keeper) auditIssuer(before, now *meshnet.Issuer) {
 		return i.Fingerprint().String()
 	}
 	if name(before) != name(now) {
-		k.audit(audit.Entry{Actor: actorFiles, Action: audit.IssuerChange, Object: "issuer/" + name(now), Outcome: audit.OK})
+		cm.audit(audit.Entry{Actor: actorFiles, Action: audit.IssuerChange, Object: "issuer/" + name(now), Outcome: audit.OK})
 	}
 }

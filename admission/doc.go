@@ -21,7 +21,7 @@
 //
 // # Entry points
 //
-// [MintToken] and [ParseToken]: join tokens. [Obtain]: the first certificate, before there is a network. [New] and [Keeper.Run]:
+// [MintToken] and [ParseToken]: join tokens. [Obtain]: the first certificate, before there is a network. [New] and [CertManager.Run]:
 // keep the certificate valid, answer other nodes, and reload changed files. [Revoke] adds to the list of revocations, [Tell] sends
 // it to a node.
 //

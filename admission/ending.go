@@ -17,15 +17,15 @@ type Warning struct {
 }
 
 // Warnings lists the node's certificates that expire soon without a replacement, and what to do.
-func (k *Keeper) Warnings(now time.Time) (list []Warning) {
-	id := k.deps.Net.Identity()
-	if why := k.renewalError.Load(); why != nil {
+func (cm *CertManager) Warnings(now time.Time) (list []Warning) {
+	id := cm.deps.Net.Identity()
+	if why := cm.renewalError.Load(); why != nil {
 		if w, ends := ending("this node's mesh certificate", "the other nodes then reject this node", id.NotBefore(), id.NotAfter(), now); ends {
 			w.Text += ": it cannot be renewed: " + *why
 			list = append(list, w)
 		}
 	}
-	if issuer := k.ownIssuer(); issuer != nil {
+	if issuer := cm.ownIssuer(); issuer != nil {
 		if w, ends := ending("the certificate in mesh.issuer", "no node can then renew its certificate", issuer.NotBefore(), issuer.NotAfter(), now); ends {
 			w.Text += ": create a new one with 'meridian ca issuer'"
 			list = append(list, w)
@@ -66,11 +66,11 @@ func days(d time.Duration) string {
 }
 
 // setRenewalResult records the result of an attempt to renew the certificate.
-func (k *Keeper) setRenewalResult(err error) {
+func (cm *CertManager) setRenewalResult(err error) {
 	if err == nil {
-		k.renewalError.Store(nil)
+		cm.renewalError.Store(nil)
 		return
 	}
 	why := err.Error()
-	k.renewalError.Store(&why)
+	cm.renewalError.Store(&why)
 }

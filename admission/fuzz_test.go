@@ -56,11 +56,11 @@ func FuzzJoinRequest(f *testing.F) {
 	cfg := m.config("a")
 	cfg.IssuerFile = m.issuerFile()
 	require.NoError(f, Obtain(context.Background(), cfg, slog.New(slog.DiscardHandler)))
-	k := m.keeper(f, cfg)
-	f.Cleanup(func() { _ = k.deps.Net.Close() })
+	cm := m.manager(f, cfg)
+	f.Cleanup(func() { _ = cm.deps.Net.Close() })
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := &recordedStream{in: bytes.NewReader(b)}
-		k.answer(context.Background(), requester{from: netip.MustParseAddrPort("192.0.2.1:9")}, s)
+		cm.answer(context.Background(), requester{from: netip.MustParseAddrPort("192.0.2.1:9")}, s)
 		if s.out.Len() == 0 {
 			return
 		}
@@ -70,7 +70,7 @@ func FuzzJoinRequest(f *testing.F) {
 		require.Zero(t, out.Len())
 		require.Empty(t, a.GetChain())
 		require.Empty(t, a.GetRevocations().GetStatement())
-		require.Zero(t, k.list().number())
+		require.Zero(t, cm.list().number())
 		require.Empty(t, m.spent)
 	})
 }

@@ -83,7 +83,7 @@ func (c *Config) Usable() error {
 	}
 	r, err := c.readRevoked(id)
 	if err != nil {
-		return nil //nolint:nilerr // the keeper reports it while the node runs; other nodes have the list
+		return nil //nolint:nilerr // the manager reports it while the node runs; other nodes have the list
 	}
 	return id.WithRevocations(r.list).Revoked()
 }

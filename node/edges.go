@@ -40,7 +40,7 @@ func (n *Node) buildEdges(reg prometheus.Registerer) (err error) {
 	if !n.cfg.Geo.NoLearning {
 		table = nearest.NewTable()
 	}
-	n.networks = nearest.NewKeeper(table, filepath.Join(n.cfg.DataDir, "networks"), n.cluster, n.log)
+	n.networks = nearest.NewReplicator(table, filepath.Join(n.cfg.DataDir, "networks"), n.cluster, n.log)
 	if n.chooser, err = nearest.New(n.geo.Locate, n.cfg.Networks, table); err != nil {
 		return err
 	}

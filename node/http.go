@@ -35,8 +35,8 @@ type clientServers struct {
 	listener    net.Listener
 	plain       net.Listener // plain HTTP in addition to HTTPS; nil unless configured
 	challenges  *certificate.Challenges
-	certificate *certificate.Keeper // nil without TLS
-	nameserver  *nameserver.Server  // nil unless configured
+	certificate *certificate.Manager // nil without TLS
+	nameserver  *nameserver.Server   // nil unless configured
 }
 
 // unbind releases the ports of servers that never ran.

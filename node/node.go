@@ -79,7 +79,7 @@ type Node struct {
 	gossip      *gossip.Gossip
 	cluster     *cluster.Cluster
 	ownership   *ownership.Ownership
-	admission   *admission.Keeper
+	admission   *admission.CertManager
 	revocations *revocation.Store // It remembers which access tokens were revoked.
 
 	// These components keep the rooms, and exchange media with clients and other nodes.
@@ -107,7 +107,7 @@ type Node struct {
 	api      *api.API
 	geo      *geo.File
 	chooser  *nearest.Chooser
-	networks *nearest.Keeper
+	networks *nearest.Replicator
 	moves    prometheus.Counter
 	reasons  *reasonCounter
 	servers  clientServers
@@ -123,7 +123,7 @@ type Node struct {
 	warnings  *warnings.Warnings
 	proxies   warnings.Proxies
 	load      load
-	usage     *usage.Keeper
+	usage     *usage.Collector
 	handoff   *handoff
 	regions   seenRegions
 

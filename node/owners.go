@@ -21,9 +21,9 @@ type owners struct {
 }
 
 var (
-	_ directory.Owners  = owners{}
-	_ directory.Keeper  = owners{}
-	_ directory.Arbiter = owners{}
+	_ directory.Owners        = owners{}
+	_ directory.SettingsStore = owners{}
+	_ directory.Arbiter       = owners{}
 )
 
 // The tombstones of the latest deleted rooms, about 65,000, are in records of the table. A tombstone is a hash of the room's ID, which also selects
@@ -51,7 +51,7 @@ func (o owners) Claim(ctx context.Context, room mesh.RoomName, id mesh.RoomID, c
 	return o.ClaimWith(ctx, room, id, created, "")
 }
 
-// ClaimWith implements directory.Keeper.
+// ClaimWith implements directory.SettingsStore.
 func (o owners) ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time, settings string) (directory.Ownership, error) {
 	span := trace.FromContext(ctx).Child("ownership.claim")
 	e, _, err := o.table.ClaimFor(trace.NewContext(ctx, span), ownership.Entry{Room: room, ID: id, Owner: o.self, Created: created, Settings: settings})
@@ -70,7 +70,7 @@ func (o owners) withSettings(e ownership.Entry, err error) (directory.Ownership,
 	return directory.Ownership{}, errViewLags
 }
 
-// Describe implements directory.Keeper.
+// Describe implements directory.SettingsStore.
 func (o owners) Describe(ctx context.Context, room mesh.RoomName, epoch uint64, settings string) error {
 	return o.table.Describe(ctx, room, epoch, settings)
 }

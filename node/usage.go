@@ -20,7 +20,7 @@ import (
 
 // This file takes the samples of the node's history.
 
-// usageSampler takes the samples. Only the goroutine of usage.Keeper uses it.
+// usageSampler takes the samples. Only the goroutine of usage.Collector uses it.
 type usageSampler struct {
 	cfg     *Config
 	gossip  *gossip.Gossip
@@ -40,7 +40,7 @@ func (n *Node) buildUsage(reg prometheus.Registerer) error {
 	}
 	n.sampler = usageSampler{cfg: &n.cfg, gossip: n.gossip, cluster: n.cluster, rooms: n.rooms, load: &n.load, origins: &n.origins}
 	n.sampler.metrics, _ = reg.(prometheus.Gatherer)
-	n.usage = usage.NewKeeper(filepath.Join(n.cfg.DataDir, "usage.json"), m, n.sampler.look, n.log)
+	n.usage = usage.NewCollector(filepath.Join(n.cfg.DataDir, "usage.json"), m, n.sampler.look, n.log)
 	return nil
 }
 

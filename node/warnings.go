@@ -24,7 +24,7 @@ type diagnostics struct {
 	registry  *registry.Registry
 	gossip    *gossip.Gossip
 	ownership *ownership.Ownership
-	admission *admission.Keeper
+	admission *admission.CertManager
 	calls     *calls.Service
 	sessions  *journal.Journal
 	geo       *geo.File
@@ -81,7 +81,7 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	if db := dg.calls.Database(); db.Problem != "" {
 		text := fmt.Sprintf("the calls database is not available, and %d calls wait for it; users who are not connected do not ring: %s", db.Waiting, db.Problem)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
-	} else if keeper, _ := dg.gossip.Lookup(db.Node); keeper.Ephemeral {
+	} else if host, _ := dg.gossip.Lookup(db.Node); host.Ephemeral {
 		text := fmt.Sprintf("the calls database is on the ephemeral node %s, and ends with it: restore a backup on a fixed node, or move to PostgreSQL", db.Node)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text})
 	}

@@ -95,20 +95,20 @@ type keptToken struct {
 	until  int64 // in Unix time, like the token's expiry: the monotonic clock may stand still while the machine sleeps
 }
 
-// tokenKeeper is the library's HTTP client. The library signs a token for every request, and this sends an earlier one in its place.
-type tokenKeeper struct {
+// tokenCachingClient is the library's HTTP client. The library signs a token for every request, and this sends an earlier one in its place.
+type tokenCachingClient struct {
 	client *http.Client
 	tokens *tokenCache
 	key    string // public
 }
 
 // Do implements webpush.HTTPClient.
-func (k tokenKeeper) Do(r *http.Request) (*http.Response, error) {
-	scope, now := tokenScope{r.URL.Scheme + "://" + r.URL.Host, k.key}, time.Now()
-	if kept, ok := k.tokens.Get(scope); ok && now.Unix() < kept.until {
+func (c tokenCachingClient) Do(r *http.Request) (*http.Response, error) {
+	scope, now := tokenScope{r.URL.Scheme + "://" + r.URL.Host, c.key}, time.Now()
+	if kept, ok := c.tokens.Get(scope); ok && now.Unix() < kept.until {
 		r.Header.Set("Authorization", kept.header)
 	} else {
-		k.tokens.Add(scope, keptToken{r.Header.Get("Authorization"), now.Add(keepTokenFor).Unix()})
+		c.tokens.Add(scope, keptToken{r.Header.Get("Authorization"), now.Add(keepTokenFor).Unix()})
 	}
-	return k.client.Do(r) // #nosec G704 -- webPush.client has checked the endpoint
+	return c.client.Do(r) // #nosec G704 -- webPush.client has checked the endpoint
 }

@@ -132,7 +132,7 @@ func (w *webPush) sendWith(ctx context.Context, key vapid, a *user.Address, m *M
 	encode := base64.RawURLEncoding.EncodeToString
 	to := &webpush.Subscription{Endpoint: a.Endpoint, Keys: webpush.Keys{P256dh: encode(decodeKey(a.Keys.P256DH)), Auth: encode(decodeKey(a.Keys.Auth))}}
 	res, err := webpush.SendNotificationWithContext(ctx, body.Bytes(), to, &webpush.Options{
-		HTTPClient: tokenKeeper{client, w.tokens, key.public}, Subscriber: w.contact, VAPIDPublicKey: key.public, VAPIDPrivateKey: key.private,
+		HTTPClient: tokenCachingClient{client, w.tokens, key.public}, Subscriber: w.contact, VAPIDPublicKey: key.public, VAPIDPrivateKey: key.private,
 		RecordSize: recordSize, TTL: m.secondsLeft(), Urgency: webpush.UrgencyHigh, Topic: topic(a.Endpoint, m),
 	})
 	if errors.Is(err, webpush.ErrMaxPadExceeded) {

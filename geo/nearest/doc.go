@@ -1,7 +1,7 @@
 // Package nearest decides what counts when the edges are ranked for a client: the operator's rules, the map, and the round trips that the mesh has
 // measured to the client's network. Package geo does the ranking.
 //
-//	calls ──Sample──▶ Chooser.Learn ──▶ Table ◀──▶ other nodes, a file       figure.go, table.go, keeper.go
+//	calls ──Sample──▶ Chooser.Learn ──▶ Table ◀──▶ other nodes, a file       figure.go, table.go, replicator.go
 //	                                      │
 //	address ──▶ rules, database ──▶ Chooser.Plan ──▶ geo.Rank                rules.go, choose.go, explain.go
 //	a running call ──▶ Chooser.Better ──▶ a move                             move.go
@@ -18,7 +18,7 @@
 //
 // # Goroutines
 //
-// [Keeper.Run]: one. Everything else runs in its caller's, and is safe for concurrent use.
+// [Replicator.Run]: one. Everything else runs in its caller's, and is safe for concurrent use.
 //
 // # Units and limits
 //

@@ -1,7 +1,7 @@
 // Package usage keeps a short history of a node's load, from which `meridian plan --from` makes a scenario and a forecast.
 //
-//	node ── Sample, four times a minute ──▶ Keeper ──▶ History ──▶ data_dir/usage.json
-//	                                                      └─ survey ─▶ Merge, for each region ─▶ GET /v1/usage
+//	node ── Sample, four times a minute ──▶ Collector ──▶ History ──▶ data_dir/usage.json
+//	                                                         └─ survey ─▶ Merge, for each region ─▶ GET /v1/usage
 //
 // A history has two kinds of figures. A [Level] is that of the node's whole region, as gossip tells it. So a peak is one that the nodes had
 // at the same time, and it outlives the nodes that are scaled away. [Sums] describe the node's own clients. Neither has a name of a
@@ -9,12 +9,12 @@
 //
 // # Entry points
 //
-//   - [NewKeeper], [Keeper.Run], [Keeper.Encode]: a node's history. [Decode] reads it.
+//   - [NewCollector], [Collector.Run], [Collector.Encode]: a node's history. [Decode] reads it.
 //   - [History.Add] and [History.Merge] are pure.
 //
 // # Goroutines
 //
-// Keeper.Run, which takes the samples and writes the file.
+// Collector.Run, which takes the samples and writes the file.
 //
 // # Units and limits
 //

@@ -22,7 +22,7 @@ type Node struct {
 	Machine
 }
 
-// Add adds a node with what its Keeper.Encode has returned. The text is ignored if the node has a Problem.
+// Add adds a node with what its Collector.Encode has returned. The text is ignored if the node has a Problem.
 func (r *Report) Add(n Node, text []byte) {
 	if n.Problem == "" {
 		if s, err := Decode(text); err != nil {

@@ -34,7 +34,7 @@ func encode(m Machine, h History) ([]byte, error) { return json.Marshal(Stored{f
 // maxFigure is far above any real figure, and keeps sums of them finite.
 const maxFigure = 1e24
 
-// Decode reads what Keeper.Encode returns.
+// Decode reads what Collector.Encode returns.
 func Decode(text []byte) (Stored, error) {
 	var s Stored
 	err := json.Unmarshal(text, &s)

@@ -15,14 +15,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// keep runs a keeper for some time, and returns what it then has, and its log.
+// keep runs a collector for some time, and returns what it then has, and its log.
 func keep(t *testing.T, file, region string, d time.Duration, look func(since, now time.Time) Sample) (Stored, string) {
 	var log bytes.Buffer
-	k := NewKeeper(file, Machine{Region: region, Cores: 4}, look, slog.New(slog.NewTextHandler(&log, nil)))
+	c := NewCollector(file, Machine{Region: region, Cores: 4}, look, slog.New(slog.NewTextHandler(&log, nil)))
 	ctx, cancel := context.WithTimeout(t.Context(), d+time.Second)
 	defer cancel()
-	require.NoError(t, k.Run(ctx))
-	text, err := k.Encode()
+	require.NoError(t, c.Run(ctx))
+	text, err := c.Encode()
 	require.NoError(t, err)
 	s, err := Decode(text)
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testkit/testacme"
 )
 
-// obtain runs the Keeper until it has a new certificate, and fails if an order does.
+// obtain runs the Manager until it has a new certificate, and fails if an order does.
 func (d *testServer) obtain(t *testing.T) {
 	t.Helper()
 	before := d.current.Load()
@@ -30,7 +30,7 @@ func TestChangedDomain(t *testing.T) {
 	d := newTestServer(t, HTTP01)
 	d.obtain(t)
 	d.acme.Domains = []string{"us-east-1.example.com"}
-	d.newKeeper(t, d.challenges)
+	d.newManager(t, d.challenges)
 	t.Run("not ready", func(t *testing.T) { require.Contains(t, d.Problem(), "not for us-east-1.example.com") })
 	d.obtain(t)
 	require.NotNil(t, d.servedCertificate("us-east-1.example.com"))
@@ -44,7 +44,7 @@ func TestRenewalWithAnotherAccount(t *testing.T) {
 	d.obtain(t)
 	require.NoError(t, os.Remove(filepath.Join(d.acme.Dir, accountFile)))
 	d.authority.WantsRenewed(t, d.current.Load().Leaf)
-	d.newKeeper(t, d.challenges)
+	d.newManager(t, d.challenges)
 	d.obtain(t)
 }
 
@@ -55,13 +55,13 @@ func TestChangedAuthority(t *testing.T) {
 	d.obtain(t)
 	d.authority = testacme.New(t, testacme.Config{DNS: resolver(t, d.challenges)})
 	d.acme.Directory, d.acme.Roots = d.authority.Directory, d.authority.Roots
-	d.newKeeper(t, d.challenges)
+	d.newManager(t, d.challenges)
 	require.Nil(t, d.servedCertificate("call.example.org"))
-	require.True(t, newOrders(d.Keeper).due().IsZero())
+	require.True(t, newOrders(d.Manager).due().IsZero())
 	d.obtain(t)
 	require.NotNil(t, d.servedCertificate("call.example.org"))
-	d.newKeeper(t, d.challenges)
-	require.True(t, newOrders(d.Keeper).due().After(time.Now()), "a restart orders no further one")
+	d.newManager(t, d.challenges)
+	require.True(t, newOrders(d.Manager).due().After(time.Now()), "a restart orders no further one")
 }
 
 func TestAddedDomain(t *testing.T) {
@@ -69,7 +69,7 @@ func TestAddedDomain(t *testing.T) {
 	d := newTestServer(t, HTTP01)
 	d.obtain(t)
 	d.acme.Domains = append(d.acme.Domains, "new.example.org")
-	d.newKeeper(t, d.challenges)
+	d.newManager(t, d.challenges)
 	d.cfg.Host = "us-east-1.example.org"
 	require.Empty(t, d.Problem(), "clients still reach the node by its own name")
 	warning, _ := d.Warning(time.Now())
@@ -88,8 +88,8 @@ func TestRetryAfterOfTheAuthority(t *testing.T) {
 	d := &testServer{acme: ACME{
 		Domains: []string{"a.example.org"}, Directory: authority.URL, Dir: t.TempDir(), Roots: authority.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs,
 	}}
-	d.newKeeper(t, SharedChallenges(nil, testLog(t)))
-	o := newOrders(d.Keeper)
+	d.newManager(t, SharedChallenges(nil, testLog(t)))
+	o := newOrders(d.Manager)
 	defer o.client.HTTPClient.CloseIdleConnections()
 	require.Error(t, o.order(t.Context()))
 	require.Equal(t, 2*time.Hour, o.pause(1))

@@ -25,7 +25,7 @@ const LetsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
 const maxDomains = 32
 
-// Config configures a Keeper. Exactly one of Read and ACME is required.
+// Config configures a Manager. Exactly one of Read and ACME is required.
 type Config struct {
 	// Read returns a certificate chain and its key in PEM. It is called every 10 s.
 	Read func() (certPEM, keyPEM []byte, err error)

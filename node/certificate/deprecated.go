@@ -29,3 +29,8 @@ func NewChallenges(net Network, others func() []mesh.NodeID, log *slog.Logger) *
 	c.others = others
 	return c
 }
+
+// Keeper is the former name of Manager.
+//
+// Deprecated: use Manager.
+type Keeper = Manager

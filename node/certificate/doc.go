@@ -2,7 +2,7 @@
 // by ACME. The certificates for connections between nodes belong to internal/meshnet.
 //
 //	files ──every 10 s──┐
-//	                    ├─▶ Keeper.current ─▶ TLS of the HTTP server
+//	                    ├─▶ Manager.current ─▶ TLS of the HTTP server
 //	authority ──order───┘
 //	    │  connects to any node that the name resolves to:
 //	    ├─ http-01      GET /.well-known/acme-challenge/…  ─┐
@@ -15,13 +15,13 @@
 //
 // # Entry points
 //
-// [SharedChallenges] answers the challenges of authorities, for this node and for others; every node needs it. [New] creates a [Keeper]:
-// [Keeper.Run] renews the certificate, [Keeper.TLSConfig] serves it, [Keeper.Problem] returns the reason if there is none. [Redirect] is
+// [SharedChallenges] answers the challenges of authorities, for this node and for others; every node needs it. [New] creates a [Manager]:
+// [Manager.Run] renews the certificate, [Manager.TLSConfig] serves it, [Manager.Problem] returns the reason if there is none. [Redirect] is
 // the handler for port 80.
 //
 // # Goroutines
 //
-// Keeper.Run is called in one. Challenges.Present starts one for each other node, which ends with the node's receipt or after 5 s.
+// Manager.Run is called in one. Challenges.Present starts one for each other node, which ends with the node's receipt or after 5 s.
 //
 // # Units and limits
 //

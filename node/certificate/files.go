@@ -12,8 +12,8 @@ import (
 const fileInterval = 10 * time.Second
 
 // reloadFiles reads the files, and serves the certificate if they have changed. It returns an error only once for the same content.
-func (k *Keeper) reloadFiles() (changed bool, err error) {
-	certPEM, keyPEM, err := k.cfg.Read()
+func (mgr *Manager) reloadFiles() (changed bool, err error) {
+	certPEM, keyPEM, err := mgr.cfg.Read()
 	h := sha256.New()
 	for _, b := range [][]byte{certPEM, {0}, keyPEM, {0}} {
 		h.Write(b)
@@ -22,10 +22,10 @@ func (k *Keeper) reloadFiles() (changed bool, err error) {
 		h.Write([]byte(err.Error()))
 	}
 	sum := h.Sum(nil)
-	if bytes.Equal(sum, k.filesHash) {
+	if bytes.Equal(sum, mgr.filesHash) {
 		return false, nil
 	}
-	k.filesHash = sum
+	mgr.filesHash = sum
 	if err != nil {
 		return false, err
 	}
@@ -33,10 +33,10 @@ func (k *Keeper) reloadFiles() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if old := k.current.Load(); old != nil && !time.Now().Before(cert.Leaf.NotAfter) {
+	if old := mgr.current.Load(); old != nil && !time.Now().Before(cert.Leaf.NotAfter) {
 		return false, fmt.Errorf("the certificate expired at %s: renew it", cert.Leaf.NotAfter.Format(time.RFC3339))
 	}
-	k.current.Store(cert)
+	mgr.current.Store(cert)
 	return true, nil
 }
 

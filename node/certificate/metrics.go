@@ -10,12 +10,12 @@ type metrics struct {
 	failures prometheus.Counter
 }
 
-func newMetrics(reg prometheus.Registerer, k *Keeper) (*metrics, error) {
+func newMetrics(reg prometheus.Registerer, mgr *Manager) (*metrics, error) {
 	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "meridian_client_certificate_expiry_timestamp_seconds",
 		Help: "Expiry time of the certificate for clients, in Unix time; 0 if there is none. Absent if a proxy terminates TLS.",
 	}, func() float64 {
-		if c := k.current.Load(); c != nil {
+		if c := mgr.current.Load(); c != nil {
 			return float64(c.Leaf.NotAfter.Unix())
 		}
 		return 0

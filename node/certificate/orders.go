@@ -30,9 +30,9 @@ const (
 	maxRetry            = time.Hour
 )
 
-// orders obtains certificates from an authority. It belongs to the goroutine of Keeper.Run.
+// orders obtains certificates from an authority. It belongs to the goroutine of Manager.Run.
 type orders struct {
-	k      *Keeper
+	mgr    *Manager
 	acme   *ACME
 	client acmez.Client
 	limits *limitWatcher
@@ -41,17 +41,17 @@ type orders struct {
 	renewalInfoAt time.Time        // when renewalInfo is requested next
 }
 
-func newOrders(k *Keeper) *orders {
-	a := k.cfg.ACME
+func newOrders(mgr *Manager) *orders {
+	a := mgr.cfg.ACME
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = &tls.Config{RootCAs: a.Roots, MinVersion: tls.VersionTLS12}
 	limits := &limitWatcher{Transport: transport}
-	return &orders{k: k, acme: a, limits: limits, client: acmez.Client{
+	return &orders{mgr: mgr, acme: a, limits: limits, client: acmez.Client{
 		Client: &acme.Client{
 			Directory: a.directory(), UserAgent: "meridian",
 			HTTPClient: &http.Client{Transport: limits, Timeout: requestTimeout},
 		},
-		ChallengeSolvers: map[string]acmez.Solver{a.challenge(): k.challenges},
+		ChallengeSolvers: map[string]acmez.Solver{a.challenge(): mgr.challenges},
 	}}
 }
 
@@ -67,7 +67,7 @@ func (o *orders) run(ctx context.Context) {
 			continue
 		}
 		err := o.order(ctx)
-		if err == nil && !renewAt(o.k.current.Load(), o.acme.Domains, acme.RenewalInfo{}).After(time.Now()) {
+		if err == nil && !renewAt(o.mgr.current.Load(), o.acme.Domains, acme.RenewalInfo{}).After(time.Now()) {
 			err = errors.New("the authority's new certificate is already due for renewal: check this machine's clock")
 		}
 		if err == nil || ctx.Err() != nil {
@@ -75,18 +75,18 @@ func (o *orders) run(ctx context.Context) {
 		}
 		failures++
 		pause := o.pause(failures)
-		o.k.recordFailure(err)
-		o.k.log.Error("cannot renew certificate for clients", "err", err, "domains", o.acme.Domains, "again_in", pause.Round(time.Second))
+		o.mgr.recordFailure(err)
+		o.mgr.log.Error("cannot renew certificate for clients", "err", err, "domains", o.acme.Domains, "again_in", pause.Round(time.Second))
 		wait.For(ctx, pause)
 	}
 }
 
 // due returns the time of the next order. It is zero if the certificate is not the one that the configuration asks for.
 func (o *orders) due() time.Time {
-	if o.k.foreign.Load() {
+	if o.mgr.foreign.Load() {
 		return time.Time{}
 	}
-	return renewAt(o.k.current.Load(), o.acme.Domains, o.renewalInfo)
+	return renewAt(o.mgr.current.Load(), o.acme.Domains, o.renewalInfo)
 }
 
 // pause returns the time to wait after a failed order: at least as long as the authority has asked for.
@@ -95,8 +95,8 @@ func (o *orders) pause(failures int) time.Duration { return max(retryAfter(failu
 // updateRenewalInfo requests the time at which the authority wants the current certificate renewed (RFC 9773), for example before a mass
 // revocation.
 func (o *orders) updateRenewalInfo(ctx context.Context) {
-	current := o.k.current.Load()
-	if current == nil || o.k.foreign.Load() || time.Now().Before(o.renewalInfoAt) {
+	current := o.mgr.current.Load()
+	if current == nil || o.mgr.foreign.Load() || time.Now().Before(o.renewalInfoAt) {
 		return
 	}
 	o.renewalInfoAt = time.Now().Add(renewalInfoInterval)
@@ -108,7 +108,7 @@ func (o *orders) updateRenewalInfo(ctx context.Context) {
 	}
 	switch {
 	case err != nil: // unsupported or unreachable: the certificate is renewed after two thirds of its lifetime
-		o.k.log.Debug("no renewal time from the certificate authority", "err", err)
+		o.mgr.log.Debug("no renewal time from the certificate authority", "err", err)
 	case !info.SameWindow(o.renewalInfo): // for the same window the randomly selected time must stay
 		o.renewalInfo = info
 	}
@@ -190,7 +190,7 @@ func (o *orders) order(ctx context.Context) error {
 // replaces returns the certificate that the order renews, if the authority supports that: such orders are exempt from its rate limits.
 // The two certificates must share a name (RFC 9773 §5).
 func (o *orders) replaces() *x509.Certificate {
-	if current := o.k.current.Load(); current != nil && o.renewalInfo.HasWindow() && len(o.k.lacking(current)) < len(o.acme.Domains) {
+	if current := o.mgr.current.Load(); current != nil && o.renewalInfo.HasWindow() && len(o.mgr.lacking(current)) < len(o.acme.Domains) {
 		return current.Leaf
 	}
 	return nil
@@ -201,15 +201,15 @@ func (o *orders) install(pair []byte) error {
 	if err != nil {
 		return err
 	}
-	o.k.current.Store(cert)
-	o.k.foreign.Store(false)
-	o.k.problem.Store(nil)
+	o.mgr.current.Store(cert)
+	o.mgr.foreign.Store(false)
+	o.mgr.problem.Store(nil)
 	o.renewalInfo, o.renewalInfoAt = acme.RenewalInfo{}, time.Now().Add(renewalInfoInterval) // a new certificate needs no renewal info yet
-	o.k.log.Info("new certificate for clients", "domains", cert.Leaf.DNSNames, "until", cert.Leaf.NotAfter)
-	o.k.auditChange("acme")
+	o.mgr.log.Info("new certificate for clients", "domains", cert.Leaf.DNSNames, "until", cert.Leaf.NotAfter)
+	o.mgr.auditChange("acme")
 	if err := disk.Replace(filepath.Join(o.acme.Dir, pairFile), pair, 0o600); err != nil {
 		// The certificate is served until the node restarts, and then orders another one.
-		o.k.log.Error("cannot write the new certificate for clients", "err", err)
+		o.mgr.log.Error("cannot write the new certificate for clients", "err", err)
 	}
 	return nil
 }

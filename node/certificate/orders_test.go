@@ -52,9 +52,9 @@ func resolver(t *testing.T, c *Challenges) string {
 	return l.Addr().String()
 }
 
-// testServer is an HTTPS server with the certificate of a Keeper, and an HTTP server in place of port 80.
+// testServer is an HTTPS server with the certificate of a Manager, and an HTTP server in place of port 80.
 type testServer struct {
-	*Keeper
+	*Manager
 	authority *testacme.Authority
 	https     *httptest.Server
 	acme      ACME
@@ -76,15 +76,15 @@ func newTestServer(t *testing.T, challenge string) *testServer {
 		Domains: []string{"us-east-1.example.org", "call.example.org"}, Email: "ops@example.org", Challenge: challenge,
 		Directory: d.authority.Directory, Dir: t.TempDir(), Roots: d.authority.Roots,
 	}
-	d.newKeeper(t, c)
+	d.newManager(t, c)
 	return d
 }
 
-// newKeeper creates a new Keeper, as a restart of the node does.
-func (d *testServer) newKeeper(t *testing.T, c *Challenges) {
+// newManager creates a new Manager, as a restart of the node does.
+func (d *testServer) newManager(t *testing.T, c *Challenges) {
 	t.Helper()
 	var err error
-	d.Keeper, err = New(Config{ACME: &d.acme}, c, testLog(t), prometheus.NewRegistry())
+	d.Manager, err = New(Config{ACME: &d.acme}, c, testLog(t), prometheus.NewRegistry())
 	require.NoError(t, err)
 }
 
@@ -123,7 +123,7 @@ func TestEveryChallenge(t *testing.T) {
 			stop()
 
 			// After a restart the node serves the stored certificate, and asks the authority whether to renew it.
-			d.newKeeper(t, d.challenges)
+			d.newManager(t, d.challenges)
 			require.Equal(t, first.SerialNumber, d.servedCertificate("call.example.org").SerialNumber)
 			d.authority.WantsRenewed(t, first)
 			defer d.run(t)()
@@ -143,7 +143,7 @@ func TestRenewalBeforeExpiry(t *testing.T) {
 	stop()
 	old := *d.current.Load()
 	leaf := *old.Leaf
-	leaf.NotBefore, leaf.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(5*time.Minute) // only the Keeper sees these times
+	leaf.NotBefore, leaf.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(5*time.Minute) // only the Manager sees these times
 	old.Leaf = &leaf
 	d.current.Store(&old)
 	defer d.run(t)()

@@ -50,7 +50,7 @@ func (c *claim) try(now time.Time) {
 	c.room.mu.Unlock()
 	id, created, settings := c.proposed, c.room.meta.CreatedAt, encodeSettings(c.room.meta, visited)
 	c.ask(now, func(ctx context.Context) (Ownership, error) {
-		return c.room.d.keeper.ClaimWith(ctx, c.room.name, id, created, settings)
+		return c.room.d.settingsStore.ClaimWith(ctx, c.room.name, id, created, settings)
 	})
 }
 

@@ -31,3 +31,8 @@ func clusterOf(deps Deps, log *slog.Logger) (c *cluster.Cluster, alive func(mesh
 	}
 	return cluster.NewPrivate(Service, deps.Net, deps.Members, deps.Quorum, log), deps.Alive
 }
+
+// Keeper is the former name of SettingsStore.
+//
+// Deprecated: use SettingsStore.
+type Keeper = SettingsStore

@@ -51,7 +51,7 @@ type Ownership struct {
 	Epoch   uint64 // only grows for a given room name
 	ID      mesh.RoomID
 	Created time.Time
-	// Settings are the room's settings, as saved by the owner. Empty if the table is not a Keeper.
+	// Settings are the room's settings, as saved by the owner. Empty if the table is not a SettingsStore.
 	Settings string
 }
 
@@ -69,9 +69,9 @@ type Owners interface {
 	Watch(f func(room mesh.RoomName, o Ownership, ok bool)) (cancel func())
 }
 
-// Keeper is an optional extension of Owners: a table that also stores the settings of rooms, as opaque strings, so that they outlive the
+// SettingsStore is an optional extension of Owners: a table that also stores the settings of rooms, as opaque strings, so that they outlive the
 // owner. [New] tests whether Deps.Owners implements it.
-type Keeper interface {
+type SettingsStore interface {
 	// ClaimWith is Owners.Claim with the settings for a new entry.
 	ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time, settings string) (Ownership, error)
 	// Describe replaces the settings if the entry's epoch is the given one, and fails otherwise. Watchers are not called.

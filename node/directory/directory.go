@@ -29,18 +29,18 @@ var errNotCommitted = unavailable{errors.New("directory: the change is not commi
 
 // Directory keeps the rooms of this node consistent with the other nodes.
 type Directory struct {
-	cfg      Config
-	deps     Deps
-	cluster  *cluster.Cluster
-	alive    func(mesh.NodeID) bool
-	keeper   Keeper
-	arbiter  Arbiter
-	log      *slog.Logger
-	metrics  *metrics
-	self     mesh.NodeID
-	began    time.Time
-	started  chan struct{} // closed when Run begins
-	problems logonce.Problems
+	cfg           Config
+	deps          Deps
+	cluster       *cluster.Cluster
+	alive         func(mesh.NodeID) bool
+	settingsStore SettingsStore
+	arbiter       Arbiter
+	log           *slog.Logger
+	metrics       *metrics
+	self          mesh.NodeID
+	began         time.Time
+	started       chan struct{} // closed when Run begins
+	problems      logonce.Problems
 
 	frames    *cluster.Feed[pb.Frame]
 	lossy     *cluster.Feed[pb.Frame]
@@ -71,10 +71,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*D
 	}
 	d.cluster, d.alive = clusterOf(deps, log)
 	d.self = d.cluster.Self()
-	if keeper, ok := deps.Owners.(Keeper); ok {
-		d.keeper = keeper
+	if settingsStore, ok := deps.Owners.(SettingsStore); ok {
+		d.settingsStore = settingsStore
 	} else {
-		d.keeper = ownersWithoutSettings{deps.Owners}
+		d.settingsStore = ownersWithoutSettings{deps.Owners}
 	}
 	if arbiter, ok := deps.Owners.(Arbiter); ok {
 		d.arbiter = arbiter

@@ -53,7 +53,7 @@ func confirmRequest(edges bool) *pb.Request {
 
 // awaitSaved waits until the ownership table here has the metadata of a record, or later metadata, and reports whether it has.
 func (d *Directory) awaitSaved(ctx context.Context, m mesh.Room) bool {
-	_, keeps := d.deps.Owners.(Keeper)
+	_, keeps := d.deps.Owners.(SettingsStore)
 	for seen := ""; keeps && d.cluster.Quorum(); {
 		o, owned := d.deps.Owners.Lookup(m.Name)
 		if owned && o.Settings != seen && (o.ID == m.ID || m.ID == "") {

@@ -76,8 +76,8 @@ func (n *node) commit(ctx context.Context, name mesh.RoomName, f func(Ownership,
 }
 
 var (
-	_ Keeper  = (*node)(nil)
-	_ Arbiter = (*node)(nil)
+	_ SettingsStore = (*node)(nil)
+	_ Arbiter       = (*node)(nil)
 )
 
 func (n *node) Claim(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time) (Ownership, error) {

@@ -130,7 +130,7 @@ func (r *room) saveSettings(now time.Time) {
 	r.saved.saving = r.d.spawn(func(ctx context.Context) {
 		bounded, cancel := context.WithTimeout(ctx, r.d.cfg.CallTimeout)
 		defer cancel()
-		err := r.d.keeper.Describe(bounded, r.name, o.Epoch, settings)
+		err := r.d.settingsStore.Describe(bounded, r.name, o.Epoch, settings)
 		pause := max(time.Second/maxSavesPerSecond, time.Duration(len(settings))*time.Second/maxSavedBytesPerSecond)
 		if err != nil {
 			pause = saveInterval
@@ -206,7 +206,7 @@ func hashOf(s string) uint64 {
 	return h.Sum64()
 }
 
-// ownersWithoutSettings turns an Owners into a Keeper that drops the settings.
+// ownersWithoutSettings turns an Owners into a SettingsStore that drops the settings.
 type ownersWithoutSettings struct{ Owners }
 
 func (f ownersWithoutSettings) ClaimWith(ctx context.Context, room mesh.RoomName, id mesh.RoomID, created time.Time, _ string) (Ownership, error) {

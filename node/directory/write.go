@@ -49,7 +49,7 @@ func (d *Directory) write(ctx context.Context, name mesh.RoomName, req *pb.Reque
 
 // checkKept returns an error if the table has committed a room without its settings, as it does with long ones when it is full.
 func (d *Directory) checkKept(ctx context.Context, m mesh.Room) error {
-	if _, keeps := d.deps.Owners.(Keeper); !keeps || len(encodeSettings(m, true)) <= maxPinnedSettings {
+	if _, keeps := d.deps.Owners.(SettingsStore); !keeps || len(encodeSettings(m, true)) <= maxPinnedSettings {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.CallTimeout)

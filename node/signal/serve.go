@@ -79,7 +79,7 @@ func (s *Server) serveJoin(w http.ResponseWriter, r *http.Request, rt route) (ot
 // attach upgrades the connection and starts the goroutine that serves it. The HTTP handler's goroutine would keep the request and its buffers
 // in memory for as long as the client stays.
 func (s *Server) attach(w http.ResponseWriter, r *http.Request, req *JoinRequest, session Session) {
-	catch := &socketKeeper{ResponseWriter: w}
+	catch := &hijackRecorder{ResponseWriter: w}
 	var c *Conn // the callbacks below run during reads, after it is set
 	ws, err := websocket.Accept(catch, r, &websocket.AcceptOptions{
 		InsecureSkipVerify:   true,                                   // pages of any origin may connect: the token decides

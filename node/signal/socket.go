@@ -99,8 +99,8 @@ func (s *socket) flush() error {
 	return err
 }
 
-// socketKeeper is a ResponseWriter that keeps the socket when a WebSocket upgrade takes it over from the HTTP server.
-type socketKeeper struct {
+// hijackRecorder is a ResponseWriter that keeps the socket when a WebSocket upgrade takes it over from the HTTP server.
+type hijackRecorder struct {
 	http.ResponseWriter
 	conn *socket
 }
@@ -109,7 +109,7 @@ type socketKeeper struct {
 const signalBuffer = 1024
 
 // Hijack takes over the socket with smaller buffers than those of the HTTP server.
-func (h *socketKeeper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (h *hijackRecorder) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
 	if err != nil {
 		return nil, nil, err
@@ -128,4 +128,4 @@ func (h *socketKeeper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 }
 
 // Unwrap supports http.ResponseController.
-func (h *socketKeeper) Unwrap() http.ResponseWriter { return h.ResponseWriter }
+func (h *hijackRecorder) Unwrap() http.ResponseWriter { return h.ResponseWriter }

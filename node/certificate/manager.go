@@ -21,8 +21,8 @@ import (
 // warnBefore is the remaining lifetime at which a missing renewal is a problem. For short-lived certificates it is a sixth of the lifetime.
 const warnBefore = 14 * 24 * time.Hour
 
-// Keeper keeps the certificate for the clients of one node.
-type Keeper struct {
+// Manager keeps the certificate for the clients of one node.
+type Manager struct {
 	cfg        Config
 	challenges *Challenges
 	log        *slog.Logger
@@ -35,13 +35,13 @@ type Keeper struct {
 }
 
 // New reads the existing certificate. With Config.Read it must be valid; with ACME it may be missing, and Run orders one.
-func New(cfg Config, challenges *Challenges, log *slog.Logger, reg prometheus.Registerer) (*Keeper, error) {
-	k := &Keeper{cfg: cfg, challenges: challenges, log: log}
+func New(cfg Config, challenges *Challenges, log *slog.Logger, reg prometheus.Registerer) (*Manager, error) {
+	mgr := &Manager{cfg: cfg, challenges: challenges, log: log}
 	switch {
 	case (cfg.Read == nil) == (cfg.ACME == nil):
 		return nil, errors.New("certificate: either files or ACME is required")
 	case cfg.Read != nil:
-		if _, err := k.reloadFiles(); err != nil {
+		if _, err := mgr.reloadFiles(); err != nil {
 			return nil, fmt.Errorf("certificate: %w", err)
 		}
 	default:
@@ -52,43 +52,43 @@ func New(cfg Config, challenges *Challenges, log *slog.Logger, reg prometheus.Re
 		if err != nil {
 			return nil, fmt.Errorf("certificate: %w", err)
 		}
-		k.current.Store(cert)
-		k.foreign.Store(directory != "" && directory != cfg.ACME.directory())
-		if k.temporary, err = selfSigned(cfg.ACME.Domains[0]); err != nil {
+		mgr.current.Store(cert)
+		mgr.foreign.Store(directory != "" && directory != cfg.ACME.directory())
+		if mgr.temporary, err = selfSigned(cfg.ACME.Domains[0]); err != nil {
 			return nil, fmt.Errorf("certificate: %w", err)
 		}
 	}
 	var err error
-	if k.metrics, err = newMetrics(reg, k); err != nil {
+	if mgr.metrics, err = newMetrics(reg, mgr); err != nil {
 		return nil, fmt.Errorf("certificate: metrics: %w", err)
 	}
-	return k, nil
+	return mgr, nil
 }
 
 // TLSConfig returns the configuration for the HTTP server. It always serves the newest certificate.
-func (k *Keeper) TLSConfig() *tls.Config {
+func (mgr *Manager) TLSConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     []string{"h2", "http/1.1", acmez.ACMETLS1Protocol},
-		GetCertificate: k.certificate,
+		GetCertificate: mgr.certificate,
 	}
 }
 
-func (k *Keeper) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (mgr *Manager) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if slices.Equal(hello.SupportedProtos, []string{acmez.ACMETLS1Protocol}) {
-		return k.challenges.tlsALPNCertificate(hello.ServerName)
+		return mgr.challenges.tlsALPNCertificate(hello.ServerName)
 	}
-	if c := k.current.Load(); c != nil {
+	if c := mgr.current.Load(); c != nil {
 		return c, nil
 	}
-	return k.temporary, nil
+	return mgr.temporary, nil
 }
 
 // Problem returns the reason why clients do not trust this node now, or "" if they do.
-func (k *Keeper) Problem() string {
-	c := k.current.Load()
+func (mgr *Manager) Problem() string {
+	c := mgr.current.Load()
 	why := "it is being ordered"
-	if p := k.problem.Load(); p != nil {
+	if p := mgr.problem.Load(); p != nil {
 		why = *p
 	}
 	switch {
@@ -97,28 +97,28 @@ func (k *Keeper) Problem() string {
 	case !time.Now().Before(c.Leaf.NotAfter):
 		return fmt.Sprintf("the certificate for clients expired at %s: %s", c.Leaf.NotAfter.Format(time.RFC3339), why)
 	}
-	if lacking := k.lacking(c); len(lacking) > 0 && (len(lacking) == len(k.cfg.ACME.Domains) || slices.Contains(lacking, k.cfg.Host)) {
+	if lacking := mgr.lacking(c); len(lacking) > 0 && (len(lacking) == len(mgr.cfg.ACME.Domains) || slices.Contains(lacking, mgr.cfg.Host)) {
 		return fmt.Sprintf("the certificate for clients is for %s, not for %s, and there is no new one yet: %s", names(c.Leaf), strings.Join(lacking, ", "), why)
 	}
 	return ""
 }
 
 // lacking returns the names of ACME.Domains that a certificate is not valid for.
-func (k *Keeper) lacking(c *tls.Certificate) []string {
-	if k.cfg.ACME == nil {
+func (mgr *Manager) lacking(c *tls.Certificate) []string {
+	if mgr.cfg.ACME == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(k.cfg.ACME.Domains), func(name string) bool { return c.Leaf.VerifyHostname(name) == nil })
+	return slices.DeleteFunc(slices.Clone(mgr.cfg.ACME.Domains), func(name string) bool { return c.Leaf.VerifyHostname(name) == nil })
 }
 
 // Warning returns a warning if the current certificate is still valid but should have been replaced, else "". It is urgent if little time is
 // left, or if clients may refuse it already.
-func (k *Keeper) Warning(now time.Time) (text string, urgent bool) {
-	c, problem := k.current.Load(), k.problem.Load()
+func (mgr *Manager) Warning(now time.Time) (text string, urgent bool) {
+	c, problem := mgr.current.Load(), mgr.problem.Load()
 	if c == nil || !now.Before(c.Leaf.NotAfter) { // see Problem
 		return "", false
 	}
-	if lacking := k.lacking(c); len(lacking) > 0 || k.foreign.Load() {
+	if lacking := mgr.lacking(c); len(lacking) > 0 || mgr.foreign.Load() {
 		text = "the certificate for clients is of another authority than http.tls.acme.directory"
 		if len(lacking) > 0 {
 			text = "the certificate for clients lacks " + strings.Join(lacking, ", ")
@@ -142,37 +142,37 @@ func (k *Keeper) Warning(now time.Time) (text string, urgent bool) {
 }
 
 // Run renews the certificate until ctx ends. It always returns nil: failures are logged, counted and retried.
-func (k *Keeper) Run(ctx context.Context) error {
-	if k.cfg.ACME != nil {
-		newOrders(k).run(ctx)
+func (mgr *Manager) Run(ctx context.Context) error {
+	if mgr.cfg.ACME != nil {
+		newOrders(mgr).run(ctx)
 		return nil
 	}
 	for wait.For(ctx, fileInterval) {
-		switch changed, err := k.reloadFiles(); {
+		switch changed, err := mgr.reloadFiles(); {
 		case err != nil:
-			k.recordFailure(err)
-			k.log.Error("new certificate for clients is not usable, keeping the old one", "err", err)
+			mgr.recordFailure(err)
+			mgr.log.Error("new certificate for clients is not usable, keeping the old one", "err", err)
 		case changed:
-			k.problem.Store(nil)
-			k.log.Info("new certificate for clients", "until", k.current.Load().Leaf.NotAfter)
-			k.auditChange("files")
+			mgr.problem.Store(nil)
+			mgr.log.Info("new certificate for clients", "until", mgr.current.Load().Leaf.NotAfter)
+			mgr.auditChange("files")
 		}
 	}
 	return nil
 }
 
 // auditChange logs that clients get another certificate, which comes from actor.
-func (k *Keeper) auditChange(actor string) {
-	if leaf := k.current.Load().Leaf; k.cfg.Audit != nil {
-		k.cfg.Audit(audit.Entry{
+func (mgr *Manager) auditChange(actor string) {
+	if leaf := mgr.current.Load().Leaf; mgr.cfg.Audit != nil {
+		mgr.cfg.Audit(audit.Entry{
 			Actor: actor, Action: audit.CertificateChange, Object: "clients/" + strings.Join(leaf.DNSNames, ","),
 			Change: "expires=" + leaf.NotAfter.UTC().Format(time.RFC3339), Outcome: audit.OK,
 		})
 	}
 }
 
-func (k *Keeper) recordFailure(err error) {
+func (mgr *Manager) recordFailure(err error) {
 	why := err.Error()
-	k.problem.Store(&why)
-	k.metrics.failures.Inc()
+	mgr.problem.Store(&why)
+	mgr.metrics.failures.Inc()
 }
