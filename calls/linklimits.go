@@ -20,7 +20,7 @@ const (
 	missesPerMinute  = 20  // of one address, or of one user
 	unknownPerSecond = 200 // codes that this node has not found lately
 	readsPerSecond   = 50  // of one link
-	joinsPerMinute   = 200 // It limits how often people enter the waiting room of one call, and so the events of its hosts.
+	joinsPerMinute   = 200 // limits how often people enter the waiting room of one call, and so the events of its hosts
 
 	rememberLinks = time.Hour
 	maxRemembered = 100_000

@@ -16,7 +16,7 @@ const (
 	keepPerson       = 2 * time.Minute // A user without connected devices stays at the homes for this long.
 	keepReceipts     = 5 * time.Minute // No call rings longer.
 	maxUserReceipts  = 512
-	maxPeoplePerNode = 1 << 20 // It limits the users that this node keeps because of any one other node.
+	maxPeoplePerNode = 1 << 20 // limits the users that this node keeps because of any one other node
 )
 
 // userTable has the users whom this node follows, and serves those whose home it is.

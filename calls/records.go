@@ -18,7 +18,7 @@ import (
 
 const (
 	maxDeviceNodes = 1024
-	maxChecks      = 256 // It limits the calls that are compared with the database, or searched for in the background, at once.
+	maxChecks      = 256 // limits the calls that are compared with the database, or searched for in the background, at once
 )
 
 // replicator keeps the board in step with the other nodes, and passes each new version of a call to the other parts.

@@ -97,7 +97,7 @@ func (v *stay) outageBefore(next *stay) time.Duration {
 // qualityOf sums up the stays of a user, which are sorted by From. Its MOS does not count the outages yet. It reports false if nothing was measured.
 func qualityOf(stays []stay) (q call.Quality, ok bool) {
 	var samples float64
-	var last *stay // It was heard last of those so far.
+	var last *stay // the one heard last so far
 	for n := range stays {
 		v := &stays[n]
 		if last != nil {

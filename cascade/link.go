@@ -69,7 +69,7 @@ type link struct {
 	servedFlows
 	pulled flowid.Pool // IDs of the flows that this node pulls; used by the peer's goroutine only
 
-	bytesIn   atomic.Uint32 // It counts the bytes of datagrams received on all lanes, modulo 2³².
+	bytesIn   atomic.Uint32 // number of bytes of datagrams received on all lanes, modulo 2³²
 	lowestRTT atomic.Int64  // lowest RTT since the ticker read it, as a time.Duration; 0 if there was none
 	offered   atomic.Uint64 // The flows bring this many bits of RTP per second.
 	drained   atomic.Uint64 // The lanes take this many bits of datagrams per second.

@@ -13,8 +13,8 @@ import (
 type Reception struct {
 	RTT     time.Duration // 0 without a link
 	Packets int64         // The node has sent so many.
-	Missed  int64         // They were lost before repair.
-	Lost    int64         // They never arrived.
+	Missed  int64         // packets lost before FEC and NACK
+	Lost    int64         // packets that never arrived
 	// Frozen is the time in which nothing came for rtpstream.FreezeAfter or longer, or the node withheld video for lack of bandwidth.
 	Frozen time.Duration
 }

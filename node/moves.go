@@ -18,9 +18,9 @@ import (
 // This file moves calls to edges that are known to be much nearer to their clients. node/localroom/relocate.go has the sessions' part.
 
 const (
-	moveRoundPause = 5 * time.Second        // It lies between two rounds over all clients.
-	moveCheckPause = 10 * time.Millisecond  // It follows each client that stays.
-	movePause      = 500 * time.Millisecond // It follows each client that moves.
+	moveRoundPause = 5 * time.Second        // between two rounds over all clients
+	moveCheckPause = 10 * time.Millisecond  // after each client that stays
+	movePause      = 500 * time.Millisecond // after each client that moves
 )
 
 func (n *Node) buildMoves(reg prometheus.Registerer) error {

@@ -80,7 +80,7 @@ type Node struct {
 	cluster     *cluster.Cluster
 	ownership   *ownership.Ownership
 	admission   *admission.CertManager
-	revocations *revocation.Store // It remembers which access tokens were revoked.
+	revocations *revocation.Store // revoked access tokens
 
 	// These components keep the rooms, and exchange media with clients and other nodes.
 	cascade    *cascade.Cascade

@@ -39,7 +39,7 @@ type originCache struct {
 
 type originSummary struct {
 	view      api.Origins
-	countries map[string]api.ClientGroup // It always has unknownCountry.
+	countries map[string]api.ClientGroup // always has unknownCountry
 }
 
 // placedClient is a client with what is known of its place.

@@ -79,7 +79,7 @@ func (c *Config) checkSettings(s *project.Settings) error {
 
 // purge deletes what one part of this node has of a project. It is called on every node, until it has succeeded three times, and again after each start.
 type purge struct {
-	part string // It names the part to the operator.
+	part string // names the part to the operator
 	run  func(context.Context, mesh.Project) error
 }
 

@@ -17,7 +17,7 @@ const reasonInterval = 10 * time.Millisecond
 // reasonCounter counts why clients get their edges. An answer whose reason is not looked for counts with the next one's.
 type reasonCounter struct {
 	answers *prometheus.CounterVec
-	waiting atomic.Int64 // These answers are not counted yet.
+	waiting atomic.Int64 // answers not counted yet
 	slot    atomic.Int64 // Unix time of the latest answer, in units of reasonInterval
 }
 

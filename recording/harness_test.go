@@ -55,7 +55,7 @@ type node struct {
 	id   mesh.NodeID
 	dir  string
 	mute atomic.Bool // Its announcements are lost.
-	halt func()      // It ends the service.
+	halt func()      // ends the service
 }
 
 // inCluster runs a test in a mesh of eight nodes, of which at most seven know a recording.

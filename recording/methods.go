@@ -13,15 +13,15 @@ import (
 const (
 	briefTimeout  = 2 * time.Second // for questions that other nodes can answer as well
 	askTimeout    = 10 * time.Second
-	createTimeout = 30 * time.Second // It leaves time to try several nodes.
+	createTimeout = 30 * time.Second // leaves time to try several nodes
 	filesTimeout  = 10 * time.Minute // A recording may have thousands of segments in a bucket.
 )
 
 var limits = cluster.Limits{RequestBytes: 32 << 20, AnswerBytes: 32 << 20, Parallel: 4096}
 
 type methods struct {
-	create   *cluster.Method[Recording, outcome] // It goes to the coordinator of the room.
-	begin    *cluster.Method[Recording, outcome] // It goes from there to the node that is to record.
+	create   *cluster.Method[Recording, outcome] // goes to the coordinator of the room
+	begin    *cluster.Method[Recording, outcome] // goes from there to the node that is to record
 	capacity *cluster.Method[struct{}, capacity]
 	list     *cluster.Method[Query, listing]
 	recorded *cluster.Method[roomList, roomList]
@@ -45,7 +45,7 @@ type (
 		Deleted []string `json:",omitempty"` // IDs with a tombstone
 	}
 	roomList struct{ Rooms []mesh.RoomName }
-	capacity struct{ Free int } // It counts the further recordings whose live outputs a node could make.
+	capacity struct{ Free int } // number of further recordings whose live outputs a node could make
 )
 
 // outcome has the recording after a request, why the request was refused, or both.

@@ -18,8 +18,8 @@ import (
 const (
 	copies     = 5       // A change is acknowledged when so many nodes have it, or a majority, so it outlasts four failures.
 	askedHomes = 3       // So many of them are asked about a room.
-	maxRecords = 50_000  // It limits those from one node, with the ended ones that are remembered.
-	maxKeys    = 500_000 // It limits those of one node in the index.
+	maxRecords = 50_000  // limits the records from one node, including remembered ended ones
+	maxKeys    = 500_000 // limits the keys of one node in the index
 )
 
 func (s *Service) newRecords(service *cluster.Service) *cluster.Records[Recording] {

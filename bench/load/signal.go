@@ -43,7 +43,7 @@ type signalling struct {
 	ws   *websocket.Conn
 	join *livekit.JoinResponse
 
-	bill   *bill // It gets the time from joined to the end. It may be nil.
+	bill   *bill // gets the time from joined to the end; may be nil
 	joined time.Time
 	ended  atomic.Bool
 
@@ -54,7 +54,7 @@ type signalling struct {
 type credentials struct {
 	url, key, secret, room, identity string
 	publishes, autoSubscribe, hidden bool
-	bill                             *bill // It may be nil.
+	bill                             *bill // may be nil
 }
 
 // dial connects and waits for the server's first message.

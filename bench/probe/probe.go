@@ -53,7 +53,7 @@ func (s Scene) best() Node {
 const (
 	Probing   = "probing"
 	AtBest    = "best" // The browser does not probe, and asks for the best region.
-	ByTheMesh = "mesh" // It does not probe.
+	ByTheMesh = "mesh" // does not probe
 )
 
 // Join is one join of a browser.

@@ -82,7 +82,7 @@ func (a *API) namedProject(r *request) (mesh.Project, error) {
 // signer says with which API key the tokens for a request are signed.
 type signer struct {
 	project   mesh.Project
-	preferred string // It may be empty, or withdrawn.
+	preferred string // may be empty, or withdrawn
 }
 
 func (r *request) signer() signer { return signer{r.project, r.id.Key} }

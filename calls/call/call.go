@@ -131,7 +131,7 @@ type Invitation struct {
 	Guest        bool      `json:"guest,omitempty"`      // is not signed in, and exists only in this call
 	Removed      bool      `json:"removed,omitempty"`    // was put out, or not let in
 	Barred       bool      `json:"barred,omitempty"`     // A host has removed this very user, who cannot ask again.
-	KeptMuted    bool      `json:"kept_muted,omitempty"` // It also holds after the user has left and returned.
+	KeptMuted    bool      `json:"kept_muted,omitempty"` // also holds after the user has left and returned
 	HandRaisedAt time.Time `json:"hand_raised_at,omitzero"`
 }
 

@@ -15,7 +15,7 @@ type credentials struct {
 	apns *apns // nil unless configured
 	fcm  *fcm  // nil unless configured
 
-	owner, section string // They say in errors who lacks a key, and where it is set.
+	owner, section string // for errors: who lacks a key, and where it is set
 }
 
 // Check returns all problems of a project's credentials, each with its key.

@@ -58,7 +58,7 @@ type Plan struct {
 	trial             bool // Query.Region is being tried.
 	network, provider key  // 0 if nothing is learned under them
 	candidates        [Candidates]candidate
-	found             int // It counts the candidates, once they have been looked for.
+	found             int // number of candidates, once they have been looked for
 }
 
 // candidate is one of the regions that are nearest on the map.

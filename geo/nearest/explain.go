@@ -51,7 +51,7 @@ const (
 	ByTrial    Reason = "trial"     // The client tries the region for its network.
 	ByAsking   Reason = "asked"     // The client has no place, and gets the node that it asked.
 	ByLoad     Reason = "load"      // A nearer edge is busy, full or draining.
-	ByRoom     Reason = "room"      // It shortens the delay to those who talk.
+	ByRoom     Reason = "room"      // shortens the delay to those who talk
 	ByLearning Reason = "learned"   // measured as faster than the nearest on the map
 	ByDistance Reason = "distance"
 )

@@ -35,7 +35,7 @@ type figure struct {
 	rtt, spread uint16 // moving mean and its mean deviation, in rttUnit
 	calls       uint16 // number of calls at the time of the last one, in callsUnit
 	loss        uint8  // in lossUnit
-	step        uint8  // It counts the changes within the second at.
+	step        uint8  // number of changes within the second at
 
 	// A call is odd if it is further from the mean than the spread explains. It is set aside until the next ones tell a jump from a wide spread.
 	odd     uint16 // mean RTT of the odd calls in a row

@@ -19,7 +19,7 @@ import (
 
 const (
 	shareInterval = time.Second
-	shareFigures  = 8192 // It limits the figures that a node passes on at once.
+	shareFigures  = 8192 // limits the figures that a node passes on at once
 	saveInterval  = 5 * time.Minute
 	askTimeout    = 5 * time.Second
 	catchUpMargin = time.Hour // A node that starts asks for the figures since this long before its latest one.
@@ -42,7 +42,7 @@ type Replicator struct {
 	tell    *cluster.Method[[]byte, []byte]
 	ask     *cluster.Method[shardRequest, shardAnswer]
 
-	saved uint64 // It counts the table's changes that the file has. Only Run uses it.
+	saved uint64 // number of the table's changes that the file has; owned by Run
 }
 
 type shardRequest struct {

@@ -59,7 +59,7 @@ func TestAllNodesLearnFromEach(t *testing.T) {
 
 func TestFiguresOutlastRestarts(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
-		const networks = 30000 // They need several answers.
+		const networks = 30000 // enough to need several answers
 		m, dir := clustertest.New(t), t.TempDir()
 		a := startReplicator(t, m, dir, "a", true)
 		for i := range networks {

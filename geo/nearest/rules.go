@@ -16,7 +16,7 @@ type Rule struct {
 	Name      string // shown in explanations; may be empty
 	Addresses []netip.Prefix
 	Region    mesh.Region // Its edges come first, and nothing is learned.
-	Place     *geo.Place  // It takes the place of the database's.
+	Place     *geo.Place  // overrides the database's location
 }
 
 // rules finds the rule with the longest prefix. Its cost grows with the number of different lengths, not of rules.

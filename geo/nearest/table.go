@@ -9,7 +9,7 @@ import (
 const (
 	shards           = 256
 	networksPerShard = 4400
-	perAllocation    = 1024    // It limits the networks of one /32 of IPv6, of which a single client can have thousands.
+	perAllocation    = 1024    // limits the networks of one /32 of IPv6, of which a single client can have thousands
 	evictionSample   = 8       // A full shard forgets the least used of so many networks.
 	maxNews          = 1 << 16 // Beyond it, a change waits for the network's next call to be passed on.
 )

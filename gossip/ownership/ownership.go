@@ -35,7 +35,7 @@ type Ownership struct {
 	fsm       *fsm
 	layer     *streamLayer
 	progress  *progress
-	committed chan committing // It carries the commands of this instance.
+	committed chan committing // carries the commands of this instance
 
 	view      *view
 	silences  silences

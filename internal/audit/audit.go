@@ -85,7 +85,7 @@ type Log struct {
 	log             *slog.Logger
 	metrics         *metrics
 	queue           chan waiting
-	unauthenticated *ratelimit.Limiter // It limits the lines of unauthenticated callers.
+	unauthenticated *ratelimit.Limiter // limits the lines of unauthenticated callers
 
 	logged  logonce.Latest
 	missing int // used by Run only: number of lost lines not reported yet

@@ -238,11 +238,11 @@ type peerConn struct {
 	io.ReadWriteCloser
 	peer    mesh.NodeID
 	preface []byte      // read before the stream
-	failed  func(error) // It gets the errors of the stream, and may be nil.
+	failed  func(error) // gets the errors of the stream, and may be nil
 	closed  func()
 	closing sync.Once
 
-	requests atomic.Int32 // It counts those that this node is serving.
+	requests atomic.Int32 // requests that this node is serving
 }
 
 func (c *peerConn) Read(b []byte) (int, error) {

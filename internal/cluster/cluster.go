@@ -31,7 +31,7 @@ type Network interface {
 type Deps struct {
 	Net         Network
 	Incarnation uint64                 // number from NewIncarnation that gossip tells the others
-	Members     func() []mesh.NodeInfo // It returns the nodes that gossip lists, with or without this one.
+	Members     func() []mesh.NodeInfo // returns the nodes that gossip lists, with or without this one
 
 	// Link returns the state of the media link to a node. Answers returns, for each link that is or was up, when its latest probe was answered.
 	Link    func(mesh.NodeID) (up, known bool)
@@ -41,8 +41,8 @@ type Deps struct {
 	Keep   func(mesh.NodeID) (release func())
 	Report func([]mesh.NodeID)
 
-	Doubt   func(mesh.NodeID) // It makes Net dial a node anew.
-	Quorum  func() bool       // It reports whether this node knows a leader of the Raft group.
+	Doubt   func(mesh.NodeID) // makes Net dial a node anew
+	Quorum  func() bool       // reports whether this node knows a leader of the Raft group
 	Metrics prometheus.Registerer
 }
 
@@ -63,7 +63,7 @@ type Cluster struct {
 	requests requestMetric
 	messages messageMetric
 
-	ctx  context.Context //nolint:containedctx // It ends the background work, and ends with Run.
+	ctx  context.Context //nolint:containedctx // ends the background work, and ends with Run
 	stop func()
 	wg   sync.WaitGroup
 

@@ -60,7 +60,7 @@ func (m *ConnMethod) Dial(ctx context.Context, peer mesh.NodeID) (net.Conn, erro
 type conn struct {
 	local, remote  nodeAddr
 	in, out        net.Conn
-	cause          atomic.Pointer[error] // It says why nothing more is received.
+	cause          atomic.Pointer[error] // why nothing more is received
 	sent, received chan struct{}         // Each is closed when its direction has ended.
 	closed         chan struct{}
 	closing        sync.Once

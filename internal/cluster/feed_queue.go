@@ -19,9 +19,9 @@ func (a *amount) add(m queued, sign int) {
 type feedQueue struct {
 	list    []queued          // The oldest is first.
 	written amount            // So much of the front of list is on the present stream.
-	plain   amount            // It counts the messages without a share, written or not.
-	kept    amount            // It counts the messages with a share that are not written.
-	shares  map[string]amount // It divides kept.
+	plain   amount            // number of messages without a share, written or not
+	kept    amount            // number of messages with a share that are not written
+	shares  map[string]amount // kept, by share
 }
 
 // admits reports whether there is space for a kept message. All shares together may fill half of the limit, and one share may at most equal the

@@ -11,7 +11,7 @@ type view struct {
 	live   []mesh.NodeID // sorted
 	hashes []uint64      // of live
 
-	abroad []mesh.NodeID // These live nodes are in other regions.
+	abroad []mesh.NodeID // live nodes in other regions
 	fixed  []mesh.NodeID // live nodes that are not ephemeral, this one included
 }
 

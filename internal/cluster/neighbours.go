@@ -22,13 +22,13 @@ const (
 
 	// These limits hold for each node that reports.
 	maxOpenReports  = 32 // reports being checked at once
-	maxFalseReports = 12 // They were refuted within a minute.
+	maxFalseReports = 12 // reports refuted within a minute
 	maxReporters    = 4096
 )
 
 // ring is this node's place among the members. It is guarded by Cluster.mu.
 type ring struct {
-	others       []*peer // They begin with the next member after this node, and end with the one before it.
+	others       []*peer // in ring order, from the member after this node to the one before it
 	falseReports *ratelimit.Keyed[mesh.NodeID]
 }
 

@@ -57,8 +57,8 @@ type Contact struct {
 type ObserverDeps struct {
 	Net    *meshnet.Network
 	Seeds  func(context.Context) []netip.AddrPort
-	Absent func() []Contact                                             // It returns former members.
-	Knock  func(ctx context.Context, to netip.AddrPort, token [12]byte) // It sends a test packet.
+	Absent func() []Contact                                             // returns former members
+	Knock  func(ctx context.Context, to netip.AddrPort, token [12]byte) // sends a test packet
 	Called func()                                                       // called when another node has begun to ask; must not block
 }
 

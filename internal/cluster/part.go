@@ -35,7 +35,7 @@ func (s *Service) Remove() {
 
 // hook is a function that Cluster.Run calls.
 type hook[T any] struct {
-	owner *Service // It may be nil.
+	owner *Service // may be nil
 	call  func(T)
 }
 

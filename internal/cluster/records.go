@@ -19,7 +19,7 @@ type Head struct {
 	Regions mesh.Pin // Only nodes in these regions get the record, and its homes are among them.
 
 	Writer  mesh.NodeID // Only this node makes the next version, while it is not gone.
-	Epoch   uint64      // It grows whenever the writer changes.
+	Epoch   uint64      // grows whenever the writer changes
 	Version uint64
 	Final   bool // The record needs no successor.
 }
@@ -69,7 +69,7 @@ type Records[V any] struct {
 	byKey    map[string]*record[V]
 	byPlace  map[string][]*record[V]
 	byWriter map[mesh.NodeID]*writer[V]
-	taken    map[mesh.NodeID]int // It counts the records by the node that sent them first.
+	taken    map[mesh.NodeID]int // number of records by the node that sent them first
 	fresh    *V                  // version that is being put, or received straight from its writer's Put
 
 	watching   map[mesh.NodeID]func() // writers and holders whose failure no neighbour would report
@@ -101,7 +101,7 @@ type record[V any] struct {
 // writer has the records of one writer.
 type writer[V any] struct {
 	records map[*record[V]]struct{}
-	open    int // It counts those that are not final.
+	open    int // number of records that are not final
 }
 
 const findTimeout = 3 * time.Second

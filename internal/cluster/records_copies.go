@@ -14,7 +14,7 @@ import (
 
 const (
 	offerInterval = 2 * time.Second
-	orphansDelay  = time.Second   // It gathers the changes of the live nodes, of which a node that starts sees many.
+	orphansDelay  = time.Second   // gathers the changes of the live nodes, of which a node that starts sees many
 	maxHoldBack   = 3 * goneAfter // longer than the probes take to find a node that has returned
 
 	fixedCopies = 2 // of a stored record, on nodes that are not ephemeral

@@ -20,21 +20,21 @@ import (
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 )
 
-const streamPrefix = "rpc." // It precedes the name of a service on the network.
+const streamPrefix = "rpc." // precedes the name of a service on the network
 
 // Limits are those of a service, for each peer.
 type Limits struct {
-	RequestBytes int // It limits each message to the node that serves.
-	AnswerBytes  int // It limits each message from it.
-	Parallel     int // It limits the requests and streams that are served at once. Further ones get ErrLimit.
-	WindowBytes  int // It limits what each stream holds unread, and so what it carries in a round trip. The least is 64 KiB. Default 4 MiB.
+	RequestBytes int // limits each message to the node that serves
+	AnswerBytes  int // limits each message from it
+	Parallel     int // limits the requests and streams served at once; further ones get ErrLimit
+	WindowBytes  int // limits what each stream holds unread, and so its bytes per RTT; at least 64 KiB, default 4 MiB
 }
 
 // Service has the methods of one feature. Each has a connection of its own to a peer, so a service that sends much does not delay the others.
 type Service struct {
 	*transport
-	prefix  string              // It precedes the names of a part's methods.
-	ctx     context.Context     //nolint:containedctx // It ends with the cluster, or when a part is removed.
+	prefix  string              // precedes the names of a part's methods
+	ctx     context.Context     //nolint:containedctx // ends with the cluster, or when a part is removed
 	stop    func()              // nil unless the service is a part
 	serving map[mesh.NodeID]int // guarded by mu
 }
@@ -79,7 +79,7 @@ type Route struct {
 	Service, Method string
 	Limits          Limits
 	Unary           bool          // The handler receives one message, and sends one.
-	Timeout         time.Duration // It limits a request from its first byte to the end of its answer. A stream may have none.
+	Timeout         time.Duration // limits a request from its first byte to the end of its answer; optional for a stream
 }
 
 // Service registers a service. Call it, and add the methods, before the network runs.

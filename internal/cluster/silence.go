@@ -28,7 +28,7 @@ type hearing struct {
 	silent     bool
 	endProbe   func() // nil unless a probe is under way
 
-	ctx  context.Context //nolint:containedctx // It ends when the node falls silent.
+	ctx  context.Context //nolint:containedctx // ends when the node falls silent
 	fail func()
 }
 

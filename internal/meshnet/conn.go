@@ -27,7 +27,7 @@ type Conn struct {
 	traffic traffic // used by Network.closeUnanswered only
 
 	provoking atomic.Bool  // a datagram of Network.provoke is queued
-	services  atomic.Int32 // It counts the open streams of services.
+	services  atomic.Int32 // number of open streams of services
 
 	trustedFrom atomic.Uint64 // number of received packets at which the connection is trusted again after Network.Doubt; 0 if never doubted
 }

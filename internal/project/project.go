@@ -36,7 +36,7 @@ type Project struct {
 	Name    string       `json:"name,omitempty"` // free-form display name
 	State   State        `json:"state"`
 	Created time.Time    `json:"created,omitzero"`
-	Version uint64       `json:"version"` // It grows with each change, and is 0 for a default project that was never changed.
+	Version uint64       `json:"version"` // grows with each change, and is 0 for a default project that was never changed
 
 	Keys       []Key    `json:"keys,omitempty"`
 	AdminToken string   `json:"admin_token,omitempty"` // HashToken of the token of the project's administrators, or empty
@@ -49,7 +49,7 @@ type Project struct {
 
 // Key is an API key.
 type Key struct {
-	ID      string    `json:"id"` // It comes from token.NewKey, and names the project.
+	ID      string    `json:"id"` // comes from token.NewKey, and names the project
 	Secret  string    `json:"secret,omitempty"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created,omitzero"`

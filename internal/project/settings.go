@@ -38,13 +38,13 @@ type APNs struct {
 	KeyID  string `json:"key_id,omitempty"`
 	TeamID string `json:"team_id,omitempty"`
 	Topic  string `json:"topic,omitempty"`
-	URL    string `json:"url,omitempty"` // It replaces Apple's servers.
+	URL    string `json:"url,omitempty"` // replaces Apple's servers
 }
 
 // FCM is a service account of a Firebase project.
 type FCM struct {
 	Credentials string `json:"credentials,omitempty"` // text of its JSON file
-	URL         string `json:"url,omitempty"`         // It replaces Google's server.
+	URL         string `json:"url,omitempty"`         // replaces Google's server
 }
 
 // OIDC names an OpenID Connect provider. No two projects have the same issuer and client.

@@ -21,7 +21,7 @@ import (
 
 // Block is a part of a leg's timeline. It can be read without the others.
 type Block struct {
-	From time.Time `json:"from"` // It identifies the block within its leg. The entries were written within BlockSpan of it.
+	From time.Time `json:"from"` // identifies the block within its leg; the entries were written within BlockSpan of it
 	Data []byte    `json:"data"`
 }
 

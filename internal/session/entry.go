@@ -92,7 +92,7 @@ const (
 	Disconnected   EventKind = "disconnected"
 	Reconnected    EventKind = "reconnected"     // The client has resumed its signalling at the same node.
 	NetworkChanged EventKind = "network_changed" // Its media comes from another address.
-	Moved          EventKind = "moved"           // It begins each leg but the first. Detail: the former node.
+	Moved          EventKind = "moved"           // first event of each leg but the first; Detail: the former node
 	Paused         EventKind = "paused"          // A video that it receives is paused for lack of bandwidth, and none was before. Detail: ProjectLimit, or none.
 	Resumed        EventKind = "resumed"         // No video is paused any more.
 	// NodeLost means that a node which had participants of the room has failed. At is when it was last heard. Detail: that node.

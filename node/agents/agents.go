@@ -83,7 +83,7 @@ type Agents struct {
 	wg   sync.WaitGroup // Add only under mu and while ctx is set
 	wake chan struct{}
 
-	arrivals, warnings *ratelimit.Keyed[netip.Addr] // They limit the connections of workers, and the log lines about refused ones.
+	arrivals, warnings *ratelimit.Keyed[netip.Addr] // limit the connections of workers, and the log lines about refused ones
 
 	mu       sync.Mutex
 	ctx      context.Context             // guarded by mu; nil unless Run is running

@@ -38,7 +38,7 @@ type fakeMesh struct {
 	net      *clustertest.Mesh
 	nodes    map[mesh.NodeID]*fakeNode
 	projects *project.Table
-	views    atomic.Int64 // It counts the calls of View.
+	views    atomic.Int64 // number of calls of View
 
 	mu      sync.Mutex
 	room    mesh.Room

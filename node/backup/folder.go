@@ -15,7 +15,7 @@ type treatment int
 const (
 	unknown    treatment = iota // named as left out
 	parent                      // directory with entries in the table below
-	copied                      // It travels as it is.
+	copied                      // copied unchanged
 	secret                      // Only a backup on the node's machine has it.
 	identity                    // So it is with this, and only if the node cannot get a new one.
 	recordings                  // read as a storage, which knows the files that still grow

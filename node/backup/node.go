@@ -24,7 +24,7 @@ import (
 
 // This file reads what one node stores. It needs only the node's disk and configuration, and no lock that the node uses.
 
-const maxSamples = 10 // It limits the recordings that a node looks for in its storage.
+const maxSamples = 10 // limits the recordings that a node looks for in its storage
 
 // Node says where a node stores things.
 type Node struct {

@@ -70,7 +70,7 @@ func (r *restore) each(ctx context.Context, f func(entry, io.Reader) error) (*Ma
 }
 
 type contextReader struct {
-	ctx  context.Context //nolint:containedctx // It ends the reading.
+	ctx  context.Context //nolint:containedctx // ends the reading
 	from io.Reader
 }
 

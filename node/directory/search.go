@@ -34,7 +34,7 @@ type search struct {
 	askedAt time.Time // zero while there is an owner
 	next    time.Duration
 
-	mirrors    map[mesh.NodeID]bool // These nodes were asked for their records; see mirror.go.
+	mirrors    map[mesh.NodeID]bool // nodes asked for their records; see mirror.go
 	mirroredAt time.Time            // of the first of those requests
 	soughtAt   time.Time            // of the latest search for further nodes to ask
 }

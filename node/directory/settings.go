@@ -18,7 +18,7 @@ import (
 
 const (
 	saveInterval = time.Second      // time between two changes of the table, unless the second is urgent
-	saveRetry    = 30 * time.Second // It replaces saveInterval after a failed change.
+	saveRetry    = 30 * time.Second // replaces saveInterval after a failed change
 
 	// Urgent changes of one room are limited too, because the voters write each to disk and send it to all nodes.
 	maxSavesPerSecond      = 20

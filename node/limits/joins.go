@@ -31,7 +31,7 @@ type Who struct {
 	Key      string // the API key of the access token
 	Room     mesh.RoomName
 	Identity mesh.Identity
-	Running  bool // It belongs to a running call, and does not wait behind newcomers for the node's turn.
+	Running  bool // belongs to a running call, and does not wait behind newcomers for the node's turn
 }
 
 // ExceededError is the refusal of a join. Its text is for the client.

@@ -25,7 +25,7 @@ type relocation struct {
 type Movable struct {
 	Session *Session
 	Room    mesh.RoomName
-	Client  netip.Addr // It gets its media there.
+	Client  netip.Addr // address at which the client gets its media
 	RTT     time.Duration
 }
 

@@ -16,7 +16,7 @@ import (
 type Counters struct {
 	Published     map[mesh.SourceID]PublishedCounters
 	Subscriptions map[mesh.SourceID]SubscriptionCounters
-	Feedback      Delivery // It covers all packets to the client that have a transport-wide sequence number.
+	Feedback      Delivery // covers all packets to the client that have a transport-wide sequence number
 }
 
 // Delivery counts packets between a client and the node, before repair.
@@ -34,8 +34,8 @@ type PublishedCounters struct {
 type SubscriptionCounters struct {
 	Since          time.Duration // when the counters began, by the Forwarder's clock
 	Packets, Bytes int64
-	Missing        int64         // These packets never came to the node, so the client sees gaps.
-	Reported       Delivery      // It follows the client's receiver reports, and leaves out Missing.
+	Missing        int64         // packets that never reached the node, so the client sees gaps
+	Reported       Delivery      // follows the client's receiver reports, and leaves out Missing
 	Jitter         time.Duration // from the latest receiver report
 	Redundant      bool          // Audio packets have RED.
 
@@ -120,7 +120,7 @@ type reportedDelivery struct {
 	first    uint64 // extended sequence number of the first packet with media
 	begun    bool   // A report has come.
 	base     Delivery
-	reported Delivery // It counts from base, which is the first report.
+	reported Delivery // counts from base, which is the first report
 	jitter   time.Duration
 }
 

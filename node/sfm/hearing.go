@@ -18,13 +18,13 @@ const (
 // Silence is a time in which nothing came from a client. From is up to a quarter of a second early.
 type Silence struct {
 	From, To time.Time
-	Lasted   time.Duration // It leaves out the time for which this node did not run.
+	Lasted   time.Duration // leaves out the time for which this node did not run
 }
 
 // Hearing says when a client was not heard.
 type Hearing struct {
 	Past    [4]Silence // latest silences that lasted MinSilence, oldest first; unused entries are zero
-	Present Silence    // It ends now, and may be short. It is zero before the first packet.
+	Present Silence    // ends now, and may be short; zero before the first packet
 	MovedAt time.Time  // The client's media changed to another IP address then. It is zero if it never did.
 }
 

@@ -24,7 +24,7 @@ type PathStats struct {
 	Client   netip.Addr    // invalid before the first measurement, and for a client behind a TURN relay
 	RTT      time.Duration // lowest of the latest measurements
 	Latest   time.Duration // latest RTT
-	Measured int           // It counts the measurements since the client has had this address.
+	Measured int           // number of measurements since the client has had this address
 	Loss     float64       // share of audio packets lost, in the worse direction
 	Movable  bool          // Another node can go on with the connection and its keys.
 }
@@ -35,7 +35,7 @@ type pathMeter struct {
 	rtts           [pathChecks]time.Duration
 	measured       int
 	answers        uint64 // Pion's count at the latest measurement
-	received, lost int64  // They count the client's audio packets before it had this address.
+	received, lost int64  // the client's audio packets before it had this address
 }
 
 // MeasurePath brings Path up to date soon. Stats does so, too.

@@ -15,7 +15,7 @@ import (
 // client is a participant on this node, who may be relayed.
 type client struct {
 	project  mesh.Project       // Only its API keys make credentials for the client.
-	up, down *ratelimit.Limiter // They limit the bytes from and to the client.
+	up, down *ratelimit.Limiter // limit the bytes from and to the client
 
 	mu          sync.Mutex
 	allocations map[*allocation]struct{} // guarded by mu

@@ -57,7 +57,7 @@ type refuser struct {
 	metrics *metrics
 
 	lines  *ratelimit.Limiter
-	silent atomic.Int64 // It counts the refusals since the last line.
+	silent atomic.Int64 // number of refusals since the last line
 }
 
 // refuse notes that a client asked for a destination. A valid port means that the address was permitted.

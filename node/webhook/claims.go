@@ -33,7 +33,7 @@ type claiming struct {
 	done      map[mesh.RoomName]claim    // the rooms whose owner this node is or was
 	running   map[mesh.RoomName]*attempt // the claims in progress
 	asking    map[mesh.NodeID][]*attempt // attempts that wait for the next request to a node; has an entry while askNode runs for it
-	stalled   map[mesh.NodeID]bool       // These nodes have not answered their last request.
+	stalled   map[mesh.NodeID]bool       // nodes that have not answered their last request
 	delivered map[string]time.Time       // keys of events that were delivered during a request, and may still be in an answer
 	unclaimed []*room                    // rooms to claim
 	past      map[mesh.RoomName]position // by room, the last event of a failed node that this one took over
@@ -54,7 +54,7 @@ type attempt struct {
 	asked     map[mesh.NodeID]*question
 	inherited bool    // Another node has had the room.
 	busy      bool    // Another node is sending an event of the room.
-	again     []*room // These queues have got further events meanwhile.
+	again     []*room // queues that have got further events meanwhile
 }
 
 // question is the request of an attempt to one node.

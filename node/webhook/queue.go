@@ -40,8 +40,8 @@ type event struct {
 	nameChecked bool    // earlierRooms has run for it
 	seemedEnded bool    // Deps.Ended has named the subject last time; only checkWills uses it
 
-	copies    []mesh.NodeID // They may have a copy, and learn of the delivery.
-	released  []mesh.NodeID // They were told to drop the latest copy that they were sent, so its confirmation is void.
+	copies    []mesh.NodeID // nodes that may have a copy, and learn of the delivery
+	released  []mesh.NodeID // nodes told to drop the latest copy that they were sent, so its confirmation is void
 	keeper    mesh.NodeID   // node that has confirmed its copy; empty if none has
 	takenFrom []mesh.NodeID // nodes that have handed the event over to this one
 

@@ -79,7 +79,7 @@ type Webhooks struct {
 
 	cluster  *cluster.Cluster
 	exchange *cluster.Method[pb.Exchange, pb.Answer]
-	feed     *cluster.Feed[pb.Exchange] // It carries copies, and the news that they are not needed any more.
+	feed     *cluster.Feed[pb.Exchange] // carries copies, and the news that they are not needed any more
 
 	mu        sync.Mutex
 	wg        sync.WaitGroup               // Add only under mu and while ctx is set

@@ -9,7 +9,7 @@ import (
 
 // Times is the time of all processors together since the machine started. It is zero where the system does not tell it.
 type Times struct {
-	Busy  time.Duration // It includes Steal.
+	Busy  time.Duration // includes Steal
 	Idle  time.Duration
 	Steal time.Duration // The machine's host gave it to other machines.
 }

@@ -31,7 +31,7 @@ const (
 	probeRequests = 3  // The fastest of so many requests counts.
 	probeTimeout  = 3 * time.Second
 	probeExpiry   = 10 * time.Minute
-	maxRemembered = 1024 // It limits the entries of the cache.
+	maxRemembered = 1024 // limits the entries of the cache
 	roomReachMs   = 40   // A client goes no farther out of its way for a room, as in package geo.
 )
 

@@ -87,7 +87,7 @@ func (f *contestFlags) services(dir string, regions bool) (all []service, err er
 
 // contest is a benchmark in which services take turns, each with a result of type T.
 type contest[T any] struct {
-	services func(dir string) ([]service, error) // It writes the configurations for one round.
+	services func(dir string) ([]service, error) // writes the configurations for one round
 	turn     func(s service, round int, progress func(string)) (*T, error)
 	table    func(io.Writer, []*T) error
 }

@@ -37,7 +37,7 @@ type Room struct {
 	Room string `json:"room"` // name within the project, or empty for a call of which nothing was found
 	Window
 	Sessions []Participant     `json:"sessions"` // the earliest first
-	Verdicts []verdict.Verdict `json:"verdicts"` // They overlap the window, and may name sessions outside it.
+	Verdicts []verdict.Verdict `json:"verdicts"` // those that overlap the window; may name sessions outside it
 	// NotStored is as in List.
 	NotStored string `json:"not_stored,omitempty"`
 }

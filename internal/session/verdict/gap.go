@@ -24,7 +24,7 @@ const (
 	newNetwork  gapKind = 1 << iota
 	noMedia             // The session never connected.
 	nodeGone            // The gap is evidence that its node failed or stopped.
-	nodeStopped         // It was told to.
+	nodeStopped         // on request
 	guessed             // Its leg has no end. It is no gap unless the node has failed.
 	claimed             // The verdict on its node covers it.
 )

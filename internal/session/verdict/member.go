@@ -17,7 +17,7 @@ type member struct {
 	next   *member // the session with which the person came back; nil if there is none
 	stays  []*stay // at least one
 	events []event
-	points []*point // They do not overlap.
+	points []*point // non-overlapping
 
 	microphone, camera, screen source
 	paused, changes            []span // when video was paused for it, and the moments at which its network changed

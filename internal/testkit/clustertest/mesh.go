@@ -29,7 +29,7 @@ const (
 
 // Mesh is the nodes of one test.
 type Mesh struct {
-	Switch *testnet.Switch // It delays and cuts the paths between the addresses of the nodes.
+	Switch *testnet.Switch // delays and cuts the paths between the addresses of the nodes
 	// Link is the verdict of a node's media link to another. If it is nil, there are no links. Set it before Add.
 	Link func(from, to mesh.NodeID) (up, known bool)
 

@@ -27,7 +27,7 @@ func (x byIdentity) remove(who mesh.Identity, at place) {
 type Count struct {
 	People     int // participants other than helpers
 	Visible    int // neither helpers nor hidden
-	Publishers int // They publish, and are not hidden.
+	Publishers int // publishing and not hidden
 }
 
 func one(is bool) int {

@@ -24,8 +24,8 @@ type Roster struct {
 	recorded  byIdentity            // of Records
 	local     byIdentity            // of Own and left
 	counts    map[mesh.NodeID]Count // of Records
-	people    int                   // It counts the identities in Records that are not only helpers.
-	ownPeople int                   // It counts those in Own that are not helpers.
+	people    int                   // number of identities in Records that are not only helpers
+	ownPeople int                   // number of participants in Own that are not helpers
 }
 
 // New returns an empty roster for a node.

@@ -13,7 +13,7 @@ import (
 const (
 	firstExpiry    = time.Minute
 	expireInterval = time.Hour
-	expirePause    = 100 * time.Millisecond // It leaves the database to other writers between two requests.
+	expirePause    = 100 * time.Millisecond // leaves the database to other writers between two requests
 )
 
 // database is the destination that stores blocks.

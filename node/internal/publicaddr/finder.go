@@ -61,7 +61,7 @@ type Senders struct {
 // Address is a public address of the node.
 type Address struct {
 	IP     netip.Addr
-	Source string // It names the witnesses, and why they are believed.
+	Source string // names the witnesses, and why they are believed
 	Since  time.Time
 }
 

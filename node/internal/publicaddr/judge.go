@@ -45,7 +45,7 @@ type failedTest struct {
 // verdict is the outcome of a round for one family.
 type verdict struct {
 	winner claim  // without votes if the address stays
-	proof  string // It says why the winner is believed.
+	proof  string // why the winner is believed
 	waits  bool   // A claim lacks only its repetition.
 }
 

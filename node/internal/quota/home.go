@@ -30,7 +30,7 @@ type book struct {
 
 	nodes    map[mesh.NodeID]*entry
 	places   places // Their holders are nodes.
-	former   counts // These are the totals of the former home, and the places granted since. They hold for gatherFor.
+	former   counts // totals of the former home, plus the places granted since; valid for gatherFor
 	requests bucket
 	governor governor
 }

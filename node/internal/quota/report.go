@@ -21,7 +21,7 @@ type report struct {
 	Limits  project.Limits
 	Version uint64 // of the project with these limits
 
-	Number uint64 // It grows with each report of a node.
+	Number uint64 // grows with each report of a node
 	After  uint64 // Add and Drop change the report with this number. With 0, Add has all places.
 	Add    []key  `json:",omitempty"`
 	Drop   []key  `json:",omitempty"`
@@ -55,7 +55,7 @@ type answer struct {
 // verdict answers an ask.
 type verdict struct {
 	Full  Kind `json:",omitempty"` // The limit of this kind is reached. With 0 the places are granted.
-	Guess bool `json:",omitempty"` // It rests on totals, which do not say whether the places are counted already.
+	Guess bool `json:",omitempty"` // rests on totals, which do not say whether the places are counted already
 }
 
 // account is what this node has and knows of one project. Its fields are guarded by Quota.mu.
@@ -65,13 +65,13 @@ type account struct {
 	version uint64
 
 	held    places
-	changed map[key]bool // These places have come or gone since the latest report.
+	changed map[key]bool // places that have come or gone since the latest report
 	waiting []*question
 	share   share
 	traffic traffic
 
 	sending bool
-	home    mesh.NodeID // It got the latest report.
+	home    mesh.NodeID // recipient of the latest report
 	after   uint64      // number of the report that the home has, or 0
 	stale   bool        // The limits have changed since then, and with them the kinds of places that are reported.
 

@@ -24,7 +24,7 @@ type keptRecord struct {
 	Key     string `json:"key"`
 	Version uint64 `json:"version"`
 	Data    string `json:"data"`
-	Purges  int    `json:"purges,omitempty"` // It counts the purges that this node has behind it.
+	Purges  int    `json:"purges,omitempty"` // number of purges that this node has completed
 }
 
 // load reads the file. Errors leave the registry empty.

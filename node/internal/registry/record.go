@@ -59,7 +59,7 @@ func versionOf(p *project.Project) uint64 {
 }
 
 type sealKey struct {
-	id   string // It tells keys apart.
+	id   string // tells keys apart
 	aead cipher.AEAD
 }
 

@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	putTimeout = 10 * time.Second // It limits a change in Raft, with its repetitions.
-	askTimeout = 5 * time.Second  // It limits a request to another node.
+	putTimeout = 10 * time.Second // limits a change in Raft, with its repetitions
+	askTimeout = 5 * time.Second  // limits a request to another node
 )
 
 // Config configures a Registry.
 type Config struct {
-	SealKey    string // It seals records. Empty: no project can be changed.
-	OldSealKey string // It only opens records. Optional.
+	SealKey    string // encrypts records; if empty, no project can be changed
+	OldSealKey string // only decrypts records; optional
 	File       string // path of this node's copy of the records
 }
 
@@ -58,8 +58,8 @@ type Registry struct {
 	keys     keyring
 	states   *prometheus.GaugeVec
 	changing chan struct{} // capacity 1; full during a change by this node
-	toFollow chan struct{} // It wakes follow.
-	toPurge  chan struct{} // It wakes runDeletions.
+	toFollow chan struct{} // wakes follow
+	toPurge  chan struct{} // wakes runDeletions
 	followed atomic.Bool   // the table has been filled from Raft
 
 	tell      *cluster.Method[ownership.Record, struct{}]
