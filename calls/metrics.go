@@ -40,14 +40,14 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 	m := &metrics{
 		started:        counter("started_total", "Calls started on this node."),
 		answered:       counter("answered_total", "Calls that somebody accepted, and meetings."),
-		takeovers:      counter("takeovers_total", "Calls taken over from a node that is gone."),
+		takeovers:      counter("takeovers_total", "Call failovers: calls taken over from a node that is gone."),
 		historyLost:    counter("history_lost_total", "Ended calls dropped because too many waited for the database."),
 		databaseErrors: counter("database_errors_total", "Requests to the calls database that failed."),
-		pushesDropped:  counter("pushes_dropped_total", "Pushes not tried because too many were in progress."),
+		pushesDropped:  counter("pushes_dropped_total", "Push notifications dropped because too many were in flight."),
 		ended:          counters("ended_total", "Calls that ended, by outcome.", "outcome"),
 		failed:         counters("failed_total", "Calls that ended by a failure, by cause.", "cause"),
-		pushes:         counters("pushes_total", "Messages for push services, by result: sent, dead (the address is forgotten) or failed.", "service", "result"),
-		actions:        counters("meeting_actions_total", "What hosts have done, and hands raised and lowered, by the verb.", "verb"),
+		pushes:         counters("pushes_total", "Push notifications, by result: sent, dead (the push token is deleted) or failed.", "service", "result"),
+		actions:        counters("meeting_actions_total", "Host actions, and hands raised and lowered, by verb.", "verb"),
 		linkRequests:   counters("link_requests_total", "Requests that check a link or join by it, by result: ok, no_link, too_many, unavailable, or refused by the meeting.", "result"),
 		inboxes:        f.NewGauge(prometheus.GaugeOpts(opts("inboxes", "Devices connected to this node."))),
 		ringTime:       f.NewHistogram(histogram("ring_seconds", "Time from the start of a call to its answer.", 1, 2, 5, 10, 20, 45)),
@@ -73,7 +73,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 	}
 	kept("calls", func(of *Service) int { return len(of.board.calls) })
 	kept("users", func(of *Service) int { return len(of.users.people) })
-	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "How far this node's clock is behind that of the other nodes; negative if it is ahead. Calls correct their times by it.")),
+	f.NewGaugeFunc(prometheus.GaugeOpts(opts("clock_behind_seconds", "Clock skew: how far this node is behind the others; negative if it is ahead. Calls correct their times by it.")),
 		func() float64 { return s.clock.Behind().Seconds() })
 	for _, verb := range MeetingVerbs {
 		m.actions.WithLabelValues(string(verb))

@@ -44,7 +44,7 @@ func newMetrics(c *Cascade, reg prometheus.Registerer) (*metrics, error) {
 		rtx:       desc("retransmissions_total", "Retransmitted packets."),
 		repairs:   desc("lost_packets_total", "Lost packets, by whether FEC or NACK recovered them.", "outcome"),
 		keyframes: desc("keyframe_requests_total", "Keyframe requests by direction.", "direction"),
-		replays:   desc("replays_total", "Times that a peer began to receive an encoding with packets from the cache of this node."),
+		replays:   desc("replays_total", "Times that another node began to receive an encoding from this node's packet cache."),
 		estimate:  desc("link_estimate_bits_per_second", "Bandwidth estimate of the path to the other node; 0 before any congestion."),
 		queue:     desc("link_path_queue_seconds", "Queuing delay on the path to the other node, estimated from the one-way delay."),
 		withheld:  desc("link_withheld_flows", "Outgoing flows that are not sent in full because the link lacks capacity."),

@@ -46,7 +46,7 @@ func (n *Node) buildEdges(reg prometheus.Registerer) (err error) {
 	}
 	n.reasons = newReasonCounter()
 	return metric.Register(reg, n.reasons.answers, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "meridian_edge_networks", Help: "Client networks and providers whose round trips this node knows.",
+		Name: "meridian_edge_networks", Help: "Client networks and providers for which this node has learned RTTs.",
 	}, func() float64 { return float64(table.Len()) }))
 }
 

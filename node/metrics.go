@@ -11,7 +11,7 @@ func (n *Node) registerMetrics(reg prometheus.Registerer) (reachable *prometheus
 	gauge := func(name, help string, f func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "meridian_node_" + name, Help: help}, f))
 	}
-	gauge("cpu_ratio", "Share of all processors the node used in the last seconds, 0 to 1, as published by gossip.", func() float64 {
+	gauge("cpu_ratio", "CPU utilisation of the node over all cores in the last seconds, 0 to 1, as published by gossip.", func() float64 {
 		return math.Float64frombits(n.load.cpu.Load())
 	})
 	gauge("latitude_degrees", "Latitude of the node.", func() float64 { return n.cfg.Latitude })
@@ -27,7 +27,7 @@ func (n *Node) registerMetrics(reg prometheus.Registerer) (reachable *prometheus
 		return 0
 	})
 	reachable = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "meridian_node_client_door_open", Help: "0 if another node found that clients cannot reach this one by HTTP, UDP or TCP (label door), else 1.",
+		Name: "meridian_node_client_door_open", Help: "Client reachability by transport (label door: HTTP, UDP or TCP): 0 if another node's probe failed, else 1.",
 	}, []string{"door"})
 	reg.MustRegister(reachable)
 	return reachable

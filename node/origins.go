@@ -162,8 +162,8 @@ func newOriginMetrics(summary func() originSummary) originMetrics {
 	return originMetrics{
 		summary:  summary,
 		clients:  desc("clients", "Clients with a media connection to this node, by the country of their address."),
-		rtt:      desc("country_rtt_seconds", "Median round trip between this node and its present clients from a country; 0 if none is measured."),
-		distance: desc("country_distance_meters", "Median distance between this node and its present clients from a country; 0 if none has a place."),
+		rtt:      desc("country_rtt_seconds", "Median RTT between this node and its connected clients from a country; 0 if none is measured."),
+		distance: desc("country_distance_meters", "Median distance between this node and its connected clients from a country; 0 if none is geolocated."),
 	}
 }
 

@@ -23,7 +23,7 @@ type reasonCounter struct {
 
 func newReasonCounter() *reasonCounter {
 	c := &reasonCounter{answers: metric.Counters("meridian_edge_choices_total",
-		"Edges chosen for clients that asked by HTTP, by what decided. Of answers within 10 ms, only the first is examined, so the shares are estimates.", "reason")}
+		"Edge selections over HTTP, by deciding factor. The reason is sampled once per 10 ms, so the shares are estimates.", "reason")}
 	for _, r := range []nearest.Reason{
 		nearest.ByDistance, nearest.ByLearning, nearest.ByTrial, nearest.ByRoom, nearest.ByLoad, nearest.ByRule, nearest.ByRequest, nearest.ByAsking,
 	} {

@@ -20,7 +20,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 	}
 	m := &metrics{
 		ended:     f.NewCounterVec(prometheus.CounterOpts{Name: "meridian_recording_ended_total", Help: "Recordings that ended on this node, by final state."}, []string{"state"}),
-		continued: counter("continued_total", "Recordings that this node went on with after their node had failed or restarted."),
+		continued: counter("continued_total", "Recording failovers: recordings that this node resumed after their node failed or restarted."),
 		frames:    counter("frames_total", "Frames of audio and video written to recordings."),
 		missing:   counter("missing_frames_total", "Frames that recordings lack because packets were lost."),
 		bytes:     counter("bytes_total", "Bytes of media written to recordings."),

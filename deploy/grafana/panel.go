@@ -77,12 +77,12 @@ func rttByRegion(q string) query {
 	return query{"{{region}}", "histogram_quantile(" + q + ", sum by (region, le) (" + ofNodes(rate("meridian_edge_rtt_seconds_bucket", "le")) + ")) >= 0"}
 }
 
-// clientColumns names the results of three queries: clients, their round trip and their distance. The colours are those of the console.
+// clientColumns names the results of three queries: clients, their RTT and their distance. The colours are those of the console.
 var clientColumns = map[string]any{
 	"defaults": map[string]any{"thresholds": map[string]any{"mode": "absolute", "steps": []any{
 		map[string]any{"color": "green", "value": nil}, map[string]any{"color": "yellow", "value": 0.05}, map[string]any{"color": "red", "value": 0.15},
 	}}},
-	"overrides": []any{column("Value #A", "Clients", "short"), column("Value #B", "Round trip", "s"), column("Value #C", "Distance", "lengthm")},
+	"overrides": []any{column("Value #A", "Clients", "short"), column("Value #B", "RTT", "s"), column("Value #C", "Distance", "lengthm")},
 }
 
 func column(field, name, unit string) map[string]any {

@@ -11,7 +11,7 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
-	m := &metrics{questions: metric.Counters("meridian_dns_questions_total", "DNS questions for the mesh's zone, by result.", "result",
+	m := &metrics{questions: metric.Counters("meridian_dns_questions_total", "GeoDNS queries for the mesh's zone, by result.", "result",
 		resultAnswered, resultEmpty, resultUnknown, resultRefused, resultTruncated, resultDropped)}
 	return m, reg.Register(m.questions)
 }

@@ -40,7 +40,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	}
 	m := &metrics{
 		leader:  gauge("leader", "1 while this node leads the Raft group."),
-		ready:   gauge("ready", "1 while this node knows a leader."),
+		ready:   gauge("ready", "1 while this node knows a Raft leader."),
 		term:    gauge("term", "Raft term this node knows of."),
 		voters:  gauge("voters", "Voters in the Raft group."),
 		entries: gauge("entries", "Rooms with an owner in this node's view."),
@@ -52,13 +52,13 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}),
 		commands: prometheus.NewCounterVec(counter("commands_total",
-			"Commands executed or rejected by this node as the leader."), []string{"kind", "result"}),
+			"Commands executed or rejected by this node as the Raft leader."), []string{"kind", "result"}),
 		refused: prometheus.NewCounterVec(counter("refused_total",
 			"Rejected streams from other nodes."), []string{"reason"}),
 		outdated: prometheus.NewCounter(counter("outdated_logs_total",
-			"Nodes that returned with less of the log than they had; counted on the leader.")),
+			"Nodes that rejoined with a truncated Raft log; counted on the leader.")),
 		undecodable: prometheus.NewCounter(counter("undecodable_commands_total",
-			"Log entries that this release cannot read; they have no effect here.")),
+			"Raft log entries that this release cannot decode; they have no effect here.")),
 	}
 	for _, k := range []opKind{opClaim, opRelease, opReassign, opSpend} {
 		for _, r := range []string{

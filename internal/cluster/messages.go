@@ -13,8 +13,8 @@ func newMessageMetric(reg prometheus.Registerer) messageMetric {
 		return promauto.With(reg).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"service"})
 	}
 	return messageMetric{
-		counter("meridian_cluster_messages_total", "Messages for other nodes that need no answer, such as the versions of a call."),
-		counter("meridian_cluster_message_bytes_total", "Bytes in those messages."),
+		counter("meridian_cluster_messages_total", "One-way messages between nodes, such as the versions of a call."),
+		counter("meridian_cluster_message_bytes_total", "Bytes of one-way messages between nodes."),
 	}
 }
 

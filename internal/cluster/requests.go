@@ -8,7 +8,7 @@ type requestMetric struct{ vec *prometheus.CounterVec }
 func newRequestMetric(reg prometheus.Registerer) requestMetric {
 	m := requestMetric{prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "meridian_cluster_requests_total",
-		Help: "Requests of other nodes (in) and to them (out) that have ended. A stream counts as one request, at the node that serves it.",
+		Help: "Completed RPCs from other nodes (in) and to them (out). A stream counts as one, at the node that serves it.",
 	}, []string{"service", "direction", "outcome"})}
 	if reg != nil {
 		reg.MustRegister(m.vec)

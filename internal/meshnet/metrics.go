@@ -64,7 +64,7 @@ func newMetrics(reg prometheus.Registerer, alpns []ALPN, bytes prometheus.Collec
 		}, []string{"alpn"}),
 		failures: counter("handshake_failures_total", "Failed handshakes.", "direction", "reason"),
 		stray:    counter("stray_packets_total", "Packets on the mesh port that belong to no connection.", "reason"),
-		refused:  counter("service_refusals_total", "Service streams of peers that were refused.", "reason"),
+		refused:  counter("service_refusals_total", "Service streams of other nodes that were refused.", "reason"),
 		unsent:   counter("direct_unsent_packets_total", "Direct media packets that the socket did not accept.", "reason"),
 		visitors: counter("join_connections_total", "Connections of nodes without a certificate, accepted or rejected.", "result"),
 		services: counter("service_streams_total", "Service streams opened (out) and accepted (in).", "direction"),

@@ -28,7 +28,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Name: "meridian_api_requests_total", Help: "HTTP requests answered, by route and class of status code.",
 		}, []string{"route", "class"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "meridian_api_request_duration_seconds", Help: "Time from a request's headers to the end of its answer.",
+			Name: "meridian_api_request_duration_seconds", Help: "HTTP request latency, from the request's headers to the end of the response.",
 			Buckets: []float64{.001, .005, .01, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}, []string{"route"}),
 		places: metric.Counters("meridian_api_client_places_total", "Requests for ranked edges, by whether the client's location is known.", "known", "true", "false"),

@@ -59,7 +59,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		evictions: prometheus.NewCounter(opts("duplicate_identities_total", "Participants evicted because their identity joined again.")),
 		tooMany:   prometheus.NewCounter(opts("participants_too_many_total", "Participants removed because a room exceeded its limit, after nodes had admitted them without reaching its owner.")),
 		expired:   prometheus.NewCounter(opts("participants_expired_total", "Participants removed because their node stopped responding.")),
-		takeovers: prometheus.NewCounter(opts("takeovers_total", "Rooms this node took over from an owner that failed.")),
+		takeovers: prometheus.NewCounter(opts("takeovers_total", "Room failovers: rooms that this node took over from a failed owner.")),
 	}
 	for _, r := range []Role{RoleOwner, RoleEdge, RoleProvisional} {
 		m.rooms.WithLabelValues(string(r))

@@ -66,7 +66,7 @@ type kind struct {
 // New returns the limits of a configuration.
 func New(cfg Config, reg prometheus.Registerer) *Joins {
 	j := &Joins{
-		delayed: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_limits_joins_delayed_total", Help: "Joins that waited for their turn."}),
+		delayed: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_limits_joins_delayed_total", Help: "Joins delayed by a rate limit."}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "meridian_limits_joins_refused_total", Help: "Joins refused by a limit, by its key in the configuration."}, []string{"limit"}),
 	}
 	add := func(limit, of string, rate int, saved ratelimit.Rate, subject func(Who) string) {

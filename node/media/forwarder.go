@@ -42,7 +42,7 @@ func NewForwarder(cfg Config, reg prometheus.Registerer) *Forwarder {
 	}
 	f.flusher = transport.Flusher{Now: f.Now, HasReady: f.hasReady, Flush: f.flushWorkers, Window: gather.NewWindow(len(f.workers))}
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "meridian_sfm_gather_window_seconds", Help: "Longest time for which packets gather before they are forwarded: 2 ms on an idle node, up to 5 ms on a busy one.",
+		Name: "meridian_sfm_gather_window_seconds", Help: "Batching window for forwarded packets: 2 ms on an idle node, up to 5 ms on a busy one.",
 	}, func() float64 { return (gather.Shortest + f.flusher.Window.Extra(f.Now())).Seconds() })
 	return f
 }

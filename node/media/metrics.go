@@ -72,7 +72,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	packets := vector("packets_total", "RTP packets received from and sent to clients.", "direction", "kind")
 	bytes := vector("bytes_total", "Bytes of RTP received from and sent to clients.", "direction", "kind")
 	nacks := vector("nacks_total", "Packets in NACKs, received from and sent to clients.", "event")
-	keyframes := vector("keyframe_requests_total", "Keyframe requests for sources that clients publish.", "event")
+	keyframes := vector("keyframe_requests_total", "Keyframe requests for tracks that clients publish.", "event")
 	probes := vector("probes_total", "Bandwidth probes, by event.", "event")
 	connections := vector("sending_connections_total", "Connections to clients that began to send media. The node itself encrypts all of them, so pion stays 0.", "by")
 	connections.WithLabelValues("pion") // remains 0; dashboards may add it
@@ -90,7 +90,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		replays:  counter("replays_total", "Subscriptions that started with the cached packets since the latest keyframe."),
 		messages: counter("udp_messages_total", "UDP messages written. With segmentation offload a message has several packets for a client."),
 		writes:   counter("udp_writes_total", "System calls that write batches of UDP messages."),
-		padding:  counter("padding_bytes_total", "Padding that gives packets the same size, so that they leave as one message."),
+		padding:  counter("padding_bytes_total", "Padding that gives packets the same size, so that they leave as one GSO message."),
 		probed:   counter("probe_bytes_total", "Padding sent as bandwidth probes."),
 		estimates: auto.NewHistogram(prometheus.HistogramOpts{
 			Name: "meridian_sfm_estimate_bits_per_second", Help: "Estimated bandwidth of clients that send feedback, sampled every ten seconds each.",

@@ -35,7 +35,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer, f *media.Forwarder) *metrics {
 	auto := promauto.With(reg)
 	data := auto.NewCounterVec(prometheus.CounterOpts{Name: "meridian_sfm_data_messages_total", Help: "Data channel messages."}, []string{"direction"})
-	negotiations := auto.NewCounterVec(prometheus.CounterOpts{Name: "meridian_sfm_negotiations_total", Help: "Negotiations with clients, by result."}, []string{"result"})
+	negotiations := auto.NewCounterVec(prometheus.CounterOpts{Name: "meridian_sfm_negotiations_total", Help: "SDP negotiations with clients, by result."}, []string{"result"})
 	states := auto.NewCounterVec(prometheus.CounterOpts{Name: "meridian_sfm_state_changes_total", Help: "State changes of endpoints, by new state."}, []string{"state"})
 	m := &metrics{
 		drops: map[string]prometheus.Counter{}, states: map[State]prometheus.Counter{},

@@ -38,7 +38,7 @@ func newMetrics(reg prometheus.Registerer, w *Webhooks) *metrics {
 	}
 	m := &metrics{
 		requests: prometheus.NewCounterVec(opts("requests_total", "Webhook requests, by result."), []string{"result"}),
-		dropped:  prometheus.NewCounterVec(opts("dropped_total", "Webhook events dropped before their receiver took them, by reason."), []string{"reason"}),
+		dropped:  prometheus.NewCounterVec(opts("dropped_total", "Webhook events dropped before delivery, by reason."), []string{"reason"}),
 		diskErrs: prometheus.NewCounter(opts("disk_errors_total", "Failed attempts to save waiting webhook events.")),
 	}
 	for _, r := range []string{resultTaken, resultRefused, resultSilent, resultRedirected, resultSelf, resultUnsigned} {

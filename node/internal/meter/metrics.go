@@ -16,7 +16,7 @@ var (
 	bytesMetric        = describe("meridian_project_bytes_total", "Bytes of SRTP received from and sent to the clients of a project.", "direction")
 	recordingsMetric   = describe("meridian_project_recordings_total", "Recordings of a project that this node has started.")
 	recordedMetric     = describe("meridian_project_recording_seconds_total", "Time that this node has recorded for a project.")
-	pushesMetric       = describe("meridian_project_pushes_total", "Pushes of a project that a push service has accepted from this node.")
+	pushesMetric       = describe("meridian_project_pushes_total", "Push notifications of a project that a push service has accepted from this node.")
 )
 
 // collector has series for the default project, and for each other one that has used this node and is not deleted.

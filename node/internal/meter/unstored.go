@@ -38,13 +38,13 @@ func usageRows(batch []pending) (rows []sqldb.UsageRow) {
 
 func newUnstored(reg prometheus.Registerer) *unstored {
 	dropped := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-		Name: "meridian_project_usage_dropped_total", Help: "Rows of usage that this node has given up before the database had them.",
+		Name: "meridian_project_usage_dropped_total", Help: "Usage rows that this node dropped before they were written to the database.",
 	}, []string{"reason"})
 	full := dropped.WithLabelValues("full")
 	u := &unstored{expired: dropped.WithLabelValues("expired")}
 	u.rows = writebehind.NewQueue[sqldb.UsageKey](writebehind.Config[*entry]{Limit: maxUnstored, Overflow: func(*entry) { full.Inc() }})
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "meridian_project_usage_unstored_rows", Help: "Rows of usage that wait for the database, with the copies for other nodes.",
+		Name: "meridian_project_usage_unstored_rows", Help: "Usage rows queued for the database, including replicas held for other nodes.",
 	}, func() float64 { return float64(u.len()) })
 	return u
 }

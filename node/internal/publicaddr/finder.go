@@ -107,10 +107,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*F
 	f := &Finder{
 		cfg: cfg, deps: deps, log: log, wake: make(chan struct{}, 1), started: time.Now(), refusals: map[string]refusal{},
 		changes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "meridian_node_public_address_changes_total", Help: "Times that the node has replaced its public address by another.",
+			Name: "meridian_node_public_address_changes_total", Help: "Changes of the node's public IP address.",
 		}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "meridian_node_public_address_refusals_total", Help: "Reports of STUN servers and other nodes on the public address that the node did not believe.",
+			Name: "meridian_node_public_address_refusals_total", Help: "Rejected reports of the public IP address from STUN servers and other nodes.",
 		}),
 	}
 	for i := range f.families {

@@ -43,10 +43,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	labels := []string{"project", "limit"}
 	m := &metrics{
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "meridian_project_refusals_total", Help: "Joins, rooms, recordings and requests that this node has refused at a limit of their project.",
+			Name: "meridian_project_refusals_total", Help: "Joins, rooms, recordings and requests that this node has refused because of a project quota.",
 		}, labels),
 		limits: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "meridian_project_limit", Help: "The limits that a project has over the whole mesh, each in the unit of its key. Every node reports the same.",
+			Name: "meridian_project_limit", Help: "Mesh-wide quotas of a project, each in the unit of its key. Every node reports the same.",
 		}, labels),
 	}
 	reg.MustRegister(m.refusals, m.limits)
