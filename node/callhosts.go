@@ -12,7 +12,7 @@ import (
 
 // This file mutes the participants of a call for its hosts.
 
-// mute is calls.Deps.Mute. It leaves the sound of a shared screen.
+// mute is calls.Deps.Mute. It leaves the audio of a shared screen.
 func (cb *callBridge) mute(ctx context.Context, room mesh.RoomName, identities []string) error {
 	people, err := cb.directory.Participants(ctx, room)
 	if errors.Is(err, directory.ErrNoRoom) {

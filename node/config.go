@@ -108,7 +108,7 @@ type MeshConfig struct {
 	// Lanes is the number of QUIC connections of a link that carry media.
 	Lanes int
 	// Direct sends media to nodes that support it as UDP packets outside QUIC, encrypted with keys from the QUIC handshake. That takes less
-	// processor time than QUIC DATAGRAM frames, which are used otherwise.
+	// CPU time than QUIC DATAGRAM frames, which are used otherwise.
 	Direct bool
 	// Delays emulates one-way delays to other nodes, by their mesh address. For experiments with a mesh on one machine.
 	Delays map[netip.AddrPort]time.Duration

@@ -28,10 +28,10 @@ import (
 // maxTalkers limits the regions of a room whose distance is computed for each edge.
 const maxTalkers = 16
 
-// tooBusyToLearn is the share of its processors from which a node adds delay and loss of its own, which say nothing about a path.
+// tooBusyToLearn is the share of its cores from which a node adds delay and loss of its own, which say nothing about a path.
 const tooBusyToLearn = 0.8
 
-// buildEdges opens the database of places, and prepares to learn round trips.
+// buildEdges opens the database of places, and prepares to learn RTTs.
 func (n *Node) buildEdges(reg prometheus.Registerer) (err error) {
 	if n.geo, err = geo.OpenFile(n.cfg.Geo.Database); err != nil {
 		return err

@@ -74,7 +74,7 @@ func (c *Config) transport() http.RoundTripper {
 	return &http.Transport{DialContext: c.Host.DialContext, DisableKeepAlives: true}
 }
 
-// cpuTime returns the processor time that the node has used. An emulated host uses none: it shares its process with others, and its clock may be
+// cpuTime returns the CPU time that the node has used. An emulated host uses none: it shares its process with others, and its clock may be
 // a virtual one.
 func (c *Config) cpuTime() time.Duration {
 	if c.Host != nil {

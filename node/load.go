@@ -16,13 +16,13 @@ import (
 	"github.com/meridian-sfu/meridian/node/sfm"
 )
 
-// cpuStep is the change of its processors' load from which a node publishes it.
+// cpuStep is the change in CPU utilisation from which a node publishes it.
 const cpuStep = 0.05
 
 // load contains the measurements of the node's load.
 type load struct {
 	rates rateMeter
-	cpu   atomic.Uint64 // share of all processors in use, 0 to 1, as the bits of a float64
+	cpu   atomic.Uint64 // share of all cores in use, 0 to 1, as the bits of a float64
 }
 
 // loadReporter measures the node's load and gossips it.
@@ -73,7 +73,7 @@ func (lr *loadReporter) publish(cpu float64) {
 	})
 }
 
-// cpuMeter measures the share of all processors that this process uses between two calls of share.
+// cpuMeter measures the share of all cores that this process uses between two calls of share.
 type cpuMeter struct {
 	read func() time.Duration
 	at   time.Time

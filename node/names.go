@@ -45,7 +45,9 @@ func (n *Node) buildNames(reg prometheus.Registerer) (err error) {
 	if n.cfg.DNS.Listen.IsValid() {
 		dc := nameserver.DefaultConfig()
 		dc.Listen, dc.Zone, dc.ServerDomain = n.cfg.DNS.Listen, n.cfg.DNS.Zone, n.cfg.DNS.ServerDomain
-		n.servers.nameserver, err = nameserver.New(dc, nameserver.Deps{Edges: n.edges.candidates, Asked: n.cfg.ID, Query: n.edges.planForDNS, TXT: n.servers.challenges.TXT}, n.log, reg)
+		n.servers.nameserver, err = nameserver.New(dc, nameserver.Deps{
+			Edges: n.edges.candidates, Asked: n.cfg.ID, Query: n.edges.planForDNS, TXT: n.servers.challenges.TXT,
+		}, n.log, reg)
 		if err != nil {
 			return fmt.Errorf("node: dns: %w", err)
 		}

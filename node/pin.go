@@ -17,7 +17,8 @@ import (
 	"github.com/meridian-sfu/meridian/node/localroom"
 )
 
-// This file keeps the clients and the media of a pinned room in its regions. Package directory does the same for its records and its owner.
+// This file keeps the edges and the media of a pinned room in its regions. The redirector does the same for its clients, and package directory for
+// its records and its owner.
 
 // maxSeenRegions limits the regions that a node remembers.
 const maxSeenRegions = 4096

@@ -86,7 +86,7 @@ type purge struct {
 // purgeList has the purges of all parts.
 type purgeList []purge
 
-// add adds a purge. Purges run in the order in which the parts are built.
+// add appends a purge. Purges run in the order in which the parts are built.
 func (l *purgeList) add(part string, run func(context.Context, mesh.Project) error) {
 	*l = append(*l, purge{part, run})
 }

@@ -83,7 +83,7 @@ func (s *usageSampler) regionLevel() (l usage.Level) {
 	return l
 }
 
-// likelyCPU returns the share of its processors that a node uses. Gossip leaves out small changes, so that a lightly loaded region would
+// likelyCPU returns the share of its cores that a node uses. Gossip leaves out small changes, so that a lightly loaded region would
 // show none. Where it allows this node's own share, that is the better figure.
 func likelyCPU(published, own float64) float64 {
 	if math.Abs(published-own) <= cpuStep {
