@@ -60,7 +60,7 @@ func newMetrics(reg prometheus.Registerer, s *Service) *metrics {
 	})
 	f.NewGaugeFunc(prometheus.GaugeOpts(opts("unstored", "Ended calls of the whole mesh that wait for the database.")), s.projects.unstoredInMesh)
 	kept := func(what string, count func(*Service) int) {
-		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those whose home it is.")
+		o := opts("kept_"+what, "The "+what+" in this node's memory: those that its own clients need, and those of its shard.")
 		f.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 {
 			sum := 0
 			s.projects.each(func(of *Service) {
