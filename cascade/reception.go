@@ -11,10 +11,10 @@ import (
 
 // Reception counts how media has come from a node, over all links to it. The difference of two readings describes the time between them.
 type Reception struct {
-	RTT     time.Duration // It is 0 without a link.
+	RTT     time.Duration // 0 without a link
 	Packets int64         // The node has sent so many.
-	Missed  int64         // They were lost before repair.
-	Lost    int64         // They never arrived.
+	Missed  int64         // packets lost before FEC and NACK
+	Lost    int64         // packets that never arrived
 	// Frozen is the time in which nothing came for rtpstream.FreezeAfter or longer, or the node withheld video for lack of bandwidth.
 	Frozen time.Duration
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/localroom"
 )
 
 // This file sums up where this node's clients come from, for the console and for metrics.
@@ -23,8 +24,14 @@ const (
 	unknownCountry = "unknown"
 )
 
-// origins has the latest summary. It is made when somebody asks, and contains no address.
-type origins struct {
+// originCache holds the latest summary, which is made on demand and contains no address.
+type originCache struct {
+	cfg     *Config
+	rooms   *localroom.Registry
+	geo     *geo.File
+	chooser *nearest.Chooser
+	edges   *edgeSelector
+
 	mu      sync.Mutex
 	at      time.Time     // guarded by mu
 	summary originSummary // guarded by mu; never changed once it is made
@@ -32,7 +39,7 @@ type origins struct {
 
 type originSummary struct {
 	view      api.Origins
-	countries map[string]api.ClientGroup // It always has unknownCountry.
+	countries map[string]api.ClientGroup // always has unknownCountry
 }
 
 // placedClient is a client with what is known of its place.
@@ -40,28 +47,27 @@ type placedClient struct {
 	place geo.Place
 	known bool
 	rule  *nearest.Rule
-	rtt   time.Duration // It is 0 if unknown.
+	rtt   time.Duration // 0 if unknown
 }
 
-func (n *Node) clientOrigins() originSummary {
-	o := &n.origins
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (oc *originCache) current() originSummary {
+	oc.mu.Lock()
+	defer oc.mu.Unlock()
 	now := time.Now()
-	if now.Sub(o.at) < originsMaxAge {
-		return o.summary
+	if now.Sub(oc.at) < originsMaxAge {
+		return oc.summary
 	}
-	paths, edges := n.rooms.ClientPaths(), n.candidates()
+	paths, edges := oc.rooms.ClientPaths(), oc.edges.candidates()
 	clients := make([]placedClient, len(paths))
 	for i, path := range paths {
-		p := n.chooser.Plan(now, nearest.Request{Client: nearest.Host(path.Addr)}, edges)
+		p := oc.chooser.Plan(now, nearest.Request{Client: nearest.Host(path.Addr)}, edges)
 		clients[i] = placedClient{place: p.Query.Place, known: p.Query.Known, rule: p.Rule, rtt: path.RTT}
 	}
-	o.at, o.summary = now, summarizeOrigins(geo.Place{Latitude: n.cfg.Latitude, Longitude: n.cfg.Longitude}, clients)
-	if n.geo.Database().Embedded() && slices.ContainsFunc(clients, func(c placedClient) bool { return c.place.City != "" }) {
-		o.summary.view.Attribution = geo.Attribution
+	oc.at, oc.summary = now, summarizeOrigins(geo.Place{Latitude: oc.cfg.Latitude, Longitude: oc.cfg.Longitude}, clients)
+	if oc.geo.Database().Embedded() && slices.ContainsFunc(clients, func(c placedClient) bool { return c.place.City != "" }) {
+		oc.summary.view.Attribution = geo.Attribution
 	}
-	return o.summary
+	return oc.summary
 }
 
 // summarizeOrigins groups the clients of a node at here. The clients of one country or rule within a cell of one degree have one origin.
@@ -156,8 +162,8 @@ func newOriginMetrics(summary func() originSummary) originMetrics {
 	return originMetrics{
 		summary:  summary,
 		clients:  desc("clients", "Clients with a media connection to this node, by the country of their address."),
-		rtt:      desc("country_rtt_seconds", "Median round trip between this node and its present clients from a country; 0 if none is measured."),
-		distance: desc("country_distance_meters", "Median distance between this node and its present clients from a country; 0 if none has a place."),
+		rtt:      desc("country_rtt_seconds", "Median RTT between this node and its connected clients from a country; 0 if none is measured."),
+		distance: desc("country_distance_meters", "Median distance between this node and its connected clients from a country; 0 if none is geolocated."),
 	}
 }
 

@@ -17,13 +17,13 @@ const reasonInterval = 10 * time.Millisecond
 // reasonCounter counts why clients get their edges. An answer whose reason is not looked for counts with the next one's.
 type reasonCounter struct {
 	answers *prometheus.CounterVec
-	waiting atomic.Int64 // These answers are not counted yet.
-	slot    atomic.Int64 // It is the Unix time of the latest answer, in units of reasonInterval.
+	waiting atomic.Int64 // answers not counted yet
+	slot    atomic.Int64 // Unix time of the latest answer, in units of reasonInterval
 }
 
 func newReasonCounter() *reasonCounter {
 	c := &reasonCounter{answers: metric.Counters("meridian_edge_choices_total",
-		"Edges chosen for clients that asked by HTTP, by what decided. Of answers within 10 ms, only the first is examined, so the shares are estimates.", "reason")}
+		"Edge selections over HTTP, by deciding factor. The reason is sampled once per 10 ms, so the shares are estimates.", "reason")}
 	for _, r := range []nearest.Reason{
 		nearest.ByDistance, nearest.ByLearning, nearest.ByTrial, nearest.ByRoom, nearest.ByLoad, nearest.ByRule, nearest.ByRequest, nearest.ByAsking,
 	} {

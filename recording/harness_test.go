@@ -40,7 +40,7 @@ type testMesh struct {
 	media     map[mesh.SourceID]*rtpstream.Source
 	closed    bool
 	pin       mesh.Pin
-	admit     func(mesh.RoomName) error // It is called with mu held.
+	admit     func(mesh.RoomName) error // called with mu held
 	skew      atomic.Uint32             // added to the timestamps of all microphones
 	recorders int
 	joins     atomic.Int32
@@ -55,7 +55,7 @@ type node struct {
 	id   mesh.NodeID
 	dir  string
 	mute atomic.Bool // Its announcements are lost.
-	halt func()      // It ends the service.
+	halt func()      // ends the service
 }
 
 // inCluster runs a test in a mesh of eight nodes, of which at most seven know a recording.

@@ -90,7 +90,7 @@ type Call struct {
 	Metadata   string `json:"metadata,omitempty"`    // of the application; at most MaxMetadata bytes
 	MetadataBy string `json:"metadata_by,omitempty"` // "backend" or "user": whose token has set it
 
-	Meeting bool   `json:"meeting,omitempty"` // It has or had a link, so it goes on while a user is alone in it.
+	Meeting bool   `json:"meeting,omitempty"` // has or had a link, so it goes on while a user is alone in it
 	Title   string `json:"title,omitempty"`
 	Link    string `json:"link,omitempty"` // the ID of the link with which it was started
 	Locked  bool   `json:"locked,omitempty"`
@@ -131,7 +131,7 @@ type Invitation struct {
 	Guest        bool      `json:"guest,omitempty"`      // is not signed in, and exists only in this call
 	Removed      bool      `json:"removed,omitempty"`    // was put out, or not let in
 	Barred       bool      `json:"barred,omitempty"`     // A host has removed this very user, who cannot ask again.
-	KeptMuted    bool      `json:"kept_muted,omitempty"` // It also holds after the user has left and returned.
+	KeptMuted    bool      `json:"kept_muted,omitempty"` // also holds after the user has left and returned
 	HandRaisedAt time.Time `json:"hand_raised_at,omitzero"`
 }
 

@@ -9,7 +9,7 @@ import (
 const (
 	shards           = 256
 	networksPerShard = 4400
-	perAllocation    = 1024    // It limits the networks of one /32 of IPv6, of which a single client can have thousands.
+	perAllocation    = 1024    // limits the networks of one /32 of IPv6, of which a single client can have thousands
 	evictionSample   = 8       // A full shard forgets the least used of so many networks.
 	maxNews          = 1 << 16 // Beyond it, a change waits for the network's next call to be passed on.
 )
@@ -56,7 +56,7 @@ type Table struct {
 	networks atomic.Int64
 	changes  atomic.Uint64
 
-	mu          sync.Mutex      // It is taken after a shard's.
+	mu          sync.Mutex      // taken after a shard's
 	allocations map[uint32]int  // guarded by mu; it counts the networks of each /32 of IPv6
 	news        map[path]figure // guarded by mu; other nodes have yet to get these
 }

@@ -86,13 +86,13 @@ const (
 	Muted          EventKind = "muted"           // Detail: the type of source.
 	Unmuted        EventKind = "unmuted"         // Detail: the type of source.
 	MutedByServer  EventKind = "muted_by_server" // A host or the server API has caused the Muted that follows. Detail: the type of source.
-	Refusal        EventKind = "refusal"         // It is the only event of a refused join. Detail: what the client was told.
+	Refusal        EventKind = "refusal"         // only event of a refused join; Detail: what the client was told
 	PublishRefused EventKind = "publish_refused" // Detail: the type of source and the reason, such as "camera: not allowed".
 	NoCodec        EventKind = "no_codec"        // No codec is enabled for a kind of track that the client may publish. Detail: "audio" or "video".
 	Disconnected   EventKind = "disconnected"
 	Reconnected    EventKind = "reconnected"     // The client has resumed its signalling at the same node.
 	NetworkChanged EventKind = "network_changed" // Its media comes from another address.
-	Moved          EventKind = "moved"           // It begins each leg but the first. Detail: the former node.
+	Moved          EventKind = "moved"           // first event of each leg but the first; Detail: the former node
 	Paused         EventKind = "paused"          // A video that it receives is paused for lack of bandwidth, and none was before. Detail: ProjectLimit, or none.
 	Resumed        EventKind = "resumed"         // No video is paused any more.
 	// NodeLost means that a node which had participants of the room has failed. At is when it was last heard. Detail: that node.
@@ -102,7 +102,7 @@ const (
 	// Outage means that nothing came from the client from At on. It is written when it is over, so it follows later entries, and may begin
 	// before its leg. Detail: NetworkChanged, NodeLost or NeverConnected, if that is known to be the cause.
 	Outage  EventKind = "outage"
-	Ended   EventKind = "ended"   // It is the last of a leg. Detail: the Reason.
+	Ended   EventKind = "ended"   // last event of a leg; Detail: the Reason
 	Dropped EventKind = "dropped" // The block has too many events, and lacks those that follow.
 )
 

@@ -34,14 +34,14 @@ type search struct {
 	askedAt time.Time // zero while there is an owner
 	next    time.Duration
 
-	mirrors    map[mesh.NodeID]bool // These nodes were asked for their records; see mirror.go.
+	mirrors    map[mesh.NodeID]bool // nodes asked for their records; see mirror.go
 	mirroredAt time.Time            // of the first of those requests
 	soughtAt   time.Time            // of the latest search for further nodes to ask
 }
 
 // listing is a room's entry in the index.
 type listing struct {
-	item  string // It is empty if there is no entry. A later room of the same name has another item.
+	item  string // empty without an entry; differs for a later room of the same name
 	until time.Time
 }
 

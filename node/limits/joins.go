@@ -31,7 +31,7 @@ type Who struct {
 	Key      string // the API key of the access token
 	Room     mesh.RoomName
 	Identity mesh.Identity
-	Running  bool // It belongs to a running call, and does not wait behind newcomers for the node's turn.
+	Running  bool // belongs to a running call, and does not wait behind newcomers for the node's turn
 }
 
 // ExceededError is the refusal of a join. Its text is for the client.
@@ -51,7 +51,7 @@ type Joins struct {
 	delayed prometheus.Counter
 	refused *prometheus.CounterVec
 
-	mu     sync.Mutex // It is held while a join is counted, because a refused one counts for no limit.
+	mu     sync.Mutex // held while a join is counted, because a refused one counts for no limit
 	shares *shares    // guarded by mu; nil without a limit of the node
 }
 
@@ -66,7 +66,7 @@ type kind struct {
 // New returns the limits of a configuration.
 func New(cfg Config, reg prometheus.Registerer) *Joins {
 	j := &Joins{
-		delayed: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_limits_joins_delayed_total", Help: "Joins that waited for their turn."}),
+		delayed: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_limits_joins_delayed_total", Help: "Joins delayed by a rate limit."}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "meridian_limits_joins_refused_total", Help: "Joins refused by a limit, by its key in the configuration."}, []string{"limit"}),
 	}
 	add := func(limit, of string, rate int, saved ratelimit.Rate, subject func(Who) string) {

@@ -29,7 +29,7 @@ const (
 
 // Mesh is the nodes of one test.
 type Mesh struct {
-	Switch *testnet.Switch // It delays and cuts the paths between the addresses of the nodes.
+	Switch *testnet.Switch // delays and cuts the paths between the addresses of the nodes
 	// Link is the verdict of a node's media link to another. If it is nil, there are no links. Set it before Add.
 	Link func(from, to mesh.NodeID) (up, known bool)
 
@@ -56,12 +56,12 @@ type Node struct {
 	Net      meshnet.Services
 	Addr     netip.Addr
 	NoQuorum atomic.Bool
-	Metrics  *prometheus.Registry // It has those of the cluster.
+	Metrics  *prometheus.Registry // the cluster's metrics
 
 	mesh    *Mesh
 	info    mesh.NodeInfo
 	socket  *testnet.Endpoint
-	reports *testnet.Endpoint // It is nil without Mesh.Neighbours.
+	reports *testnet.Endpoint // nil without Mesh.Neighbours
 	streams streams
 	stop    func()
 }

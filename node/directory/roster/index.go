@@ -25,9 +25,9 @@ func (x byIdentity) remove(who mesh.Identity, at place) {
 
 // Count has the numbers of one node's records.
 type Count struct {
-	People     int // They are no helpers.
-	Visible    int // They are neither helpers nor hidden.
-	Publishers int // They publish, and are not hidden.
+	People     int // participants other than helpers
+	Visible    int // neither helpers nor hidden
+	Publishers int // publishing and not hidden
 }
 
 func one(is bool) int {
