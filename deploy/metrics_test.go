@@ -212,5 +212,12 @@ func ask(t *testing.T, client *http.Client, expr string) (bool, error) {
 }
 
 func get(t *testing.T, client *http.Client, address string, into any) error {
-	return apiclient.Client{HTTP: client}.Get(t.Context(), address, into)
+	res, err := apiclient.Client{HTTP: client}.Do(t.Context(), http.MethodGet, address, nil)
+	if err == nil && res.Status != http.StatusOK {
+		err = fmt.Errorf("status %d: %s", res.Status, res.Body)
+	}
+	if err != nil || into == nil {
+		return err
+	}
+	return json.Unmarshal(res.Body, into)
 }
