@@ -2,6 +2,7 @@ package test
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -200,4 +201,22 @@ func iceOf(sdp string) string {
 		}
 	}
 	return strings.Join(out, "\r\n") + "\r\n"
+}
+
+// A room lets 32 clients join at once. Viewers that have their answer no longer count.
+func TestWHEPViewersDoNotWaitForEarlierOnes(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		for i := range 34 {
+			viewer := newHTTPPeer(t, "stage", fmt.Sprint("viewer", i))
+			_, err := viewer.AddTransceiverFromKind(webrtc.RTPCodecTypeAudio, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+			require.NoError(t, err)
+			offer, err := viewer.CreateOffer(nil)
+			require.NoError(t, err)
+			began := time.Now()
+			res, answer := viewer.request(t, http.MethodPost, n.http()+"/whep/v1", "application/sdp", offer.SDP)
+			require.Equal(t, http.StatusCreated, res.StatusCode, answer)
+			require.Less(t, time.Since(began), time.Second, "virtual time of viewer %d", i)
+		}
+	})
 }

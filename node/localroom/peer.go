@@ -75,6 +75,7 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	if err != nil {
 		return nil, err
 	}
+	defer s.endTurn()
 	who := peerClient{client{s}, peer}
 	s.who, s.offerOnly, s.watches = who, true, terms.Watch
 	s.room.call(func() { s.join(nil) }) // the queue is open for as long as the room is acquired
