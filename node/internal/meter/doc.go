@@ -2,7 +2,7 @@
 //
 //	rooms, recordings, pushes ─ every second ─▶ counter of the day ─▶ unstored rows ─┬─ every second ─▶ a neighbour's unstored rows
 //	                                                  │                              ├─ every 10 s ───▶ database
-//	                                               metrics                           └─ if that fails ─▶ file
+//	                                               metrics                           └─ until stored ──▶ file
 //
 // A counter belongs to one process and one day, and only grows. Of two copies of a row the larger one holds, so anybody may write a row twice or
 // late. That is why the neighbour writes its copies without asking whether their node lives.

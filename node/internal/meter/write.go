@@ -42,9 +42,10 @@ func (m *Meter) allRows(ctx context.Context) writebehind.Batch {
 	return func() (bool, error) { return false, m.write(ctx) }
 }
 
-// write passes the unstored rows to the database. If that fails, they are in the file afterwards.
+// write passes the unstored rows to the database. They are in the file until it has taken them.
 func (m *Meter) write(ctx context.Context) error {
 	w := &m.writer
+	m.save() // first, because a database that is away takes seconds to fail
 	rows, _ := m.unstored.since(daysAgo(keepDays))
 	err := m.store(ctx, rows)
 	switch {
