@@ -79,6 +79,9 @@ func (r *run) hit(ctx context.Context, s Step, n *node) {
 		wait.For(ctx, s.For)
 		l.Resume()
 	case FullDisk:
+		if len(r.nodes) == 1 {
+			l.unsaved.Add(int64(s.For + usageInterval))
+		}
 		l.Freeze(func() { r.must(fillDisk(l.DataDir)) })
 		wait.For(ctx, s.For)
 		r.must(freeDisk(l.DataDir))

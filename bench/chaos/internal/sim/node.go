@@ -28,6 +28,7 @@ type life struct {
 	started  time.Time
 	stopped  atomic.Pointer[time.Time] // by a fault
 	diskLost atomic.Bool
+	unsaved  atomic.Int64 // nanoseconds in which it could store no usage: it was the only node, and its disk was full
 }
 
 func (l *life) exited() bool {

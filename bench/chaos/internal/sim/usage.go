@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// usageInterval is how often a node stores its usage.
+const usageInterval = 10 * time.Second
+
 // usage is the participants' time.
 type usage struct {
 	sessions []session
@@ -31,7 +34,7 @@ func (u *usage) bounds() (least, most time.Duration) {
 		}
 		counted := s.end.Sub(s.start)
 		if stopped := s.node.stopped.Load(); stopped != nil {
-			counted = min(counted, stopped.Sub(s.start)-10*time.Second)
+			counted = min(counted, stopped.Sub(s.start)-usageInterval-time.Duration(s.node.unsaved.Load()))
 		}
 		if !s.node.diskLost.Load() {
 			least += max(0, counted-time.Second)
