@@ -19,6 +19,7 @@ type inFeed struct {
 	turn        chan struct{} // full while messages are handled, or the feature is told about the peer
 	incarnation atomic.Uint64 // of the peer's latest process; changed by the holder of the turn
 	former      uint64        // guarded by turn; the incarnation before, whose messages may still be on their way
+	sender      uint64        // guarded by turn; incarnation of the batch that is being delivered
 
 	mu    sync.Mutex
 	at    position      // guarded by mu, and changed by the holder of the turn
@@ -108,6 +109,7 @@ func (f *Feed[M]) meet(ctx context.Context, peer mesh.NodeID, in *inFeed, incarn
 // take hands the new messages of a batch to the feature. The caller has the turn.
 func (f *Feed[M]) take(ctx context.Context, peer mesh.NodeID, in *inFeed, batch *pb.Batch) *pb.Ack {
 	messages := batch.GetMessages()
+	in.sender = batch.GetIncarnation()
 	if f.cfg.Lossy {
 		f.deliver(ctx, peer, messages...)
 		return &pb.Ack{}

@@ -136,7 +136,11 @@ func (r *Records[V]) receive(_ context.Context, peer mesh.NodeID, m *pb.Replica)
 	case m.GetFollow() != "":
 		r.addFollower(peer, m.GetFollow())
 	case m.GetDrop() != "":
-		if e := r.byKey[m.GetDrop()]; e != nil && e.head.Writer == peer {
+		switch e := r.byKey[m.GetDrop()]; {
+		case e == nil || e.head.Writer != peer:
+		case e.asked && e.incarnation != 0 && e.incarnation != r.feed.inFor(peer).sender:
+			r.feed.Send(peer, e.replica()) // The writer has not withdrawn the record, but lost it in a restart.
+		default:
 			r.drop(e)
 		}
 	case m.GetComplete():

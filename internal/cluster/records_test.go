@@ -30,6 +30,8 @@ type noteMesh struct {
 	*clustertest.Mesh
 	nodes map[mesh.NodeID]*noteNode
 	store func(key string) error
+
+	lateGossip bool // gossip still lists the former process of a restarted node
 }
 
 func newNoteMesh(t *testing.T, nodes int) *noteMesh {
@@ -55,6 +57,9 @@ func (m *noteMesh) start(id mesh.NodeID) *noteNode {
 			n.notes.Put(&next)
 		},
 	})
+	if m.lateGossip {
+		m.Describe(id, func(info *mesh.NodeInfo) { info.Incarnation = m.nodes[id].Incarnation() })
+	}
 	n.Start()
 	m.nodes[id] = n
 	return n
@@ -309,4 +314,30 @@ func TestRecordThatWasTakenWhileItsWriterWasGoneIsFollowed(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Equal(t, "second", n.read("k").Text)
 	})
+}
+
+// A request to follow a record can reach the writer's next process, which knows nothing of the record.
+func TestFollowerReturnsARecordToItsRestartedWriter(t *testing.T) {
+	for _, down := range []time.Duration{0, time.Second, 2600 * time.Millisecond} {
+		testbubble.Run(t, func(t *testing.T) {
+			m := newNoteMesh(t, 2)
+			follower := m.nodes["n1"]
+			follower.NoQuorum.Store(true)
+			m.nodes["n0"].write("k", "first")
+			time.Sleep(time.Second)
+			answer := *follower.read("k")
+			answer.Version++
+			m.nodes["n0"].Kill()
+			follower.mu.Lock()
+			follower.notes.Take("n0", &answer)
+			follower.mu.Unlock()
+			time.Sleep(down)
+			m.lateGossip = true
+			m.start("n0")
+			time.Sleep(20 * time.Second)
+			for id, n := range m.nodes {
+				require.Equal(t, &answer, n.read("k"), "at %s, after %v down", id, down)
+			}
+		})
+	}
 }
