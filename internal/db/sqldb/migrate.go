@@ -10,6 +10,8 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
+// Each file is one statement to goose, which otherwise takes a 4 MiB buffer for each line to find the semicolons.
+//
 //go:embed migrations/*.sql additions/*.sql
 var migrations embed.FS
 

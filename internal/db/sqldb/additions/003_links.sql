@@ -1,6 +1,7 @@
 -- Links to meetings. Times are milliseconds since 1970.
 
 -- +goose Up
+-- +goose StatementBegin
 CREATE TABLE links (
     id         TEXT PRIMARY KEY, -- a hash of the code
     code       TEXT NOT NULL,
@@ -14,3 +15,4 @@ CREATE TABLE links (
 );
 CREATE INDEX links_user_id ON links (user_id);
 CREATE INDEX links_expires_at ON links (expires_at);
+-- +goose StatementEnd

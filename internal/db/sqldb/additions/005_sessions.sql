@@ -3,6 +3,7 @@
 -- The row of a leg and that of its latest block are rewritten every few seconds. No index has a column that changes so often.
 
 -- +goose Up
+-- +goose StatementBegin
 CREATE TABLE session_legs (
     session     BYTEA NOT NULL,
     began       BIGINT NOT NULL,
@@ -36,3 +37,4 @@ CREATE TABLE session_blocks (
     PRIMARY KEY (session, began, from_ms)
 );
 CREATE INDEX session_blocks_from_ms ON session_blocks (from_ms);
+-- +goose StatementEnd

@@ -4,6 +4,7 @@
 -- project are then a range of the indexes that exist, and their tables, which are the large ones, are not read here.
 
 -- +goose Up
+-- +goose StatementBegin
 ALTER TABLE users ADD COLUMN project TEXT NOT NULL DEFAULT '';
 ALTER TABLE devices ADD COLUMN project TEXT NOT NULL DEFAULT '';
 ALTER TABLE consents ADD COLUMN project TEXT NOT NULL DEFAULT '';
@@ -24,3 +25,4 @@ DROP INDEX session_legs_long;
 DROP INDEX session_blocks_from_ms;
 CREATE INDEX session_legs_began ON session_legs (project, began);
 CREATE INDEX session_legs_long ON session_legs (project, long_until, began) WHERE long_until IS NOT NULL;
+-- +goose StatementEnd

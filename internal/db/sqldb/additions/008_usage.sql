@@ -4,6 +4,7 @@
 -- the counter ''.
 
 -- +goose Up
+-- +goose StatementBegin
 CREATE TABLE usage_days (
     day          TEXT NOT NULL, -- in UTC: 2026-12-31
     project      TEXT NOT NULL,
@@ -17,3 +18,4 @@ CREATE TABLE usage_days (
     pushes       BIGINT NOT NULL,
     PRIMARY KEY (day, project, region, counter)
 );
+-- +goose StatementEnd

@@ -2,6 +2,7 @@
 -- the owner wait there. The IDs are stored as in the table links.
 
 -- +goose Up
+-- +goose StatementBegin
 ALTER TABLE links ADD COLUMN admission TEXT NOT NULL DEFAULT ''; -- empty for hosts only
 CREATE TABLE link_hosts (
     link_id TEXT NOT NULL,
@@ -10,3 +11,4 @@ CREATE TABLE link_hosts (
     PRIMARY KEY (link_id, user_id)
 );
 CREATE INDEX link_hosts_user_id ON link_hosts (user_id);
+-- +goose StatementEnd

@@ -1,6 +1,7 @@
 -- Times are milliseconds since 1970; 0 is never. The statements are valid in SQLite and PostgreSQL.
 
 -- +goose Up
+-- +goose StatementBegin
 CREATE TABLE users (
     id       TEXT PRIMARY KEY,
     name     TEXT NOT NULL,
@@ -63,3 +64,4 @@ CREATE TABLE qualities (
     mos       DOUBLE PRECISION NOT NULL,
     PRIMARY KEY (call_id, user_id)
 );
+-- +goose StatementEnd
