@@ -65,6 +65,8 @@ func (r *Room) forward(ctx context.Context, id mesh.ParticipantID, dest mesh.Roo
 	return out, here
 }
 
+var _ deferredEntry = (*forwarded)(nil)
+
 func (f *forwarded) reserved(_ context.Context, s *seat) error {
 	f.seat, s.fixed = s, "the participant is forwarded from another room: do this there"
 	return nil

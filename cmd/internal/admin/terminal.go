@@ -29,7 +29,7 @@ type outputFlags struct {
 }
 
 func (f *outputFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
-	f.Flags.Add(cmd, "URL of any node of the mesh")
+	f.Add(cmd, "URL of any node of the mesh")
 	f.AddAdminToken(cmd)
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	cmd.Args = args
