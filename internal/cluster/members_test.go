@@ -111,6 +111,22 @@ func TestEachRestartIsToldOnce(t *testing.T) {
 	})
 }
 
+// The restart meets a pending dial at each stage of its retransmissions.
+func TestRestartedNodeIsLiveWithinASecond(t *testing.T) {
+	for after := 12200 * time.Millisecond; after < 20*time.Second; after += 250 * time.Millisecond {
+		testbubble.Run(t, func(t *testing.T) {
+			m, a, b, _ := echoMesh(t)
+			defer a.Watch("b")()
+			time.Sleep(time.Second)
+			b.Kill()
+			time.Sleep(after)
+			m.Add("b").Start()
+			time.Sleep(time.Second)
+			require.Contains(t, a.Live(), mesh.NodeID("b"), "restarted after %v", after)
+		})
+	}
+}
+
 func TestStrangerIsGoneUnlessItIsAwaited(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m, a, _, _ := echoMesh(t)

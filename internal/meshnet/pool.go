@@ -118,7 +118,7 @@ func (p *pool) doubt(peer mesh.NodeID) {
 		c.trustedFrom.Store(c.qc.ConnectionStats().PacketsReceived + 1)
 		p.n.provoke(c)
 	}
-	if d := p.dials[peer]; d != nil && time.Since(d.began) >= doubtfulDial { // its retransmissions have backed off
+	if d := p.dials[peer]; d != nil && time.Since(d.began) >= redialAfter {
 		d.began = time.Now()
 		p.n.spawn(func() { p.dial(peer, d) })
 	}

@@ -16,6 +16,7 @@ const (
 	headerTimeout     = 5 * time.Second // a stream without a header by then is reset
 	maxServiceRetries = 2
 	doubtfulDial      = 1500 * time.Millisecond // handshake timeout for a peer that has stopped answering
+	redialAfter       = time.Second             // age of a dial that Doubt repeats: QUIC retransmits after 0.2, 0.6 and 1.4 s, and then not before 3 s
 )
 
 // ServiceHandler answers a stream that another node opened for a service. It runs in its own goroutine and must close the stream,
