@@ -130,10 +130,10 @@ func otherGroups(mine string, members []mesh.NodeInfo) []string {
 // error stops the node, because an operator must decide between them.
 func (o *Ownership) meet(ctx context.Context, r *raft.Raft, members []mesh.NodeInfo, since *time.Time) (stays bool, err error) {
 	mine, c, now := o.clusterID(), o.survey(ctx, members), time.Now()
-	own := o.standing(mine, c)
+	own := o.groupStatus(mine, c)
 	winner := own
 	for _, id := range otherGroups(mine, members) {
-		if s := o.standing(id, c); len(s.nodes) > 0 && (winner.id == "" || s.beats(winner, now)) {
+		if s := o.groupStatus(id, c); len(s.nodes) > 0 && (winner.id == "" || s.beats(winner, now)) {
 			winner = s
 		}
 	}
@@ -169,7 +169,7 @@ var errGivesWay = errors.New("ownership: the group gives way to another")
 
 // giveWay leaves this node's group for the winner. It returns false if the winner's nodes are about to leave their group too: then
 // one side must stay.
-func (o *Ownership) giveWay(ctx context.Context, winner standing) (bool, error) {
+func (o *Ownership) giveWay(ctx context.Context, winner groupStatus) (bool, error) {
 	o.mu.Lock()
 	mine, bound := o.member.cluster, o.member.bound != ""
 	o.member.leaving = bound // announced before asking, so that of two nodes leaving at once at least one notices the other
@@ -196,7 +196,7 @@ func (o *Ownership) giveWay(ctx context.Context, winner standing) (bool, error) 
 // diagnoseNoLeader finds out why the group has no leader, and has it replaced if it is lost.
 func (o *Ownership) diagnoseNoLeader(ctx context.Context, r *raft.Raft, members []mesh.NodeInfo) error {
 	c := o.survey(ctx, members)
-	s := o.standing(o.clusterID(), c)
+	s := o.groupStatus(o.clusterID(), c)
 	waits := o.obstacle(s)
 	if s.voters > 0 && s.lost() {
 		if waits = o.awaitsToRefound(s, c); waits == "" {
@@ -208,7 +208,7 @@ func (o *Ownership) diagnoseNoLeader(ctx context.Context, r *raft.Raft, members 
 }
 
 // obstacle returns what keeps this node from knowing a leader of a group.
-func (o *Ownership) obstacle(s standing) string {
+func (o *Ownership) obstacle(s groupStatus) string {
 	switch failure := o.store.guarded.failure.Load(); {
 	case s.voters == 0:
 		return "a node that knows the voters of its group"

@@ -17,8 +17,8 @@ import (
 // settledAfter is the age from which a group is no longer taken for an accident.
 const settledAfter = time.Hour
 
-// standing is what a node has found out about a group.
-type standing struct {
+// groupStatus is what a node has found out about a group.
+type groupStatus struct {
 	id        string
 	founded   time.Time
 	refounded bool   // it has replaced a lost group
@@ -35,21 +35,21 @@ type standing struct {
 }
 
 // quorate reports whether the group has a leader, or can elect one.
-func (s standing) quorate() bool { return s.led || 2*s.logs > s.voters }
+func (s groupStatus) quorate() bool { return s.led || 2*s.logs > s.voters }
 
 // intact reports whether the live voters have all committed entries between them.
-func (s standing) intact() bool { return s.logs > 0 && 2*s.logs >= s.voters }
+func (s groupStatus) intact() bool { return s.logs > 0 && 2*s.logs >= s.voters }
 
 // lost reports whether the group can never elect a leader, and no further copy of its log can turn up.
-func (s standing) lost() bool { return !s.quorate() && len(s.away) == 0 }
+func (s groupStatus) lost() bool { return !s.quorate() && len(s.away) == 0 }
 
 // empty reports whether nothing is known of the group, or nothing is left of it.
-func (s standing) empty() bool { return s.lost() && s.logs == 0 && s.index == 0 }
+func (s groupStatus) empty() bool { return s.lost() && s.logs == 0 && s.index == 0 }
 
-func (s standing) settled(now time.Time) bool { return now.Sub(s.founded) > settledAfter }
+func (s groupStatus) settled(now time.Time) bool { return now.Sub(s.founded) > settledAfter }
 
 // beats reports whether group s stays when it meets group t.
-func (s standing) beats(t standing, now time.Time) bool {
+func (s groupStatus) beats(t groupStatus, now time.Time) bool {
 	switch {
 	case s.empty() != t.empty():
 		return t.empty()
@@ -62,7 +62,7 @@ func (s standing) beats(t standing, now time.Time) bool {
 }
 
 // outlasts reports whether group s stays when it meets a younger one.
-func (s standing) outlasts(young standing, now time.Time) bool {
+func (s groupStatus) outlasts(young groupStatus, now time.Time) bool {
 	asLarge := s.here >= young.here
 	switch {
 	case young.refounded: // It continues s, unless its founder was wrong to give that up.

@@ -333,18 +333,18 @@ func TestFounderWaitsForKnownNodes(t *testing.T) {
 	})
 }
 
-func TestStandings(t *testing.T) {
+func TestGroupPrecedence(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	old, young := now.Add(-48*time.Hour), now.Add(-time.Minute)
-	for name, c := range map[string]struct{ stays, goes standing }{
-		"with a log, without a log":         {standing{voters: 1, here: 1, logs: 1, founded: young}, standing{voters: 3, here: 3, founded: old}},
-		"working old one, one voter":        {standing{voters: 3, here: 2, logs: 1, founded: old}, standing{voters: 3, here: 3, logs: 3, index: 9000, founded: young}},
-		"old one that can never work again": {standing{voters: 3, here: 3, logs: 3, founded: young}, standing{voters: 5, here: 1, logs: 1, index: 9000, founded: old}},
-		"a mesh, a machine of another mesh": {standing{voters: 3, here: 3, logs: 3, founded: now.Add(-24 * time.Hour)}, standing{voters: 1, here: 1, logs: 1, index: 9000, founded: old}},
-		"a new one, its voter's larger one": {standing{voters: 3, here: 2, logs: 1, founded: young, members: []mesh.NodeID{"a", "b", "c"}}, standing{voters: 3, here: 3, logs: 3, founded: now, members: []mesh.NodeID{"a", "d", "e"}}},
-		"older of two new ones":             {standing{voters: 1, here: 1, logs: 1, founded: young}, standing{voters: 1, here: 1, logs: 1, index: 9, founded: now}},
-		"longer log":                        {standing{voters: 1, here: 1, logs: 1, index: 9}, standing{voters: 1, here: 1, logs: 1, index: 8}},
-		"an ID":                             {standing{id: "RC_2", logs: 1}, standing{id: "RC_3", logs: 1}},
+	for name, c := range map[string]struct{ stays, goes groupStatus }{
+		"with a log, without a log":         {groupStatus{voters: 1, here: 1, logs: 1, founded: young}, groupStatus{voters: 3, here: 3, founded: old}},
+		"working old one, one voter":        {groupStatus{voters: 3, here: 2, logs: 1, founded: old}, groupStatus{voters: 3, here: 3, logs: 3, index: 9000, founded: young}},
+		"old one that can never work again": {groupStatus{voters: 3, here: 3, logs: 3, founded: young}, groupStatus{voters: 5, here: 1, logs: 1, index: 9000, founded: old}},
+		"a mesh, a machine of another mesh": {groupStatus{voters: 3, here: 3, logs: 3, founded: now.Add(-24 * time.Hour)}, groupStatus{voters: 1, here: 1, logs: 1, index: 9000, founded: old}},
+		"a new one, its voter's larger one": {groupStatus{voters: 3, here: 2, logs: 1, founded: young, members: []mesh.NodeID{"a", "b", "c"}}, groupStatus{voters: 3, here: 3, logs: 3, founded: now, members: []mesh.NodeID{"a", "d", "e"}}},
+		"older of two new ones":             {groupStatus{voters: 1, here: 1, logs: 1, founded: young}, groupStatus{voters: 1, here: 1, logs: 1, index: 9, founded: now}},
+		"longer log":                        {groupStatus{voters: 1, here: 1, logs: 1, index: 9}, groupStatus{voters: 1, here: 1, logs: 1, index: 8}},
+		"an ID":                             {groupStatus{id: "RC_2", logs: 1}, groupStatus{id: "RC_3", logs: 1}},
 	} {
 		require.True(t, c.stays.beats(c.goes, now), name)
 		require.False(t, c.goes.beats(c.stays, now), name)

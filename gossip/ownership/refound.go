@@ -48,7 +48,7 @@ func (o *Ownership) noteLoss(what string) {
 }
 
 // awaitsToRefound returns what this node waits for before it may replace a lost group, or "" if it may do so now.
-func (o *Ownership) awaitsToRefound(s standing, c census) string {
+func (o *Ownership) awaitsToRefound(s groupStatus, c census) string {
 	if len(c.silent) > 0 { // one of them may be replacing it right now
 		return "an answer from " + joinIDs(c.silent)
 	}
@@ -84,7 +84,7 @@ func (c census) bestCopy(nodes []mesh.NodeID) (best mesh.NodeID) {
 }
 
 // refound returns the error that has Run replace a lost group.
-func (o *Ownership) refound(r *raft.Raft, s standing) error {
+func (o *Ownership) refound(r *raft.Raft, s groupStatus) error {
 	o.log.Warn("too few voters have the group's log: this node starts another group from the best copy", "cluster", s.id, "voters", s.voters, "logs", s.logs)
 	if !s.intact() {
 		o.noteLoss("most voters have lost their Raft log, and the mesh continues from this node's copy, which may lack the latest changes")

@@ -49,9 +49,9 @@ func (o *Ownership) survey(ctx context.Context, members []mesh.NodeInfo) census 
 	return c
 }
 
-// standing combines what nodes report about a group.
-func (o *Ownership) standing(id string, c census) standing {
-	s := standing{id: id, founded: foundedAt(id), refounded: strings.HasPrefix(id, refoundedPrefix)}
+// groupStatus combines what nodes report about a group.
+func (o *Ownership) groupStatus(id string, c census) groupStatus {
+	s := groupStatus{id: id, founded: foundedAt(id), refounded: strings.HasPrefix(id, refoundedPrefix)}
 	var known groupInfo
 	for _, node := range slices.Sorted(maps.Keys(c.answers)) {
 		if g := c.answers[node]; g.GetClusterId() == id {
