@@ -12,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/geo/nearest"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/localroom"
 )
@@ -124,19 +125,13 @@ func measureGroup(here geo.Place, group []placedClient) api.ClientGroup {
 	}
 	g := api.ClientGroup{Clients: len(group), Measured: len(rtts)}
 	if len(rtts) > 0 {
-		g.RTTMs = median(rtts)
+		g.RTTMs = stats.Median(rtts)
 	}
 	if len(distances) > 0 {
-		km := math.Round(median(distances))
+		km := math.Round(stats.Median(distances))
 		g.DistanceKM = &km
 	}
 	return g
-}
-
-// median sorts values, which is not empty.
-func median(values []float64) float64 {
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
 func commonestCity(group []placedClient) string {

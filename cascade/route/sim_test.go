@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/stats"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
@@ -196,7 +197,7 @@ type simResult struct {
 func (t *simResult) row(name, churn string) string {
 	slices.Sort(t.stretch)
 	slices.Sort(t.overBest)
-	q := quantile
+	q := stats.Quantile[float64]
 	most := 0
 	crossings, pairs := 0, 0
 	for n, times := range t.copies {
@@ -210,8 +211,8 @@ func (t *simResult) row(name, churn string) string {
 		100*float64(t.detours)/float64(t.pulls), 100*float64(t.unreachable)/float64(t.pulls+t.unreachable), churn)
 }
 
-// quantile returns a quantile of sorted values.
-func quantile(v []float64, p float64) float64 { return v[min(int(p*float64(len(v))), len(v)-1)] }
+// upperP99 selects the higher sample when the 99th percentile falls between two.
+const upperP99 = .99 + 1e-9
 
 // pullEverywhere lets every node pull every source, and returns the next hops by source and node.
 func (w *simMesh) pullEverywhere(t *simResult, view func(mesh.NodeID) *Snapshot, origins []int) map[[2]int]mesh.NodeID {
@@ -301,7 +302,7 @@ func TestSimulation(t *testing.T) {
 		require.Zero(t, healthy.unreachable)
 		require.Equal(t, map[int]int{1: healthy.copies[1]}, healthy.copies, "one copy for each region")
 		table = append(table, healthy.row("no failures", ""))
-		require.Less(t, quantile(healthy.stretch, .99), 1.12)
+		require.Less(t, stats.Quantile(healthy.stretch, upperP99), 1.12)
 
 		failing := &simResult{copies: map[int]int{}}
 		changed, must, of := 0, 0, 0
@@ -324,8 +325,8 @@ func TestSimulation(t *testing.T) {
 		}
 		churn := fmt.Sprintf("%.2f%% (%.2f%%)", 100*float64(changed)/float64(of), 100*float64(must)/float64(of))
 		table = append(table, failing.row(mode, churn))
-		require.Less(t, quantile(failing.stretch, .99), 1.5, "although a tenth of the pairs have three times the delay")
-		require.Less(t, quantile(failing.overBest, .99), 1.4)
+		require.Less(t, stats.Quantile(failing.stretch, upperP99), 1.5, "although a tenth of the pairs have three times the delay")
+		require.Less(t, stats.Quantile(failing.overBest, upperP99), 1.4)
 		require.LessOrEqual(t, slices.MaxFunc(keys(failing.copies), cmp.Compare[int]), 3)
 		require.Less(t, float64(failing.unreachable), 0.001*float64(failing.pulls))
 		require.Less(t, float64(changed), 1.5*float64(must)+0.01*float64(of))

@@ -1,4 +1,4 @@
-// Package stats summarizes samples for benchmarks and tests. No function changes its argument.
+// Package stats computes quantiles and medians of samples. No function changes its argument.
 package stats
 
 import (
