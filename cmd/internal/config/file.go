@@ -42,7 +42,7 @@ type File struct {
 		// The UDP address and port for other nodes.
 		Listen string `yaml:"listen"`
 		// The address and port at which other nodes reach this one. Set it unless `mesh.listen` has a single address. With `public` or
-		// `public:PORT` the node [finds its public address](../operations/configure.md#what-if-the-node-is-behind-a-nat), and follows it when it changes.
+		// `public:PORT` the node [finds its public address](../operations/configure.md#public-address-discovery), and follows it when it changes.
 		// Default: `mesh.listen`.
 		Advertise string `yaml:"advertise"`
 		// Nodes through which this one joins the mesh, as `host:port`. One of them must be reachable. The node also remembers the nodes that
