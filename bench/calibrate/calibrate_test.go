@@ -43,7 +43,7 @@ func TestRun(t *testing.T) {
 	}
 	var b bytes.Buffer
 	require.NoError(t, plan.WriteChecks(&b, o.Checks))
-	require.Contains(t, b.String(), "meetings over an ocean")
+	require.Contains(t, b.String(), "meetings across regions")
 }
 
 func TestTypicalOf(t *testing.T) {

@@ -28,17 +28,17 @@ func Learned() []Mix {
 		{"five speak to many", 1, scene("audio", 1, 5, 250, 0, 0)},
 		{"one camera, some watch", 1, scene("video", 1, 1, 80, 1_000_000, 3)},
 		{"one camera, many watch", 1, scene("video", 1, 1, 400, 2_000_000, 3)},
-		{"small pictures, many watch", 1, scene("video", 2, 6, 160, 150_000, 1)},
+		{"low resolution, many watch", 1, scene("video", 2, 6, 160, 150_000, 1)},
 		{"some cameras, one watches each", 1, scene("video", 25, 25, 25, 1_000_000, 3)},
 		{"cameras, one watches each", 1, scene("video", 90, 90, 90, 1_000_000, 3)},
 		{"few small rooms", 1, scene("both", 10, 40, 40, 300_000, 2)},
 		{"small rooms", 1, scene("both", 40, 160, 160, 300_000, 2)},
 		{"seminars", 1, scene("both", 2, 8, 100, 800_000, 2)},
 		{"meetings of eight", 1, scene("both", 8, 64, 64, 300_000, 2)},
-		{"microphones over an ocean", 2, scene("audio", 40, 160, 160, 0, 0)},
-		{"some cameras over an ocean", 2, scene("video", 4, 16, 16, 600_000, 2)},
-		{"cameras over an ocean", 2, scene("video", 12, 48, 48, 1_000_000, 2)},
-		{"one camera over an ocean", 2, scene("video", 1, 4, 120, 1_500_000, 1)},
+		{"microphones across regions", 2, scene("audio", 40, 160, 160, 0, 0)},
+		{"some cameras across regions", 2, scene("video", 4, 16, 16, 600_000, 2)},
+		{"cameras across regions", 2, scene("video", 12, 48, 48, 1_000_000, 2)},
+		{"one camera across regions", 2, scene("video", 1, 4, 120, 1_500_000, 1)},
 		{"joins", 1, joins()},
 	}
 }
@@ -50,7 +50,7 @@ func Held() []Mix {
 	return []Mix{
 		{"classes", 1, class},
 		{"meetings of five", 1, scene("both", 20, 100, 100, 500_000, 3)},
-		{"meetings over an ocean", 2, scene("both", 20, 80, 80, 400_000, 2)},
+		{"meetings across regions", 2, scene("both", 20, 80, 80, 400_000, 2)},
 	}
 }
 

@@ -64,7 +64,7 @@ type measured struct {
 	trunk                         Trunk
 }
 
-var errUnmeasured = errors.New("calibrate: the nodes' processor time could not be read, which needs Linux")
+var errUnmeasured = errors.New("calibrate: the nodes' CPU time could not be read, which needs Linux")
 
 // measure returns the typical values of each mix, and the processor time of each run in chronological order. Rounds with losses are
 // ignored, unless all have some.

@@ -70,11 +70,11 @@ func TestJudge(t *testing.T) {
 func TestWriteTable(t *testing.T) {
 	ms := func(x float64) *float64 { return &x }
 	turn := func(round int, starved string, still float64, first *float64) *Turn {
-		return &Turn{Path: "ocean", Server: "meridian", Round: round, Starved: starved, There: 500_000, Back: 600_000, Views: []View{{From: "away-1", To: "home-1", Still: still, First: first}}}
+		return &Turn{Path: "WAN", Server: "meridian", Round: round, Starved: starved, There: 500_000, Back: 600_000, Views: []View{{From: "away-1", To: "home-1", Still: still, First: first}}}
 	}
 	var b bytes.Buffer
 	require.NoError(t, WriteTable(&b, []*Turn{turn(1, "", 100, ms(900)), turn(2, "", 300, nil), turn(3, "", 200, ms(700)), turn(4, "it was busy", 9000, ms(100))}))
-	require.Contains(t, b.String(), "| ocean | away → home | 0.00 | 200–300 | – | – | 0.8–0.9 (1 without) | 600 | 3 |")
+	require.Contains(t, b.String(), "| WAN | away → home | 0.00 | 200–300 | – | – | 0.8–0.9 (1 without) | 600 | 3 |")
 	require.Contains(t, b.String(), "1 of 4 rounds on an overloaded machine, left out (round 4: it was busy)")
 	b.Reset()
 	require.NoError(t, WriteTable(&b, []*Turn{turn(1, "it was busy", 9000, nil)}))
@@ -85,16 +85,16 @@ func TestWriteTable(t *testing.T) {
 	peer.Server = "peer"
 	b.Reset()
 	require.NoError(t, WriteTable(&b, []*Turn{turn(1, "", 100, ms(900)), peer, {Path: "access", Server: "meridian", Views: peer.Views}}))
-	require.Contains(t, b.String(), "| meridian / peer | from → to |")
-	require.Contains(t, b.String(), "| ocean | away → home | 0.00 / 0.00 | 100 / 400 | – / – | – / – | 0.9 / 1.2 | 600 / 600 | 1 / 1 |")
-	require.Contains(t, b.String(), "| access | away → home | 0.00 / – | 400 / – |", "the peer was not measured there")
+	require.Contains(t, b.String(), "| meridian / LiveKit | from → to |")
+	require.Contains(t, b.String(), "| WAN | away → home | 0.00 / 0.00 | 100 / 400 | – / – | – / – | 0.9 / 1.2 | 600 / 600 | 1 / 1 |")
+	require.Contains(t, b.String(), "| access | away → home | 0.00 / – | 400 / – |", "LiveKit was not measured there")
 }
 
 func TestStarved(t *testing.T) {
 	require.Empty(t, starved(20, 0.8, 0))
 	require.Contains(t, starved(300, 0.8, 0), "300 ms late")
 	require.Contains(t, starved(0, 0.99, 0), "99 %")
-	require.Contains(t, starved(0, 0, 2), "reduced its picture size")
+	require.Contains(t, starved(0, 0, 2), "reduced its resolution")
 }
 
 func TestConfig(t *testing.T) {
@@ -102,10 +102,10 @@ func TestConfig(t *testing.T) {
 	good.Caller, good.Key, good.Secret = []string{"browser"}, "key", "secret"
 	require.NoError(t, good.Validate())
 	require.ErrorContains(t, DefaultConfig().Validate(), "no command for browsers")
-	require.Equal(t, "ocean 150ms", good.Path())
+	require.Equal(t, "WAN 150ms", good.Path())
 	bad := good
 	bad.People, bad.Lines, bad.RTT, bad.Loss, bad.Burst, bad.Rate, bad.Queue, bad.Outage, bad.Duration, bad.Nice = 10, 100, -1, 0.6, 101, 1, 0, time.Minute, time.Second, 20
-	require.Equal(t, "ocean -1ns, 60 % lost in bursts of 101, 1e-06 Mbit/s, away for 1m0s every 10s, 10 people", bad.Path())
+	require.Equal(t, "WAN -1ns, 60 % lost in bursts of 101, 1e-06 Mbit/s, away for 1m0s every 10s, 10 participants", bad.Path())
 	for _, what := range []string{"people", "lines", "rtt", "loss", "burst", "rate", "queue", "outage", "duration", "nice", "generator"} {
 		require.ErrorContains(t, bad.Validate(), what)
 	}

@@ -70,7 +70,7 @@ func (c Config) Validate() error {
 
 // Path describes the path between the two places and the number of people briefly.
 func (c Config) Path() string {
-	text := "ocean"
+	text := "WAN"
 	if c.Access {
 		text = "access"
 	}
@@ -88,7 +88,7 @@ func (c Config) Path() string {
 		text += fmt.Sprintf(", away for %v every %v", c.Outage, c.Every)
 	}
 	if c.People > 2 {
-		text += fmt.Sprintf(", %d people", c.People)
+		text += fmt.Sprintf(", %d participants", c.People)
 	}
 	return text
 }

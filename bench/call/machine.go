@@ -18,10 +18,10 @@ func starved(stall, busy, limited float64) string {
 		why = append(why, fmt.Sprintf("a page's timer was %.0f ms late", stall))
 	}
 	if busy > maxBusy {
-		why = append(why, fmt.Sprintf("the processors were busy for %.0f %% of the time", busy*100))
+		why = append(why, fmt.Sprintf("the CPU was busy for %.0f %% of the time", busy*100))
 	}
 	if limited > 0 {
-		why = append(why, "a browser reduced its picture size because of the processor")
+		why = append(why, "a browser reduced its resolution because of CPU load")
 	}
 	return strings.Join(why, ", ")
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/bench/internal/label"
 )
 
 // spread is the median and the worst of some values.
@@ -59,7 +61,7 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 		}
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s | from → to |", strings.Join(servers, " / "))
+	fmt.Fprintf(&b, "| %s | from → to |", label.Servers(servers...))
 	for _, c := range columns {
 		fmt.Fprintf(&b, " %s |", c.title)
 	}
@@ -75,7 +77,7 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 				if len(good) == 0 {
 					good, what = all, "counted, because there are no others"
 				}
-				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path, server, n, len(all), what, reasons(all)))
+				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path, label.Servers(server), n, len(all), what, reasons(all)))
 			}
 			counted[i] = good
 		}

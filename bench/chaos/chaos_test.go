@@ -145,7 +145,7 @@ func TestNativeRunsHaveATableOfTheirOwn(t *testing.T) {
 	require.NoError(t, WriteTable(&table, native))
 	require.Equal(t, []string{
 		"| `drain` | 1 | 80 / 80 / 80 | 90 / 90 / 90 | 60 / 60 / 60 | 1 of 1 | 2 / 2 / 2 |  |",
-		"| `drain` | 2 | 600 / 600 / 600 | 700 / 700 / 700 | 60 / 60 / 60 | 1 of 1 | 2 / 2 / 2 | sound p95 600 > 500 |",
+		"| `drain` | 2 | 600 / 600 / 600 | 700 / 700 / 700 | 60 / 60 / 60 | 1 of 1 | 2 / 2 / 2 | audio p95 600 > 500 |",
 		"| `drain`, repeated | 1 | 900 / 900 / 900 | 900 / 900 / 900 |  | 0 of 1 | 50 / 50 / 50 |  |",
 		"| `drain`, repeated | 2 | 950 / 950 / 950 | 950 / 950 / 950 |  | 0 of 1 | 50 / 50 / 50 |  |",
 		"",
@@ -176,6 +176,6 @@ func TestTrialsOnAStalledMachineAreShownApart(t *testing.T) {
 	}}
 	var table bytes.Buffer
 	require.NoError(t, WriteTable(&table, r))
-	require.Contains(t, table.String(), "| drain | 1 | 120/120/120 |  |  |  | 0 | 0 | 3/3/3 | sound p99 120 > 100 |\n| drain, repeated | 1 | 190/190/190 |")
+	require.Contains(t, table.String(), "| drain | 1 | 120/120/120 |  |  |  | 0 | 0 | 3/3/3 | audio p99 120 > 100 |\n| drain, repeated | 1 | 190/190/190 |")
 	require.Len(t, r.AllViolations(), 1)
 }

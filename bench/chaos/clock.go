@@ -50,7 +50,7 @@ var vdsoLine = regexp.MustCompile(`(?m)^([0-9a-f]+)-([0-9a-f]+) .*\[vdso\]$`)
 // shiftClock makes the wall clock of a child process differ from the machine's.
 func shiftClock(pid int, by time.Duration) (err error) {
 	if runtime.GOARCH != "amd64" {
-		return errors.New("the fault 'clock' needs an x86-64 processor")
+		return errors.New("the fault 'clock' needs an x86-64 CPU")
 	}
 	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	bounds := vdsoLine.FindSubmatch(maps)

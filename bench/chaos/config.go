@@ -66,7 +66,7 @@ func (c *Config) Validate() error {
 		if f, ok := faultNamed(name); !ok {
 			errs = append(errs, fmt.Errorf("there is no fault %q", name))
 		} else if c.Peer && !f.anyServer {
-			errs = append(errs, fmt.Errorf("the fault %q needs Meridian's own routes: with a peer choose kill, vanish or address", name))
+			errs = append(errs, fmt.Errorf("the fault %q needs Meridian's own routes: with --peer choose kill, vanish or address", name))
 		} else if c.Native && f.native == nil {
 			errs = append(errs, fmt.Errorf("the fault %q needs browsers: with --native choose from %s", name, strings.Join(NativeFaults(), ", ")))
 		}

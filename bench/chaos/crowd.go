@@ -85,7 +85,7 @@ func (t *trial) awaitListeners(ctx context.Context, within time.Duration) (v vie
 	err = until(ctx, within, func() (err error) {
 		v, err = t.listening.ask(ctx, command{Do: "look"})
 		if hearing := len(slices.DeleteFunc(slices.Clone(v.Streams), func(s stream) bool { return s.Age >= flowingAge })); err == nil && hearing < listeners {
-			return fmt.Errorf("%d of %d listeners get sound", hearing, listeners)
+			return fmt.Errorf("%d of %d listeners get audio", hearing, listeners)
 		}
 		return err
 	})

@@ -125,7 +125,7 @@ func scoreOf(trials []Trial) (s score) {
 		for _, o := range d.Outages {
 			v := d.explain(o)
 			if v == nil {
-				s.wrong = append(s.wrong, fmt.Sprintf("%s, %s: %s got no %s of %s from %s, and no verdict says so",
+				s.wrong = append(s.wrong, fmt.Sprintf("%s, %s: %s got no %s of %s from %s, and no diagnosis says so",
 					d.Room, t.Fault, o.Receiver, o.Kind, o.Sender, period(&verdict.Verdict{From: o.From, To: o.To})))
 				continue
 			}
@@ -134,7 +134,7 @@ func scoreOf(trials []Trial) (s score) {
 			}
 		}
 		if t.Fault == noFault && len(d.Verdicts) > 0 {
-			s.wrong = append(s.wrong, fmt.Sprintf("%s had no fault, but a verdict: %s", d.Room, d.Verdicts[0].Text))
+			s.wrong = append(s.wrong, fmt.Sprintf("%s had no fault, but a diagnosis: %s", d.Room, d.Verdicts[0].Text))
 		}
 	}
 	return s
@@ -142,7 +142,7 @@ func scoreOf(trials []Trial) (s score) {
 
 func (s score) violations() []string {
 	if float64(s.named) < leastNamed*float64(s.outages) {
-		return append(s.wrong, fmt.Sprintf("the verdicts name the cause of only %d of %d gaps", s.named, s.outages))
+		return append(s.wrong, fmt.Sprintf("the diagnoses name the cause of only %d of %d gaps", s.named, s.outages))
 	}
 	return s.wrong
 }

@@ -39,13 +39,13 @@ type Fault struct {
 // Faults returns all faults. The victim is the node of the callers at home, and owns the room.
 func Faults() []Fault {
 	lost := []bound{{"helper", helperMedia, 50, 800}, {"helper", helperMedia, 95, 1500}, {"plain SDK", plainMedia, 95, 3000}, {"new owner", newOwner, 100, 3000}}
-	moved := []bound{{"sound", movedAudio, 99, 100}, {"pictures", movedVideo, 99, 300}}
+	moved := []bound{{"audio", movedAudio, 99, 100}, {"video", movedVideo, 99, 300}}
 	healed := []bound{{"whole", wholeAgain, 100, 5000}}
-	sound := func(most float64) []bound { return []bound{{"sound", plainAudio, 95, most}} }
+	audio := func(most float64) []bound { return []bound{{"audio", plainAudio, 95, most}} }
 	failed, link := []verdict.Cause{verdict.FailedNode}, []verdict.Cause{verdict.Link}
 	stalled := []verdict.Cause{verdict.FailedNode, verdict.BusyNode}
 	return []Fault{
-		{Name: "kill", Text: "SIGKILL for the victim", anyServer: true, cause: kill, verdicts: failed, mend: restart, bounds: lost, native: sound(3000)},
+		{Name: "kill", Text: "SIGKILL for the victim", anyServer: true, cause: kill, verdicts: failed, mend: restart, bounds: lost, native: audio(3000)},
 		{Name: "vanish", Text: "the victim's machine is gone, and answers nothing", anyServer: true, cause: vanish, verdicts: failed, mend: restart, bounds: lost[1:]},
 		{Name: "pause", Text: "SIGSTOP for the victim, and SIGCONT", cause: pause, verdicts: stalled, bounds: lost[1:]},
 		{Name: "halves", Text: "two halves of the mesh cannot reach each other; two callers are in each", prepare: placeInHalves, cause: halves, verdicts: link, bounds: healed},
@@ -57,12 +57,12 @@ func Faults() []Fault {
 		{Name: "full-disk", Text: "the victim's disk is full", cause: fullDisk},
 		{Name: "slow-disk", Text: "the victim's disk takes up to two seconds for a write", cause: slowDisk},
 		{Name: "clock", Text: "the victim's clock jumps an hour ahead or back, and returns", cause: jumpClock},
-		{Name: "drain", Text: "the victim drains", cause: drain, mend: undrain, brief: true, bounds: moved, native: sound(500)},
+		{Name: "drain", Text: "the victim drains", cause: drain, mend: undrain, brief: true, bounds: moved, native: audio(500)},
 		{Name: "crowd", Text: "the victim drains with 50 participants, of whom 8 only listen and 40 have no media", gather: gatherCrowd, cause: drainCrowd, mend: dismissCrowd, brief: true, bounds: moved},
-		{Name: "upgrade", Text: "each node in turn gets SIGTERM, and starts anew", prepare: downgrade, cause: upgrade, verdicts: failed, anyNode: true, brief: true, bounds: moved, native: sound(500)},
+		{Name: "upgrade", Text: "each node in turn gets SIGTERM, and starts anew", prepare: downgrade, cause: upgrade, verdicts: failed, anyNode: true, brief: true, bounds: moved, native: audio(500)},
 		{
 			Name: "address", Text: "the callers at home get another address", anyServer: true, prepare: firstNetwork, cause: readdress, verdicts: []verdict.Cause{verdict.NetworkChange},
-			bounds: []bound{{"helper", helperMedia, 95, 1500}, {"plain SDK", plainMedia, 95, 3500}}, native: sound(3500),
+			bounds: []bound{{"helper", helperMedia, 95, 1500}, {"plain SDK", plainMedia, 95, 3500}}, native: audio(3500),
 		},
 		{Name: noFault, Text: "nothing goes wrong: the baseline", cause: func(ctx context.Context, t *trial) error { return wait.Sleep(ctx, 3*t.Hold) }},
 	}

@@ -27,7 +27,7 @@ func WriteFigure(w io.Writer, reports ...Report) error {
 
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13">`+"\n", left+width+20, bottom+30)
-	b.WriteString(`<rect width="100%" height="100%" fill="#fff"/><text x="8" y="22" font-weight="bold">Longest gap in sound or pictures</text>` + "\n")
+	b.WriteString(`<rect width="100%" height="100%" fill="#fff"/><text x="8" y="22" font-weight="bold">Longest gap in audio or video</text>` + "\n")
 	for i, s := range series {
 		fmt.Fprintf(&b, `<text x="%d" y="22" fill="%s">● %s</text>`+"\n", left+width-280+100*i, s.colour, s.name)
 	}

@@ -64,7 +64,7 @@ func writeNativeTable(b *strings.Builder, rows []row) {
 	if b.Len() > 0 {
 		b.WriteString("\n")
 	}
-	b.WriteString("| fault | peer connections | sound | pictures | others | tiles kept | machine stalled | missed |\n|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| fault | peer connections | audio | video | others | tiles kept | machine stalled | missed |\n|---|---|---|---|---|---|---|---|\n")
 	for _, r := range rows {
 		spread := func(of figure) string { return strings.ReplaceAll(r.spread(of), "/", " / ") }
 		fault, rest, found := strings.Cut(r.name, ",")

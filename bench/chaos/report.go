@@ -87,7 +87,7 @@ type row struct {
 func rowsOf(reports []Report) (rows []row) {
 	reports = slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return r.Native })
 	for _, f := range Faults() {
-		own, peer := row{name: f.Name, bounds: f.bounds}, row{name: f.Name + ", peer", plain: true}
+		own, peer := row{name: f.Name, bounds: f.bounds}, row{name: f.Name + ", LiveKit", plain: true}
 		for _, r := range reports {
 			to := map[bool]*row{false: &own, true: &peer}[r.Peer]
 			to.trials = append(to.trials, slices.DeleteFunc(slices.Clone(r.Trials), func(t Trial) bool { return t.Fault != f.Name })...)

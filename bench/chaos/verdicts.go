@@ -61,13 +61,13 @@ func (r *VerdictReport) Err() error {
 		switch v := found[i]; {
 		case p.Want.Cause == "":
 		case v == nil:
-			errs = append(errs, fmt.Errorf("%s: no verdict names it", p.Name))
+			errs = append(errs, fmt.Errorf("%s: no diagnosis names it", p.Name))
 		case v.From.Sub(p.Want.From).Abs() > Tolerance || v.To.Sub(p.Want.To).Abs() > Tolerance:
-			errs = append(errs, fmt.Errorf("%s: the verdict says %s, but it was %s", p.Name, period(v), period(&p.Want)))
+			errs = append(errs, fmt.Errorf("%s: the diagnosis says %s, but it was %s", p.Name, period(v), period(&p.Want)))
 		}
 	}
 	for _, v := range surplus {
-		errs = append(errs, fmt.Errorf("one verdict too many: %s: %s", period(&v), v.Text))
+		errs = append(errs, fmt.Errorf("one diagnosis too many: %s: %s", period(&v), v.Text))
 	}
 	return errors.Join(errs...)
 }
@@ -75,7 +75,7 @@ func (r *VerdictReport) Err() error {
 // WriteTable writes a row of Markdown for each scene, and one for each verdict that belongs to none.
 func (r *VerdictReport) WriteTable(w io.Writer) error {
 	var b strings.Builder
-	b.WriteString("| scene | time | sound concealed | pictures frozen | machine busy, stalled | verdict | error of its beginning | of its end |\n|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| scene | time | audio concealment | video frozen | machine busy, stalled | diagnosis | error of its beginning | of its end |\n|---|---|---|---|---|---|---|---|\n")
 	found, surplus := r.match()
 	for i, p := range r.Scenes {
 		said := "none | |"

@@ -46,7 +46,7 @@ func TestEachFaultNeedsExactlyOneVerdict(t *testing.T) {
 	}
 	for _, extra := range []verdict.Verdict{during(10, 20, upload), during(110, 120, upload)} {
 		r := report(func(all []verdict.Verdict) []verdict.Verdict { return append(all, extra) })
-		require.EqualError(t, r.Err(), "one verdict too many: "+period(&extra)+": text")
+		require.EqualError(t, r.Err(), "one diagnosis too many: "+period(&extra)+": text")
 	}
 
 	right := report(func(all []verdict.Verdict) []verdict.Verdict { return all })

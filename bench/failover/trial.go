@@ -66,7 +66,7 @@ func (c Config) Validate() error {
 	check.Require(slices.Contains(Scenarios, c.Scenario), "scenario is %q, must be one of %v", c.Scenario, Scenarios)
 	check.Require(c.Trials >= 1 && c.Trials <= 10000, "trials is %d, must be 1 to 10000", c.Trials)
 	check.Require(c.Parallel >= 1 && c.Parallel <= 1000, "parallel is %d, must be 1 to 1000", c.Parallel)
-	check.Require(c.MinRTT > 0 && c.MinRTT <= c.MaxRTT && c.MaxRTT <= 2*time.Second, "round trips from %s to %s make no sense", c.MinRTT, c.MaxRTT)
+	check.Require(c.MinRTT > 0 && c.MinRTT <= c.MaxRTT && c.MaxRTT <= 2*time.Second, "RTTs from %s to %s make no sense", c.MinRTT, c.MaxRTT)
 	check.Require(c.Jitter >= 0 && c.Jitter <= 100*time.Millisecond, "jitter is %s, must be 0 to 100ms", c.Jitter)
 	check.Require(c.Loss >= 0 && c.Loss <= 0.2, "loss is %v, must be a share up to 0.2", c.Loss)
 	check.Require(c.Outage >= time.Second && c.Outage <= time.Minute, "outage is %s, must be 1s to 1m", c.Outage)

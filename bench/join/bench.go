@@ -75,7 +75,7 @@ func (b *Bench) Run(ctx context.Context, c Contestant, round int, progress Progr
 		return nil, err
 	}
 	if t.Busy = stage.ReadProcessors().BusySince(before); t.Busy > maxBusy {
-		t.Starved = fmt.Sprintf("other programs used %.0f %% of the processors", 100*t.Busy)
+		t.Starved = fmt.Sprintf("other processes used %.0f %% of the CPU", 100*t.Busy)
 	}
 	for meeting := range 1 + b.cfg.Meetings {
 		progress(fmt.Sprintf("meeting %d of %d", meeting, b.cfg.Meetings))

@@ -51,16 +51,16 @@ func TestWriteTable(t *testing.T) {
 	far.Views[0].Across, far.Starved = true, "another program ran"
 	var b bytes.Buffer
 	require.NoError(t, WriteTable(&b, []*Turn{turn("meridian", ms(300), ms(100), ms(200)), turn("peer", ms(400), nil, ms(500)), far}))
-	require.Contains(t, b.String(), "| meridian / peer |")
+	require.Contains(t, b.String(), "| meridian / LiveKit |")
 	require.Contains(t, b.String(), "| a late joiner | 200 / 500 | 300 / never | 300 / never | 3 / 3 |")
 	require.Contains(t, b.String(), "| a late joiner, another region (100ms) | 500 / – | 500 / – | 500 / – | 1 / 0 |")
-	require.Contains(t, b.String(), "meridian, round 1 with 2 people and 100ms between regions was on a busy machine: another program ran.")
+	require.Contains(t, b.String(), "meridian, round 1 with 2 participants and 100ms between regions was on a busy machine: another program ran.")
 
 	weak := turn("meridian", ms(900))
 	weak.People, weak.Lines, weak.Screen, weak.Views[0].Source = 3, 720, 1080, screen
 	b.Reset()
 	require.NoError(t, WriteTable(&b, []*Turn{weak}))
-	require.Contains(t, b.String(), "| a late joiner, 3 people, screen of 1080 lines, cameras of 720 lines | 900 |")
+	require.Contains(t, b.String(), "| a late joiner, 3 participants, screen of 1080 lines, cameras of 720 lines | 900 |")
 }
 
 func TestConfig(t *testing.T) {

@@ -18,7 +18,7 @@ const (
 // rounds, and the ratio of the costs over all rounds. A single round says little on a shared machine.
 func WriteComparison(w io.Writer, rows []Row) error {
 	var b bytes.Buffer
-	b.WriteString("| Meridian / peer | rounds | CPU µs a packet | kB a subscriber | delay p50, ms | delay p99, ms | first frame p50, ms | lost | freezes |\n|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| Meridian / peer | rounds | CPU µs a packet | kB a subscriber | latency p50, ms | latency p99, ms | first frame p50, ms | lost | freezes |\n|---|---|---|---|---|---|---|---|---|\n")
 	for _, c := range compare(rows) {
 		fmt.Fprintf(&b, "| %s | %d | %s | %s | %s | %s | %s | %s | %s |\n", c.scenario, len(c.ours),
 			c.cost("%.1f", func(r *Result) *float64 { return r.CPUPerPacket }),

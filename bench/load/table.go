@@ -15,7 +15,7 @@ type Row struct {
 // WriteTable writes results as a Markdown table, one line each.
 func WriteTable(w io.Writer, rows []Row) error {
 	var b bytes.Buffer
-	b.WriteString("| | subscribers | packets/s | Mbit/s | lost (repaired) | delay p50 / p99 | first frame p50 / p95 | freezes | CPU µs/packet (cores) | kB/subscriber | keyframe requests (most in 5 s) | generator µs/packet (reading) |\n")
+	b.WriteString("| | subscribers | packets/s | Mbit/s | lost (repaired) | latency p50 / p99 | first frame p50 / p95 | freezes | CPU µs/packet (cores) | kB/subscriber | keyframe requests (most in 5 s) | generator µs/packet (reading) |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, row := range rows {
 		r := row.Result
@@ -29,7 +29,7 @@ func WriteTable(w io.Writer, rows []Row) error {
 			if r.RSSPerSession != nil {
 				fmt.Fprintf(&b, ", %d kB of the server's memory for each", *r.RSSPerSession/1000)
 			}
-			fmt.Fprintf(&b, ". Delay of the call meanwhile: %.1f ms at the 99th percentile.\n", r.DelayP99)
+			fmt.Fprintf(&b, ". Latency of the call meanwhile: %.1f ms at the 99th percentile.\n", r.DelayP99)
 		}
 	}
 	_, err := w.Write(b.Bytes())
@@ -39,7 +39,7 @@ func WriteTable(w io.Writer, rows []Row) error {
 func (r *Result) who() string {
 	s := fmt.Sprintf("%d of %d", r.SubscribersConnected, r.Subscribers)
 	if r.NoFrame > 0 {
-		s += fmt.Sprintf(", %d without a picture", r.NoFrame)
+		s += fmt.Sprintf(", %d without video", r.NoFrame)
 	}
 	return s
 }

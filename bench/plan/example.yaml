@@ -26,7 +26,7 @@ media:
     - {height: 720, bits_per_second: 1700000, frames_per_second: 30}
   audio_bits_per_second: 32000
   speaking: 1.2              # of a call, heard at a time
-  tiles: [720, 180, 180, 180, 180, 180]        # heights of the pictures on a screen; who does not fit is not seen
+  tiles: [720, 180, 180, 180, 180, 180]        # heights of the videos on a screen; who does not fit is not seen
   all_encodings: false       # cameras send encodings that nobody wants
 relayed_share: 0             # clients whose network allows only web traffic, so that they need the nodes' TURN
 rings:                       # the calls API; spread over the regions as the calls are

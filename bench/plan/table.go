@@ -11,7 +11,7 @@ import (
 // WriteTable writes a plan as Markdown that is also readable as plain text.
 func (p Plan) WriteTable(w io.Writer) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| region | machine | nodes at peak / trough | clients at peak | cores | memory | to clients | fullest at peak | after a loss | nodes | egress | ocean, %s a month |\n", p.Currency)
+	fmt.Fprintf(&b, "| region | machine | nodes at peak / trough | clients at peak | cores | memory | to clients | fullest at peak | after a loss | nodes | egress | inter-region, %s a month |\n", p.Currency)
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	peak, trough := 0, 0
 	for _, r := range p.Regions {

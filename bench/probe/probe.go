@@ -104,7 +104,7 @@ func Run(ctx context.Context, cfg Config, progress func(what string)) (joins []J
 			return joins, err
 		}
 		for round := range cfg.Rounds {
-			progress(fmt.Sprintf("round trips %v, round %d of %d", scene, round+1, cfg.Rounds))
+			progress(fmt.Sprintf("RTTs %v, round %d of %d", scene, round+1, cfg.Rounds))
 			for _, j := range []Join{{Way: Probing}, {Way: Probing, Second: true}, {Way: AtBest}, {Way: AtBest, Second: true}, {Way: ByTheMesh}} {
 				j.Scene = scene
 				if j, err = r.join(j); err != nil {
@@ -182,7 +182,7 @@ func (r *run) join(j Join) (Join, error) {
 // WriteTable prints a row for each scene and way, with the medians of the first and second joins.
 func WriteTable(w io.Writer, joins []Join) error {
 	var b strings.Builder
-	b.WriteString("| round trips | join | edges | first join: chosen, connected | second join: chosen, connected |\n|---|---|---|---|---|\n")
+	b.WriteString("| RTTs | join | edges | first join: chosen, connected | second join: chosen, connected |\n|---|---|---|---|---|\n")
 	var scenes []Scene
 	for _, j := range joins {
 		scenes = append(scenes, j.Scene)

@@ -177,7 +177,7 @@ func (m *Mesh) lossAt(ctx context.Context, id string, killed time.Time) (l Loss,
 		}
 	}
 	if l.Before == 0 || l.Sound == 0 || l.Video == 0 {
-		return l, errors.New("record: a leg lacks sound or pictures")
+		return l, errors.New("record: a leg lacks audio or video")
 	}
 	return l, nil
 }

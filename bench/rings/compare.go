@@ -11,7 +11,7 @@ import (
 func Compare(results []Result) string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
-	_, _ = fmt.Fprintln(table, "program\tnodes\tall nodes, for a ring\tan idle node, in a second") // A strings.Builder does not fail.
+	_, _ = fmt.Fprintln(table, "binary\tnodes\tall nodes, for a ring\tan idle node, in a second") // A strings.Builder does not fail.
 	var first Result
 	for i, r := range results {
 		if i == 0 || r.Program != first.Program {

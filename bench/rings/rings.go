@@ -236,17 +236,17 @@ func spread(times []time.Duration) Spread {
 func (r Result) String() string {
 	text := fmt.Sprintf("%d devices, %.0f MB in the largest node\n", r.Devices, r.MemoryMB)
 	if r.IdleCPUMs > 0 {
-		text += fmt.Sprintf("an idle node takes %.1f ms of processor time a second\n", r.IdleCPUMs)
+		text += fmt.Sprintf("an idle node takes %.1f ms of CPU time a second\n", r.IdleCPUMs)
 	}
 	if r.Calls == 0 {
 		return text
 	}
-	text += fmt.Sprintf("%d calls, %d rang (%.0f a second), %d stored, %d requests failed; %.2f ms of the nodes' processor time each\n",
+	text += fmt.Sprintf("%d calls, %d rang (%.0f a second), %d stored, %d requests failed; %.2f ms of the nodes' CPU time each\n",
 		r.Calls, r.Rang, r.PerSec, r.Stored, r.Failed, r.CPUPerRingMs)
 	for _, line := range []struct {
 		name string
 		Spread
-	}{{"ring, beyond the network's delay", r.Ring}, {"push, at the service", r.Push}, {"GET /healthz, as the baseline", r.Baseline}} {
+	}{{"ring, beyond network latency", r.Ring}, {"push, at the service", r.Push}, {"GET /healthz, as the baseline", r.Baseline}} {
 		text += fmt.Sprintf("%-33s p50 %6.1f ms, p95 %6.1f, at most %6.1f\n", line.name, line.P50, line.P95, line.Max)
 	}
 	if r.Problem != "" {

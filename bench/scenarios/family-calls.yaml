@@ -1,4 +1,4 @@
-# Two or three people, mostly with pictures, mostly in one region, over six of them: what a messenger has.
+# Two or three people, mostly with video, mostly in one region, over six of them: what a messenger has.
 regions:
   us-east: {cloud: aws, place: us-east-1, machine: c5.xlarge}
   ap-southeast: {cloud: aws, place: ap-southeast-1, machine: c5.xlarge}

@@ -1,4 +1,4 @@
-# A phone app: many devices wait to be rung, and half of the rings become short calls without pictures.
+# A phone app: many devices wait to be rung, and half of the rings become short calls without video.
 regions:
   eu-west: {cloud: aws, place: eu-west-1, machine: c5.xlarge}
   ap-south: {cloud: aws, place: ap-south-1, machine: c5.xlarge}

@@ -137,9 +137,9 @@ func TestTable(t *testing.T) {
 	peer.Steps[0].Freeze, peer.Steps[0].Freezes, peer.Steps[0].Stall = 700, 1, 300
 	b.Reset()
 	require.NoError(t, WriteTable(&b, []*Result{r, &peer}))
-	require.Contains(t, b.String(), "| server / peer |")
+	require.Contains(t, b.String(), "| server / LiveKit |")
 	require.Contains(t, b.String(), " / 700 (1) |")
-	require.Contains(t, b.String(), "\n\none, peer: the browser had no processor for 300 ms.\n")
+	require.Contains(t, b.String(), "\n\none, LiveKit: the browser had no CPU for 300 ms.\n")
 }
 
 func TestConfig(t *testing.T) {

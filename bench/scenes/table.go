@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/bench/internal/label"
 )
 
 // course summarizes samples by second.
@@ -85,7 +87,7 @@ func WriteTable(w io.Writer, runs []*Result) error {
 		names = append(names, r.Server)
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "| %s |", strings.Join(names, " / "))
+	fmt.Fprintf(&b, "| %s |", label.Servers(names...))
 	for _, c := range columns {
 		fmt.Fprintf(&b, " %s |", c.title)
 	}
@@ -103,7 +105,7 @@ func WriteTable(w io.Writer, runs []*Result) error {
 			b.WriteString("\n")
 			for _, r := range round {
 				if stall := r.Steps[i].Stall; stall > noteStall {
-					notes = append(notes, fmt.Sprintf("%s, %s: the browser had no processor for %.0f ms.\n", step.Step, r.Server, stall))
+					notes = append(notes, fmt.Sprintf("%s, %s: the browser had no CPU for %.0f ms.\n", step.Step, label.Servers(r.Server), stall))
 				}
 			}
 		}

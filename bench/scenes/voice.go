@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/bench/internal/browser"
+	"github.com/meridian-sfu/meridian/bench/internal/label"
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
@@ -114,12 +115,12 @@ func redundancy(on bool) string {
 
 // WriteVoices writes the results as Markdown, one line each.
 func WriteVoices(w io.Writer, all []*Heard) error {
-	if _, err := fmt.Fprint(w, "| server | redundancy | audio concealed | kept back | asked for | sent again |\n|---|---|---|---|---|---|\n"); err != nil {
+	if _, err := fmt.Fprint(w, "| server | redundancy | audio concealed | jitter buffer delay | NACKed | retransmitted |\n|---|---|---|---|---|---|\n"); err != nil {
 		return err
 	}
 	for _, h := range all {
 		name := map[bool]string{true: "yes", false: "no"}[h.Redundant]
-		if _, err := fmt.Fprintf(w, "| %s | %s | %.2f %% | %.0f ms | %d | %d of %d |\n", h.Server, name, h.Concealed*100, h.Kept, h.Asked, h.Again, h.Sent); err != nil {
+		if _, err := fmt.Fprintf(w, "| %s | %s | %.2f %% | %.0f ms | %d | %d of %d |\n", label.Servers(h.Server), name, h.Concealed*100, h.Kept, h.Asked, h.Again, h.Sent); err != nil {
 			return err
 		}
 	}

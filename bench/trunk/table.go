@@ -9,7 +9,7 @@ import (
 // WriteTable writes results as a Markdown table with a line for each contestant of each cell.
 func WriteTable(w io.Writer, results []Result) error {
 	var b bytes.Buffer
-	b.WriteString("| RTT | loss | rate | | lost, +60 ms | lost, +RTT+60 ms | audio lost, +60 ms | delay p50 / p99 | overhead | CPU µs/packet (gross) | notes |\n")
+	b.WriteString("| RTT | loss | rate | | lost, +60 ms | lost, +RTT+60 ms | audio lost, +60 ms | latency p50 / p99 | overhead | CPU µs/packet (gross) | notes |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for i := range results {
 		r := &results[i]

@@ -23,7 +23,7 @@ func TestBenchAudienceUsage(t *testing.T) {
 		"--video-rate:":                    {"--video-rate", "fast"},
 		"--max-loss:":                      {"--max-loss", "5"},
 		"--regions:":                       {"--regions", ","},
-		"--peer must name a program":       {"--peer", t.TempDir()},
+		"--peer must name a binary":        {"--peer", t.TempDir()},
 		"'meridian bench audience --help'": {"--patience", "0s"},
 	} {
 		root := newRootCommand()

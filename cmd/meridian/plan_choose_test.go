@@ -72,7 +72,7 @@ func TestPlanRefusesBeforeItWrites(t *testing.T) {
 		"is 0, must be 1 to":       {"--terraform", mesh, "--choose-regions", "0"},
 		"without --choose-regions": {"--clouds", "aws"},
 		"without --terraform":      {"--force"},
-		"needs a folder":           {"--terraform", ""},
+		"needs a directory":        {"--terraform", ""},
 	} {
 		_, err := run(append([]string{"plan", clinic, "--svg", filepath.Join(dir, "mesh.svg")}, args...)...)
 		require.ErrorContains(t, err, want)

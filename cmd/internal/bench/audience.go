@@ -83,7 +83,7 @@ func (f *audienceFlags) check() error {
 	}
 	for flag, program := range map[string]string{"--peer": f.peer, "--baseline": f.baseline} {
 		if _, err := exec.LookPath(program); program != "" && err != nil {
-			return fmt.Errorf("%s must name a program: %w", flag, err)
+			return fmt.Errorf("%s must name a binary: %w", flag, err)
 		}
 	}
 	return errors.Join(f.joining.Validate(), f.viewing.Validate())

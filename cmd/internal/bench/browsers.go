@@ -22,7 +22,7 @@ func needBrowsers(web string) error {
 		return fmt.Errorf("no Chromium at %s: install it, or set CHROMIUM to its path", chromium)
 	}
 	if _, err := os.Stat(filepath.Join(web, "e2e")); err != nil {
-		return fmt.Errorf("no browser scripts in %q: run this in Meridian's source folder, or use --web", web)
+		return fmt.Errorf("no browser scripts in %q: run this in Meridian's source directory, or use --web", web)
 	}
 	if _, err := os.Stat(filepath.Join(web, "node_modules", "livekit-client")); err != nil {
 		return fmt.Errorf("the packages of %q are missing: run 'npm ci' there", web)

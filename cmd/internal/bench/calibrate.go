@@ -82,7 +82,7 @@ only these, and takes the costs of forwarding from a calibration that you have.`
 				}
 				o.Machine, o.Version, o.Date = name, cli.Version, time.Now().UTC().Format(time.DateOnly)
 				if name == "" {
-					o.Machine = fmt.Sprintf("%s/%s, %d processors", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+					o.Machine = fmt.Sprintf("%s/%s, %d cores", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 				}
 				if err := errors.Join(cli.SaveJSON(out, o), plan.WriteChecks(cmd.OutOrStdout(), o.Checks)); err != nil {
 					return err
@@ -116,7 +116,7 @@ only these, and takes the costs of forwarding from a calibration that you have.`
 func splitProcessors(ctx context.Context) ([]string, error) {
 	n := runtime.NumCPU()
 	if n < 2 {
-		return nil, errors.New("calibrate needs two processors: one for the nodes and one for the load generator")
+		return nil, errors.New("calibrate needs two cores: one for the nodes and one for the load generator")
 	}
 	taskset, err := exec.LookPath("taskset")
 	if err != nil {

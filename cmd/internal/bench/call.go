@@ -86,7 +86,7 @@ func (f *callFlags) define(fl *pflag.FlagSet) {
 	cli.DurationVar(fl, &f.Queue, "queue", f.Queue, "maximum wait before --rate drops packets")
 	cli.DurationVar(fl, &f.Outage, "outage", 0, "length of repeated outages of the path")
 	cli.DurationVar(fl, &f.Every, "outage-every", f.Every, "time between the starts of outages")
-	fl.IntVar(&f.People, "people", f.People, "number of people in the call, half of them in the other region: 2 to 9")
+	fl.IntVar(&f.People, "people", f.People, "number of participants in the call, half of them in the other region: 2 to 9")
 	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera video: 180, 360, 540 or 720; the default for --where access is 720")
 	cli.DurationVar(fl, &f.Duration, "duration", f.Duration, "measured time of a turn")
 	fl.StringVar(&f.Screenshots, "screenshots", "", "directory for a screenshot of each browser at the end of each turn")

@@ -126,7 +126,7 @@ func (f *chaosFlags) complete() error {
 // needNativeSDK says what this machine lacks for the callers of --native.
 func needNativeSDK(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "native.mjs")); err != nil {
-		return fmt.Errorf("no native.mjs in %q: run this in Meridian's source folder, or use --sdk", dir)
+		return fmt.Errorf("no native.mjs in %q: run this in Meridian's source directory, or use --sdk", dir)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "node_modules", "@livekit", "rtc-node")); err != nil {
 		return fmt.Errorf("the package @livekit/rtc-node is missing: run 'npm ci' in %q", dir)
@@ -149,7 +149,7 @@ func (f *chaosFlags) run(cmd *cobra.Command) error {
 		first, second = "one peer connection", "two"
 	}
 	report, err := chaos.Run(cmd.Context(), f.Config, func(done, total int, t chaos.Trial) {
-		cmd.PrintErrf("%d of %d, %s of %s: sound/pictures missing with %s %.0f/%.0f ms, %s %.0f/%.0f, others %.0f/%.0f; whole after %.0f; machine stalled %.0f %s\n",
+		cmd.PrintErrf("%d of %d, %s of %s: audio/video missing with %s %.0f/%.0f ms, %s %.0f/%.0f, others %.0f/%.0f; whole after %.0f; machine stalled %.0f %s\n",
 			done, total, t.Fault, t.Victim, first, t.Helper.Audio, t.Helper.Video, second, t.Plain.Audio, t.Plain.Video, t.Others.Audio, t.Others.Video, t.Whole, t.Stall, strings.Join(t.Violations, "; "))
 		if t.Repeated {
 			cmd.PrintErrln("the machine stalled: repeating the trial")

@@ -37,7 +37,7 @@ func (f *contestFlags) check() error {
 	case f.only != "" && f.only != "meridian" && f.only != "peer":
 		return cli.UsageError(`--only is %q, must be "meridian" or "peer"`, f.only)
 	case f.only == "peer" && f.peer == "":
-		return cli.UsageError("--only peer needs the peer's program: --peer FILE")
+		return cli.UsageError("--only peer needs LiveKit's binary: --peer FILE")
 	case f.rounds < 1:
 		return cli.UsageError("--rounds must be at least 1, not %d", f.rounds)
 	}

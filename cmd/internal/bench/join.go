@@ -57,7 +57,7 @@ and the packages of web/ ('make bench-join' installs them).`,
 		},
 	}
 	fl := cmd.Flags()
-	fl.IntVar(&f.People, "people", f.People, "number of people: 2 or 3")
+	fl.IntVar(&f.People, "people", f.People, "number of participants: 2 or 3")
 	fl.IntVar(&f.Meetings, "meetings", f.Meetings, "number of measured meetings per turn")
 	cli.DurationVar(fl, &f.RTT, "rtt", f.RTT, "RTT to the region of the last person; 0: all are in the same region")
 	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera video: 180, 360, 540 or 720")

@@ -45,7 +45,7 @@ Results:
   loss            packets that never arrived; repaired: those that arrived after newer ones
   freezes         gaps between frames of three times the usual one, or 150 ms longer, unless the server announced a pause
   complete        the share that arrived of microphones and best encodings; lower if a server sends lower resolutions or fewer speakers
-  delay           from the publisher's write to the subscriber's read, without what a late generator sent in a burst (delay_left_out);
+  latency         from the publisher's write to the subscriber's read, without what a late generator sent in a burst (delay_left_out);
                   delay_by_cpu_cores groups it by the server's load
   first frame     from the first byte of signalling to the last packet of a complete keyframe`,
 		Example: `  meridian bench load --url ws://127.0.0.1:7880 --key devkey --secret S --server-pid 4711 --subscribers 200 --duration 20s

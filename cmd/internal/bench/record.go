@@ -42,7 +42,7 @@ nodes, records one call, kills the recording node, and reads what has reached th
 	}
 	fl := cmd.Flags()
 	fl.IntVar(&calls.Rooms, "rooms", calls.Rooms, "calls at once")
-	fl.IntVar(&calls.People, "people", calls.People, "people in each call")
+	fl.IntVar(&calls.People, "people", calls.People, "participants in each call")
 	fl.Int64Var(&calls.VideoRate, "video-bps", calls.VideoRate, "bits per second of a camera's largest encoding")
 	fl.DurationVar(&calls.Duration, "duration", calls.Duration, "length of a measurement")
 	fl.IntVar(&rounds, "rounds", rounds, "number of measurements")
@@ -102,7 +102,7 @@ func (b *recordBench) costs(ctx context.Context, rounds int) (err error) {
 }
 
 func (b *recordBench) kills(ctx context.Context, rounds int) error {
-	_, _ = fmt.Fprint(b.out, "| round | lost before the kill | sound again after | pictures again after |\n|---|---|---|---|\n")
+	_, _ = fmt.Fprint(b.out, "| round | lost before the kill | audio again after | video again after |\n|---|---|---|---|\n")
 	for round := range rounds {
 		if err := b.onMesh(ctx, "us-east,eu-west,ap-south", func(m record.Mesh) error {
 			l, err := record.Kill(ctx, m, b.calls)

@@ -24,7 +24,7 @@ import (
 func newRehearseCommand() *cobra.Command {
 	var files string
 	cmd := &cobra.Command{
-		Use:   "rehearse --files FOLDER",
+		Use:   "rehearse --files DIR",
 		Short: "Run a mesh on this machine from the files it will be deployed with",
 		Long: `Takes one directory per node with the files it will have (terraform/examples/files writes them). Each node gets a root directory with only
 these files and this binary, and its own public address in a network namespace. Delays match the distances between the regions. When all
@@ -111,7 +111,7 @@ func readDeployment(dir string) ([]rehearsal.Node, error) {
 		nodes = append(nodes, n)
 	}
 	if len(nodes) == 0 {
-		return nil, cli.UsageError("--files: no node folders in %s", dir)
+		return nil, cli.UsageError("--files: no node directories in %s", dir)
 	}
 	return nodes, nil
 }

@@ -83,7 +83,7 @@ func (f *ringsFlags) run(cmd *cobra.Command) error {
 	var results []rings.Result
 	for _, m := range meshes {
 		if len(meshes) > 1 && !f.json {
-			cmd.Printf("%d nodes of %s:\n", len(m.nodes), cmp.Or(m.program, "this program"))
+			cmd.Printf("%d nodes of %s:\n", len(m.nodes), cmp.Or(m.program, "this binary"))
 		}
 		res, err := f.measure(cmd, m, f.database, 0)
 		if err != nil {

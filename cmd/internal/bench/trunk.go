@@ -47,7 +47,7 @@ The QUIC connection has a queue of 64 datagrams, and UDP has no FEC or retransmi
 Results (column, JSON field):
   lost, +60 ms (residual_loss)            not received within the one-way delay + 60 ms: lost, late or never sent
   lost, +RTT+60 ms (residual_loss_late)   the same with another RTT; never_arrived: at any time
-  delay                                   from the sender's write to the receiver's sink, in steps of 0.5 ms; the path's + 1 ms means none was added
+  latency                                 from the sender's write to the receiver's sink, in steps of 0.5 ms; the path's + 1 ms means none was added
   overhead                                UDP payload beyond the RTP bytes: 20 a datagram, 6 to 10 a packet, FEC and RTX (repair_overhead), probes, reports
   CPU (cpu_us_per_packet)                 mostly wake-ups at low rates: compare at 60 Mbit/s, with --bare
   disturbed                               the machine was late or dropped datagrams in all three attempts: delays and losses are not reliable

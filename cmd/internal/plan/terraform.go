@@ -25,7 +25,7 @@ func (f *terraformFlags) add(fl *pflag.FlagSet) {
 // check refuses flags that would have no effect.
 func (f *terraformFlags) check(fl *pflag.FlagSet) error {
 	if fl.Changed("terraform") && f.options.Dir == "" {
-		return cli.UsageError("--terraform needs a folder, such as --terraform mesh")
+		return cli.UsageError("--terraform needs a directory, such as --terraform mesh")
 	}
 	return onlyWith(fl, "terraform", "DIR", "modules", "force", "quota", "voters")
 }

@@ -15,7 +15,7 @@ import (
 
 // The credits have to be shown with all results.
 const (
-	CreditAzure    = "Round trips: Microsoft, Azure network round-trip latency statistics, 2 July 2026 (CC BY 4.0)."
+	CreditAzure    = "RTTs: Microsoft, Azure network round-trip latency statistics, 2 July 2026 (CC BY 4.0)."
 	CreditGeoNames = "Cities: GeoNames, geonames.org (CC BY 4.0)."
 )
 

@@ -179,7 +179,7 @@ func (r *joinRun) joinEnded(took time.Duration, err error) {
 	s.P50, s.P95 = percentiles(r.times[r.stepAt:])
 	r.result.Steps = append(r.result.Steps, s)
 	r.step, r.stepAt, r.stepCPU = Step{}, len(r.times), cpu
-	r.progress(fmt.Sprintf("%s: %d of %d listeners, %d failed; p95 %.0f ms, %.2f ms of processor time a join", r.server.Name, r.ended, r.Listeners, r.result.Failed, s.P95, s.CPUPerJoin))
+	r.progress(fmt.Sprintf("%s: %d of %d listeners, %d failed; p95 %.0f ms, %.2f ms of CPU time a join", r.server.Name, r.ended, r.Listeners, r.result.Failed, s.P95, s.CPUPerJoin))
 }
 
 // particulars are the parts of an error that differ from listener to listener.
@@ -208,7 +208,7 @@ func (j Joined) String() string {
 		kind = "hidden"
 	}
 	fmt.Fprintf(&b, "%s, %s: %d listeners that only signal (%s), %g a second\n\n", j.Server, nodes(j.Nodes), j.Listeners, kind, j.Rate)
-	b.WriteString("| listeners | failed | p50 | p95 | processor time for a join |\n|---:|---:|---:|---:|---:|\n")
+	b.WriteString("| listeners | failed | p50 | p95 | CPU time for a join |\n|---:|---:|---:|---:|---:|\n")
 	for _, s := range j.Steps {
 		fmt.Fprintf(&b, "| %d | %d | %.0f ms | %.0f ms | %.2f ms |\n", s.Until, s.Failed, s.P50, s.P95, s.CPUPerJoin)
 	}

@@ -136,9 +136,9 @@ func (v Viewing) Table(results []Viewed) string {
 	if v.Hidden {
 		kind = "Hidden"
 	}
-	fmt.Fprintf(&b, "%s viewers of one speaker (a microphone, and a camera of %g Mbit/s), with at most %g %% of loss and %v of delay at p99\n\n",
+	fmt.Fprintf(&b, "%s viewers of one speaker (a microphone, and a camera of %g Mbit/s), with at most %g %% of loss and %v of latency at p99\n\n",
 		kind, float64(v.VideoRate)/1e6, 100*v.MaxLoss, v.MaxDelay)
-	b.WriteString("| server | viewers | loss | delay at p99 | cores | memory | limit |\n|---|---:|---:|---:|---:|---:|---|\n")
+	b.WriteString("| server | viewers | loss | latency at p99 | cores | memory | limit |\n|---|---:|---:|---:|---:|---:|---|\n")
 	for _, r := range results {
 		limit := "not reached"
 		if r.Limit.Viewers > 0 {

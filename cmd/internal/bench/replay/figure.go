@@ -29,7 +29,7 @@ func WriteFigure(w io.Writer, r Report) error {
 	var b strings.Builder
 	draw := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	draw(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13">`, left+max(3, len(r.Results))*(width+gap), top+height+72)
-	draw(`<rect width="100%%" height="100%%" fill="#fff"/><text x="8" y="22" font-weight="bold">People more than %d ms from their best edge</text>`, far.Milliseconds())
+	draw(`<rect width="100%%" height="100%%" fill="#fff"/><text x="8" y="22" font-weight="bold">Clients more than %d ms from their best edge</text>`, far.Milliseconds())
 	x := left
 	for _, s := range series {
 		draw(`<path d="M%d 44h28" stroke="%s" stroke-dasharray="%s" stroke-width="2"/><text x="%d" y="48">%s</text>`, x, s.colour, s.dashes, x+34, s.name)

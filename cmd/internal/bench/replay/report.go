@@ -107,7 +107,7 @@ func WriteTable(w io.Writer, r Report) error {
 	var b strings.Builder
 	c := r.Config
 	fmt.Fprintf(&b, "Calls %d to %d of each network (networks a mesh: %d, meshes of each size: %d):\n\n", c.Calls/2+1, c.Calls, c.Networks, c.Meshes)
-	fmt.Fprintf(&b, "| regions | choice   | over %d ms from the best edge | in the worst mesh | mean round trip |    p95 |\n", far.Milliseconds())
+	fmt.Fprintf(&b, "| regions | choice   | over %d ms from the best edge | in the worst mesh |        mean RTT |    p95 |\n", far.Milliseconds())
 	b.WriteString("|--------:|----------|------------------------------:|------------------:|----------------:|-------:|\n")
 	for _, res := range r.Results {
 		row := func(name string, f Figures) {
@@ -119,7 +119,7 @@ func WriteTable(w io.Writer, r Report) error {
 		row("best", res.Best)
 	}
 
-	fmt.Fprintf(&b, "\nPeople over %d ms from their best edge while the mesh learns:\n\n| calls of the network |", far.Milliseconds())
+	fmt.Fprintf(&b, "\nClients over %d ms from their best edge while the mesh learns:\n\n| calls of the network |", far.Milliseconds())
 	for _, res := range r.Results {
 		fmt.Fprintf(&b, " %2d regions |", res.Size)
 	}

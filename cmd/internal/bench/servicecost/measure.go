@@ -45,7 +45,7 @@ func costsOf(s *plan.ServiceCosts) []cost {
 	return []cost{
 		{"turn", "a packet through TURN, µs", &s.Relay},
 		{"recording", "a recorded packet, µs", &s.Record},
-		{"recording", "composing sound, cores", &s.ComposeSound},
+		{"recording", "composing audio, cores", &s.ComposeSound},
 		{"recording", "composing two cameras, cores", &s.ComposeOfTwo},
 		{"recording", "composing six cameras, cores", &s.ComposeOfSix},
 		{"recording", "composing, bytes of memory a core", &s.ComposeMemory},

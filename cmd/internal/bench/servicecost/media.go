@@ -87,7 +87,7 @@ func (t *trials) run(ctx context.Context, m Mesh, s load.Scenario, begun func(lo
 	case err != nil || problem != nil:
 		return 0, errors.Join(problem, err)
 	case r.CPUCores == nil:
-		return 0, errors.New("the nodes' processor time could not be read, which needs Linux")
+		return 0, errors.New("the nodes' CPU time could not be read, which needs Linux")
 	case r.SubscribersFailed > 0 || r.Loss > 0.01:
 		return 0, fmt.Errorf("%d subscribers failed and %.1f %% was lost: %w", r.SubscribersFailed, 100*r.Loss, errBusy)
 	}

@@ -233,7 +233,7 @@ func (w week) addServices(in *plan.Input, r usage.Report) (notes []string) {
 	if w.all.Recorded+w.all.RecordedEvents == 0 {
 		return notes
 	}
-	note := "It assumes that every recording is composed. The composer's processor time is in the plan, but not in how full the nodes are now."
+	note := "It assumes that every recording is composed. The composer's CPU time is in the plan, but not in how full the nodes are now."
 	if i := slices.IndexFunc(r.Nodes, func(n usage.Node) bool { return n.KeepRecordings > 0 }); i >= 0 {
 		in.Recording.KeepDays = round(r.Nodes[i].KeepRecordings)
 	} else {

@@ -42,17 +42,17 @@ func (c *Choice) WriteFigure(w io.Writer) error {
 	var f figure
 	last := c.last()
 	f.draw(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="13" role="img">`, figureWidth, height)
-	f.draw(`<title>The chosen regions, and delay and cost for each number of regions</title><rect width="100%%" height="100%%" fill="#fff"/>`)
-	f.draw(`<text x="8" y="22" font-weight="bold">People by their round trip to the nearest region</text>`)
+	f.draw(`<title>The chosen regions, and RTT and cost for each number of regions</title><rect width="100%%" height="100%%" fill="#fff"/>`)
+	f.draw(`<text x="8" y="22" font-weight="bold">Users by their RTT to the nearest region</text>`)
 	f.draw(`<text x="%d" y="22" text-anchor="end"><tspan fill="%s">● within %d ms</tspan><tspan dx="14" fill="%s">● within %d ms</tspan><tspan dx="14" fill="%s">● farther</tspan></text>`,
 		figureWidth-8, nearColour, near, fairColour, fair, farColour)
 	view := c.view()
 	f.land(view)
 	f.people(view, c)
 	f.regions(view, last.Regions)
-	f.chart(0, c.Options, fmt.Sprintf("People within %d and %d ms, %%", near, fair),
+	f.chart(0, c.Options, fmt.Sprintf("Users within %d and %d ms, %%", near, fair),
 		line{fairColour, func(o Option) float64 { return min(100, 100*o.Within100) }}, line{nearColour, func(o Option) float64 { return min(100, 100*o.Within50) }})
-	f.chart(1, c.Options, "Mean round trip, ms", line{"#333", func(o Option) float64 { return o.Mean }})
+	f.chart(1, c.Options, "Mean RTT, ms", line{"#333", func(o Option) float64 { return o.Mean }})
 	f.chart(2, c.Options, c.Currency+" a month", line{"#0b6e4f", func(o Option) float64 { return o.Cost }})
 	f.draw(`<text x="8" y="%d" font-size="10" fill="#666">%s</text></svg>`, height-8, strings.Join(c.Credits, " "))
 	_, err := io.WriteString(w, f.String())

@@ -12,7 +12,7 @@ import (
 // WriteTable writes the options, and the regions of the last one, as Markdown.
 func (c *Choice) WriteTable(w io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "| regions | mean round trip | within %d ms | within %d ms | %s a month | where |\n|---|---|---|---|---|---|\n", near, fair, cell(c.Currency))
+	fmt.Fprintf(&b, "| regions | mean RTT | within %d ms | within %d ms | %s a month | where |\n|---|---|---|---|---|---|\n", near, fair, cell(c.Currency))
 	for _, o := range c.Options {
 		var names []string
 		for _, s := range o.Regions {
@@ -20,11 +20,11 @@ func (c *Choice) WriteTable(w io.Writer) error {
 		}
 		fmt.Fprintf(&b, "| %d | %.0f ms | %s | %s | %s | %s |\n", len(o.Regions), o.Mean, percent(o.Within50), percent(o.Within100), plan.Money(o.Cost), strings.Join(names, ", "))
 	}
-	fmt.Fprintf(&b, "\nEach row is the best set found among %d regions. Round trips are estimates, from a person to the nearest region.", c.Candidates)
+	fmt.Fprintf(&b, "\nEach row is the best set found among %d regions. RTTs are estimates, from a user to the nearest region.", c.Candidates)
 	if c.Guessed {
-		fmt.Fprintf(&b, " The people of a region are taken to live within %d km of it: describe them under `people` if they do not.", regionRadius)
+		fmt.Fprintf(&b, " The users of a region are taken to live within %d km of it: describe them under `people` if they do not.", regionRadius)
 	}
-	fmt.Fprintf(&b, "\n%s\n\n| region | cloud | place | share of people |\n|---|---|---|---|\n", strings.Join(c.Credits, " "))
+	fmt.Fprintf(&b, "\n%s\n\n| region | cloud | place | share of users |\n|---|---|---|---|\n", strings.Join(c.Credits, " "))
 	for _, s := range c.last().Regions {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(s.Name), cell(s.Cloud), cell(s.Place), percent(s.People))
 	}

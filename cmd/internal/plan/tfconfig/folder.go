@@ -44,7 +44,7 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 	c := &Config{File: filepath.Join(o.Dir, "main.tf"), Mesh: m, Modules: string(modules), Quotas: needs}
 	entries, err := os.ReadDir(o.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("--terraform needs a folder: %w", err)
+		return nil, fmt.Errorf("--terraform needs a directory: %w", err)
 	}
 	old, err := os.ReadFile(c.File)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -56,14 +56,14 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 	}
 	if before := firstModule.FindString(string(old)); before != "" && before != firstModule.FindString(c.text) {
 		return nil, fmt.Errorf("--terraform: %s is for one cloud and this plan for several, or the other way round, so Terraform would replace the whole mesh "+
-			"with its CA and keys: name another folder, or delete that file if no mesh runs from it", c.File)
+			"with its CA and keys: name another directory, or delete that file if no mesh runs from it", c.File)
 	}
 	for _, e := range entries {
 		if !slices.ContainsFunc([]string{".tf", ".tf.json", ".tofu", ".tfstate"}, func(end string) bool { return strings.HasSuffix(e.Name(), end) }) {
 			continue
 		}
 		if c.replaces = true; !o.Force {
-			return nil, fmt.Errorf("--terraform: %s already has a configuration (%s): name another folder, or add --force, which replaces main.tf and keeps all other files", o.Dir, e.Name())
+			return nil, fmt.Errorf("--terraform: %s already has a configuration (%s): name another directory, or add --force, which replaces main.tf and keeps all other files", o.Dir, e.Name())
 		}
 	}
 	return c, nil

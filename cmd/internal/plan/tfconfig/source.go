@@ -49,7 +49,7 @@ func sourceOf(flag, version, dir string) (source, error) {
 	case remote.MatchString(flag):
 		// Without the two slashes Terraform would fetch a module without those that it uses.
 		if !strings.Contains(strings.ReplaceAll(flag, "://", ""), "//") {
-			return "", fmt.Errorf("--modules: %q names no folder in the repository: write it like %s?ref=v1.0.0", flag, repository)
+			return "", fmt.Errorf("--modules: %q names no directory in the repository: write it like %s?ref=v1.0.0", flag, repository)
 		}
 		return source(flag), nil
 	}
@@ -66,7 +66,7 @@ func sourceOf(flag, version, dir string) (source, error) {
 			return source(relative), nil
 		}
 	}
-	return "", fmt.Errorf("--modules: %s has no module mesh: name the folder terraform/modules of Meridian's source, or an address such as %s", flag, repository)
+	return "", fmt.Errorf("--modules: %s has no module mesh: name the directory terraform/modules of Meridian's source, or an address such as %s", flag, repository)
 }
 
 // resolved returns an absolute path without links. Its last parts need not exist.

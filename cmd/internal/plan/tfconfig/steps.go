@@ -45,7 +45,7 @@ func (c *Config) NextSteps() string {
 		steps = append(steps, "Check that your quotas are at least "+strings.Join(unknown, ", ")+". Those of a new account may be lower.")
 	}
 	if c.Modules == repository {
-		steps = append(steps, "This program has no version, so the modules are the newest. Pin them with `?ref=…` in main.tf, or with `--modules`.")
+		steps = append(steps, "This binary has no version, so the modules are the newest. Pin them with `?ref=…` in main.tf, or with `--modules`.")
 	}
 	dir := filepath.Dir(c.File)
 	steps = append(steps,

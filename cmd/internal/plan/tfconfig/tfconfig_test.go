@@ -175,7 +175,7 @@ func TestSources(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c[2], s.of("mesh"))
 	}
-	for flag, want := range map[string]string{t.TempDir(): "has no module mesh", "https://example.org/m.zip": "names no folder"} {
+	for flag, want := range map[string]string{t.TempDir(): "has no module mesh", "https://example.org/m.zip": "names no directory"} {
 		_, err := sourceOf(flag, "dev", dir)
 		require.ErrorContains(t, err, want)
 	}
@@ -221,5 +221,5 @@ func TestFilesAreReplacedOnlyByForce(t *testing.T) {
 	o.Force = false
 	require.ErrorContains(t, write(aws("a", 3, 3)), "backend.tf")
 	o.Dir = filepath.Join(o.Dir, "backend.tf")
-	require.ErrorContains(t, write(aws("a", 3, 3)), "needs a folder")
+	require.ErrorContains(t, write(aws("a", 3, 3)), "needs a directory")
 }
