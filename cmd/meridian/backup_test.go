@@ -58,6 +58,7 @@ func TestBackupByURL(t *testing.T) {
 	require.Equal(t, cli.ExitIncomplete, exit.Code)
 	require.Contains(t, text, "MISSING: the calls database: node gone-1 does not answer")
 	require.Contains(t, text, "left out: the files of all recordings")
+	require.Contains(t, text, "\nprojects ")
 
 	require.NoError(t, os.Truncate(file, info.Size()-1))
 	_, err = run("restore", "--check", file)

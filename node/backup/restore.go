@@ -278,6 +278,7 @@ func (r *restore) loadDatabase(ctx context.Context) error {
 		return fmt.Errorf("the calls database is not restored: %w", err)
 	}
 	r.say("restored the calls database into %s: %d rows, read back and compared", where, summary.Total())
+	r.say("users' blocks are rolled back to the backup: blocks and erasures made since then must be repeated")
 	return nil
 }
 
@@ -345,6 +346,9 @@ func (r *restore) endData() error {
 		return err
 	}
 	r.say("restored the data folder of node %s into %s, with %d recordings and %d rooms", n.ID, n.DataDir, r.info.Recordings, len(r.rooms))
+	if hasFiles(n.path(projectsFile)) {
+		r.say("restored the node's copy of the projects, with their API keys, limits and settings")
+	}
 	if len(r.pins) > 0 {
 		r.say("the rooms pinned to %s are not restored here, but with a node there, which may be an ephemeral one", some(r.pins))
 	}
@@ -352,7 +356,7 @@ func (r *restore) endData() error {
 		r.say("warning: the backup lacks the mesh's CA. Put the folder mesh-ca back, or the node creates a new one, which no other node trusts")
 	}
 	if hasFiles(n.path(projectsFile)) && !n.Seals {
-		r.say("warning: the backup has projects, which are sealed. Set projects.seal_key as it was, or the node refuses their API keys")
+		r.say("warning: the backup has projects, which are encrypted. Set projects.seal_key as it was, or the node refuses their API keys")
 	}
 	return os.Remove(n.path(markerFile))
 }

@@ -163,7 +163,7 @@ func (s *Service) noteAbsent(m *Manifest) {
 		what := "node " + string(id)
 		if m.node(id) == nil && !slices.ContainsFunc(m.LeftOut, func(o Omission) bool { return o.What == what }) {
 			m.LeftOut = append(m.LeftOut, Omission{
-				what, "it has not been in the mesh since " + absent[id].UTC().Format(time.DateTime) + " UTC: start it, or revoke it if it is gone for good",
+				what, "it left the mesh after " + absent[id].UTC().Format(time.DateTime) + " UTC: start it, or revoke it if it is gone for good",
 				time.Since(absent[id]) < missedFor && !s.node.shares(),
 			})
 		}

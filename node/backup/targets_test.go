@@ -162,3 +162,11 @@ func TestPinnedRoomOfASilentOwnerIsMissing(t *testing.T) {
 	require.NoError(t, s.writeRooms(t.Context(), w, m))
 	require.Equal(t, []Omission{{"the metadata and agents of the pinned rooms silent", "their owners do not answer", true}}, m.LeftOut)
 }
+
+func TestRestoreMentionsProjects(t *testing.T) {
+	n := emptyNode(t)
+	put(t, n.DataDir, map[string]string{projectsFile: "{}"})
+	r, err := Restore(t.Context(), bytes.NewReader(gathered(t, n)), emptyNode(t), Parts{Data: true})
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(r.Done), "copy of the projects")
+}

@@ -27,6 +27,7 @@ func listBackup(out io.Writer, m *backup.Manifest) error {
 		line("calls database", "none")
 	}
 	line("rooms", "%d", m.Rooms)
+	line("projects", "in each node's files, if the mesh has any")
 	for _, n := range m.Nodes {
 		private := ""
 		if n.Machine {
