@@ -44,6 +44,9 @@ func TestArgumentErrors(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none.yaml")
 	for line, want := range map[string]string{
 		"srve":                                "did you mean 'meridian serve'?",
+		"stauts --url x":                      "did you mean 'meridian status'?",
+		"projects lsit --url x":               "did you mean 'meridian projects list'?",
+		"projects keys revoke shop k":         "takes only the key",
 		"validate":                            "did you mean 'meridian check-config'?",
 		"frobnicate":                          "the commands are backup, bench, ca, calls, chaos, check-config",
 		"ca isuer":                            "did you mean 'meridian ca issuer'?",

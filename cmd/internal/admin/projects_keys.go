@@ -52,7 +52,8 @@ func projectKeysAddCommand(o *projectsOptions) *cobra.Command {
 func projectKeysWithdrawCommand(o *projectsOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "withdraw KEY",
-		SuggestFor: []string{"remove", "rm", "delete", "revoke"},
+		Aliases:    []string{"revoke"},
+		SuggestFor: []string{"remove", "rm", "delete"},
 		Short:      "Revoke an API key, and with it the tokens that it has signed",
 		Long: `The key names its project. A key that a webhook names cannot be withdrawn, and a key of the configuration files is removed there.
 Webhooks that name no key are signed with the project's first: let their receivers accept the next one before you withdraw it.`,

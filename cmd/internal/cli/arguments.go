@@ -127,6 +127,8 @@ func flagError(cmd *cobra.Command, err error) error {
 	var invalid *pflag.InvalidValueError
 	var number *strconv.NumError
 	switch {
+	case errors.As(err, &unknown) && mistypedCommand(cmd):
+		return unexpected(cmd, cmd.Flags().Arg(0))
 	case errors.As(err, &unknown) && len(unknown.GetSpecifiedName()) > 1:
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -147,6 +149,16 @@ func flagError(cmd *cobra.Command, err error) error {
 		err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, invalid.Unwrap())
 	}
 	return UsageError("%w\nsee '%s --help'", err, cmd.CommandPath())
+}
+
+// mistypedCommand reports whether the first argument parsed so far can only have been meant as a subcommand.
+func mistypedCommand(cmd *cobra.Command) bool {
+	args := cmd.Flags().Args()
+	if !cmd.HasAvailableSubCommands() || len(args) == 0 {
+		return false
+	}
+	err := cmd.ValidateArgs(args[:1])
+	return err != nil && !errors.Is(err, pflag.ErrHelp)
 }
 
 // requiredFlags reports missing flags with their descriptions.
