@@ -19,7 +19,7 @@ func newStatusCommand() *cobra.Command {
 		Use:        "status",
 		SuggestFor: []string{"nodes", "list", "ls", "ps", "info"},
 		Short:      "Show the state of a mesh as known to one of its nodes: nodes, links, rooms, owners",
-		Long: `Asks a node for its view of the mesh. Links are those of this node: query each node with --url to see all, or open /console on any.
+		Long: `Asks a node for its view of the mesh. Links and rooms are only those of this node: query each node with --url to see all, or open /console on any.
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s api.Status
