@@ -82,7 +82,7 @@ func (ra *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id m
 		return api.Fail(api.ErrUnavailable, fmt.Sprintf(
 			"the tokens are revoked, but these nodes have not confirmed it and may accept them until they can be reached: %s: repeat the request", join(missing.Nodes)))
 	case errors.Is(revoked, revocation.ErrNotCommitted):
-		return api.Fail(api.ErrUnavailable, "the nodes within reach refuse the tokens, but that may not last: "+revoked.Error()+": repeat the request")
+		return api.Fail(api.ErrUnavailable, "reachable nodes refuse the tokens, but no quorum has committed the revocation, so it may be lost: repeat the request")
 	case errors.Is(revoked, revocation.ErrFull):
 		return api.Fail(api.ErrConflict, revoked.Error())
 	case revoked != nil:

@@ -198,7 +198,7 @@ func (a *API) projectError(h http.Header, err error) *httpapi.Error {
 		return httpapi.New(http.StatusConflict, err.Error(), "nothing was changed")
 	case errors.Is(err, project.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		h.Set("Retry-After", "1")
-		return httpapi.New(http.StatusServiceUnavailable, err.Error(), "look at the project before you repeat the request")
+		return httpapi.New(http.StatusServiceUnavailable, err.Error(), "once 'meridian status' shows a leader, repeat the request if the project is unchanged")
 	default:
 		a.log.Error("project not changed", "err", err)
 		return httpapi.New(http.StatusInternalServerError, "the project could not be changed", "the node's log has the reason")

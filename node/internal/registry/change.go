@@ -176,5 +176,5 @@ func explain(err error) error {
 	if errors.Is(err, ownership.ErrTableFull) {
 		return fmt.Errorf("%w: this mesh has given %d IDs, which is the most, and those of deleted projects count: use another mesh", project.ErrConflict, maxIDs)
 	}
-	return fmt.Errorf("%w: the mesh has not confirmed the change in time, and may still make it: see whether 'meridian status' shows a leader, and try again", project.ErrUnavailable)
+	return fmt.Errorf("%w: no quorum confirmed the change in time, but it may still take effect", project.ErrUnavailable)
 }
