@@ -2,10 +2,13 @@ package node
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // Place is a point on Earth in degrees.
@@ -41,6 +44,16 @@ func PlaceOfRegion(r mesh.Region) (Place, bool) {
 
 func placeName(r mesh.Region) string {
 	return strings.TrimSuffix(strings.TrimRight(string(r), "0123456789"), "-")
+}
+
+// suggestRegion returns a hint with the known region that r resembles, or "". It keeps a numeric suffix.
+func suggestRegion(r mesh.Region) string {
+	name := placeName(r)
+	near := userinput.Nearest(name, slices.Sorted(maps.Keys(places)))
+	if near == "" {
+		return ""
+	}
+	return fmt.Sprintf(": did you mean %q?", near+strings.TrimPrefix(string(r), name))
 }
 
 // farKM is the distance from a known region's place beyond which a node's coordinates are doubted.

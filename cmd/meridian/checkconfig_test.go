@@ -49,7 +49,7 @@ func TestCheckConfig(t *testing.T) {
 	out, err = run("check-config", "--config", config)
 	require.NoError(t, err)
 	require.Contains(t, out, "expires on")
-	require.Contains(t, out, "mesh.seeds")
+	require.Contains(t, out, "MERIDIAN_MESH_SEEDS")
 	require.Contains(t, out, "is valid: node a in us-east")
 	require.NoDirExists(t, at("data"), "nothing is changed")
 	require.NoFileExists(t, at("audit.log"))

@@ -144,14 +144,27 @@ func StrayVariables(environ []string) []string {
 		}
 		for section := range sections {
 			if strings.HasPrefix(name, section) {
-				key := strings.ToLower(strings.TrimPrefix(name, section))
-				out = append(out, fmt.Sprintf("%s (environment variable) matches no key%s", name, userinput.SuggestKey(key, configKeys(), KeysAt)))
+				out = append(out, fmt.Sprintf("%s (environment variable) matches no key%s", name, suggestVariable(name, section)))
 				break
 			}
 		}
 	}
 	slices.Sort(out)
 	return out
+}
+
+// suggestVariable returns a hint for an unknown variable: the most similar one with the section's prefix, or where all keys are listed.
+func suggestVariable(name, section string) string {
+	var keys []string
+	for _, path := range configKeys() {
+		if key, ok := strings.CutPrefix(EnvName(path), section); ok {
+			keys = append(keys, key)
+		}
+	}
+	if near := userinput.Nearest(strings.TrimPrefix(name, section), keys); near != "" {
+		return ": did you mean " + section + near + "?"
+	}
+	return " (" + KeysAt + " lists all keys)"
 }
 
 // WithoutOverrides returns the environment for a node whose configuration was written by this program.

@@ -61,6 +61,6 @@ func TestStrayVariables(t *testing.T) {
 		"MERIDIAN_MESH_SEDES=a:1", "MERIDIAN_MESH_SEEDS=a:1", "MERIDIAN_BIN=x", "MERIDIAN_HTTP_SERVICE_HOST=10.0.0.1",
 		"MERIDIAN_MESH_PORT_7946_UDP_ADDR=10.0.0.1", "HOME=/",
 	})
-	require.Equal(t, []string{`MERIDIAN_MESH_SEDES (environment variable) matches no key: did you mean "mesh.seeds"?`}, got)
+	require.Equal(t, []string{`MERIDIAN_MESH_SEDES (environment variable) matches no key: did you mean MERIDIAN_MESH_SEEDS?`}, got)
 	require.Equal(t, []string{"A=b"}, WithoutOverrides([]string{"MERIDIAN_MESH_LISTEN=x", "A=b"}))
 }

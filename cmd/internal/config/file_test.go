@@ -156,3 +156,12 @@ func TestAddressDefaults(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"eu-west-1.example.org:7946", "a:1", "[2001:db8::1]:7946", "[2001:db8::1]:7"}, cfg.Mesh.Seeds)
 }
+
+func TestMistypedRegionAndMissingKeysFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "meridian.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("node: {region: eu-wset}\nkeys_file: /nonexistent\n"), 0o600))
+	_, err := Load(file)
+	require.ErrorContains(t, err, `did you mean "eu-west"?`)
+	require.ErrorContains(t, err, "keys_file: ")
+	require.NotContains(t, err.Error(), "no API key")
+}

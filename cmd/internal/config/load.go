@@ -4,9 +4,11 @@ import (
 	"errors"
 	"os"
 	"reflect"
+	"strings"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config/livekitconfig"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -44,7 +46,11 @@ func (s Source) Read() (c Loaded, err error) {
 	c.Node.AllowShortSecrets = c.Translation != nil
 	errs = append(errs, err)
 	if !keyless { // validation needs the keys
-		errs = append(errs, c.Node.Validate(), leftFromExamples(&c.Node))
+		checked := c.Node
+		if err != nil && c.File.KeyFile != "" && checked.Keys == nil { // err already reports the unreadable keys_file
+			checked.Keys = token.Keys{"placeholder": strings.Repeat("x", token.MinSecretLength)}
+		}
+		errs = append(errs, checked.Validate(), leftFromExamples(&c.Node))
 	}
 	switch err = errors.Join(errs...); {
 	case err != nil && c.Translation != nil:
