@@ -85,7 +85,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its processors"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its CPU"
           runbook: docs/runbook/node-busy.md
       - alert: MeridianCertificateEnds
         expr: (meridian_admission_certificate_expiry_timestamp_seconds - time()) / 3600 < 24

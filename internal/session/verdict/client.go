@@ -121,7 +121,7 @@ func (r *room) judgeNarrow(m *member, d *direction, losses []stretch) []stretch 
 	return slices.DeleteFunc(losses, func(l stretch) bool { return absorbed[l.from] })
 }
 
-// beganWithQueue reports whether an upload's rate fell when its round trip rose.
+// beganWithQueue reports whether an upload's rate fell when its RTT rose.
 func (s stretch) beganWithQueue() bool {
 	around := during(s.of.points, s.start().wider(sampleSpan+slack))
 	queued := slices.ContainsFunc(around, func(p *point) bool { return p.shows&^(p.explained|p.excused)&delayed != 0 })
@@ -237,7 +237,7 @@ func (r *room) judgeDelay(m *member) {
 	for _, s := range swollen.stretches(m) {
 		r.disturbed = append(r.disturbed, m.explain(s.span, lingering))
 		r.reportPersonal(&finding{span: s.span, cause: Connection, of: m, affected: []*member{m}, text: fmt.Sprintf(
-			"%s's connection was slow: the round trip rose from %d ms to %.0f ms",
+			"%s's connection was slow: the RTT rose from %d ms to %.0f ms",
 			m.person.name, s.points[0].usualRTT, s.typical(func(p *point) float64 { return float64(p.RTTMs) }),
 		)})
 	}

@@ -252,7 +252,7 @@ func TestClients(t *testing.T) {
 		},
 		{
 			"a swollen round trip", func(_ *scene, _, bob, _ *actor) { bob.has(60, 90, rtt(1200), scores(2.5)) },
-			[]want{{60, 90, verdict.Connection, "Bob", "Bob's connection was slow: the round trip rose from 30 ms to 1200 ms", "Bob"}},
+			[]want{{60, 90, verdict.Connection, "Bob", "Bob's connection was slow: the RTT rose from 30 ms to 1200 ms", "Bob"}},
 		},
 		{
 			"few frames", func(s *scene, _, bob, _ *actor) {
@@ -390,7 +390,7 @@ func TestNodesAndLinks(t *testing.T) {
 		},
 		{
 			"a starved node", func(s *scene, _, _, _ *actor) { s.starve("b", 60, 90) },
-			[]want{{60, 90, verdict.BusyNode, "b", "Node b in us was too busy: it stood still for 60 % of the time; that disturbed the media of Bob and Carol", "Bob Carol Alice"}},
+			[]want{{60, 90, verdict.BusyNode, "b", "Node b in us was too busy: it stalled for 60 % of the time; that disturbed the media of Bob and Carol", "Bob Carol Alice"}},
 		},
 		{
 			"a starved node that others take for lost", func(s *scene, alice, bob, _ *actor) {
@@ -420,7 +420,7 @@ func TestNodesAndLinks(t *testing.T) {
 				s.all(0, 180, load(0.98, 0), alice)
 				s.all(60, 90, upLoses(0.1), alice)
 			},
-			[]want{{60, 90, verdict.BusyNode, "b", "*it used 98 % of its processors and lost packets*", "*"}},
+			[]want{{60, 90, verdict.BusyNode, "b", "*it used 98 % of its CPU and lost packets*", "*"}},
 		},
 		{
 			"one client of a node at full load loses packets", func(s *scene, _, bob, _ *actor) {

@@ -154,9 +154,9 @@ func (r *room) judgeLoad(n *node) {
 		}
 		r.explainNode(n, span{all.from, all.to + sampleSpan})
 		longest := slices.MaxFunc(seen, func(a, b stretch) int { return cmp.Compare(a.length(), b.length()) })
-		how := "used " + percent(longest.typical(func(p *point) float64 { return share(p.Node.CPU) })) + " of its processors and lost packets"
+		how := "used " + percent(longest.typical(func(p *point) float64 { return share(p.Node.CPU) })) + " of its CPU and lost packets"
 		if stalled := longest.typical(func(p *point) float64 { return p.shareOf(p.Node.StallMs) }); stalled >= badStall {
-			how = "stood still for " + percent(stalled) + " of the time"
+			how = "stalled for " + percent(stalled) + " of the time"
 		}
 		f.text = fmt.Sprintf("%s was too busy: it %s; that disturbed the media of %s", n.title(), how, r.list(own, f.span))
 		f.affected = distinct(append(own, r.viewers(f.span)...))
