@@ -23,7 +23,7 @@ GOTESTSUM := gotestsum-v1.13.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -95,6 +95,9 @@ test-go: test-race test-sims ## run the Go tests of 'make test'
 
 test-race: check-env $(TOOLS)/$(GOTESTSUM) ## run Go tests with the race detector
 	@scripts/go-test $(TOOLS)/$(GOTESTSUM) race $(PACKAGES)
+
+test-race-slow: check-env $(TOOLS)/$(GOTESTSUM) ## run the long scenarios of 'make test-sims' with the race detector too
+	@scripts/go-test $(TOOLS)/$(GOTESTSUM) slow $(PACKAGES)
 
 test-sims: check-env $(TOOLS)/$(GOTESTSUM) ## run the Go tests that the race detector would slow down or falsify: simulations, and counts of allocations
 	@scripts/go-test $(TOOLS)/$(GOTESTSUM) plain $(PACKAGES)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -194,6 +195,7 @@ func TestTokenOfARingOnlyWaits(t *testing.T) {
 }
 
 func TestTokensEndWithTheirCall(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		us, eu := startCalls(t, "bob")
 		c := us.asUser(t, "alice", "POST", "/v1/calls", `{"to":["bob"]}`)
@@ -346,6 +348,7 @@ func TestAgreementBelongsToASession(t *testing.T) {
 }
 
 func TestJoinResponseHasThePresentMetadata(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south", "sa-east")
 		service := lksdk.NewRoomServiceClient(nodes[1].http(), testKey, testSecret)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/room"
 )
@@ -57,6 +58,7 @@ func joinToSignal(t *testing.T, n *testNode, name string, got func(*livekit.Sign
 // In a large room every client still learns of every visible listener, on any node, but changes that follow each other share a message. A
 // listener's connection quality goes only to itself.
 func TestLargeRoomGathersItsListeners(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		for i := range 200 {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/localroom"
@@ -131,6 +132,7 @@ func TestBackupCodec(t *testing.T) {
 
 // If the publisher prefers a single codec, all subscribers get the second as soon as one of them needs it, except clients that cannot decode it.
 func TestBackupCodecForAll(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		alice := join(t, nodes[0], "codecs", "alice", personOptions{silent: true})

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -25,6 +26,7 @@ func (n *testNode) refusesJoin(t *testing.T, jwt string, status int) {
 }
 
 func TestCallFailsIfMediaNeverConnects(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var announced atomic.Value
 		receiver := testbubble.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -97,6 +99,7 @@ func TestCallOfAMeshThatWasDownIsCounted(t *testing.T) {
 }
 
 func TestCallFailsWithTheNodeOfAUser(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, decider := range map[string]int{"another node decides the call": 0, "that node decides the call": 1} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {

@@ -10,11 +10,13 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
 // A call in which somebody dropped out and came back does not read as a good one.
 func TestQualityOfACallCountsItsOutage(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		us, eu := startCalls(t, "bob")
 		c := us.asUser(t, "alice", "POST", "/v1/calls", `{"to":["bob"]}`)
@@ -41,6 +43,7 @@ func TestQualityOfACallCountsItsOutage(t *testing.T) {
 }
 
 func TestQualityOfACallCountsTheFailureOfANode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, func(c *node.Config) { c.Calls.DatabaseNode = "us-east" }, "us-east", "eu-west", "ap-south")
 		us, eu, ap := nodes[0], nodes[1], nodes[2]

@@ -9,6 +9,7 @@ import (
 	"github.com/coder/websocket/wsjson"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -31,6 +32,7 @@ func stoppedMeshWithABlock(t *testing.T) []node.Config {
 }
 
 func TestBlockHoldsAfterARestartWithoutTheDatabase(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := stoppedMeshWithABlock(t)
 		b, c := runNode(t, configs[1]), runReady(t, configs[2])
@@ -47,6 +49,7 @@ func TestBlockHoldsAfterARestartWithoutTheDatabase(t *testing.T) {
 }
 
 func TestDatabaseIsMissingAfterItsNodeFoundedAGroupAlone(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := stoppedMeshWithABlock(t)
 		require.NoError(t, os.RemoveAll(configs[0].DataDir))

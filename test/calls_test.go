@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -38,6 +39,7 @@ func (n *testNode) asUser(t *testing.T, user, method, path, body string) (a call
 
 // A device that has connected while it rings neither gets nor gives media before it accepts, even if it sends.
 func TestDeviceThatRingsIsCutOff(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -43,6 +44,7 @@ func signedBody(r *http.Request) ([]byte, error) {
 
 // The receiver rejects unknown fields, as that of older SDKs does.
 func TestBackendFollowsACallAcrossATakeover(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var events []string

@@ -208,6 +208,7 @@ func TestStreamsAndCallsCrossRegions(t *testing.T) {
 
 // A slow reader slows down a sender in another region in the same way as a sender on its own node.
 func TestSlowReaderSlowsRemoteSender(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		const room = "far"

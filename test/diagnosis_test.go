@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -33,6 +34,7 @@ func verdictTexts(r report.Room) (texts []string) {
 
 // A node that fails with all clients of a room is named, although no other session has seen it fail.
 func TestDiagnosisOfANodeThatFailsWithoutWitnesses(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "ap-south", "eu-west", "us-east")
 		keeper, us := nodes[0], nodes[2]
@@ -69,6 +71,7 @@ func TestDiagnosisOfMediaThatNeverConnects(t *testing.T) {
 
 // A refused join is a session with the reason. A flood of them leaves few.
 func TestDiagnosisOfRefusedJoins(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		n := startProjectMesh(t, nil, "us-east")[0]
 		shop := n.newApplication(t, "shop", `"limits":{"participants":1}`)
@@ -128,6 +131,7 @@ func TestDiagnosisOfAFullMesh(t *testing.T) {
 }
 
 func TestDiagnosisOfACallThatMoves(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]
@@ -165,6 +169,7 @@ func TestDiagnosisSaysWhoDidIt(t *testing.T) {
 
 // A partition is bad for as long as it lasts, although each side soon forgets the other's participants and then has good samples.
 func TestDiagnosisOfAPartition(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "eu-west", "us-east")
 		eu, us := nodes[0], nodes[1]
@@ -190,6 +195,7 @@ func TestDiagnosisOfAPartition(t *testing.T) {
 
 // A session is found even if its node fails in its first seconds.
 func TestDiagnosisOfANodeThatFailsEarly(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "ap-south", "eu-west", "us-east")
 		join(t, nodes[2], "r", "alice", personOptions{})
@@ -202,6 +208,7 @@ func TestDiagnosisOfANodeThatFailsEarly(t *testing.T) {
 
 // A node that is back at once has still failed, and that failure is no outage of those who join it later.
 func TestDiagnosisOfANodeThatRestarts(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "ap-south", "eu-west", "us-east")
 		keeper, us := nodes[0], nodes[2]

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/room"
@@ -62,6 +63,7 @@ func (n *testNode) drainStatus(t *testing.T) api.DrainStatus {
 
 // A draining node moves its clients to other nodes, although they know only its own URL. The other participants never see them leave.
 func TestDrainMovesClients(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		alice := join(t, nodes[0], "standup", "alice", personOptions{})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -43,6 +44,7 @@ func TestRuleOverrulesTheMap(t *testing.T) {
 
 // Whichever node the second person asks, also one that has nobody in the room, it names the node of the first.
 func TestTwoPeopleInOneCityMeetAtOneNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "eu-west", "eu-west")
 		for _, first := range nodes[1:] {

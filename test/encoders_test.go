@@ -22,6 +22,7 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/recording/track"
 )
@@ -150,6 +151,7 @@ func ranks[T cmp.Ordered](values []T) (out []int) {
 
 // The timestamps of B-frames go back (RFC 6184 §5.1). They keep their order in a recording, and for a viewer at another node who joins late.
 func TestWHIPWithBFrames(t *testing.T) {
+	testneed.SlowWithRace(t)
 	clip := readFrames(t, "../recording/track/testdata/h264-bframes.mkv")
 	inVirtualTime(t, func(t *testing.T) {
 		us, eu := startRecordingMesh(t)
@@ -194,6 +196,7 @@ func TestWHIPWithBFrames(t *testing.T) {
 }
 
 func TestWHIPLayersAreRankedBySize(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for _, c := range []struct {
 		rids   []string
 		widths []uint16

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -70,6 +71,7 @@ func requireOneMesh(t *testing.T, voters int, nodes ...*testNode) {
 
 // The first node of a mesh loses its disk. Its configuration still has mesh.bootstrap: true and no seeds.
 func TestFirstNodeLosesItsDisk(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := machines(t, "a", "b", "c")
 		founder := configs[0]
@@ -108,6 +110,7 @@ func TestFirstNodeLosesItsDisk(t *testing.T) {
 
 // All nodes restart, and the only seed does not come back.
 func TestNodesFindEachOtherWithoutTheirSeed(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := machines(t, "a", "b", "c")
 		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])

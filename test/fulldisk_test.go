@@ -38,6 +38,7 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
 // When the disks of all nodes are full, calls continue, and new calls between participants on different nodes work.
 func TestFullDisks(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testneed.Root(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var disks []string

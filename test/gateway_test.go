@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node/room"
 )
 
@@ -70,6 +71,7 @@ func sourceOfKind(n *testNode, kind string) (id mesh.SourceID) {
 
 // Two nodes of a region have subscribers to one source: only one copy is sent to the region. Then the gateway fails.
 func TestRegionGateway(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "eu-west")
 		us, eu := nodes[0], nodes[1:]
@@ -116,6 +118,7 @@ func TestGatewayWithoutSubscribers(t *testing.T) {
 
 // When the direct link fails, the media takes a route through a third region, and returns to the direct link when it works again.
 func TestDetourAroundADeadLink(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		us, eu, ap := nodes[0], nodes[1], nodes[2]

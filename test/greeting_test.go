@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -38,6 +39,7 @@ func greeter(t *testing.T, n *testNode, room string) (voice *lksdk.LocalTrack, s
 
 // A caller 100 ms from its node hears every frame of a greeting that begins when the agent learns of its first subscriber.
 func TestCallerHearsTheWholeGreeting(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		for _, c := range []struct {
@@ -96,6 +98,7 @@ func TestCallerHearsTheWholeGreeting(t *testing.T) {
 
 // Neither a hidden listener nor a client that has not answered its offer is a first subscriber.
 func TestFirstSubscriberIsVisibleAndCanReceive(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		for room, edge := range map[string]*testNode{"same": nodes[0], "other": nodes[1]} {
@@ -120,6 +123,7 @@ func TestFirstSubscriberIsVisibleAndCanReceive(t *testing.T) {
 
 // A token that names an agent gets exactly one job of it, however the room came to exist.
 func TestTokenSummonsItsAgent(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		ws, _, err := websocket.Dial(t.Context(), nodes[0].url+"/agent?access_token="+mintFor(t, "", token.Claims{Identity: "worker", Grant: token.Grant{Agent: true}}), nil)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -122,6 +123,7 @@ func newMover(t *testing.T, n *testNode, jwt string) (m *mover, published *livek
 // Pion never repeats a DTLS handshake, so its media can go on only under the keys of the first node. The client knows only the draining node, which
 // also has to forward its signalling.
 func TestDrainHandsOverAConnection(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		bob := join(t, nodes[1], "r", "bob", personOptions{})

@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -62,6 +63,7 @@ func (n *testNode) learned(t *testing.T, client netip.Addr, region mesh.Region) 
 }
 
 func TestEveryKindOfClientGivesOneSample(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, clientsInLondon, "eu-west", "us-east")
 		n, calls := nodes[0], 0
@@ -101,6 +103,7 @@ func TestEveryKindOfClientGivesOneSample(t *testing.T) {
 }
 
 func TestLongCallIsSampledAgain(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, clientsInLondon, "eu-west")
 		n := nodes[0]

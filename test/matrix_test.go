@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -55,6 +56,7 @@ func verifiedEvent(r *http.Request, secret string) (*livekit.WebhookEvent, error
 // signs a token for every user, but creates the room only for users of its own homeserver. To end a user's membership in time, it then looks for
 // the participant, and follows the webhooks.
 func TestMatrix(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var mu sync.Mutex
 		seen := map[string]livekit.DisconnectReason{} // by event, room and identity

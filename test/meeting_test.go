@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -55,6 +56,7 @@ func (s *signalling) mayPublish(t *testing.T, kind livekit.TrackType, source liv
 }
 
 func TestNodesEnforceWhatAHostDecides(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		us, eu := startCalls(t, "alice")
 		host := userToken(t, "alice")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/room"
@@ -23,6 +24,7 @@ import (
 
 // A call with one participant in each of three regions, with the Go SDK and one or two peer connections.
 func TestCallAcrossRegions(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		alice := join(t, nodes[0], "standup", "alice", personOptions{})
@@ -118,6 +120,7 @@ func TestFlowsFollowSubscribers(t *testing.T) {
 // The publisher's node collects the demand of the whole mesh, and sends it to its client. If all clients in all regions hide a source, there is no demand;
 // when one of them shows it again, there is.
 func TestPublisherReceivesDemandOfOtherRegions(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		alice := join(t, nodes[0], "hidden", "alice", personOptions{})
@@ -165,6 +168,7 @@ func flows(n *testNode) int {
 
 // When the owner of a room leaves the mesh, media continues, another node becomes the owner, and new participants can join.
 func TestOwnerLeaves(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		carol := join(t, nodes[0], "board", "carol", personOptions{silent: true}) // joins first, so its node owns the room

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -146,6 +147,7 @@ func (m *mover) stays(t *testing.T) {
 }
 
 func TestCallMovesToTheNearerEdgeAndNeverBack(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		c := startFarCall(t)
 		missed := c.fast.missing(t, "r", "alice")
@@ -177,6 +179,7 @@ func TestCallMovesToTheNearerEdgeAndNeverBack(t *testing.T) {
 
 // The client's URL is that of a node which does not have its session, and which passes it on when the nearer edge refuses.
 func TestFailedMoveByWayOfAThirdNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		c := startFarCall(t, "us-east")
 		c.door = c.others[0]
@@ -190,6 +193,7 @@ func TestFailedMoveByWayOfAThirdNode(t *testing.T) {
 }
 
 func TestFailedMoveLeavesTheCallWhereItWas(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, fail := range map[string]func(*testing.T, *farCall){
 		"the edge refuses":    func(t *testing.T, c *farCall) { c.fast.askDrain(t, http.MethodPost, "/v1/drain?within=1h") },
 		"the edge is cut off": func(t *testing.T, c *farCall) { c.slow.cut(t, c.fast) },
@@ -218,6 +222,7 @@ func TestFailedMoveLeavesTheCallWhereItWas(t *testing.T) {
 }
 
 func TestResumeIsServedWhenTheNearerEdgeHasFailed(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		c := startFarCall(t)
 		join(t, c.slow, "r", "carol", personOptions{silent: true}) // She keeps the room's records at that node.
@@ -240,6 +245,7 @@ func TestCallMovesWithinItsRoomsRegions(t *testing.T) {
 }
 
 func TestCallsThatStay(t *testing.T) {
+	testneed.SlowWithRace(t)
 	alice := token.Claims{Identity: "alice"}
 	for name, c := range map[string]struct {
 		off   bool

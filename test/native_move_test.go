@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -35,6 +36,7 @@ func (s *signalling) readToEnd(t *testing.T) (leave *livekit.LeaveRequest, end e
 
 // A drain moves each SDK with two peer connections in the way that lets it keep them.
 func TestDrainLetsNativeSDKsResume(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		join(t, nodes[1], "r", "bob", personOptions{silent: true})

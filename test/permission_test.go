@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -23,6 +24,7 @@ func allow(t *testing.T, n *testNode, room, who string, p *livekit.ParticipantPe
 
 // A listener who gets the permission to publish is heard and seen until it is withdrawn. The permission to subscribe works in the same way.
 func TestPermissionsChangeDuringACall(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		for name, single := range map[string]bool{"dual": false, "single": true} {

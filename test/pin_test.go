@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -116,6 +117,7 @@ func (n *testNode) regionOf(t *testing.T, room mesh.RoomName, who mesh.Identity)
 }
 
 func TestPinnedRoomStaysInItsRegions(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		const secret = "merger with Acme"
 		nodes := startPinMesh(t, func(c *node.Config) {
@@ -212,6 +214,7 @@ func TestPinnedRoomStaysInItsRegions(t *testing.T) {
 }
 
 func TestClientsOfAPinnedRoomAreSentToItsRegions(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startPinMesh(t, nil, "us-east", "eu-west", "eu-central")
 		us, west := nodes[0], nodes[1]
@@ -299,6 +302,7 @@ func TestClientsOfAPinnedRoomAreSentToItsRegions(t *testing.T) {
 }
 
 func TestPinnedRoomOutlivesItsNodes(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		const secret = "merger with Acme"
 		folder := t.TempDir()
@@ -385,6 +389,7 @@ func TestPinnedRoomOutlivesItsNodes(t *testing.T) {
 
 // A node that is cut off does not learn of the pin, and opens a room of the same name for its client.
 func TestNodeThatLearnsOfAPinTooLateGetsNothing(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startPinMesh(t, nil, "eu-west", "eu-central", "us-east")
 		west, central, us := nodes[0], nodes[1], nodes[2]
@@ -410,6 +415,7 @@ func TestNodeThatLearnsOfAPinTooLateGetsNothing(t *testing.T) {
 
 // Without a quorum no room has an entry, and the nodes of a room find each other.
 func TestPinHoldsWithoutAQuorum(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		fiveFixed := func(c *node.Config) { c.Ephemeral = c.Region == "us-east" } // Of six fixed nodes, any five may vote.
 		nodes := startPinMesh(t, fiveFixed, "af-south", "ap-south", "ca-east", "eu-west", "eu-central", "us-east")

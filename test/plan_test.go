@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/plan"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/usage"
@@ -105,6 +106,7 @@ func publishStage(t *testing.T, n *testNode) {
 // A speaker in us-east has a viewer on each of three nodes of eu-west, and a fourth there behind TURN. The network carries what the
 // plan says, and the nodes' history has it.
 func TestPlanHasTheBytesOfAnAudience(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, func(c *node.Config) { c.TURN.Enabled = new(true) }, "us-east", "eu-west", "eu-west", "eu-west")
 		publishStage(t, nodes[0])

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -18,6 +19,7 @@ import (
 // A changed profile outlives the connection, although the token contains the old one: on the same node, on another node of the room, and on a node
 // outside the room.
 func TestProfileOutlivesConnection(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session/report"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -111,6 +112,7 @@ func TestPushIsBilled(t *testing.T) {
 }
 
 func TestRingingDeviceHasAPlaceAndIsBilledFromItsAnswer(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		n := startProjectMesh(t, nil, "us-east")[0]
 		shop := n.newApplication(t, "shop")
@@ -146,6 +148,7 @@ func TestRingingDeviceHasAPlaceAndIsBilledFromItsAnswer(t *testing.T) {
 }
 
 func TestForwardedAndDrainedParticipantsCountOnce(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west", "ap-south")
 		us, eu := nodes[0], nodes[1]
@@ -177,6 +180,7 @@ func TestForwardedAndDrainedParticipantsCountOnce(t *testing.T) {
 }
 
 func TestMovedParticipantCountsOnce(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west", "ap-south")
 		us, eu := nodes[0], nodes[1]
@@ -193,6 +197,7 @@ func TestMovedParticipantCountsOnce(t *testing.T) {
 }
 
 func TestResumeThatBreaksOffKeepsNoPlace(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]

@@ -21,6 +21,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
@@ -80,6 +81,7 @@ func (c bareClient) leave(t *testing.T) {
 }
 
 func TestProjectLimitOfParticipants(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west", "ap-south")
 		us, eu, ap := nodes[0], nodes[1], nodes[2]
@@ -152,6 +154,7 @@ func TestProjectLimitOfParticipants(t *testing.T) {
 }
 
 func TestProjectLimitsOfRoomsAndRecordings(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]
@@ -275,6 +278,7 @@ func TestProjectCodecs(t *testing.T) {
 
 // A camera and a microphone have about 140 kbit/s. The limit has room for it and one viewer, but not for two.
 func TestProjectLimitOfBitRate(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]

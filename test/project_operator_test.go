@@ -11,6 +11,7 @@ import (
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -56,6 +57,7 @@ func TestSearchSaysWhyAPinnedProjectHasNoTimelines(t *testing.T) {
 }
 
 func TestOperatorIsWarnedOfSettingsThatCannotWork(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		n := startProjectMesh(t, func(c *node.Config) { c.Calls.DatabaseNode = "us-east" }, "us-east", "eu-west")[0]
 		n.newApplication(t, "shop")

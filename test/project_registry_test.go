@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
 )
@@ -34,6 +35,7 @@ func (a application) eventuallyHas(t *testing.T, n *testNode, want string) {
 }
 
 func TestProjectsAreKeptByEachNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		voter, watcher := nodes[0], nodes[1]

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -30,6 +31,7 @@ func (a application) identitiesIn(t *testing.T, n *testNode, room string) (who [
 
 // The names are the longest that there are, since nodes tell each other both together.
 func TestTwoProjectsHaveARoomOfOneName(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var shop application
@@ -79,6 +81,7 @@ func TestTwoProjectsHaveARoomOfOneName(t *testing.T) {
 }
 
 func TestKeyIsWithdrawnInTheMiddleOfACall(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]
@@ -101,7 +104,8 @@ func TestKeyIsWithdrawnInTheMiddleOfACall(t *testing.T) {
 	})
 }
 
-func TestSuspendedProjectIsPutOut(t *testing.T) {
+func TestSuspendedProjectIsPutOutOfItsRooms(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]
@@ -133,6 +137,7 @@ func TestSuspendedProjectIsPutOut(t *testing.T) {
 }
 
 func TestProjectKeepsItsRoomsInItsRegions(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, nil, "us-east", "eu-west")
 		us := nodes[0]

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -27,6 +28,7 @@ func (n *testNode) usageByRegion(t *testing.T, id mesh.Project) map[mesh.Region]
 }
 
 func TestUsageOutlastsAKilledNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startProjectMesh(t, func(c *node.Config) { c.Calls.DatabaseNode = "ap-south" }, "ap-south", "eu-west", "us-east")
 		shop := nodes[0].newApplication(t, "shop")

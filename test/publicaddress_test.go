@@ -171,6 +171,7 @@ func TestPublicAddressFromOtherNodes(t *testing.T) {
 
 // A node without others follows one STUN server if its NAT lets it test the address, and otherwise two that agree.
 func TestPublicAddressFromSTUNAlone(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, hairpin := range map[string]bool{"one server": true, "two servers": false} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {

@@ -11,10 +11,13 @@ import (
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // A client whose signalling was cut while its session was ended for good learns why when it resumes, at any node, and does not join again by itself.
 func TestResumeLearnsWhyItsSessionEnded(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		service := lksdk.NewRoomServiceClient(nodes[1].http(), testKey, testSecret)

@@ -24,6 +24,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/backup"
@@ -292,6 +293,7 @@ func (b *backupUnderLoad) isIn(t *testing.T, nodes []*testNode) {
 }
 
 func TestBackupUnderLoadRestoresWithSQLite(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		b := takeBackupUnderLoad(t, func(*node.Config) {})
 		nodes := restoreMesh(t, b.archive, func(*node.Config) {})
@@ -348,6 +350,7 @@ func (n *testNode) awaitRestoredRooms(t *testing.T) {
 
 // The ephemeral node is not restored, and another one is restored twice.
 func TestRoomsOfABackupComeBackOnce(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, func(c *node.Config) { c.Ephemeral = c.Region == "us-west" }, "us-east", "eu-west", "ap-south", "us-west")
 		for name, owner := range map[string]*testNode{"deleted": nodes[1], "of-ephemeral": nodes[3]} {

@@ -9,12 +9,14 @@ import (
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 // When RemoveParticipant with a time returns, no node accepts the participant's old tokens any more: neither the first one, nor those that the node
 // created from it. A node that was away removes whoever used one there.
 func TestRemovedForGood(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		grant := token.Grant{RoomJoin: true, Room: "r"}

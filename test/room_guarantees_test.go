@@ -56,6 +56,7 @@ func (n *testNode) saveJournal(t *testing.T) (restore func()) {
 }
 
 func TestRoomWritesNeedAQuorum(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startRoomMesh(t, 3, func(*node.Config) {})
 		api, ctx := nodes[0].roomClient(), t.Context()
@@ -80,6 +81,7 @@ func TestRoomWritesNeedAQuorum(t *testing.T) {
 }
 
 func TestFormerOwnerKeepsADeletedRoomDeleted(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startRoomMesh(t, 3, func(*node.Config) {})
 		owner := nodes[2]
@@ -101,6 +103,7 @@ func TestFormerOwnerKeepsADeletedRoomDeleted(t *testing.T) {
 }
 
 func TestRevocationNeverFailsOpen(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startRoomMesh(t, 3, func(*node.Config) {})
 		jwt := mintFor(t, "r", token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, Room: "r"}})
@@ -174,6 +177,7 @@ func (l *roomEventLog) await(t *testing.T, want string) (events []*livekit.Webho
 
 // The node that owns a room and serves all its participants crashes as soon as the receiver knows of them.
 func TestWhatBeganEndsAfterACrash(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, c := range map[string]struct {
 		nodes, killed int
 		journal       string // with which the owner returns; empty if it never does
@@ -247,6 +251,7 @@ func TestWhatBeganEndsAfterAPartition(t *testing.T) {
 
 // The departure has the ID that was stored at the join, although the participant is on another node by then.
 func TestMovedParticipantLeavesOnce(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		var log roomEventLog
 		nodes := startRoomMesh(t, 3, log.serve(t))

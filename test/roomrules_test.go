@@ -17,6 +17,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -33,6 +34,7 @@ func (p *httpPeer) offer(t *testing.T, n *testNode, path string) (int, string) {
 }
 
 func TestRoomsAreNotCreatedAutomatically(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, func(c *node.Config) { c.Rooms.NoAutoCreate = true }, "us-east", "eu-west")
 		us, eu := nodes[0], nodes[1]
@@ -95,6 +97,7 @@ func TestRoomsAreNotCreatedAutomatically(t *testing.T) {
 
 // A join may be at any point of its way when its room is deleted.
 func TestJoinDoesNotReopenItsRoom(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMeshWith(t, func(c *node.Config) { c.Rooms.NoAutoCreate = true }, "us-east", "eu-west")
 		api := lksdk.NewRoomServiceClient(nodes[0].http(), testKey, testSecret)

@@ -6,11 +6,14 @@ import (
 
 	"github.com/livekit/protocol/livekit"
 	"github.com/pion/rtcp"
+
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // The path to a client has the bandwidth for one of two cameras of 300 kbit/s: it gets the speaker's. The client is informed that the other source is
 // paused, and that its connection is poor.
 func TestSpeakerHasPriorityOnNarrowPath(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		alice := join(t, nodes[0], "narrow", "alice", personOptions{})

@@ -7,10 +7,13 @@ import (
 	"github.com/livekit/protocol/livekit"
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // A participant's subscriptions are changed through a node that neither it nor the publisher is connected to.
 func TestSubscriptionsFromAnotherNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		alice := join(t, nodes[0], "r", "alice", personOptions{})

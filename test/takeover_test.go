@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/room"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
@@ -20,6 +21,7 @@ import (
 
 // A participant whose node drains keeps its ID and those of its sources on the next node, and nobody sees it leave.
 func TestMovedParticipantKeepsItsIDs(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		alice := join(t, nodes[0], "move", "alice", personOptions{})
@@ -103,6 +105,7 @@ func TestRefusedResumes(t *testing.T) {
 // The next offer to a client that resumes with two peer connections has the m-lines that the client knows, in their order (RFC 8829 §5.2.2).
 // test/sdk/rust.test.mjs does this with libwebrtc.
 func TestSubscriberConnectionGoesOnAtAnotherNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		bob := join(t, nodes[0], "r", "bob", personOptions{})

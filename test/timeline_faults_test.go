@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -70,6 +71,7 @@ func eventTexts(of session.Timeline) (texts []string) {
 
 // A loss shows where it arises and nowhere else, and a silence is an outage.
 func TestTimelinesPlaceEachFault(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
 		us, eu, net := nodes[0].cfg.Host.Addr(), nodes[1].cfg.Host.Addr(), testbubble.Switch(t)
@@ -137,6 +139,7 @@ func TestTimelinesPlaceEachFault(t *testing.T) {
 
 // The clients of a failed node date its failure, and so do those who were in a room with them. Neither a drain nor a cut link is a failure.
 func TestTimelinesOfMovesAndOfAFailedNode(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "ap-south", "eu-west", "us-east", "sa-east") // The first by name keeps the database.
 		carol := joinPlaced(t, nodes[3], "carol", personOptions{silent: true})

@@ -17,6 +17,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/session/report"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 )
@@ -36,6 +37,7 @@ func (n *testNode) storedTimelines(t *testing.T, room string) map[mesh.Identity]
 }
 
 func TestTimelinesOutlastAnAbsentKeeperButNoErasure(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west", "ap-south")
 		us, eu, keeper := nodes[0], nodes[1], nodes[2] // The keeper is the first by name.
@@ -179,6 +181,7 @@ func TestNodeThatStopsWritesItsTimelines(t *testing.T) {
 }
 
 func TestMeshThatStopsAtOnceKeepsItsTimelines(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "ap-south", "eu-west", "us-east")
 		join(t, nodes[1], "standup", "alice", personOptions{silent: true})

@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // A room is on twelve nodes of a region. The publisher's node sends each source to eight of them, and those pass it on to the rest.
 func TestTreeWithinARegion(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, slices.Repeat([]mesh.Region{"eu-west"}, 12)...)
 		origin, others := nodes[0], nodes[1:]

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node"
 )
 
@@ -31,6 +32,7 @@ func (n *testNode) awaitNoLeader(t *testing.T, why string) {
 }
 
 func TestScaleInKeepsTheQuorum(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := machines(t, "a", "edge-1", "edge-2", "b", "c")
 		configs[1].Ephemeral, configs[2].Ephemeral = true, true
@@ -62,6 +64,7 @@ func TestScaleInKeepsTheQuorum(t *testing.T) {
 
 // Idle nodes that get SIGTERM together could stop before they know of each other.
 func TestScaleInKeepsWaitingWebhooks(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		const rooms = 18
 		var started sync.Map // by room
@@ -98,6 +101,7 @@ func TestScaleInKeepsWaitingWebhooks(t *testing.T) {
 }
 
 func TestWithdrawnKeyOutlastsALostDisk(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := machines(t, "n1", "n2", "n3")
 		for i := range configs {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 )
@@ -84,6 +85,7 @@ func TestRejectedKeysFileWarns(t *testing.T) {
 }
 
 func TestNodeWithoutQuorumWarnsAndStaysReady(t *testing.T) {
+	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		configs := machines(t, "a", "b", "c")
 		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])

@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // userAt returns a name whose first home is a node.
@@ -75,6 +76,7 @@ func TestUnstoredCallOutlastsItsNodes(t *testing.T) {
 
 // The two ends of a failed path disagree with all other nodes on the homes.
 func TestCallIsFoundDespiteOneFailedPath(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for _, end := range []string{"the node of the call", "the node that asks"} {
 		t.Run(end, func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {

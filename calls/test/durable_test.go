@@ -118,6 +118,7 @@ func TestMeshAdoptsNoDatabaseOfALoneFounder(t *testing.T) {
 }
 
 func TestStaleCopyOfTheDatabaseIsRefused(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, write := range map[string]func(*cluster){
 		"block":   func(m *cluster) { m.c.as("carol").block("bob") },
 		"erasure": func(m *cluster) { m.c.as("").ok("DELETE", "/v1/users/first", "") },

@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/store"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -327,6 +328,7 @@ func TestLinksThatDoNotWork(t *testing.T) {
 }
 
 func TestCrowdAtALink(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, l, id := m.a.meeting()
@@ -492,6 +494,7 @@ func TestRecordingsStayClosedOnceAMeetingIsForgotten(t *testing.T) {
 }
 
 func TestFullWaitingRoomLimitsThoseWhoAskAgain(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m := newCluster(t)
 		alice, l, id := m.a.meeting()

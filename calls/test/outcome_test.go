@@ -9,6 +9,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -70,6 +71,7 @@ func (a *answered) after(seconds int) *answered {
 }
 
 func TestOutcomeFollowsTheEvidence(t *testing.T) {
+	testneed.SlowWithRace(t)
 	asGuest := func(c *token.Claims) { c.Guest = "guest" }
 	for _, c := range []struct {
 		name string

@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 const cleanMOS = 4.39
@@ -131,6 +132,7 @@ func requireTimes(t *testing.T, q call.Quality, connected, outage float64) {
 }
 
 func TestQualityCountsOutages(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, c := range map[string]struct {
 		connected, outage float64 // in seconds, with the first 20 of each call
 		then              func(r *rated)

@@ -12,6 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // timelineOf returns a session that begins now, with a sample in each of two blocks.
@@ -102,6 +103,7 @@ func TestProjectsTimelinesAreDeletedWithoutADatabase(t *testing.T) {
 }
 
 func TestLossOfTheInterimKeeperCostsOnlyTimelines(t *testing.T) {
+	testneed.SlowWithRace(t)
 	t.Run("it is replaced", func(t *testing.T) {
 		testbubble.Run(t, func(t *testing.T) {
 			m := roomsOnly(t)

@@ -12,11 +12,13 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // A large room ends on both sides of a long path at once. The messages of either side about its flows cross, and do not
 // count as invalid.
 func TestLargeRoomEndsAtOnce(t *testing.T) {
+	testneed.SlowWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const sources = 800 // four times the number of invalid messages per second that closes a link
 		h := linktest.NewHub(100 * time.Millisecond)

@@ -13,11 +13,13 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // TestContextsOverALossyLink: every packet arrives unchanged, despite losses, streams that start anew and timestamps
 // that jump and wrap. Nearly all packets have a compressed header.
 func TestContextsOverALossyLink(t *testing.T) {
+	testneed.SlowWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := linktest.NewHub(40 * time.Millisecond)
 		path := linktest.NewGilbert(3, 0.02, 1)

@@ -14,12 +14,14 @@ import (
 	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // The delay that a hop adds to 20 Mbit/s beyond the propagation, in virtual time, because packets are gathered for one
 // system call. Half of the cameras write a frame at once, half pace it. "meridian bench trunk --bare --rate 20M"
 // measures the delay of a real machine.
 func TestHopAddsLittleDelay(t *testing.T) {
+	testneed.SlowWithRace(t)
 	linktest.HubsDirect = true
 	defer func() { linktest.HubsDirect = false }()
 	synctest.Test(t, func(t *testing.T) {

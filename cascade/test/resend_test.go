@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshpb/cascadepb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // askedAlone turns off parity and copies on nodes, so that only requests repair losses.
@@ -103,6 +104,7 @@ func TestRetransmissionOnAFastLink(t *testing.T) {
 // arrives a round trip and the delay of the publisher after the gap could be seen. Packets that would not suffice are
 // not sent again.
 func TestKeyframeForALargeHole(t *testing.T) {
+	testneed.SlowWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const rtt, publisherTakes = 150 * ms, 40*ms + 2*time.Second/30
 		h := linktest.NewHub(rtt / 2)

@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/cascade"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // listener notes the longest time without a packet.
@@ -119,7 +120,10 @@ func (a *audience) requireTree(t *testing.T, region mesh.NodeID) (inner mesh.Nod
 	return inner
 }
 
-func TestTreeGrowsAndHeals(t *testing.T) { treeGrowsAndHeals(t, 12, 20) }
+func TestTreeGrowsAndHeals(t *testing.T) {
+	testneed.SlowWithRace(t)
+	treeGrowsAndHeals(t, 12, 20)
+}
 
 // treeGrowsAndHeals: a source reaches so many nodes in two regions as a tree. Nobody loses a packet while the room grows or an
 // inner node leaves it, and the children of an inner node that dies are without sound for less than half a second.
@@ -169,6 +173,7 @@ func (n *testNode) status() cascade.RemoteStatus {
 
 // A parent whose link to the origin fails takes a detour within its region, not across the ocean and back, and keeps its children.
 func TestParentLosesItsLinkToTheOrigin(t *testing.T) {
+	testneed.SlowWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, nodes := startAudience(t, 10, 1)
 		a.join(nodes...)

@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // changesOf returns a function that takes the changes which a node has seen since the latest call.
@@ -194,6 +195,7 @@ func TestWatchingNeighboursCostsTheSameInAnyMesh(t *testing.T) {
 
 // Without links a neighbour takes a second to suspect a node, so these times are half a second longer than those of real nodes.
 func TestAllNodesLearnOfFailuresWithoutGossip(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, c := range map[string]struct {
 		failed int
 		within time.Duration
@@ -216,6 +218,7 @@ func TestAllNodesLearnOfFailuresWithoutGossip(t *testing.T) {
 }
 
 func TestEachHalfOfASplitMeshKnowsItself(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m, nodes := ringOf(t, 16)
 		halves := make([][]netip.Addr, 2)
@@ -234,6 +237,7 @@ func TestEachHalfOfASplitMeshKnowsItself(t *testing.T) {
 }
 
 func TestFalseReportsMakeNobodyGoneAndAreSoonIgnored(t *testing.T) {
+	testneed.SlowWithRace(t)
 	testbubble.Run(t, func(t *testing.T) {
 		m, nodes := ringOf(t, 12)
 		liar, all, changes := nodes[0], nodes[0].Live(), changesOf(nodes[1].Cluster)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/node/directory/wire"
 )
 
@@ -195,6 +196,7 @@ func TestRestartedOwnerRecoversFromReports(t *testing.T) {
 
 // A node may return at the moment when the owner gives it up. Whenever it returns, the room is whole as soon as the streams are connected again.
 func TestReturnWhileTheOwnerDropsTheEdge(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for _, away := range []mesh.NodeID{"a", "b"} { // the owner, an edge
 		for absence := 2 * time.Second; absence < 5*time.Second; absence += 100 * time.Millisecond {
 			t.Run(fmt.Sprint(away, "/", absence), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
@@ -44,6 +45,7 @@ func TestMetadataIsSavedWhenTheQuorumIsBack(t *testing.T) {
 }
 
 func TestBusyMetadataDoesNotFloodTheTable(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for size, perSecond := range map[int]int64{10: 20, mesh.MaxMetadataBytes - 10: 1} {
 		withCluster(t, []mesh.NodeID{"a", "b"}, func(c *testMesh) {
 			a, b := c.nodes["a"], c.nodes["b"]

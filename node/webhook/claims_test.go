@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/webhookpb"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
@@ -170,6 +171,7 @@ func TestRoomWithAFormerOwnerWaitsForAHomeThatHasStalled(t *testing.T) {
 
 // The owner of a room is killed again and again while the receiver answers 503. Any node succeeds it, and it returns sooner or later.
 func TestOrderSurvivesKilledOwners(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) {

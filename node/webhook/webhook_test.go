@@ -24,6 +24,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -273,6 +274,7 @@ func TestEveryEventArrivesInOrder(t *testing.T) {
 
 // When the owner of a room fails, the new owner sends what the old one could not, and then its own events. It may be a home of the room, or not.
 func TestNewOwnerTakesOver(t *testing.T) {
+	testneed.SlowWithRace(t)
 	for name, since := range map[string]time.Duration{"just failed": time.Millisecond, "failed": 5 * time.Second, "failed long ago": time.Minute, "alive": 0} {
 		for rank := range 4 {
 			t.Run(fmt.Sprint(name, "/", rank), func(t *testing.T) {

@@ -11,3 +11,12 @@ func WithoutRace(t *testing.T) {
 		t.Skip("needs a build without the race detector: make test-sims")
 	}
 }
+
+// SlowWithRace marks a test that takes more than about five seconds of CPU with the race detector, and a tenth of that without.
+// 'make test' runs it without the detector, and 'make test-all' also with it. 'go test -race -short' skips it.
+func SlowWithRace(t *testing.T) {
+	t.Helper()
+	if raceDetector && testing.Short() {
+		t.Skip("is slow with the race detector: make test-race-slow")
+	}
+}
