@@ -318,7 +318,7 @@ func sameAnswer(alone, beside *accessProbe, jwt [2]string, method string, a atte
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		status, want := alone.answer(jwt[0], method, a)
 		got, text := beside.answer(jwt[1], method, a)
-		if status == got && lasting(want) == lasting(text) && status != http.StatusTooManyRequests {
+		if status == got && (want == text || lasting(want) == lasting(text)) && status != http.StatusTooManyRequests {
 			return status
 		}
 		require.True(alone.t, time.Now().Before(deadline), "%s %v with the token %q\nalone: %d %s\nbeside: %d %s", method, a, kind, status, want, got, text)
