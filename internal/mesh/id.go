@@ -13,6 +13,7 @@ import (
 type NodeID string
 
 // Region is the name of a node's location, by the same rules as a NodeID.
+// A track crosses to each region once.
 type Region string
 
 // RoomName identifies a room in the whole mesh: it is a Project, and the name that the application has chosen in it. Project.ParseRoom and
