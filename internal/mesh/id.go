@@ -8,7 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// NodeID identifies a process of the mesh. It is the common name of the node's certificate: 1 to 63 characters of [a-z0-9-],
+// NodeID identifies a node of the mesh, across its restarts.
+// It is the common name of the node's certificate: 1 to 63 characters of [a-z0-9-],
 // starting and ending with a letter or digit (a DNS label, RFC 1123 §2.1).
 type NodeID string
 
