@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/testkit/goapi"
 	"github.com/meridian-sfu/meridian/internal/testkit/reference"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 const (
@@ -22,6 +23,7 @@ const (
 
 // TestAPIKeepsTheRelease checks that programs written for a release still compile, and that the API grows only on purpose.
 func TestAPIKeepsTheRelease(t *testing.T) {
+	testneed.WithoutRace(t)
 	api, err := goapi.Load(t.Context(), ".")
 	require.NoError(t, err)
 	if os.Getenv("MERIDIAN_WRITE_RELEASE") == "1" {

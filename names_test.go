@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/goapi"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // facing are the packages that read what applications send, and write what they get.
@@ -22,6 +23,7 @@ var qualifiedIn = []string{
 // A name becomes a mesh.RoomName only with its project, and the compiler sees to that. But it also lets any string be converted to that type and back,
 // which would skip the project on the way in, and show it on the way out.
 func TestRoomNamesAreNotConverted(t *testing.T) {
+	testneed.WithoutRace(t)
 	source, err := goapi.LoadSource(t.Context(), ".", facing...)
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ type listedPackage struct {
 // Load reads the API of the module whose root is dir.
 //
 // It takes the types from the compiler's output, and asks for that with the flags of the running program. So it compiles nothing that
-// "go test ./..." would not compile anyway.
+// "go test ./..." would not compile anyway. That holds for one -gcflags only, since a program records just the last, and scripts/race-flags has several.
 func Load(ctx context.Context, dir string) (*API, error) {
 	all, err := goList(ctx, dir, "-find", "./...")
 	if err != nil {
