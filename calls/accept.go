@@ -15,6 +15,9 @@ func (dc *decider) decideFor(ctx context.Context, c command, keep bool) (*call.R
 		return dc.decide(ctx, c)
 	}
 	own := dc.resolver.lookUpOne(ctx, c.User, query{Live: true, urgent: true})
+	if !dc.replicas.find(ctx, c.Call, true) { // The copy may have moved during the lookup.
+		return nil, errUndecided
+	}
 	if dc.ringIsBlocked(c.Call, own) {
 		return nil, refusalOf(call.ErrNotRinging)
 	}

@@ -79,13 +79,19 @@ type decision struct {
 	Refusal *Refusal `json:"refusal,omitempty"`
 }
 
-// decide has a command executed by the node of a call that this node knows, and returns the call afterwards.
+// decide has a command executed by the node of a call that this node has found, and returns the call afterwards.
 func (dc *decider) decide(ctx context.Context, c command) (*call.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, decideTimeout)
 	defer cancel()
 	for {
 		d, node := dc.execute(c)
 		switch {
+		case d == decision{Refusal: errNoCall}: // A former home drops its copy at any moment.
+			if !dc.replicas.find(ctx, c.Call, true) {
+				return nil, errUndecided
+			} else if dc.replicas.knows(c.Call) {
+				continue
+			}
 		case d.Record == nil && d.Refusal == nil:
 			if a, err := dc.peers.ask(ctx, node, &request{Command: &c}); err == nil && a.Decision.Record.valid() && a.Decision.Record.ID == c.Call {
 				dc.mu.Lock()

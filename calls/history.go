@@ -21,7 +21,10 @@ func (s *Service) Get(ctx context.Context, user, id string) (*call.Call, []call.
 		return nil, nil, err
 	}
 	sure := s.replicas.find(ctx, id, true)
-	record, err := s.decider.decide(ctx, command{Call: id, Verb: read})
+	var record *call.Record
+	if s.replicas.knows(id) {
+		record, err = s.decider.decide(ctx, command{Call: id, Verb: read})
+	}
 	if err != nil && !errors.Is(err, errNoCall) {
 		return nil, nil, err
 	}

@@ -4,20 +4,52 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
 // Nodes come, go and are cut off, one at a time, while calls start, ring and go on. Node a keeps the database, and stays.
 func TestCallsOutlastNodesThatComeAndGo(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) { churn(t, 2, 10) })
+}
+
+// A former home drops its copy of a call, which can happen in the middle of a request that it serves.
+func TestRequestsSucceedWhileCallsMoveToNewHomes(t *testing.T) {
+	testneed.SlowWithRace(t)
+	testbubble.Run(t, func(t *testing.T) {
+		m := newMeshOf(t, 6)
+		var ids []string
+		for i := range 24 {
+			m.a.as(fmt.Sprint("callee", i)).connect("phone")
+			ids = append(ids, m.a.as(fmt.Sprint("caller", i)).doOnce("", "POST", "/v1/calls", fmt.Sprintf(`{"to":["callee%d"]}`, i)).ID)
+		}
+		old := m.all()
+		m.start("new1", t.TempDir())
+		m.start("new2", t.TempDir())
+		var wg sync.WaitGroup
+		until := time.Now().Add(time.Second)
+		for i, id := range ids {
+			for _, n := range old {
+				wg.Go(func() {
+					for ; time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
+						r := n.as(fmt.Sprint("callee", i)).doOnce("", "POST", "/v1/calls/"+id+"/accept", `{"device":"phone"}`)
+						assert.Equal(t, 200, r.status, "at %s: %s", n.id, r.text)
+					}
+				})
+			}
+		}
+		wg.Wait()
+	})
 }
 
 func churn(t *testing.T, seed uint64, faults int) {
