@@ -217,6 +217,13 @@ func (d *Directory) ownerChanged(name mesh.RoomName, o Ownership, ok bool) {
 	}
 }
 
+// reportedAsOwn reports whether the latest call of ownerChanged for a room named this node.
+func (d *Directory) reportedAsOwn(name mesh.RoomName) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.entries.owner[name] == d.self
+}
+
 // restarted is called before the frames of a peer's new process, or when the peer has been gone for long. The participants that the former process
 // had reported are gone.
 func (d *Directory) restarted(peer mesh.NodeID) {

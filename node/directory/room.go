@@ -197,13 +197,16 @@ func (r *room) run(ctx context.Context) {
 }
 
 // pause returns the time until the next tick. An empty room is only checked when it may have to end, or every idleCheckInterval in case a change of the
-// ownership table was missed. So open rooms without participants take almost no processor time.
+// ownership table was missed. So open rooms without participants take almost no CPU.
 func (r *room) pause(now time.Time) time.Duration {
 	tick := r.d.cfg.Tick
 	r.mu.Lock()
 	needed := r.role != RoleOwner || len(r.roster.Records) > 0 || r.usage.handles > 0 || r.roster.Pending() > 0
 	r.mu.Unlock()
 	if needed || r.saveIsUrgent() || len(r.edges) > 0 || len(r.saved.writes) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
+		return tick
+	}
+	if !r.d.reportedAsOwn(r.name) { // The table reports no deletion of an entry that only the answer to a claim had.
 		return tick
 	}
 	until := min(r.sequencer.emptySince.Add(r.sequencer.timeout()).Sub(now), idleCheckInterval)

@@ -145,3 +145,18 @@ func TestMetadataThatAFullTableDropsIsNotAcknowledged(t *testing.T) {
 		require.ErrorContains(t, err, "used up")
 	})
 }
+
+// The owner has only the answer to its claim. When its table catches up, the entry has come and gone, so no change is reported.
+func TestOwnerNoticesADeletionThatItsTableSkipped(t *testing.T) {
+	withCluster(t, abc, func(c *testMesh) {
+		owner := c.nodes["a"]
+		owner.lag()
+		room, err := owner.Create(c.t.Context(), mesh.Room{Name: call, EmptyTimeout: time.Hour})
+		require.NoError(c.t, err)
+		c.pass(time.Second)
+		require.Len(c.t, owner.Rooms(), 1)
+		require.NoError(c.t, c.nodes["b"].commitEnd(c.t.Context(), room, true))
+		c.pass(3 * recheckInterval)
+		require.Empty(c.t, owner.Rooms())
+	})
+}
