@@ -19,7 +19,9 @@ const unrestricted = [
  * Launches a headless Chromium. chromium is Playwright's, which each npm package imports from its own node_modules. cameraFps adds a fake camera
  * and microphone. stock keeps the policies of a user's browser for autoplay, background tabs and mDNS. Other options are Playwright's.
  */
-export function launchChromium(chromium, { executablePath = chromiumPath, cameraFps, stock = false, args = [], ...options } = {}) {
+export function launchChromium(chromium, { executablePath = chromiumPath, cameraFps, stock = false, args = [], env = process.env, ...options } = {}) {
   const devices = cameraFps ? [`--use-fake-device-for-media-stream=fps=${cameraFps}`, '--use-fake-ui-for-media-stream'] : []
-  return chromium.launch({ executablePath, headless: true, args: [...offline, ...(stock ? [] : unrestricted), ...devices, ...args], ...options })
+  // Chromium sets this variable while its other threads call getenv, which can crash if the environment has to grow for it.
+  env = { FC_FONTATIONS: '1', ...env }
+  return chromium.launch({ executablePath, headless: true, env, args: [...offline, ...(stock ? [] : unrestricted), ...devices, ...args], ...options })
 }
