@@ -39,7 +39,7 @@ describe('the mesh console', () => {
     await Promise.all([join(us, 'Ada'), join(eu, 'Grace')])
     const nodes = page.getByRole('table', { name: 'Nodes' }).getByRole('row')
     await until('all nodes and the links between them are there', async () =>
-      (await nodes.filter({ hasText: 'Up' }).count()) === 3 && (await page.getByRole('table', { name: 'Links' }).getByRole('row').count()) === 4)
+      (await nodes.filter({ hasText: /Up/ }).count()) === 3 && (await page.getByRole('table', { name: 'Links' }).getByRole('row').count()) === 4)
     assert.match(await page.getByTestId('map').getAttribute('aria-label'), /us-east: Up/)
 
     await page.getByRole('button', { name: room }).press('Enter')
