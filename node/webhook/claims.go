@@ -53,7 +53,7 @@ type attempt struct {
 	name      mesh.RoomName
 	asked     map[mesh.NodeID]*question
 	inherited bool    // Another node has had the room.
-	busy      bool    // Another node is sending an event of the room.
+	busy      bool    // Another node is sending or copying an event of the room.
 	again     []*room // queues that have got further events meanwhile
 }
 

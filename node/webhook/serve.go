@@ -214,7 +214,20 @@ func (w *Webhooks) queuesOf(name mesh.RoomName) iter.Seq[*room] {
 	}
 }
 
-// hold stops sending the events of a room, and returns them. busy means that one is still being sent. A node with a later claim keeps its events.
+// lacksCopy reports whether an event of a room, up to a position, still waits for its copy. The caller holds mu.
+func (w *Webhooks) lacksCopy(name mesh.RoomName, upTo position) bool {
+	for q := range w.queuesOf(name) {
+		for _, e := range q.events {
+			if e.at.compare(upTo) <= 0 && e.home == w.self && e.keeper == "" && len(w.keepers(e)) > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// hold stops sending the events of a room, and returns them. A node with a later claim keeps its events. busy makes the peer ask again: an event is
+// still being sent, or one that past tells the peer to drop has no other copy yet.
 func (w *Webhooks) hold(peer mesh.NodeID, name mesh.RoomName, epoch uint64) (events []*event, past position, busy bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -228,7 +241,7 @@ func (w *Webhooks) hold(peer mesh.NodeID, name mesh.RoomName, epoch uint64) (eve
 		newest = max(newest, q.epoch)
 	}
 	if newest > epoch || claiming == epoch && epoch > 0 && w.self < peer { // if both claim the same, the first by name goes on
-		return nil, past, false
+		return nil, past, w.lacksCopy(name, past)
 	}
 	for q := range w.queuesOf(name) {
 		busy = busy || q.busy

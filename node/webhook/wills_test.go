@@ -138,3 +138,27 @@ func TestScaleInLosesNoEvent(t *testing.T) {
 		})
 	}
 }
+
+// The new owner cannot copy what it has taken over, so the journal of the node that returns has the only other copy.
+func TestReturningNodeKeepsEventsUntilTheyHaveAnotherCopy(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		h := newHooks(t)
+		h.startAll("abc")
+		a := h.nodes["a"]
+		a.begin()
+		time.Sleep(time.Second)
+		owner := h.nodes[a.homes("red", "")[0]]
+		owner.mu.Lock()
+		owner.cfg.CopyAfter = time.Hour
+		owner.mu.Unlock()
+		dir := a.kill()
+		owner.add("red", 2, 9)
+		time.Sleep(3 * exchangeTimeout)
+		h.start("a", dir)
+		time.Sleep(3 * time.Second)
+		owner.kill()
+		h.ended.Store(true)
+		time.Sleep(time.Minute)
+		require.Equal(t, []int{1, 2, 9, 3, 4}, h.app.all("red"))
+	})
+}

@@ -2624,7 +2624,7 @@ type Room struct {
 	SyncStreams      bool                   `protobuf:"varint,13,opt,name=sync_streams,json=syncStreams,proto3" json:"sync_streams,omitempty"`               // a participant's microphone and camera are one stream to clients
 	LimitedAt        int64                  `protobuf:"varint,14,opt,name=limited_at,json=limitedAt,proto3" json:"limited_at,omitempty"`                     // nanoseconds since 1970: max_participants does not affect participants who joined before
 	AskedMetadata    uint64                 `protobuf:"fixed64,15,opt,name=asked_metadata,json=askedMetadata,proto3" json:"asked_metadata,omitempty"`        // hash of the metadata in the request that created the room; a repeated request changes nothing
-	Agents           []byte                 `protobuf:"bytes,20,opt,name=agents,proto3" json:"agents,omitempty"`                                             // JSON of package internal/dispatch
+	Agents           []byte                 `protobuf:"bytes,20,opt,name=agents,proto3" json:"agents,omitempty"`                                             // JSON of package node/internal/dispatch
 	Regions          string                 `protobuf:"bytes,21,opt,name=regions,proto3" json:"regions,omitempty"`                                           // to which the room is pinned: sorted, with commas between them
 	Visited          bool                   `protobuf:"varint,22,opt,name=visited,proto3" json:"visited,omitempty"`                                          // only in the ownership table: people have been in the room, so its departure timeout applies
 	unknownFields    protoimpl.UnknownFields

@@ -113,7 +113,7 @@ type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Events        []*Event               `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`   // undelivered events of the claimed rooms, oldest first
 	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`      // claim again for the next events
-	Busy          []string               `protobuf:"bytes,6,rep,name=busy,proto3" json:"busy,omitempty"`       // claimed rooms of which an event is being sent: claim them again in a moment
+	Busy          []string               `protobuf:"bytes,6,rep,name=busy,proto3" json:"busy,omitempty"`       // claimed rooms of which an event is being sent or copied: claim them again in a moment
 	Past          []*Room                `protobuf:"bytes,3,rep,name=past,proto3" json:"past,omitempty"`       // for claimed rooms: the last event of other nodes that the answering node took over
 	Gone          []string               `protobuf:"bytes,4,rep,name=gone,proto3" json:"gone,omitempty"`       // the asked keys of events that have been delivered or dropped
 	Unknown       []string               `protobuf:"bytes,5,rep,name=unknown,proto3" json:"unknown,omitempty"` // the asked keys of events that the answering node may have lost with its disk: the sender delivers them
