@@ -1,6 +1,7 @@
 package cascade
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,10 +16,10 @@ type laneSet struct {
 	lanesAsked atomic.Uint32 // number that the peer asks for
 
 	laneMu   sync.Mutex
-	attached map[int]*sender.Lane // guarded by laneMu; by index
-	ended    bool                 // guarded by laneMu; no lane can be attached any more
-	want     int                  // guarded by laneMu; number of lanes to keep connected
-	dialing  [maxLanes]bool       // guarded by laneMu; dialLane runs for this index
+	attached []*sender.Lane // guarded by laneMu; at most one for each index
+	ended    bool           // guarded by laneMu; no lane can be attached any more
+	want     int            // guarded by laneMu; number of lanes to keep connected
+	dialing  [maxLanes]bool // guarded by laneMu; dialLane runs for this index
 }
 
 // addLane adds a lane, starts to serve it, and closes an older one with the same index. It returns false if the link
@@ -29,10 +30,11 @@ func (s *laneSet) addLane(ln *sender.Lane, serve func()) bool {
 	if s.ended {
 		return false
 	}
-	if old := s.attached[ln.Index]; old != nil {
-		_ = old.Conn.Close(codeOK, "lane replaced")
+	if i := slices.IndexFunc(s.attached, func(old *sender.Lane) bool { return old.Index == ln.Index }); i >= 0 {
+		_ = s.attached[i].Conn.Close(codeOK, "lane replaced")
+		s.attached = slices.Delete(s.attached, i, i+1)
 	}
-	s.attached[ln.Index] = ln
+	s.attached = append(s.attached, ln)
 	serve() // closeLanes waits for the lock, and the end of the link for what was started before
 	return true
 }
@@ -41,9 +43,7 @@ func (s *laneSet) addLane(ln *sender.Lane, serve func()) bool {
 func (s *laneSet) removeLane(ln *sender.Lane) {
 	s.laneMu.Lock()
 	defer s.laneMu.Unlock()
-	if s.attached[ln.Index] == ln {
-		delete(s.attached, ln.Index)
-	}
+	s.attached = slices.DeleteFunc(s.attached, func(other *sender.Lane) bool { return other == ln })
 }
 
 // closeLanes closes all lanes. None can be added afterwards.
@@ -93,10 +93,10 @@ func (s *laneSet) setLanes(n int, dial func(index int)) (surplus []*sender.Lane)
 			dial(i)
 		}
 	}
-	for i, ln := range s.attached {
-		if i >= n && !ln.Retired.Swap(true) {
+	for _, ln := range s.attached {
+		if ln.Index >= n && !ln.Retired.Swap(true) {
 			surplus = append(surplus, ln)
-		} else if i < n {
+		} else if ln.Index < n {
 			ln.Retired.Store(false)
 		}
 	}

@@ -98,7 +98,7 @@ func newLink(p *peer, control net.Conn, session uint64, opener bool) *link {
 		tx:          sender.New(c.cfg.sender(), &p.stats, c.metrics.queueDelay),
 		rx:          receiver.New(c.cfg.RepairDeadline, &c.pool, &p.stats),
 		linkHealth:  linkHealth{live: liveness.Link{Interval: c.cfg.ProbeInterval, SuspectAfter: c.cfg.SuspectAfter}},
-		laneSet:     laneSet{lanes: c.cfg.MaxLanes, attached: make(map[int]*sender.Lane)},
+		laneSet:     laneSet{lanes: c.cfg.MaxLanes},
 		servedFlows: servedFlows{flows: make(map[uint32]*outFlow)},
 		pulled:      flowid.Pool{Limit: c.cfg.MaxFlows},
 	}
