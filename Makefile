@@ -130,8 +130,7 @@ terraform-docs: $(TOOLS)/$(TFDOCS) ## write the tables of inputs and outputs int
 	scripts/terraform-docs $<
 
 test-web: web/node_modules/.package-lock.json clients/typescript/node_modules/.package-lock.json ## run type check, linter and unit tests of the web page and of the TypeScript library
-	cd clients/typescript && npm run --silent check && npm run --silent test
-	cd web && npm run --silent check && npm run --silent test
+	@scripts/test-web
 
 test-browser: build web/node_modules/.package-lock.json ## run the rest of the browser suite, with a short chaos run; needs a quiet machine
 	@scripts/need chromium ffmpeg netns
