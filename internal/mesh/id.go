@@ -11,6 +11,8 @@ import (
 // NodeID identifies a node of the mesh, across its restarts.
 // It is the common name of the node's certificate: 1 to 63 characters of [a-z0-9-],
 // starting and ending with a letter or digit (a DNS label, RFC 1123 §2.1).
+//
+// A node can return with the same ID and an empty disk.
 type NodeID string
 
 // Region is the name of a node's location, by the same rules as a NodeID.
