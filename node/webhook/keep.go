@@ -12,9 +12,15 @@ import (
 // This file keeps the journal up to date. The goroutine of Run writes it, so neither rooms nor receivers wait for the disk.
 
 const (
-	journalRetry = 5 * time.Second // after a failed write
+	journalRetry = 5 * time.Second // between attempts to open it, and between log lines about failed writes
 	syncInterval = time.Second     // a power failure loses what the second node does not have either
 	rewriteBytes = 4 << 20         // a file with more useless than useful bytes is rewritten, once it has this size
+)
+
+// A failed write is repeated soon, because other nodes rely on copies that are in memory only until then.
+const (
+	minWriteRetry = 50 * time.Millisecond
+	retryPerWrite = 20 // pause per duration of the failed write, which bounds the CPU that a long backlog takes
 )
 
 // waiting is an event that was read from the journal, without its body.
@@ -113,8 +119,8 @@ func (w *Webhooks) keepJournal(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-w.changes.wake:
-			if !w.write() {
-				wait.For(ctx, journalRetry)
+			if began := time.Now(); !w.write() {
+				wait.For(ctx, min(max(retryPerWrite*time.Since(began), minWriteRetry), journalRetry))
 				wakeUp(w.changes.wake)
 				continue
 			}
@@ -154,7 +160,10 @@ func (w *Webhooks) write() bool {
 	defer w.mu.Unlock()
 	if err != nil {
 		w.metrics.diskErrs.Inc()
-		w.log.Error("waiting webhook events not saved, they are in memory only", "events", len(written), "err", err)
+		if time.Since(w.changes.loggedAt) >= journalRetry {
+			w.changes.loggedAt = time.Now()
+			w.log.Error("waiting webhook events not saved, they are in memory only", "events", len(written), "err", err)
+		}
 		w.changes.events, w.changes.other = append(written, w.changes.events...), append(other, w.changes.other...)
 		return false
 	}

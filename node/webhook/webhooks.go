@@ -101,6 +101,8 @@ type changes struct {
 	events []*event
 	other  []record
 	wake   chan struct{}
+
+	loggedAt time.Time // when the log last named a failed write
 }
 
 // New checks the configuration. Events can be added before Run.
