@@ -99,6 +99,9 @@ func (o owners) Current(ctx context.Context, room mesh.RoomName) (directory.Owne
 	return entry, ok, err
 }
 
+// CaughtUp implements directory.Arbiter.
+func (o owners) CaughtUp() bool { return o.table.CaughtUp() }
+
 // MarkDeleted implements directory.Arbiter.
 func (o owners) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
 	key, tombstone := tombstoneOf(id)

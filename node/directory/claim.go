@@ -109,7 +109,7 @@ func (r *room) follow(o Ownership) {
 	if !r.over() && r.misplaced(o) {
 		r.leaveMisplaced(pinOf(o))
 	}
-	adopted := !r.claim.known && !r.wantsOwner()
+	adopted, won := !r.claim.known && !r.wantsOwner(), r.claim.won(o)
 	was, meta := r.currentRole(), r.mergeEntry(o)
 	r.claim.owner, r.claim.known, r.claim.missing = o, true, false
 	r.claim.backoff.Reset()
@@ -135,6 +135,7 @@ func (r *room) follow(o Ownership) {
 		if was == RoleEdge {
 			r.d.metrics.takeovers.Inc()
 		}
+		r.sequencer.behind = !won
 		r.sequencer.begin()
 		if adopted && r.d.arbiter.Deleted(o.ID) { // a claim was repeated after the deletion, or the owner failed in the middle of that
 			r.dissolve()

@@ -130,5 +130,6 @@ func (t ownersWithoutTombstones) Current(ctx context.Context, room mesh.RoomName
 	return o, ok, ctx.Err()
 }
 
+func (ownersWithoutTombstones) CaughtUp() bool                                 { return true }
 func (ownersWithoutTombstones) MarkDeleted(context.Context, mesh.RoomID) error { return nil }
 func (ownersWithoutTombstones) Deleted(mesh.RoomID) bool                       { return false }

@@ -83,6 +83,8 @@ type SettingsStore interface {
 type Arbiter interface {
 	// Current is a linearizable Lookup, so it needs a quorum.
 	Current(ctx context.Context, room mesh.RoomName) (Ownership, bool, error)
+	// CaughtUp reports whether Lookup has all that was committed before this node started. It must not block.
+	CaughtUp() bool
 	// MarkDeleted commits a tombstone for a room.
 	MarkDeleted(ctx context.Context, id mesh.RoomID) error
 	// Deleted reports whether a room has a tombstone. It is at least as up to date as Lookup, and must not block.

@@ -30,7 +30,7 @@ func (s *sequencer) tickEnd(now time.Time) {
 		s.occupiedAt, s.emptySince, s.proposal = now, now, nil
 	}
 	s.room.mu.Unlock()
-	if now.Sub(s.emptySince) < s.timeout() {
+	if s.behind || now.Sub(s.emptySince) < s.timeout() {
 		return
 	}
 	for _, until := range s.seats {

@@ -52,6 +52,7 @@ type node struct {
 	dead     bool
 	quorum   bool
 	lags     bool // Its view of the table gets no changes.
+	behind   bool // Its view may lack changes from before its start.
 	registry *prometheus.Registry
 	logged   testlog.Log
 	watchers []func(mesh.RoomName, Ownership, bool)
@@ -108,9 +109,10 @@ func (n *node) run(deps Deps) {
 	n.c.t.Cleanup(n.stop)
 }
 
-func (c *testMesh) start(id mesh.NodeID) *node {
-	n := c.add(id)
-	n.process = c.Add(id)
+func (c *testMesh) start(id mesh.NodeID) *node { return c.add(id).start() }
+
+func (n *node) start() *node {
+	n.process = n.c.Add(n.id)
 	n.run(Deps{Cluster: n.process.Cluster})
 	n.process.Start()
 	synctest.Wait()

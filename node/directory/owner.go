@@ -29,6 +29,7 @@ type sequencer struct {
 	proposal   *proposal
 	releasing  bool
 	restarted  bool // edges may have later versions of the record under this epoch
+	behind     bool // the record may lack committed settings: see room.catchUp
 	solicitAt  time.Time
 }
 
@@ -192,7 +193,12 @@ func (s *sequencer) restore(w *pb.Room) {
 		(known.Epoch == s.room.claim.owner.Epoch && known.Version <= s.room.meta.Version) {
 		return
 	}
-	s.restored = later
+	s.takeSettings(known)
+}
+
+// takeSettings bases the room's record on a later one.
+func (s *sequencer) takeSettings(known mesh.Room) {
+	s.restored = revisionOf(known)
 	meta := withSettings(s.room.meta, known)
 	meta.Version = max(meta.Version, known.Version) + 1
 	s.room.setMeta(meta)

@@ -24,6 +24,7 @@ func (c *testMesh) publish() {
 		if n.dead || !n.quorum || n.lags {
 			continue
 		}
+		n.behind = false
 		for name, o := range c.table {
 			if n.view[name] != o {
 				n.view[name] = o
@@ -158,4 +159,10 @@ func (n *node) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
 func (n *node) Deleted(id mesh.RoomID) bool {
 	_, ok := n.c.deleted.Load(id)
 	return ok
+}
+
+func (n *node) CaughtUp() bool {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	return !n.behind
 }

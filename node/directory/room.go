@@ -203,7 +203,7 @@ func (r *room) pause(now time.Time) time.Duration {
 	r.mu.Lock()
 	needed := r.role != RoleOwner || len(r.roster.Records) > 0 || r.usage.handles > 0 || r.roster.Pending() > 0
 	r.mu.Unlock()
-	if needed || r.saveIsUrgent() || len(r.edges) > 0 || len(r.saved.writes) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
+	if needed || r.sequencer.behind || r.saveIsUrgent() || len(r.edges) > 0 || len(r.saved.writes) > 0 || len(r.claim.early) > 0 || r.sequencer.proposal != nil || r.sequencer.releasing || r.claim.calling || r.openTrace.span != nil {
 		return tick
 	}
 	if !r.d.reportedAsOwn(r.name) { // The table reports no deletion of an entry that only the answer to a claim had.
@@ -280,6 +280,7 @@ func (r *room) step() {
 	r.dropOutsiders()
 	r.claim.settleEarly(time.Now())
 	r.takeOwn()
+	r.catchUp()
 	r.applyWrites()
 	r.saveSettings(time.Now())
 	r.flush()

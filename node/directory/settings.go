@@ -113,7 +113,7 @@ func (r *room) saveIsUrgent() bool {
 // saveSettings stores the settings in the ownership table if they have changed. Changes that come during a call, or the pause after it, are stored
 // together by the next.
 func (r *room) saveSettings(now time.Time) {
-	if r.currentRole() != RoleOwner || r.sequencer.releasing || r.saved.saving {
+	if r.currentRole() != RoleOwner || r.sequencer.releasing || r.sequencer.behind || r.saved.saving {
 		return
 	}
 	writes := r.takeWrites()
@@ -152,9 +152,31 @@ func (r *room) saveSettings(now time.Time) {
 	})
 }
 
+// catchUp reads the entry again once the table has caught up. A node that has restarted may get its first table from a voter that lags,
+// without what its former process committed. Until then the owner applies no write, saves nothing, and lets no timeout end the room.
+func (r *room) catchUp() {
+	s := &r.sequencer
+	if !s.behind || !r.d.arbiter.CaughtUp() {
+		return
+	}
+	s.behind = false
+	o, _ := r.d.deps.Owners.Lookup(r.name)
+	kept, ok := decodeSettings(o.Settings)
+	if !ok || o.Epoch != r.claim.owner.Epoch || o.Settings == r.claim.owner.Settings {
+		return
+	}
+	r.saved.kept, r.saved.visited, s.restarted = settingsOf(kept), wasVisited(o), true
+	if r.saved.visited && s.occupiedAt.IsZero() {
+		s.occupiedAt = s.since
+	}
+	if !s.restored.after(revisionOf(kept)) {
+		s.takeSettings(kept)
+	}
+}
+
 // compareSaved notices a save that was committed after its call had failed: an earlier one of this owner, or one of its former process.
 func (r *room) compareSaved(o Ownership) {
-	if r.currentRole() != RoleOwner || o.Epoch != r.claim.owner.Epoch || r.saved.saving || o.Settings == r.saved.seen {
+	if r.currentRole() != RoleOwner || o.Epoch != r.claim.owner.Epoch || r.sequencer.behind || r.saved.saving || o.Settings == r.saved.seen {
 		return
 	}
 	r.saved.seen = o.Settings

@@ -234,3 +234,43 @@ func TestOnlyPeopleMakeARoomVisited(t *testing.T) {
 		}
 	})
 }
+
+// An owner restarts, and gets its first table from a voter that lags. Whatever happens before it has caught up, committed settings stay.
+func TestRestartedOwnerKeepsSettingsThatItsFirstTableLacks(t *testing.T) {
+	for name, meanwhile := range map[string]func(*node){
+		"nothing": func(*node) {},
+		"a join":  func(n *node) { n.join("alice") },
+		"a write": func(n *node) {
+			go func() { _, _ = n.Create(n.c.t.Context(), mesh.Room{Name: call, SyncStreams: true}) }()
+		},
+		"the former timeout": func(n *node) { n.c.pass(2 * time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, abc, func(c *testMesh) {
+				a := c.nodes["a"]
+				_, err := a.Create(c.t.Context(), mesh.Room{Name: call, Metadata: "old", EmptyTimeout: time.Minute})
+				require.NoError(c.t, err)
+				old, _ := a.Lookup(call)
+				_, err = a.Create(c.t.Context(), mesh.Room{Name: call, Metadata: "new", EmptyTimeout: time.Hour})
+				require.NoError(c.t, err)
+				c.kill("a")
+
+				a = c.add("a")
+				a.view[call], a.lags, a.behind = old, true, true
+				a.start().adopt(call)
+				meanwhile(a)
+				c.pass(time.Second)
+				c.mu.Lock()
+				a.lags = false
+				c.mu.Unlock()
+				c.publish()
+				c.pass(time.Second)
+
+				entry, _ := a.Lookup(call)
+				require.Equal(c.t, "new", withEntry(mesh.Room{}, entry).Metadata)
+				require.Equal(c.t, "new", a.figures(t).Room.Metadata)
+				require.Equal(c.t, name == "a write", a.figures(t).Room.SyncStreams)
+			})
+		})
+	}
+}

@@ -89,7 +89,7 @@ func (r *room) applyWrites() {
 			return true
 		default:
 		}
-		if w.req == nil {
+		if w.req == nil || r.sequencer.behind {
 			return false
 		}
 		before := r.meta
