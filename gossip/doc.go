@@ -35,7 +35,7 @@
 //   - reconnect, one: contacts members that have left, up to 4 at once. Ends with ctx.
 //   - follow, one: tries the new addresses that members announce, up to 16 at once. Ends with ctx.
 //   - savePeers, one: writes the file of members. Ends with ctx.
-//   - update, one: publishes changed metadata. Ends with ctx.
+//   - update, one: publishes changed metadata, and tells up to 32 ephemeral members at once of a drain. Ends with ctx.
 //   - deliver, one: passes events to subscribers. Ends with ctx.
 //   - conflict, one: checks for other processes with this node's ID. Ends with ctx.
 //   - memberlist's own. A probe in progress ends by its timeout shortly after Run.

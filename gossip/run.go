@@ -99,7 +99,9 @@ func (g *Gossip) leave(m *memberlist.Memberlist, gossipInterval time.Duration) {
 func (g *Gossip) update(ctx context.Context, m *memberlist.Memberlist) {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
-	for {
+	var announcing sync.WaitGroup
+	defer announcing.Wait()
+	for draining := false; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -110,7 +112,12 @@ func (g *Gossip) update(ctx context.Context, m *memberlist.Memberlist) {
 			return
 		case <-g.dirty:
 		}
+		self := g.self.Load()
 		_ = m.UpdateNode(time.Millisecond) // the only error is not having waited; the broadcast is sent anyway
+		if self.Ephemeral && self.Draining && !draining {
+			announcing.Go(func() { g.announceDrain(ctx, m) })
+		}
+		draining = self.Draining
 		pause.Reset(updateEvery)
 	}
 }
