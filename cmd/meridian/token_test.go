@@ -4,8 +4,11 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 // A backend's token for GET /v1/recordings has roomRecord, and no roomJoin.
@@ -31,4 +34,16 @@ func TestTokenPinsItsRoom(t *testing.T) {
 	require.ErrorContains(t, err, "--regions")
 	_, err = run("token", "--admin", "--regions", "eu-west")
 	require.ErrorContains(t, err, "--regions needs")
+}
+
+func TestTokenTakesItsKeyFromTheEnvironment(t *testing.T) {
+	secret := strings.Repeat("s", 32)
+	t.Setenv("MERIDIAN_API_KEY", "exported")
+	t.Setenv("MERIDIAN_API_SECRET", secret)
+	for key, flags := range map[string][]string{"exported": nil, "given": {"--key", "given", "--secret", secret}} {
+		text, err := run(append([]string{"token", "--admin"}, flags...)...)
+		require.NoError(t, err)
+		_, err = token.Verify(token.Keys{key: secret}, strings.TrimSpace(text), time.Now())
+		require.NoError(t, err, key)
+	}
 }

@@ -24,7 +24,8 @@ func newTokenCommand() *cobra.Command {
 		SuggestFor: []string{"jwt", "create-token"},
 		Short:      "Create an access token for a participant, a user of calls or a server",
 		Long: `Creates a LiveKit-compatible access token (JWT, HS256) signed with one of the mesh's API keys. The key comes from --key and
---secret, or is the first one in --config; the default is the key of 'meridian dev'. The token is for the project of its key.`,
+--secret, else it is the first one in --config, else that of MERIDIAN_API_KEY and MERIDIAN_API_SECRET, else that of 'meridian dev'.
+The token is for the project of its key.`,
 		Example: `  meridian token --room standup --identity alice
   meridian token --user alice --name Alice
   meridian token --room standup --identity alice --key mpk_shop_7hQk2mXw9TzB --secret "$SHOP_SECRET"
@@ -48,6 +49,12 @@ func newTokenCommand() *cobra.Command {
 				}
 				key, secret = cfg.Keys.SignerFor(mesh.DefaultProject, "")
 			} else if key == "" {
+				key, secret = os.Getenv("MERIDIAN_API_KEY"), os.Getenv("MERIDIAN_API_SECRET")
+				if (key == "") != (secret == "") {
+					cmd.PrintErrln("warning: signed with the key of 'meridian dev', because only one of MERIDIAN_API_KEY and MERIDIAN_API_SECRET is set")
+				}
+			}
+			if key == "" || secret == "" {
 				key, secret = devmesh.Key, devmesh.Secret
 			}
 			if ttl <= 0 {
