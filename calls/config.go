@@ -104,6 +104,8 @@ type Deps struct {
 
 	// Webhooks gets the milestones of calls. Nil: the mesh has no receivers.
 	Webhooks Webhooks
+	// WebhooksIdle, which may be nil, reports that Webhooks has had no receiver yet. Once false, it stays so. It must not block.
+	WebhooksIdle func() bool
 	// DialDatabase connects to PostgreSQL, unless Database is set. Nil: the system's network.
 	DialDatabase func(ctx context.Context, network, address string) (net.Conn, error)
 	// ClockBehind returns how far this machine's clock is behind the time of the mesh. Nil: not at all.

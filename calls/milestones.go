@@ -42,9 +42,13 @@ func knownMilestones(c *call.Call, names []string) (known []string) {
 	return known
 }
 
+func (d *Deps) sendsWebhooks() bool {
+	return d.Webhooks != nil && (d.WebhooksIdle == nil || !d.WebhooksIdle())
+}
+
 // queueMilestonesLocked queues the events of a call that are neither safe nor queued here.
 func (wo *webhookOutbox) queueMilestonesLocked(e *entry) {
-	if wo.deps.Webhooks == nil {
+	if !wo.deps.sendsWebhooks() {
 		return
 	}
 	// The backend hears of no beginning while the loss of this node would leave it without an end.

@@ -84,7 +84,7 @@ func (rp *replicator) recordsConfig() cluster.RecordsConfig[version] {
 
 // head describes a version to the cluster. A call that has ended needs a successor until the events of its milestones are safe.
 func (rp *replicator) head(v *version) (cluster.Head, bool) {
-	final := v.State == call.Ended && (rp.deps.Webhooks == nil || allSafe(&v.Call, v.Safe))
+	final := v.State == call.Ended && (!rp.deps.sendsWebhooks() || allSafe(&v.Call, v.Safe))
 	return cluster.Head{Key: v.ID, Place: v.ID, Writer: mesh.NodeID(v.Node), Epoch: uint64(v.Epoch), Version: uint64(v.Version), Final: final}, v.valid()
 }
 
@@ -352,7 +352,7 @@ func (rp *replicator) applyLocked(e *entry, r *call.Record, now time.Time) {
 		rp.quality.followMetersLocked(e, old)
 	}
 	if e.node() == rp.self {
-		if rp.journal.add(r.ID); rp.deps.Webhooks != nil {
+		if rp.journal.add(r.ID); rp.deps.sendsWebhooks() {
 			rp.board.unsure[r.ID] = e
 		}
 	}

@@ -74,12 +74,13 @@ func (c *Config) checkKeys(keys token.Keys) error {
 
 // keyReloader follows the files of the configured API keys.
 type keyReloader struct {
-	cfg    *Config
-	log    *slog.Logger
-	audit  *audit.Log
-	keys   *keyRing
-	signer *webhookSigner
+	settings *liveConfig
+	log      *slog.Logger
+	audit    *audit.Log
+	keys     *keyRing
+	signer   *webhookSigner
 
+	mu    sync.Mutex  // held from reading keys to replacing them
 	stale atomic.Bool // the latest reload has failed
 }
 
@@ -87,9 +88,6 @@ type keyReloader struct {
 func (kr *keyReloader) run(ctx context.Context) error {
 	var logged logonce.Latest
 	for wait.For(ctx, keysInterval) {
-		if kr.cfg.ReadKeys == nil {
-			continue
-		}
 		if err := kr.reload(); logged.IsNew(err) {
 			kr.log.Error("API keys not reloaded, the previous ones stay valid", "err", err)
 		}
@@ -98,22 +96,35 @@ func (kr *keyReloader) run(ctx context.Context) error {
 }
 
 func (kr *keyReloader) reload() error {
-	next, err := kr.cfg.ReadKeys()
-	if err == nil {
-		err = kr.cfg.checkKeys(next)
+	kr.mu.Lock()
+	defer kr.mu.Unlock()
+	cfg := kr.settings.get()
+	if cfg.ReadKeys == nil {
+		return nil
 	}
-	kr.stale.Store(err != nil)
+	next, err := cfg.ReadKeys()
+	if err == nil {
+		err = cfg.checkKeys(next)
+	}
 	if err != nil {
+		kr.stale.Store(true)
 		return err
 	}
+	kr.replaceLocked(next)
+	return nil
+}
+
+// replaceLocked puts valid keys in force, and reports whether they have changed.
+func (kr *keyReloader) replaceLocked(next token.Keys) bool {
+	kr.stale.Store(false)
 	before := kr.keys.setConfigured(next)
 	if next.Equal(before) {
-		return nil
+		return false
 	}
 	kr.log.Info("API keys changed", "keys", len(next), "previous", len(before))
 	kr.auditChanges(before, next)
 	kr.signer.update()
-	return nil
+	return true
 }
 
 // auditChanges logs which API keys were added, changed or removed. Key IDs are not secret.

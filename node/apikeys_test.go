@@ -15,7 +15,9 @@ import (
 )
 
 func newTestSigner(dir string) *webhookSigner {
-	return &webhookSigner{cfg: &Config{DataDir: dir}, log: slog.New(slog.DiscardHandler), keys: new(keyRing)}
+	settings := new(liveConfig)
+	settings.current.Store(&Config{DataDir: dir})
+	return &webhookSigner{settings: settings, log: slog.New(slog.DiscardHandler), keys: new(keyRing)}
 }
 
 func TestAPIKeysReload(t *testing.T) {
@@ -24,11 +26,11 @@ func TestAPIKeysReload(t *testing.T) {
 	log, err := audit.New("a", &kept, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.NoError(t, err)
 	signer := newTestSigner(t.TempDir())
-	r := &keyReloader{cfg: signer.cfg, log: signer.log, audit: log, keys: signer.keys, signer: signer}
+	r := &keyReloader{settings: signer.settings, log: signer.log, audit: log, keys: signer.keys, signer: signer}
 	old := token.Keys{oldKey: secret}
 	r.keys.setConfigured(old)
 	next := token.Keys{oldKey: secret, "new": secret + "2"}
-	r.cfg.ReadKeys = func() (token.Keys, error) { return next, nil }
+	r.settings.get().ReadKeys = func() (token.Keys, error) { return next, nil }
 	require.NoError(t, r.reload())
 	require.Equal(t, next, r.keys.current(), "the old and the new key are valid")
 	next = token.Keys{"new": "short"}

@@ -49,7 +49,8 @@ func (n *Node) callsDeps(id mesh.Project) calls.Deps {
 			return n.callBridge.mute(ctx, id.Room(room), identities)
 		},
 		Pushed:          n.meterBridge.countPush,
-		Webhooks:        n.webhooksOfCalls(id),
+		Webhooks:        callWebhooks{n.webhooks, n.log, id},
+		WebhooksIdle:    func() bool { return id == mesh.DefaultProject && !n.settings.hadWebhooks.Load() },
 		ClockBehind:     n.members.clockBehind,
 		EraseAudit:      func(ctx context.Context, user string) (int, error) { return n.audit.Erase(ctx, id, user) },
 		EraseRecordings: func(ctx context.Context, user string) ([]string, error) { return n.recordings.EraseIn(ctx, id, user) },

@@ -20,14 +20,6 @@ type callWebhooks struct {
 
 var _ calls.Webhooks = callWebhooks{}
 
-// webhooksOfCalls returns nil if the project can have no receiver. Only the default one's are fixed while the node runs.
-func (n *Node) webhooksOfCalls(id mesh.Project) calls.Webhooks {
-	if id == mesh.DefaultProject && len(n.cfg.Webhooks) == 0 {
-		return nil
-	}
-	return callWebhooks{n.webhooks, n.log, id}
-}
-
 // Add implements calls.Webhooks.
 func (w callWebhooks) Add(c *call.Call, m call.Milestone, epoch uint32) {
 	if !w.webhooks.Wanted(w.project) {

@@ -18,7 +18,7 @@ const (
 )
 
 // operatorPaths begin the routes that an operator needs without a quorum. No project's key or state decides about them.
-var operatorPaths = []string{"/healthz", "/readyz", "/metrics", "/debug/", "/v1/status", "/v1/mesh", "/v1/usage", "/v1/drain", "/v1/examine", "/v1/backup"}
+var operatorPaths = []string{"/healthz", "/readyz", "/metrics", "/debug/", "/v1/status", "/v1/mesh", "/v1/usage", "/v1/drain", "/v1/reload", "/v1/examine", "/v1/backup"}
 
 // notCaughtUp is an error both of Twirp (code, msg) and of the other APIs (status, code, error, hint).
 const notCaughtUp = `{"status":503,"code":"unavailable","msg":"this node has not reached a quorum since it started",` +

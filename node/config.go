@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 	"net/url"
@@ -45,6 +46,12 @@ type Config struct {
 	AllowShortSecrets bool
 	// ReadKeys is called regularly, and its result replaces Keys. Nil: the keys never change.
 	ReadKeys func() (token.Keys, error)
+	// Reread returns the configuration as it is now, for Node.Reload. Nil: it never changes.
+	Reread func() (Config, error)
+	// Digests has a digest of the value of each key of the configuration file, by which Node.Reload finds the changes.
+	Digests map[string]string
+	// LogLevel is the level of the node's logger, which Node.Reload sets. May be nil.
+	LogLevel *slog.LevelVar
 	// Audit receives the audit log, one line per Write, from one goroutine (package internal/audit). Nil: no audit log.
 	Audit io.Writer
 	// AuditFile is the path Audit writes to; the free space of its disk is watched. Empty: Audit is not a file.

@@ -66,6 +66,8 @@ type Node struct {
 	started time.Time
 	keys    keyRing
 
+	settings liveConfig
+
 	// These fields have the applications that share the mesh.
 	projects *project.Table
 	registry *registry.Registry
@@ -131,6 +133,7 @@ type Node struct {
 	// before it is filled in. It is filled in once, after the components that it holds and before its first use. A component whose constructor
 	// may call the job is added to it afterwards.
 	reloader        keyReloader
+	configs         configReloader
 	signer          webhookSigner
 	codecs          codecPolicy
 	address         publicAddress
@@ -183,6 +186,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	n := &Node{cfg: cfg, log: log, started: time.Now(), projects: project.NewTable()}
 	n.proxies.Trusted = cfg.HTTP.TrustedProxies
 	n.keys.setConfigured(cfg.Keys)
+	n.settings.set(cfg, &cfg)
 	n.reachable = n.registerMetrics(reg)
 	n.warnings = warnings.New(log, reg)
 	if cfg.Audit == nil {
@@ -198,8 +202,8 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	if n.trace, err = trace.New(cfg.Trace, cfg.ID, cfg.Region, cfg.Version, log); err != nil {
 		return nil, err
 	}
-	n.signer = webhookSigner{cfg: &n.cfg, log: n.log, keys: &n.keys}
-	n.reloader = keyReloader{cfg: &n.cfg, log: n.log, audit: n.audit, keys: &n.keys, signer: &n.signer}
+	n.signer = webhookSigner{settings: &n.settings, log: n.log, keys: &n.keys}
+	n.reloader = keyReloader{settings: &n.settings, log: n.log, audit: n.audit, keys: &n.keys, signer: &n.signer}
 	n.codecs = codecPolicy{cfg: &n.cfg, projects: n.projects}
 	for _, build := range []func(prometheus.Registerer) error{
 		n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia,
@@ -266,8 +270,8 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
 		Audit: n.audit.Add, Examine: n.prober.examine, Backup: n.backups.Write, Sessions: n.timelines.query,
-		SessionsNotStored: n.timelines.whyNotStored,
-		Drain:             &api.Drainer{Start: n.drain.start, Stop: n.drain.cancel, Status: n.drain.status, Within: n.cfg.DrainDeadline},
+		SessionsNotStored: n.timelines.whyNotStored, AdminToken: n.settings.adminToken, Reload: n.configs.reload,
+		Drain: &api.Drainer{Start: n.drain.start, Stop: n.drain.cancel, Status: n.drain.status, Within: n.cfg.DrainDeadline},
 	}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
 		return err
@@ -316,10 +320,13 @@ func (n *Node) wireOperations() {
 		directory: n.directory, rooms: n.rooms, webhooks: n.webhooks, survey: n.survey, warnings: n.warnings, load: &n.load,
 		draining: &n.drain.active, address: &n.address, origins: &n.origins,
 	}
+	n.configs = configReloader{
+		cfg: &n.cfg, log: n.log, audit: n.audit, settings: &n.settings, keys: &n.reloader, webhooks: n.webhooks, joins: n.joins,
+	}
 	n.diagnostics = diagnostics{
 		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, admission: n.admission, calls: n.calls,
 		sessions: n.sessions, geo: n.geo, servers: &n.servers, finder: n.finder, health: n.health, proxies: &n.proxies, regions: &n.regions,
-		reloader: &n.reloader, timelines: &n.timelines,
+		reloader: &n.reloader, configs: &n.configs, timelines: &n.timelines,
 	}
 }
 

@@ -34,6 +34,7 @@ type diagnostics struct {
 	proxies   *warnings.Proxies
 	regions   *seenRegions
 	reloader  *keyReloader
+	configs   *configReloader
 	timelines *timelineStore
 }
 
@@ -71,6 +72,9 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	if dg.reloader.stale.Load() { // without the error: /readyz is public, and a typo can make a secret the name of a key
 		text := "keys_file is not valid, so the previous API keys stay valid, removed ones too: correct the file; 'meridian check-config' says what is wrong"
 		list = append(list, warnings.Warning{About: warnings.APIKeys, Text: text, Urgent: true})
+	}
+	if w := dg.configs.warning.Load(); w != nil {
+		list = append(list, *w)
 	}
 	if text := dg.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})

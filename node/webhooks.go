@@ -169,6 +169,9 @@ func (c *Config) validateWebhooks() error {
 		if err := r.Check(); err != nil {
 			errs = append(errs, fmt.Errorf("webhooks[%d].url: %w", i, err))
 		}
+		if slices.ContainsFunc(c.Webhooks[:i], func(o Webhook) bool { return o.URL == r.URL }) {
+			errs = append(errs, fmt.Errorf("webhooks[%d].url: is there twice, and would get every event twice", i))
+		}
 		if _, known := c.Keys[r.Key]; r.Key != "" && !known {
 			errs = append(errs, fmt.Errorf("webhooks[%d].key: there is no API key %q", i, r.Key))
 		}

@@ -18,9 +18,9 @@ func (c *Config) signerFile() string { return filepath.Join(c.DataDir, "webhooks
 
 // webhookSigner chooses the API key that signs a webhook.
 type webhookSigner struct {
-	cfg  *Config
-	log  *slog.Logger
-	keys *keyRing
+	settings *liveConfig
+	log      *slog.Logger
+	keys     *keyRing
 
 	defaultKey atomic.Value // string: ID of the key for receivers that name none
 }
@@ -38,7 +38,7 @@ func (ws *webhookSigner) keyFor(named string) (key, secret string) {
 
 // load restores the signer of the former process.
 func (ws *webhookSigner) load() {
-	stored, _ := os.ReadFile(ws.cfg.signerFile()) // Without it, the first key by name signs.
+	stored, _ := os.ReadFile(ws.settings.get().signerFile()) // Without it, the first key by name signs.
 	ws.defaultKey.Store(string(stored))
 	ws.update()
 }
@@ -47,16 +47,16 @@ func (ws *webhookSigner) load() {
 func (ws *webhookSigner) update() {
 	key, _ := ws.keyFor("")
 	if ws.defaultKey.Swap(key) != key {
-		err := os.MkdirAll(filepath.Dir(ws.cfg.signerFile()), 0o700)
+		err := os.MkdirAll(filepath.Dir(ws.settings.get().signerFile()), 0o700)
 		if err == nil {
-			err = disk.Replace(ws.cfg.signerFile(), []byte(key), 0o600)
+			err = disk.Replace(ws.settings.get().signerFile(), []byte(key), 0o600)
 		}
 		if err != nil {
 			ws.log.Warn("webhook signing key not stored, so a restart may change it: set webhooks[].key", "key", key, "err", err)
 		}
 	}
 	first, _ := ws.keys.current().SignerFor(mesh.DefaultProject, "")
-	if first != key && slices.ContainsFunc(ws.cfg.Webhooks, func(r Webhook) bool { return r.Key == "" }) {
+	if first != key && slices.ContainsFunc(ws.settings.get().Webhooks, func(r Webhook) bool { return r.Key == "" }) {
 		ws.log.Warn("a new node would sign webhooks with another API key than this one: set webhooks[].key", "key", key, "other", first)
 	}
 }

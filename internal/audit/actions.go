@@ -17,6 +17,8 @@ const (
 	AgentWithdraw        = "agent.withdraw"
 	NodeDrain            = "node.drain"
 	NodeUndrain          = "node.undrain"
+	NodeReload           = "node.reload"
+	ConfigChange         = "config.change"
 	MeshBackup           = "mesh.backup"
 	NodeAdmit            = "node.admit"
 	NodeRevoke           = "node.revoke"

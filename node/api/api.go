@@ -50,6 +50,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 	if deps.Keys == nil {
 		deps.Keys = func() token.Keys { return cfg.Keys }
 	}
+	if deps.AdminToken == nil {
+		deps.AdminToken = func() string { return cfg.AdminToken }
+	}
 	if deps.Revoked == nil {
 		deps.Revoked = func(*token.Claims) bool { return false }
 	}
@@ -115,6 +118,9 @@ func (a *API) routes() http.Handler {
 	}
 	if a.deps.Drain != nil {
 		handle("/v1/drain", "drain", []string{http.MethodGet, http.MethodPost, http.MethodDelete}, false, a.audited(a.auditDrain, a.requireAdmin(a.drain)))
+	}
+	if a.deps.Reload != nil {
+		handle("/v1/reload", "reload", post, false, a.audited(auditReload, a.requireAdmin(a.reload)))
 	}
 	if a.deps.Backup != nil {
 		handle(backupRoute, "backup", []string{http.MethodGet}, false, a.audited(auditBackup, a.requireAdmin(a.backup)))
@@ -266,7 +272,7 @@ func (a *API) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 
 // refuseStranger answers a request that lacks the admin token.
 func (a *API) refuseStranger(w http.ResponseWriter) {
-	if a.cfg.AdminToken == "" {
+	if a.deps.AdminToken() == "" {
 		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'"))
 		return
 	}
@@ -279,6 +285,7 @@ func (a *API) MayReadStatus(r *http.Request) bool { return a.cfg.OpenStatus || a
 // HasAdminToken reports whether a request is the operator's.
 func (a *API) HasAdminToken(r *http.Request) bool {
 	raw, ok := token.Bearer(r)
-	got, want := sha256.Sum256([]byte(raw)), sha256.Sum256([]byte(a.cfg.AdminToken)) // equal lengths, so the time of the comparison reveals nothing
-	return ok && a.cfg.AdminToken != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	admin := a.deps.AdminToken()
+	got, want := sha256.Sum256([]byte(raw)), sha256.Sum256([]byte(admin)) // equal lengths, so the time of the comparison reveals nothing
+	return ok && admin != "" && subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }

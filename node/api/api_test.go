@@ -73,6 +73,7 @@ func newTestAPI(t testing.TB, s *stub, change func(*Config)) (*API, *prometheus.
 		Mesh:     func(_ context.Context, room mesh.RoomName) (Mesh, error) { s.meshRoom = room; return s.mesh, s.meshErr },
 		Rooms:    s.rooms,
 		Drain:    s.drain,
+		Reload:   func() (Reloaded, error) { return Reloaded{}, nil },
 		Sessions: s.sessions,
 		Audit:    func(e audit.Entry) { s.audited = append(s.audited, e) },
 		Gatherer: reg,

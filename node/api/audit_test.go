@@ -25,6 +25,7 @@ type auditCase struct {
 // audited lists all routes that make changes. Add new ones here, or to notAudited with the reason.
 var audited = map[string]auditCase{
 	"POST /v1/drain":   {"/v1/drain?within=30s", "", audit.Entry{Actor: "admin", Action: audit.NodeDrain, Object: "node/us-east-1", Change: "within=30s"}},
+	"POST /v1/reload":  {"/v1/reload", "", audit.Entry{Actor: "admin", Action: audit.NodeReload, Object: "configuration"}},
 	"DELETE /v1/drain": {"/v1/drain", "", audit.Entry{Actor: "admin", Action: audit.NodeUndrain, Object: "node/us-east-1"}},
 
 	"POST /v1/projects": {

@@ -23,6 +23,10 @@ import (
 type Deps struct {
 	// Keys returns the API keys in force. Nil: Config.Keys.
 	Keys func() token.Keys
+	// AdminToken returns the admin token in force. Nil: Config.AdminToken.
+	AdminToken func() string
+	// Reload reads the node's configuration again. Nil: /v1/reload is not served.
+	Reload func() (Reloaded, error)
 	// Projects has the projects of the mesh. Nil: there is only the default one.
 	Projects *project.Table
 	// Manager changes the projects. Nil: they cannot be listed or changed by HTTP.

@@ -91,7 +91,7 @@ func hasProjectToken(r *http.Request) bool {
 // one of 'meridian dev'. The request must come from this machine, through no proxy, and from no page of another origin. The check of the host's name
 // stops a page that has pointed its own name at the loopback address.
 func (a *API) isDeveloper(r *http.Request) bool {
-	if !a.isOpen() || a.cfg.AdminToken != "" && a.cfg.AdminToken != token.DevLongSecret {
+	if admin := a.deps.AdminToken(); !a.isOpen() || admin != "" && admin != token.DevLongSecret {
 		return false
 	}
 	host := (&url.URL{Host: r.Host}).Hostname()

@@ -47,11 +47,11 @@ func (e *ExceededError) Error() string {
 
 // Joins limits the joins at a node. It is safe for concurrent use.
 type Joins struct {
-	kinds   []kind // The node's own comes first, then the others from the narrowest.
 	delayed prometheus.Counter
 	refused *prometheus.CounterVec
 
 	mu     sync.Mutex // held while a join is counted, because a refused one counts for no limit
+	kinds  []kind     // guarded by mu; the node's own comes first, then the others from the narrowest
 	shares *shares    // guarded by mu; nil without a limit of the node
 }
 
@@ -69,6 +69,16 @@ func New(cfg Config, reg prometheus.Registerer) *Joins {
 		delayed: prometheus.NewCounter(prometheus.CounterOpts{Name: "meridian_limits_joins_delayed_total", Help: "Joins delayed by a rate limit."}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "meridian_limits_joins_refused_total", Help: "Joins refused by a limit, by its key in the configuration."}, []string{"limit"}),
 	}
+	j.Set(cfg)
+	reg.MustRegister(j.delayed, j.refused)
+	return j
+}
+
+// Set replaces the rates, and forgets the joins so far.
+func (j *Joins) Set(cfg Config) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.kinds, j.shares = nil, nil
 	add := func(limit, of string, rate int, saved ratelimit.Rate, subject func(Who) string) {
 		j.refused.WithLabelValues(limit)
 		if rate > 0 {
@@ -87,8 +97,6 @@ func New(cfg Config, reg prometheus.Registerer) *Joins {
 	each("joins_per_room", " to this room", cfg.JoinsPerRoom, func(w Who) string { return string(w.Room) })
 	each("joins_per_address", " from your network", cfg.JoinsPerAddress, func(w Who) string { return w.Room.Project().Qualify(network(w.Address)) })
 	each("joins_per_key", " with this API key", cfg.JoinsPerKey, func(w Who) string { return w.Key })
-	reg.MustRegister(j.delayed, j.refused)
-	return j
 }
 
 // network returns what stands for an address: providers assign an IPv6 network of 64 bits to each household.

@@ -29,11 +29,12 @@ const (
 	Raft              = "raft"
 	Quorum            = "quorum"
 	APIKeys           = "api_keys"
+	Configuration     = "configuration"
 )
 
 var subjects = []string{
 	MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft,
-	Quorum, APIKeys,
+	Quorum, APIKeys, Configuration,
 }
 
 const (

@@ -1,6 +1,8 @@
 package webhook
 
 import (
+	"errors"
+	"fmt"
 	"iter"
 	"net/url"
 	"slices"
@@ -16,6 +18,27 @@ import (
 
 func newReceiver(p mesh.Project, to Receiver) *receiver {
 	return &receiver{Receiver: to, project: p, host: to.host(), rooms: map[mesh.RoomName]*room{}}
+}
+
+// SetReceivers replaces Config.Receivers, and drops the waiting events of those that are gone. An invalid list changes nothing.
+func (w *Webhooks) SetReceivers(list []Receiver) error {
+	var errs []error
+	for i, r := range list {
+		if err := r.Check(); err != nil {
+			errs = append(errs, fmt.Errorf("webhooks[%d]: %w", i, err))
+		}
+		if slices.ContainsFunc(list[:i], func(o Receiver) bool { return o.URL == r.URL }) {
+			errs = append(errs, fmt.Errorf("webhooks[%d]: the URL is there twice, and would get every event twice", i))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.setReceivers(mesh.DefaultProject, append(slices.Clone(list), Receiver{URL: requestedURL}, Receiver{URL: willsURL}))
+	w.wanted.Store(len(list) > 0)
+	return nil
 }
 
 // setReceivers gives a project some receivers. Those that it has already keep their events. The caller holds mu.
@@ -71,7 +94,7 @@ func (w *Webhooks) followProjects(all *project.Set) {
 // Wanted reports whether a project has a receiver for all its events.
 func (w *Webhooks) Wanted(p mesh.Project) bool {
 	if p == mesh.DefaultProject {
-		return len(w.cfg.Receivers) > 0
+		return w.wanted.Load()
 	}
 	return len(w.deps.Projects.Current().Of(p).Settings.Webhooks) > 0
 }

@@ -3,14 +3,13 @@ package webhook
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -77,6 +76,8 @@ type Webhooks struct {
 	client  *http.Client
 	guarded *http.Client // for receivers that requests name
 
+	wanted atomic.Bool // the default project has a receiver
+
 	cluster  *cluster.Cluster
 	exchange *cluster.Method[pb.Exchange, pb.Answer]
 	feed     *cluster.Feed[pb.Exchange] // carries copies, and the news that they are not needed any more
@@ -107,7 +108,6 @@ type changes struct {
 
 // New checks the configuration. Events can be added before Run.
 func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*Webhooks, error) {
-	var errs []error
 	w := &Webhooks{
 		cfg: cfg, deps: deps, log: log, started: time.Now(),
 		claims: claiming{
@@ -117,19 +117,10 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*W
 		copies: copying{outbox: map[mesh.NodeID][]*event{}, returned: map[mesh.NodeID]time.Time{}, senders: map[mesh.NodeID]*sender{}, wake: make(chan struct{}, 1)},
 		events: map[string]*event{}, known: map[string]bool{}, changes: changes{wake: make(chan struct{}, 1)}, rewrites: make(chan chan<- bool),
 	}
-	for i, r := range cfg.Receivers {
-		if err := r.Check(); err != nil {
-			errs = append(errs, fmt.Errorf("webhooks[%d]: %w", i, err))
-		}
-		if slices.ContainsFunc(cfg.Receivers[:i], func(o Receiver) bool { return o.URL == r.URL }) {
-			errs = append(errs, fmt.Errorf("webhooks[%d]: the URL is there twice, and would get every event twice", i))
-		}
-	}
-	if err := errors.Join(errs...); err != nil {
+	w.receivers = map[mesh.Project][]*receiver{}
+	if err := w.SetReceivers(cfg.Receivers); err != nil {
 		return nil, err
 	}
-	w.receivers = map[mesh.Project][]*receiver{}
-	w.setReceivers(mesh.DefaultProject, append(slices.Clone(cfg.Receivers), Receiver{URL: requestedURL}, Receiver{URL: willsURL}))
 	w.client, w.guarded = w.newClient(false), w.newClient(true)
 	w.cluster = clusterOf(deps, log)
 	w.self, w.metrics = w.cluster.Self(), newMetrics(reg, w)

@@ -7,6 +7,7 @@ func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		newDrainCommand(),
 		newUndrainCommand(),
+		newReloadCommand(),
 		newNewDatabaseCommand(),
 		newBackupCommand(),
 		newRestoreCommand(),

@@ -85,7 +85,7 @@ type File struct {
 		URL string `yaml:"url"`
 		// The addresses or networks of proxies whose `X-Forwarded-For` header the node trusts, such as `10.0.0.0/8`.
 		TrustedProxies []string `yaml:"trusted_proxies"`
-		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/examine` and `/debug`, with at
+		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/reload`, `/v1/examine` and `/debug`, with at
 		// least 16 characters. Without it they are closed.
 		AdminToken string `yaml:"admin_token"`
 		// Lets anyone read `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/statistics` and `/debug`, and together with `http.open_tokens` also

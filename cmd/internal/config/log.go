@@ -22,7 +22,10 @@ func (w visibleWriter) Write(line []byte) (int, error) {
 
 // NewLogger creates the log of a node. Level is debug, info (default), warn or error; format is text (default) or json.
 func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
-	var l slog.Level
+	return newLogger(w, new(slog.LevelVar), level, format)
+}
+
+func newLogger(w io.Writer, l *slog.LevelVar, level, format string) (*slog.Logger, error) {
 	if level != "" {
 		if err := l.UnmarshalText([]byte(level)); err != nil {
 			return nil, fmt.Errorf("log.level: %q is none of debug, info, warn, error", level)

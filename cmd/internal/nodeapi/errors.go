@@ -53,12 +53,20 @@ func (e *ResponseError) Error() string {
 	return e.Text + ": " + e.Hint
 }
 
+// explainedError has the text for users, and unwraps to the node's response.
+type explainedError struct {
+	error
+	response *ResponseError
+}
+
+func (e explainedError) Unwrap() error { return e.response }
+
 // Explain converts the error of a request to one for users of the command line.
 func (c *Client) Explain(err error) error {
 	var refused *ResponseError
 	switch {
 	case errors.As(err, &refused):
-		return explainRefusal(c.API.Base, refused)
+		return explainedError{explainRefusal(c.API.Base, refused), refused}
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("%s uses plain HTTP: use http:// in --url", c.API.Base)
 	case errors.Is(err, errNeedsTLS):

@@ -32,21 +32,21 @@ func newServeCommand() *cobra.Command {
 		Short:      "Run a node of a mesh",
 		Long: `Runs a node until it receives SIGINT or SIGTERM. Then it moves its clients to other nodes, for at most node.drain_deadline, and
 leaves the mesh gracefully. docs/reference/configuration.md explains every key of the file, and deploy/meridian.yaml is an example.
+On SIGHUP the node reads the file again, as for 'meridian reload'.
 
 The file may also be a livekit.yaml. The node then takes the place of that livekit-server as a mesh of its own, reads the same flags and
 LIVEKIT_ variables, and says at its start what became of each setting. With those flags the word serve may be left out.`,
 		Example: "  meridian serve /etc/meridian/meridian.yaml\n  meridian serve --config livekit.yaml --node-ip 203.0.113.10",
 		Args:    cli.Takes("config"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := from.Read()
+			hangups := make(chan os.Signal, 1) // One that comes while the node starts waits here.
+			signal.Notify(hangups, syscall.SIGHUP)
+			defer signal.Stop(hangups)
+			c, log, err := from.ReadToServe(cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
 			file, cfg, name := c.File, c.Node, from.Name()
-			log, err := config.NewLogger(cmd.ErrOrStderr(), file.Log.Level, file.Log.Format)
-			if err != nil {
-				return cli.UsageError("%s: %w", name, err)
-			}
 			if c.Translation != nil {
 				always, _ := config.NewLogger(cmd.ErrOrStderr(), "info", file.Log.Format) // the format is valid
 				c.LogTranslation(always)
@@ -71,9 +71,6 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 			if cfg.Audit, err = audit.Destination(file.Audit.File, cmd.ErrOrStderr()); err != nil {
 				return cli.UsageError("%s: %w", name, err)
 			}
-			if file.Audit.File != "" {
-				signal.Ignore(syscall.SIGHUP) // sent by tools that rotate logs; the file is reopened without it
-			}
 			if err := obtainCertificate(ctx, cfg, log); err != nil {
 				return err
 			}
@@ -84,6 +81,7 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 			if err != nil {
 				return err
 			}
+			go reloadAt(ctx, hangups, n)
 			go gctuning.Run(ctx)
 			context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) }) // a second Ctrl-C ends the program without waiting for the drain
 			osprocess.TellManager(ctx, cfg.DrainDeadline, log)
@@ -94,6 +92,17 @@ LIVEKIT_ variables, and says at its start what became of each setting. With thos
 	cmd.Flags().BoolVar(&tethered, "tethered", false, "stop when standard input ends (used by 'meridian dev')")
 	_ = cmd.Flags().MarkHidden("tethered")
 	return cmd
+}
+
+func reloadAt(ctx context.Context, signals <-chan os.Signal, n *node.Node) {
+	for {
+		select {
+		case <-signals:
+			_, _ = n.Reload() // It logs its result.
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // obtainCertificate is admission.Obtain, but neither spends a token nor replaces another node's certificate in a folder that this node cannot use.
