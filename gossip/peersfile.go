@@ -34,6 +34,7 @@ type Peer struct {
 	Seen    time.Time      `json:"seen"`   // when it was last live
 
 	Ephemeral bool `json:"ephemeral,omitempty"` // its disk ends with it
+	Issuer    bool `json:"issuer,omitempty"`    // it signs certificates of other nodes
 }
 
 // peersFile is the format of Config.PeersFile. Later releases may add fields.
@@ -124,12 +125,12 @@ func (g *Gossip) Remembered(id mesh.NodeID) (Peer, bool) {
 func (g *Gossip) noteMemberLocked(n mesh.NodeInfo, joined bool) {
 	now := time.Now()
 	old, known := g.peers[n.ID]
-	p := Peer{Node: n.ID, Address: n.MeshAddr, Joined: old.Joined, Seen: now, Ephemeral: n.Ephemeral}
+	p := Peer{Node: n.ID, Address: n.MeshAddr, Joined: old.Joined, Seen: now, Ephemeral: n.Ephemeral, Issuer: n.Issuer}
 	if joined {
 		p.Joined = now
 	}
 	g.seenMembers[n.ID], g.peers[n.ID] = true, p
-	if known && old.Address == n.MeshAddr && !joined {
+	if known && old.Address == n.MeshAddr && old.Issuer == n.Issuer && !joined {
 		return
 	}
 	select {

@@ -38,6 +38,12 @@ func (r *keyRing) setConfigured(keys token.Keys) (before token.Keys) {
 	return before
 }
 
+func (r *keyRing) ofConfig() token.Keys {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.configured
+}
+
 // setProjects replaces the keys of projects. One that is gone has none. Those of a suspended one stay, so that its requests learn the reason.
 func (r *keyRing) setProjects(set *project.Set) {
 	r.mu.Lock()

@@ -318,7 +318,7 @@ func (n *Node) wireOperations() {
 	n.reporter = statusReporter{
 		cfg: &n.cfg, started: n.started, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, cascade: n.cascade,
 		directory: n.directory, rooms: n.rooms, webhooks: n.webhooks, survey: n.survey, warnings: n.warnings, load: &n.load,
-		draining: &n.drain.active, address: &n.address, origins: &n.origins,
+		draining: &n.drain.active, address: &n.address, origins: &n.origins, members: &n.members, db: n.db,
 	}
 	n.configs = configReloader{
 		cfg: &n.cfg, log: n.log, audit: n.audit, settings: &n.settings, keys: &n.reloader, webhooks: n.webhooks, joins: n.joins,

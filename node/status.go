@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
@@ -42,6 +43,8 @@ type statusReporter struct {
 	draining  *atomic.Bool
 	address   *publicAddress
 	origins   *originCache
+	members   *membership
+	db        *db.DB
 }
 
 // status returns the state of the mesh as known to this node.
@@ -50,6 +53,7 @@ func (sr *statusReporter) status(context.Context) api.Status {
 		Node: sr.cfg.ID, Region: sr.cfg.Region, Version: sr.cfg.Version,
 		Time: time.Now(), UptimeSec: time.Since(sr.started).Seconds(), Draining: sr.draining.Load(), Warnings: sr.warnings.Texts(),
 		PublicAddresses: sr.address.statuses(), Ownership: sr.ownershipStatus(), Nodes: sr.nodeStatuses(), Rooms: sr.roomStatuses(),
+		Redundancy: sr.redundancy(),
 	}
 	for _, l := range sr.cascade.Links() {
 		s.Links = append(s.Links, sr.linkStatus(l))

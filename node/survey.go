@@ -26,12 +26,18 @@ const (
 	maxViewFlows        = 1000 // of one room, per link
 )
 
+// peerView is what a node tells another of itself.
+type peerView struct {
+	api.NodeView
+	Shared sharedDigests `json:"shared,omitempty"`
+}
+
 func (n *Node) buildSurvey() {
 	n.survey = survey.New(survey.DefaultConfig(), survey.Deps{
 		Cluster: n.cluster,
 		Usage:   func() ([]byte, error) { return n.usage.Encode() },
 		View: func(room mesh.RoomName) []byte {
-			b, err := json.Marshal(n.reporter.view(room))
+			b, err := json.Marshal(peerView{n.reporter.view(room), n.settings.get().sharedDigests(n.keys.ofConfig())})
 			if err != nil { // for example NaN
 				n.log.Error("view not encoded as JSON", "err", err)
 				return nil
@@ -48,14 +54,16 @@ func (sr *statusReporter) meshView(ctx context.Context, room mesh.RoomName) (api
 		return api.Mesh{}, err
 	}
 	m := api.Mesh{Node: sr.cfg.ID, Time: time.Now(), Ownership: sr.ownershipStatus(), Nodes: sr.nodeStatuses(), Views: make([]api.NodeAnswer, 0, len(answers))}
+	shared := map[mesh.NodeID]sharedDigests{}
 	for _, a := range answers {
 		out := api.NodeAnswer{Node: a.Node}
 		if a.Err == nil {
-			out.View, a.Err = readView(a.View)
+			out.View, shared[a.Node], a.Err = readView(a.View)
 		}
 		out.Problem = surveyProblem(a.Err)
 		m.Views = append(m.Views, out)
 	}
+	m.Drift = findDrift(shared)
 	return m, nil
 }
 
@@ -73,14 +81,14 @@ func surveyProblem(err error) string {
 }
 
 // readView decodes the view of another node.
-func readView(b []byte) (*api.NodeView, error) {
-	v := new(api.NodeView)
+func readView(b []byte) (*api.NodeView, sharedDigests, error) {
+	v := new(peerView)
 	if err := json.Unmarshal(b, v); err != nil {
-		return nil, fmt.Errorf("node: unreadable view: %w", err)
+		return nil, nil, fmt.Errorf("node: unreadable view: %w", err)
 	}
 	// The console iterates over these lists: they must not be null.
 	v.Links, v.Rooms = append([]api.LinkView{}, v.Links...), append([]api.NodeRoom{}, v.Rooms...)
-	return v, nil
+	return &v.NodeView, v.Shared, nil
 }
 
 // view describes this node and, unless room is empty, that room.

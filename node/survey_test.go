@@ -8,7 +8,7 @@ func FuzzView(f *testing.F) {
 	f.Add([]byte(`[`))
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if v, err := readView(b); err == nil && (v.Links == nil || v.Rooms == nil) {
+		if v, _, err := readView(b); err == nil && (v.Links == nil || v.Rooms == nil) {
 			t.Fatal("a list is missing")
 		}
 	})

@@ -16,6 +16,14 @@ type Mesh struct {
 	Ownership OwnershipStatus `json:"ownership"`
 	Nodes     []NodeStatus    `json:"nodes"` // as known by gossip on that node
 	Views     []NodeAnswer    `json:"views"` // one for each node
+
+	Drift []Drift `json:"drift,omitempty"` // among the nodes whose release reports it
+}
+
+// Drift is a key of the configuration that has to be the same on all nodes, and is not.
+type Drift struct {
+	Key    string          `json:"key"`
+	Groups [][]mesh.NodeID `json:"groups"` // the nodes that agree with each other, the largest group first
 }
 
 // NodeAnswer contains a node's view of itself, or the reason why it is missing.

@@ -21,6 +21,25 @@ type Status struct {
 	Rooms     []RoomStatus    `json:"rooms"` // known to this node
 
 	PublicAddresses []PublicAddress `json:"public_addresses,omitempty"` // that this node has found, IPv4 first
+	Redundancy      *Redundancy     `json:"redundancy,omitempty"`       // absent if the node's release does not report it
+}
+
+// Redundancy says which nodes the mesh has lost, and which it cannot afford to lose.
+type Redundancy struct {
+	// FailureTolerance is how many more voters can fail without the loss of the quorum.
+	FailureTolerance int `json:"failure_tolerance"`
+	// Missing has the nodes that have left within a month, unless they are revoked, or were ephemeral and held nothing.
+	Missing []NodeDuties `json:"missing"`
+	// SinglePointsOfFailure has the live nodes that hold something alone.
+	SinglePointsOfFailure []NodeDuties `json:"single_points_of_failure"`
+}
+
+// NodeDuties is a node, and what the mesh lacks without it.
+type NodeDuties struct {
+	Node     mesh.NodeID `json:"node"`
+	LastSeen time.Time   `json:"last_seen,omitzero"` // of a missing node, if known
+	Database bool        `json:"database,omitempty"` // it keeps the SQLite file
+	Issuer   bool        `json:"issuer,omitempty"`   // it has an intermediate CA, and no other live node has
 }
 
 // PublicAddress is an address at which the Internet sees the answering node.

@@ -19,12 +19,20 @@ func newStatusCommand() *cobra.Command {
 		Use:        "status",
 		SuggestFor: []string{"nodes", "list", "ls", "ps", "info"},
 		Short:      "Show the state of a mesh as known to one of its nodes: nodes, links, rooms, owners",
-		Long: `Asks a node for its view of the mesh. Links and rooms are only those of this node: query each node with --url to see all, or open /console on any.
+		Long: `Asks a node for its view of the mesh, with missing nodes, the warnings of all nodes, the settings on which they disagree, and what
+one more failure would cost. Links and rooms are only those of this node: query each node with --url to see all, or open /console on any.
 Outside of dev a node requires its admin token (http.admin_token): use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s api.Status
-			if err := flags.Get(cmd.Context(), withProject("/v1/status", project), &s); err != nil {
+			var s meshStatus
+			if err := flags.Get(cmd.Context(), withProject("/v1/status", project), &s.Status); err != nil {
 				return err
+			}
+			if len(s.Nodes) > 1 {
+				var m api.Mesh
+				if err := flags.Get(cmd.Context(), withProject("/v1/mesh", project), &m); err != nil {
+					cmd.PrintErrf("warning: the settings and warnings of the other nodes are not known: %v\n", err)
+				}
+				s.addOthers(&m)
 			}
 			return cli.PrintAs(cmd.OutOrStdout(), asJSON, &s, printStatus)
 		},

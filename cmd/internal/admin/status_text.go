@@ -15,7 +15,7 @@ import (
 )
 
 // printStatus prints a status as text.
-func printStatus(out io.Writer, s *api.Status) error {
+func printStatus(out io.Writer, s *meshStatus) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	p := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
 	state := ""
@@ -29,15 +29,14 @@ func printStatus(out io.Writer, s *api.Status) error {
 	for _, warning := range s.Warnings {
 		p("Warning: %s\n", warning)
 	}
+	for _, line := range s.healthLines() {
+		p("%s\n", line)
+	}
 	leader := string(s.Ownership.Leader)
 	if leader == "" {
 		leader = "none"
 	}
-	voters := make([]string, len(s.Ownership.Voters))
-	for i, v := range s.Ownership.Voters {
-		voters[i] = string(v)
-	}
-	p("Ownership: leader %s, term %d, voters %s; this node is %s\n", leader, s.Ownership.Term, strings.Join(voters, " "), s.Ownership.State)
+	p("Ownership: leader %s, term %d, voters %s; this node is %s\n", leader, s.Ownership.Term, joinNodes(s.Ownership.Voters), s.Ownership.State)
 	if s.Ownership.WaitsFor != "" {
 		p("It waits for %s\n", s.Ownership.WaitsFor)
 	}
@@ -45,7 +44,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 		p("Running calls continue. Changes of rooms and projects get 503. A node that starts is not ready until there is a leader.\n")
 	}
 
-	p("\nNODE\tREGION\tSTATE\tRTT\tPARTICIPANTS\tCPU\tURL\n")
+	p("\nNODE\tREGION\tSTATE\tRTT\tPARTICIPANTS\tCPU\tURL\tVERSION\n")
 	for _, n := range s.Nodes {
 		state := n.State
 		if n.Draining {
@@ -57,7 +56,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 		if n.Failing {
 			state += ", failing"
 		}
-		p("%s\t%s\t%s\t%s\t%d\t%.0f %%\t%s\n", n.ID, n.Region, state, rttText(n.RTTMs), n.Participants, 100*n.CPU, n.URL)
+		p("%s\t%s\t%s\t%s\t%d\t%.0f %%\t%s\t%s\n", n.ID, n.Region, state, rttText(n.RTTMs), n.Participants, 100*n.CPU, n.URL, n.Version)
 	}
 	if len(s.Links) > 0 {
 		p("\nLINK TO\tSTATE\tRTT\tLOSS\tAFTER REPAIR\tLANES\tSENDING\tCARRIES\tQUEUE\tWITHHELD\tRECEIVING\tDROPPED\n")
@@ -70,7 +69,7 @@ func printStatus(out io.Writer, s *api.Status) error {
 		p("%s\t%s\t%s\t%.2f %%\t%.2f %%\t%d\t%s\t%s\t%.0f ms\t%d\t%s\t%d\n", l.Peer, l.State, rttText(l.RTTMs), 100*l.Loss, 100*l.ResidualLoss, l.Lanes,
 			bitrateText(l.SendBitrate), carries, l.QueueMs, l.Withheld, bitrateText(l.ReceiveBitrate), l.PacketsDropped)
 	}
-	if flows := countFlows(s); flows > 0 {
+	if flows := countFlows(&s.Status); flows > 0 {
 		p("\nFLOW\tKIND\tROOM\tFROM\tLINK\tENCODINGS\n")
 		for _, l := range s.Links {
 			for _, f := range l.Flows {

@@ -3,6 +3,7 @@ package admin
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,7 +25,7 @@ func TestStatusShowsNamesAsText(t *testing.T) {
 	}
 	s.Rooms = append(s.Rooms, api.RoomStatus{Name: "Zoë-🎈", Participants: []api.ParticipantStatus{{Identity: "bob", Node: "us-east-1"}, {Identity: "ada@example.org", Node: "eu-west-1"}}})
 	var out strings.Builder
-	require.NoError(t, printStatus(&out, s))
+	require.NoError(t, printStatus(&out, &meshStatus{Status: *s}))
 	_, rooms, found := strings.Cut(out.String(), "ROOM  ")
 	require.True(t, found)
 	require.Len(t, strings.Split(strings.TrimSpace(rooms[strings.LastIndex(rooms, "PARTICIPANTS"):]), "\n"), 1+len(s.Rooms), out.String())
@@ -38,6 +39,25 @@ func TestStatusShowsNamesAsText(t *testing.T) {
 
 func TestStatusWithoutLeader(t *testing.T) {
 	var out strings.Builder
-	require.NoError(t, printStatus(&out, &api.Status{Ownership: api.OwnershipStatus{Term: 5, Voters: []mesh.NodeID{"a", "b"}, State: "voter", WaitsFor: "an election"}}))
+	require.NoError(t, printStatus(&out, &meshStatus{Status: api.Status{Ownership: api.OwnershipStatus{Term: 5, Voters: []mesh.NodeID{"a", "b"}, State: "voter", WaitsFor: "an election"}}}))
 	require.Contains(t, out.String(), "Ownership: leader none, term 5, voters a b; this node is voter\nIt waits for an election\nRunning calls continue.")
+}
+
+func TestStatusOfTheWholeMesh(t *testing.T) {
+	now := time.Now()
+	s := meshStatus{Status: api.Status{Node: "a", Time: now, Ownership: api.OwnershipStatus{Leader: "a"}, Redundancy: &api.Redundancy{
+		Missing: []api.NodeDuties{{Node: "e", LastSeen: now.Add(-85 * time.Second), Database: true}},
+	}}}
+	warns := &api.NodeView{Warnings: []string{"keys_file is not valid"}}
+	s.addOthers(&api.Mesh{
+		Views: []api.NodeAnswer{{Node: "a", View: warns}, {Node: "b", View: warns}, {Node: "c", View: warns}, {Node: "d", Problem: "no answer in time"}},
+		Drift: []api.Drift{{Key: "keys", Groups: [][]mesh.NodeID{{"b", "c"}, {"a"}}}},
+	})
+	require.Equal(t, []string{
+		"Warning of b c: keys_file is not valid",
+		"Warning of d: settings and warnings not known: no answer in time",
+		"Warning: nodes disagree on keys: one value on b c, another on a",
+		"Warning: e is missing (last seen 1m25s ago), and with it the calls database: start it, or revoke it if it is gone for good",
+		"Failure tolerance: none, the quorum needs every live voter",
+	}, s.healthLines())
 }

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node/api"
+)
+
+// sharedDigests has a digest of each setting that must be the same on all nodes. Only nodes get them, because a weak password can be guessed from
+// its digest. Releases compare them, so the text that is hashed for a key must not change.
+type sharedDigests map[string]string
+
+func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
+	var receivers []string
+	for _, r := range c.Webhooks {
+		receivers = append(receivers, r.URL+" "+r.Key)
+	}
+	slices.Sort(receivers)
+	rec, oidc, push := &c.Media.Recording, &c.Auth.OIDC, &c.Calls.Push
+	all := sharedDigests{}
+	for key, value := range map[string]any{
+		"keys":                   map[string]string(keys),
+		"webhooks":               receivers,
+		"http.admin_token":       c.HTTP.AdminToken,
+		"projects.seal_key":      c.Projects.SealKey,
+		"dns.zone":               c.DNS.Zone,
+		"rooms.auto_create":      c.Rooms.NoAutoCreate,
+		"rooms.enabled_codecs":   c.Media.Codecs,
+		"rooms.remote_unmute":    c.Rooms.RemoteUnmute,
+		"calls.database":         c.Calls.Database,
+		"calls.database_node":    c.Calls.DatabaseNode,
+		"calls.ring_for":         c.Calls.RingFor,
+		"calls.rings_per_minute": c.Calls.RingsPerMinute,
+		"calls.direct":           c.Calls.Direct,
+		"calls.directory":        c.Calls.Directory,
+		"calls.keep_history":     c.Calls.KeepHistory,
+		"calls.keep_users":       c.Calls.KeepUsers,
+		"calls.push":             []any{push.WebPushKey, push.Hosts, push.APNs.KeyID, push.APNs.TeamID, push.APNs.Topic, push.FCM.CredentialsFile != ""},
+		"auth.oidc":              []string{oidc.Issuer, oidc.ClientID, oidc.UserClaim, oidc.ClientSecret},
+		"recording.storage.key":  rec.Storage.Key,
+		"recording.regions":      rec.Regions,
+		"recording.consent":      rec.Consent,
+		"recording.rooms":        rec.Rooms,
+		"recording.anyone":       rec.Anyone,
+		"recording.keep":         rec.Keep,
+		"sessions.keep":          c.Sessions.Keep,
+	} {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s=%v", key, value))
+		all[key] = hex.EncodeToString(sum[:8])
+	}
+	return all
+}
+
+// findDrift returns the keys on which nodes disagree. A node that does not report a key agrees with all.
+func findDrift(nodes map[mesh.NodeID]sharedDigests) (drift []api.Drift) {
+	groups := map[string]map[string][]mesh.NodeID{}
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		for key, digest := range nodes[id] {
+			if groups[key] == nil {
+				groups[key] = map[string][]mesh.NodeID{}
+			}
+			groups[key][digest] = append(groups[key][digest], id)
+		}
+	}
+	largestFirst := func(a, b []mesh.NodeID) int { return cmp.Or(len(b)-len(a), cmp.Compare(a[0], b[0])) }
+	for _, key := range slices.Sorted(maps.Keys(groups)) {
+		if len(groups[key]) > 1 {
+			drift = append(drift, api.Drift{Key: key, Groups: slices.SortedFunc(maps.Values(groups[key]), largestFirst)})
+		}
+	}
+	return drift
+}
