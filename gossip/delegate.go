@@ -179,6 +179,10 @@ func (g *Gossip) remove(id mesh.NodeID) {
 	said, left := g.leaving[id]
 	left = left && now.Sub(said) < noticeValid
 	delete(g.members, id)
+	if p, remembered := g.peers[id]; known && remembered {
+		p.Seen = now
+		g.peers[id] = p
+	}
 	if at, _ := slices.BinarySearch(g.order, id); known {
 		g.order = slices.Delete(g.order, at, at+1)
 	}
