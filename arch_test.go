@@ -95,7 +95,7 @@ var allowed = map[string][]string{
 	"cmd/internal/bench/servicecost":    {"bench/calibrate", "bench/load", "bench/plan", "bench/record", "bench/rings", "cmd/internal/bench/audience"},
 	"cmd/internal/bench/surge":          {"bench/load", "bench/rings"},
 	"cmd/internal/cli":                  {},
-	"cmd/internal/config":               {"admission", "calls", "calls/auth", "calls/push", "cmd/internal/cli", "cmd/internal/config/livekitconfig", "geo", "internal/meshnet", "node", "node/certificate", "node/turn", "recording", "recording/storage"},
+	"cmd/internal/config":               {"admission", "calls", "calls/auth", "calls/push", "cmd/internal/cli", "cmd/internal/config/livekitconfig", "geo", "internal/meshnet", "node", "node/backup", "node/certificate", "node/turn", "recording", "recording/storage"},
 	"cmd/internal/config/livekitconfig": {},
 	"cmd/internal/devmesh":              {"bench/chaos", "cmd/internal/cli", "cmd/internal/config", "internal/apiclient", "internal/meshnet", "node"},
 	"cmd/internal/nodeapi":              {"cmd/internal/cli", "cmd/internal/config", "internal/apiclient", "node"},

@@ -167,6 +167,23 @@ limits:                      # a second; 0: no limit. Joins above a limit wait u
   requests_per_address: 1000 # for an edge or a token (/v1/edge, /v1/edges); more get status 429
   queue_delay: 500ms         # an overloaded node refuses new joins, rings and API requests after this wait
 
+backup:                      # scheduled backups of the whole mesh (docs/operations/backup.md); none without a folder or bucket
+  every: 24h
+  keep: 14                   # complete backups
+  without_recordings: false  # true: only their list
+  storage:
+    folder: ""               # such as /var/backups/meridian
+    key: ""                  # encrypts them: openssl rand -hex 32; keep a copy outside the mesh
+    s3:                      # as in recording.storage
+      endpoint: ""
+      region: ""
+      bucket: ""
+      prefix: ""
+      access_key: ""
+      secret: ""
+      path_style: false
+      instance_role: false
+
 log:
   level: info                # debug, info, warn, error
   format: text               # text or json

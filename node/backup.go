@@ -21,7 +21,7 @@ func (c *Config) Stores() backup.Node {
 	}
 }
 
-func (n *Node) buildBackups(prometheus.Registerer) error {
+func (n *Node) buildBackups(reg prometheus.Registerer) error {
 	n.backupRooms = backupRooms{projects: n.projects, ownership: n.ownership, directory: n.directory}
 	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
 		Cluster: n.cluster, Database: n.db, Absent: n.members.absentNodes, Rooms: n.backupRooms.list, Reopen: n.backupRooms.reopen,
@@ -35,6 +35,7 @@ func (n *Node) buildBackups(prometheus.Registerer) error {
 			return ""
 		},
 	}, n.log)
+	n.schedule = backup.NewScheduler(n.backups, n.cfg.Backup, n.cfg.Ephemeral, reg)
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/internal/trace"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
 	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/recording"
@@ -73,6 +74,7 @@ type Config struct {
 	Limits   limits.Config
 	Sessions journal.Config
 	Projects ProjectsConfig
+	Backup   backup.Schedule
 
 	// Networks are the operator's rules on where addresses are. The same on all nodes.
 	Networks []NetworkRule
@@ -221,6 +223,7 @@ func DefaultConfig() Config {
 		Calls: calls.DefaultConfig(),
 
 		Limits:   limits.DefaultConfig(),
+		Backup:   backup.DefaultSchedule(),
 		Sessions: journal.DefaultConfig(),
 		Rooms:    RoomsConfig{EmptyTimeout: 5 * time.Minute, DepartureTimeout: 20 * time.Second, Speakers: 5},
 	}
@@ -257,7 +260,7 @@ func (c *Config) Validate() error {
 	}
 	errs = append(errs, c.Mesh.validate(), c.HTTP.validate(), c.validateTLS(), c.Media.validate(), c.DNS.validate(), c.portConflicts(), c.Trace.Validate(), c.validateWebhooks())
 	errs = append(errs, c.TURN.validate(), c.Limits.Validate(), c.Calls.Validate(), c.Auth.Validate(), c.Media.Recording.Validate(), c.validateRoomRules())
-	errs = append(errs, nearest.CheckRules(c.Networks), c.validatePublicAddress(), c.validateSessions(), c.Projects.validate())
+	errs = append(errs, nearest.CheckRules(c.Networks), c.validatePublicAddress(), c.validateSessions(), c.Projects.validate(), c.Backup.Validate(c.Stores()))
 	if c.Rooms.EmptyTimeout <= 0 || c.Rooms.DepartureTimeout <= 0 {
 		bad("rooms: empty_timeout and departure_timeout must be positive")
 	}

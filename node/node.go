@@ -100,6 +100,7 @@ type Node struct {
 	webhooks *webhook.Webhooks
 	survey   *survey.Survey
 	backups  *backup.Service
+	schedule *backup.Scheduler
 	agents   *agents.Agents
 	db       *db.DB
 	calls    *calls.Service
@@ -326,7 +327,7 @@ func (n *Node) wireOperations() {
 	n.diagnostics = diagnostics{
 		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, admission: n.admission, calls: n.calls,
 		sessions: n.sessions, geo: n.geo, servers: &n.servers, finder: n.finder, health: n.health, proxies: &n.proxies, regions: &n.regions,
-		reloader: &n.reloader, configs: &n.configs, timelines: &n.timelines,
+		reloader: &n.reloader, configs: &n.configs, backups: n.schedule, timelines: &n.timelines,
 	}
 }
 
@@ -370,6 +371,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
 		{"meter", n.meter.Run},       // So does this.
 		{"backups", n.backups.Run},
+		{"backup schedule", n.schedule.Run},
 		{"load", n.loadReporter.run},
 		{"usage", n.usage.Run},
 		{"overload", n.throttle.run},

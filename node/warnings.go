@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/disk"
+	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/health"
 	"github.com/meridian-sfu/meridian/node/internal/journal"
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
@@ -35,6 +36,7 @@ type diagnostics struct {
 	regions   *seenRegions
 	reloader  *keyReloader
 	configs   *configReloader
+	backups   *backup.Scheduler
 	timelines *timelineStore
 }
 
@@ -75,6 +77,9 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	}
 	if w := dg.configs.warning.Load(); w != nil {
 		list = append(list, *w)
+	}
+	if text, urgent := dg.backups.Warning(now); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Backup, Text: text, Urgent: urgent})
 	}
 	if text := dg.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})

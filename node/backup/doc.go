@@ -9,11 +9,12 @@
 //
 // # Entry points
 //
-// In a node: [New], [Service.Write], [Service.Run], [CheckFinished]. In a command: [AddMachine], [FromDisk], [Verify], [Restore].
+// In a node: [New], [Service.Write], [Service.Run], [NewScheduler], [CheckFinished].
+// In a command: [OpenRepository], [AddMachine], [FromDisk], [Verify], [Restore].
 //
 // # Goroutines
 //
-// Service.Run reopens the rooms of a restore. Other nodes are answered in goroutines of the cluster.
+// Service.Run reopens the rooms of a restore. Scheduler.Run has two more during a backup. Other nodes are answered in goroutines of the cluster.
 //
 // # Units and limits
 //

@@ -30,11 +30,12 @@ const (
 	Quorum            = "quorum"
 	APIKeys           = "api_keys"
 	Configuration     = "configuration"
+	Backup            = "backup"
 )
 
 var subjects = []string{
 	MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft,
-	Quorum, APIKeys, Configuration,
+	Quorum, APIKeys, Configuration, Backup,
 }
 
 const (
@@ -130,10 +131,13 @@ func (w *Warnings) update(list []Warning, now time.Time) {
 // Texts returns the warnings for people, urgent ones first.
 func (w *Warnings) Texts() []string { return w.texts(func(x Warning) string { return x.Text }) }
 
-// PublicTexts is Texts for anybody, who must not learn the ID of a project.
+// PublicTexts is Texts for anybody, who must not learn the ID of a project, or where backups are.
 func (w *Warnings) PublicTexts() []string {
 	return w.texts(func(x Warning) string {
-		if x.About == Projects {
+		switch x.About {
+		case Backup:
+			return "the mesh has a problem with its backups: 'meridian status' shows it"
+		case Projects:
 			return "this node has a problem with projects: 'meridian status' shows it"
 		}
 		return x.Text

@@ -10,6 +10,7 @@ func Commands() []*cobra.Command {
 		newReloadCommand(),
 		newNewDatabaseCommand(),
 		newBackupCommand(),
+		newBackupsCommand(),
 		newRestoreCommand(),
 		newCallsCommand(),
 		newEdgeCommand(),

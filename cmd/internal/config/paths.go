@@ -15,7 +15,7 @@ func (f *File) Paths() map[string]*string {
 		"mesh.join_token_file": &f.Mesh.JoinToken, "mesh.issuer": &f.Mesh.Issuer,
 		"http.tls.cert": &f.HTTP.TLS.Cert, "http.tls.key": &f.HTTP.TLS.Key,
 		"calls.push.apns.key_file": &f.Calls.Push.APNs.KeyFile, "calls.push.fcm.credentials_file": &f.Calls.Push.FCM.CredentialsFile,
-		"recording.storage.folder": &f.Recording.Storage.Folder,
+		"recording.storage.folder": &f.Recording.Storage.Folder, "backup.storage.folder": &f.Backup.Storage.Folder,
 	}
 }
 

@@ -11,26 +11,8 @@ type recordingSection struct {
 		// A directory that all nodes share. It is not used if there is a bucket. Default: each node keeps its own in `data_dir/recordings`.
 		Folder string `yaml:"folder"`
 		// A key that encrypts recordings at rest: 32 bytes as hex or base64. `openssl rand -hex 32` makes one.
-		Key string `yaml:"key"`
-		S3  struct {
-			// The URL of an S3-compatible service. It may have a path. Default: Amazon S3.
-			Endpoint string `yaml:"endpoint"`
-			// The region of the bucket. Default: the node asks the service.
-			Region string `yaml:"region"`
-			// The name of a bucket that exists. With it, recordings go to S3.
-			Bucket string `yaml:"bucket"`
-			// A key prefix in the bucket.
-			Prefix string `yaml:"prefix"`
-			// The ID of the access key for the bucket. Default: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, else `~/.aws/credentials`.
-			AccessKey string `yaml:"access_key"`
-			// The secret of that access key.
-			Secret string `yaml:"secret"`
-			// Always puts the bucket into the path of URLs. Without it, services that are known to want the bucket in the host name get it
-			// there.
-			PathStyle bool `yaml:"path_style"`
-			// Asks the machine's metadata service for credentials if there are no others.
-			InstanceRole bool `yaml:"instance_role"`
-		} `yaml:"s3"`
+		Key string    `yaml:"key"`
+		S3  s3Section `yaml:"s3"`
 	} `yaml:"storage"`
 	// The regions whose nodes record, such as the region of the storage. Default: the node with most of the room's tracks records.
 	Regions []string `yaml:"regions"`
@@ -57,11 +39,7 @@ type recordingSection struct {
 }
 
 func (s *recordingSection) to(c *recording.Config) {
-	b := &s.Storage.S3
-	c.Storage = storage.Config{Folder: s.Storage.Folder, Key: s.Storage.Key, S3: storage.S3Config{
-		Endpoint: b.Endpoint, Region: b.Region, Bucket: b.Bucket, Prefix: b.Prefix, AccessKey: b.AccessKey, Secret: b.Secret, PathStyle: b.PathStyle,
-		InstanceRole: b.InstanceRole,
-	}}
+	c.Storage = storage.Config{Folder: s.Storage.Folder, Key: s.Storage.Key, S3: s.Storage.S3.config()}
 	for _, region := range s.Regions {
 		c.Regions = append(c.Regions, mesh.Region(region))
 	}

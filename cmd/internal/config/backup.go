@@ -1,0 +1,29 @@
+package config
+
+import (
+	"github.com/meridian-sfu/meridian/node/backup"
+	"github.com/meridian-sfu/meridian/recording/storage"
+)
+
+type backupSection struct {
+	Storage struct {
+		// The directory that gets the backups, such as `/var/backups/meridian`. It is not used if there is a bucket.
+		Folder string `yaml:"folder"`
+		// A key that encrypts the backups: 32 bytes as hex or base64. `openssl rand -hex 32` makes one. Keep a copy outside the mesh.
+		Key string    `yaml:"key"`
+		S3  s3Section `yaml:"s3"`
+	} `yaml:"storage"`
+	// The time between two backups, at least 1m.
+	Every *Duration `yaml:"every"`
+	// How many complete backups are kept.
+	Keep *int `yaml:"keep"`
+	// Leaves out the files of recordings, but keeps their list.
+	WithoutRecordings bool `yaml:"without_recordings"`
+}
+
+func (s *backupSection) to(c *backup.Schedule) {
+	c.Storage = storage.Config{Folder: s.Storage.Folder, Key: s.Storage.Key, S3: s.Storage.S3.config()}
+	c.WithoutRecordings = s.WithoutRecordings
+	set((*Duration)(&c.Every), s.Every)
+	set(&c.Keep, s.Keep)
+}

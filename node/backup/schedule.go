@@ -1,0 +1,62 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/meridian-sfu/meridian/recording/storage"
+)
+
+// Schedule configures the backups that a mesh makes by itself.
+type Schedule struct {
+	// Storage gets the backups. Without a folder or bucket none are made.
+	Storage storage.Config
+	// Every is the time between two backups. Default 24 h.
+	Every time.Duration
+	// Keep is the number of complete backups that are kept. Default 14.
+	Keep int
+	// WithoutRecordings leaves out the files of recordings.
+	WithoutRecordings bool
+}
+
+// DefaultSchedule returns the defaults, which lack a storage.
+func DefaultSchedule() Schedule { return Schedule{Every: 24 * time.Hour, Keep: 14} }
+
+// Enabled reports whether the schedule names a storage.
+func (s *Schedule) Enabled() bool { return s.Storage.Folder != "" || s.Storage.S3.Bucket != "" }
+
+// Validate returns all problems of a node's schedule, each with the key in the configuration file.
+func (s *Schedule) Validate(n Node) error {
+	if *s == DefaultSchedule() || *s == (Schedule{}) {
+		return nil
+	}
+	var errs []error
+	if err := s.Storage.Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("backup.storage: %w", err))
+	} else if inside(s.Storage, storage.Config{Folder: n.DataDir}) || inside(s.Storage, n.Storage) {
+		errs = append(errs, errors.New("backup.storage: is inside data_dir or recording.storage, which a backup copies: choose another folder or prefix"))
+	}
+	if s.Every < time.Minute {
+		errs = append(errs, fmt.Errorf("backup.every: must be at least 1m, not %v", s.Every))
+	}
+	if s.Keep < 1 {
+		errs = append(errs, fmt.Errorf("backup.keep: must be at least 1, not %d", s.Keep))
+	}
+	return errors.Join(errs...)
+}
+
+// inside reports whether a storage is a part of another, as far as their names show.
+func inside(part, whole storage.Config) bool {
+	location := func(c storage.Config) string {
+		if c.S3.Bucket != "" {
+			return path.Join("s3:", c.S3.Endpoint, c.S3.Bucket, c.S3.Prefix) + "/"
+		}
+		abs, _ := filepath.Abs(c.Folder) // It fails only without a current folder.
+		return abs + "/"
+	}
+	return whole.String() != "" && strings.HasPrefix(location(part), location(whole))
+}
