@@ -20,6 +20,7 @@ GOFUMPT   := gofumpt-v0.12.0
 BUF       := buf-v1.75.0
 PROTOCGO  := protoc-gen-go-v1.36.12
 GOTESTSUM := gotestsum-v1.13.0
+NFPM      := nfpm-v2.48.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
@@ -79,8 +80,8 @@ chart-check: build ## test the image and the compose file, and the chart with he
 	cd deploy/check && MERIDIAN_DEPLOY_CHECK=$(CURDIR)/bin/meridian $(GO) test -count=1 ./...
 	GO=$(GO) scripts/check-chart
 
-release: check-env web ## build archives for Linux and macOS, checksums and bills of materials in dist/
-	scripts/release $(VERSION) dist
+release: check-env web $(TOOLS)/$(NFPM) ## build archives for Linux and macOS, .deb and .rpm packages, checksums and bills of materials in dist/
+	scripts/release $(VERSION) dist $(TOOLS)/$(NFPM)
 
 dashboards: ## generate the dashboards of deploy/grafana
 	$(GO) run ./deploy/grafana deploy/grafana
@@ -241,6 +242,9 @@ $(TOOLS)/$(PROTOCGO):
 	scripts/install-tool $@ google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 $(TOOLS)/$(GOTESTSUM):
 	scripts/install-tool $@ gotest.tools/gotestsum@v1.13.0
+
+$(TOOLS)/$(NFPM):
+	scripts/install-tool $@ github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 $(TOOLS)/$(TFDOCS):
 	scripts/install-module-tool $@ terraform/tools/terraform-docs github.com/terraform-docs/terraform-docs
