@@ -98,6 +98,11 @@ func (m *Machine) Run(command string) string {
 	return out
 }
 
+// Upload writes a file on the machine's root disk.
+func (m *Machine) Upload(path string, content []byte) {
+	require.NoError(m.cloud.t, os.WriteFile(filepath.Join(m.root, path), content, 0o644))
+}
+
 // Try is Run for a command that may fail.
 func (m *Machine) Try(command string) (string, error) {
 	leader := m.leader()
