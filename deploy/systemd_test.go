@@ -19,7 +19,7 @@ func TestUnit(t *testing.T) {
 	text, err := os.ReadFile("systemd/meridian.service")
 	require.NoError(t, err)
 	unit := filepath.Join(t.TempDir(), "meridian.service")
-	here := strings.Replace(string(text), "ExecStart=/usr/local/bin/meridian", "ExecStart="+binary, 1)
+	here := strings.ReplaceAll(string(text), "=/usr/local/bin/meridian", "="+binary)
 	require.NotEqual(t, string(text), here)
 	require.NoError(t, os.WriteFile(unit, []byte(here), 0o600))
 	out, err := exec.Command("systemd-analyze", "verify", unit).CombinedOutput()

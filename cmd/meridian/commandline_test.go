@@ -48,7 +48,7 @@ func TestArgumentErrors(t *testing.T) {
 		"projects lsit --url x":               "did you mean 'meridian projects list'?",
 		"projects keys revoke shop k":         "takes only the key",
 		"validate":                            "did you mean 'meridian check-config'?",
-		"frobnicate":                          "the commands are backup, bench, ca, calls, chaos, check-config",
+		"frobnicate":                          "the commands are backup, backups, bench, ca, calls, chaos, check-config",
 		"ca isuer":                            "did you mean 'meridian ca issuer'?",
 		"help srve":                           "did you mean 'meridian serve'?",
 		"serve":                               "--config is missing: configuration file",
