@@ -34,7 +34,7 @@ func (w *way) release() map[string]any {
 	require.NoError(w, err)
 	w.cloud.Serve("downloads.example.net", http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.Write(archive) }))
 	// Containers have the processor of the host, whichever the plan names.
-	download := map[string]string{"url": "https://downloads.example.net/meridian.tar.gz", "sha256": fmt.Sprintf("%x", sha256.Sum256(archive))}
+	download := map[string]string{"url": "https://downloads.example.net/meridian.tar.gz?X-Amz-Expires=600&X-Amz-Signature=0a1b", "sha256": fmt.Sprintf("%x", sha256.Sum256(archive))}
 	return map[string]any{"amd64": download, "arm64": download}
 }
 
