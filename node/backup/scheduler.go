@@ -58,7 +58,9 @@ func NewScheduler(service *Service, schedule Schedule, ephemeral bool, reg prome
 	return s
 }
 
-func (s *Scheduler) state() scheduleState { return parseScheduleState(s.service.deps.Record(scheduleRecord)) }
+func (s *Scheduler) state() scheduleState {
+	return parseScheduleState(s.service.deps.Record(scheduleRecord))
+}
 
 // grace is the length of a lease, a node's head start, and the time that a mesh gets to form after a start.
 func (s *Scheduler) grace() time.Duration { return min(s.schedule.Every/2, 5*time.Minute) }
