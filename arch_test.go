@@ -19,7 +19,7 @@ const module = "github.com/meridian-sfu/meridian/"
 var leaves = []string{
 	"internal/audit", "internal/disk", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
 	"internal/media/prefetch", "internal/media/rtpstream", "internal/media/srtp", "internal/media/udpbatch", "internal/media/videoheader", "internal/mesh",
-	"internal/metric", "internal/osprocess", "internal/overload", "internal/project", "internal/ratelimit", "internal/session",
+	"internal/metric", "internal/osprocess", "internal/overload", "internal/project", "internal/ratelimit", "internal/seal", "internal/session", "internal/sharedconfig",
 	"internal/stats", "internal/token", "internal/trace", "internal/userinput", "internal/wait",
 }
 
@@ -88,7 +88,7 @@ var allowed = map[string][]string{
 	"cascade/test":              {},
 	"cascade/upstream":          {"cascade", "cascade/route"},
 
-	"cmd/internal/admin":                {"admission", "calls/store", "calls/user", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "internal/session/report", "internal/session/verdict", "node/api", "node/backup", "recording/compose", "recording/storage", "recording/timeline"},
+	"cmd/internal/admin":                {"admission", "calls/store", "calls/user", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "internal/session/report", "internal/session/verdict", "node", "node/api", "node/backup", "recording/compose", "recording/storage", "recording/timeline"},
 	"cmd/internal/bench":                {"bench/calibrate", "bench/call", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
 	"cmd/internal/bench/audience":       {"bench/load"},
 	"cmd/internal/bench/replay":         {"cmd/internal/world", "geo", "geo/nearest"},
@@ -104,12 +104,14 @@ var allowed = map[string][]string{
 	"cmd/internal/plan/siting":          {"bench/plan", "cmd/internal/world", "geo"},
 	"cmd/internal/plan/tfconfig":        {"bench/plan"},
 	"cmd/internal/serve":                {"admission", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/config/livekitconfig", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "node", "node/api", "node/certificate"},
+	"cmd/internal/setup":                {"admission", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/nodeapi", "deploy/systemd", "geo", "geo/nameserver", "internal/apiclient", "internal/meshnet", "node", "node/api", "node/certificate"},
 	"cmd/internal/world":                {"geo"},
-	"cmd/meridian":                      {"cmd/internal/admin", "cmd/internal/bench", "cmd/internal/cli", "cmd/internal/plan", "cmd/internal/serve"},
+	"cmd/meridian":                      {"cmd/internal/admin", "cmd/internal/bench", "cmd/internal/cli", "cmd/internal/plan", "cmd/internal/serve", "cmd/internal/setup"},
 
 	"deploy":         {},
 	"deploy/grafana": {},
 	"deploy/helm":    {},
+	"deploy/systemd": {},
 	"deploy/sbom":    {},
 
 	"geo":            {},
@@ -173,6 +175,7 @@ var allowed = map[string][]string{
 	"internal/testkit/testlog":            {},
 	"internal/testkit/testneed":           {"internal/testkit/netns"},
 	"internal/testkit/testnet":            {},
+	"internal/testkit/testpage":           {},
 	"internal/testkit/testnode":           {"internal/meshnet", "internal/testkit/testneed", "node"},
 	"internal/testkit/testpush":           {},
 	"internal/testkit/tests3":             {},
@@ -266,7 +269,7 @@ var exclusive = map[string][]string{
 	// the only writer of the format
 	"github.com/maxmind/": {"geo/mkdb"},
 	// subcommands, help and completion
-	"github.com/spf13/": {"cmd/internal/admin", "cmd/internal/bench", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/nodeapi", "cmd/internal/plan", "cmd/internal/serve", "cmd/meridian"},
+	"github.com/spf13/": {"cmd/internal/admin", "cmd/internal/bench", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/nodeapi", "cmd/internal/plan", "cmd/internal/serve", "cmd/internal/setup", "cmd/meridian"},
 	// parses, packs and serves
 	"github.com/miekg/dns": {"geo/nameserver"},
 	// ACME with renewal information. autocert has no DNS-01; with certmagic every node would order the same certificate

@@ -73,6 +73,9 @@ func (cm *CertManager) malformed(w requester, req *admissionpb.Request, err erro
 func (cm *CertManager) decide(ctx context.Context, w requester, req *admissionpb.Request) *admissionpb.Answer {
 	kind, a := cm.respond(ctx, w, req)
 	a.Version, a.NowUnix = wireVersion, time.Now().Unix()
+	if w.from.IsValid() {
+		a.Observed = w.from.Addr().Unmap().String()
+	}
 	cm.metrics.count(kind, a.GetCode())
 	cm.auditAnswer(w, kind, req, a)
 	if kind != kindRevocations {
@@ -138,7 +141,7 @@ func (cm *CertManager) admit(ctx context.Context, w requester, req *admissionpb.
 	if _, refused := cm.check(join); refused != nil { // A revocation may have come meanwhile.
 		return refused
 	}
-	return cm.certify(mesh.NodeID(join.GetNode()), token.Region, join.GetCsr())
+	return cm.equip(cm.certify(mesh.NodeID(join.GetNode()), mesh.Region(join.GetRegion()), join.GetCsr()), token.Invitation)
 }
 
 // check validates a token in every respect except its number of uses.
@@ -158,7 +161,7 @@ func (cm *CertManager) check(join *admissionpb.JoinRequest) (Token, *admissionpb
 		return token, refuse(admissionpb.Code_CODE_TOKEN_EXPIRED, "on %s, and it is %s now",
 			token.Expiry().Format(time.DateTime), now.UTC().Format(time.DateTime))
 	}
-	if string(token.Region) != join.GetRegion() {
+	if !token.Admits(mesh.Region(join.GetRegion())) {
 		return token, refuse(admissionpb.Code_CODE_WRONG_REGION, "%s, not %.40q", token.Region, join.GetRegion())
 	}
 	if r := cm.list().list; r != nil {

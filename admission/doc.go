@@ -23,7 +23,7 @@
 //
 // [MintToken] and [ParseToken]: join tokens. [Obtain]: the first certificate, before there is a network. [New] and [CertManager.Run]:
 // keep the certificate valid, answer other nodes, and reload changed files. [Revoke] adds to the list of revocations, [Tell] sends
-// it to a node.
+// it to a node. [Invitation.Mint] and [ParseInvitation]: the tokens of 'meridian join'.
 //
 // # Goroutines
 //

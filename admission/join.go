@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/meshpb/admissionpb"
 )
@@ -47,7 +48,7 @@ func (c *Config) join(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("mesh.join_token_file: %s: %w", c.TokenFile, err)
 	}
-	if token.Region != c.Region {
+	if !token.Admits(c.Region) {
 		return fmt.Errorf("the join token is for region %s, but node.region is %s: create one with 'meridian ca token --region %s'",
 			token.Region, c.Region, c.Region)
 	}
@@ -62,9 +63,7 @@ func (c *Config) join(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	req := &admissionpb.Request{Body: &admissionpb.Request_Join{Join: &admissionpb.JoinRequest{
-		Token: string(text), Node: string(c.Node), Region: string(c.Region), Csr: csr,
-	}}}
+	req := joinRequest(string(text), c.Node, c.Region, csr)
 	seeds := append([]string{}, c.Seeds...)
 	rand.Shuffle(len(seeds), func(i, j int) { seeds[i], seeds[j] = seeds[j], seeds[i] })
 	var errs []error
@@ -81,6 +80,12 @@ func (c *Config) join(ctx context.Context, log *slog.Logger) error {
 		return c.accept(a.GetChain(), a.GetCas(), key)
 	}
 	return errors.Join(errs...)
+}
+
+func joinRequest(token string, node mesh.NodeID, region mesh.Region, csr []byte) *admissionpb.Request {
+	return &admissionpb.Request{Body: &admissionpb.Request_Join{Join: &admissionpb.JoinRequest{
+		Token: token, Node: string(node), Region: string(region), Csr: csr,
+	}}}
 }
 
 // exchange sends one request to the member at a seed address (host:port), over a connection without a certificate.

@@ -44,6 +44,8 @@ type Deps struct {
 	Members func() []mesh.NodeInfo
 	// Spend records a use of a token for the whole mesh. It returns ErrSpent, or the reason why the use cannot be recorded now.
 	Spend func(ctx context.Context, use Use) error
+	// Shared returns the encrypted shared configuration and its key, for invited machines. May be nil.
+	Shared func() (key string, sealed []byte)
 	// Audit receives an entry for each admission, revocation and change of the node's identity. It must not block. Nil disables it.
 	Audit func(audit.Entry)
 }

@@ -29,15 +29,19 @@ type Token struct {
 	Made    int64       `json:"iat"` // seconds since 1970; a removed node can only join with a token made after its removal
 	Expires int64       `json:"exp"` // seconds since 1970
 	CA      string      `json:"ca"`  // fingerprint of the mesh CA's certificate
+
+	// Invitation is set in a token for 'meridian join', which has no region.
+	Invitation *Invitation `json:"invitation,omitempty"`
 }
 
 // MintToken creates a join token for a region: one line of text. It fails if uses is not 1 to MaxTokenUses or ttl is not positive.
 func MintToken(ca *meshnet.CA, region mesh.Region, uses int, ttl time.Duration) (string, error) {
+	return mint(ca, Token{Region: region, Uses: uses}, ttl)
+}
+
+func mint(ca *meshnet.CA, t Token, ttl time.Duration) (string, error) {
 	now := time.Now()
-	t := Token{
-		ID: strings.ToLower(rand.Text()), Region: region, Uses: uses, Made: now.Unix(), Expires: now.Add(ttl).Unix(),
-		CA: ca.Fingerprint().String(),
-	}
+	t.ID, t.Made, t.Expires, t.CA = strings.ToLower(rand.Text()), now.Unix(), now.Add(ttl).Unix(), ca.Fingerprint().String()
 	if ttl <= 0 {
 		return "", fmt.Errorf("admission: a token must be valid for some time, not %s", ttl)
 	}
@@ -80,7 +84,7 @@ func verifyToken(id *meshnet.Identity, text string) error {
 }
 
 func (t Token) validate() error {
-	if _, err := mesh.ParseRegion(string(t.Region)); err != nil {
+	if _, err := mesh.ParseRegion(string(t.Region)); err != nil && t.Invitation == nil {
 		return fmt.Errorf("join token: %w", err)
 	}
 	if t.ID == "" || len(t.ID) > maxTokenID {
@@ -97,3 +101,9 @@ func (t Token) validate() error {
 
 // Expiry returns when the token expires.
 func (t Token) Expiry() time.Time { return time.Unix(t.Expires, 0).UTC() }
+
+// Admits reports whether the token is for a region.
+func (t Token) Admits(region mesh.Region) bool {
+	_, err := mesh.ParseRegion(string(region))
+	return err == nil && (t.Invitation != nil || t.Region == region)
+}

@@ -17,6 +17,7 @@ import (
 type Member struct {
 	Node       mesh.NodeID
 	Addr       netip.AddrPort
+	Observed   netip.Addr    // of this machine, as the member sees it; invalid from earlier releases
 	ClockAhead time.Duration // difference between this machine's clock and the member's, in whole seconds
 	PathBytes  int           // largest packet size known to reach it, in bytes of UDP payload
 }
@@ -28,6 +29,10 @@ func (c *Config) Visit(ctx context.Context, seed string) (Member, error) {
 	if err != nil {
 		return Member{}, err
 	}
+	return visitSeed(ctx, seed, ca)
+}
+
+func visitSeed(ctx context.Context, seed string, ca meshnet.Fingerprint) (Member, error) {
 	addrs, err := lookup(ctx, seed)
 	if err != nil {
 		return Member{}, err
@@ -61,6 +66,7 @@ func visit(ctx context.Context, addr netip.AddrPort, ca meshnet.Fingerprint) (Me
 		return m, err
 	}
 	m.ClockAhead = clockError(a)
+	m.Observed, _ = netip.ParseAddr(a.GetObserved())
 	return m, nil
 }
 

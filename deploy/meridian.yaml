@@ -29,6 +29,7 @@ mesh:                        # connections to other nodes: one UDP port, mutual 
   join_token_file: ""        # a file created by 'meridian ca token'; used while the node has no valid certificate
   issuer: ""                 # created by 'meridian ca issuer': this node then issues certificates to others, and to itself at its first start
   create_ca: false           # true: the first node creates the CA and its issuer by itself, in mesh-ca under data_dir
+  shared_key_file: ""        # created by 'meridian init' or 'join': keys that this file does not have come from the mesh ('meridian config')
   linger: 3s                 # how long a flow from another node stays open without subscribers
   lanes: 2                   # initial number of media connections per link, 2 to 128
   direct: true               # media bypasses QUIC on the same port: less processor time, and steady over long paths; each link adapts to its path's capacity

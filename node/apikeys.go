@@ -116,27 +116,27 @@ func (kr *keyReloader) reload() error {
 		kr.stale.Store(true)
 		return err
 	}
-	kr.replaceLocked(next)
+	kr.replaceLocked("files", next)
 	return nil
 }
 
 // replaceLocked puts valid keys in force, and reports whether they have changed.
-func (kr *keyReloader) replaceLocked(next token.Keys) bool {
+func (kr *keyReloader) replaceLocked(actor string, next token.Keys) bool {
 	kr.stale.Store(false)
 	before := kr.keys.setConfigured(next)
 	if next.Equal(before) {
 		return false
 	}
 	kr.log.Info("API keys changed", "keys", len(next), "previous", len(before))
-	kr.auditChanges(before, next)
+	kr.auditChanges(actor, before, next)
 	kr.signer.update()
 	return true
 }
 
 // auditChanges logs which API keys were added, changed or removed. Key IDs are not secret.
-func (kr *keyReloader) auditChanges(before, next token.Keys) {
+func (kr *keyReloader) auditChanges(actor string, before, next token.Keys) {
 	record := func(action, key string) {
-		kr.audit.Add(audit.Entry{Actor: "files", Action: action, Object: "key/" + key, Outcome: audit.OK})
+		kr.audit.Add(audit.Entry{Actor: actor, Action: action, Object: "key/" + key, Outcome: audit.OK})
 	}
 	for _, key := range slices.Sorted(maps.Keys(next)) {
 		if secret, known := before[key]; !known {

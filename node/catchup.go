@@ -18,22 +18,21 @@ const (
 )
 
 // operatorPaths begin the routes that an operator needs without a quorum. No project's key or state decides about them.
-var operatorPaths = []string{"/healthz", "/readyz", "/metrics", "/debug/", "/v1/status", "/v1/mesh", "/v1/usage", "/v1/drain", "/v1/reload", "/v1/examine", "/v1/backup"}
+var operatorPaths = []string{"/healthz", "/readyz", "/metrics", "/debug/", "/v1/status", "/v1/mesh", "/v1/usage", "/v1/drain", "/v1/reload", "/v1/config", "/v1/examine", "/v1/backup"}
 
 // notCaughtUp is an error both of Twirp (code, msg) and of the other APIs (status, code, error, hint).
 const notCaughtUp = `{"status":503,"code":"unavailable","msg":"this node has not reached a quorum since it started",` +
 	`"error":"this node has not reached a quorum since it started, so it cannot tell which keys are valid","hint":"try again, or use another node"}`
 
 // refusedUntilCaughtUp answers a request of an application with status 503 while this node may not know of a withdrawn key or a suspension.
-// A mesh without a seal key has neither.
 func (rd *readiness) refusedUntilCaughtUp(w http.ResponseWriter, r *http.Request) bool {
-	if rd.cfg.Projects.SealKey == "" || rd.registry.CaughtUp() || !dependsOnProjects(r) {
+	if rd.knowsKeys() || !dependsOnProjects(r) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), projectsWait)
 	defer cancel()
 	for wait.For(ctx, projectsPoll) {
-		if rd.registry.CaughtUp() {
+		if rd.knowsKeys() {
 			return false
 		}
 	}
@@ -42,6 +41,11 @@ func (rd *readiness) refusedUntilCaughtUp(w http.ResponseWriter, r *http.Request
 	h.Set("Retry-After", "1")
 	httpapi.WriteJSON(w, http.StatusServiceUnavailable, json.RawMessage(notCaughtUp))
 	return true
+}
+
+// knowsKeys needs no quorum in a mesh with neither a seal key nor a shared configuration.
+func (rd *readiness) knowsKeys() bool {
+	return (rd.cfg.Projects.SealKey == "" || rd.registry.CaughtUp()) && rd.shared.upToDate()
 }
 
 func dependsOnProjects(r *http.Request) bool {

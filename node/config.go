@@ -49,6 +49,8 @@ type Config struct {
 	ReadKeys func() (token.Keys, error)
 	// Reread returns the configuration as it is now, for Node.Reload. Nil: it never changes.
 	Reread func() (Config, error)
+	// Shared is set if the node follows the shared configuration of its mesh.
+	Shared *SharedConfig
 	// Digests has a digest of the value of each key of the configuration file, by which Node.Reload finds the changes.
 	Digests map[string]string
 	// LogLevel is the level of the node's logger, which Node.Reload sets. May be nil.

@@ -45,6 +45,7 @@ type readiness struct {
 	ownership *ownership.Ownership
 	servers   *clientServers
 	health    *health.Monitor
+	shared    *sharedFollower
 	draining  *atomic.Bool
 
 	ready atomic.Bool // stays true once set: a node that loses quorum keeps serving
@@ -63,6 +64,9 @@ func (rd *readiness) problems() []string {
 			why = append(why, p)
 		}
 	}
+	if rd.shared.unusable.Load() {
+		why = append(why, "the shared configuration is not valid on this node: "+checkAdvice)
+	}
 	if !rd.ready.Load() {
 		switch group := rd.ownership.Status(); {
 		case len(rd.cfg.Mesh.Seeds) > 0 && !rd.cfg.Mesh.Bootstrap && len(rd.gossip.Members()) < 2:
@@ -75,7 +79,7 @@ func (rd *readiness) problems() []string {
 			why = append(why, "the ownership group has no leader yet: this node waits for "+group.WaitsFor)
 		case !group.Ready:
 			why = append(why, "the ownership group has no leader yet")
-		case !rd.registry.CaughtUp():
+		case !rd.registry.CaughtUp(), !rd.shared.upToDate():
 			why = append(why, "the node has not caught up with the ownership group yet")
 		default:
 			rd.ready.Store(true)

@@ -75,7 +75,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 	n.buildHealth()
 	n.readiness = readiness{
 		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, servers: &n.servers, health: n.health,
-		draining: &n.drain.active,
+		draining: &n.drain.active, shared: &n.shared,
 	}
 	n.rooms.Use(localroom.Deps{
 		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.keys.current, Left: n.turn.Revoke,

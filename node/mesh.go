@@ -77,7 +77,7 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
-		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Audit: n.audit.Add,
+		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Audit: n.audit.Add, Shared: n.shared.current,
 		Spend: func(ctx context.Context, use admission.Use) error { return spendToken(ctx, n.ownership, use) },
 	}, n.log, reg)
 	if err != nil {

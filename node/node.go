@@ -135,6 +135,7 @@ type Node struct {
 	// may call the job is added to it afterwards.
 	reloader        keyReloader
 	configs         configReloader
+	shared          sharedFollower
 	signer          webhookSigner
 	codecs          codecPolicy
 	address         publicAddress
@@ -254,6 +255,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	n.buildAgents(reg)
 	n.wireAdmission()
 	n.wireOperations()
+	n.wireSharedConfig()
 	n.whip = whip.New(n.cfg.ID, n.whipDeps(), n.log, reg)
 	n.handoff.whip = n.whip
 	ac := api.DefaultConfig()
@@ -271,7 +273,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
 		Audit: n.audit.Add, Examine: n.prober.examine, Backup: n.backups.Write, Sessions: n.timelines.query,
-		SessionsNotStored: n.timelines.whyNotStored, AdminToken: n.settings.adminToken, Reload: n.configs.reload,
+		SessionsNotStored: n.timelines.whyNotStored, AdminToken: n.settings.adminToken, Reload: n.configs.reload, ChangeShared: n.shared.change,
 		Drain: &api.Drainer{Start: n.drain.start, Stop: n.drain.cancel, Status: n.drain.status, Within: n.cfg.DrainDeadline},
 	}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -386,6 +388,9 @@ func (n *Node) Run(ctx context.Context) error {
 		{"warnings", func(ctx context.Context) error {
 			return n.warnings.Watch(ctx, n.cfg.Checks.Warnings, n.diagnostics.findWarnings)
 		}},
+	}
+	if n.cfg.Shared != nil {
+		components = append(components, component{"shared configuration", n.shared.run})
 	}
 	if n.cfg.findsAddress() {
 		components = append(components, component{"address", n.finder.Run})

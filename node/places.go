@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,6 +43,15 @@ func PlaceOfRegion(r mesh.Region) (Place, bool) {
 	return p, ok
 }
 
+// NearestRegion returns the nearest region with a well-known name.
+func (p Place) NearestRegion() mesh.Region {
+	return mesh.Region(slices.MinFunc(slices.Collect(maps.Keys(places)), func(a, b string) int { return cmp.Compare(p.km(places[a]), p.km(places[b])) }))
+}
+
+func (p Place) km(to Place) float64 {
+	return geo.Distance(geo.Place{Latitude: p.Latitude, Longitude: p.Longitude}, geo.Place{Latitude: to.Latitude, Longitude: to.Longitude})
+}
+
 func placeName(r mesh.Region) string {
 	return strings.TrimSuffix(strings.TrimRight(string(r), "0123456789"), "-")
 }
@@ -67,20 +77,12 @@ func (c *Config) CheckPlace() error {
 	if !known || c.Latitude == 0 && c.Longitude == 0 {
 		return nil
 	}
-	km := func(p Place) float64 {
-		return geo.Distance(geo.Place{Latitude: p.Latitude, Longitude: p.Longitude}, geo.Place{Latitude: c.Latitude, Longitude: c.Longitude})
-	}
-	own := placeName(c.Region)
-	nearest := own
-	for name, p := range places {
-		if km(p) < km(places[nearest]) {
-			nearest = name
-		}
-	}
+	here := Place{c.Latitude, c.Longitude}
+	own, nearest := placeName(c.Region), string(here.NearestRegion())
 	pacific := func(name string) bool { return strings.HasPrefix(name, "ap-") || strings.HasPrefix(name, "au-") }
-	if km(named) <= farKM || nearest == own || pacific(own) && pacific(nearest) {
+	if here.km(named) <= farKM || nearest == own || pacific(own) && pacific(nearest) {
 		return nil
 	}
 	return fmt.Errorf("node.latitude, node.longitude: %g, %g is %.0f km from %s, and nearest to %s: correct or remove them, or give the region another name",
-		c.Latitude, c.Longitude, km(named), own, nearest)
+		c.Latitude, c.Longitude, here.km(named), own, nearest)
 }

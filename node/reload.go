@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/limits"
 	"github.com/meridian-sfu/meridian/node/warnings"
@@ -34,6 +35,7 @@ func (l *liveConfig) get() *Config { return l.current.Load() }
 func (l *liveConfig) set(started Config, next *Config) {
 	c := &started
 	c.Keys, c.ReadKeys, c.Webhooks, c.HTTP.AdminToken, c.Digests = next.Keys, next.ReadKeys, next.Webhooks, next.HTTP.AdminToken, next.Digests
+	c.Shared = next.Shared
 	l.current.Store(c)
 	if len(c.Webhooks) > 0 {
 		l.hadWebhooks.Store(true)
@@ -52,8 +54,8 @@ type configReloader struct {
 	webhooks *webhook.Webhooks
 	joins    *limits.Joins
 
-	mu      sync.Mutex // held during a reload
-	warning atomic.Pointer[warnings.Warning]
+	mu      sync.Mutex  // held during a reload
+	invalid atomic.Bool // the latest reload has failed
 }
 
 // Reload calls Config.Reread, applies what can change while the node runs, and names what needs a restart. After an error nothing has changed.
@@ -65,33 +67,67 @@ func (cr *configReloader) reload() (api.Reloaded, error) {
 	}
 	cr.mu.Lock()
 	defer cr.mu.Unlock()
-	result, err := cr.apply()
-	if err != nil {
-		// Neither the log nor /readyz gets the error, because a typo can make a secret the name of a key.
-		const advice = "'meridian check-config' says what is wrong"
-		cr.log.Error("configuration not reloaded, the previous one stays in force: " + advice)
-		text := "the configuration was not valid at the last reload, so the node could not restart: correct it, and reload; " + advice
-		cr.warning.Store(&warnings.Warning{About: warnings.Configuration, Text: text, Urgent: true})
-		return result, err
+	result, err := cr.apply("files", cr.reread)
+	if cr.invalid.Store(err != nil); err != nil {
+		cr.log.Error("configuration not reloaded, the previous one stays in force: " + checkAdvice)
 	}
-	applied, waiting := strings.Join(result.Applied, ", "), strings.Join(result.NeedsRestart, ", ")
-	cr.log.Info("configuration reloaded", "applied", applied, "needs_restart", waiting)
-	if applied != "" {
-		cr.audit.Add(audit.Entry{Actor: "files", Action: audit.ConfigChange, Object: "configuration", Change: applied, Outcome: audit.OK})
-	}
-	var warning *warnings.Warning
-	if waiting != "" {
-		warning = &warnings.Warning{About: warnings.Configuration, Text: "these keys have changed, and need a restart of the node: " + waiting}
-	}
-	cr.warning.Store(warning)
-	return result, nil
+	return result, err
 }
 
-func (cr *configReloader) apply() (api.Reloaded, error) {
-	result := api.Reloaded{Node: cr.cfg.ID, Applied: []string{}, NeedsRestart: []string{}}
+// checkAdvice stands for the error in the log and in /readyz, because a typo can make a secret the name of a key.
+const checkAdvice = "'meridian check-config' says what is wrong"
+
+// reread reads the file again. It keeps the shared configuration in force, whose copy on a full disk may be older.
+func (cr *configReloader) reread() (Config, error) {
+	next, err := cr.cfg.Reread()
+	switch shared := cr.settings.get().Shared; {
+	case err != nil, shared == nil && next.Shared == nil:
+		return next, err
+	case shared == nil, next.Shared == nil, shared.Key != next.Shared.Key:
+		return next, errors.New("mesh.shared_key_file has changed: restart the node")
+	default:
+		return next.Shared.With(shared.Document)
+	}
+}
+
+// share puts a version of the shared configuration in force, under the file as it was last loaded.
+func (cr *configReloader) share(doc sharedconfig.Document) (api.Reloaded, error) {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	return cr.apply("mesh", func() (Config, error) { return cr.settings.get().Shared.With(doc) })
+}
+
+// warning returns nil if the configuration is in force as it was last read.
+func (cr *configReloader) warning() *warnings.Warning {
+	if cr.invalid.Load() {
+		text := "the configuration was not valid at the last reload, so the node could not restart: correct it, and reload; " + checkAdvice
+		return &warnings.Warning{About: warnings.Configuration, Text: text, Urgent: true}
+	}
+	if waiting := cr.needsRestart(); len(waiting) > 0 {
+		return &warnings.Warning{About: warnings.Configuration, Text: "these keys have changed, and need a restart of the node: " + strings.Join(waiting, ", ")}
+	}
+	return nil
+}
+
+func (cr *configReloader) needsRestart() []string {
+	return slices.DeleteFunc(changedKeys(cr.cfg, cr.settings.get()), reloadable)
+}
+
+func changedKeys(before, next *Config) []string {
+	changed := []string{}
+	for _, key := range slices.Sorted(maps.Keys(next.Digests)) {
+		if next.Digests[key] != before.Digests[key] {
+			changed = append(changed, key)
+		}
+	}
+	return changed
+}
+
+func (cr *configReloader) apply(actor string, read func() (Config, error)) (api.Reloaded, error) {
+	result := api.Reloaded{Node: cr.cfg.ID}
 	cr.keys.mu.Lock() // so that keys which were read earlier do not replace later ones
 	defer cr.keys.mu.Unlock()
-	next, err := cr.cfg.Reread()
+	next, err := read()
 	if err == nil {
 		err = next.Validate()
 	}
@@ -101,16 +137,9 @@ func (cr *configReloader) apply() (api.Reloaded, error) {
 	if err != nil {
 		return result, err
 	}
-	for _, key := range slices.Sorted(maps.Keys(next.Digests)) {
-		switch digest := next.Digests[key]; {
-		case reloadable(key) && digest != cr.settings.get().Digests[key]:
-			result.Applied = append(result.Applied, key)
-		case !reloadable(key) && digest != cr.cfg.Digests[key]:
-			result.NeedsRestart = append(result.NeedsRestart, key)
-		}
-	}
+	result.Applied = slices.DeleteFunc(changedKeys(cr.settings.get(), &next), func(key string) bool { return !reloadable(key) })
 	cr.settings.set(*cr.cfg, &next)
-	if cr.keys.replaceLocked(next.Keys) && next.ReadKeys != nil && !slices.Contains(result.Applied, "keys_file") {
+	if cr.keys.replaceLocked(actor, next.Keys) && next.ReadKeys != nil && !slices.Contains(result.Applied, "keys_file") {
 		result.Applied = append(result.Applied, "keys_file")
 	}
 	if slices.ContainsFunc(result.Applied, isJoinRate) {
@@ -118,6 +147,12 @@ func (cr *configReloader) apply() (api.Reloaded, error) {
 	}
 	if cr.cfg.LogLevel != nil && next.LogLevel != nil {
 		cr.cfg.LogLevel.Set(next.LogLevel.Level())
+	}
+	result.NeedsRestart = cr.needsRestart()
+	applied := strings.Join(result.Applied, ", ")
+	cr.log.Info("configuration reloaded", "applied", applied, "needs_restart", strings.Join(result.NeedsRestart, ", "))
+	if applied != "" {
+		cr.audit.Add(audit.Entry{Actor: actor, Action: audit.ConfigChange, Object: "configuration", Change: applied, Outcome: audit.OK})
 	}
 	return result, nil
 }

@@ -75,7 +75,7 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 		text := "keys_file is not valid, so the previous API keys stay valid, removed ones too: correct the file; 'meridian check-config' says what is wrong"
 		list = append(list, warnings.Warning{About: warnings.APIKeys, Text: text, Urgent: true})
 	}
-	if w := dg.configs.warning.Load(); w != nil {
+	if w := dg.configs.warning(); w != nil {
 		list = append(list, *w)
 	}
 	if text, urgent := dg.backups.Warning(now); text != "" {

@@ -108,10 +108,13 @@ func (ca *CA) CertPEM() []byte { return ca.certPEM }
 // Fingerprint returns the SHA-256 of the CA's certificate, which identifies the mesh to joining nodes.
 func (ca *CA) Fingerprint() Fingerprint { return FingerprintOf(ca.cert) }
 
+// KeyPEM returns the private key.
+func (ca *CA) KeyPEM() ([]byte, error) { return encodeKey(ca.key) }
+
 // Save writes ca.crt and ca.key (mode 0600) into dir and creates dir if necessary. It never overwrites files: the error then names
 // the existing file and matches fs.ErrExist.
 func (ca *CA) Save(dir string) error {
-	keyPEM, err := encodeKey(ca.key)
+	keyPEM, err := ca.KeyPEM()
 	if err != nil {
 		return err
 	}

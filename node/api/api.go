@@ -122,6 +122,9 @@ func (a *API) routes() http.Handler {
 	if a.deps.Reload != nil {
 		handle("/v1/reload", "reload", post, false, a.audited(auditReload, a.requireAdmin(a.reload)))
 	}
+	if a.deps.ChangeShared != nil {
+		handle("/v1/config", "config", post, false, a.audited(auditShared, a.requireAdmin(a.changeShared)))
+	}
 	if a.deps.Backup != nil {
 		handle(backupRoute, "backup", []string{http.MethodGet}, false, a.audited(auditBackup, a.requireAdmin(a.backup)))
 	}

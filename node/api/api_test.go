@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/session"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -68,15 +69,16 @@ func newTestAPI(t testing.TB, s *stub, change func(*Config)) (*API, *prometheus.
 				Edges:  s.edges, Attribution: "by somebody",
 			}
 		},
-		Ready:    func() []string { return s.reasons },
-		Status:   func(context.Context) Status { return s.status },
-		Mesh:     func(_ context.Context, room mesh.RoomName) (Mesh, error) { s.meshRoom = room; return s.mesh, s.meshErr },
-		Rooms:    s.rooms,
-		Drain:    s.drain,
-		Reload:   func() (Reloaded, error) { return Reloaded{}, nil },
-		Sessions: s.sessions,
-		Audit:    func(e audit.Entry) { s.audited = append(s.audited, e) },
-		Gatherer: reg,
+		Ready:        func() []string { return s.reasons },
+		Status:       func(context.Context) Status { return s.status },
+		Mesh:         func(_ context.Context, room mesh.RoomName) (Mesh, error) { s.meshRoom = room; return s.mesh, s.meshErr },
+		Rooms:        s.rooms,
+		Drain:        s.drain,
+		Reload:       func() (Reloaded, error) { return Reloaded{}, nil },
+		ChangeShared: func(context.Context, []byte) (*SharedChange, *httpapi.Error) { return &SharedChange{}, nil },
+		Sessions:     s.sessions,
+		Audit:        func(e audit.Entry) { s.audited = append(s.audited, e) },
+		Gatherer:     reg,
 	}
 	if s.manager != nil {
 		deps.Projects, deps.Manager = s.manager.Table, s.manager

@@ -26,6 +26,7 @@ type auditCase struct {
 var audited = map[string]auditCase{
 	"POST /v1/drain":   {"/v1/drain?within=30s", "", audit.Entry{Actor: "admin", Action: audit.NodeDrain, Object: "node/us-east-1", Change: "within=30s"}},
 	"POST /v1/reload":  {"/v1/reload", "", audit.Entry{Actor: "admin", Action: audit.NodeReload, Object: "configuration"}},
+	"POST /v1/config":  {"/v1/config", "", audit.Entry{Actor: "admin", Action: audit.ConfigChange, Object: "shared-configuration"}},
 	"DELETE /v1/drain": {"/v1/drain", "", audit.Entry{Actor: "admin", Action: audit.NodeUndrain, Object: "node/us-east-1"}},
 
 	"POST /v1/projects": {

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/overload"
 	"github.com/meridian-sfu/meridian/internal/project"
@@ -27,6 +28,8 @@ type Deps struct {
 	AdminToken func() string
 	// Reload reads the node's configuration again. Nil: /v1/reload is not served.
 	Reload func() (Reloaded, error)
+	// ChangeShared commits a version of the shared configuration. Nil: /v1/config is not served.
+	ChangeShared func(ctx context.Context, sealed []byte) (*SharedChange, *httpapi.Error)
 	// Projects has the projects of the mesh. Nil: there is only the default one.
 	Projects *project.Table
 	// Manager changes the projects. Nil: they cannot be listed or changed by HTTP.

@@ -9,6 +9,7 @@
 //	GET  /v1/status /v1/mesh /v1/usage /debug/rooms/{name}                  Config.OpenStatus or AdminToken
 //	GET  /v1/examine               what 'meridian doctor' asks              AdminToken
 //	POST /v1/reload                reads the configuration again            AdminToken
+//	POST /v1/config                changes the shared configuration         AdminToken, and the key that seals it
 //	GET  /v1/sessions /v1/sessions/{report,overview,ID}                     as /v1/projects, or Config.OpenStatus with TokensOpen
 //	*    /v1/projects …            projects, their keys and their rooms     AdminToken, or the token of a project's administrators
 //	GET  /metrics                  Prometheus                               Config.ServeMetrics

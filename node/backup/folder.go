@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 )
 
 // treatment is what a backup does with a file or folder in a node's data folder.
@@ -41,8 +43,8 @@ const (
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
 	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied,
-	projectsFile: copied,                                 // encrypted at rest; the node puts its records into Raft again
-	"webhooks":   parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
+	projectsFile: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
+	"webhooks": parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,
 	"mesh-ca": secret, "acme": secret,

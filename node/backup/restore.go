@@ -18,6 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 )
 
 // Parts selects what Restore puts back.
@@ -58,6 +59,18 @@ func Restore(ctx context.Context, archive io.ReaderAt, n *Node, parts Parts) (*R
 		return nil, err
 	}
 	return &r.Restored, nil
+}
+
+// SharedConfig returns a node's copy of the shared configuration in an archive, still encrypted, or nil.
+func SharedConfig(ctx context.Context, archive io.ReaderAt, n *Node) (sealed []byte, err error) {
+	r := &restore{archive: archive, node: n}
+	_, err = r.each(ctx, func(e entry, content io.Reader) (err error) {
+		if e.section == inData && e.node == n.ID && e.name == sharedconfig.FileName {
+			sealed, err = io.ReadAll(io.LimitReader(content, 2*sharedconfig.MaxBytes))
+		}
+		return err
+	})
+	return sealed, err
 }
 
 func (r *restore) say(format string, args ...any) {

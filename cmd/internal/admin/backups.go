@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/node/backup"
 )
 
@@ -65,6 +67,11 @@ or that of --name, decrypts it and checks it. 'meridian restore' takes that file
 
 func openRepository(configFile string) (*backup.Repository, error) {
 	c, err := readAsService(configFile)
+	if errors.Is(err, config.ErrNoSharedCopy) {
+		if err = nil; !c.Node.Backup.Enabled() {
+			err = cli.UsageError("%w, so name the storage by variables, such as MERIDIAN_BACKUP_STORAGE_FOLDER and MERIDIAN_BACKUP_STORAGE_KEY", config.ErrNoSharedCopy)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

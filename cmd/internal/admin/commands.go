@@ -8,6 +8,7 @@ func Commands() []*cobra.Command {
 		newDrainCommand(),
 		newUndrainCommand(),
 		newReloadCommand(),
+		newConfigCommand(),
 		newNewDatabaseCommand(),
 		newBackupCommand(),
 		newBackupsCommand(),

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/node/backup"
 )
 
@@ -85,12 +86,13 @@ func checkBackup(cmd *cobra.Command, file string) error {
 	return listBackup(cmd.OutOrStdout(), m)
 }
 
-func restoreNode(cmd *cobra.Command, file, config string, parts backup.Parts) error {
+func restoreNode(cmd *cobra.Command, file, configFile string, parts backup.Parts) error {
 	if info, err := os.Stat(file); file == "-" || err == nil && !info.Mode().IsRegular() {
 		return cli.UsageError("a restore reads the backup twice, to check it before it changes anything: name a regular file")
 	}
-	c, err := readAsService(config)
-	if err != nil {
+	c, err := readAsService(configFile)
+	needsShared := errors.Is(err, config.ErrNoSharedCopy)
+	if err != nil && !needsShared {
 		return err
 	}
 	f, err := os.Open(file) // #nosec G304 -- named by the user
@@ -99,7 +101,20 @@ func restoreNode(cmd *cobra.Command, file, config string, parts backup.Parts) er
 	}
 	defer func() { _ = f.Close() }()
 	bar := newProgressBar(cmd.ErrOrStderr())
-	restored, err := backup.Restore(cmd.Context(), countedFile{f, &byteProgress{bar: bar, verb: "read, first to check and then to restore"}}, new(c.Node.Stores()), parts)
+	defer bar.clear()
+	archive := countedFile{f, &byteProgress{bar: bar, verb: "read, first to check and then to restore"}}
+	if needsShared { // It may name the database and the storage.
+		sealed, err := backup.SharedConfig(cmd.Context(), archive, new(c.Node.Stores()))
+		if err != nil {
+			return explainBackup(file, err)
+		} else if sealed == nil {
+			return cli.UsageError("%s has no shared configuration of node %s: use a later backup, or join the machine anew", file, c.Node.ID)
+		}
+		if c, err = (config.Source{File: configFile, Shared: sealed}).Read(); err != nil {
+			return err
+		}
+	}
+	restored, err := backup.Restore(cmd.Context(), archive, new(c.Node.Stores()), parts)
 	if bar.clear(); err != nil {
 		return explainBackup(file, err)
 	}

@@ -41,6 +41,7 @@ func CheckFiles(f *File, cfg *node.Config) Findings {
 	var r Findings
 	r.checkSecret("keys_file", f.KeyFile)
 	r.checkSecret("mesh.key", cfg.Mesh.KeyFile)
+	r.checkSecret("mesh.shared_key_file", f.Mesh.SharedKey)
 	r.checkSecret("mesh.issuer", cfg.Mesh.IssuerFile)
 	r.checkSecret("calls.push.apns.key_file", cfg.Calls.Push.APNs.KeyFile)
 	r.checkSecret("calls.push.fcm.credentials_file", cfg.Calls.Push.FCM.CredentialsFile)
@@ -222,7 +223,7 @@ func (r *Findings) checkJoinMeans(cfg *node.Config) {
 	case time.Now().After(token.Expiry()):
 		r.bad("mesh.join_token_file: the token expired on %s: create a new one with 'meridian ca token --region %s'",
 			token.Expiry().Format(time.DateTime), cfg.Region)
-	case token.Region != cfg.Region:
+	case !token.Admits(cfg.Region):
 		r.bad("mesh.join_token_file: the token is for region %s, but node.region is %s", token.Region, cfg.Region)
 	case len(cfg.Mesh.Seeds) == 0:
 		r.bad("mesh.seeds: name a node to join through with the token")

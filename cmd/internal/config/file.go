@@ -64,6 +64,9 @@ type File struct {
 		// Makes the first node create the mesh's CA and an intermediate CA at its first start, in `mesh-ca` under `data_dir`. The CA's key then stays
 		// on the node until you move `ca.key` away. Default: `false`.
 		CreateCA bool `yaml:"create_ca"`
+		// The key of the [shared configuration](../operations/configure.md#shared-configuration), from `meridian init` or `meridian join`. With it
+		// the node gets from its mesh the keys that its own file does not have.
+		SharedKey string `yaml:"shared_key_file"`
 		// How long another node keeps sending a track after its last subscriber on this node has left.
 		Linger *Duration `yaml:"linger"`
 		// The number of QUIC connections for media with which a link to another node starts, from 2 to 128.
@@ -85,7 +88,7 @@ type File struct {
 		URL string `yaml:"url"`
 		// The addresses or networks of proxies whose `X-Forwarded-For` header the node trusts, such as `10.0.0.0/8`.
 		TrustedProxies []string `yaml:"trusted_proxies"`
-		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/reload`, `/v1/examine` and `/debug`, with at
+		// The token for the console, `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/sessions`, `/v1/projects`, `/v1/drain`, `/v1/reload`, `/v1/config`, `/v1/examine` and `/debug`, with at
 		// least 16 characters. Without it they are closed.
 		AdminToken string `yaml:"admin_token"`
 		// Lets anyone read `/v1/status`, `/v1/mesh`, `/v1/usage`, `/v1/statistics` and `/debug`, and together with `http.open_tokens` also

@@ -42,15 +42,7 @@ func (f *File) CreateCA(log *slog.Logger) error {
 	if needed, err := f.needsCA(); !needed {
 		return err
 	}
-	ca, err := meshnet.NewCA("Meridian mesh", ownCALife)
-	if err != nil {
-		return err
-	}
-	issuer, err := ca.NewIssuer("Meridian issuer", ownCALife)
-	if err != nil {
-		return err
-	}
-	text, err := issuer.PEM()
+	ca, text, err := NewCA()
 	if err != nil {
 		return err
 	}
@@ -68,4 +60,17 @@ func (f *File) CreateCA(log *slog.Logger) error {
 	}
 	log.Info("created the mesh's CA", "dir", filepath.Clean(dir))
 	return nil
+}
+
+// NewCA creates the CA of a new mesh, and the file of an issuer that lasts as long.
+func NewCA() (ca *meshnet.CA, issuerPEM []byte, err error) {
+	if ca, err = meshnet.NewCA("Meridian mesh", ownCALife); err != nil {
+		return nil, nil, err
+	}
+	issuer, err := ca.NewIssuer("Meridian issuer", ownCALife)
+	if err != nil {
+		return nil, nil, err
+	}
+	issuerPEM, err = issuer.PEM()
+	return ca, issuerPEM, err
 }

@@ -26,16 +26,23 @@ type Loaded struct {
 }
 
 // Read reads the source, then the environment, and returns all problems of both.
-func (s Source) Read() (c Loaded, err error) {
-	var data []byte
-	if data, c.Translation, err = s.text(); err != nil {
-		return c, err
+// With ErrNoSharedCopy, the result has the node's own keys.
+func (s Source) Read() (Loaded, error) {
+	data, translation, err := s.text()
+	if err != nil {
+		return Loaded{}, err
 	}
+	return s.load(data, translation)
+}
+
+func (s Source) load(data []byte, translation *livekitconfig.Translation) (c Loaded, err error) {
+	c.Translation = translation
 	c.File, err = Parse(data)
 	if err != nil && reflect.DeepEqual(c.File, File{}) {
 		return c, cli.UsageError("%s: %w", s.Name(), err) // nothing was read, so missing keys need not be reported
 	}
 	errs := []error{err, c.File.Override(os.Environ()), c.File.expandPaths()}
+	shared, sharedErr := s.addShared(&c, data)
 	keyless := s.AsClient && c.File.KeyFile != ""
 	if keyless {
 		c.File.KeyFile = ""
@@ -44,8 +51,9 @@ func (s Source) Read() (c Loaded, err error) {
 	c.Node.Trace.URL = traceURL(c.File.Trace.OTLP, os.Getenv)
 	c.Node.Sessions.URL = logsURL(c.File.Sessions.OTLP, os.Getenv)
 	c.Node.AllowShortSecrets = c.Translation != nil
-	errs = append(errs, err)
-	if !keyless { // validation needs the keys
+	c.Node.Shared = shared
+	errs = append(errs, err, sharedErr)
+	if !keyless && sharedErr == nil { // validation needs the keys
 		checked := c.Node
 		if err != nil && c.File.KeyFile != "" && checked.Keys == nil { // err already reports the unreadable keys_file
 			checked.Keys = token.Keys{"placeholder": strings.Repeat("x", token.MinSecretLength)}

@@ -12,7 +12,7 @@ func (f *File) Paths() map[string]*string {
 	return map[string]*string{
 		"data_dir": &f.DataDir, "keys_file": &f.KeyFile, "geo.database": &f.Geo.Database, "audit.file": &f.Audit.File,
 		"mesh.ca": &f.Mesh.CA, "mesh.cert": &f.Mesh.Cert, "mesh.key": &f.Mesh.Key,
-		"mesh.join_token_file": &f.Mesh.JoinToken, "mesh.issuer": &f.Mesh.Issuer,
+		"mesh.join_token_file": &f.Mesh.JoinToken, "mesh.issuer": &f.Mesh.Issuer, "mesh.shared_key_file": &f.Mesh.SharedKey,
 		"http.tls.cert": &f.HTTP.TLS.Cert, "http.tls.key": &f.HTTP.TLS.Key,
 		"calls.push.apns.key_file": &f.Calls.Push.APNs.KeyFile, "calls.push.fcm.credentials_file": &f.Calls.Push.FCM.CredentialsFile,
 		"recording.storage.folder": &f.Recording.Storage.Folder, "backup.storage.folder": &f.Backup.Storage.Folder,

@@ -17,6 +17,10 @@ func (s Source) ReadToServe(logTo io.Writer) (Loaded, *slog.Logger, error) {
 	if err != nil {
 		return c, nil, err
 	}
+	return s.toServe(c, logTo)
+}
+
+func (s Source) toServe(c Loaded, logTo io.Writer) (Loaded, *slog.Logger, error) {
 	c.Node.LogLevel, c.Node.Digests = new(slog.LevelVar), c.File.digests()
 	c.Node.Reread = func() (node.Config, error) {
 		next, _, err := s.ReadToServe(io.Discard)

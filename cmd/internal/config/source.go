@@ -21,11 +21,13 @@ import (
 	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
-// The places that the container image and the systemd unit use. Tests change them.
-var (
-	usualConfig  = "/etc/meridian/meridian.yaml"
-	usualDataDir = "/var/lib/meridian"
+// The places that the container image and the systemd unit use.
+const (
+	SystemFile    = "/etc/meridian/meridian.yaml"
+	SystemDataDir = "/var/lib/meridian"
 )
+
+var usualConfig, usualDataDir = SystemFile, SystemDataDir // Tests change them.
 
 // ErrMissing is the error for a source without a file, flags or variables.
 var ErrMissing = cli.UsageError("--config is missing: configuration file, a meridian.yaml or a livekit.yaml")
@@ -37,6 +39,8 @@ type Source struct {
 
 	// AsClient leaves keys_file unread, for commands that ask a running node: that outlives an invalid file.
 	AsClient bool
+	// Shared takes the place of the node's copy of the shared configuration. It is encrypted.
+	Shared []byte
 }
 
 // AddFlags defines --config and the flags of LiveKit's server.
@@ -134,7 +138,9 @@ func (s Source) open() (data []byte, liveKit bool, err error) {
 	}
 	switch data, err = os.ReadFile(s.File); {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, false, cli.UsageError("no configuration file %s: copy and edit deploy/meridian.yaml, or try 'meridian dev'", s.File)
+		return nil, false, cli.UsageError("no configuration file %s: run 'meridian init', copy and edit deploy/meridian.yaml, or try 'meridian dev'", s.File)
+	case errors.Is(err, os.ErrPermission):
+		return nil, false, cli.UsageError("configuration: %w: run this as the node's user, or with sudo", err)
 	case err != nil:
 		return nil, false, cli.UsageError("configuration: %w", err)
 	}

@@ -31,6 +31,23 @@ func (f *Flags) Add(cmd *cobra.Command, urlUsage string) {
 	cmd.Flags().StringVar(&f.URL, "url", DefaultURL, urlUsage)
 	cmd.MarkFlagsMutuallyExclusive("config", "url")
 	cmd.Args = takesNode
+	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
+		if f.Config == "" && !cmd.Flags().Changed("url") && onlySystemNode(cmd.Context()) {
+			f.Config = config.SystemFile
+		}
+	}
+}
+
+// onlySystemNode reports whether this machine has a configuration at the usual place, and nothing listens at DefaultURL.
+func onlySystemNode(ctx context.Context) bool {
+	if _, err := os.Stat(config.SystemFile); err != nil {
+		return false
+	}
+	conn, err := (&net.Dialer{Timeout: Timeout}).DialContext(ctx, "tcp", strings.TrimPrefix(DefaultURL, "http://"))
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err != nil
 }
 
 // AddAdminToken defines --admin-token.

@@ -392,7 +392,13 @@ type Answer struct {
 	// PEM: the mesh CAs, several during a rotation.
 	Cas []byte `protobuf:"bytes,6,opt,name=cas,proto3" json:"cas,omitempty"`
 	// The sender's revocations, if they are newer than those in the request.
-	Revocations   *Revocations `protobuf:"bytes,7,opt,name=revocations,proto3" json:"revocations,omitempty"`
+	Revocations *Revocations `protobuf:"bytes,7,opt,name=revocations,proto3" json:"revocations,omitempty"`
+	// The IP address that a request without a certificate came from.
+	Observed string `protobuf:"bytes,8,opt,name=observed,proto3" json:"observed,omitempty"`
+	// For an invitation: the issuer as PEM unless it is for edges, and the shared configuration with its key.
+	Issuer        []byte `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	SharedKey     string `protobuf:"bytes,10,opt,name=shared_key,json=sharedKey,proto3" json:"shared_key,omitempty"`
+	SharedConfig  []byte `protobuf:"bytes,11,opt,name=shared_config,json=sharedConfig,proto3" json:"shared_config,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,6 +482,34 @@ func (x *Answer) GetRevocations() *Revocations {
 	return nil
 }
 
+func (x *Answer) GetObserved() string {
+	if x != nil {
+		return x.Observed
+	}
+	return ""
+}
+
+func (x *Answer) GetIssuer() []byte {
+	if x != nil {
+		return x.Issuer
+	}
+	return nil
+}
+
+func (x *Answer) GetSharedKey() string {
+	if x != nil {
+		return x.SharedKey
+	}
+	return ""
+}
+
+func (x *Answer) GetSharedConfig() []byte {
+	if x != nil {
+		return x.SharedConfig
+	}
+	return nil
+}
+
 var File_meridian_admission_v1_admission_proto protoreflect.FileDescriptor
 
 const file_meridian_admission_v1_admission_proto_rawDesc = "" +
@@ -495,7 +529,7 @@ const file_meridian_admission_v1_admission_proto_rawDesc = "" +
 	"\x04join\x18\x02 \x01(\v2\".meridian.admission.v1.JoinRequestH\x00R\x04join\x12;\n" +
 	"\x05renew\x18\x03 \x01(\v2#.meridian.admission.v1.RenewRequestH\x00R\x05renew\x12F\n" +
 	"\vrevocations\x18\x04 \x01(\v2\".meridian.admission.v1.RevocationsH\x00R\vrevocationsB\x06\n" +
-	"\x04body\"\xf4\x01\n" +
+	"\x04body\"\xec\x02\n" +
 	"\x06Answer\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12/\n" +
 	"\x04code\x18\x02 \x01(\x0e2\x1b.meridian.admission.v1.CodeR\x04code\x12\x16\n" +
@@ -503,7 +537,13 @@ const file_meridian_admission_v1_admission_proto_rawDesc = "" +
 	"\bnow_unix\x18\x04 \x01(\x03R\anowUnix\x12\x14\n" +
 	"\x05chain\x18\x05 \x01(\fR\x05chain\x12\x10\n" +
 	"\x03cas\x18\x06 \x01(\fR\x03cas\x12D\n" +
-	"\vrevocations\x18\a \x01(\v2\".meridian.admission.v1.RevocationsR\vrevocations*\xe9\x01\n" +
+	"\vrevocations\x18\a \x01(\v2\".meridian.admission.v1.RevocationsR\vrevocations\x12\x1a\n" +
+	"\bobserved\x18\b \x01(\tR\bobserved\x12\x16\n" +
+	"\x06issuer\x18\t \x01(\fR\x06issuer\x12\x1d\n" +
+	"\n" +
+	"shared_key\x18\n" +
+	" \x01(\tR\tsharedKey\x12#\n" +
+	"\rshared_config\x18\v \x01(\fR\fsharedConfig*\xe9\x01\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aCODE_OK\x10\x01\x12\x10\n" +

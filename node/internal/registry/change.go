@@ -151,11 +151,11 @@ func (r *Registry) sealForAll(ctx context.Context, p *project.Project, sealedBy 
 		return record, fmt.Errorf("%w: %w", project.ErrInvalid, err)
 	case len(record.Data) > ownership.MaxRecordBytes:
 		return record, fmt.Errorf("%w: settings: they take %d bytes when sealed, and at most %d are possible", project.ErrInvalid, len(record.Data), ownership.MaxRecordBytes)
-	case p.State.Gone() || sealedBy == r.keys[0].id:
+	case p.State.Gone() || sealedBy == r.keys[0].ID:
 		return record, nil
 	}
 	for _, result := range r.askKeys.CallAll(ctx, r.deps.Cluster.Others(), new(struct{})) {
-		if result.Err == nil && !slices.Contains(*result.Answer, r.keys[0].id) {
+		if result.Err == nil && !slices.Contains(*result.Answer, r.keys[0].ID) {
 			return record, fmt.Errorf("%w: node %s could not open what node %s seals: give all nodes the same projects.seal_key, and a new one first as projects.old_seal_key",
 				project.ErrConflict, result.Node, r.deps.Cluster.Self())
 		}
@@ -166,7 +166,7 @@ func (r *Registry) sealForAll(ctx context.Context, p *project.Project, sealedBy 
 func (r *Registry) answerKeys(context.Context, mesh.NodeID, *struct{}) (*[]string, error) {
 	ids := []string{}
 	for _, key := range r.keys {
-		ids = append(ids, key.id)
+		ids = append(ids, key.ID)
 	}
 	return &ids, nil
 }

@@ -1,11 +1,6 @@
 package registry
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/gossip/ownership"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
+	"github.com/meridian-sfu/meridian/internal/seal"
 )
 
 const (
@@ -37,7 +33,7 @@ var (
 type envelope struct {
 	Format  int             `json:"format"`
 	Outline project.Project `json:"outline"`
-	Key     string          `json:"key,omitempty"`    // sealKey.id
+	Key     string          `json:"key,omitempty"`    // seal.Key.ID
 	Sealed  []byte          `json:"sealed,omitempty"` // whole project as JSON; only the outline of one that is gone
 }
 
@@ -58,27 +54,10 @@ func versionOf(p *project.Project) uint64 {
 	return p.Version
 }
 
-type sealKey struct {
-	id   string // tells keys apart
-	aead cipher.AEAD
-}
-
-func newSealKey(secret string) (sealKey, error) {
-	const keyBytes, idBytes = 32, 8
-	derived, err := hkdf.Key(sha256.New, []byte(secret), nil, "meridian projects 1", keyBytes+idBytes)
-	if err != nil {
-		return sealKey{}, err
-	}
-	block, err := aes.NewCipher(derived[:keyBytes])
-	if err != nil {
-		return sealKey{}, err
-	}
-	aead, err := cipher.NewGCMWithRandomNonce(block)
-	return sealKey{hex.EncodeToString(derived[keyBytes:]), aead}, err
-}
+func newSealKey(secret string) (seal.Key, error) { return seal.NewKey(secret, "meridian projects 1") }
 
 // keyring has the keys of a node. The first seals, and all open.
-type keyring []sealKey
+type keyring []seal.Key
 
 // boundTo returns the associated data, with which a sealed project cannot pass for another one, or for another version.
 func boundTo(r ownership.Record) []byte { return fmt.Appendf(nil, "%s/%d", r.Key, r.Version) }
@@ -91,7 +70,7 @@ func (keys keyring) seal(p *project.Project) (ownership.Record, error) {
 		if err != nil {
 			return r, err
 		}
-		e.Key, e.Sealed = keys[0].id, keys[0].aead.Seal(nil, nil, whole, boundTo(r))
+		e.Key, e.Sealed = keys[0].ID, keys[0].Seal(nil, nil, whole, boundTo(r))
 	}
 	data, err := json.Marshal(e)
 	r.Data = string(data)
@@ -102,7 +81,7 @@ func (keys keyring) seal(p *project.Project) (ownership.Record, error) {
 type entry struct {
 	record   ownership.Record
 	project  *project.Project // only the outline if problem is set
-	sealedBy string           // sealKey.id
+	sealedBy string           // seal.Key.ID
 	problem  error
 
 	unconfirmed bool      // read from the file; the project lacks its keys, which may have been withdrawn since
@@ -141,11 +120,11 @@ func (keys keyring) open(id mesh.Project, r ownership.Record) entry {
 		opened.problem = errNoKey
 	}
 	for _, key := range keys {
-		if key.id != e.Key {
+		if key.ID != e.Key {
 			continue
 		}
 		p := new(project.Project)
-		if whole, err := key.aead.Open(nil, nil, e.Sealed, boundTo(r)); err != nil || json.Unmarshal(whole, p) != nil {
+		if whole, err := key.Open(nil, nil, e.Sealed, boundTo(r)); err != nil || json.Unmarshal(whole, p) != nil {
 			opened.problem = errDamaged
 		} else {
 			opened.project, opened.problem = p, nil
