@@ -124,7 +124,7 @@ test-skew: check-env ## test the last release and this source in one mesh
 terraform: check-env ## validate, test, plan and apply terraform/ without a cloud; installs Terraform, OpenTofu, providers and moto
 	@scripts/check-terraform
 
-whole-way: build $(TOOLS)/$(NFPM) ## go from a scenario to calls between booted nodes, in an emulated AWS; needs root
+whole-way: build web/node_modules/.package-lock.json $(TOOLS)/$(NFPM) ## go from a scenario to calls between booted nodes, in an emulated AWS; needs root
 	@scripts/whole-way bin/meridian $(TOOLS)/$(NFPM)
 
 terraform-docs: $(TOOLS)/$(TFDOCS) ## write the tables of inputs and outputs into terraform's READMEs

@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/plan"
 	"github.com/meridian-sfu/meridian/cmd/internal/serve"
+	"github.com/meridian-sfu/meridian/cmd/internal/setup"
 )
 
 // version is set by the linker (make build). Otherwise it is Go's build information: a tag or commit with 'go install' and in a
@@ -35,7 +36,7 @@ func newRootCommand() *cobra.Command {
 assign room owners with Raft, and cascade each track once to every region that subscribes to it. LiveKit client SDKs connect without changes.
 
 Try it:        meridian dev
-Run a node:    meridian ca init && meridian ca issuer && meridian serve --config meridian.yaml   (mesh.issuer: issuer.pem)
+Start a mesh:  sudo meridian init --domain call.example.org --systemd
 Migrate:       meridian serve --config livekit.yaml`,
 		Version:       versionText(),
 		SilenceErrors: true,
@@ -45,6 +46,7 @@ Migrate:       meridian serve --config livekit.yaml`,
 	}
 	root.SetVersionTemplate("meridian {{.Version}}\n")
 	root.SetOut(os.Stdout) // by default cobra prints to standard error
+	root.AddCommand(setup.Commands()...)
 	root.AddCommand(serve.Commands()...)
 	root.AddCommand(admin.Commands()...)
 	root.AddCommand(bench.Commands()...)

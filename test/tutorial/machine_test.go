@@ -17,6 +17,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testhosts"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testpage"
 )
 
 // machine is a computer at which the reader types. It has the meridian program of this source in its PATH.
@@ -94,7 +95,7 @@ func (m *machine) try(script, shown string) (printed string, err error) {
 	ctx, cancel := context.WithTimeout(m.t.Context(), testneed.Patience)
 	defer cancel()
 	out, err := m.shell(ctx, script).CombinedOutput()
-	if err == nil && !shows(shown, string(out)) {
+	if err == nil && !testpage.Shows(shown, string(out)) {
 		err = fmt.Errorf("the output should be:\n%s", shown)
 	}
 	if err != nil {
@@ -167,7 +168,7 @@ func (term *terminal) printed() string {
 // await waits until the program has printed what is shown.
 func (term *terminal) await(what, shown string) {
 	term.t.Helper()
-	for hung := time.After(testneed.Patience); !shows(shown, term.printed()); {
+	for hung := time.After(testneed.Patience); !testpage.Shows(shown, term.printed()); {
 		select {
 		case <-term.ended:
 			term.t.Fatalf("%s: the program has ended (%v), and should have printed:\n%s", what, term.err, shown)

@@ -9,14 +9,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testkit/testpage"
 )
 
 // reader follows the steps of a page. Its methods must be called on the test's goroutine.
 type reader struct {
 	t         *testing.T
 	page      string
-	steps     []*step
-	done      map[*step]bool
+	steps     []*testpage.Step
+	done      map[*testpage.Step]bool
 	machines  map[string]*machine  // by the names that the page uses with on=
 	terminals map[string]*terminal // by the names that the page uses with background=
 }
@@ -26,15 +28,15 @@ func open(t *testing.T, page string, mine func(section string) bool) *reader {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))
 	require.NoError(t, err)
-	steps, err := parse(string(text))
+	steps, err := testpage.Parse(string(text))
 	require.NoError(t, err, page)
-	r := &reader{t: t, page: page, steps: steps, done: map[*step]bool{}, machines: map[string]*machine{}, terminals: map[string]*terminal{}}
+	r := &reader{t: t, page: page, steps: steps, done: map[*testpage.Step]bool{}, machines: map[string]*machine{}, terminals: map[string]*terminal{}}
 	t.Cleanup(func() {
 		if t.Failed() || t.Skipped() {
 			return
 		}
 		for _, s := range steps {
-			if !r.done[s] && mine(s.section) {
+			if !r.done[s] && mine(s.Section) {
 				t.Errorf("%s: the test did not run this step", r.place(s))
 			}
 		}
@@ -44,7 +46,7 @@ func open(t *testing.T, page string, mine func(section string) bool) *reader {
 
 func everySection(string) bool { return true }
 
-func (r *reader) place(s *step) string { return fmt.Sprintf("docs/%s:%d", r.page, s.line) }
+func (r *reader) place(s *testpage.Step) string { return fmt.Sprintf("docs/%s:%d", r.page, s.Line) }
 
 // follow runs the steps of the named sections, or of the whole page if none is named. Steps without a machine of their own run on m.
 func (r *reader) follow(m *machine, sections ...string) {
@@ -57,7 +59,7 @@ func (r *reader) follow(m *machine, sections ...string) {
 	for _, section := range sections {
 		found := false
 		for _, s := range r.steps {
-			if s.section == section {
+			if s.Section == section {
 				found = true
 				r.do(s, m)
 			}
@@ -71,10 +73,10 @@ func (r *reader) followWith(m *machine, section, next string, byHand func()) {
 	r.t.Helper()
 	found := false
 	for _, s := range r.steps {
-		if s.section != section {
+		if s.Section != section {
 			continue
 		}
-		if strings.HasPrefix(s.text, next) {
+		if strings.HasPrefix(s.Text, next) {
 			found = true
 			byHand()
 		}
@@ -83,30 +85,30 @@ func (r *reader) followWith(m *machine, section, next string, byHand func()) {
 	require.True(r.t, found, "docs/%s has no step %q under %q", r.page, next, section)
 }
 
-func (r *reader) do(s *step, m *machine) {
+func (r *reader) do(s *testpage.Step, m *machine) {
 	r.t.Helper()
-	if s.has("on") {
-		m = r.machines[s.options["on"]]
+	if s.Has("on") {
+		m = r.machines[s.Options["on"]]
 	}
 	require.NotNil(r.t, m, "%s: the test has no machine for this step", r.place(s))
 	r.done[s] = true
-	shown := cmp.Or(s.output, "…")
+	shown := cmp.Or(s.Output, "…")
 	switch {
-	case s.has("file"):
-		m.write(filepath.Join(m.home, s.options["file"]), s.text)
-	case s.has("background"):
-		term := m.start(s.text)
-		r.terminals[s.options["background"]] = term
+	case s.Has("file"):
+		m.write(filepath.Join(m.home, s.Options["file"]), s.Text)
+	case s.Has("background"):
+		term := m.start(s.Text)
+		r.terminals[s.Options["background"]] = term
 		term.await(r.place(s), shown)
-	case s.has("until"):
-		m.until(r.place(s), s.text, shown)
-	case s.has("slow"):
-		require.Regexp(r.t, `\Ameridian [^\n;&|#]*\n\z`, s.text, "%s: a slow step is one meridian command", r.place(s))
-		require.Contains(r.t, m.run(r.place(s), strings.TrimSpace(s.text)+" --help", "…"), "Usage:\n  "+commandOf(s.text)+" ")
-	case s.has("online"):
-		m.online().run(r.place(s), s.text, shown)
+	case s.Has("until"):
+		m.until(r.place(s), s.Text, shown)
+	case s.Has("slow"):
+		require.Regexp(r.t, `\Ameridian [^\n;&|#]*\n\z`, s.Text, "%s: a slow step is one meridian command", r.place(s))
+		require.Contains(r.t, m.run(r.place(s), strings.TrimSpace(s.Text)+" --help", "…"), "Usage:\n  "+commandOf(s.Text)+" ")
+	case s.Has("online"):
+		m.online().run(r.place(s), s.Text, shown)
 	default:
-		m.run(r.place(s), s.text, shown)
+		m.run(r.place(s), s.Text, shown)
 	}
 }
 

@@ -53,6 +53,7 @@ type Cloud struct {
 
 	mu       sync.Mutex
 	hosts    map[string]http.Handler
+	zoneFile []string
 	sessions map[string]*session // by access key
 }
 

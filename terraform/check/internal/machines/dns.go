@@ -75,10 +75,26 @@ func askServer(records []dns.RR, server, name string, kind uint16) *dns.Msg {
 	return nil
 }
 
+// SetRecords replaces the DNS records of a cloud without an account, by lines of a zone file.
+func (c *Cloud) SetRecords(lines ...string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.zoneFile = lines
+}
+
 // records returns the records of all hosted zones, without those that name Route 53's own servers.
 func (c *Cloud) records() (all []dns.RR, err error) {
 	if c.moto.Host == "" {
-		return nil, nil
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, line := range c.zoneFile {
+			r, err := dns.NewRR(line)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, r)
+		}
+		return all, nil
 	}
 	var list struct {
 		Zones []struct {

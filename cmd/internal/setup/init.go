@@ -1,0 +1,134 @@
+package setup
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meridian-sfu/meridian/admission"
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/config"
+	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/node/certificate"
+)
+
+func newInitCommand() *cobra.Command {
+	var m machine
+	var acme certificate.ACME
+	cmd := &cobra.Command{
+		Use:        "init --domain NAME",
+		SuggestFor: []string{"setup", "install", "create"},
+		Short:      "Make this machine the first node of a new mesh",
+		Long: `Creates the mesh's CA, an API key, the admin token, the seal key and this node's configuration. It prints the DNS records and ports that
+the mesh needs, the address of the console, and the line that joins further machines. If a check fails, nothing is installed.
+
+The nodes get their TLS certificates from Let's Encrypt, whose terms you thereby accept. For a private network, a proxy in front or your own
+certificates, write the configuration by hand: docs/tutorials/two-machines.md.`,
+		Example: "  meridian init --domain call.example.org --dry-run\n  sudo meridian init --domain call.example.org --systemd",
+		Args:    cli.Takes("domain"),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return m.init(cmd, acme) },
+	}
+	m.addFlags(cmd, "that of the domain")
+	cmd.Flags().StringVar(&m.Domain, "domain", "", "name by which clients reach the mesh (required)")
+	cmd.Flags().StringVar(&acme.Email, "email", "", "contact for the certificate authority")
+	cmd.Flags().StringVar(&acme.Directory, "acme-directory", "", "URL of another certificate authority than Let's Encrypt")
+	_ = cmd.MarkFlagRequired("domain")
+	return cmd
+}
+
+func (m *machine) init(cmd *cobra.Command, acme certificate.ACME) error {
+	ctx := cmd.Context()
+	if _, host, isURL := strings.Cut(m.Domain, "://"); isURL {
+		m.Domain = host
+	}
+	m.Domain = strings.ToLower(strings.Trim(m.Domain, " ./"))
+	acme.Domains = []string{m.Domain}
+	if err := errors.Join(acme.Problems()...); err != nil {
+		return cli.UsageError("%s", strings.NewReplacer("domains:", "--domain:", "email:", "--email:", "directory:", "--acme-directory:").Replace(err.Error()))
+	}
+	if err := m.prepare(); err != nil {
+		return err
+	}
+	cmd.Print(m.records(), ports)
+	err := m.findAddress(ctx)
+	if m.dryRun && err != nil {
+		cmd.Println(err)
+		return nil
+	}
+	if err == nil {
+		m.Local, err = sourceAddress(ctx, m.Address)
+	}
+	if err == nil && !m.skipChecks && !m.dryRun {
+		err = m.checkDelegation(ctx)
+	}
+	if err == nil {
+		err = m.locate(cmd)
+	}
+	if err != nil || m.dryRun {
+		return err
+	}
+	return m.found(cmd, acme)
+}
+
+// found creates the mesh's secrets and its first node.
+func (m *machine) found(cmd *cobra.Command, acme certificate.ACME) error {
+	ca, issuer, err := config.NewCA()
+	if err != nil {
+		return err
+	}
+	caKey, err := ca.KeyPEM()
+	if err != nil {
+		return err
+	}
+	key := newSecret()
+	doc, err := sharedconfig.Seal(key, 1, fmt.Appendf(nil, firstShared, newSecret(), newSecret(), acme.Email, acme.Directory, newSecret()))
+	if err != nil {
+		return err
+	}
+	var d draft
+	dir := caDir(m.configFile())
+	d.mkdir(dir, 0o700)
+	d.write(filepath.Join(dir, meshnet.CAKeyFile), caKey, 0o600)
+	d.write(filepath.Join(dir, meshnet.CACertFile), ca.CertPEM(), 0o644)
+	cfg, err := m.install(cmd.Context(), &d, &admission.Credentials{Issuer: issuer, SharedKey: key, SharedConfig: doc.Sealed})
+	if err != nil {
+		return err
+	}
+	startErr := m.start(cmd, cfg)
+	show := "sudo meridian config show"
+	if m.configFile() != config.SystemFile {
+		show = "meridian config show --config " + shellWord(m.configFile())
+	}
+	cmd.Printf(summary, m.Domain, m.Zone(), show, m.Dir)
+	line := joinLine{uses: defaultUses, ttl: defaultTTL, systemd: m.isService()}
+	return errors.Join(line.print(cmd, ca, cfg), startErr)
+}
+
+func newSecret() string { return strings.ToLower(rand.Text() + rand.Text()) }
+
+const firstShared = `# The configuration that all nodes share. docs/reference/configuration.md has the keys.
+keys:
+  app: %s
+http:
+  admin_token: %s
+  tls:
+    mode: acme
+    acme:
+      email: %q
+      directory: %q
+projects:
+  seal_key: %s
+`
+
+const summary = `
+Console:                 https://%s/console
+URL for apps:            wss://%s
+Admin token and API key: %s
+Keep a copy of %s elsewhere. It has the mesh's CA, and the key without which no backup can be restored.
+
+`

@@ -1,0 +1,173 @@
+//go:build linux
+
+package boot
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testpage"
+	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
+)
+
+const (
+	domain     = "call." + zone
+	delegation = "edge." + domain + ". NS " + domain + "."
+	// The network is isolated. The GeoIP database has these in Germany, the USA and India.
+	firstIP, secondIP, thirdIP = "3.120.0.10", "3.208.0.10", "13.126.0.10"
+)
+
+var joinLine = regexp.MustCompile(`echo mjt1\S+`)
+
+// bareMachine boots Debian, with the package in its root folder and the tutorial's ports open, except one of UDP.
+func bareMachine(t *testing.T, cloud *machines.Cloud, name, address string, closed int) *machines.Machine {
+	i := machines.Instance{ID: "i-" + name, Name: name, Region: "eu-west-1", Zone: "eu-west-1a", PublicIP: address, UserData: []byte("#!/bin/sh\n")}
+	for protocol, ports := range map[string][]int{"tcp": {53, 80, 443, 7881}, "udp": {53, 7882, 7946}} {
+		for _, port := range ports {
+			if port != closed {
+				i.Ingress = append(i.Ingress, machines.Rule{Protocol: protocol, From: port, To: port, Sources: []string{"0.0.0.0/0"}})
+			}
+		}
+	}
+	deb, err := os.ReadFile(os.Getenv("MERIDIAN_DEB"))
+	require.NoError(t, err)
+	m := cloud.Boot(i)
+	m.Await()
+	m.Upload("/meridian.deb", deb)
+	m.Run(`echo "127.0.1.1 $(hostname)" >>/etc/hosts`) // for sudo
+	return m
+}
+
+func awaitOutput(t *testing.T, m *machines.Machine, command, shown string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		out, err := m.Try(command)
+		require.True(c, err == nil && testpage.Shows(shown, out), "%s\n%s", command, out)
+	}, testneed.Patience, time.Second)
+}
+
+func TestTutorialOfThreeMachines(t *testing.T) {
+	cloud := machines.NewCloud(t, "")
+	cloud.SetRecords(domain+". A "+firstIP, delegation)
+	on := map[string]*machines.Machine{}
+	for name, address := range map[string]string{"first": firstIP, "second": secondIP, "third": thirdIP} {
+		on[name] = bareMachine(t, cloud, name, address, 0)
+	}
+	page, err := os.ReadFile("../../../docs/tutorials/three-machines.md")
+	require.NoError(t, err)
+	steps, err := testpage.Parse(strings.NewReplacer("call.example.org", domain, "203.0.113.10", firstIP).Replace(string(page)))
+	require.NoError(t, err)
+	var printed string
+	for _, s := range steps {
+		for name := range strings.SplitSeq(s.Options["on"], ",") {
+			if s.Has("until") {
+				awaitOutput(t, on[name], s.Text, s.Output)
+				continue
+			}
+			out := on[name].Run("set -e\n" + joinLine.ReplaceAllString(s.Text, joinLine.FindString(printed)))
+			require.True(t, testpage.Shows(s.Output, out), "line %d:\n%s", s.Line, out)
+			printed += out + "\n"
+		}
+	}
+	cloud.SetRecords(domain+". A "+secondIP, domain+". A "+thirdIP, domain+". A "+firstIP, delegation)
+	for _, m := range on {
+		require.NotContains(t, m.Run("meridian doctor /etc/meridian/meridian.yaml"), "warning")
+		secrets := regexp.MustCompile(`[\w-]{52,}`).FindAllString(m.Run("meridian config show; cat /etc/meridian/shared.key")+" "+joinLine.FindString(printed), -1)
+		require.Len(t, secrets, 6)
+		require.Empty(t, m.Run("grep -rlF -e "+strings.Join(secrets, " -e ")+" /var/lib/meridian /var/log || :"))
+	}
+
+	links := regexp.MustCompile(`https://\S+#token=\S+`).FindAllString(printed, -1)
+	meetInBrowsers(t, cloud, links, "eu-central", "ap-south")
+	on["first"].Terminate()
+	awaitOutput(t, on["second"], `meridian config show | sed 's/room: 100/room: 50/' | meridian config apply -`, "…")
+	awaitOutput(t, on["third"], "meridian config show | grep 'room: 50' && ! meridian status | grep 'eu-central.* alive'", "…")
+	meetInBrowsers(t, cloud, links, "us-east", "ap-south")
+}
+
+// meetInBrowsers opens each link in a region.
+func meetInBrowsers(t *testing.T, cloud *machines.Cloud, links []string, regions ...string) {
+	roots := x509.NewCertPool()
+	text, _ := os.ReadFile(cloud.RootsFile)
+	require.True(t, roots.AppendCertsFromPEM(text))
+	conn, err := tls.Dial("tcp", domain+":443", &tls.Config{RootCAs: roots})
+	require.NoError(t, err)
+	defer conn.Close()
+	issuer := sha256.Sum256(conn.ConnectionState().PeerCertificates[1].RawSubjectPublicKeyInfo)
+	args := []string{"../../../web/e2e/meet.mjs", base64.StdEncoding.EncodeToString(issuer[:])}
+	for i, region := range regions {
+		args = append(args, strings.Replace(links[i], "#", "?video=360&region="+region+"#", 1))
+	}
+	out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	for _, region := range regions {
+		require.Contains(t, string(out), "wss://"+region)
+	}
+}
+
+func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
+	cloud := machines.NewCloud(t, "")
+	first, second := bareMachine(t, cloud, "first", firstIP, 0), bareMachine(t, cloud, "second", secondIP, 0)
+	const unpack, program = "dpkg --extract /meridian.deb /opt", "/opt/usr/bin/meridian"
+	const initialize, join = program + " init --systemd --domain " + domain, " | " + program + " join --systemd"
+	refuses := func(m *machines.Machine, command, cause string) {
+		t.Helper()
+		const list = "find /etc /var/lib /usr/local -path '*meridian*' ! -path '/var/lib/meridian/*' | sort"
+		before := m.Run(list)
+		out, err := m.Try(command)
+		require.Error(t, err, out)
+		assert.Contains(t, out, cause)
+		assert.NotContains(t, out, "mjt1.")
+		require.Equal(t, before, m.Run(list))
+	}
+	first.Run(unpack)
+	second.Run(unpack)
+	refuses(first, initialize, "does not resolve")
+	cloud.SetRecords(domain+". A "+secondIP, delegation)
+	refuses(first, initialize, "Correct the A record")
+	cloud.SetRecords(domain + ". A " + firstIP)
+	refuses(first, initialize, "check the NS record")
+	cloud.SetRecords(domain+". A "+firstIP, delegation)
+	refuses(first, "runuser -u nobody -- "+initialize, "sudo")
+	refuses(first, "MERIDIAN_HTTP_LISTEN=127.0.0.53:53 "+initialize, "nothing was installed")
+	foreign := joinLine.FindString(first.Run(program + " init --dir '/srv/another one' " + domain))
+	line := joinLine.FindString(first.Run("umask 077; " + initialize))
+	refuses(first, initialize, "is a node already")
+	refuses(first, line+join, "is a node already")
+
+	refuses(second, joinLine.FindString(first.Run("meridian invite --ttl 1ms"))+join, "expired")
+	refuses(second, line[:len(line)-2]+join, "cut short")
+	refuses(second, foreign+join, "another mesh")
+	refuses(second, program+" join $("+line+")", "standard input")
+	for port, cause := range map[int]string{7882: "media over UDP does not reach", 7946: "open UDP port 7946"} {
+		m := bareMachine(t, cloud, "closed"+cause[:4], thirdIP, port)
+		m.Run(unpack)
+		refuses(m, line+join, cause)
+		m.Terminate()
+	}
+	first.Run("systemctl stop meridian")
+	refuses(second, line+join, "UDP port 7946 is open")
+	first.Run("systemctl start meridian")
+	awaitOutput(t, first, "meridian status | grep 'leader eu'", "…")
+
+	// A backup has the shared configuration, and a restore follows it.
+	first.Run("meridian config show | sed 's/  app:/  rotated:/' | meridian config apply - && meridian backup /root/mesh.tar")
+	first.Run("systemctl stop meridian && find /var/lib/meridian -mindepth 1 -delete")
+	refuses(first, "meridian check-config /etc/meridian/meridian.yaml", "restore a backup")
+	first.Run("meridian restore /root/mesh.tar --config /etc/meridian/meridian.yaml && systemctl start meridian")
+	awaitOutput(t, first, "meridian status | grep 'leader eu'", "…")
+	second.Run(joinLine.FindString(first.Run("meridian invite --edge")) + " | fold -w 72" + join)
+	second.Run("test ! -e /etc/meridian/issuer.pem && meridian config show | grep rotated:")
+}
