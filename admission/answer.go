@@ -130,7 +130,7 @@ func (cm *CertManager) admit(ctx context.Context, w requester, req *admissionpb.
 	}
 	spending, cancel := context.WithTimeout(ctx, spendTimeout)
 	defer cancel()
-	err = cm.deps.Spend(spending, Use{Token: token, Spender: join.GetNode() + " " + key.String()})
+	err = cm.deps.Spend(spending, Use{Token: token.counted(time.Now()), Spender: join.GetNode() + " " + key.String()})
 	switch {
 	case errors.Is(err, ErrSpent):
 		return refuse(admissionpb.Code_CODE_TOKEN_SPENT, "token %s allows %d", token.ID, token.Uses)

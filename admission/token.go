@@ -30,6 +30,8 @@ type Token struct {
 	Expires int64       `json:"exp"` // seconds since 1970
 	CA      string      `json:"ca"`  // fingerprint of the mesh CA's certificate
 
+	// PerDay makes Uses count for each day in UTC. Earlier releases count them once.
+	PerDay bool `json:"per_day,omitempty"`
 	// Invitation is set in a token for 'meridian join', which has no region.
 	Invitation *Invitation `json:"invitation,omitempty"`
 }
@@ -37,6 +39,20 @@ type Token struct {
 // MintToken creates a join token for a region: one line of text. It fails if uses is not 1 to MaxTokenUses or ttl is not positive.
 func MintToken(ca *meshnet.CA, region mesh.Region, uses int, ttl time.Duration) (string, error) {
 	return mint(ca, Token{Region: region, Uses: uses}, ttl)
+}
+
+// MintDailyToken is MintToken for autoscaling: uses count for each day.
+func MintDailyToken(ca *meshnet.CA, region mesh.Region, uses int, ttl time.Duration) (string, error) {
+	return mint(ca, Token{Region: region, Uses: uses, PerDay: true}, ttl)
+}
+
+// counted returns the token against which a use counts. That of one day expires with it, so that the mesh forgets its uses.
+func (t Token) counted(now time.Time) Token {
+	if t.PerDay {
+		day := now.UTC().Truncate(24 * time.Hour)
+		t.ID, t.Expires = fmt.Sprintf("%.50s/%s", t.ID, day.Format(time.DateOnly)), day.AddDate(0, 0, 1).Unix()
+	}
+	return t
 }
 
 func mint(ca *meshnet.CA, t Token, ttl time.Duration) (string, error) {

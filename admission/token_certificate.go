@@ -50,7 +50,7 @@ func readCertificateToken(text string) (Token, *x509.Certificate, error) {
 	}
 	uses, _ := strconv.Atoi(claims.Get("uses")) // Token.validate refuses the 0 of an error
 	return Token{
-		ID: cert.SerialNumber.Text(16), Region: mesh.Region(claims.Get("region")), Uses: uses,
+		ID: cert.SerialNumber.Text(16), Region: mesh.Region(claims.Get("region")), Uses: uses, PerDay: claims.Get("per") == "day",
 		Made: cert.NotBefore.Unix(), Expires: cert.NotAfter.Unix(), CA: meshnet.FingerprintOf(ca).String(),
 	}, cert, nil
 }

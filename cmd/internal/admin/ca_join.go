@@ -75,6 +75,7 @@ the certificates of all others; ca.key stays offline.`,
 func newCATokenCommand() *cobra.Command {
 	var dir, region string
 	var uses int
+	var perDay bool
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "token --region REGION",
@@ -100,7 +101,11 @@ needs no network.`,
 			if err != nil {
 				return err
 			}
-			token, err := admission.MintToken(ca, r, uses, ttl)
+			mint := admission.MintToken
+			if perDay {
+				mint = admission.MintDailyToken
+			}
+			token, err := mint(ca, r, uses, ttl)
 			if err != nil {
 				return err
 			}
@@ -111,6 +116,7 @@ needs no network.`,
 	cmd.Flags().StringVar(&dir, "dir", "mesh-ca", "directory with ca.crt and ca.key")
 	cmd.Flags().StringVar(&region, "region", "", "region of the machines (required)")
 	cmd.Flags().IntVar(&uses, "uses", 1, "number of machines that may join with it")
+	cmd.Flags().BoolVar(&perDay, "per-day", false, "--uses counts for each day, for autoscaling")
 	cli.DurationVar(cmd.Flags(), &ttl, "ttl", time.Hour, "how long it is valid")
 	_ = cmd.MarkFlagRequired("region")
 	return cmd
