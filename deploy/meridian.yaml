@@ -10,6 +10,7 @@ node:
   longitude:                 # degrees, such as -77.49
   drain_deadline: 1m         # time in which a stopping node moves its clients to other nodes, a few at a time
   ephemeral: false           # true on autoscaled nodes, whose disks end with them: other nodes are preferred as voters
+  rollout_file: ""           # /readyz?rollout shows its first line; set by Terraform
 
 data_dir: /var/lib/meridian  # the log of room owners, and the addresses of other nodes. Required.
 
@@ -49,6 +50,7 @@ http:                        # for clients, applications and scrapers
       email: ""              # for authorities that send a mail before a certificate expires. Let's Encrypt does not: use the alert MeridianClientCertificateEnds (meridian_client_certificate_expiry_timestamp_seconds)
       directory: ""          # ACME directory of an authority other than Let's Encrypt, https://…
       challenge: http-01     # http-01: port 80 of the names reaches this node; tls-alpn-01: port 443 does; dns-01: the names are in dns.zone
+      wildcard: false        # true: the nodes share one certificate for dns.zone and its names, so that a new edge orders none
   trusted_proxies: []        # proxies whose X-Forwarded-For header is trusted, such as [10.0.0.0/8]
   admin_token: ""            # token for the console (/console), /v1/status, /v1/mesh and /debug; empty disables them
   open_status: false         # anyone may read /v1/status and /debug; for development

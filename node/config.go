@@ -41,6 +41,8 @@ type Config struct {
 	DataDir string
 	// Ephemeral marks a node whose DataDir ends with it, as an autoscaled one's does. Other nodes are preferred as voters.
 	Ephemeral bool
+	// RolloutFile has the state of the machine's updater. May be empty.
+	RolloutFile string
 	// Keys are the API keys and their secrets, which sign access tokens. At least one is required.
 	Keys token.Keys
 	// AllowShortSecrets accepts secrets of fewer than 32 bytes, as LiveKit's server does.

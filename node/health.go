@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/meridian-sfu/meridian/gossip"
@@ -90,3 +92,10 @@ func (rd *readiness) problems() []string {
 
 // joinedMesh reports whether the node has been part of its mesh since it started.
 func (rd *readiness) joinedMesh() bool { return rd.ready.Load() || rd.ownership.Status().Ready }
+
+// rollout returns the first line of RolloutFile, or "".
+func (c *Config) rollout() string {
+	text, _ := os.ReadFile(c.RolloutFile)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return line
+}

@@ -36,6 +36,7 @@ type clientServers struct {
 	plain       net.Listener // plain HTTP in addition to HTTPS; nil unless configured
 	challenges  *certificate.Challenges
 	certificate *certificate.Manager // nil without TLS
+	forOthers   *certificate.Manager // the wildcard certificate, if this node keeps it without using it
 	nameserver  *nameserver.Server   // nil unless configured
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -23,15 +24,7 @@ func (n *Node) buildNames(reg prometheus.Registerer) (err error) {
 	n.servers.challenges = certificate.SharedChallenges(n.cluster, n.log)
 	t := &n.cfg.HTTP.TLS
 	if t.On() {
-		cc := certificate.Config{Read: t.Read}
-		if t.Mode == TLSACME {
-			cc = certificate.Config{ACME: &t.ACME}
-			if u, err := url.Parse(n.cfg.HTTP.ClientURL); err == nil {
-				cc.Host = u.Hostname()
-			}
-		}
-		cc.Audit = n.audit.Add
-		if n.servers.certificate, err = certificate.New(cc, n.servers.challenges, n.log, reg); err != nil {
+		if err := n.buildCertificates(reg); err != nil {
 			return err
 		}
 	}
@@ -56,6 +49,33 @@ func (n *Node) buildNames(reg prometheus.Registerer) (err error) {
 	return nil
 }
 
+func (n *Node) buildCertificates(reg prometheus.Registerer) (err error) {
+	t, s := &n.cfg.HTTP.TLS, &n.servers
+	cc := certificate.Config{Read: t.Read, Audit: n.audit.Add}
+	if t.Mode == TLSACME {
+		cc.Read, cc.ACME = nil, &t.ACME
+		if u, err := url.Parse(n.cfg.HTTP.ClientURL); err == nil {
+			cc.Host = u.Hostname()
+		}
+	}
+	shares := t.Mode == TLSACME && t.Wildcard
+	wildcard, suffices := n.cfg.wildcard()
+	if shares && suffices {
+		cc.ACME = wildcard
+	}
+	if s.certificate, err = certificate.New(cc, s.challenges, n.log, reg); err != nil || !shares {
+		return err
+	}
+	if !suffices {
+		cc.ACME = wildcard
+		if s.forOthers, err = certificate.New(cc, s.challenges, n.log, prometheus.NewRegistry()); err != nil {
+			return err
+		}
+	}
+	cmp.Or(s.forOthers, s.certificate).Share(n.cluster, n.cfg.Ephemeral)
+	return nil
+}
+
 // nameComponents returns the components that buildNames created.
 func (n *Node) nameComponents() []component {
 	var list []component
@@ -63,7 +83,10 @@ func (n *Node) nameComponents() []component {
 		list = append(list, component{"dns", n.servers.nameserver.Run})
 	}
 	if n.servers.certificate != nil {
-		list = append(list, component{"certificate", n.keepCertificate})
+		list = append(list, component{"certificate", func(ctx context.Context) error { return n.keepCertificate(ctx, n.servers.certificate) }})
+	}
+	if n.servers.forOthers != nil {
+		list = append(list, component{"wildcard certificate", func(ctx context.Context) error { return n.keepCertificate(ctx, n.servers.forOthers) }})
 	}
 	if n.servers.plain != nil {
 		list = append(list, component{"redirect", func(ctx context.Context) error {
@@ -85,7 +108,7 @@ const meshPatience = 10 * time.Second
 
 // keepCertificate renews the certificate. Its first order waits for the mesh: nodes that start together share a name before they know
 // each other, and one that has not got a challenge fails it, which costs a minute.
-func (n *Node) keepCertificate(ctx context.Context) error {
+func (n *Node) keepCertificate(ctx context.Context, m *certificate.Manager) error {
 	const poll = 100 * time.Millisecond
 	if n.cfg.HTTP.TLS.Mode == TLSACME && len(n.cfg.Mesh.Seeds) > 0 {
 		for range meshPatience / poll {
@@ -94,5 +117,5 @@ func (n *Node) keepCertificate(ctx context.Context) error {
 			}
 		}
 	}
-	return n.servers.certificate.Run(ctx)
+	return m.Run(ctx)
 }

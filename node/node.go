@@ -270,7 +270,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: n.registry, Admit: n.quotas.admitRequest,
 		Revoked: n.access.tokenRevoked, Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
 		ProjectNow: n.quotas.projectNow, ProjectWarnings: n.diagnostics.projectWarnings, Edges: n.edges.rank,
-		Ready: n.NotReady, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
+		Ready: n.NotReady, Rollout: n.cfg.rollout, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
 		Audit: n.audit.Add, Examine: n.prober.examine, Backup: n.backups.Write, Sessions: n.timelines.query,
 		SessionsNotStored: n.timelines.whyNotStored, AdminToken: n.settings.adminToken, Reload: n.configs.reload, ChangeShared: n.shared.change,

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +29,8 @@ type TLSConfig struct {
 	Read func() (certPEM, keyPEM []byte, err error)
 	// ACME is for TLSACME. Domains defaults to the host of HTTPConfig.ClientURL and DNSConfig.Zone, Dir to "acme" in DataDir.
 	ACME certificate.ACME
+	// Wildcard makes the nodes share one certificate for DNSConfig.Zone and the names in it, with TLSACME.
+	Wildcard bool
 	// Redirect is the address for plain HTTP, which answers HTTP-01 challenges and redirects everything else to https://. Default: port 80
 	// of HTTPConfig.Listen if ACME uses HTTP-01, otherwise none.
 	Redirect netip.AddrPort
@@ -105,6 +108,9 @@ func (c *Config) validateTLS() error {
 			}
 			return errors.Join(errs...)
 		}
+		if t.Wildcard && c.DNS.Zone == "" {
+			return errors.New("http.tls.acme.wildcard: needs the mesh's own name server: set its zone in dns.zone")
+		}
 		if t.ACME.Challenge == certificate.DNS01 {
 			return c.validateDNS01()
 		}
@@ -127,4 +133,15 @@ func (c *Config) validateDNS01() error {
 		}
 	}
 	return nil
+}
+
+// wildcard returns the order of the shared certificate, and whether that covers all names of this node.
+func (c *Config) wildcard() (_ *certificate.ACME, suffices bool) {
+	a, zone := c.HTTP.TLS.ACME, c.DNS.Zone
+	suffices = !slices.ContainsFunc(a.Domains, func(name string) bool {
+		_, parent, _ := strings.Cut(name, ".")
+		return name != zone && parent != zone
+	})
+	a.Domains, a.Challenge, a.Dir = []string{zone, "*." + zone}, certificate.DNS01, filepath.Join(a.Dir, "wildcard")
+	return &a, suffices
 }

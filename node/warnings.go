@@ -45,6 +45,9 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	for _, w := range dg.admission.Warnings(now) {
 		list = append(list, warnings.Warning{About: warnings.MeshCertificate, Text: w.Text, Urgent: w.Urgent})
 	}
+	if m := dg.servers.forOthers; m != nil && m.Failure() != "" {
+		list = append(list, warnings.Warning{About: warnings.ClientCertificate, Text: "the order of the wildcard certificate, which edges need, failed: " + m.Failure()})
+	}
 	if dg.servers.certificate != nil {
 		if text, urgent := dg.servers.certificate.Warning(now); text != "" {
 			list = append(list, warnings.Warning{About: warnings.ClientCertificate, Text: text, Urgent: urgent})

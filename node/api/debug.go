@@ -15,9 +15,10 @@ type readiness struct {
 	Ready    bool     `json:"ready"`
 	Reasons  []string `json:"reasons,omitempty"`  // why the node is not ready
 	Warnings []string `json:"warnings,omitempty"` // problems that need an operator although the node works
+	Rollout  string   `json:"rollout,omitempty"`
 }
 
-func (a *API) readyz(w http.ResponseWriter, _ *http.Request) {
+func (a *API) readyz(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Timing-Allow-Origin", "*") // W3C Resource Timing: pages may time the request apart from its handshakes
 	reasons := a.deps.Ready()
 	status := http.StatusOK
@@ -28,6 +29,9 @@ func (a *API) readyz(w http.ResponseWriter, _ *http.Request) {
 	answer := readiness{Ready: len(reasons) == 0, Reasons: reasons}
 	if a.deps.Warnings != nil {
 		answer.Warnings = a.deps.Warnings()
+	}
+	if a.deps.Rollout != nil && r.URL.Query().Has("rollout") {
+		answer.Rollout = a.deps.Rollout()
 	}
 	httpapi.WriteJSON(w, status, answer)
 }

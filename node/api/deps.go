@@ -26,6 +26,8 @@ type Deps struct {
 	Keys func() token.Keys
 	// AdminToken returns the admin token in force. Nil: Config.AdminToken.
 	AdminToken func() string
+	// Rollout returns the state of the machine's updater. May be nil.
+	Rollout func() string
 	// Reload reads the node's configuration again. Nil: /v1/reload is not served.
 	Reload func() (Reloaded, error)
 	// ChangeShared commits a version of the shared configuration. Nil: /v1/config is not served.

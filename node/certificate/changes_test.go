@@ -91,7 +91,7 @@ func TestRetryAfterOfTheAuthority(t *testing.T) {
 	d.newManager(t, SharedChallenges(nil, testLog(t)))
 	o := newOrders(d.Manager)
 	defer o.client.HTTPClient.CloseIdleConnections()
-	require.Error(t, o.order(t.Context()))
+	require.Error(t, o.renew(t.Context()))
 	require.Equal(t, 2*time.Hour, o.pause(1))
 	require.Less(t, o.pause(1), 2*time.Minute, "it holds for one pause")
 }

@@ -61,7 +61,7 @@ func (a *ACME) Problems() (errs []error) {
 		bad("domains: 1 to %d names are required, such as [us-east-1.example.org]", maxDomains)
 	}
 	for _, d := range a.Domains {
-		if !isHostname(d) {
+		if base, wildcard := strings.CutPrefix(d, "*."); !isHostname(base) || wildcard && a.challenge() != DNS01 {
 			bad("domains: %q is not a public hostname: write it in lower case, such as us-east-1.example.org", d)
 		}
 	}

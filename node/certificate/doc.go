@@ -13,6 +13,9 @@
 // because authorities issue only a few certificates a week for the same set of names. If several nodes share a name, the authority may
 // connect to any of them, so all of them get each challenge before the authority is asked to check it.
 //
+// After [Manager.Share], nodes have one certificate together. One that lacks it, or finds it due, asks the others for a newer one. Only if there is
+// none does one of them order: a fixed node before an ephemeral one, then the one with the fewest failures, then the first by name.
+//
 // # Entry points
 //
 // [SharedChallenges] answers the challenges of authorities, for this node and for others; every node needs it. [New] creates a [Manager]:

@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -32,6 +33,10 @@ type Manager struct {
 	problem    atomic.Pointer[string]          // error of the last attempt; nil if it succeeded
 	foreign    atomic.Bool                     // current is of another authority than the configured one
 	filesHash  []byte                          // hash of the files' last content; used by New and Run only
+
+	peers    *peers // nil unless the certificate is shared
+	ordering atomic.Bool
+	failures atomic.Int64 // of orders, in a row
 }
 
 // New reads the existing certificate. With Config.Read it must be valid; with ACME it may be missing, and Run orders one.
@@ -87,10 +92,7 @@ func (mgr *Manager) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, e
 // Problem returns the reason why clients do not trust this node now, or "" if they do.
 func (mgr *Manager) Problem() string {
 	c := mgr.current.Load()
-	why := "it is being ordered"
-	if p := mgr.problem.Load(); p != nil {
-		why = *p
-	}
+	why := cmp.Or(mgr.Failure(), "it is being ordered")
 	switch {
 	case c == nil:
 		return "no certificate for clients yet: " + why
@@ -102,6 +104,9 @@ func (mgr *Manager) Problem() string {
 	}
 	return ""
 }
+
+// Failure returns the error of the last attempt to get a certificate, or "".
+func (mgr *Manager) Failure() string { return *cmp.Or(mgr.problem.Load(), new("")) }
 
 // lacking returns the names of ACME.Domains that a certificate is not valid for.
 func (mgr *Manager) lacking(c *tls.Certificate) []string {
@@ -133,6 +138,8 @@ func (mgr *Manager) Warning(now time.Time) (text string, urgent bool) {
 	switch {
 	case problem != nil:
 		text += "renewal failed: " + *problem
+	case left <= min(life/6, warnBefore) && mgr.peers != nil:
+		text += "the other nodes have not renewed it: see their warnings"
 	case left <= min(life/6, warnBefore): // orders renew earlier, see renewAt
 		text += "replace the files with the new certificate and key"
 	default:

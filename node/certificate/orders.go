@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -36,6 +37,7 @@ type orders struct {
 	acme   *ACME
 	client acmez.Client
 	limits *limitWatcher
+	obtain func(context.Context) (*tls.Certificate, error) // order, except in tests
 
 	renewalInfo   acme.RenewalInfo // for the current certificate; empty if the authority provides none
 	renewalInfoAt time.Time        // when renewalInfo is requested next
@@ -46,39 +48,50 @@ func newOrders(mgr *Manager) *orders {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = &tls.Config{RootCAs: a.Roots, MinVersion: tls.VersionTLS12}
 	limits := &limitWatcher{Transport: transport}
-	return &orders{mgr: mgr, acme: a, limits: limits, client: acmez.Client{
+	o := &orders{mgr: mgr, acme: a, limits: limits, client: acmez.Client{
 		Client: &acme.Client{
 			Directory: a.directory(), UserAgent: "meridian",
 			HTTPClient: &http.Client{Transport: limits, Timeout: requestTimeout},
 		},
 		ChallengeSolvers: map[string]acmez.Solver{a.challenge(): mgr.challenges},
 	}}
+	o.obtain = o.order
+	return o
 }
 
 func (o *orders) run(ctx context.Context) {
 	defer o.client.HTTPClient.CloseIdleConnections()
-	for failures := 0; ctx.Err() == nil; {
+	var retry time.Time
+	for ctx.Err() == nil {
 		o.updateRenewalInfo(ctx)
-		now := time.Now()
-		due := o.due()
-		if due.After(now) {
-			failures = 0
-			wait.For(ctx, min(due.Sub(now), o.renewalInfoAt.Sub(now)))
-			continue
+		if due := o.due(); due.After(time.Now()) {
+			o.mgr.failures.Store(0)
+			wait.For(ctx, min(time.Until(due), time.Until(o.renewalInfoAt)))
+		} else if pause, left := o.leftToPeers(ctx); left {
+			wait.For(ctx, pause)
+		} else if rest := time.Until(retry); rest > 0 {
+			wait.For(ctx, min(rest, cmp.Or(pause, rest)))
+		} else if err := o.renew(ctx); err != nil && ctx.Err() == nil {
+			pause := o.pause(int(o.mgr.failures.Add(1)))
+			retry = time.Now().Add(pause)
+			o.mgr.recordFailure(err)
+			o.mgr.log.Error("cannot renew certificate for clients", "err", err, "domains", o.acme.Domains, "again_in", pause.Round(time.Second))
 		}
-		err := o.order(ctx)
-		if err == nil && !renewAt(o.mgr.current.Load(), o.acme.Domains, acme.RenewalInfo{}).After(time.Now()) {
-			err = errors.New("the authority's new certificate is already due for renewal: check this machine's clock")
-		}
-		if err == nil || ctx.Err() != nil {
-			continue
-		}
-		failures++
-		pause := o.pause(failures)
-		o.mgr.recordFailure(err)
-		o.mgr.log.Error("cannot renew certificate for clients", "err", err, "domains", o.acme.Domains, "again_in", pause.Round(time.Second))
-		wait.For(ctx, pause)
 	}
+}
+
+func (o *orders) renew(ctx context.Context) error {
+	o.mgr.ordering.Store(true)
+	defer o.mgr.ordering.Store(false)
+	cert, err := o.obtain(ctx)
+	if err != nil {
+		return err
+	}
+	o.install(cert, "acme")
+	if !renewAt(cert, o.acme.Domains, acme.RenewalInfo{}).After(time.Now()) {
+		return errors.New("the authority's new certificate is already due for renewal: check this machine's clock")
+	}
+	return nil
 }
 
 // due returns the time of the next order. It is zero if the certificate is not the one that the configuration asks for.
@@ -138,33 +151,33 @@ func retryAfter(failures int) time.Duration {
 	return pause + mathrand.N(pause/4)
 }
 
-// order obtains a certificate, serves it and writes it to a file.
-func (o *orders) order(ctx context.Context) error {
+// order obtains a certificate from the authority.
+func (o *orders) order(ctx context.Context) (*tls.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	o.limits.take() // only the refusals of this order count
 	accountKey, err := accountKey(o.acme.Dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	account := acme.Account{TermsOfServiceAgreed: true, PrivateKey: accountKey}
 	if o.acme.Email != "" {
 		account.Contact = []string{"mailto:" + o.acme.Email}
 	}
 	if account, err = o.client.NewAccount(ctx, account); err != nil { // returns the account if it exists
-		return fmt.Errorf("account at %s: %w", o.acme.directory(), err)
+		return nil, fmt.Errorf("account at %s: %w", o.acme.directory(), err)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	csr, err := acmez.NewCSR(key, sortedUnique(o.acme.Domains))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	params, err := acmez.OrderParametersFromCSR(account, csr)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	params.Replaces = o.replaces()
 	chains, err := o.client.ObtainCertificate(ctx, params)
@@ -175,16 +188,16 @@ func (o *orders) order(ctx context.Context) error {
 		chains, err = o.client.ObtainCertificate(ctx, params)
 	}
 	if err != nil {
-		return fmt.Errorf("order at %s by %s: %w", o.acme.directory(), o.acme.challenge(), err)
+		return nil, fmt.Errorf("order at %s by %s: %w", o.acme.directory(), o.acme.challenge(), err)
 	}
 	if len(chains) == 0 {
-		return errors.New("the authority sent no certificate")
+		return nil, errors.New("the authority sent no certificate")
 	}
 	keyPEM, err := encodeKey(key)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return o.install(slices.Concat([]byte(directoryPrefix+o.acme.directory()+"\n"), keyPEM, chains[0].ChainPEM))
+	return Parse(chains[0].ChainPEM, keyPEM)
 }
 
 // replaces returns the certificate that the order renews, if the authority supports that: such orders are exempt from its rate limits.
@@ -196,22 +209,21 @@ func (o *orders) replaces() *x509.Certificate {
 	return nil
 }
 
-func (o *orders) install(pair []byte) error {
-	cert, err := Parse(pair, pair)
-	if err != nil {
-		return err
-	}
+func (o *orders) install(cert *tls.Certificate, actor string) {
 	o.mgr.current.Store(cert)
 	o.mgr.foreign.Store(false)
 	o.mgr.problem.Store(nil)
 	o.renewalInfo, o.renewalInfoAt = acme.RenewalInfo{}, time.Now().Add(renewalInfoInterval) // a new certificate needs no renewal info yet
 	o.mgr.log.Info("new certificate for clients", "domains", cert.Leaf.DNSNames, "until", cert.Leaf.NotAfter)
-	o.mgr.auditChange("acme")
-	if err := disk.Replace(filepath.Join(o.acme.Dir, pairFile), pair, 0o600); err != nil {
+	o.mgr.auditChange(actor)
+	pair, err := encodePair(o.acme.directory(), cert)
+	if err == nil {
+		err = disk.Replace(filepath.Join(o.acme.Dir, pairFile), pair, 0o600)
+	}
+	if err != nil {
 		// The certificate is served until the node restarts, and then orders another one.
 		o.mgr.log.Error("cannot write the new certificate for clients", "err", err)
 	}
-	return nil
 }
 
 func sortedUnique(s []string) []string { return slices.Compact(slices.Sorted(slices.Values(s))) }

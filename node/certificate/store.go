@@ -74,7 +74,17 @@ func accountKey(dir string) (*ecdsa.PrivateKey, error) {
 	return key, disk.Replace(name, keyPEM, 0o600)
 }
 
-func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
+// encodePair returns the text of pairFile.
+func encodePair(directory string, cert *tls.Certificate) ([]byte, error) {
+	key, err := encodeKey(cert.PrivateKey)
+	text := append([]byte(directoryPrefix+directory+"\n"), key...)
+	for _, der := range cert.Certificate {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return text, err
+}
+
+func encodeKey(key any) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err

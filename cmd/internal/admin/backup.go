@@ -208,7 +208,7 @@ func filesToKeep(f *config.File, name string) []string {
 	for _, key := range slices.Sorted(maps.Keys(paths)) {
 		file := absolute(*paths[key])
 		inData := strings.HasPrefix(file, absolute(f.DataDir)+string(filepath.Separator)) && backup.Knows(file[len(absolute(f.DataDir))+1:])
-		if key != "geo.database" && key != "audit.file" && !inData && isFile(file) && !slices.Contains(files, file) {
+		if key != "geo.database" && key != "audit.file" && key != "node.rollout_file" && !inData && isFile(file) && !slices.Contains(files, file) {
 			files = append(files, file)
 		}
 	}

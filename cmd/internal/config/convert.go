@@ -31,7 +31,7 @@ func (f *File) NodeConfig() (node.Config, error) {
 	set(&cfg.Longitude, f.Node.Longitude)
 	set((*Duration)(&cfg.DrainDeadline), f.Node.DrainDeadline)
 	cfg.DataDir, cfg.Ephemeral, cfg.Version = f.DataDir, f.Node.Ephemeral, cli.Version
-	cfg.AuditFile = f.Audit.File
+	cfg.AuditFile, cfg.RolloutFile = f.Audit.File, f.Node.RolloutFile
 	cfg.Keys = token.Keys(f.Keys)
 	if f.KeyFile != "" {
 		keys, err := readKeys(f.KeyFile)

@@ -29,6 +29,9 @@ type File struct {
 		DrainDeadline *Duration `yaml:"drain_deadline"`
 		// Marks a node whose disk ends with it, as an autoscaled one's does. It votes in Raft only while there are too few other nodes.
 		Ephemeral bool `yaml:"ephemeral"`
+		// A file whose first line `/readyz?rollout` shows to anyone. [Terraform's machines](../../terraform/README.md#rolling-upgrades-and-configuration-changes)
+		// take turns by it.
+		RolloutFile string `yaml:"rollout_file"`
 	} `yaml:"node"`
 	// The directory for everything that the node stores, such as the Raft log, its certificates and queued webhooks. Required.
 	DataDir string `yaml:"data_dir"`

@@ -36,6 +36,8 @@ type tlsSection struct {
 		// How the authority checks the names: `http-01` at port 80, `tls-alpn-01` at port 443, or `dns-01` for names in `dns.zone`. Default:
 		// `http-01`.
 		Challenge string `yaml:"challenge"`
+		// Makes the nodes share [one certificate](../operations/configure.md#wildcard-certificate) for `dns.zone` and all names in it.
+		Wildcard bool `yaml:"wildcard"`
 	} `yaml:"acme"`
 }
 
@@ -90,7 +92,7 @@ func (s *turnSection) to(cfg *node.TURNConfig) {
 // listeners converts http.listen, http.tls and dns to a node's configuration.
 func (f *File) listeners(cfg *node.Config, fail func(key string, err error)) {
 	t, to := &f.HTTP.TLS, &cfg.HTTP.TLS
-	to.Mode = strings.ToLower(t.Mode)
+	to.Mode, to.Wildcard = strings.ToLower(t.Mode), t.ACME.Wildcard
 	if to.On() {
 		cfg.HTTP.Listen = netip.AddrPortFrom(cfg.HTTP.Listen.Addr(), 443)
 	}

@@ -10,7 +10,7 @@ import (
 // Paths returns the keys whose values are files or folders.
 func (f *File) Paths() map[string]*string {
 	return map[string]*string{
-		"data_dir": &f.DataDir, "keys_file": &f.KeyFile, "geo.database": &f.Geo.Database, "audit.file": &f.Audit.File,
+		"data_dir": &f.DataDir, "keys_file": &f.KeyFile, "geo.database": &f.Geo.Database, "audit.file": &f.Audit.File, "node.rollout_file": &f.Node.RolloutFile,
 		"mesh.ca": &f.Mesh.CA, "mesh.cert": &f.Mesh.Cert, "mesh.key": &f.Mesh.Key,
 		"mesh.join_token_file": &f.Mesh.JoinToken, "mesh.issuer": &f.Mesh.Issuer, "mesh.shared_key_file": &f.Mesh.SharedKey,
 		"http.tls.cert": &f.HTTP.TLS.Cert, "http.tls.key": &f.HTTP.TLS.Key,

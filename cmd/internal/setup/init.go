@@ -119,6 +119,7 @@ http:
   tls:
     mode: acme
     acme:
+      wildcard: true
       email: %q
       directory: %q
 projects:
