@@ -20,9 +20,9 @@ import (
 
 var sharedSecret = strings.Repeat("s", 32)
 
-// sharing takes the text of a document for the name of the only API key. A node cannot use its own name.
+// sharing takes the text of a document for the name of an API key. A node cannot use its own name.
 func sharing(cfg node.Config, doc sharedconfig.Document) node.Config {
-	cfg.HTTP.AdminToken, cfg.Keys = testAdminToken, token.Keys{string(doc.Text): sharedSecret}
+	cfg.HTTP.AdminToken, cfg.Keys = testAdminToken, token.Keys{testKey: testSecret, string(doc.Text): sharedSecret}
 	cfg.Shared = &node.SharedConfig{Key: sharedSecret, Document: doc, With: func(next sharedconfig.Document) (node.Config, error) {
 		if string(next.Text) == string(cfg.ID) {
 			return cfg, os.ErrInvalid

@@ -1,5 +1,6 @@
-// meet.mjs SPKI LINK…: opens each link in a browser, waits until all see and hear each other, and prints the URLs of their nodes.
-// SPKI is the hash of a certificate authority's key that the browser trusts.
+// meet.mjs SPKI LINK…: opens each link in a browser. For each line of its input, it waits until all see and hear each other, and prints
+// the URLs of their nodes. SPKI is the hash of a certificate authority's key that the browser trusts.
+import { createInterface } from 'node:readline'
 import { allMeet, openBrowser, openPage, Person } from './people.mjs'
 
 const [spki, ...links] = process.argv.slice(2)
@@ -14,8 +15,10 @@ try {
     await person.connected()
     people.push(person)
   }
-  await allMeet(people)
-  for (const person of people) console.log((await person.stats()).url)
+  for await (const line of createInterface(process.stdin)) {
+    await allMeet(people)
+    console.log(line, ...await Promise.all(people.map(async (person) => (await person.stats()).url)))
+  }
 } finally {
   await browser.close()
 }

@@ -36,6 +36,7 @@ func (m *machine) records() string {
 func (m *machine) resolve(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	_ = run(ctx, "resolvectl", "flush-caches") // systemd-resolved, if it runs, has the answer from before a correction.
 	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", m.Domain+".")
 	if err != nil {
 		return nil, cli.UsageError("%s does not resolve (%w): create the records, and run this again when they have spread", m.Domain, err)
@@ -83,15 +84,25 @@ func (m *machine) checkDelegation(ctx context.Context) error {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	wg.Go(func() { _ = server.Run(ctx) })
-	if texts, _ := net.DefaultResolver.LookupTXT(ctx, "_acme-challenge."+nonce+"."+m.Zone()+"."); slices.Contains(texts, nonce) {
-		return nil
+	arrives := func(r *net.Resolver) bool {
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		defer cancel()
+		texts, _ := r.LookupTXT(ctx, "_acme-challenge."+nonce+"."+m.Zone()+".")
+		return slices.Contains(texts, nonce)
 	}
-	advice := "check the NS record, and that UDP port 53 is open"
-	if m.Local != m.Address {
-		advice = fmt.Sprintf("%s resolves to %s, and this machine has %s. Correct the A record, unless that is its NAT; then %s", m.Domain, m.Address, m.Local, advice)
+	direct := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, netip.AddrPortFrom(m.Address, 53).String())
+	}}
+	switch {
+	case m.address == "" && !arrives(direct):
+		return cli.UsageError("%s resolves to %s, which does not lead to this machine (%s): correct the A record, or open UDP port 53\n"+
+			"if that is a NAT without hairpinning, confirm it with --address %[2]s", m.Domain, m.Address, m.Local)
+	case !arrives(net.DefaultResolver):
+		return cli.UsageError("DNS queries for %s do not reach this machine: check the NS record, and that UDP port 53 is open\n"+
+			"if only this machine's resolver is out of date, use --skip-checks", m.Zone())
 	}
-	return cli.UsageError("DNS queries for %s do not reach this machine: %s\nif only this machine's resolver is out of date, use --skip-checks", m.Zone(), advice)
+	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/fakeaws"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/machines"
 	"github.com/meridian-sfu/meridian/terraform/check/internal/tf"
@@ -47,6 +48,10 @@ type way struct {
 	nodes  []*machines.Machine // the first has started the mesh
 	edge   *machines.Machine
 	edgeID string
+
+	release    map[string]any // the variable binary, once the mesh runs this source
+	browsers   *browsers
+	stopWrites func()
 }
 
 func TestWholeWay(t *testing.T) {
@@ -62,20 +67,29 @@ func TestWholeWay(t *testing.T) {
 	}{
 		{"the planner chooses regions, and writes Terraform", w.plan},
 		{"Terraform applies it", w.apply},
-		{"the nodes boot, fetch their secrets, and form a mesh", w.boot},
+		{"the nodes boot with the last release, fetch their secrets, and form a mesh", w.boot},
 		{"clients on different nodes have a call", w.callBetweenNodes},
+		{"two browsers begin a call, and a client keeps writing to Raft", w.beginTraffic},
+		{"one apply uploads this release, and rolls it out", w.upgrade},
 		{"the nodes use the database, and sign webhooks", w.usePlatform},
 		{"an edge boots from the launch template, joins with its token, and carries a call", w.addEdge},
-		{"the edge is shut down, and drains", w.removeEdge},
+		{"one apply changes a secret, and lets an operator log in", w.changeSecret},
+		{"the edge is shut down, and drains; when its node stays down, it turns itself off", w.removeEdge},
+		{"a wrong setting changes nothing, and a broken release is rolled back", w.rollBack},
 		{"a node restarts", w.restart},
 		{"Terraform replaces the first node's machine, which comes back as the same node", w.replace},
+		{"a node loses its power and its disk", w.loseDisk},
+		{"the database is lost, and restored from the scheduled backup", w.restore},
+		{"the call and the writes end", w.endTraffic},
 		{"the nodes accept a revocation by Terraform's CA", w.revoke},
 		{"Terraform destroys all", w.destroy},
 	}
 	for i, step := range steps {
 		began := time.Now()
 		_, _ = fmt.Fprintf(t.Output(), "%d/%d %s\n", i+1, len(steps), step.what)
-		step.do()
+		if step.do(); w.browsers != nil {
+			w.Log("the call goes on at", w.browsers.check())
+		}
 		_, _ = fmt.Fprintf(t.Output(), "    done in %.0f s\n", time.Since(began).Seconds())
 	}
 }
@@ -95,11 +109,11 @@ func (w *way) plan() {
 
 	// The planner's file stays as it is. Terraform merges an override file into it.
 	require.NoError(w, os.CopyFS(dir, os.DirFS("testdata/platform")))
-	w.config = tf.New(w, tf.Terraform, dir, w.account.Env()...)
+	w.config = tf.New(w, tf.Terraform, dir, append(w.account.Env(), "no_proxy=."+zone)...)
 }
 
 func (w *way) apply() {
-	w.config.Vars(map[string]any{"zone": zone, "binary": w.release(), "platform": w.platform.variable()})
+	w.config.Vars(map[string]any{"zone": zone, "binary": w.lastRelease(), "platform": w.platform.variable()})
 	w.config.Apply()
 	var outputs map[string]struct{ Value json.RawMessage }
 	require.NoError(w, json.Unmarshal([]byte(w.config.Run("output", "-json")), &outputs))
@@ -135,10 +149,6 @@ func (w *way) boot() {
 		w.requireDataDisk(m)
 	}
 	w.awaitMesh()
-	for _, m := range w.nodes {
-		out, err := m.Try("set -a; . /etc/meridian/environment; runuser -u meridian -- meridian doctor /etc/meridian/meridian.yaml")
-		assert.NoError(w, err, "doctor at %s:\n%s", m.Name, out)
-	}
 }
 
 func (w *way) awaitService(m *machines.Machine) {
@@ -147,6 +157,9 @@ func (w *way) awaitService(m *machines.Machine) {
 	assert.Equal(w, "running", m.Run("systemctl is-system-running --wait || systemctl --failed"), m.Name)
 	require.Equal(w, "active", m.Run("systemctl is-active meridian"), m.Name)
 	assert.Equal(w, "0", m.Run("systemctl show --value -p NRestarts meridian"), m.Name)
+	if w.release == nil { // The last release warns of the variables that it does not know.
+		return
+	}
 	assert.Regexp(w, `^/etc/meridian/meridian.yaml is valid[^\n]*$`, m.Run("grep -A3 -e ^warning: -e ^meridian: /var/log/cloud-init-output.log; grep 'is valid' /var/log/cloud-init-output.log || :"), m.Name)
 }
 
@@ -174,6 +187,12 @@ func (w *way) callBetweenNodes() {
 }
 
 func (w *way) addEdge() {
+	// moto has launched the edges before the upgrade.
+	var groups []string
+	for _, n := range w.planned {
+		groups = append(groups, fmt.Sprintf(`-replace=module.meridian.module.region[%q].aws_autoscaling_group.edge["edges"]`, n.Region))
+	}
+	w.config.Apply(groups...)
 	instances := w.instances(true)
 	require.NotEmpty(w, instances, "the scenario must need edges")
 	w.edge = w.cloud.Boot(instances[0])
@@ -182,6 +201,7 @@ func (w *way) addEdge() {
 	w.edgeID = w.edge.Run(". /usr/local/lib/meridian/install.conf; echo $REGION") + "-edge-" + strings.TrimPrefix(w.edge.ID, "i-")
 	w.awaitStatus(w.nodes[0].Name, "the edge", func(s status) bool { return s.state(w.edgeID) == "alive" })
 	w.awaitReady(w.url(w.edgeID))
+	require.NotContains(w, w.edge.Journal("--unit=meridian"), `"actor":"acme"`, "an edge orders no certificate")
 	w.call(w.nodes[1].Name, w.edgeID)
 }
 
@@ -194,6 +214,12 @@ func (w *way) removeEdge() {
 	assert.Contains(w, journal, "meridian.service: Deactivated successfully")
 	// It has left, and not failed: its network was up until it had said so.
 	w.awaitLog(w.nodes[0], `"mesh member left","node":"`+w.edgeID)
+
+	w.edge.Start()
+	w.awaitService(w.edge)
+	w.edge.Run("systemctl stop meridian && seq 29 >/var/lib/meridian-update/sick")
+	require.Eventually(w, func() bool { _, err := w.edge.Try("true"); return err != nil }, testneed.Patience, time.Second)
+	require.Contains(w, w.edge.Journal("--unit=meridian-update"), "has not answered")
 	w.terminate(w.edge)
 }
 
@@ -211,18 +237,28 @@ func (w *way) replace() {
 	old := w.nodes[0]
 	before := old.Run(identity)
 	old.ShutDown()
+	w.replaceResources(0, "aws_instance")
+	assert.Equal(w, before, w.nodes[0].Run(identity))
+	w.call(w.nodes[2].Name, old.Name)
+}
+
+// replaceResources cuts the power of a node, and boots its new machine.
+func (w *way) replaceResources(node int, kinds ...string) {
+	old := w.nodes[node]
 	w.terminate(old)
-	w.config.Apply(fmt.Sprintf("-replace=module.meridian.module.region[%q].aws_instance.node[%q]", w.planned[old.Name].Region, old.Name))
+	var flags []string
+	for _, kind := range kinds {
+		flags = append(flags, fmt.Sprintf("-replace=module.meridian.module.region[%q].%s.node[%q]", w.planned[old.Name].Region, kind, old.Name))
+	}
+	w.config.Apply(flags...)
 
 	instances := w.instances(false)
 	i := instances[slices.IndexFunc(instances, func(i machines.Instance) bool { return i.Name == old.Name })]
 	require.NotEqual(w, old.ID, i.ID)
 	require.Equal(w, old.PublicIP, i.PublicIP)
-	w.nodes[0] = w.cloud.Boot(i)
-	w.awaitService(w.nodes[0])
-	assert.Equal(w, before, w.nodes[0].Run(identity))
+	w.nodes[node] = w.cloud.Boot(i)
+	w.awaitService(w.nodes[node])
 	w.awaitMesh()
-	w.call(w.nodes[2].Name, old.Name)
 }
 
 func (w *way) revoke() {

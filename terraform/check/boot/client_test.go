@@ -27,11 +27,22 @@ const (
 	apiKey          = "app"
 )
 
-// release offers the program for download, and returns the variable binary.
-func (w *way) release() map[string]any {
-	program := os.Getenv(programVariable)
+func (w *way) pack(program string) []byte {
 	archive, err := exec.Command("tar", "-c", "-I", "gzip -1", "--transform=s,.*,meridian-linux/meridian,", "-C", filepath.Dir(program), filepath.Base(program)).Output()
 	require.NoError(w, err)
+	return archive
+}
+
+// localRelease returns the variable binary for an archive on this machine.
+func (w *way) localRelease(program string) map[string]any {
+	local := map[string]string{"file": filepath.Join(w.TempDir(), "meridian.tar.gz")}
+	require.NoError(w, os.WriteFile(local["file"], w.pack(program), 0o600))
+	return map[string]any{"amd64": local, "arm64": local}
+}
+
+// lastRelease offers that program for download, and returns the variable binary.
+func (w *way) lastRelease() map[string]any {
+	archive := w.pack(os.Getenv("MERIDIAN_RELEASE_BIN"))
 	w.cloud.Serve("downloads.example.net", http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) { rw.Write(archive) }))
 	// Containers have the processor of the host, whichever the plan names.
 	download := map[string]string{"url": "https://downloads.example.net/meridian.tar.gz?X-Amz-Expires=600&X-Amz-Signature=0a1b", "sha256": fmt.Sprintf("%x", sha256.Sum256(archive))}

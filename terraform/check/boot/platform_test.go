@@ -96,13 +96,13 @@ func (p *platform) variable() map[string]any {
 	}
 }
 
-func (w *way) usePlatform() {
-	p := w.platform
-	db, err := sql.Open("pgx", p.database.String())
+// useDatabase creates a user at each node.
+func (w *way) useDatabase(prefix string) {
+	db, err := sql.Open("pgx", w.platform.database.String())
 	require.NoError(w, err)
 	defer db.Close()
 	for _, m := range w.nodes {
-		user := "user-of-" + m.Name
+		user := prefix + m.Name
 		token := w.meridian("token", "--user", user, "--key", apiKey, "--secret", w.apiSecret)
 		w.await(func() error {
 			if _, err := w.try("curl", "-fsS", "-X", "PUT", "-H", "Authorization: Bearer "+token, "-d", `{"status":"dnd"}`, https(w.url(m.Name))+"/v1/presence"); err != nil {
@@ -110,6 +110,13 @@ func (w *way) usePlatform() {
 			}
 			return db.QueryRow("SELECT id FROM users WHERE id = $1", user).Scan(new(string))
 		})
+	}
+}
+
+func (w *way) usePlatform() {
+	p := w.platform
+	w.useDatabase("user-of-")
+	for _, m := range w.nodes {
 		environment := m.Run("cat /proc/$(systemctl show --value -p MainPID meridian)/environ")
 		assert.True(w, slices.Contains(strings.Split(environment, "\x00"), "MERIDIAN_AUTH_OIDC_CLIENT_SECRET="+p.clientSecret), "systemd has changed the client secret")
 		assert.Equal(w, strings.TrimSpace(p.apnsKey), m.Run("cat /etc/meridian/apns.p8"))

@@ -3,12 +3,7 @@
 package boot
 
 import (
-	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/base64"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -90,31 +85,11 @@ func TestTutorialOfThreeMachines(t *testing.T) {
 	}
 
 	links := regexp.MustCompile(`https://\S+#token=\S+`).FindAllString(printed, -1)
-	meetInBrowsers(t, cloud, links, "eu-central", "ap-south")
+	meetInBrowsers(t, cloud, links, "eu-central", "ap-south").hangUp()
 	on["first"].Terminate()
 	awaitOutput(t, on["second"], `meridian config show | sed 's/room: 100/room: 50/' | meridian config apply -`, "…")
 	awaitOutput(t, on["third"], "meridian config show | grep 'room: 50' && ! meridian status | grep 'eu-central.* alive'", "…")
-	meetInBrowsers(t, cloud, links, "us-east", "ap-south")
-}
-
-// meetInBrowsers opens each link in a region.
-func meetInBrowsers(t *testing.T, cloud *machines.Cloud, links []string, regions ...string) {
-	roots := x509.NewCertPool()
-	text, _ := os.ReadFile(cloud.RootsFile)
-	require.True(t, roots.AppendCertsFromPEM(text))
-	conn, err := tls.Dial("tcp", domain+":443", &tls.Config{RootCAs: roots})
-	require.NoError(t, err)
-	defer conn.Close()
-	issuer := sha256.Sum256(conn.ConnectionState().PeerCertificates[1].RawSubjectPublicKeyInfo)
-	args := []string{"../../../web/e2e/meet.mjs", base64.StdEncoding.EncodeToString(issuer[:])}
-	for i, region := range regions {
-		args = append(args, strings.Replace(links[i], "#", "?video=360&region="+region+"#", 1))
-	}
-	out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	for _, region := range regions {
-		require.Contains(t, string(out), "wss://"+region)
-	}
+	meetInBrowsers(t, cloud, links, "us-east", "ap-south").hangUp()
 }
 
 func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
@@ -136,7 +111,7 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 	second.Run(unpack)
 	refuses(first, initialize, "does not resolve")
 	cloud.SetRecords(domain+". A "+secondIP, delegation)
-	refuses(first, initialize, "Correct the A record")
+	refuses(first, initialize, "correct the A record")
 	cloud.SetRecords(domain + ". A " + firstIP)
 	refuses(first, initialize, "check the NS record")
 	cloud.SetRecords(domain+". A "+firstIP, delegation)
@@ -170,4 +145,5 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 	awaitOutput(t, first, "meridian status | grep 'leader eu'", "…")
 	second.Run(joinLine.FindString(first.Run("meridian invite --edge")) + " | fold -w 72" + join)
 	second.Run("test ! -e /etc/meridian/issuer.pem && meridian config show | grep rotated:")
+	require.NotContains(t, second.Journal("--unit=meridian"), `"actor":"acme"`, "an edge orders no certificate")
 }

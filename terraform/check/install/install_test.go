@@ -1,4 +1,4 @@
-// Package install tests the script that installs a node (terraform/modules/mesh/files/install). It runs with a folder as root, and
+// Package install tests the scripts that install and update a node (terraform/modules/mesh/files). They run with a folder as root, and
 // with mocks of the clouds' metadata and secret services. Commands that would change the machine are only recorded.
 package install
 
@@ -13,12 +13,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const (
-	script  = "../../modules/mesh/files/install"
+	scripts = "../../modules/mesh/files"
+	lib     = "/usr/local/lib/meridian/"
 	program = "#!/bin/sh\necho \"meridian $* $MERIDIAN_CALLS_DATABASE\" >>\"$CALLS\"\n"
 )
 
@@ -54,17 +56,27 @@ func (m *machine) write(t *testing.T, under, name, text string) {
 // install runs the script with this install.conf and returns its output.
 func (m *machine) install(t *testing.T, conf map[string]string) (string, error) {
 	t.Helper()
-	text, err := os.ReadFile(script)
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"common", "install", "update"} {
+		text, err := os.ReadFile(filepath.Join(scripts, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.write(t, m.root, lib+name, string(text))
 	}
-	m.write(t, m.root, "usr/local/lib/meridian/install", string(text))
+	m.write(t, m.root, lib+"install.conf", assignments(conf))
+	return m.run(t, "install")
+}
+
+func assignments(conf map[string]string) string {
 	var lines strings.Builder
-	for k, v := range conf {
-		fmt.Fprintf(&lines, "%s='%s'\n", k, v)
+	for _, k := range slices.Sorted(maps.Keys(conf)) {
+		fmt.Fprintf(&lines, "%s='%s'\n", k, conf[k])
 	}
-	m.write(t, m.root, "usr/local/lib/meridian/install.conf", lines.String())
-	cmd := exec.CommandContext(t.Context(), filepath.Join(m.root, "usr/local/lib/meridian/install"))
+	return lines.String()
+}
+
+func (m *machine) run(t *testing.T, script string, args ...string) (string, error) {
+	cmd := exec.CommandContext(t.Context(), m.root+lib+script, args...)
 	cmd.Env = append(os.Environ(), "ROOT="+m.root, "CALLS="+m.calls, "PATH="+m.bin+":"+os.Getenv("PATH"), "no_proxy=*")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -151,7 +163,7 @@ func TestEdgeOnAWS(t *testing.T) {
 		t.Errorf("keys.yaml: %q", got)
 	}
 	calls, _ := os.ReadFile(m.calls)
-	check, start := strings.Index(string(calls), "meridian check-config"), strings.Index(string(calls), "systemctl enable --now meridian")
+	check, start := strings.Index(string(calls), "meridian check-config"), strings.Index(string(calls), "systemctl start meridian")
 	if check < 0 || start < check {
 		t.Errorf("the configuration must be checked before the service starts; calls:\n%s", calls)
 	}

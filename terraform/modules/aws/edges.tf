@@ -1,4 +1,5 @@
 # The number of edges follows the load. A removed edge is shut down, which drains it: its clients move to other nodes.
+# An edge whose node does not answer turns itself off (mesh/files/update), and the group replaces it.
 
 locals {
   edges = local.region.edges == null ? {} : { edges = local.region.edges }
@@ -27,6 +28,20 @@ resource "aws_launch_template" "edge" {
     http_tokens                 = "required"
     http_put_response_hop_limit = 1
   }
+  block_device_mappings {
+    device_name = values(aws_instance.node)[0].root_block_device[0].device_name # that of the image
+    ebs {
+      volume_type = "gp3"
+      volume_size = 16
+      encrypted   = true
+    }
+  }
+  monitoring {
+    enabled = true # CPU metrics each minute, and not every five
+  }
+
+  # New edges get a release only once the nodes run it.
+  depends_on = [terraform_data.rollout]
 }
 
 resource "aws_autoscaling_group" "edge" {

@@ -2,6 +2,7 @@
 
 locals {
   secret_files = nonsensitive({ for file, s in var.mesh.secrets[var.region] : file => { id = s.id, issuer = s.issuer } })
+  published    = [aws_ssm_parameter.secret, aws_iam_role_policy.node] # for rollout.tf
   roles        = toset(concat(["member"], anytrue([for n in local.region.nodes : n.issuer]) ? ["issuer"] : []))
 }
 
@@ -38,12 +39,12 @@ resource "aws_iam_role_policy" "node" {
       [{
         Effect   = "Allow"
         Action   = ["ssm:GetParameter"]
-        Resource = [for file, s in local.secret_files : aws_ssm_parameter.secret[file].arn if each.key == "issuer" || !s.issuer]
+        Resource = distinct([for file, s in local.secret_files : replace(aws_ssm_parameter.secret[file].arn, "/manifest-[^/]+$/", "manifest-*") if each.key == "issuer" || !s.issuer])
       }],
-      [for bucket in aws_s3_bucket.recordings : {
+      [for arn in concat(aws_s3_bucket.recordings[*].arn, var.buckets) : {
         Effect   = "Allow"
         Action   = ["s3:PutObject", "s3:GetObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListBucket", "s3:ListBucketMultipartUploads"]
-        Resource = [bucket.arn, "${bucket.arn}/*"]
+        Resource = [arn, "${arn}/*"]
       }]
     )
   })

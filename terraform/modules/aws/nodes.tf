@@ -84,7 +84,7 @@ resource "aws_instance" "node" {
   # The machine reads the secrets at its first start.
   depends_on = [aws_ssm_parameter.secret, aws_iam_role_policy.node, aws_route.ipv4, aws_route_table_association.zone]
 
-  # A change of image, size or configuration would stop all nodes at once. Replace them one by one instead: -replace='….aws_instance.node["eu-west-1"]'.
+  # A change of image, size or configuration would stop all nodes at once. The configuration is rolled out (rollout.tf); for the rest, replace them one by one: -replace='….aws_instance.node["eu-west-1"]'.
   lifecycle {
     ignore_changes = [ami, instance_type, user_data]
   }

@@ -35,7 +35,6 @@ resource "tls_cert_request" "issuer" {
   }
 }
 
-# A machine reads the issuer only at its first start, so it lasts as long as the CA.
 resource "tls_locally_signed_cert" "issuer" {
   cert_request_pem      = tls_cert_request.issuer.cert_request_pem
   ca_private_key_pem    = tls_private_key.ca.private_key_pem
@@ -57,22 +56,22 @@ resource "tls_cert_request" "token" {
   for_each = toset(var.regions)
 
   private_key_pem = tls_private_key.token[each.key].private_key_pem
-  uris            = ["meridian:join-token?region=${urlencode(each.key)}&uses=1000"]
+  uris            = ["meridian:join-token?region=${urlencode(each.key)}&uses=1000&per=day"]
 
   subject {
     common_name = "Meridian join token"
   }
 }
 
-# A token is valid for a year. An apply replaces it once it is 30 days old, so that autoscaled edges do not use it up.
+# A token is valid for two years, and an apply replaces it once it is 30 days old.
 resource "tls_locally_signed_cert" "token" {
   for_each = toset(var.regions)
 
   cert_request_pem      = tls_cert_request.token[each.key].cert_request_pem
   ca_private_key_pem    = tls_private_key.ca.private_key_pem
   ca_cert_pem           = tls_self_signed_cert.ca.cert_pem
-  validity_period_hours = 365 * 24
-  early_renewal_hours   = 335 * 24
+  validity_period_hours = 730 * 24
+  early_renewal_hours   = 700 * 24
   allowed_uses          = []
 }
 

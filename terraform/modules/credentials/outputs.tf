@@ -5,7 +5,7 @@ output "issuer" {
 }
 
 output "join_tokens" {
-  description = "Join tokens by region. Each admits 1000 machines within a year."
+  description = "Join tokens by region. Each admits 1000 machines a day, for two years."
   value = { for region in toset(var.regions) : region => join(".", concat(["mjt2"], [
     for pem in [tls_locally_signed_cert.token[region].cert_pem, tls_self_signed_cert.ca.cert_pem, tls_private_key.token[region].private_key_pem_pkcs8] :
     replace(pem, "/-----[A-Z ]+-----|\\s/", "")

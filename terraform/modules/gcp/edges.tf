@@ -37,6 +37,9 @@ resource "google_compute_instance_template" "edge" {
     scopes = ["cloud-platform"]
   }
 
+  # New edges get a release only once the nodes run it.
+  depends_on = [terraform_data.rollout]
+
   lifecycle {
     create_before_destroy = true
   }

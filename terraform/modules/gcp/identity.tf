@@ -2,6 +2,7 @@
 
 locals {
   secret_files = nonsensitive({ for file, s in var.mesh.secrets[var.region] : file => { id = s.id, issuer = s.issuer } })
+  published    = [google_secret_manager_secret_version.secret, google_secret_manager_secret_iam_member.reader] # for rollout.tf
   roles        = toset(concat(["member"], anytrue([for n in local.region.nodes : n.issuer]) ? ["issuer"] : []))
   # Account IDs have at most 30 characters.
   account = "${substr(var.mesh.name, 0, 10)}-${substr(sha256(local.prefix), 0, 8)}"
@@ -64,4 +65,12 @@ resource "google_storage_bucket_iam_member" "recordings" {
   bucket = google_storage_bucket.recordings[0].name
   role   = "roles/storage.objectUser"
   member = "serviceAccount:${google_service_account.node[each.key].email}"
+}
+
+resource "google_storage_bucket_iam_member" "reader" {
+  for_each = { for pair in setproduct(local.roles, range(length(var.buckets))) : join(" ", pair) => pair }
+
+  bucket = var.buckets[each.value[1]]
+  role   = "roles/storage.objectViewer"
+  member = "serviceAccount:${google_service_account.node[each.value[0]].email}"
 }

@@ -23,6 +23,10 @@ resource "terraform_data" "zones" {
       condition     = length(data.google_compute_zones.this.names) > 0
       error_message = "location: Google Cloud has no region ${local.location} for this project. 'gcloud compute regions list' shows its regions."
     }
+    precondition {
+      condition     = length(data.google_compute_zones.this.names) == 0 || strcontains(local.size, "custom") || length(flatten(values(data.google_compute_machine_types.this)[*].machine_types)) > 0
+      error_message = "size: ${local.location} does not offer ${local.size}. 'gcloud compute machine-types list' shows what it has."
+    }
   }
 }
 

@@ -2,7 +2,7 @@ locals {
   # Google's images of Debian have no cloud-init, and nothing else reads user-data (GoogleCloudPlatform/compute-image-tools,
   # daisy_workflows/image_build/debian). Canonical's images of Ubuntu have it.
   image = coalesce(var.image, "projects/ubuntu-os-cloud/global/images/family/ubuntu-2404-lts-${local.region.arch}")
-  size  = coalesce(local.region.size, var.size, local.region.arch == "arm64" ? "c4a-standard-2" : "c3-standard-4")
+  size  = coalesce(local.region.size, var.size, local.region.arch == "arm64" ? "c4a-standard-2" : "n4-standard-4")
   zone  = { for name, n in local.region.nodes : name => element(local.zones, n.index) }
 }
 
@@ -91,7 +91,7 @@ resource "google_compute_instance" "node" {
   # The machine reads the secrets at its first start.
   depends_on = [google_secret_manager_secret_version.secret, google_secret_manager_secret_iam_member.reader]
 
-  # A change of image, size, account or configuration would stop all nodes at once. Replace them one by one instead: -replace='….google_compute_instance.node["eu-west-1"]'.
+  # A change of image, size, account or configuration would stop all nodes at once. The configuration is rolled out (rollout.tf); for the rest, replace them one by one: -replace='….google_compute_instance.node["eu-west-1"]'.
   lifecycle {
     ignore_changes = [boot_disk[0].initialize_params[0].image, machine_type, metadata["user-data"], service_account, shielded_instance_config]
   }

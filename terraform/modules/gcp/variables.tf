@@ -13,6 +13,7 @@ variable "mesh" {
     }))
     firewall  = list(object({ name = string, protocol = string, port = number, from = list(string), why = string }))
     user_data = map(string)
+    rollout   = optional(object({ revision = string, nodes = list(string), minutes = number, by_ssh = bool }), { revision = "", nodes = [], minutes = 0, by_ssh = false })
     dns       = object({ ready = object({ port = number, tls = bool }) })
     secrets   = map(map(object({ id = string, value = string, issuer = bool })))
   })
@@ -66,6 +67,12 @@ variable "recordings" {
   description = "Create a bucket for recordings, writable for the nodes."
   type        = bool
   default     = true
+}
+
+variable "buckets" {
+  description = "Names of further buckets that the machines may read."
+  type        = list(string)
+  default     = []
 }
 
 variable "labels" {

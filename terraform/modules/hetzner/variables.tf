@@ -13,6 +13,8 @@ variable "mesh" {
     }))
     firewall  = list(object({ name = string, protocol = string, port = number, from = list(string), why = string }))
     user_data = map(string)
+    rollout   = optional(object({ revision = string, nodes = list(string), minutes = number, by_ssh = bool }), { revision = "", nodes = [], minutes = 0, by_ssh = false })
+    manifests = optional(map(string))
   })
 }
 

@@ -22,7 +22,7 @@ output "nodes" {
     region    = n.region
     hostname  = n.hostname
     url       = local.merged[name].http.url
-    ready_url = "${local.plain ? "http" : "https"}://${n.client}${local.port}/readyz"
+    ready_url = local.ready_urls[name]
     mesh      = n.seed
     issuer    = n.issuer
     bootstrap = n.bootstrap
@@ -95,11 +95,15 @@ output "user_data" {
 
 output "secrets" {
   description = "Secrets for the cloud's store, by region: file name → name in the store, value in base64, and whether only issuers may read it."
-  value = { for r in var.regions : r.name => { for s in distinct(flatten([for name, n in local.machines : local.secret_names[name] if n.region == r.name])) : s => {
+  value = { for r in var.regions : r.name => merge({ for name, n in local.machines : "manifest-${name}" => {
+    id     = local.secret_ids[name]["manifest-${name}"]
+    value  = local.manifests[name]
+    issuer = false
+    } if n.region == r.name }, { for s in distinct(flatten([for name, n in local.machines : local.secret_names[name] if n.region == r.name])) : s => {
     id     = [for name, n in local.machines : local.secret_ids[name][s] if n.region == r.name && contains(local.secret_names[name], s)][0]
     value  = base64encode(s == "issuer.pem" ? local.issuer : local.shared_secrets[r.name][s])
     issuer = s == "issuer.pem"
-  } } if contains(keys(local.stores), r.cloud) }
+  } }) if contains(keys(local.stores), r.cloud) }
   sensitive = true
 
   precondition {

@@ -1,8 +1,8 @@
 # The platform for calls. All of it reaches a node with its secrets, as /etc/meridian/environment and files of keys.
 
 variable "database" {
-  description = "PostgreSQL for users and the history of calls: `{ url = \"postgres://meridian:PASSWORD@db.example.org:5432/meridian\" }`. Null: SQLite on one node."
-  type        = object({ url = string })
+  description = "PostgreSQL for users and the history of calls: `{ url = \"postgres://meridian:PASSWORD@db.example.org:5432/meridian\" }`. `ca` is the server's CA as `{ pem = … }` or `{ url = … }`, and the `sslmode` that verifies it. Null: SQLite on one node."
+  type        = object({ url = string, ca = optional(object({ pem = optional(string), url = optional(string), sslmode = optional(string, "verify-full") })) })
   default     = null
   sensitive   = true
 
@@ -105,8 +105,16 @@ locals {
     var.database != null, var.push != null, var.oidc != null, length(var.webhooks) > 0, length(var.secret_settings) > 0,
   ]))
 
+  verifies_database = nonsensitive(var.database == null) ? false : nonsensitive(var.database.ca != null)
+  database_ca_url   = local.verifies_database ? nonsensitive(var.database.ca.url) : null
+  has_database_ca   = local.verifies_database && local.database_ca_url == null
+  database_url = !local.verifies_database ? try(var.database.url, null) : format("%s?%s", split("?", var.database.url)[0], join("&", concat(
+    [for p in try(split("&", split("?", var.database.url)[1]), []) : p if !can(regex("^ssl(mode|rootcert)=", p))],
+    ["sslmode=${var.database.ca.sslmode}", "sslrootcert=/etc/meridian/database-ca.pem"],
+  )))
+
   platform = merge({
-    "calls.database"                  = try(var.database.url, null)
+    "calls.database"                  = local.database_url
     "calls.push.contact"              = try(var.push.contact, null)
     "calls.push.hosts"                = try(join(",", var.push.hosts), null)
     "calls.push.web_push_key"         = try(var.push.web_push_key, null)
@@ -134,7 +142,8 @@ locals {
   platform_files = merge(
     local.has_environment ? { "environment" = local.environment } : {},
     local.has_apns ? { "apns.p8" = var.push.apns.key } : {},
+    local.has_database_ca ? { "database-ca.pem" = var.database.ca.pem } : {},
     local.has_fcm ? { "fcm.json" = var.push.fcm.credentials } : {},
   )
-  platform_file_names = concat(local.has_environment ? ["environment"] : [], local.has_apns ? ["apns.p8"] : [], local.has_fcm ? ["fcm.json"] : [])
+  platform_file_names = concat(local.has_environment ? ["environment"] : [], local.has_apns ? ["apns.p8"] : [], local.has_fcm ? ["fcm.json"] : [], local.has_database_ca ? ["database-ca.pem"] : [])
 }

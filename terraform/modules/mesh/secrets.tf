@@ -149,7 +149,7 @@ variable "admin_token" {
 }
 
 variable "tls_certificate" {
-  description = "Certificate chain and key (PEM) for `tls.mode = \"files\"`: `{ cert = file(…), key = file(…) }`. It must be valid for the names of all nodes (`*.mesh.example.org`) and for the entry."
+  description = "Certificate chain and key (PEM) for `tls.mode = \"files\"`: `{ cert = file(…), key = file(…) }`. It must be valid for the names of all nodes (`*.mesh.example.org`) and for the entry, and with edges for the names in it (`*.call.example.org`)."
   type        = object({ cert = string, key = string })
   default     = null
   sensitive   = true

@@ -149,8 +149,8 @@ variable "voters" {
 }
 
 variable "binary" {
-  description = "Download of the binary for each CPU architecture (`amd64`, `arm64`): URL of the binary or of a .tar.gz with it, and its SHA-256."
-  type        = map(object({ url = string, sha256 = string }))
+  description = "Download of the binary for each CPU architecture (`amd64`, `arm64`): URL of the binary or of a .tar.gz with it, and its SHA-256. With `bucket_location`, the URL is in a private bucket of the machines' cloud."
+  type        = map(object({ url = string, sha256 = string, bucket_location = optional(string) }))
 
   validation {
     condition     = alltrue([for b in values(var.binary) : startswith(b.url, "https://")])
@@ -269,6 +269,17 @@ variable "operators" {
   validation {
     condition     = alltrue([for n in var.operators : can(cidrhost(n, 0))])
     error_message = "operators: must be networks such as 203.0.113.0/24 or 2001:db8::/48."
+  }
+}
+
+variable "ssh_authorized_keys" {
+  description = "Public keys that may log in as root from `operators`: `[file(\"~/.ssh/id_ed25519.pub\")]`."
+  type        = list(string)
+  default     = []
+
+  validation {
+    condition     = alltrue([for key in var.ssh_authorized_keys : can(regex("^(ssh|ecdsa|sk)-\\S+ AAAA.+$", trimspace(key)))])
+    error_message = "ssh_authorized_keys: each must be the text of a .pub file, not its name or the private key."
   }
 }
 

@@ -28,6 +28,7 @@ type Instance struct {
 	Volumes      []string // the IDs of its disks, without the root disk
 	Role         string
 	Parameters   []string // patterns of the ARNs that the role may read with ssm:GetParameter
+	Buckets      []string // patterns of the ARNs that it may use with s3:GetObject and s3:PutObject
 }
 
 // Rule is an ingress rule of a security group.
@@ -162,6 +163,9 @@ func (c *Cloud) readRole(i *Instance, profile string) {
 		require.NoError(c.t, json.Unmarshal([]byte(document), &policy), "actions and resources must be lists: %s", document)
 		for _, s := range policy.Statement {
 			require.Equal(c.t, "Allow", s.Effect, "other effects are not emulated")
+			if matchesAny(s.Action, "s3:GetObject") && matchesAny(s.Action, "s3:PutObject") {
+				i.Buckets = append(i.Buckets, s.Resource...)
+			}
 			if matchesAny(s.Action, "ssm:GetParameter") {
 				i.Parameters = append(i.Parameters, s.Resource...)
 			}

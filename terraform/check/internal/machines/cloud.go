@@ -106,6 +106,9 @@ func (c *Cloud) handler(host string) http.Handler {
 	if strings.HasPrefix(host, "ssm.") && strings.HasSuffix(host, ".amazonaws.com") {
 		return http.HandlerFunc(c.serveSSM)
 	}
+	if bucketHost.MatchString(host) {
+		return http.HandlerFunc(c.serveS3)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.hosts[host]

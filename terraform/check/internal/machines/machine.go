@@ -177,7 +177,7 @@ func (m *Machine) Terminate() {
 	if m.cloud.t.Failed() && m.off != nil && m.cleanups != nil {
 		logs := m.Logs()
 		m.cloud.t.Logf("%s\n-- console:\n%s\n-- cloud-init:\n%s\n-- meridian:\n%s",
-			m.Name, tail(logs["console"], 5), tail(logs["cloud-init-output.log"], 15), tail(m.Journal("--output=cat", "--unit=meridian"), 30))
+			m.Name, tail(logs["console"], 5), tail(logs["cloud-init-output.log"], 15), tail(m.Journal("--output=cat", "--unit=meridian*"), 30))
 	}
 	cleanups := m.cleanups
 	m.cleanups = nil

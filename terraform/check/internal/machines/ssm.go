@@ -23,12 +23,12 @@ const accountID = "123456789012" // moto's
 // session is the credentials that a machine has for its role.
 type session struct {
 	accessKey, secretKey, token string
-	parameters                  []string // as in Instance
+	parameters, buckets         []string // as in Instance
 }
 
 func (c *Cloud) newSession(i Instance) *session {
 	// AWS's secrets are in base64, so these have its three signs too.
-	s := &session{accessKey: "ASIA" + rand.Text()[:16], secretKey: "s/+" + rand.Text(), token: "t/+" + rand.Text() + "==", parameters: i.Parameters}
+	s := &session{accessKey: "ASIA" + rand.Text()[:16], secretKey: "s/+" + rand.Text(), token: "t/+" + rand.Text() + "==", parameters: i.Parameters, buckets: i.Buckets}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sessions[s.accessKey] = s
@@ -45,7 +45,7 @@ func (c *Cloud) serveSSM(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	region := strings.Split(r.Host, ".")[1]
-	switch s := c.signer(r, region, body); {
+	switch s := c.signer(r, region, "ssm", fmt.Sprintf("%x", sha256.Sum256(body))); {
 	case s == nil:
 		refuse("InvalidSignatureException")
 	case !matchesAny(s.parameters, "arn:aws:ssm:"+region+":"+accountID+":parameter/"+strings.TrimPrefix(request.Name, "/")):
@@ -59,7 +59,7 @@ func (c *Cloud) serveSSM(w http.ResponseWriter, r *http.Request) {
 var authorization = regexp.MustCompile(`^AWS4-HMAC-SHA256 Credential=(\w+)/(\d{8})/[^,]+, ?SignedHeaders=([^,]+), ?Signature=(\w+)$`)
 
 // signer returns the session whose Signature Version 4 a request has, or nil.
-func (c *Cloud) signer(r *http.Request, region string, body []byte) *session {
+func (c *Cloud) signer(r *http.Request, region, service, bodyHash string) *session {
 	parts := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
 	if parts == nil {
 		return nil
@@ -80,8 +80,8 @@ func (c *Cloud) signer(r *http.Request, region string, body []byte) *session {
 		}
 		headers.WriteString(name + ":" + value + "\n")
 	}
-	canonical := fmt.Sprintf("%s\n%s\n%s\n%s\n%s\n%x", r.Method, r.URL.Path, r.URL.RawQuery, &headers, strings.Join(names, ";"), sha256.Sum256(body))
-	scope := []string{parts[2], region, "ssm", "aws4_request"}
+	canonical := fmt.Sprintf("%s\n%s\n%s\n%s\n%s\n%s", r.Method, r.URL.EscapedPath(), r.URL.RawQuery, &headers, strings.Join(names, ";"), bodyHash)
+	scope := []string{parts[2], region, service, "aws4_request"}
 	signed := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", r.Header.Get("X-Amz-Date"), strings.Join(scope, "/"), sha256.Sum256([]byte(canonical)))
 	key := []byte("AWS4" + s.secretKey)
 	for _, text := range append(scope, signed) {

@@ -58,3 +58,8 @@ output "url" {
   value       = "postgres://meridian:${random_password.this.result}@${aws_db_instance.this.endpoint}/meridian?sslmode=require"
   sensitive   = true
 }
+
+output "ca" {
+  description = "The server's CA, for the module mesh."
+  value       = { url = "https://truststore.pki.rds.amazonaws.com/${var.location}/${var.location}-bundle.pem", pem = null, sslmode = "verify-full" }
+}

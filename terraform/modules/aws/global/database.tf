@@ -26,7 +26,7 @@ variable "database" {
 
 locals {
   managed  = nonsensitive(try(var.database.location, null) != null)
-  database = local.managed ? { url = module.database[0].url } : nonsensitive(var.database != null) ? { url = var.database.url } : null
+  database = local.managed ? { url = module.database[0].url, ca = module.database[0].ca } : nonsensitive(var.database != null) ? { url = var.database.url, ca = null } : null
 }
 
 module "database" {

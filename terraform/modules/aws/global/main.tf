@@ -6,6 +6,7 @@ variable "check_quotas" {
 
 locals {
   cloud           = "aws"
+  updates_by_ssh  = false
   own_region_keys = ["network"]
 
   # The database routes to all regions, so their networks must differ. A network follows from the location alone, so that it stays when
@@ -28,6 +29,7 @@ module "region" {
   region     = each.key
   image      = try(each.value.image, null)
   network    = local.networks[each.key]
+  buckets    = aws_s3_bucket.this[*].arn
   recordings = false # a mesh has one storage for recordings, and not one in each region
 
   check_quotas = var.check_quotas

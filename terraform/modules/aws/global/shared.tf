@@ -11,8 +11,21 @@ variable "zone" {
 }
 
 variable "binary" {
-  description = "Download of the binary for each CPU architecture: `{ amd64 = { url = \"https://…\", sha256 = \"…\" } }`."
-  type        = map(object({ url = string, sha256 = string }))
+  description = "Download of the binary for each CPU architecture: `{ amd64 = { url = \"https://…\", sha256 = \"…\" } }`. With a `bucket`, `{ amd64 = { file = \"….tar.gz\" } }` uploads an archive of `make release`."
+  type        = map(object({ url = optional(string), sha256 = optional(string), file = optional(string) }))
+
+  validation {
+    condition     = alltrue([for b in values(var.binary) : b.file == null ? b.url != null && b.sha256 != null : b.url == null && b.sha256 == null])
+    error_message = "binary: set either url and sha256, or file."
+  }
+  validation {
+    condition     = alltrue([for b in values(var.binary) : b.file == null ? true : endswith(b.file, ".tar.gz") && fileexists(pathexpand(b.file))])
+    error_message = "binary: file must be the path of a .tar.gz that exists. 'make release' writes them into dist/."
+  }
+  validation {
+    condition     = local.has_bucket || alltrue([for b in values(var.binary) : b.file == null])
+    error_message = "binary: a file needs the mesh's bucket. At AWS or Google Cloud, set bucket = { location = \"…\" }. At Hetzner, set url and sha256."
+  }
 }
 
 variable "regions" {
@@ -123,6 +136,18 @@ variable "operators" {
   default     = []
 }
 
+variable "ssh_authorized_keys" {
+  description = "Public keys that may log in as root from `operators`: `[file(\"~/.ssh/id_ed25519.pub\")]`."
+  type        = list(string)
+  default     = []
+}
+
+variable "rollout_minutes" {
+  description = "How long an apply waits for each node to take a change. 0: it does not wait."
+  type        = number
+  default     = 20
+}
+
 locals {
   region_keys = concat(["name", "location", "nodes", "edges", "size", "arch", "disk_gb", "capacity", "latitude", "longitude", "image"], local.own_region_keys)
   regions     = merge([for r in var.regions : { (r.name) = r }]...) # the module mesh refuses a name that occurs twice
@@ -146,7 +171,7 @@ module "mesh" {
   voters          = var.voters
   issuers         = 3
   edge_seeds      = "entry"
-  binary          = var.binary
+  binary          = local.binary
   credentials     = module.credentials
   api_keys        = var.api_keys
   database        = local.database
@@ -155,9 +180,13 @@ module "mesh" {
   webhooks        = var.webhooks
   tls             = merge({ challenge = "http-01" }, var.tls) # with tls-alpn-01, nodes that order at once fail each other's challenges for the entry
   tls_certificate = var.tls_certificate
-  settings        = var.settings
-  secret_settings = var.secret_settings
+  settings        = local.settings
+  secret_settings = local.secret_settings
   operators       = var.operators
+
+  ssh_authorized_keys = var.ssh_authorized_keys
+  rollout_minutes     = var.rollout_minutes
+  updates_by_ssh      = local.updates_by_ssh
 }
 
 output "url" {

@@ -36,6 +36,14 @@ resource "google_sql_database_instance" "this" {
     deletion_protection_enabled = var.protected
     user_labels                 = { mesh = var.name }
 
+    # This tier allows 100 connections by itself, and a node takes up to nine.
+    dynamic "database_flags" {
+      for_each = var.size == "db-custom-1-3840" ? [400] : []
+      content {
+        name  = "max_connections"
+        value = database_flags.value
+      }
+    }
     ip_configuration {
       ipv4_enabled = false
       ssl_mode     = "ENCRYPTED_ONLY"
@@ -109,5 +117,11 @@ resource "google_compute_forwarding_rule" "endpoint" {
 output "url" {
   description = "URL of the database with its password, for the module mesh."
   value       = "postgres://${google_sql_user.this.name}:${random_password.this.result}@${local.address}:5432/${google_sql_database.this.name}?sslmode=require"
+  sensitive   = true
+}
+
+output "ca" {
+  description = "The server's CA, for the module mesh. It signs only this instance, whose certificate lacks the endpoint's address."
+  value       = { url = null, pem = join("\n", google_sql_database_instance.this.server_ca_cert[*].cert), sslmode = "verify-ca" }
   sensitive   = true
 }

@@ -6,6 +6,7 @@ variable "check_quotas" {
 
 locals {
   cloud           = "gcp"
+  updates_by_ssh  = false
   own_region_keys = []
 }
 
@@ -16,6 +17,7 @@ module "region" {
   mesh       = module.mesh
   region     = each.key
   image      = try(each.value.image, null)
+  buckets    = google_storage_bucket.this[*].name
   recordings = false # a mesh has one storage for recordings, and not one in each region
 
   check_quotas = var.check_quotas

@@ -6,7 +6,7 @@ mock_provider "google" {
   }
   mock_data "google_compute_machine_types" {
     defaults = { machine_types = [{
-      name                     = "c3-standard-4", guest_cpus = 4, memory_mb = 16384, is_shared_cpus = false, description = "", self_link = ""
+      name                     = "n4-standard-4", guest_cpus = 4, memory_mb = 16384, is_shared_cpus = false, description = "", self_link = ""
       maximum_persistent_disks = 128, maximum_persistent_disks_size_gb = 263168, accelerators = [], deprecated = []
     }] }
   }
@@ -88,7 +88,7 @@ run "zones_and_machines_unchanged" {
   variables {
     mesh   = run.mesh
     region = "us-east"
-    size   = "c3-standard-8"
+    size   = "n4-standard-8"
   }
 
   assert {
@@ -96,7 +96,7 @@ run "zones_and_machines_unchanged" {
     error_message = "the second node's zone: ${google_compute_disk.node["us-east-2"].zone}"
   }
   assert {
-    condition     = google_compute_instance.node["us-east-1"].machine_type == "c3-standard-4" && google_compute_instance_template.edge["edges"].machine_type == "c3-standard-8"
+    condition     = google_compute_instance.node["us-east-1"].machine_type == "n4-standard-4" && google_compute_instance_template.edge["edges"].machine_type == "n4-standard-8"
     error_message = "a plan must not stop running machines"
   }
   assert {

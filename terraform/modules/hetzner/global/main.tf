@@ -11,10 +11,21 @@ variable "ssh_keys" {
   default     = []
 }
 
+variable "updates_by_ssh" {
+  description = "Send changes to running nodes with the `ssh` of the machine that applies. It must be in `operators`, and have root's key."
+  type        = bool
+  default     = false
+}
+
 locals {
   cloud           = "hetzner"
   own_region_keys = []
   database        = var.database
+  has_bucket      = false
+  binary          = var.binary
+  settings        = var.settings
+  secret_settings = var.secret_settings
+  updates_by_ssh  = var.updates_by_ssh
 }
 
 module "region" {

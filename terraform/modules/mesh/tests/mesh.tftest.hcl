@@ -79,7 +79,7 @@ run "configuration" {
     error_message = "Hetzner's provider deletes a server 31 s after it has asked it to stop"
   }
   assert {
-    condition     = output.files["us-east-2"]["/etc/systemd/system/meridian.service"] == file("../../../deploy/systemd/meridian.service")
+    condition     = output.files["us-east-2"]["/etc/systemd/system/meridian.service"] == replace(file("../../../deploy/systemd/meridian.service"), "/(?m)^#.*\\n/", "")
     error_message = "the unit is the one of deploy/systemd"
   }
 }

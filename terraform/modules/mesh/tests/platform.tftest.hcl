@@ -24,7 +24,7 @@ run "secrets_are_in_the_store" {
     error_message = "no secret is in the user data"
   }
   assert {
-    condition     = keys(output.secrets["eu-west"]) == ["apns.p8", "environment", "fcm.json", "issuer.pem", "join-token", "keys.yaml"]
+    condition     = keys(output.secrets["eu-west"]) == ["apns.p8", "environment", "fcm.json", "issuer.pem", "join-token", "keys.yaml", "manifest-eu-west-1", "manifest-eu-west-2"]
     error_message = "secrets: ${nonsensitive(jsonencode(keys(output.secrets["eu-west"])))}"
   }
   assert {

@@ -2,3 +2,11 @@ variable "platform" {
   type      = any
   sensitive = true
 }
+
+variable "log_level" {
+  default = "info"
+}
+
+variable "ssh_authorized_keys" {
+  default = []
+}

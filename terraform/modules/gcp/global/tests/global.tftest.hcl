@@ -4,7 +4,7 @@ mock_provider "google" {
   }
   mock_data "google_compute_machine_types" {
     defaults = { machine_types = [{
-      name                     = "c3-standard-4", guest_cpus = 4, memory_mb = 16384, is_shared_cpus = false, description = "", self_link = ""
+      name                     = "n4-standard-4", guest_cpus = 4, memory_mb = 16384, is_shared_cpus = false, description = "", self_link = ""
       maximum_persistent_disks = 128, maximum_persistent_disks_size_gb = 263168, accelerators = [], deprecated = []
     }] }
   }

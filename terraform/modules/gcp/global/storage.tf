@@ -1,0 +1,1 @@
+../../aws/global/storage.tf

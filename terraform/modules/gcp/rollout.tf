@@ -1,0 +1,1 @@
+../aws/rollout.tf
