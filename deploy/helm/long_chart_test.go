@@ -66,6 +66,7 @@ func TestChart(t *testing.T) {
 		"load balancers":                loadBalancers,
 		"secrets of the platform":       secretsOfThePlatform,
 		"examples of the manual":        examplesOfTheManual,
+		"a broken release":              brokenRelease,
 		"refusals":                      refusals,
 		"lint":                          lint,
 	} {
@@ -202,10 +203,14 @@ loadBalancers: {pods: [{address: 192.0.2.10}]}
 nodes: {replicas: 1}
 env: [{name: MERIDIAN_CALLS_DATABASE, valueFrom: {secretKeyRef: {name: postgres, key: uri}}}]
 envFrom: [{secretRef: {name: platform}}]
+restartOnSecretChange: true
 config: {calls: {push: {apns: {key_file: /etc/meridian/secret/apns.p8, key_id: ABCDE12345, team_id: TEAM123456, topic: org.example.app}}}}
 `, "install", "calls", chart)
 	pods := c.pods(ns, 1)
 	c.checkConfigs(pods)
+	revision := c.revision(ns)
+	c.helm(ns, "", "upgrade", "calls", chart, "--reuse-values")
+	require.Equal(t, revision, c.revision(ns))
 
 	// The program reads both variables: it refuses them when they are wrong.
 	c.send("PATCH", at(ns, "secrets/postgres"), fields{"stringData": fields{"uri": "mysql://db"}})
@@ -214,6 +219,37 @@ config: {calls: {push: {apns: {key_file: /etc/meridian/secret/apns.p8, key_id: A
 	require.Error(t, err)
 	assert.Contains(t, out, "calls.database")
 	assert.Contains(t, out, "webhooks")
+	c.helm(ns, "", "upgrade", "calls", chart, "--reuse-values")
+	require.NotEqual(t, revision, c.revision(ns))
+}
+
+func brokenRelease(t *testing.T, c *cluster) {
+	ns := c.namespace("broken", "privileged")
+	c.helm(ns, firstRegion, "install", "calls", chart)
+	before, revision := uids(c.pods(ns, 3)), c.revision(ns)
+	sawBroken := false
+	kubelet := func() {
+		for _, p := range list[pod](c, at(ns, "pods")) {
+			if p.Metadata.Labels["controller-revision-hash"] != revision {
+				sawBroken = true
+				continue
+			}
+			ready := []fields{{"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}}
+			_ = c.request("PATCH", at(ns, "pods/"+p.Metadata.Name+"/status"), fields{"status": fields{"phase": "Running", "conditions": ready}}, nil) // It may be gone.
+		}
+	}
+	kubelet()
+	ended := make(chan string, 1)
+	go func() {
+		out, _ := c.tryHelm(ns, "image: {tag: broken}", "upgrade", "calls", chart, "--reuse-values", "--rollback-on-failure", "--timeout", "45s")
+		ended <- out
+	}()
+	until(t, "helm has ended", func() bool { kubelet(); return len(ended) > 0 })
+	require.Contains(t, <-ended, "has been rolled back")
+	require.True(t, sawBroken)
+	after := c.pods(ns, 3)
+	require.Equal(t, before[:2], uids(after)[:2])
+	require.Equal(t, revision, after[2].Metadata.Labels["controller-revision-hash"])
 }
 
 func examplesOfTheManual(t *testing.T, c *cluster) {

@@ -16,6 +16,7 @@ secret: meridian
 # Variables of the container, as in a pod. They set keys that must not stand in a ConfigMap: MERIDIAN_CALLS_DATABASE sets calls.database.
 env: []                    # such as [{name: MERIDIAN_CALLS_DATABASE, valueFrom: {secretKeyRef: {name: postgres-app, key: uri}}}]
 envFrom: []                # such as [{secretRef: {name: meridian-platform}}]
+restartOnSecretChange: false # true: 'helm upgrade' replaces the pods if one of these Secrets has changed
 
 bootstrap: false           # true in the first region of a new mesh
 seeds: []                  # nodes of other regions, such as 203.0.113.10:7946; required unless bootstrap

@@ -52,5 +52,11 @@
 {{- $text = print $text .Values.podURL (include "meridian.podPorts" (dict "root" . "index" 0)) -}}
 {{- range (.Values.loadBalancers).pods }}{{ $text = print $text " " .address }}{{ end -}}
 {{- end -}}
+{{- if .Values.restartOnSecretChange -}}
+{{- $names := list .Values.secret -}}
+{{- range .Values.env }}{{ $names = append $names ((.valueFrom).secretKeyRef).name }}{{ end -}}
+{{- range .Values.envFrom }}{{ $names = append $names (.secretRef).name }}{{ end -}}
+{{- range compact $names }}{{ $text = print $text (lookup "v1" "Secret" $.Release.Namespace . | dig "data" "" | toJson) }}{{ end -}}
+{{- end -}}
 {{- sha256sum $text }}
 {{- end }}
