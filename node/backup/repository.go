@@ -77,6 +77,11 @@ func (r *Repository) Get(ctx context.Context, name string, to io.Writer, release
 	return Verify(io.TeeReader(bufio.NewReaderSize(f, 8<<20), to), release)
 }
 
+// largeStream makes a bucket choose parts of 80 MiB, which hold 780 GiB. An archive's size is not known before its end.
+type largeStream struct{ io.Reader }
+
+func (largeStream) Size() int64 { return 128 << 30 }
+
 // add stores an archive, reads it back, and only then lists it.
 func (r *Repository) add(ctx context.Context, name string, write func(io.Writer) error) (*Manifest, error) {
 	out, in := io.Pipe()
@@ -85,7 +90,7 @@ func (r *Repository) add(ctx context.Context, name string, write func(io.Writer)
 		defer close(written)
 		_ = in.CloseWithError(write(in))
 	}()
-	err := r.store.Put(ctx, name, out)
+	err := r.store.Put(ctx, name, largeStream{out})
 	_ = out.Close()
 	<-written
 	if err != nil {
