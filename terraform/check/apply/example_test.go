@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,10 +66,13 @@ func equal(t *testing.T, what string, got []string, want ...string) {
 	}
 }
 
-// besides returns the changes of a plan, without those that do the action to resources whose address has one of the parts.
+var newRevision = regexp.MustCompile(`^update .*aws_ssm_parameter\.secret\["manifest-|^replace .*terraform_data\.rollout`)
+
+// besides returns the changes of a plan, without those that do the action to resources whose address has one of the parts. It also leaves out
+// the new revision of the manifests, which list all nodes.
 func besides(p tf.Plan, action string, parts ...string) []string {
 	return slices.DeleteFunc(p.Changes(), func(change string) bool {
-		return strings.HasPrefix(change, action+" ") && slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(change, part) })
+		return newRevision.MatchString(change) || strings.HasPrefix(change, action+" ") && slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(change, part) })
 	})
 }
 
@@ -140,7 +144,7 @@ func TestAddANodeAndARegion(t *testing.T) {
 	c.Vars(tokens("us-east", "sa-east"))
 	cloud.Set(fakeaws.Account{Quotas: map[string]float64{fakeaws.ElasticAddresses: 3}}) // the mesh's own addresses count once
 	plan := c.Plan(fresh)
-	equal(t, "changes to others", besides(plan, "create", `["us-east-3"]`, `["sa-east"]`, `["sa-east-1"]`), delegation)
+	equal(t, "changes to others", besides(plan, "create", `us-east-3"]`, `["sa-east"]`, `["sa-east-1"]`), delegation)
 	c.Apply(plan.File)
 	among(t, before, nodes(t, cloud, "us-east-1", "us-east-2", "us-east-3", "eu-west-1", "ap-south-1", "sa-east-1"))
 
@@ -158,7 +162,7 @@ func TestRemoveANodeAndARegion(t *testing.T) {
 	// The first three regions have the issuer, so the fourth gets it when one of them leaves. Its machine keeps running.
 	c.Edit("main.tf", "nodes = 2", "nodes = 1")
 	c.Edit("main.tf", euWest, "")
-	leaving := []string{`["us-east-2"]`, `["eu-west"]`, `["eu-west-1"]`}
+	leaving := []string{`us-east-2"]`, `["eu-west"]`, `["eu-west-1"]`}
 	const fourth = `module.region["sa-east"].`
 	equal(t, "changes to others, with a new issuer", besides(c.Plan(), "delete", leaving...), delegation,
 		"create "+fourth+`aws_iam_instance_profile.node["issuer"]`,
@@ -211,8 +215,9 @@ func TestStateOfTheLastRelease(t *testing.T) {
 	}
 	cloud.Set(fakeaws.Account{QuotasDenied: true})
 
-	// Edges that start from now on are marked as ephemeral, and those that run stay.
-	equal(t, "changes", c.Plan().Changes(),
+	// Machines that start from now on follow manifests, and those that run stay.
+	changes := besides(c.Plan(), "create", `secret["manifest-`, "terraform_data.rollout", "terraform_data.first_apply")
+	equal(t, "changes", slices.DeleteFunc(changes, regexp.MustCompile(`^update .*aws_iam_role_policy.*: policy$`).MatchString),
 		`update module.region["us-east"].aws_autoscaling_group.edge["edges"]: capacity_reservation_specification launch_template`,
-		`update module.region["us-east"].aws_launch_template.edge["edges"]: default_version latest_version user_data`)
+		`update module.region["us-east"].aws_launch_template.edge["edges"]: block_device_mappings default_version latest_version monitoring user_data`)
 }

@@ -22,7 +22,7 @@ func TestGlobalMeshWithItsDatabase(t *testing.T) {
 	c.Settled()
 
 	inventory := cloud.Inventory()
-	url := regexp.MustCompile(`postgres://meridian:\w{40}@meridian-database\.\w+\.eu-west-1\.rds\.amazonaws\.com:5432/meridian`)
+	url := regexp.MustCompile(`postgres://meridian:\w{40}@meridian-database\.\w+\.eu-west-1\.rds\.amazonaws\.com:5432/meridian\?sslmode=verify-full&sslrootcert=`)
 	for _, name := range []string{"us-east-1 /meridian/us-east", "eu-west-1 /meridian/eu-west", "ap-south-1 /meridian/ap-south"} {
 		if text, _ := base64.StdEncoding.DecodeString(inventory.Parameters[name+"/environment"]); !url.Match(text) {
 			t.Errorf("%s/environment lacks the database's URL", name)

@@ -37,9 +37,12 @@ resource "aws_iam_role_policy" "node" {
     Version = "2012-10-17"
     Statement = concat(
       [{
-        Effect   = "Allow"
-        Action   = ["ssm:GetParameter"]
-        Resource = distinct([for file, s in local.secret_files : replace(aws_ssm_parameter.secret[file].arn, "/manifest-[^/]+$/", "manifest-*") if each.key == "issuer" || !s.issuer])
+        Effect = "Allow"
+        Action = ["ssm:GetParameter"]
+        Resource = concat(
+          [for file, s in local.secret_files : aws_ssm_parameter.secret[file].arn if(each.key == "issuer" || !s.issuer) && !startswith(file, "manifest-")],
+          [replace(aws_ssm_parameter.secret["keys.yaml"].arn, "keys.yaml", "manifest-*")],
+        )
       }],
       [for arn in concat(aws_s3_bucket.recordings[*].arn, var.buckets) : {
         Effect   = "Allow"

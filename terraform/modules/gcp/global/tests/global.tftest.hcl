@@ -27,6 +27,7 @@ variables {
   binary   = { amd64 = { url = "https://example.org/meridian", sha256 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" } }
   regions  = [{ name = "us-east", location = "us-east4", edges = { max = 2 } }, { name = "eu-west", location = "europe-west1", nodes = 2 }]
   database = { location = "europe-west1" }
+  bucket   = { location = "europe-west1", recordings = true }
 }
 
 run "with_a_database" {
@@ -41,8 +42,14 @@ run "secrets" {
   command = plan
 
   assert {
-    condition     = alltrue([for s in values(module.mesh.secrets) : strcontains(base64decode(s.environment.value), output.database_url)])
+    condition     = alltrue([for s in values(module.mesh.secrets) : strcontains(base64decode(s.environment.value), replace(output.database_url, "=require", "=verify-ca&sslrootcert=/etc/meridian/database-ca.pem"))])
     error_message = "the database's URL is in each region's secrets"
+  }
+  assert {
+    condition = alltrue([for use in ["RECORDING", "BACKUP"] :
+      strcontains(base64decode(module.mesh.secrets["us-east"].environment.value), "MERIDIAN_${use}_STORAGE_S3_BUCKET=\"${output.bucket}\"")
+    ]) && contains(yamldecode(module.mesh.user_data["us-east-edges"]).packages, "ffmpeg")
+    error_message = "recordings and backups go to the bucket"
   }
 }
 
