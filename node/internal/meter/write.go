@@ -82,6 +82,9 @@ func (m *Meter) store(ctx context.Context, rows []pending) error {
 }
 
 func (m *Meter) save() {
+	if m.stores() {
+		m.count() // Run does not while it waits for a silent neighbour.
+	}
 	w := &m.writer
 	rows, changes := m.unstored.since(daysAgo(keepDays))
 	if len(rows) == 0 || w.hasFile && changes == w.saved {
