@@ -45,7 +45,7 @@ type notice struct {
 	Room     *roomNews    `json:"room,omitempty"`
 
 	Measured []measurements `json:"measured,omitempty"`
-	Leftover *version       `json:"leftover,omitempty"` // of a node that stops
+	Leftover *version       `json:"leftover,omitempty"` // of a node that has started, or stops
 }
 
 // request asks a node for one thing.

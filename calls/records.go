@@ -254,12 +254,7 @@ func (rp *replicator) inheritUnlessEnded(ctx context.Context, e *entry, v *versi
 // handOver gives each leftover, and each call whose end is not stored, to two nodes that stay. In a scale-in, all nodes that hold a call may
 // stop together.
 func (rp *replicator) handOver() {
-	var staying []mesh.NodeID
-	for _, m := range rp.cluster.Members() {
-		if m.ID != rp.self && !m.Draining && !rp.cluster.Gone(m.ID) {
-			staying = append(staying, m.ID)
-		}
-	}
+	staying := rp.staying()
 	rp.mu.Lock()
 	defer rp.mu.Unlock()
 	for _, set := range []map[string]*entry{rp.board.live, rp.board.unstored} {
@@ -269,6 +264,19 @@ func (rp *replicator) handOver() {
 			}
 		}
 	}
+	rp.copyLeftoversLocked(staying)
+}
+
+func (rp *replicator) staying() (staying []mesh.NodeID) {
+	for _, m := range rp.cluster.Members() {
+		if m.ID != rp.self && !m.Draining && !rp.cluster.Gone(m.ID) {
+			staying = append(staying, m.ID)
+		}
+	}
+	return staying
+}
+
+func (rp *replicator) copyLeftoversLocked(staying []mesh.NodeID) {
 	for id, l := range rp.recovery.leftovers {
 		for _, node := range cluster.HomesAmong(staying, id, 2) {
 			rp.peers.sendLocked(node, &notice{Leftover: l.version})

@@ -38,6 +38,7 @@ type recovery struct {
 	replicas *replicator
 
 	leftovers map[string]leftover // guarded by mu; by the ID of the call
+	uncopied  bool                // guarded by mu; this disk may have the only copy of a leftover
 }
 
 // leftover is a call from the log of an earlier process.
@@ -72,7 +73,7 @@ func pendingKey(p mesh.Project, id string) string { return string(p) + "/" + id 
 func (rc *recovery) takeLeftovers() {
 	for key, v := range rc.pending.All() {
 		if v.valid() && key == pendingKey(rc.project, v.ID) {
-			rc.leftovers[v.ID] = leftover{version: v}
+			rc.leftovers[v.ID], rc.uncopied = leftover{version: v}, true
 		}
 	}
 }
@@ -112,7 +113,12 @@ func (rc *recovery) recoverLocked() {
 		return
 	}
 	rc.checkLocked("leftovers", func(ctx context.Context) {
+		staying := rc.replicas.staying()
 		rc.mu.Lock()
+		if rc.uncopied && len(staying) > 0 {
+			rc.uncopied = false
+			rc.replicas.copyLeftoversLocked(staying)
+		}
 		ids := slices.Sorted(maps.Keys(rc.leftovers))
 		rc.mu.Unlock()
 		for some := range slices.Chunk(ids, leftoversAtOnce) {
