@@ -68,7 +68,7 @@ type File struct {
 		// on the node until you move `ca.key` away. Default: `false`.
 		CreateCA bool `yaml:"create_ca"`
 		// The key of the [shared configuration](../operations/configure.md#shared-configuration), from `meridian init` or `meridian join`. With it
-		// the node gets from its mesh the keys that its own file does not have.
+		// the node gets from its mesh the keys that its own file does not have. Default: none.
 		SharedKey string `yaml:"shared_key_file"`
 		// How long another node keeps sending a track after its last subscriber on this node has left.
 		Linger *Duration `yaml:"linger"`
