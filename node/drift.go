@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,6 +25,7 @@ func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
 	}
 	slices.Sort(receivers)
 	rec, oidc, push := &c.Media.Recording, &c.Auth.OIDC, &c.Calls.Push
+	networks, _ := json.Marshal(c.Networks) // plain data
 	all := sharedDigests{}
 	for key, value := range map[string]any{
 		"keys":                   map[string]string(keys),
@@ -31,6 +33,8 @@ func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
 		"http.admin_token":       c.HTTP.AdminToken,
 		"projects.seal_key":      c.Projects.SealKey,
 		"dns.zone":               c.DNS.Zone,
+		"geo.learn":              c.Geo.NoLearning,
+		"geo.networks":           networks,
 		"rooms.auto_create":      c.Rooms.NoAutoCreate,
 		"rooms.enabled_codecs":   c.Media.Codecs,
 		"rooms.remote_unmute":    c.Rooms.RemoteUnmute,
@@ -45,11 +49,13 @@ func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
 		"calls.push":             []any{push.WebPushKey, push.Hosts, push.APNs.KeyID, push.APNs.TeamID, push.APNs.Topic, push.FCM.CredentialsFile != ""},
 		"auth.oidc":              []string{oidc.Issuer, oidc.ClientID, oidc.UserClaim, oidc.ClientSecret},
 		"recording.storage.key":  rec.Storage.Key,
+		"recording.max_duration": rec.MaxDuration,
 		"recording.regions":      rec.Regions,
 		"recording.consent":      rec.Consent,
 		"recording.rooms":        rec.Rooms,
 		"recording.anyone":       rec.Anyone,
 		"recording.keep":         rec.Keep,
+		"sessions.store":         c.Sessions.Store,
 		"sessions.keep":          c.Sessions.Keep,
 	} {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%s=%v", key, value))
