@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -98,7 +99,9 @@ func (cm *CertManager) respond(ctx context.Context, w requester, req *admissionp
 			return kindRenew, cm.certify(w.member, w.region, body.Renew.GetCsr())
 		}
 	case *admissionpb.Request_Revocations:
-		return kindRevocations, cm.compareList(w, body.Revocations.GetStatement())
+		a = cm.compareList(w, body.Revocations.GetStatement())
+		a.NotMember = req.GetAbout() != "" && !slices.ContainsFunc(cm.deps.Members(), func(m mesh.NodeInfo) bool { return string(m.ID) == req.GetAbout() })
+		return kindRevocations, a
 	}
 	return kindOther, refuse(admissionpb.Code_CODE_INVALID, "this release does not answer such requests here")
 }

@@ -66,6 +66,36 @@ func Tell(ctx context.Context, addr string, ca meshnet.Fingerprint, list string)
 	return refusal(a)
 }
 
+// Consult adds to a list the entries that the member at addr has from the same CA, so that an old copy of the CA's folder lifts no revocation.
+// It also reports whether node, which may be empty, is no live member.
+func Consult(ctx context.Context, addr string, ca *meshnet.CA, list string, node mesh.NodeID) (merged string, notMember bool, err error) {
+	req := listRequest("")
+	req.About = string(node)
+	a, err := exchange(ctx, addr, ca.Fingerprint(), req)
+	if err != nil {
+		return "", false, err
+	}
+	var own, theirs meshnet.Revocations
+	if signed := ca.VerifyStatement(revokedKind, a.GetRevocations().GetStatement(), &theirs) == nil; !signed {
+		return list, a.GetNotMember(), nil
+	}
+	if err := meshnet.ReadStatement(revokedKind, list, &own); err != nil {
+		return "", false, err
+	}
+	own.Number = max(own.Number, theirs.Number+1)
+	merge(&own.Nodes, theirs.Nodes)
+	merge(&own.Tokens, theirs.Tokens)
+	merge(&own.Issuers, theirs.Issuers)
+	merged, err = ca.SignStatement(revokedKind, own)
+	return merged, a.GetNotMember(), err
+}
+
+func merge[K comparable](into *map[K]int64, from map[K]int64) {
+	for key, at := range from {
+		add(into, key, time.Unix(max(at, (*into)[key]), 0))
+	}
+}
+
 // listRequest returns the request that offers a list of revocations, which may be empty, and asks for a newer one.
 func listRequest(text string) *admissionpb.Request {
 	return &admissionpb.Request{Version: wireVersion, Body: &admissionpb.Request_Revocations{Revocations: &admissionpb.Revocations{Statement: text}}}

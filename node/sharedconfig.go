@@ -49,6 +49,7 @@ type sharedFollower struct {
 	configs   *configReloader
 	ownership *ownership.Ownership
 	cluster   *cluster.Cluster
+	reporter  *statusReporter
 
 	check, tell *cluster.Method[[]byte, api.SharedResult]
 	followed    atomic.Bool // the node has compared its copy with Raft
@@ -60,7 +61,7 @@ type sharedFollower struct {
 }
 
 func (n *Node) wireSharedConfig() {
-	n.shared = sharedFollower{cfg: &n.cfg, log: n.log, settings: &n.settings, configs: &n.configs, ownership: n.ownership, cluster: n.cluster}
+	n.shared = sharedFollower{cfg: &n.cfg, log: n.log, settings: &n.settings, configs: &n.configs, ownership: n.ownership, cluster: n.cluster, reporter: &n.reporter}
 	service := n.cluster.Service("config", cluster.Limits{RequestBytes: 2 * ownership.MaxRecordBytes, AnswerBytes: 2 * ownership.MaxRecordBytes, Parallel: 8})
 	method := func(name string, answer func([]byte) api.SharedResult) *cluster.Method[[]byte, api.SharedResult] {
 		return cluster.NewMethod(service, name, sharedTimeout/2, func(_ context.Context, _ mesh.NodeID, sealed *[]byte) (*api.SharedResult, error) {
@@ -209,6 +210,11 @@ func (sf *sharedFollower) askAll(ctx context.Context, m *cluster.Method[[]byte, 
 			r.Answer = &api.SharedResult{Reloaded: api.Reloaded{Node: r.Node}, Unreachable: true}
 		}
 		all = append(all, *r.Answer)
+	}
+	for _, d := range sf.reporter.redundancy().Missing {
+		if !slices.Contains(others, d.Node) {
+			all = append(all, api.SharedResult{Reloaded: api.Reloaded{Node: d.Node}, Unreachable: true})
+		}
 	}
 	return all
 }

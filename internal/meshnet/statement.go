@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // MaxStatementBytes is the maximum length of a statement.
@@ -120,4 +121,17 @@ func (i *Identity) VerifySigned(cert *x509.Certificate) error {
 		}
 	}
 	return ErrForeignStatement
+}
+
+// VerifyStatement is Identity.VerifyStatement for this CA alone.
+func (ca *CA) VerifyStatement(kind, text string, claims any) error {
+	cert, key, err := ca.Issue("verifier", time.Minute)
+	if err != nil {
+		return err
+	}
+	id, err := NewIdentity(ca.certPEM, cert, key)
+	if err != nil {
+		return err
+	}
+	return id.VerifyStatement(kind, text, claims)
 }

@@ -57,7 +57,7 @@ or that of --name, decrypts it and checks it. 'meridian restore' takes that file
 			return listBackup(cmd.OutOrStdout(), m)
 		},
 	}
-	cmd.Flags().StringVarP(&configFile, "config", "c", "", "configuration file of a node")
+	cmd.Flags().StringVarP(&configFile, "config", "c", config.SystemFile, "configuration file of a node")
 	cmd.Flags().StringVar(&out, "out", "", "download a backup to this file")
 	cmd.Flags().StringVar(&name, "name", "", "the backup for --out (default: the latest complete one)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")

@@ -21,7 +21,8 @@ import (
 func openCA(dir string) (*meshnet.CA, error) {
 	ca, err := meshnet.LoadCA(filepath.Join(dir, meshnet.CACertFile), filepath.Join(dir, meshnet.CAKeyFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w\nno mesh CA in %s: create one with 'meridian ca init --dir %s'", err, dir, dir)
+		return nil, fmt.Errorf("%w\nno mesh CA in %s: name its directory with --dir ('meridian init' puts it in /etc/meridian/mesh-ca), "+
+			"or for a new mesh create one with 'meridian ca init --dir %s'", err, dir, dir)
 	}
 	return ca, err
 }
@@ -136,7 +137,7 @@ func newCARevokeCommand() *cobra.Command {
 
 --node revokes every certificate the node has now; a new join token admits it again. --issuer revokes an issuer (given by its file, or the
 fingerprint of its certificate) and everything it signed. --token revokes a join token. With --tell alone, the list is signed again and
-sent. Keep the list next to the CA, because nodes use only the latest one.`,
+sent. Nodes use only the latest list, so --tell first adds the entries of that node's list.`,
 		Example: `  meridian ca revoke --dir ./mesh-ca --node eu-west-2 --tell eu-west-1.example.org:7946
   meridian ca revoke --issuer ./issuer.pem`,
 		Args: cobra.NoArgs,
@@ -169,7 +170,7 @@ sent. Keep the list next to the CA, because nodes use only the latest one.`,
 				cmd.Printf("no node has the list yet: run this again with only --tell HOST:7946, or copy %s into the data_dir of any node\n", file)
 			}
 			for _, addr := range tell {
-				if err := admission.Tell(cmd.Context(), config.WithMeshPort(addr), ca.Fingerprint(), text); err != nil {
+				if text, err = sendRevocations(cmd, config.WithMeshPort(addr), ca, file, text, what.Node); err != nil {
 					return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("%s: %w", addr, err)}
 				}
 				cmd.Printf("%s has the list and forwards it\n", addr)
@@ -184,6 +185,21 @@ sent. Keep the list next to the CA, because nodes use only the latest one.`,
 	cmd.Flags().StringSliceVar(&tell, "tell", nil, "mesh address of a node to send the list to")
 	cmd.MarkFlagsMutuallyExclusive("node", "issuer", "token")
 	return cmd
+}
+
+// sendRevocations completes a list by that of a node, stores it, and sends it there.
+func sendRevocations(cmd *cobra.Command, addr string, ca *meshnet.CA, file, list string, node mesh.NodeID) (string, error) {
+	list, notMember, err := admission.Consult(cmd.Context(), addr, ca, list, node)
+	if err != nil {
+		return "", err
+	}
+	if notMember {
+		cmd.Printf("no running node is named %s: if yours still runs, check its name with 'meridian status'\n", node)
+	}
+	if err := os.WriteFile(file, []byte(list+"\n"), 0o600); err != nil {
+		return "", err
+	}
+	return list, admission.Tell(cmd.Context(), addr, ca.Fingerprint(), list)
 }
 
 // revocation converts the flags to a revocation.

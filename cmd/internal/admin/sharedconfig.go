@@ -48,7 +48,7 @@ This shared configuration has the keys of a meridian.yaml. A node's own file and
 	const effect = "Each node checks the new version first. Then it applies what can change while it runs, and names what needs a restart. This needs a quorum."
 	add(&cobra.Command{
 		Use: "show", Short: "Print the shared configuration, with its secrets", Args: cobra.NoArgs,
-		Long: "Prints this node's copy. The node need not run.", Example: "  sudo meridian config show",
+		Long: "Prints this node's copy. That of a stopped node may be out of date.", Example: "  sudo meridian config show",
 	}, func(cmd *cobra.Command, cfg *node.Config) error {
 		_, err := cmd.OutOrStdout().Write(cfg.Shared.Document.Text)
 		return err
@@ -124,6 +124,9 @@ func applyShared(cmd *cobra.Command, cfg *node.Config, file string) error {
 	cmd.Printf("The mesh has version %d of the shared configuration.\n", change.Version)
 	for _, r := range change.Nodes {
 		cmd.Printf("%s %s\n", r.Node, describeShared(r))
+	}
+	if f, _ := config.ParseShared(text); f.Backup.Storage.Folder != "" {
+		cmd.PrintErrln("note: unless all nodes mount the same backup.storage.folder, set it in one node's own file, or backups scatter over the machines")
 	}
 	return nil
 }

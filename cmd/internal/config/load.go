@@ -63,6 +63,8 @@ func (s Source) load(data []byte, translation *livekitconfig.Translation) (c Loa
 	switch err = errors.Join(errs...); {
 	case err != nil && c.Translation != nil:
 		return c, cli.UsageError("%s, translated to the keys of a meridian.yaml:\n%w", s.Name(), err)
+	case err != nil && shared != nil:
+		return c, cli.UsageError("the shared configuration, together with %s:\n%w", s.Name(), err)
 	case err != nil:
 		return c, cli.UsageError("%s:\n%w", s.Name(), err)
 	}

@@ -100,9 +100,9 @@ func (s Source) openShared(f *File) (key string, doc sharedconfig.Document, err 
 		sealed, err = os.ReadFile(name)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", doc, fmt.Errorf("%w: restore a backup ('meridian restore'), or copy %s from another node", ErrNoSharedCopy, name)
+		return "", doc, fmt.Errorf("%w: restore a backup ('meridian restore'), or copy %s from another node, with its owner", ErrNoSharedCopy, name)
 	} else if err != nil {
-		return "", doc, err
+		return "", doc, fmt.Errorf("%w: it must belong to the node's user", err)
 	}
 	if doc, err = sharedconfig.Open(key, sealed); err != nil {
 		return "", doc, fmt.Errorf("%s: %w", name, err)

@@ -113,5 +113,9 @@ func obtainCertificate(ctx context.Context, cfg node.Config, log *slog.Logger) e
 			return fmt.Errorf("data_dir: %w", err)
 		}
 	}
-	return admission.Obtain(ctx, enrollment, log)
+	err := admission.Obtain(ctx, enrollment, log)
+	if err != nil && cfg.Shared != nil {
+		err = fmt.Errorf("%w\nor move this node's configuration and data away, and join anew with a line from 'meridian invite'", err)
+	}
+	return err
 }

@@ -43,7 +43,7 @@ func newInviteCommand() *cobra.Command {
 a machine, and gets the mesh's secrets. 'meridian ca revoke --token' withdraws it.
 
 A joined node gets the intermediate CA, so that certificates are renewed whichever node is lost. With --edge it does not, serves no DNS,
-and votes only while there are too few other nodes.`,
+and votes only while there are too few other nodes. Every node can read and change the shared configuration.`,
 		Example: "  sudo meridian invite\n  sudo meridian invite --edge --uses 50 --ttl 7d",
 		Args:    cli.Takes("config"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

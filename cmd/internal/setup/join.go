@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,7 +48,11 @@ func (m *machine) join(cmd *cobra.Command) error {
 		return cli.UsageError("%w", err)
 	}
 	m.Domain, m.Seeds, m.Edge = invited.Invitation.Domain, invited.Invitation.Seeds, invited.Invitation.Edge
-	cmd.Printf("Joining the mesh of %s\n%s", m.Domain, ports)
+	needed := ports
+	if m.Edge {
+		needed = strings.ReplaceAll(ports, "53, ", "")
+	}
+	cmd.Printf("Joining the mesh of %s\n%s", m.Domain, needed)
 	member, err := invited.Visit(ctx)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitUnreachable, Err: err}

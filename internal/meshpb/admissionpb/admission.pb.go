@@ -279,7 +279,9 @@ type Request struct {
 	//	*Request_Join
 	//	*Request_Renew
 	//	*Request_Revocations
-	Body          isRequest_Body `protobuf_oneof:"body"`
+	Body isRequest_Body `protobuf_oneof:"body"`
+	// With revocations: a node that is about to be revoked.
+	About         string `protobuf:"bytes,5,opt,name=about,proto3" json:"about,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +357,13 @@ func (x *Request) GetRevocations() *Revocations {
 	return nil
 }
 
+func (x *Request) GetAbout() string {
+	if x != nil {
+		return x.About
+	}
+	return ""
+}
+
 type isRequest_Body interface {
 	isRequest_Body()
 }
@@ -396,9 +405,11 @@ type Answer struct {
 	// The IP address that a request without a certificate came from.
 	Observed string `protobuf:"bytes,8,opt,name=observed,proto3" json:"observed,omitempty"`
 	// For an invitation: the issuer as PEM unless it is for edges, and the shared configuration with its key.
-	Issuer        []byte `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	SharedKey     string `protobuf:"bytes,10,opt,name=shared_key,json=sharedKey,proto3" json:"shared_key,omitempty"`
-	SharedConfig  []byte `protobuf:"bytes,11,opt,name=shared_config,json=sharedConfig,proto3" json:"shared_config,omitempty"`
+	Issuer       []byte `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	SharedKey    string `protobuf:"bytes,10,opt,name=shared_key,json=sharedKey,proto3" json:"shared_key,omitempty"`
+	SharedConfig []byte `protobuf:"bytes,11,opt,name=shared_config,json=sharedConfig,proto3" json:"shared_config,omitempty"`
+	// No live member has the name in Request.about.
+	NotMember     bool `protobuf:"varint,12,opt,name=not_member,json=notMember,proto3" json:"not_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -510,6 +521,13 @@ func (x *Answer) GetSharedConfig() []byte {
 	return nil
 }
 
+func (x *Answer) GetNotMember() bool {
+	if x != nil {
+		return x.NotMember
+	}
+	return false
+}
+
 var File_meridian_admission_v1_admission_proto protoreflect.FileDescriptor
 
 const file_meridian_admission_v1_admission_proto_rawDesc = "" +
@@ -523,13 +541,14 @@ const file_meridian_admission_v1_admission_proto_rawDesc = "" +
 	"\fRenewRequest\x12\x10\n" +
 	"\x03csr\x18\x01 \x01(\fR\x03csr\"+\n" +
 	"\vRevocations\x12\x1c\n" +
-	"\tstatement\x18\x01 \x01(\tR\tstatement\"\xea\x01\n" +
+	"\tstatement\x18\x01 \x01(\tR\tstatement\"\x80\x02\n" +
 	"\aRequest\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x128\n" +
 	"\x04join\x18\x02 \x01(\v2\".meridian.admission.v1.JoinRequestH\x00R\x04join\x12;\n" +
 	"\x05renew\x18\x03 \x01(\v2#.meridian.admission.v1.RenewRequestH\x00R\x05renew\x12F\n" +
-	"\vrevocations\x18\x04 \x01(\v2\".meridian.admission.v1.RevocationsH\x00R\vrevocationsB\x06\n" +
-	"\x04body\"\xec\x02\n" +
+	"\vrevocations\x18\x04 \x01(\v2\".meridian.admission.v1.RevocationsH\x00R\vrevocations\x12\x14\n" +
+	"\x05about\x18\x05 \x01(\tR\x05aboutB\x06\n" +
+	"\x04body\"\x8b\x03\n" +
 	"\x06Answer\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12/\n" +
 	"\x04code\x18\x02 \x01(\x0e2\x1b.meridian.admission.v1.CodeR\x04code\x12\x16\n" +
@@ -543,7 +562,9 @@ const file_meridian_admission_v1_admission_proto_rawDesc = "" +
 	"\n" +
 	"shared_key\x18\n" +
 	" \x01(\tR\tsharedKey\x12#\n" +
-	"\rshared_config\x18\v \x01(\fR\fsharedConfig*\xe9\x01\n" +
+	"\rshared_config\x18\v \x01(\fR\fsharedConfig\x12\x1d\n" +
+	"\n" +
+	"not_member\x18\f \x01(\bR\tnotMember*\xe9\x01\n" +
 	"\x04Code\x12\x14\n" +
 	"\x10CODE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aCODE_OK\x10\x01\x12\x10\n" +

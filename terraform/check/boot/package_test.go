@@ -40,7 +40,7 @@ http: {listen: '127.0.0.1:7880', admin_token: the-first-admin-token}
 calls: {database_node: a}
 backup: {every: 1m, storage: {folder: /var/backups/meridian}}
 `))
-	m.Run("install -d -o meridian -m 700 /var/backups/meridian && systemctl enable --now meridian")
+	m.Run("systemctl enable --now meridian")
 	until("meridian status " + file + " | grep 'a has the calls database and the intermediate CA'")
 	running := m.Run(pid)
 

@@ -146,4 +146,10 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 	second.Run(joinLine.FindString(first.Run("meridian invite --edge")) + " | fold -w 72" + join)
 	second.Run("test ! -e /etc/meridian/issuer.pem && meridian config show | grep rotated:")
 	require.NotContains(t, second.Journal("--unit=meridian"), `"actor":"acme"`, "an edge orders no certificate")
+
+	// An old copy of the CA lifts no revocation.
+	const revoke = "meridian ca revoke --tell " + firstIP
+	require.Contains(t, first.Run("cp -a /etc/meridian/mesh-ca /root && "+revoke+" --dir /etc/meridian/mesh-ca --node lost"), "no running node")
+	first.Run(revoke + " --dir /root/mesh-ca --node other")
+	refuses(second, line+" | meridian join --dir /srv/new --name lost", "revoked")
 }

@@ -31,9 +31,10 @@ resource "aws_launch_template" "edge" {
   block_device_mappings {
     device_name = values(aws_instance.node)[0].root_block_device[0].device_name # that of the image
     ebs {
-      volume_type = "gp3"
-      volume_size = 16
-      encrypted   = true
+      volume_type           = "gp3"
+      volume_size           = 16
+      encrypted             = true
+      delete_on_termination = true
     }
   }
   monitoring {
