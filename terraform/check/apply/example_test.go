@@ -125,9 +125,15 @@ func destroy(t *testing.T, c *tf.Config, cloud *fakeaws.Cloud) {
 	equal(t, "left in the account", cloud.Inventory().All)
 }
 
+// withoutWaiting keeps later applies from asking the nodes, since moto runs no machines.
+func withoutWaiting(c *tf.Config) {
+	c.Edit("main.tf", `module "mesh" {`, "module \"mesh\" {\nrollout_minutes = 0")
+}
+
 func TestAddANodeAndARegion(t *testing.T) {
 	t.Parallel()
 	c, cloud := threeRegions(t, tf.Terraform, tf.Copy(t))
+	withoutWaiting(c)
 	c.Apply()
 	before := nodes(t, cloud, "us-east-1", "us-east-2", "eu-west-1", "ap-south-1")
 
@@ -154,6 +160,7 @@ func TestAddANodeAndARegion(t *testing.T) {
 func TestRemoveANodeAndARegion(t *testing.T) {
 	t.Parallel()
 	c, cloud := threeRegions(t, tf.OpenTofu, tf.Copy(t))
+	withoutWaiting(c)
 	c.Edit("main.tf", apSouth, apSouth+saEast)
 	c.Vars(tokens("us-east", "sa-east"))
 	c.Apply()

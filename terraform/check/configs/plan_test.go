@@ -34,6 +34,7 @@ func TestPlan(t *testing.T) {
 		c, cloud := root(t, tool, "plan")
 		cloud.Zone("example.org")
 		write(t, filepath.Join(c.Dir, "examples/global-gcp/test_override.tf"), `provider "google" { universe_domain = "test" }`) // as in the root
+		write(t, filepath.Join(c.Dir, "meridian.tar.gz"), "a release")
 
 		seen := map[string]bool{}
 		for _, r := range c.Plan().Resources {

@@ -3,8 +3,10 @@ package configs
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +29,8 @@ func planner(t *testing.T) func(t *testing.T, dir string, places ...string) []pl
 	if out, err := exec.Command("go", "-C", tf.Root(t), "build", "-ldflags=-w", "-o", program, "./cmd/meridian").CombinedOutput(); err != nil {
 		t.Fatalf("build meridian: %v\n%s", err, out)
 	}
-	write(t, scenario, "calls_per_hour: {Germany: 2000, United States: 2000, India: 100, Germany/United States: 200}\nredundancy: none\n")
+	write(t, scenario, "calls_per_hour: {Germany: 2000, United States: 2000, India: 100, Germany/United States: 200}\nredundancy: none\n"+
+		"rings: {devices: 5000, per_hour: 250}\nrecording: {share: 0.01}\n")
 	return func(t *testing.T, dir string, places ...string) []plannedRegion {
 		t.Helper()
 		cmd := exec.Command(program, "plan", scenario, "--choose-regions", fmt.Sprint(len(places)), "--keep", strings.Join(places, ","),
@@ -60,7 +63,12 @@ func TestWhatThePlannerWrites(t *testing.T) {
 			} {
 				writeConfig(t, filepath.Join(c.Dir, name), places...)
 				written = append(written, name)
-				root += fmt.Sprintf("module %q {\n  source = \"./%[1]s\"\n  zone = var.unknown\n  binary = var.unknown\n}\n", name)
+				root += fmt.Sprintf("module %q {\n  source = \"./%[1]s\"\n", name)
+				text, _ := os.ReadFile(filepath.Join(c.Dir, name, "main.tf"))
+				for _, variable := range regexp.MustCompile(`(?m)^variable "(\w+)"`).FindAllStringSubmatch(string(text), -1) {
+					root += variable[1] + " = var.unknown\n"
+				}
+				root += "}\n"
 			}
 			write(t, filepath.Join(c.Dir, "main.tf"), root)
 			c.Run("fmt", append([]string{"-check", "-diff"}, written...)...)
@@ -80,6 +88,10 @@ func TestWhatThePlannerWrites(t *testing.T) {
 		write(t, filepath.Join(dir, "test_override.tf"), `provider "google" { universe_domain = "test" }`) // as in testdata/common.tf
 		c := tf.New(t, tf.Terraform, dir, slices.Concat(cloud.Env(), google(t))...)
 		c.Vars(map[string]any{"zone": "example.org", "binary": map[string]any{"amd64": map[string]string{"url": "https://example.org/m", "sha256": strings.Repeat("a", 64)}}})
+		c.Vars(map[string]any{
+			"database_url": "postgres://db.example.org/meridian", "recordings_bucket": map[string]string{"region": "eu-west-1", "bucket": "b"},
+			"recordings_key": map[string]string{"access_key": "a", "secret": "s"},
+		})
 
 		got := map[string]int{}
 		for _, r := range c.Plan().Resources {

@@ -98,3 +98,21 @@ module "by_location" {
   zone        = "example"
   geo_regions = { us-east = "us-east4" }
 }
+
+module "bucket_aws" {
+  source = "./modules/aws/global"
+
+  zone    = "example.org"
+  binary  = { amd64 = { file = "meridian.tar.gz" } }
+  bucket  = { location = "eu-west-1", recordings = true }
+  regions = [{ name = "eu-west", location = "eu-west-1" }]
+}
+
+module "bucket_gcp" {
+  source = "./modules/gcp/global"
+
+  zone    = "example.org"
+  binary  = { amd64 = { file = "meridian.tar.gz" } }
+  bucket  = { location = "europe-west1", recordings = true }
+  regions = [{ name = "eu-west", location = "europe-west1" }]
+}

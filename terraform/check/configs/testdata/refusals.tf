@@ -29,7 +29,7 @@ module "mesh" {
     { name = "vcpus", cloud = "aws", location = "us-east-1", edges = { max = 8 } },
     { name = "full", cloud = "aws", location = "us-west-2", nodes = 5, edges = { max = 3 } },
     { name = "nowhere", cloud = "gcp", location = "europe-west99" },
-    { name = "older", cloud = "gcp", location = "us-west1", edges = { max = 4 } },
+    { name = "older", cloud = "gcp", location = "us-west1", size = "c3-standard-4", edges = { max = 4 } },
     { name = "newer", cloud = "gcp", location = "us-west1", nodes = 2, size = "c4-standard-4" },
   ]
 }

@@ -79,7 +79,7 @@ run "region" {
     error_message = "secrets are in the parameter store, not in user data"
   }
   assert {
-    condition     = toset([for p in aws_ssm_parameter.secret : p.name]) == toset(["/meridian/eu-west/keys.yaml", "/meridian/eu-west/join-token", "/meridian-issuer/eu-west/issuer.pem"])
+    condition     = toset([for p in aws_ssm_parameter.secret : p.name]) == toset(["/meridian/eu-west/keys.yaml", "/meridian/eu-west/join-token", "/meridian-issuer/eu-west/issuer.pem", "/meridian/eu-west/manifest-eu-west-1", "/meridian/eu-west/manifest-eu-west-2", "/meridian/eu-west/manifest-eu-west-edges"])
     error_message = "parameters"
   }
   assert {
@@ -138,6 +138,8 @@ run "a_mesh_with_long_names" {
     source = "../mesh"
   }
   variables {
+    rollout_minutes = 0 # no machine runs
+
     name     = "sg-calls-of-everyone"
     domain   = "mesh.example.org"
     entry    = { name = "call.example.org" }

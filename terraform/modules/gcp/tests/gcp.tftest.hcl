@@ -65,11 +65,11 @@ run "region" {
     error_message = "user data contains the address and no secrets"
   }
   assert {
-    condition     = toset([for s in google_secret_manager_secret.secret : s.secret_id]) == toset(["meridian-us-east-keys-yaml", "meridian-us-east-join-token", "meridian-issuer-us-east-issuer-pem"])
+    condition     = toset([for s in google_secret_manager_secret.secret : s.secret_id]) == toset(["meridian-us-east-keys-yaml", "meridian-us-east-join-token", "meridian-issuer-us-east-issuer-pem", "meridian-us-east-manifest-us-east-1", "meridian-us-east-manifest-us-east-2", "meridian-us-east-manifest-us-east-edges"])
     error_message = "secrets"
   }
   assert {
-    condition     = toset(keys(google_secret_manager_secret_iam_member.reader)) == toset(["member keys.yaml", "member join-token", "issuer keys.yaml", "issuer join-token", "issuer issuer.pem"])
+    condition     = toset(keys(google_secret_manager_secret_iam_member.reader)) == toset(["member keys.yaml", "member join-token", "issuer keys.yaml", "issuer join-token", "issuer issuer.pem", "member manifest-us-east-1", "member manifest-us-east-2", "member manifest-us-east-edges", "issuer manifest-us-east-1", "issuer manifest-us-east-2", "issuer manifest-us-east-edges"])
     error_message = "only issuers may read the issuer"
   }
   assert {
@@ -130,6 +130,8 @@ run "a_mesh_with_long_names" {
     source = "../mesh"
   }
   variables {
+    rollout_minutes = 0 # no machine runs
+
     name     = "google-of-everybodys"
     domain   = "mesh.example.org"
     entry    = { name = "call.example.org" }

@@ -10,7 +10,3 @@ module "meridian" {
   operators           = ["192.0.2.1/32"]
   ssh_authorized_keys = var.ssh_authorized_keys
 }
-
-variable "binary" {
-  type = any
-}
