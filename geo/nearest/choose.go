@@ -12,7 +12,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// Candidates is the number of regions, the nearest on the map, that are measured for a client.
+// Candidates is the number of regions, the nearest on the map, whose RTT the mesh learns for a client.
 const Candidates = 3
 
 const (

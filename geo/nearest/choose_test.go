@@ -253,11 +253,20 @@ func TestProbes(t *testing.T) {
 		p := w.Plan(w.now, r, w.edges)
 		return p.Probes(w.edges, geo.Rank(p.Query, w.edges))
 	}
-	require.ElementsMatch(t, []mesh.NodeID{"dubai-1", "milan-1", "frankfurt-1"}, probes(Request{Client: Host(client)}))
-	require.Len(t, probes(Request{}), 5, "without a place, any region can be the nearest")
+	for i, name := range []mesh.Region{"far", "farther", "farthest"} {
+		e := w.edges[0]
+		e.ID, e.Region, e.Latitude, e.Longitude = mesh.NodeID(name), name, -30, 150+10*float64(i)
+		w.edges = append(w.edges, e)
+	}
+	six := probes(Request{Client: Host(client)})
+	require.Len(t, six, 6)
+	require.Subset(t, six, []mesh.NodeID{"dubai-1", "milan-1", "frankfurt-1", "mumbai-1", "far"})
+	require.Len(t, probes(Request{}), 8, "without a place, any region can be the nearest")
 	require.Empty(t, probes(Request{Client: Host(client), Region: "mumbai"}))
 	w.edges[1].Draining = true
-	require.ElementsMatch(t, []mesh.NodeID{"dubai-1", "frankfurt-1", "mumbai-1"}, probes(Request{Client: Host(client)}))
+	six = probes(Request{Client: Host(client)})
+	require.NotContains(t, six, mesh.NodeID("milan-1"))
+	require.Contains(t, six, mesh.NodeID("farther"))
 }
 
 func TestBetter(t *testing.T) {

@@ -10,8 +10,12 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// unplacedCandidates is the number of regions that a client without a place measures.
-const unplacedCandidates = 12
+// A client measures so many regions. That costs the mesh no memory, so they are more than its Candidates: the nearest regions on the map
+// may all be behind a border without peering.
+const (
+	placedProbes   = 6
+	unplacedProbes = 12
+)
 
 // Learned returns what is known of the path to a region.
 func (p *Plan) Learned(r mesh.Region) Learned {
@@ -21,17 +25,20 @@ func (p *Plan) Learned(r mesh.Region) Learned {
 	return Learned{}
 }
 
-// Probes returns the edges that a client should measure if it can: the first one, and the best one of each candidate. There are none if its region was
-// chosen by itself or by the operator, or if there is no choice. ranked is the result of geo.Rank for edges.
+// Probes returns the edges that a client should measure if it can: the best one of each of the first regions, and of each candidate. There are none if
+// its region was chosen by itself or by the operator, or if there is no choice. ranked is the result of geo.Rank for edges.
 func (p *Plan) Probes(edges []geo.Edge, ranked []geo.RankedEdge) []mesh.NodeID {
 	if len(ranked) == 0 || !p.trial && ranked[0].Region == p.Query.Region {
 		return nil
 	}
-	placed := p.findCandidates(edges)
-	nodes, regions := make([]mesh.NodeID, 0, unplacedCandidates), make([]mesh.Region, 0, unplacedCandidates)
+	first := unplacedProbes
+	if p.findCandidates(edges) {
+		first = placedProbes
+	}
+	nodes, regions := make([]mesh.NodeID, 0, unplacedProbes), make([]mesh.Region, 0, unplacedProbes)
 	for i := range ranked {
 		e := &ranked[i]
-		if !e.Draining && e.Load < 1 && len(nodes) < unplacedCandidates && (i == 0 || !placed || p.candidate(e.Region) != nil) && !slices.Contains(regions, e.Region) {
+		if !e.Draining && e.Load < 1 && (len(nodes) < first || p.candidate(e.Region) != nil) && !slices.Contains(regions, e.Region) {
 			nodes, regions = append(nodes, e.ID), append(regions, e.Region)
 		}
 	}
