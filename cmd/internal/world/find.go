@@ -25,11 +25,12 @@ type index struct {
 	countries map[string][]City // by code and by each name
 	cities    map[string][]City // namesakes, largest first
 	spellings map[string]string // names as they are written, without the codes
+	names     map[string]string // of countries, by code
 	known     []string          // keys of spellings: countries, then cities by size
 }
 
 var theIndex = sync.OnceValue(func() *index {
-	x := &index{countries: map[string][]City{"world": Cities()}, cities: map[string][]City{}, spellings: map[string]string{}}
+	x := &index{countries: map[string][]City{"world": Cities()}, cities: map[string][]City{}, spellings: map[string]string{}, names: map[string]string{}}
 	add := func(name string) string {
 		key := fold(name)
 		if x.spellings[key] == "" {
@@ -46,7 +47,9 @@ var theIndex = sync.OnceValue(func() *index {
 		people := byCode[row[0]]
 		if people == nil {
 			people = []City{{placeOf(row[1:]), 1}}
+			people[0].Place.Country = row[0]
 		}
+		x.names[row[0]], _, _ = strings.Cut(row[1], "|")
 		x.countries[fold(row[0])] = people
 		for name := range strings.SplitSeq(row[1], "|") {
 			x.countries[add(name)] = people

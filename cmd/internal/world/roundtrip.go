@@ -26,6 +26,9 @@ func locateAmong(p geo.Place, among []*Region) Point {
 	return at
 }
 
+// Part returns the part of the world of the nearest measured region.
+func (p Point) Part() string { return p.entry.Part }
+
 // Through returns the round trip to a measured region. Packets go to the nearest of all those regions in the time that the distance
 // suggests, and from there in the published time.
 func (p Point) Through(to *Region) time.Duration {
