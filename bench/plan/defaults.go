@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
-// Defaults as YAML, which only the command reads.
+// Defaults as YAML.
 var (
 	//go:embed prices.yaml
 	PricesFile []byte
@@ -17,6 +19,14 @@ var (
 	//go:embed calibration.json
 	calibrationFile []byte
 )
+
+// DefaultPrices returns the built-in price table.
+func DefaultPrices() (p Prices) {
+	if err := userinput.DecodeYAML(PricesFile, &p, ""); err != nil {
+		panic(err) // the file is part of the program
+	}
+	return p
+}
 
 // DefaultCalibration returns the calibration of the reference machine.
 func DefaultCalibration() Calibration {

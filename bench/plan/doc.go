@@ -3,10 +3,12 @@
 //
 //	Input: calls an hour by region, sizes ─▶ Media.Loads: packets and bytes of each region and link
 //	                                             │
-//	Calibration: µs a packet, bytes a client ────┴─▶ Need ─▶ nodes, redundancy ─▶ Prices ─▶ Plan ─▶ table, JSON, SVG
+//	Calibration: µs a packet, bytes a client ────┴─▶ Need ─▶ nodes ─▶ Fleet, Stores ─▶ Prices ─▶ Plan ─▶ table, JSON, SVG
 //
 // Audiences, TURN, recording and rings add loads of their own (demand.go), which ServiceCosts prices. Calls, rings and their recordings
 // follow the time of day, connected devices do not, and audiences come on top of the busiest hour.
+//
+// The price is that of what the Terraform modules run: a Fleet in each region, and the Stores that they share.
 //
 // # Entry points
 //

@@ -19,6 +19,8 @@ peak_factor: 2.5             # the busiest hour, by the average one
 trough_factor: 0.2           # the quietest
 redundancy: region           # what may be lost at peak: none, node (one in each region) or region (any one)
 utilisation: 0.6             # how full nodes may get
+quorum: false                # true adds nodes to a mesh of fewer than three, as --voters 3 does
+storage_region: ""           # of the bucket and the database; empty: the region with most clients
 media:
   encodings:                 # of a camera, the smallest first
     - {height: 180, bits_per_second: 160000, frames_per_second: 20}

@@ -42,6 +42,10 @@ type Input struct {
 	Recording Recording `yaml:"recording"`
 	// Audiences are events with many viewers, beside the Calls.
 	Audiences []Audience `yaml:"audiences"`
+	// StorageRegion is the region of the bucket and the database. Default: the one with most clients.
+	StorageRegion string `yaml:"storage_region"`
+	// Quorum adds nodes to a mesh of fewer than three, so that Raft survives the loss of one.
+	Quorum bool `yaml:"quorum"`
 }
 
 // Region is the location and the machine type of nodes.
@@ -101,6 +105,8 @@ func (in Input) Validate(prices Prices) error {
 	check.Require(in.Redundancy != "region" || len(in.Regions) > 1, `redundancy: "region" needs a second region; with one, use "node"`)
 	check.Require(in.Utilisation > 0 && in.Utilisation <= 1, "utilisation must be above 0 and at most 1, not %g", in.Utilisation)
 	check.Require(share(in.Relayed), "relayed_share must be 0 to 1, not %g", in.Relayed)
+	_, known := in.Regions[in.StorageRegion]
+	check.Require(known || in.StorageRegion == "", "storage_region: %q is not among the regions (%s)", in.StorageRegion, names(in.Regions))
 	errs := []error{check.Err(), in.Media.Validate(), in.Rings.validate(), in.Recording.validate(in.records())}
 	for i, a := range in.Audiences {
 		errs = append(errs, a.validate(i+1, in.Regions))

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 )
@@ -12,6 +11,7 @@ type Plan struct {
 	Links   []Link       `json:"links"`
 	Cost    `json:"cost"`
 	Limits  []Limit `json:"limits"`
+	Stores  Stores  `json:"stores,omitzero"`
 
 	// The following are empty if the input has nothing but calls.
 	Uses       []Use      `json:"uses,omitempty"`
@@ -42,6 +42,11 @@ type Cost struct {
 	Total    float64 `json:"total"`
 	Currency string  `json:"currency"`
 	PricesOf string  `json:"prices_of"` // dates in the price table
+
+	// These are parts of Total too.
+	Attached       float64 `json:"disks_and_addresses,omitempty"`
+	Postgres       float64 `json:"database,omitempty"`
+	NotInTerraform float64 `json:"not_in_terraform,omitempty"` // Storage, if the operator brings the bucket
 }
 
 // Limit is the utilization of a region's nodes at peak.
@@ -65,6 +70,7 @@ type RegionPlan struct {
 	Peak    int    `json:"nodes_at_peak"`
 	Trough  int    `json:"nodes_at_trough"`
 	Calm    int    `json:"nodes_at_peak_without_audiences"`
+	Fleet   Fleet  `json:"fleet,omitzero"` // machines that are priced
 
 	Load Load `json:"load_at_peak"`
 	Need Need `json:"need_at_peak"`
@@ -153,6 +159,7 @@ func (in Input) plan(count []int, alone Calibration, prices Prices) Plan {
 	p := Plan{Cost: Cost{Currency: prices.Currency, PricesOf: prices.dates(in)}, Calibration: alone.Machine, Checks: alone.Checks, Links: []Link{}}
 	month := d.monthly.total()
 	month.add(day.hourly, 1)
+	scalers := make([]scaler, len(names))
 	for i, name := range names {
 		place, _ := prices.place(in.Regions[name]) // cannot fail for a valid input
 		for j := range d.shared[i] {
@@ -160,34 +167,12 @@ func (in Input) plan(count []int, alone Calibration, prices Prices) Plan {
 		}
 		s := sizer{place.machine, in.Recording.Disk * 1e6, alone.Among(others(i, count, d.shared[i]))}
 		r := in.size(names, i, day, s)
-		hours := in.nodeHours(day, i, r, s)
-		r.Nodes = place.machine.PerHour * hours
-		// Traffic included with machines is first used for clients.
-		out := monthly(month.loads[i].BytesOut)
-		free := place.included * hours / hoursPerMonth
-		r.Egress = place.egress.cost(max(0, out-free))
-		free = max(0, free-out)
-		for j, other := range names {
-			price := place.abroad
-			if in.Regions[name].Cloud == in.Regions[other].Cloud {
-				price = place.between
-			}
-			gb := monthly(month.between[i][j])
-			r.Ocean += price * max(0, gb-free)
-			free = max(0, free-gb)
-		}
-		if r.StoredGB = month.loads[i].StoredBytes * 86400 * in.Recording.KeepDays / bytesPerGB; r.StoredGB > 0 {
-			if price := prices.Clouds[in.Regions[name].Cloud].Storage; price != nil {
-				r.Storage = r.StoredGB * *price
-			} else {
-				p.Caveats = append(p.Caveats, fmt.Sprintf("The storage of %s is not in the costs: give its cloud a `storage_per_gb_month` in the price table.", name))
-			}
-		}
+		scalers[i] = scaler{place.machine, alone, (s.costs.Base - alone.Base) / float64(max(1, count[i]-1))}
+		r.Fleet = in.fleet(r, day.at(i, moment{in.Peak, false}), scalers[i])
 		if in.hasServices() {
 			list := in.usesOf(&d, i, name, s.costs)
 			p.Uses, r.Cause = append(p.Uses, list...), cause(list, r.First)
 		}
-		p.Nodes, p.Egress, p.Ocean, p.Storage = p.Nodes+r.Nodes, p.Egress+r.Egress, p.Ocean+r.Ocean, p.Storage+r.Storage
 		p.Regions, p.Limits = append(p.Regions, r), append(p.Limits, r.Limit)
 	}
 	for i, from := range names {
@@ -197,10 +182,16 @@ func (in Input) plan(count []int, alone Calibration, prices Prices) Plan {
 			}
 		}
 	}
-	if p.Total = p.Nodes + p.Egress + p.Ocean + p.Storage; in.hasServices() {
+	if in.hasServices() {
 		p.Database = in.Rings.database(in.Peak, alone.Services)
 		p.FirstLimit = p.firstLimit()
 	}
+	fixVoters(p.Regions, in.Quorum)
+	for i, r := range p.Regions {
+		p.Regions[i].Fleet.Hours = in.machineHours(day, i, r, scalers[i])
+	}
+	p.Stores = in.stores(p, month, prices)
+	in.price(&p, month, prices)
 	return p
 }
 

@@ -26,6 +26,24 @@ type Cloud struct {
 	Places map[string]Place `yaml:"places"`
 	// Storage is the price of a GB in a bucket for a month. Without it, plans leave the storage of recordings out of their costs.
 	Storage *float64 `yaml:"storage_per_gb_month"`
+	// Disk and Address are the prices of a machine's disks and of its public IPv4 address. Without them, plans leave these out.
+	Disk    *float64 `yaml:"disk_per_gb_month"`
+	Address *float64 `yaml:"ipv4_per_hour"`
+	// Postgres is nil for a cloud without managed PostgreSQL.
+	Postgres *Postgres `yaml:"postgres"`
+}
+
+// Postgres has the prices of one managed PostgreSQL server. A standby costs the same again.
+type Postgres struct {
+	Sizes    map[string]PostgresSize `yaml:"sizes"`
+	Disk     float64                 `yaml:"disk_per_gb_month"`
+	Endpoint float64                 `yaml:"endpoint_per_hour"` // for each region of the mesh
+}
+
+// PostgresSize is a machine type of Postgres.
+type PostgresSize struct {
+	Connections int     `yaml:"connections"` // max_connections
+	PerHour     float64 `yaml:"per_hour"`
 }
 
 // Place is a region of a cloud, by the cloud's name.
@@ -99,6 +117,14 @@ func (p Prices) Validate() error {
 	for cloud, c := range p.Clouds {
 		check.Require(c.Date != "" && c.Source != "", "clouds.%s needs the date and the source of its figures", cloud)
 		check.Require(c.Storage == nil || valid(*c.Storage), "clouds.%s.storage_per_gb_month must not be negative", cloud)
+		check.Require(c.Disk == nil || valid(*c.Disk), "clouds.%s.disk_per_gb_month must not be negative", cloud)
+		check.Require(c.Address == nil || valid(*c.Address), "clouds.%s.ipv4_per_hour must not be negative", cloud)
+		if db := c.Postgres; db != nil {
+			check.Require(len(db.Sizes) > 0 && valid(db.Disk) && valid(db.Endpoint), "clouds.%s.postgres needs sizes, and no negative price", cloud)
+			for name, size := range db.Sizes {
+				check.Require(size.Connections > 0 && valid(size.PerHour), "clouds.%s.postgres.sizes.%s needs connections, and no negative price", cloud, name)
+			}
+		}
 		for name, where := range c.Places {
 			at := "clouds." + cloud + ".places." + name
 			check.Require(len(where.Machines) > 0, "%s.machines: none", at)

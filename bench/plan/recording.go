@@ -2,7 +2,7 @@ package plan
 
 import "github.com/meridian-sfu/meridian/bench/internal/problems"
 
-// Recording describes what is recorded. Each region keeps its recordings in a bucket of its own place, to which uploads are free.
+// Recording describes what is recorded. All regions keep their recordings in one bucket.
 type Recording struct {
 	// Share is the share of calls that are recorded.
 	Share float64 `yaml:"share" unit:"share"`

@@ -119,7 +119,7 @@ func TestAudience(t *testing.T) {
 	require.InDelta(t, 10, two.Load.Joins, 1e-9)
 	require.InDelta(t, float64(two.Peak)*3100/300-10, two.Load.JoinsHeard, 1e-9)
 	require.Equal(t, []int{10, 1, 1}, []int{two.Peak, two.Calm, two.Trough})
-	require.InDelta(t, 0.1*(730+9*2*2), two.Nodes, 1e-9, "nine nodes run for two events, and an hour before each")
+	require.InDelta(t, 0.1*(2*730+8*2*2), two.Nodes, 1e-9, "a node and an edge always run; eight more run for two events, and an hour before each")
 	require.InEpsilon(t, 0.1*(3000*stage*2*3600/1e9-100), two.Egress, 1e-9)
 }
 

@@ -104,15 +104,3 @@ func (in Input) afterLoss(names []string, d day, lost, heir int, m moment) Load 
 	}
 	return d.at(heir, m).Plus(d.at(lost, m).Times(part))
 }
-
-// nodeHours returns the machine hours that a region needs per month if nodes are started and stopped with the time of day, and for
-// audiences. The load varies as a cosine between trough and peak.
-func (in Input) nodeHours(d day, region int, r RegionPlan, s sizer) float64 {
-	spare := r.Calm - s.nodes(d.at(region, moment{in.Peak, false}), in.Utilisation)
-	hours := 0
-	for h := range 24 {
-		factor := in.Trough + (in.Peak-in.Trough)*(1+math.Cos(2*math.Pi*float64(h)/24))/2
-		hours += min(r.Calm, max(r.Trough, s.nodes(d.at(region, moment{factor, false}), in.Utilisation)+spare))
-	}
-	return float64(hours)/24*hoursPerMonth + float64(r.Peak-r.Calm)*in.eventHours()
-}

@@ -48,6 +48,7 @@ func (p Plan) WriteTable(w io.Writer) error {
 	}
 	p.writeUses(&b)
 	fmt.Fprintf(&b, "**%s %s a month.** Prices: %s. Costs of a packet: measured on %s.\n", Money(p.Total), p.Currency, p.PricesOf, p.Calibration)
+	p.writeCosts(&b)
 	if len(p.OldPrices) > 0 {
 		fmt.Fprintf(&b, "\nThese prices are more than half a year old, compare them: %s. To use your own, edit the output of `meridian plan --print-prices` and pass it with `--prices`.\n", strings.Join(p.OldPrices, "; "))
 	}

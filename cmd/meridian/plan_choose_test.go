@@ -61,7 +61,8 @@ clouds:
 
 func TestPlanRefusesBeforeItWrites(t *testing.T) {
 	dir := t.TempDir()
-	const clinic = "../../bench/scenarios/clinic.yaml"
+	clinic := filepath.Join(t.TempDir(), "clinic.yaml")
+	require.NoError(t, os.WriteFile(clinic, []byte("regions: {home: {cloud: hetzner, place: fsn1, machine: ccx23}}\ncalls_per_hour: {home: 20}\nredundancy: node"), 0o600))
 	out, err := run("plan", clinic)
 	require.NoError(t, err)
 	require.Contains(t, out, "fewer than three nodes")

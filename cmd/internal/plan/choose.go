@@ -10,17 +10,18 @@ import (
 	"github.com/meridian-sfu/meridian/bench/plan"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/plan/siting"
-	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // chooseFlags are the flags of 'meridian plan' that choose regions.
 type chooseFlags struct {
 	request siting.Request
+	rttFile string
 	on      bool
 }
 
 func (f *chooseFlags) add(fl *pflag.FlagSet) {
 	fl.IntVar(&f.request.Regions, "choose-regions", 0, "choose this many regions with the lowest mean latency, and compare all smaller numbers")
+	fl.StringVar(&f.rttFile, "rtt", "", "CSV file of measured RTTs, which replace the estimates: a matrix with names of places, or rows of from, to, ms")
 	fl.StringSliceVar(&f.request.Clouds, "clouds", nil, "clouds to choose from: aws, gcp, hetzner (default: all of the price table)")
 	fl.StringSliceVar(&f.request.Keep, "keep", nil, "regions that every choice has: names of the scenario or of a cloud, such as eu-west-1")
 	fl.StringSliceVar(&f.request.Exclude, "exclude", nil, "regions not to choose: names, patterns such as 'us-*', or opt-in for those that an account must enable")
@@ -48,10 +49,13 @@ func onlyWith(fl *pflag.FlagSet, main, value string, others ...string) error {
 func (f *chooseFlags) place(name string, in plan.Input, costs plan.Calibration, prices plan.Prices) (plan.Input, *siting.Choice, error) {
 	var choice *siting.Choice
 	var err error
+	if f.request.RTTs, err = siting.ReadRTTs(f.rttFile, in.Regions, prices); err != nil {
+		return in, nil, cli.UsageError("%w", err)
+	}
 	if f.on {
 		f.request.Progress = f.progress
 		choice, in, err = siting.Choose(in, f.request, costs, prices)
-	} else if in, err = siting.Assign(in, prices); err == nil {
+	} else if in, err = siting.Assign(in, prices, f.request.RTTs); err == nil {
 		err = in.Validate(prices)
 	}
 	switch {
@@ -68,21 +72,4 @@ func (f *chooseFlags) progress(regions int) {
 	if regions >= 20 && regions%5 == 0 {
 		fmt.Fprintf(os.Stderr, "planning %d of %d regions\n", regions, f.request.Regions)
 	}
-}
-
-// addSites gives the places of a user's price table the sites that the built-in table has for them, unless they have their own.
-func addSites(prices plan.Prices) error {
-	var builtIn plan.Prices
-	if err := userinput.DecodeYAML(plan.PricesFile, &builtIn, ""); err != nil {
-		return err
-	}
-	for cloud, c := range prices.Clouds {
-		for name, place := range c.Places {
-			if place.Site == nil {
-				place.Site = builtIn.Clouds[cloud].Places[name].Site
-				c.Places[name] = place
-			}
-		}
-	}
-	return nil
 }

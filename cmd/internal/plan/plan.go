@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func Command() *cobra.Command {
 traffic and nodes, which resource reaches its limit first, and whether the other regions can take over if one fails.
 
 With --choose-regions it first picks the regions that give the scenario's users the lowest latency, and shows latency and cost for each number
-of regions. With --terraform it writes a configuration that creates the planned mesh.
+of regions. With --terraform it writes a configuration that creates the planned mesh, with its database and bucket.
 
 With --from it takes the scenario from the last week of a running mesh, and says how full each region is and when it will be full. The keys
 of a --scenario then replace what the mesh has said.
@@ -48,6 +49,7 @@ their table: replace them with your own.`,
   meridian plan mesh.yaml --svg mesh.svg
   meridian plan mesh.yaml --choose-regions 5 --clouds aws,gcp --keep eu-west --svg where.svg
   meridian plan mesh.yaml --choose-regions 3 --clouds aws --terraform mesh
+  meridian plan mesh.yaml --choose-regions 3 --rtt pings.csv
   meridian plan --scenario bench/scenarios/town-halls.yaml
   meridian plan --from https://eu-west-1.example.org --growth 10%
   meridian plan --from https://eu-west-1.example.org --print-scenario > mesh.yaml
@@ -98,6 +100,7 @@ func (f *planFlags) run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	asked.Quorum = asked.Quorum || f.terraform.voters > 1
 	in, choice, err := f.choose.place(name, asked, costs, prices)
 	if err != nil {
 		return err
@@ -108,12 +111,10 @@ func (f *planFlags) run(ctx context.Context, w io.Writer) error {
 	p := plan.Make(in, costs, prices)
 	p.OldPrices = prices.Old(in, time.Now())
 	result := Result{plan: p, Forecast: f.from.foresee(asked, costs, prices), Choice: choice, Notes: siting.Notes(in, prices)}
-	if result.Terraform, err = f.terraform.prepare(in, p, costs, prices); err != nil {
+	if result.Terraform, err = f.terraform.prepare(in, p, prices); err != nil {
 		return err
 	}
-	if result.Terraform == nil || result.Terraform.Added == 0 {
-		result.Notes = append(result.Notes, voterNotes(p)...)
-	}
+	result.Notes = append(result.Notes, voterNotes(p)...)
 	return f.show(w, result)
 }
 
@@ -145,22 +146,34 @@ func ReadInput(b []byte, in *plan.Input) error {
 }
 
 func (f *planFlags) readPrices() (plan.Prices, error) {
-	b, name := plan.PricesFile, "the built-in price table"
-	if f.prices != "" {
-		var err error
-		if b, err = os.ReadFile(f.prices); err != nil {
-			return plan.Prices{}, cli.UsageError("--prices: %w", err)
-		}
-		name = f.prices
+	if f.prices == "" {
+		return plan.DefaultPrices(), nil
+	}
+	b, err := os.ReadFile(f.prices)
+	if err != nil {
+		return plan.Prices{}, cli.UsageError("--prices: %w", err)
 	}
 	var prices plan.Prices
 	if err := errors.Join(userinput.DecodeYAML(b, &prices, "'meridian plan --print-prices'"), prices.Validate()); err != nil {
-		return prices, cli.UsageError("%s:\n%w", name, err)
+		return prices, cli.UsageError("%s:\n%w", f.prices, err)
 	}
-	if f.prices == "" {
-		return prices, nil
+	complete(prices, plan.DefaultPrices())
+	return prices, nil
+}
+
+// complete fills in what a user's price table lacks: the sites of places and, in the same currency, disks, addresses and databases.
+func complete(prices, builtIn plan.Prices) {
+	for cloud, c := range prices.Clouds {
+		known := builtIn.Clouds[cloud]
+		for name, place := range c.Places {
+			place.Site = cmp.Or(place.Site, known.Places[name].Site)
+			c.Places[name] = place
+		}
+		if prices.Currency == builtIn.Currency {
+			c.Disk, c.Address, c.Postgres = cmp.Or(c.Disk, known.Disk), cmp.Or(c.Address, known.Address), cmp.Or(c.Postgres, known.Postgres)
+			prices.Clouds[cloud] = c
+		}
 	}
-	return prices, addSites(prices)
 }
 
 func (f *planFlags) readCalibration() (plan.Calibration, error) {

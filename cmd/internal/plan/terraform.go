@@ -31,11 +31,11 @@ func (f *terraformFlags) check(fl *pflag.FlagSet) error {
 }
 
 // prepare returns the configuration of a plan, or nil if none was requested. It writes nothing.
-func (f *terraformFlags) prepare(in plan.Input, p plan.Plan, costs plan.Calibration, prices plan.Prices) (*tfconfig.Config, error) {
+func (f *terraformFlags) prepare(in plan.Input, p plan.Plan, prices plan.Prices) (*tfconfig.Config, error) {
 	if f.options.Dir == "" {
 		return nil, nil
 	}
-	mesh, err := tfconfig.New(in, p, costs, prices, f.voters)
+	mesh, err := tfconfig.New(in, p, prices, f.voters)
 	if err != nil {
 		return nil, cli.UsageError("%w", err)
 	}
@@ -51,7 +51,7 @@ func (f *terraformFlags) prepare(in plan.Input, p plan.Plan, costs plan.Calibrat
 func voterNotes(p plan.Plan) []string {
 	nodes := 0
 	for _, r := range p.Regions {
-		nodes += r.Peak
+		nodes += r.Fleet.Fixed
 	}
 	if tfconfig.Voters(len(p.Regions), nodes) > 1 {
 		return nil

@@ -1,7 +1,6 @@
 package siting
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -27,6 +26,8 @@ type Request struct {
 	Exclude  []string // like Keep, or "opt-in"
 	Machines []string // A region gets the first of these types that it offers, else a type that the scenario uses, else its cheapest.
 
+	RTTs world.Table // user's measurements; may be empty
+
 	// Progress is called with each number of regions before its plan is made. It may be nil.
 	Progress func(regions int)
 }
@@ -39,18 +40,10 @@ type Choice struct {
 	Guessed    bool     `json:"people_known_only_by_region"`
 	Credits    []string `json:"credits"`
 
+	Cheaper []Alternative `json:"cheaper,omitempty"` // than the last option
+
 	people *people
 	delays []float64 // RTT of each place with the last option
-}
-
-// Option is a set of regions, with its cost and the round trips of the people to their nearest region.
-type Option struct {
-	Regions   []Site  `json:"regions"` // ordered by their share of the people
-	Cost      float64 `json:"cost_per_month"`
-	Nodes     int     `json:"nodes_at_peak"`
-	Mean      float64 `json:"mean_round_trip_ms"`
-	Within50  float64 `json:"share_within_50_ms"`
-	Within100 float64 `json:"share_within_100_ms"`
 }
 
 // RequestError is a problem of a Request, as opposed to one of the scenario. It names the flag.
@@ -58,7 +51,7 @@ type RequestError struct{ error }
 
 // Choose returns the choice, and the valid scenario of its last option. Its errors are a RequestError, or the problems of the scenario.
 func Choose(in plan.Input, r Request, costs plan.Calibration, prices plan.Prices) (*Choice, plan.Input, error) {
-	own, p, err := read(in, prices)
+	own, p, err := read(in, prices, r.RTTs)
 	if err != nil {
 		return nil, in, err
 	}
@@ -66,47 +59,38 @@ func Choose(in plan.Input, r Request, costs plan.Calibration, prices plan.Prices
 	if err != nil {
 		return nil, in, RequestError{err}
 	}
-	problem := problemOf(p, sites, kept)
-	c := &Choice{Candidates: len(sites), Currency: prices.Currency, Guessed: p.guessed, Credits: []string{world.CreditAzure, world.CreditGeoNames}, people: p}
+	s := search{in, costs, prices, p, sites, problemOf(p, sites, kept)}
+	c := &Choice{Candidates: len(sites), Currency: prices.Currency, Guessed: p.guessed, Credits: r.RTTs.Credits(), people: p}
 	var placed plan.Input
-	for _, set := range problem.solve(r.Regions) {
+	for _, set := range s.problem.solve(r.Regions) {
 		if r.Progress != nil {
 			r.Progress(len(set))
 		}
-		slices.Sort(set)
 		var o Option
-		for _, i := range set {
-			o.Regions = append(o.Regions, sites[i])
-		}
-		s := problem.serve(set)
-		o.Regions, c.delays = named(o.Regions), s.first
-		for place, weight := range p.weights {
-			o.count(s.nearest[place], s.first[place], weight)
-		}
-		placed = moved(in, p.spread(o.Regions, s.nearest))
-		if placed.Regions = regionsOf(o.Regions, problem, set); len(set) == 1 && placed.Redundancy == "region" {
-			placed.Redundancy = "node" // no other region could take over
-		}
-		if err := placed.Validate(prices); err != nil {
+		if o, placed, err = s.option(set); err != nil {
 			return nil, in, err
 		}
-		o.price(plan.Make(placed, costs, prices))
-		slices.SortStableFunc(o.Regions, func(a, b Site) int { return cmp.Compare(b.People, a.People) })
-		c.Options = append(c.Options, o)
+		c.Options, c.delays = append(c.Options, o), s.problem.serve(set).first
 	}
-	return c, placed, nil
+	if c.Cheaper, err = s.cheaper(c.last()); err != nil {
+		return nil, in, err
+	}
+	placed.StorageRegion = in.StorageRegion
+	return c, placed, placed.Validate(prices)
 }
 
 // Assign moves the calls of groups and places to the nearest of the scenario's own regions. Calls that name a region stay there.
-func Assign(in plan.Input, prices plan.Prices) (plan.Input, error) {
+func Assign(in plan.Input, prices plan.Prices, rtts world.Table) (plan.Input, error) {
 	elsewhere := slices.ContainsFunc(usesOf(in), func(u use) bool { _, ok := in.Regions[u.name]; return !ok })
 	switch {
+	case !elsewhere && rtts.Pairs() > 0:
+		return in, RequestError{errors.New("--rtt has no effect, because all calls name their regions: name countries or cities in calls_per_hour, or add --choose-regions N")}
 	case !elsewhere && len(in.People) == 0:
 		return in, nil
 	case len(in.Regions) == 0:
 		return in, errors.New("regions: none; write them, or let the planner choose: --choose-regions 3")
 	}
-	own, p, err := read(in, prices)
+	own, p, err := read(in, prices, rtts)
 	if err != nil {
 		return in, err
 	}
@@ -122,7 +106,7 @@ func Assign(in plan.Input, prices plan.Prices) (plan.Input, error) {
 }
 
 // read returns the regions and the people of a scenario.
-func read(in plan.Input, prices plan.Prices) ([]Site, *people, error) {
+func read(in plan.Input, prices plan.Prices, rtts world.Table) ([]Site, *people, error) {
 	if names := slices.Sorted(maps.Keys(in.Regions)); len(names) > 0 {
 		bare := plan.DefaultInput() // with it, only the regions can be wrong
 		bare.Regions, bare.Calls, bare.Redundancy = in.Regions, map[string]float64{names[0]: 1}, "none"
@@ -134,7 +118,7 @@ func read(in plan.Input, prices plan.Prices) ([]Site, *people, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := peopleOf(in, own)
+	p, err := peopleOf(in, own, rtts)
 	return own, p, err
 }
 
@@ -146,25 +130,6 @@ func problemOf(p *people, sites []Site, kept int) medians {
 		}
 	}
 	return m
-}
-
-// count adds some people to one of the option's regions.
-func (o *Option) count(region int, delay, share float64) {
-	o.Regions[region].People += share
-	o.Mean += share * delay
-	if delay <= near {
-		o.Within50 += share
-	}
-	if delay <= fair {
-		o.Within100 += share
-	}
-}
-
-func (o *Option) price(p plan.Plan) {
-	o.Cost = p.Total
-	for _, r := range p.Regions {
-		o.Nodes += r.Peak
-	}
 }
 
 // regionsOf returns the sites of a set as regions of a scenario. The refuge of each is the one to which most of its people would go.

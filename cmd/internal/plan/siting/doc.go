@@ -2,13 +2,14 @@
 // people to their nearest regions. docs/planning/plan.md#region-placement has the method and its accuracy.
 //
 //	scenario ──▶ people ─────┐                      ┌─▶ calls by region ─▶ plan.Make ─▶ Choice ─▶ table, picture
-//	             people.go   ├─▶ round trips ─▶ sets┘   calls.go           choose.go              table.go, figure.go
+//	             people.go   ├─▶ round trips ─▶ sets┘   calls.go           option.go              table.go, figure.go
 //	prices ────▶ candidates ─┘   package world  median.go
 //	             catalogue.go
 //
 // # Entry points
 //
 //   - Choose picks regions, and Assign uses those of the scenario. Both return a plan.Input that has only regions.
+//   - ReadRTTs reads the user's measurements, which both take.
 //   - Choice.WriteTable and Choice.WriteFigure show the result, and Notes says what a reader must know about a plan's regions.
 //
 // # Units and limits

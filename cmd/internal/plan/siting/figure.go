@@ -54,7 +54,7 @@ func (c *Choice) WriteFigure(w io.Writer) error {
 		line{fairColour, func(o Option) float64 { return min(100, 100*o.Within100) }}, line{nearColour, func(o Option) float64 { return min(100, 100*o.Within50) }})
 	f.chart(1, c.Options, "Mean RTT, ms", line{"#333", func(o Option) float64 { return o.Mean }})
 	f.chart(2, c.Options, c.Currency+" a month", line{"#0b6e4f", func(o Option) float64 { return o.Cost }})
-	f.draw(`<text x="8" y="%d" font-size="10" fill="#666">%s</text></svg>`, height-8, strings.Join(c.Credits, " "))
+	f.draw(`<text x="8" y="%d" font-size="10" fill="#666">%s</text></svg>`, height-8, html.EscapeString(strings.Join(c.Credits, " ")))
 	_, err := io.WriteString(w, f.String())
 	return err
 }

@@ -18,7 +18,8 @@ const regionRadius = 1000
 
 // people are the places of a scenario's participants.
 type people struct {
-	places  []world.Point
+	table   world.Table
+	places  []world.End
 	weights []float64           // shares of the places in all minutes of all participants
 	groups  map[string][]member // Each name that the calls use has one.
 	guessed bool                // Some are known only by their region.
@@ -33,8 +34,8 @@ type member struct {
 }
 
 // peopleOf finds the places of the names in a scenario's calls. A name is a group, else one of the own regions, else a place.
-func peopleOf(in plan.Input, own []Site) (*people, error) {
-	p := &people{groups: map[string][]member{}, index: map[geo.Place]int{}}
+func peopleOf(in plan.Input, own []Site, table world.Table) (*people, error) {
+	p := &people{table: table, groups: map[string][]member{}, index: map[geo.Place]int{}}
 	var errs []error
 	uses, total := usesOf(in), 0.0
 	for _, u := range uses {
@@ -120,7 +121,7 @@ func (p *people) add(cities []world.City, share float64) (members []member) {
 		i, known := p.index[c.Place]
 		if !known {
 			i = len(p.places)
-			p.index[c.Place], p.places, p.weights = i, append(p.places, world.Locate(c.Place)), append(p.weights, 0)
+			p.index[c.Place], p.places, p.weights = i, append(p.places, p.table.Locate(c.Place)), append(p.weights, 0)
 		}
 		members = append(members, member{i, share * c.People / total})
 	}
@@ -130,9 +131,9 @@ func (p *people) add(cities []world.City, share float64) (members []member) {
 // delaysTo returns the round trips of all places to each site.
 func (p *people) delaysTo(sites []Site) (delays [][]float64) {
 	for _, s := range sites {
-		at, row := world.Locate(s.place()), make([]float64, len(p.places))
+		at, row := p.table.Locate(s.place()), make([]float64, len(p.places))
 		for i, from := range p.places {
-			row[i] = world.RoundTrip(from, at).Seconds() * 1000
+			row[i] = p.table.Path(from, at).RTT.Seconds() * 1000
 		}
 		delays = append(delays, row)
 	}

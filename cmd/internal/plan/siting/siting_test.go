@@ -130,6 +130,7 @@ func TestTheCatalogue(t *testing.T) {
 		require.True(t, slices.ContainsFunc(cities, func(c world.City) bool { return geo.Distance(c.Place, s.place()) < 150 }), s.Place)
 	}
 	require.Equal(t, map[string]int{"aws": 34, "gcp": 43, "hetzner": 6}, byCloud)
+	require.Equal(t, plan.Tier{UpTo: 51200, Price: 0.122}, prices.Clouds["aws"].Places["ap-northeast-2"].Egress[2], "Seoul has discounts of its own")
 }
 
 const threeCities = `
@@ -188,12 +189,12 @@ regions:
 `
 	in, err := Assign(scenario(t, regions+`
 people: {staff: {Paris: 3, Toronto: 1}, us: {Berlin: 1}}
-calls_per_hour: {staff: 100, Germany / us: 10, us: 1}`), builtIn(t))
+calls_per_hour: {staff: 100, Germany / us: 10, us: 1}`), builtIn(t), world.Table{})
 	require.NoError(t, err)
 	require.InDeltaMapValues(t, map[string]float64{"eu": 75, "us": 26, "eu/us": 10}, in.Calls, 1e-9)
 
 	plain := scenario(t, regions+"calls_per_hour: {us/eu: 1}")
-	in, err = Assign(plain, plan.Prices{})
+	in, err = Assign(plain, plan.Prices{}, world.Table{})
 	require.NoError(t, err)
 	require.Equal(t, plain, in)
 }
@@ -258,7 +259,7 @@ func TestRefusals(t *testing.T) {
 		require.ErrorContains(t, err, c.want)
 	}
 	require.ErrorContains(t, userinput.DecodeYAML([]byte("people: {a: {DE: 30%, FR: 70}}"), new(plan.Input), ""), "the same way")
-	_, err := Assign(scenario(t, threeCities), builtIn(t))
+	_, err := Assign(scenario(t, threeCities), builtIn(t), world.Table{})
 	require.ErrorContains(t, err, "--choose-regions")
 }
 
@@ -268,12 +269,13 @@ regions: {"a<&|b": {cloud: aws, place: af-south-1, machine: c5.xlarge}}
 calls_per_hour: {"a<&|b": 300, Tokyo: 100}`, Request{Regions: 2, Keep: []string{"af-south-1"}})
 	var b bytes.Buffer
 	require.NoError(t, c.WriteTable(&b))
-	for _, want := range []string{`| a<&\|b | aws | af-south-1 | 75 % |`, "| 100 % | 100 % | " + plan.Money(c.last().Cost), "within 1000 km", world.CreditAzure} {
+	for _, want := range []string{`| a<&\|b | aws | af-south-1 | 75 % |`, "| 99 to 100 % | 99 to 100 % | " + plan.Money(c.last().Cost), "within 1000 km", world.CreditAzure} {
 		require.Contains(t, b.String(), want)
 	}
 	notes := strings.Join(Notes(in, builtIn(t)), "\n")
 	require.Contains(t, notes, "enable these regions first: aws af-south-1.")
-	require.Contains(t, notes, "estimates: aws af-south-1 (traffic above 10 TB")
+	in.Regions["jakarta"] = plan.Region{Cloud: "aws", Place: "ap-southeast-3"}
+	require.Contains(t, Notes(in, builtIn(t))[1], "estimates: aws ap-southeast-3 (traffic above 10 TB")
 
 	b.Reset()
 	require.NoError(t, c.WriteFigure(&b))

@@ -1,7 +1,9 @@
 // Package tfconfig turns a plan into a Terraform configuration that uses the modules of terraform/modules (`meridian plan --terraform`).
 //
 //	plan.Plan ──▶ Mesh: nodes, edges, voters ──▶ quotas ──▶ main.tf ──▶ folder
-//	              mesh.go, capacity.go           quota.go   hcl.go      folder.go
+//	              mesh.go, stores.go             quota.go   hcl.go      folder.go
+//
+// Package plan decides and prices the machines and stores. This one checks and writes them, and adds nothing that costs money.
 //
 // # Entry points
 //

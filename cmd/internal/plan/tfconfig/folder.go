@@ -30,8 +30,9 @@ type Config struct {
 	Modules string `json:"modules"`
 	Quotas  []Need `json:"quotas"`
 
-	text     string
-	replaces bool
+	text         string
+	replaces     bool
+	addsDatabase bool // The earlier file had SQLite.
 }
 
 // Prepare returns the configuration of a mesh, or the reason why it must not be written. It changes nothing.
@@ -66,8 +67,14 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 			return nil, fmt.Errorf("--terraform: %s already has a configuration (%s): name another directory, or add --force, which replaces main.tf and keeps all other files", o.Dir, e.Name())
 		}
 	}
+	if err := c.checkStoresStay(string(old)); err != nil {
+		return nil, fmt.Errorf("--terraform: %s: %w", c.File, err)
+	}
+	c.addsDatabase = len(old) > 0 && c.stores.Connections > 0 && !databaseLine.Match(old)
 	return c, nil
 }
+
+var databaseLine = regexp.MustCompile(`(?m)^\s*database\s*=`)
 
 // firstModule finds the module that tells a configuration for one cloud from one for several.
 var firstModule = regexp.MustCompile(`(?m)^module "(meridian|credentials)"`)

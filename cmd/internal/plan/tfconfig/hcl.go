@@ -32,7 +32,16 @@ func (m Mesh) hcl(modules source) (string, error) {
 	for _, r := range m.Regions {
 		regions = append(regions, r.hcl(len(used) > 1))
 	}
+	var settings []string
+	width = 0
+	for _, s := range m.settings {
+		width = max(width, len(s[0]))
+	}
+	for _, s := range m.settings {
+		settings = append(settings, fmt.Sprintf("%-*s = { %s }", width, s[0], s[1]))
+	}
 	t, err := template.New("main.tf").Funcs(template.FuncMap{
+		"quote":  quote,
 		"source": func(folders ...string) string { return quote(modules.of(strings.Join(folders, "/"))) },
 	}).Parse(mainTemplate)
 	if err != nil {
@@ -41,6 +50,7 @@ func (m Mesh) hcl(modules source) (string, error) {
 	var b strings.Builder
 	err = t.Execute(&b, map[string]any{
 		"Clouds": used, "Providers": required, "Regions": regions, "Voters": m.Voters, "ZoneAt": providers[used[0]].title,
+		"Stores": m.stores, "Settings": settings,
 	})
 	return b.String(), err
 }

@@ -14,8 +14,6 @@ import (
 // These are limits of the module mesh.
 const (
 	mostNodes      = 99
-	leastTargetCPU = 10
-	mostTargetCPU  = 90
 	majorityVoters = 3 // So many voters survive the loss of one.
 	mostVoters     = 5 // A mesh has them from as many regions on.
 )
@@ -34,7 +32,10 @@ var (
 type Mesh struct {
 	Regions []Region `json:"regions"` // The first starts the mesh.
 	Voters  int      `json:"voters"`
-	Added   int      `json:"nodes_added_for_voters"` // not in the plan
+	Added   int      `json:"nodes_added_for_voters"` // beyond what the load needs
+
+	stores   stores
+	settings [][2]string // sections of meridian.yaml, with their keys as HCL
 }
 
 // Region is an entry of the modules' variable regions.
@@ -64,31 +65,29 @@ func Voters(regions, nodes int) int {
 	return 1
 }
 
-// New returns the mesh of a plan, with all problems joined. voters is the least number that the user asks for, or 0. Three make it add
-// nodes to a smaller plan, and without a number such a plan is refused.
-func New(in plan.Input, p plan.Plan, costs plan.Calibration, prices plan.Prices, voters int) (Mesh, error) {
-	var m Mesh
-	var errs []error
+// New returns the mesh of a plan, with all problems joined. voters is the least number that the user asks for, or 0, which refuses a
+// plan with one voter.
+func New(in plan.Input, p plan.Plan, prices plan.Prices, voters int) (Mesh, error) {
+	home := in.Regions[p.Stores.Region]
+	m := Mesh{stores: stores{p.Stores, home.Place}}
+	m.settings = m.stores.settings(in)
+	errs := []error{m.stores.check(prices.Clouds[home.Cloud].Postgres)}
 	regions := slices.SortedStableFunc(slices.Values(p.Regions), func(a, b plan.RegionPlan) int { return cmp.Compare(b.Load.Clients, a.Load.Clients) })
 	for _, planned := range regions {
-		r := regionOf(in, planned, costs, prices)
+		r := regionOf(in.Regions[planned.Name], planned, prices)
 		m.Regions, errs = append(m.Regions, r), append(errs, r.check())
+		m.Added += machines(r) - planned.Peak
 	}
-	return m, errors.Join(append(errs, m.findVoters(voters))...)
+	m.Voters = Voters(len(m.Regions), m.nodes())
+	return m, errors.Join(append(errs, m.checkVoters(voters))...)
 }
 
-// regionOf divides the nodes of the peak into fixed ones and edges. A group of edges always has one machine, which counts for the trough.
-func regionOf(in plan.Input, p plan.RegionPlan, costs plan.Calibration, prices plan.Prices) Region {
-	at := in.Regions[p.Name]
-	place := prices.Clouds[at.Cloud].Places[at.Place]
-	r := Region{Name: p.Name, Cloud: at.Cloud, Location: at.Place, Size: at.Machine, Nodes: p.Peak, site: place.Site, cores: place.Machines[at.Machine].Cores}
-	target := nodeOf(p, place.Machines[at.Machine], costs).targetCPU(in.Utilisation)
-	p.Load.ComposeCores = 0 // Composing can wait, so it is a reason to add edges but not to turn clients away.
-	r.Capacity, r.events = nodeOf(p, place.Machines[at.Machine], costs).capacity(), p.Peak > p.Calm
-	if fixed := max(1, p.Trough-1); r.Cloud != "hetzner" && p.Peak > max(p.Trough, fixed+1) && target >= leastTargetCPU {
-		r.Nodes, r.Edges, r.TargetCPU = fixed, p.Peak-fixed, min(target, mostTargetCPU)
+func regionOf(at plan.Region, p plan.RegionPlan, prices plan.Prices) Region {
+	place, f := prices.Clouds[at.Cloud].Places[at.Place], p.Fleet
+	return Region{
+		Name: p.Name, Cloud: at.Cloud, Location: at.Place, Size: at.Machine, Nodes: f.Fixed, Capacity: f.Capacity, Edges: f.Edges, TargetCPU: f.TargetCPU,
+		site: place.Site, cores: place.Machines[at.Machine].Cores, events: p.Peak > p.Calm,
 	}
-	return r
 }
 
 func (r Region) check() error {
@@ -102,7 +101,7 @@ func (r Region) check() error {
 	case r.Cloud == "gcp" && withoutHyperdisk.MatchString(r.Size):
 		return fmt.Errorf("%s: %s takes no Hyperdisk, which the module gcp uses: plan with n4-standard-4, or another type of C3, C4 or N4", at, r.Size)
 	case r.Nodes > mostNodes:
-		return fmt.Errorf("%s needs %d nodes with fixed names, and may have %d: plan with larger machines, or with more regions", at, r.Nodes, mostNodes)
+		return fmt.Errorf("%s needs %d nodes with fixed names, and may have %d: plan with larger machines, or with more regions, which may share a place", at, r.Nodes, mostNodes)
 	}
 	return nil
 }
@@ -115,22 +114,10 @@ func (r Region) arch() string {
 	return "amd64"
 }
 
-// findVoters makes fixed nodes of edges until three can vote, and adds nodes if that is not enough and the user has asked for three.
-func (m *Mesh) findVoters(asked int) error {
-	if !slices.Contains([]int{0, 1, majorityVoters, mostVoters}, asked) {
+func (m Mesh) checkVoters(asked int) error {
+	switch {
+	case !slices.Contains([]int{0, 1, majorityVoters, mostVoters}, asked):
 		return fmt.Errorf("--voters is %d, must be 1, 3 or 5", asked)
-	}
-	for i := 0; i < majorityVoters*len(m.Regions) && m.nodes() < majorityVoters; i++ {
-		if r := &m.Regions[i%len(m.Regions)]; r.Edges > 0 {
-			if r.Nodes, r.Edges = r.Nodes+1, r.Edges-1; r.Edges == 1 {
-				r.Nodes, r.Edges, r.TargetCPU = r.Nodes+1, 0, 0 // a group of one cannot scale
-			}
-		}
-	}
-	for ; asked >= majorityVoters && m.nodes() < majorityVoters; m.Added++ {
-		m.Regions[0].Nodes++
-	}
-	switch m.Voters = Voters(len(m.Regions), m.nodes()); {
 	case asked == 0 && m.Voters == 1:
 		return fmt.Errorf("too few voters: the plan has %s, and a mesh needs 3 to survive the loss of one: --voters 3 adds the missing nodes, and --voters 1 accepts the risk", count(m.nodes(), "node"))
 	case asked > m.Voters:

@@ -77,7 +77,24 @@ func (m Mesh) Needs(stated []string) ([]Need, error) {
 			}
 		}
 	}
-	return needs, err
+	certificates, exceeded := m.certificates(own[certificatesKey])
+	return append(needs, certificates), errors.Join(err, exceeded)
+}
+
+// Let's Encrypt issues so many new certificates to a registered domain in a week (https://letsencrypt.org/docs/rate-limits/).
+const certificatesKey, usualCertificates = "letsencrypt.certificates", 50
+
+// certificates returns what the first apply orders: one for each fixed node, and one wildcard for all edges.
+func (m Mesh) certificates(stated *int) (Need, error) {
+	n := Need{Key: certificatesKey, Title: "new certificates of a registered domain in a week", Amount: m.nodes(), Limit: cmp.Or(stated, new(usualCertificates))}
+	if slices.ContainsFunc(m.Regions, func(r Region) bool { return r.Edges > 0 }) {
+		n.Amount++
+	}
+	if n.Amount <= *n.Limit {
+		return n, nil
+	}
+	return n, fmt.Errorf("quota %s (%s): the plan needs %d, and the limit is %d: plan with fewer fixed nodes, as at a cloud that autoscales; "+
+		"or ask Let's Encrypt for more, or give the module a tls_certificate of your own, and add --quota %[1]s=%[3]d", n.Key, n.Title, n.Amount, *n.Limit)
 }
 
 func (q quota) key(r Region) string {
@@ -109,6 +126,7 @@ func (m Mesh) parseQuotas(stated []string) (own map[string]*int, err error) {
 			}
 		}
 	}
+	general = append(general, certificatesKey)
 	own, known = map[string]*int{}, append(known, general...)
 	for _, text := range stated {
 		key, value, _ := strings.Cut(text, "=")

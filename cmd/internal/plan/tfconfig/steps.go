@@ -30,9 +30,9 @@ func (c *Config) NextSteps() string {
 	}
 	fmt.Fprintf(&b, " in %s, with %s.", count(len(c.Regions), "region"), count(c.Voters, "voter"))
 	if c.Added > 0 {
-		fmt.Fprintf(&b, " It has %s more than the plan, for the voters.", count(c.Added, "node"))
+		fmt.Fprintf(&b, " It has %s more than the load needs, for the voters.", count(c.Added, "node"))
 	}
-	b.WriteString(" The plan stops machines at night, but these nodes and one edge of each group always run, which can cost more.\n\nNext steps:\n\n")
+	b.WriteString(" The price above includes all of them.\n\nNext steps:\n\n")
 	for _, cloud := range c.clouds() {
 		steps = append(steps, accounts[cloud])
 	}
@@ -50,7 +50,8 @@ func (c *Config) NextSteps() string {
 	dir := filepath.Dir(c.File)
 	steps = append(steps,
 		fmt.Sprintf("Write `zone = \"example.org\"`, which is your public DNS zone at %s, and `binary = { %s }` into %s, one on each line.",
-			providers[c.clouds()[0]].title, strings.Join(binaries, ", "), filepath.Join(dir, "terraform.tfvars")),
+			providers[c.clouds()[0]].title, strings.Join(binaries, ", "), filepath.Join(dir, "terraform.tfvars")))
+	steps = append(append(steps, c.storeSteps()...),
 		"In "+dir+", run `terraform init` and `terraform apply`. The state will contain the mesh's secrets: keep it in an encrypted backend.")
 	if c.replaces {
 		steps[len(steps)-1] += " Read what Terraform plans: it destroys the nodes and regions that the new file lacks."
@@ -63,4 +64,28 @@ func (c *Config) NextSteps() string {
 		fmt.Fprintf(&b, "%d. %s\n", i+1, step)
 	}
 	return b.String()
+}
+
+// storeSteps says what the bucket and the database need before the first apply.
+func (c *Config) storeSteps() (steps []string) {
+	s := c.stores
+	if s.Managed {
+		steps = append(steps, "Without a published release, run `make release`, and write `file = \"…\"` with its archive in place of `url` and `sha256`.")
+	}
+	if s.Size != "" && c.clouds()[0] == "gcp" {
+		steps = append(steps, "Run `gcloud services enable sqladmin.googleapis.com` for the database.")
+	}
+	if s.OwnDatabase() {
+		steps = append(steps, fmt.Sprintf("Create a PostgreSQL with %d connections and %d GB that all nodes reach, and set `database_url`.", s.Connections, s.DiskGB))
+	}
+	if s.OwnBucket() {
+		steps = append(steps, "Create an S3-compatible bucket near "+s.Region+", and set `recordings_bucket` and `recordings_key`.")
+	}
+	if s.Recordings {
+		steps = append(steps, "Check `recording.keep` in main.tf: nodes delete recordings after the days that were priced.")
+	}
+	if c.addsDatabase {
+		steps = append(steps, "The earlier file had no PostgreSQL. If a mesh runs from it, bring its users and history along with `meridian calls copy`.")
+	}
+	return steps
 }

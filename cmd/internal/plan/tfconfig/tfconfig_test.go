@@ -8,88 +8,34 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/bench/plan"
-	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
-// planned is a region of a plan whose nodes have 300 clients each, and half of the network of a c5.xlarge in use.
+// planned is a region of a plan.
 type planned struct {
 	name, cloud, place, machine string
-	peak, trough                int
-	cpu                         float64
+	peak, fixed                 int
 }
 
-func aws(name string, peak, trough int) planned {
-	return planned{name, "aws", map[string]string{"a": "eu-west-1", "b": "us-east-1"}[name], "c5.xlarge", peak, trough, 0.25}
+func aws(name string, peak, fixed int) planned {
+	return planned{name, "aws", map[string]string{"a": "eu-west-1", "b": "us-east-1"}[name], "c5.xlarge", peak, fixed}
 }
 
 func meshOf(t *testing.T, voters int, regions ...planned) (Mesh, error) {
 	t.Helper()
-	var prices plan.Prices
-	require.NoError(t, userinput.DecodeYAML(plan.PricesFile, &prices, ""))
 	in, p := plan.DefaultInput(), plan.Plan{}
 	in.Regions = map[string]plan.Region{}
 	for _, r := range regions {
 		in.Regions[r.name] = plan.Region{Cloud: r.cloud, Place: r.place, Machine: r.machine}
 		p.Regions = append(p.Regions, plan.RegionPlan{
-			Name: r.name, Machine: r.machine, Peak: r.peak, Calm: r.peak, Trough: r.trough,
-			Load: plan.Load{Clients: 300, AudioOut: 4e6 * r.cpu, BytesOut: 1.25e9 / 8 / 2}.Times(float64(r.peak)),
+			Name: r.name, Machine: r.machine, Peak: r.peak, Calm: r.peak, Load: plan.Load{Clients: float64(r.peak)},
+			Fleet: plan.Fleet{Fixed: r.fixed, Edges: max(0, r.peak-r.fixed), Capacity: 600},
 		})
 	}
-	return New(in, p, plan.Calibration{AudioOut: 1}, prices, voters)
-}
-
-func TestNodesAndEdgesAddUpToThePeak(t *testing.T) {
-	idle := aws("a", 8, 2)
-	idle.cpu = 0.05
-	for _, c := range []struct {
-		why     string
-		regions []planned
-		want    [][3]int // nodes, edges, target
-	}{
-		{"one edge belongs to the trough", []planned{aws("a", 9, 4)}, [][3]int{{3, 6, 30}}},
-		{"three nodes vote", []planned{aws("a", 9, 1)}, [][3]int{{3, 6, 30}}},
-		{"in different regions, the largest first", []planned{aws("a", 4, 1), aws("b", 9, 1)}, [][3]int{{2, 7, 30}, {1, 3, 30}}},
-		{"a group of one is a node", []planned{aws("a", 4, 1)}, [][3]int{{4, 0, 0}}},
-		{"an even load", []planned{aws("a", 4, 4)}, [][3]int{{4, 0, 0}}},
-		{"the processors do not show the load", []planned{idle}, [][3]int{{8, 0, 0}}},
-		{"Hetzner does not scale", []planned{{"h", "hetzner", "fsn1", "ccx23", 7, 1, 0.25}}, [][3]int{{7, 0, 0}}},
-	} {
-		m, err := meshOf(t, 0, c.regions...)
-		require.NoError(t, err, c.why)
-		var got [][3]int
-		for _, r := range m.Regions {
-			got = append(got, [3]int{r.Nodes, r.Edges, r.TargetCPU})
-		}
-		require.Equal(t, c.want, got, c.why)
-		require.Equal(t, 3, m.Voters)
-	}
-}
-
-func TestCapacityIsThatOfAFullNode(t *testing.T) {
-	m, err := meshOf(t, 0, aws("a", 3, 3), planned{"g", "gcp", "us-east4", "n4-standard-4", 1, 1, 0.25})
-	require.NoError(t, err)
-	require.Equal(t, 600, m.Regions[0].Capacity, "its network is full")
-	require.Equal(t, 1200, m.Regions[1].Capacity, "its processors are full")
-
-	// What an idle node takes is not the work of its few clients.
-	costs, machine := plan.Calibration{Base: 1, Client: 1e6 / 128.0}, plan.Machine{Cores: 4, Memory: 8, Network: 1}
-	few := nodeOf(plan.RegionPlan{Peak: 2, Load: plan.Load{Clients: 1}}, machine, costs)
-	require.InDelta(t, 3*128, few.capacity(), 1)
-	require.Equal(t, 60, few.targetCPU(0.6))
-	require.Zero(t, nodeOf(plan.RegionPlan{Peak: 1}, machine, costs).capacity())
-}
-
-func TestComposingAddsEdgesButLimitsNobody(t *testing.T) {
-	in := plan.Input{Utilisation: 0.6, Regions: map[string]plan.Region{"a": {Cloud: "aws", Place: "p", Machine: "m"}}}
-	prices := plan.Prices{Clouds: map[string]plan.Cloud{"aws": {Places: map[string]plan.Place{"p": {Machines: map[string]plan.Machine{"m": {Cores: 4, Memory: 8, Network: 1}}}}}}}
-	load := plan.Load{Clients: 100, BytesOut: 1e9 / 8 / 4, ComposeCores: 20}
-	r := regionOf(in, plan.RegionPlan{Name: "a", Peak: 10, Trough: 1, Load: load}, plan.Calibration{}, prices)
-	require.InDelta(t, 400, r.Capacity, 1)
-	require.Equal(t, 60, r.TargetCPU)
+	return New(in, p, plan.DefaultPrices(), voters)
 }
 
 func TestAudiencesNeedTheirEdgesEarly(t *testing.T) {
-	m, err := meshOf(t, 0, aws("a", 9, 1))
+	m, err := meshOf(t, 0, aws("a", 9, 3))
 	require.NoError(t, err)
 	require.NotContains(t, (&Config{Mesh: m}).NextSteps(), "Before an event")
 	m.Regions[0].events = true
@@ -99,10 +45,10 @@ func TestAudiencesNeedTheirEdgesEarly(t *testing.T) {
 func TestVoters(t *testing.T) {
 	_, err := meshOf(t, 0, aws("a", 1, 1), aws("b", 1, 1))
 	require.ErrorContains(t, err, "too few voters: the plan has 2 nodes")
-	m, err := meshOf(t, 1, aws("a", 2, 1))
+	m, err := meshOf(t, 1, aws("a", 2, 2))
 	require.NoError(t, err)
 	require.Equal(t, [3]int{2, 1, 0}, [3]int{m.nodes(), m.Voters, m.Added})
-	m, err = meshOf(t, 3, aws("a", 1, 1))
+	m, err = meshOf(t, 3, aws("a", 1, 3))
 	require.NoError(t, err)
 	require.Equal(t, [3]int{3, 3, 2}, [3]int{m.nodes(), m.Voters, m.Added})
 	_, err = meshOf(t, 5, aws("a", 9, 9))
@@ -113,10 +59,10 @@ func TestVoters(t *testing.T) {
 
 func TestRegionsThatTheModulesCannotCreate(t *testing.T) {
 	for want, r := range map[string]planned{
-		"host names":     {"EU West", "aws", "eu-west-1", "c5.xlarge", 3, 3, 0.25},
-		"modules for":    {"a", "ours", "cellar", "box", 3, 3, 0.25},
-		"does not say":   {"a", "aws", "eu-west-9", "c5.xlarge", 3, 3, 0.25},
-		"n4-standard-4":  {"a", "gcp", "us-east4", "n2-standard-4", 3, 3, 0.25},
+		"host names":     {"EU West", "aws", "eu-west-1", "c5.xlarge", 3, 3},
+		"modules for":    {"a", "ours", "cellar", "box", 3, 3},
+		"does not say":   {"a", "aws", "eu-west-9", "c5.xlarge", 3, 3},
+		"n4-standard-4":  {"a", "gcp", "us-east4", "n2-standard-4", 3, 3},
 		"and may have 9": aws("a", 100, 100),
 	} {
 		_, err := meshOf(t, 0, r)
@@ -128,7 +74,7 @@ func TestRegionsThatTheModulesCannotCreate(t *testing.T) {
 }
 
 func TestQuotas(t *testing.T) {
-	m, err := meshOf(t, 0, aws("a", 20, 7), aws("b", 5, 5))
+	m, err := meshOf(t, 0, aws("a", 20, 6), aws("b", 5, 5))
 	require.NoError(t, err)
 	_, err = m.Needs(nil)
 	require.EqualError(t, err, "quota aws.eu-west-1.addresses (elastic IP addresses): the plan needs 6, and that of a new account is 5: "+
@@ -147,7 +93,7 @@ func TestQuotas(t *testing.T) {
 	}
 	var five []planned
 	for _, place := range []string{"us-east4", "us-west1", "europe-west1", "asia-south1", "asia-east1"} {
-		five = append(five, planned{place, "gcp", place, "n4-standard-4", 1, 1, 0.25})
+		five = append(five, planned{place, "gcp", place, "n4-standard-4", 1, 1})
 	}
 	m, err = meshOf(t, 0, five...)
 	require.NoError(t, err)
@@ -215,7 +161,7 @@ func TestFilesAreReplacedOnlyByForce(t *testing.T) {
 	require.NoError(t, write(aws("a", 3, 3), aws("b", 5, 5)))
 	require.Regexp(t, `(?s)name = "a".*name = "b"`, read("main.tf"), "the region that has started the mesh stays the first")
 	require.Equal(t, "# mine", read("backend.tf"))
-	require.ErrorContains(t, write(aws("a", 3, 3), planned{"c", "gcp", "us-east4", "n4-standard-4", 1, 1, 0.25}), "replace the whole mesh")
+	require.ErrorContains(t, write(aws("a", 3, 3), planned{"c", "gcp", "us-east4", "n4-standard-4", 1, 1}), "replace the whole mesh")
 
 	require.NoError(t, os.Remove(filepath.Join(o.Dir, "main.tf")))
 	o.Force = false

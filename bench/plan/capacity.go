@@ -1,26 +1,20 @@
-package tfconfig
+package plan
 
-import (
-	"math"
-
-	"github.com/meridian-sfu/meridian/bench/plan"
-)
+import "math"
 
 // node is the use of one machine of a region.
 type node struct {
-	idle    plan.Usage // use without clients, but with the devices that wait for a ring
-	planned plan.Usage // what the clients of the peak add
-	clients float64    // So many are on the node at peak.
+	idle    Usage   // use without clients, but with the devices that wait for a ring
+	planned Usage   // what the clients of the peak add
+	clients float64 // So many are on the node at peak.
 }
 
-func nodeOf(p plan.RegionPlan, m plan.Machine, costs plan.Calibration) node {
-	const gib = 1 << 30
-	costs, _ = costs.WithServices() // as the plan has done
+func nodeOf(p RegionPlan, m Machine, costs Calibration) node {
 	nodes := float64(p.Peak)
-	usage := func(n plan.Need) plan.Usage {
-		return plan.Usage{CPU: n.Cores / nodes / m.Cores, Memory: n.Memory / nodes / (m.Memory * gib), Network: n.Egress / nodes / (m.Network * 1e9)}
+	usage := func(n Need) Usage {
+		return Usage{CPU: n.Cores / nodes / m.Cores, Memory: n.Memory / nodes / (m.Memory * gib), Network: n.Egress / nodes / (m.Network * 1e9)}
 	}
-	waiting, calling := plan.Load{Devices: p.Load.Devices}, p.Load
+	waiting, calling := Load{Devices: p.Load.Devices}, p.Load
 	calling.Devices = 0
 	return node{usage(costs.Need(waiting, nodes)), usage(costs.Need(calling, 0)), p.Load.Clients / nodes}
 }
