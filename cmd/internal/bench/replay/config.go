@@ -20,6 +20,8 @@ type Config struct {
 	Calls    int           `json:"calls"`             // Each network makes so many.
 	Interval time.Duration `json:"interval_ns"`       // mean time between two calls of a network
 	Seed     uint64        `json:"seed"`
+
+	RTTs world.Table `json:"-"` // if not empty, its places replace Azure's regions and the world's cities
 }
 
 // DefaultConfig returns the replay whose results are in the manual.
@@ -29,6 +31,10 @@ func DefaultConfig() Config {
 
 // Validate returns all problems, each with the flag that causes it.
 func (c Config) Validate() error {
+	all := c.Candidates()
+	if len(all) < 2 {
+		return errors.New("--rtt leaves no choice: measure to at least two places, which are the columns of a matrix or the second of a list")
+	}
 	var errs []error
 	require := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -37,13 +43,13 @@ func (c Config) Validate() error {
 	}
 	require(len(c.Sizes) >= 1 && len(c.Sizes) <= 6, "--sizes has %d numbers, must have 1 to 6", len(c.Sizes))
 	for i, n := range c.Sizes {
-		require(n >= 2 && n <= len(world.Regions()), "--sizes has %d, must be 2 to %d", n, len(world.Regions()))
+		require(n >= 2 && n <= len(all), "--sizes has %d, must be 2 to %d", n, len(all))
 		require(slices.Index(c.Sizes, n) == i, "--sizes has %d twice", n)
 	}
 	require(len(c.Regions) != 1, "--regions leaves no choice: name at least two")
 	for i, name := range c.Regions {
-		require(regionNamed(name) != nil, "--regions has %q, must be of %s", name, strings.Join(names(world.Regions()), ", "))
-		require(slices.Index(c.Regions, name) == i, "--regions has %q twice", name)
+		require(regionNamed(all, name) != nil, "--regions has %q, must be of %s", name, strings.Join(names(all), ", "))
+		require(!slices.ContainsFunc(c.Regions[:i], func(o string) bool { return strings.EqualFold(o, name) }), "--regions has %q twice", name)
 	}
 	require(c.Meshes >= 1 && c.Meshes <= 1000, "--meshes is %d, must be 1 to 1000", c.Meshes)
 	require(c.Networks >= 1 && c.Networks <= 50_000, "--networks is %d, must be 1 to 50000", c.Networks)

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"fmt"
+	"html"
 	"io"
 	"math"
 	"slices"
@@ -56,7 +57,7 @@ func WriteFigure(w io.Writer, r Report) error {
 			draw(`<polyline fill="none" stroke="%s" stroke-dasharray="%s" stroke-width="2" points="%s"/>`, s.colour, s.dashes, strings.Join(points, " "))
 		}
 	}
-	draw(`<text x="8" y="%d" font-size="10" fill="#666">%s</text></svg>`, top+height+62, strings.Join(r.Credits, " "))
+	draw(`<text x="8" y="%d" font-size="10" fill="#666">%s</text></svg>`, top+height+62, html.EscapeString(strings.Join(r.Credits, " ")))
 	_, err := io.WriteString(w, b.String())
 	return err
 }

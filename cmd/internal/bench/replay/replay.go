@@ -35,7 +35,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if len(cfg.Regions) > 0 {
 		cfg.Sizes = []int{len(cfg.Regions)}
 	}
-	report := Report{Config: cfg, Credits: []string{world.CreditAzure, world.CreditGeoNames}}
+	report, callers := Report{Config: cfg, Credits: cfg.RTTs.Credits()}, cfg.callers()
 	for _, size := range cfg.Sizes {
 		meshes, workers := make([]*replay, cfg.Meshes), runtime.GOMAXPROCS(0)
 		var wg sync.WaitGroup
@@ -43,7 +43,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 			wg.Go(func() {
 				for i := first; i < len(meshes) && ctx.Err() == nil; i += workers {
 					meshes[i] = newReplay(cfg, size, i)
-					meshes[i].run(ctx)
+					meshes[i].run(ctx, callers)
 				}
 			})
 		}
@@ -64,16 +64,17 @@ type replay struct {
 	random  *rand.Rand
 
 	byMap, learning, probing, best tally
+	measured                       int   // paths from the user's table
 	farByCall                      []int // For each call in a network's order, it counts the networks that learning has sent far from their best edge.
 }
 
 func newReplay(cfg Config, size, number int) *replay {
 	r := &replay{cfg: cfg, random: rand.New(rand.NewPCG(cfg.Seed, uint64(size)<<32|uint64(number))), farByCall: make([]int, cfg.Calls)}
 	for _, name := range cfg.Regions {
-		r.regions = append(r.regions, regionNamed(name))
+		r.regions = append(r.regions, regionNamed(cfg.Candidates(), name))
 	}
 	if r.regions == nil {
-		r.regions = drawRegions(r.random, size, cfg.Anywhere)
+		r.regions = drawRegions(r.random, cfg.Candidates(), size, cfg.Anywhere)
 	}
 	for _, at := range r.regions {
 		r.edges = append(r.edges, geo.Edge{Healthy: true, NodeInfo: mesh.NodeInfo{
@@ -84,15 +85,16 @@ func newReplay(cfg Config, size, number int) *replay {
 }
 
 // run replays one network after the other, because none learns from another: the database knows their true places, but no AS.
-func (r *replay) run(ctx context.Context) {
-	places := drawPlaces(r.random, r.cfg.Networks)
+func (r *replay) run(ctx context.Context, callers []world.City) {
+	places := drawPlaces(r.random, callers, r.cfg.Networks)
 	locate := func(a netip.Addr) (geo.Place, uint32, bool) {
 		b := a.As4()
 		return places[int(b[1])<<8|int(b[2])], 0, true
 	}
 	ignorant, learner := must(nearest.New(locate, nil, nil)), must(nearest.New(locate, nil, nearest.NewTable()))
 	for network := 0; network < len(places) && ctx.Err() == nil; network++ {
-		paths := pathsFrom(places[network], r.regions)
+		paths, measured := pathsFrom(r.cfg.RTTs, places[network], r.regions)
+		r.measured += measured
 		best, now := slices.Min(slices.Collect(maps.Values(paths))), firstCall
 
 		plan := ignorant.Plan(now, nearest.Request{Client: nearest.Host(r.caller(network))}, r.edges)
@@ -131,7 +133,7 @@ func (r *replay) join(c *nearest.Chooser, now time.Time, client netip.Addr, path
 
 // probe measures each edge once, and returns the true round trip of the first that ties with the fastest.
 func (r *replay) probe(edges []mesh.NodeID, paths map[mesh.Region]time.Duration) time.Duration {
-	measured := make([]time.Duration, 0, nearest.Candidates+1)
+	measured := make([]time.Duration, 0, len(edges))
 	for _, id := range edges {
 		measured = append(measured, paths[mesh.Region(id)]+r.exponential(probeNoise))
 	}

@@ -29,6 +29,8 @@ type Result struct {
 	Best      Figures    `json:"best"`
 	FarByCall []float64  `json:"learning_far_by_call"` // Learning.Far for a network's first call, its second, and so on
 	Meshes    [][]string `json:"meshes"`               // regions of each mesh
+
+	Measured float64 `json:"share_measured,omitempty"` // paths from the user's table
 }
 
 // Figures describe one way to choose. Round trips are those of the paths, without noise.
@@ -85,6 +87,7 @@ func resultOf(meshes []*replay) Result {
 	for _, m := range meshes {
 		byMap, learning, probing, best = append(byMap, m.byMap), append(learning, m.learning), append(probing, m.probing), append(best, m.best)
 		res.Meshes = append(res.Meshes, names(m.regions))
+		res.Measured += float64(m.measured) / float64(cfg.Meshes*cfg.Networks*res.Size)
 		for call, n := range m.farByCall {
 			res.FarByCall[call] += float64(n) / float64(cfg.Meshes*cfg.Networks)
 		}
@@ -138,6 +141,13 @@ func WriteTable(w io.Writer, r Report) error {
 		}
 	}
 	row("all", 0, c.Calls)
+	if c.RTTs.Pairs() > 0 {
+		var shares []float64
+		for _, res := range r.Results {
+			shares = append(shares, res.Measured)
+		}
+		fmt.Fprintf(&b, "\n\nYour table has %s of the paths. Any others are estimates.", percent(mean(shares)))
+	}
 	_, err := fmt.Fprintf(w, "%s\n\n%s\n", b.String(), strings.Join(r.Credits, " "))
 	return err
 }
