@@ -34,7 +34,7 @@ func planner(t *testing.T) func(t *testing.T, dir string, places ...string) []pl
 	return func(t *testing.T, dir string, places ...string) []plannedRegion {
 		t.Helper()
 		cmd := exec.Command(program, "plan", scenario, "--choose-regions", fmt.Sprint(len(places)), "--keep", strings.Join(places, ","),
-			"--terraform", dir, "--modules", filepath.Join(filepath.Dir(dir), "modules"), "--json")
+			"--terraform", dir, "--modules", filepath.Join(filepath.Dir(dir), "modules"), "--quota", "letsencrypt.certificates=99", "--json")
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
 		var result struct {
