@@ -21,7 +21,8 @@ const (
 	environment = "/etc/meridian/environment"
 )
 
-// fleet is three machines without a secret store. A node is ready unless it is stopped, or its environment says BROKEN.
+// fleet is three machines without a secret store. A node is ready unless it is stopped, or its environment says BROKEN. That is also
+// its warning.
 type fleet struct {
 	*testing.T
 	machines []*machine
@@ -35,7 +36,8 @@ func newFleet(t *testing.T) *fleet {
 		m := newMachine(t)
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if _, err := os.Stat(m.root + "/stopped"); err != nil {
-				fmt.Fprintf(w, `{"ready":%t,"rollout":%q}`, !strings.Contains(m.read(t, environment), "BROKEN"), strings.TrimSpace(m.read(t, state)))
+				variables := m.read(t, environment)
+				fmt.Fprintf(w, `{"ready":%t,"warnings":[%q],"rollout":%q}`, !strings.Contains(variables, "BROKEN"), variables, strings.TrimSpace(m.read(t, state)))
 			}
 		}))
 		t.Cleanup(node.Close)
@@ -134,4 +136,14 @@ func TestFailedOrInterruptedUpdateIsUndoneOnce(t *testing.T) {
 	require.Regexp(t, `^2 restarting`, f.tick())
 	require.Regexp(t, `^2 failed`, f.tick())
 	require.Equal(t, "A=first", first.read(t, environment))
+}
+
+func TestUpdateThatCutsOffTheDatabaseIsUndone(t *testing.T) {
+	f := newFleet(t)
+	f.confs[0]["READY_SECONDS"] = "2"
+	f.send("1", "A='the calls database is not available'", "", 0)
+	require.Regexp(t, `^1 failed`, f.tick())
+	delete(f.confs[0], "READY_SECONDS")
+	f.send("2", "A='the calls database is not available: the calls database is missing'", "", 0)
+	require.Regexp(t, `^2 done`, f.tick())
 }
