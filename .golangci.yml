@@ -8,6 +8,7 @@ linters:
     - copyloopvar
     - errcheck
     - errorlint
+    - forbidigo
     - gocritic
     - govet
     - ineffassign
@@ -21,6 +22,10 @@ linters:
     - unparam
     - unused
   settings:
+    forbidigo:
+      forbid:
+        - pattern: ^(assert|require)\.Neverf?$
+          msg: it can return while its condition still runs, into the test's cleanup; sleep in virtual time, then assert
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -543,7 +543,9 @@ func TestDoubtedPath(t *testing.T) {
 					require.Eventually(t, func() bool { // not before DTLS has started
 						return bob.sub.WriteRTCP([]rtcp.Packet{&rtcp.ReceiverReport{SSRC: 1}}) == nil
 					}, doubtTimeout/2, 10*time.Millisecond)
-					require.Never(t, func() bool { n, _ := offers(); return n != before }, doubtTimeout+2*demandTick, 50*time.Millisecond)
+					time.Sleep(doubtTimeout + 2*demandTick)
+					n, _ := offers()
+					require.Equal(t, before, n)
 					return
 				}
 				n, is := offers()

@@ -137,7 +137,8 @@ func TestNothingIsSentWithoutARelease(t *testing.T) {
 			})
 			return up
 		}, patience, 5*time.Millisecond)
-		require.Never(t, func() bool { return ep.Stats().Subscriptions[0].Packets > 0 }, 200*time.Millisecond, 20*time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
+		require.Zero(t, ep.Stats().Subscriptions[0].Packets)
 		require.Equal(t, 1.0, metric(t, next, "handovers_total", handoverFailed))
 	})
 }

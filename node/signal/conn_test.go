@@ -312,7 +312,8 @@ func TestClientThatTalksIsNotPinged(t *testing.T) {
 		c.recv()
 		before := pings.Load()
 		c.ws.CloseRead(t.Context())
-		require.Never(t, func() bool { return pings.Load() > before+1 }, 100*time.Millisecond, 10*time.Millisecond, "one may have been under way")
+		time.Sleep(100 * time.Millisecond)
+		require.LessOrEqual(t, pings.Load(), before+1, "one may have been under way")
 	})
 }
 
