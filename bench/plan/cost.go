@@ -91,7 +91,7 @@ func (p Plan) writeCosts(b *bytes.Buffer) {
 		fmt.Fprintf(b, " and up to %d autoscaled, %.1f in all on average", edges, hours/hoursPerMonth)
 	}
 	b.WriteString(".\n")
-	lacks := []string{"tax", "DNS", "backups", "requests to the bucket", "cross-zone traffic"}
+	lacks := []string{"tax", "DNS", "backups", "the cloud's metrics", "requests to the bucket", "cross-zone traffic"}
 	if p.Attached > 0 {
 		fmt.Fprintf(b, "- Disks and IPv4 addresses: %s %s.\n", Money(p.Attached), p.Currency)
 	} else {

@@ -59,7 +59,7 @@ recording: {share: 0.2}
 `
 
 func TestWhatWasPlannedIsWritten(t *testing.T) {
-	own := []string{`variable "database_url"`, `variable "recordings_bucket"`, "{ url = var.database_url }", "s3 = var.recordings_bucket", "var.recordings_key.secret"}
+	own := []string{`variable "database_url"`, `variable "recordings_bucket"`, "{ url = var.database_url }", "s3 = var.recordings_bucket", "var.recordings_key.secret", "var.backups.s3"}
 	for places, wanted := range map[string][]string{
 		"ap-south-1,sa-east-1":    {`{ location = "ap-south-1", recordings = true }`, `{ location = "ap-south-1", size = "db.t4g.`},
 		"asia-south1,us-central1": {`{ location = "asia-south1", recordings = true }`, `{ location = "asia-south1", size = "db-custom-`},

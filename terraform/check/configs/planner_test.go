@@ -91,6 +91,7 @@ func TestWhatThePlannerWrites(t *testing.T) {
 		c.Vars(map[string]any{
 			"database_url": "postgres://db.example.org/meridian", "recordings_bucket": map[string]string{"region": "eu-west-1", "bucket": "b"},
 			"recordings_key": map[string]string{"access_key": "a", "secret": "s"},
+			"backups":        map[string]any{"key": strings.Repeat("a", 64), "s3": map[string]any{"region": "eu-west-1", "bucket": "b", "path_style": true, "access_key": "a", "secret": "s"}},
 		})
 
 		got := map[string]int{}
