@@ -26,6 +26,25 @@ type Node struct{ Region, Address string }
 // Nodes are in the order of their distance from the browser.
 var Nodes = [3]Node{{"us-east", "10.77.0.1"}, {"eu-west", "10.77.0.2"}, {"ap-south", "10.77.0.3"}}
 
+// Further are the other nodes of a larger mesh. They are FurtherRTT from the browser in every scene.
+var Further = []Node{
+	{"us-west", "10.77.0.5"},
+	{"eu-central", "10.77.0.6"},
+	{"eu-north", "10.77.0.7"},
+	{"sa-east", "10.77.0.8"},
+	{"me-central", "10.77.0.9"},
+	{"af-south", "10.77.0.10"},
+	{"ap-northeast", "10.77.0.11"},
+	{"ap-east", "10.77.0.12"},
+	{"ap-southeast", "10.77.0.13"},
+}
+
+// FurtherRTT is short enough for their handshakes to compete with those of the best edge.
+const FurtherRTT = 150 * time.Millisecond
+
+// Mesh returns the first n of Nodes and Further.
+func Mesh(n int) []Node { return slices.Concat(Nodes[:], Further)[:n] }
+
 // The nodes have to place the browser's address at these coordinates, which are those of New York.
 const (
 	BrowserAddress = "10.77.0.4"
@@ -69,7 +88,7 @@ type Join struct {
 
 // Config configures a run.
 type Config struct {
-	Servers     []stage.Server // servers of Nodes, with TLS
+	Servers     []stage.Server // servers of a Mesh, with TLS
 	Browser     []string       // command of web/e2e/prober.mjs; the first node's URL is appended
 	Key, Secret string         // API key of the nodes
 	Page        bool           // The nodes' call page joins, in place of an app with the helper.
@@ -87,7 +106,11 @@ type run struct {
 // Run returns the joins, also those before an error. It always removes its namespaces, processes and files.
 func Run(ctx context.Context, cfg Config, progress func(what string)) (joins []Join, err error) {
 	hosts := []string{Nodes[0].Region, Nodes[1].Region, Nodes[2].Region, browserHost}
-	st, err := stage.Up(ctx, wan.Topology{Hosts: hosts, Default: testnet.Link{Delay: linkDelay}}, 0)
+	var links []wan.Pair
+	for _, n := range Mesh(len(cfg.Servers))[len(Nodes):] {
+		hosts, links = append(hosts, n.Region), append(links, wan.Both(browserHost, n.Region, testnet.Link{Delay: FurtherRTT / 2}))
+	}
+	st, err := stage.Up(ctx, wan.Topology{Hosts: hosts, Links: links, Default: testnet.Link{Delay: linkDelay}}, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -123,13 +146,14 @@ func (r *run) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	var programs [len(Nodes)]*stage.Program
-	for i, n := range Nodes {
+	nodes := Mesh(len(r.cfg.Servers))
+	programs := make([]*stage.Program, len(nodes))
+	for i, n := range nodes {
 		if programs[i], err = r.Start(n.Region, n.Region, r.cfg.Servers[i].Command, func([]byte) {}); err != nil {
 			return err
 		}
 	}
-	for i, n := range Nodes {
+	for i, n := range nodes {
 		client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{
 			DialContext: r.Net.Host(n.Region).DialContext, DisableKeepAlives: true,
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // The certificates are made up for the run.
@@ -137,7 +161,7 @@ func (r *run) open(ctx context.Context) (err error) {
 		server := apiclient.Client{HTTP: client, Base: fmt.Sprintf("https://%s:%d", n.Address, r.cfg.Servers[i].Port)}
 		ready := func() bool {
 			var list struct{ Edges []struct{} }
-			return server.Get(ctx, "/readyz", nil) == nil && server.Get(ctx, "/v1/edges", &list) == nil && len(list.Edges) == len(Nodes)
+			return server.Get(ctx, "/readyz", nil) == nil && server.Get(ctx, "/v1/edges", &list) == nil && len(list.Edges) == len(nodes)
 		}
 		if err := r.Until(programs[i], ready); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package nearest
 
 import (
+	"fmt"
 	"math"
 	"net/netip"
 	"testing"
@@ -253,20 +254,20 @@ func TestProbes(t *testing.T) {
 		p := w.Plan(w.now, r, w.edges)
 		return p.Probes(w.edges, geo.Rank(p.Query, w.edges))
 	}
-	for i, name := range []mesh.Region{"far", "farther", "farthest"} {
-		e := w.edges[0]
-		e.ID, e.Region, e.Latitude, e.Longitude = mesh.NodeID(name), name, -30, 150+10*float64(i)
+	for i := range 9 {
+		e, name := w.edges[0], mesh.Region(fmt.Sprint("far-", i))
+		e.ID, e.Region, e.Latitude, e.Longitude = mesh.NodeID(name), name, -30, 150+3*float64(i)
 		w.edges = append(w.edges, e)
 	}
-	six := probes(Request{Client: Host(client)})
-	require.Len(t, six, 6)
-	require.Subset(t, six, []mesh.NodeID{"dubai-1", "milan-1", "frankfurt-1", "mumbai-1", "far"})
-	require.Len(t, probes(Request{}), 8, "without a place, any region can be the nearest")
+	marked := probes(Request{Client: Host(client)})
+	require.Len(t, marked, 12)
+	require.Subset(t, marked, []mesh.NodeID{"dubai-1", "milan-1", "frankfurt-1", "mumbai-1", "far-6"})
+	require.Len(t, probes(Request{}), 12, "without a place")
 	require.Empty(t, probes(Request{Client: Host(client), Region: "mumbai"}))
 	w.edges[1].Draining = true
-	six = probes(Request{Client: Host(client)})
-	require.NotContains(t, six, mesh.NodeID("milan-1"))
-	require.Contains(t, six, mesh.NodeID("farther"))
+	marked = probes(Request{Client: Host(client)})
+	require.NotContains(t, marked, mesh.NodeID("milan-1"))
+	require.Contains(t, marked, mesh.NodeID("far-7"))
 }
 
 func TestBetter(t *testing.T) {

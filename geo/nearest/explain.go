@@ -12,10 +12,7 @@ import (
 
 // A client measures so many regions. That costs the mesh no memory, so they are more than its Candidates: the nearest regions on the map
 // may all be behind a border without peering.
-const (
-	placedProbes   = 6
-	unplacedProbes = 12
-)
+const probedRegions = 12
 
 // Learned returns what is known of the path to a region.
 func (p *Plan) Learned(r mesh.Region) Learned {
@@ -31,14 +28,11 @@ func (p *Plan) Probes(edges []geo.Edge, ranked []geo.RankedEdge) []mesh.NodeID {
 	if len(ranked) == 0 || !p.trial && ranked[0].Region == p.Query.Region {
 		return nil
 	}
-	first := unplacedProbes
-	if p.findCandidates(edges) {
-		first = placedProbes
-	}
-	nodes, regions := make([]mesh.NodeID, 0, unplacedProbes), make([]mesh.Region, 0, unplacedProbes)
+	p.findCandidates(edges)
+	nodes, regions := make([]mesh.NodeID, 0, probedRegions), make([]mesh.Region, 0, probedRegions)
 	for i := range ranked {
 		e := &ranked[i]
-		if !e.Draining && e.Load < 1 && (len(nodes) < first || p.candidate(e.Region) != nil) && !slices.Contains(regions, e.Region) {
+		if !e.Draining && e.Load < 1 && (len(nodes) < probedRegions || p.candidate(e.Region) != nil) && !slices.Contains(regions, e.Region) {
 			nodes, regions = append(nodes, e.ID), append(regions, e.Region)
 		}
 	}

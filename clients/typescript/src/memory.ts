@@ -4,7 +4,7 @@
 type Figure = [network: string, region: string, rtt: number, at: number]
 
 const key = 'meridian.edges'
-const maxFigures = 64
+const maxFigures = 128
 const expiryMs = 7 * 24 * 3600_000
 
 let figures: Figure[] | undefined

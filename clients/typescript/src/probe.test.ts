@@ -206,11 +206,11 @@ describe('the memory', () => {
   })
 
   it('has a bound', async () => {
-    for (let i = 0; i < 30; i++) {
+    for (let i = 0; i < 60; i++) {
       network = `10.0.${i}.0/24`
       await Promise.all([helper.probeEdges('wss://a'), pass(2000)])
     }
-    expect(JSON.parse(stored.get('meridian.edges')!)).toHaveLength(64)
+    expect(JSON.parse(stored.get('meridian.edges')!)).toHaveLength(128)
   })
 
   it.each(['{', '7', '{}', '[null]', '[[]]', '["abcd"]', '[["192.0.2.0/24","a","1",NOW],["192.0.2.0/24","b",-1,NOW],["192.0.2.0/24","c",1,"x"]]'])('ignores %s', async (garbage) => {
