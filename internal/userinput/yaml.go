@@ -227,6 +227,10 @@ func (c *checker) pairs(n *yaml.Node, path string, ok func(key, value *yaml.Node
 			c.bad(key, "", fmt.Errorf("%s is already defined on line %d: remove one", join(path, key.Value), first))
 			continue
 		}
+		if i > 0 && n.Style == yaml.FlowStyle && value.Tag == "!!null" && grouped.MatchString("1,"+key.Value) {
+			c.bad(key, path, fmt.Errorf("the comma before %s ends the value: write numbers without separators of thousands", key.Value))
+			continue
+		}
 		lines[key.Value] = key.Line
 		if ok(key, value) {
 			good = append(good, key, value)

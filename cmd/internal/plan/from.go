@@ -140,6 +140,7 @@ func (f *planFlags) readScenario(ctx context.Context, prices plan.Prices) (in pl
 	if err := ReadInput(b, &in); err != nil {
 		return in, "", cli.UsageError("%s:\n%w", f.scenario, err)
 	}
+	f.doubts = doubtsOf(b)
 	if f.from.source != "" {
 		f.from.notes = append(f.from.notes, fmt.Sprintf("The keys of %s replace these figures and assumptions.", f.scenario))
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 
 // planFlags holds the flags as entered.
 type planFlags struct {
+	doubts []string // about the scenario
+
 	scenario, prices, calibration, svg string
 	json, example, showPrices          bool
 
@@ -114,7 +117,7 @@ func (f *planFlags) run(ctx context.Context, w io.Writer) error {
 	if result.Terraform, err = f.terraform.prepare(in, p, prices); err != nil {
 		return err
 	}
-	result.Notes = append(result.Notes, voterNotes(p)...)
+	result.Notes = slices.Concat(f.doubts, result.Notes, voterNotes(p))
 	return f.show(w, result)
 }
 

@@ -72,7 +72,7 @@ func TestWhatWasPlannedIsWritten(t *testing.T) {
 		}
 		require.Equal(t, wanted[0] == own[0], strings.Contains(out, "PostgreSQL is neither in the price"), places)
 		require.Equal(t, wanted[0] == own[0], strings.Contains(out, "but not in the Terraform"), places)
-		require.Equal(t, wanted[0] != own[0], strings.Count(file, "\nvariable ") == 2, places)
+		require.Equal(t, wanted[0] != own[0], strings.Count(file, "\nvariable ")-strings.Count(file, "\n  default ") == 2, places)
 	}
 }
 
@@ -138,4 +138,14 @@ func TestTheCheapAlternativeIsWhatItsFlagGives(t *testing.T) {
 	require.Equal(t, hetzner.Options[1], all.Cheaper[0].Option)
 	require.Less(t, all.Cheaper[0].Cost, all.Options[1].Cost/4)
 	require.Empty(t, hetzner.Cheaper)
+}
+
+func TestMistypedNumbersAreNamed(t *testing.T) {
+	require.Empty(t, doubtsOf([]byte("sizes: {2: 90%, 3: 10%}\nrecording: {share: 5%, composed_share: 50%}\nminutes: 2.125")))
+	notes := doubtsOf([]byte("calls_per_hour: {India: 3.000}\nsizes: {2: 90%, 3: 28%}"))
+	require.Len(t, notes, 2)
+	require.Contains(t, notes[0], "write 3000")
+	require.Contains(t, notes[1], "Line 2: the shares add up to 118 %")
+	_, err := run(t, "rings: {devices: 200,000}")
+	require.ErrorContains(t, err, "without separators of thousands")
 }

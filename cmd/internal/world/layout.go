@@ -67,7 +67,7 @@ func (r row) column(words []string) int {
 // isListed reports whether a row begins with two names and a number.
 func (r row) isListed() bool {
 	isName := func(cell string) bool { return !unmeasured(cell) && !isNumber(cell) }
-	return len(r.cells) >= 3 && isName(r.cells[0]) && isName(r.cells[1]) && isNumber(r.cells[2])
+	return len(r.cells) >= 3 && isName(r.cells[0]) && isName(r.cells[1]) && meantAsNumber(r.cells[2])
 }
 
 func unmeasured(cell string) bool { return cell == "" || cell == "NA" || strings.EqualFold(cell, "x") }

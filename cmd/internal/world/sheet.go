@@ -33,7 +33,7 @@ func readSheet(data []byte) ([]row, error) {
 	for _, separator := range "\t;|," { // The comma loses a tie, because it may be a decimal comma.
 		split, withNumber := splitRows(text, separator), 0
 		for _, r := range split {
-			if r.values() > 1 && slices.ContainsFunc(r.cells, isNumber) {
+			if r.values() > 1 && slices.ContainsFunc(r.cells, meantAsNumber) {
 				withNumber++
 			}
 		}
@@ -112,6 +112,11 @@ func (r row) values() (n int) {
 var numberCell = regexp.MustCompile(`(?i)^'?([-+]?(?:\d+[.,]?\d*|[.,]\d+)(?:e[-+]?\d+)?)\pZ*(?:ms)?$`)
 
 func isNumber(cell string) bool { return numberCell.MatchString(cell) }
+
+// roughNumber also matches one with a typo, a separator of thousands or another unit.
+var roughNumber = regexp.MustCompile(`^\d[\d.,]*\pZ*\pL{0,3}\d*$`)
+
+func meantAsNumber(cell string) bool { return isNumber(cell) || roughNumber.MatchString(cell) }
 
 // milliseconds reads "178.5", "178,5" and "178.5 ms".
 func milliseconds(cell string) (ms float64, ok bool) {

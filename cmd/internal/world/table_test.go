@@ -100,3 +100,14 @@ func FuzzParseTable(f *testing.F) {
 		require.NotEqual(t, err != nil, table.Pairs() > 0)
 	})
 }
+
+func TestAMistypedNumberIsNamed(t *testing.T) {
+	for cell, text := range map[string]string{
+		"1.130,5": "from;to;ms\nLahore;Mumbai;180,5\nLahore;Paris;1.130,5\n",
+		"0.130 s": "from,to,rtt\nLahore,Paris,0.130 s\n",
+		"13O":     "Lahore,Paris,13O\nCairo,Paris,60\n",
+	} {
+		_, err := ParseTable([]byte(text), Names{})
+		require.ErrorContains(t, err, `"`+cell+`" is not an RTT`)
+	}
+}

@@ -76,6 +76,13 @@ func Choose(in plan.Input, r Request, costs plan.Calibration, prices plan.Prices
 		return nil, in, err
 	}
 	placed.StorageRegion = in.StorageRegion
+	if _, named := placed.Regions[in.StorageRegion]; !named { // It may be a place, as for --keep.
+		for _, name := range slices.Sorted(maps.Keys(placed.Regions)) {
+			if placed.Regions[name].Place == in.StorageRegion {
+				placed.StorageRegion = name
+			}
+		}
+	}
 	return c, placed, placed.Validate(prices)
 }
 

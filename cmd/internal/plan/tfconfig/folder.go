@@ -29,10 +29,12 @@ type Config struct {
 	Mesh
 	Modules string `json:"modules"`
 	Quotas  []Need `json:"quotas"`
+	// Warnings say what an apply does to a mesh that runs from the earlier file.
+	Warnings []string `json:"warnings,omitempty"`
 
 	text         string
-	replaces     bool
-	addsDatabase bool // The earlier file had SQLite.
+	former       []byte // the main.tf that is replaced
+	addsDatabase bool   // The earlier file had SQLite.
 }
 
 // Prepare returns the configuration of a mesh, or the reason why it must not be written. It changes nothing.
@@ -52,18 +54,23 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 		return nil, fmt.Errorf("--terraform: %w", err)
 	}
 	c.keepOrder(string(old))
+	c.keepDisk(string(old))
 	if c.text, err = c.hcl(modules); err != nil || c.text == string(old) {
 		return c, err
 	}
 	if before := firstModule.FindString(string(old)); before != "" && before != firstModule.FindString(c.text) {
-		return nil, fmt.Errorf("--terraform: %s is for one cloud and this plan for several, or the other way round, so Terraform would replace the whole mesh "+
-			"with its CA and keys: name another directory, or delete that file if no mesh runs from it", c.File)
+		change := "one cloud and this plan for several"
+		if len(c.clouds()) == 1 {
+			change = "several clouds and this plan for one"
+		}
+		return nil, fmt.Errorf("--terraform: %s is for %s, so Terraform would replace the whole mesh "+
+			"with its CA and keys: name another directory, or delete that file if no mesh runs from it", c.File, change)
 	}
 	for _, e := range entries {
 		if !slices.ContainsFunc([]string{".tf", ".tf.json", ".tofu", ".tfstate"}, func(end string) bool { return strings.HasSuffix(e.Name(), end) }) {
 			continue
 		}
-		if c.replaces = true; !o.Force {
+		if !o.Force {
 			return nil, fmt.Errorf("--terraform: %s already has a configuration (%s): name another directory, or add --force, which replaces main.tf and keeps all other files", o.Dir, e.Name())
 		}
 	}
@@ -71,6 +78,8 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 		return nil, fmt.Errorf("--terraform: %s: %w", c.File, err)
 	}
 	c.addsDatabase = len(old) > 0 && c.stores.Connections > 0 && !databaseLine.Match(old)
+	c.former = old
+	c.warnOfChanges(string(old))
 	return c, nil
 }
 
@@ -90,5 +99,15 @@ func (c *Config) keepOrder(old string) {
 	c.Regions = slices.SortedStableFunc(slices.Values(c.Regions), func(a, b Region) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
+// formerSuffix marks the copy of a replaced main.tf.
+const formerSuffix = ".old"
+
 // Write creates the folder, and writes main.tf as a whole or not at all.
-func (c *Config) Write() error { return disk.Replace(c.File, []byte(c.text), 0o644) }
+func (c *Config) Write() error {
+	if len(c.former) > 0 {
+		if err := disk.Replace(c.File+formerSuffix, c.former, 0o600); err != nil {
+			return err
+		}
+	}
+	return disk.Replace(c.File, []byte(c.text), 0o644)
+}

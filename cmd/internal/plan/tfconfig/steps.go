@@ -10,7 +10,7 @@ import (
 // accounts says what each cloud needs before the first apply.
 var accounts = map[string]string{
 	"aws":     "Sign in to AWS, for example by setting `AWS_PROFILE`.",
-	"gcp":     "Set `GOOGLE_PROJECT`, sign in with `gcloud auth application-default login`, and run `gcloud services enable compute.googleapis.com secretmanager.googleapis.com iam.googleapis.com dns.googleapis.com`.",
+	"gcp":     "Set `GOOGLE_PROJECT`, sign in with `gcloud auth application-default login`, and run `gcloud services enable compute.googleapis.com secretmanager.googleapis.com iam.googleapis.com storage.googleapis.com dns.googleapis.com`.",
 	"hetzner": "Put a token of Hetzner with write access into `HCLOUD_TOKEN`.",
 }
 
@@ -32,7 +32,11 @@ func (c *Config) NextSteps() string {
 	if c.Added > 0 {
 		fmt.Fprintf(&b, " It has %s more than the load needs, for the voters.", count(c.Added, "node"))
 	}
-	b.WriteString(" The price above includes all of them.\n\nNext steps:\n\n")
+	b.WriteString(" The price above includes all of them.\n\n")
+	if len(c.Warnings) > 0 {
+		b.WriteString("**If a mesh runs from the earlier file:**\n\n- " + strings.Join(c.Warnings, "\n- ") + "\n\n")
+	}
+	b.WriteString("Next steps:\n\n")
 	for _, cloud := range c.clouds() {
 		steps = append(steps, accounts[cloud])
 	}
@@ -51,11 +55,11 @@ func (c *Config) NextSteps() string {
 	steps = append(steps,
 		fmt.Sprintf("Write `zone = \"example.org\"`, which is your public DNS zone at %s, and `binary = { %s }` into %s, one on each line.",
 			providers[c.clouds()[0]].title, strings.Join(binaries, ", "), filepath.Join(dir, "terraform.tfvars")))
+	if slices.Contains(c.clouds(), "hetzner") {
+		steps = append(steps, "Set `operators` and `ssh_authorized_keys`. Without them, later releases, settings and keys do not reach running nodes at Hetzner.")
+	}
 	steps = append(append(steps, c.storeSteps()...),
 		"In "+dir+", run `terraform init` and `terraform apply`. The state will contain the mesh's secrets: keep it in an encrypted backend.")
-	if c.replaces {
-		steps[len(steps)-1] += " Read what Terraform plans: it destroys the nodes and regions that the new file lacks."
-	}
 	steps = append(steps, "`terraform output url` and `terraform output api_keys` print what your application needs.")
 	if slices.ContainsFunc(c.Regions, func(r Region) bool { return r.events && r.Edges > 0 }) {
 		steps = append(steps, "An audience arrives faster than edges start. Before an event, give `edges` a `min` as high as its `max`, and apply.")

@@ -1,6 +1,7 @@
 package tfconfig
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -71,6 +72,9 @@ func (m Mesh) checkStoresStay(old string) error {
 			}
 		}
 		return fmt.Errorf("its %s is in %s, and cannot move to %s with its data: %s, or delete that file if no mesh runs from it", kind, location, m.stores.Location, way)
+	}
+	if databaseLine.MatchString(old) && m.stores.Connections == 0 {
+		return errors.New("its nodes would lose their database: keep 'rings' in the scenario, or take the database out of that file first")
 	}
 	return nil
 }

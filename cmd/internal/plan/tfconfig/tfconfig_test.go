@@ -3,6 +3,7 @@ package tfconfig
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -168,4 +169,34 @@ func TestFilesAreReplacedOnlyByForce(t *testing.T) {
 	require.ErrorContains(t, write(aws("a", 3, 3)), "backend.tf")
 	o.Dir = filepath.Join(o.Dir, "backend.tf")
 	require.ErrorContains(t, write(aws("a", 3, 3)), "needs a directory")
+}
+
+func TestPlanningAgainNamesWhatIsLost(t *testing.T) {
+	o := Options{Dir: t.TempDir(), Force: true}
+	write := func(regions ...planned) *Config {
+		m, err := meshOf(t, 0, regions...)
+		require.NoError(t, err)
+		c, err := Prepare(m, o)
+		require.NoError(t, err)
+		require.NoError(t, c.Write())
+		return c
+	}
+	write(aws("a", 2, 2), aws("b", 1, 1))
+	c := write(aws("a", 3, 3), aws("b", 1, 1), planned{"c", "aws", "ap-south-1", "c5.xlarge", 1, 1})
+	require.Empty(t, c.Warnings, "growth loses nothing")
+	edited := strings.NewReplacer("var.api_keys", `{ new = "SECRET" }`, "c5.xlarge", "c5.large").Replace(c.text)
+	require.NoError(t, os.WriteFile(c.File, []byte(edited), 0o600))
+
+	steps := write(aws("a", 3, 3)).NextSteps()
+	for _, want := range []string{"destroys b, c", "quorum", "nodes in a keep their machine type", "`api_keys` (line"} {
+		require.Contains(t, steps, want)
+	}
+	require.NotContains(t, steps, "SECRET")
+	former, err := os.ReadFile(c.File + formerSuffix)
+	require.NoError(t, err)
+	require.Equal(t, edited, string(former))
+
+	c.keepDisk("disk_gb = 99")
+	require.Equal(t, 99, c.stores.DiskGB)
+	require.ErrorContains(t, c.checkStoresStay("database = { url = var.database_url }"), "keep 'rings'")
 }
