@@ -191,7 +191,7 @@ var allowed = map[string][]string{
 	"node":                      {"admission", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "geo", "geo/nameserver", "geo/nearest", "gossip", "gossip/ownership", "internal/cluster", "internal/db", "internal/meshnet", "internal/participant", "internal/testkit/testnet", "internal/usage", "node/*", "recording", "web"},
 	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb", "node/internal/dispatch"},
 	"node/api":                  {"internal/session/report", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
-	"node/backup":               {"calls/call", "internal/cluster", "internal/db", "internal/db/sqldb", "node/internal/dispatch", "recording", "recording/compose", "recording/storage"},
+	"node/backup":               {"calls/call", "internal/cluster", "internal/db", "internal/db/sqldb", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "node/internal/registry"},
 	"node/certificate":          {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
 	"node/directory":            {"internal/cluster", "internal/meshnet", "internal/meshpb/directorypb", "node/directory/*"},
 	"node/directory/peerstream": {"internal/meshnet", "node/directory/wire"},

@@ -18,6 +18,7 @@ func (c *Config) Stores() backup.Node {
 	return backup.Node{
 		ID: c.ID, Region: c.Region, Release: c.Version, DataDir: c.DataDir, Renews: a.IssuerFile != "" || a.TokenFile != "",
 		Postgres: c.Calls.Database, DatabaseNode: c.Calls.DatabaseNode, Storage: c.Media.Recording.Storage, Seals: c.Projects.SealKey != "",
+		SealKey: c.Projects.SealKey, OldSealKey: c.Projects.OldSealKey,
 	}
 }
 

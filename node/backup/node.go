@@ -36,6 +36,8 @@ type Node struct {
 	Renews bool
 	// Seals is true if the node has projects.seal_key.
 	Seals bool
+	// SealKey and OldSealKey, if set, let a restore check that they decrypt the projects.
+	SealKey, OldSealKey string
 
 	Postgres     string         // calls.database
 	DatabaseNode mesh.NodeID    // calls.database_node

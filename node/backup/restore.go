@@ -19,6 +19,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/node/internal/registry"
 )
 
 // Parts selects what Restore puts back.
@@ -368,8 +369,8 @@ func (r *restore) endData() error {
 	if slices.Contains(r.info.Keys, "mesh-ca") && !hasFiles(n.path("mesh-ca")) {
 		r.say("warning: the backup lacks the mesh's CA. Put the folder mesh-ca back, or the node creates a new one, which no other node trusts")
 	}
-	if hasFiles(n.path(projectsFile)) && !n.Seals {
-		r.say("warning: the backup has projects, which are encrypted. Set projects.seal_key as it was, or the node refuses their API keys")
+	if text, err := os.ReadFile(n.path(projectsFile)); err == nil && (!n.Seals || n.SealKey != "" && !registry.Opens(text, n.SealKey, n.OldSealKey)) {
+		r.say("warning: the backup has projects, which are encrypted with a key that this node lacks. Set projects.seal_key as it was, or the node refuses their API keys")
 	}
 	return os.Remove(n.path(markerFile))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -21,8 +22,8 @@ func newBackupsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backups",
 		Short: "List the scheduled backups, or download one",
-		Long: `Reads backup.storage of a node's configuration, and needs no running node. With --out it downloads the latest complete backup,
-or that of --name, decrypts it and checks it. 'meridian restore' takes that file.`,
+		Long: `Reads backup.storage of a node's configuration, or of a file with only that section, and needs no running node. With --out it
+downloads the latest complete backup, or that of --name, decrypts it and checks it. 'meridian restore' takes that file.`,
 		Example: `  meridian backups --config /etc/meridian/meridian.yaml
   meridian backups --config /etc/meridian/meridian.yaml --out mesh.tar`,
 		Args: cli.Takes("config"),
@@ -72,8 +73,13 @@ func openRepository(configFile string) (*backup.Repository, error) {
 			err = cli.UsageError("%w, so name the storage by variables, such as MERIDIAN_BACKUP_STORAGE_FOLDER and MERIDIAN_BACKUP_STORAGE_KEY", config.ErrNoSharedCopy)
 		}
 	}
-	if err != nil {
+	if err != nil && (c.File.Node.ID != "" || !c.Node.Backup.Enabled()) { // The section backup alone is enough.
 		return nil, err
+	}
+	if folder := c.Node.Backup.Storage.Folder; folder != "" {
+		if _, err := os.Stat(folder); err != nil {
+			return nil, fmt.Errorf("backup.storage.folder: %w: check the name, or wait for the first backup", err)
+		}
 	}
 	if !c.Node.Backup.Enabled() {
 		return nil, cli.UsageError("%s schedules no backups: set backup.storage.folder or backup.storage.s3.bucket, or make one with 'meridian backup'", configFile)

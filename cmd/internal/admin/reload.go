@@ -58,7 +58,7 @@ func printReloaded(out io.Writer, r *api.Reloaded) error {
 		text += fmt.Sprintf("%s needs a restart for: %s\n", r.Node, strings.Join(r.NeedsRestart, ", "))
 	}
 	if text == "" {
-		text = fmt.Sprintf("%s has found no change. Environment variables override the file, and change only with a restart.\n", r.Node)
+		text = fmt.Sprintf("%s has found no change in the file that it was started with. Environment variables override the file, and change only with a restart.\n", r.Node)
 	}
 	_, err := io.WriteString(out, text)
 	return err

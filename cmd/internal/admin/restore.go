@@ -141,7 +141,8 @@ func (f countedFile) ReadAt(p []byte, offset int64) (int, error) {
 func explainBackup(file string, err error) error {
 	switch {
 	case errors.Is(err, backup.ErrNoBackup):
-		return fmt.Errorf("%s: %w: name a file that 'meridian backup' has written, after you have decrypted or unpacked it", file, err)
+		return fmt.Errorf("%s: %w: name a file that 'meridian backup' has written, after you have decrypted or unpacked it. "+
+			"'meridian backups --out FILE' decrypts a scheduled one", file, err)
 	case errors.Is(err, backup.ErrCutShort), errors.Is(err, backup.ErrDamaged):
 		return fmt.Errorf("%s: %w\ncopy the file again, or use an earlier backup", file, err)
 	case errors.Is(err, backup.ErrNewer):

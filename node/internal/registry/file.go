@@ -27,6 +27,17 @@ type keptRecord struct {
 	Purges  int    `json:"purges,omitempty"` // number of purges that this node has completed
 }
 
+// Opens reports whether the seal keys decrypt all projects in the content of a Config.File.
+func Opens(text []byte, sealKeys ...string) bool {
+	var f file
+	keys, err := newKeyring(sealKeys...)
+	return err == nil && json.Unmarshal(text, &f) == nil && !slices.ContainsFunc(f.Records, func(kept keptRecord) bool {
+		record := ownership.Record{Key: kept.Key, Version: kept.Version, Data: kept.Data}
+		id, ok := idOf(record)
+		return ok && keys.open(id, record).problem != nil
+	})
+}
+
 // load reads the file. Errors leave the registry empty.
 func (r *Registry) load() error {
 	text, err := os.ReadFile(r.cfg.File)

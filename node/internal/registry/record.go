@@ -59,6 +59,19 @@ func newSealKey(secret string) (seal.Key, error) { return seal.NewKey(secret, "m
 // keyring has the keys of a node. The first seals, and all open.
 type keyring []seal.Key
 
+func newKeyring(secrets ...string) (keys keyring, _ error) {
+	for _, secret := range secrets {
+		if secret != "" {
+			key, err := newSealKey(secret)
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
 // boundTo returns the associated data, with which a sealed project cannot pass for another one, or for another version.
 func boundTo(r ownership.Record) []byte { return fmt.Appendf(nil, "%s/%d", r.Key, r.Version) }
 

@@ -87,14 +87,9 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*R
 		changing: make(chan struct{}, 1), toFollow: make(chan struct{}, 1), toPurge: make(chan struct{}, 1),
 		entries: map[mesh.Project]entry{}, purges: map[mesh.Project]int{}, unpurged: map[mesh.Project]error{}, undone: map[mesh.Project]bool{},
 	}
-	for _, secret := range []string{cfg.SealKey, cfg.OldSealKey} {
-		if secret != "" {
-			key, err := newSealKey(secret)
-			if err != nil {
-				return nil, fmt.Errorf("registry: seal key: %w", err)
-			}
-			r.keys = append(r.keys, key)
-		}
+	var err error
+	if r.keys, err = newKeyring(cfg.SealKey, cfg.OldSealKey); err != nil {
+		return nil, fmt.Errorf("registry: seal key: %w", err)
 	}
 	if err := reg.Register(r.states); err != nil {
 		return nil, fmt.Errorf("registry: %w", err)

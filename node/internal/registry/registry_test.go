@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -284,6 +285,10 @@ func TestASealedProjectPassesForNoOther(t *testing.T) {
 	r, err := keys.seal(&project.Project{ID: "shop", State: project.Active, Version: 1, Keys: []project.Key{newKey("shop")}})
 	require.NoError(t, err)
 	require.Len(t, keys.open("shop", r).project.Keys, 1)
+	text, err := json.Marshal(file{format, []keptRecord{{Key: r.Key, Version: r.Version, Data: r.Data}}})
+	require.NoError(t, err)
+	require.True(t, Opens(text, key2, key1))
+	require.False(t, Opens(text, key2, ""))
 	for id, moved := range map[mesh.Project]ownership.Record{
 		"shop": {Key: r.Key, Version: 2, Data: strings.Replace(r.Data, `"version":1`, `"version":2`, 1)},
 		"bank": {Key: keyPrefix + "bank", Version: 1, Data: strings.Replace(r.Data, `"shop"`, `"bank"`, 1)},
