@@ -1,0 +1,1 @@
+export{t as default}from"./Call-E7-Qah2W.js";
