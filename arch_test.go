@@ -31,7 +31,7 @@ var allowed = map[string][]string{
 	"admission": {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
 
 	"bench/calibrate":          {"bench/load", "bench/plan", "internal/apiclient"},
-	"bench/call":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/call":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/cellular", "internal/testkit/testnet"},
 	"bench/chaos":              {"bench/chaos/internal/sim", "bench/internal/browser", "bench/internal/machine", "bench/stage", "bench/wan", "internal/apiclient", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
 	"bench/chaos/internal/sim": {"internal/apiclient", "internal/testkit/testnet", "node/api"},
 	"bench/churn":              {"bench/internal/problems", "bench/load", "internal/apiclient"},
@@ -89,7 +89,7 @@ var allowed = map[string][]string{
 	"cascade/upstream":          {"cascade", "cascade/route"},
 
 	"cmd/internal/admin":                {"admission", "calls/store", "calls/user", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "internal/session/report", "internal/session/verdict", "node", "node/api", "node/backup", "recording/compose", "recording/storage", "recording/timeline"},
-	"cmd/internal/bench":                {"bench/calibrate", "bench/call", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/plan/siting", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
+	"cmd/internal/bench":                {"internal/testkit/cellular", "bench/calibrate", "bench/call", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/plan/siting", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
 	"cmd/internal/bench/audience":       {"bench/load"},
 	"cmd/internal/bench/replay":         {"cmd/internal/world", "geo", "geo/nearest"},
 	"cmd/internal/bench/servicecost":    {"bench/calibrate", "bench/load", "bench/plan", "bench/record", "bench/rings", "cmd/internal/bench/audience"},
@@ -165,6 +165,7 @@ var allowed = map[string][]string{
 	"internal/session/verdict":            {},
 	"internal/sharedconfig":               {},
 	"internal/stats":                      {},
+	"internal/testkit/cellular":           {"internal/testkit/testnet"},
 	"internal/testkit/clustertest":        {"internal/cluster", "internal/meshnet", "internal/testkit/testbubble", "internal/testkit/testnet"},
 	"internal/testkit/goapi":              {},
 	"internal/testkit/netns":              {},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/stage"
 	"github.com/meridian-sfu/meridian/bench/wan"
+	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
 )
 
 const (
@@ -77,7 +79,7 @@ func (b *Bench) Run(ctx context.Context, c Contestant, round int, progress Progr
 	}
 	t = &Turn{Path: b.cfg.Path(), Server: c.Name, Round: round, Time: time.Now().UTC().Truncate(time.Second)}
 	progress("measuring")
-	if err := r.measure(t); err != nil {
+	if err := r.measure(ctx, c, t); err != nil {
 		return nil, err
 	}
 	if b.cfg.Screenshots != "" {
@@ -105,7 +107,8 @@ type person struct {
 // message is a line of web/e2e/caller.mjs.
 type message struct {
 	stage.Sample
-	Saved string `json:"saved"` // file of a screenshot
+	Saved      string     `json:"saved"` // file of a screenshot
+	Perception perception `json:"perception"`
 }
 
 func (p *person) seen() (samples []stage.Sample) {
@@ -131,8 +134,13 @@ func (r *run) open(c Contestant) error {
 		if err != nil {
 			return err
 		}
-		err = p.browser.Start(r.Stage, place, "the browser "+p.name, r.cfg.Caller, url[place], jwt, strconv.Itoa(r.cfg.Lines), strconv.Itoa(r.cfg.People-1))
-		if err != nil {
+		args := []string{url[place], jwt, strconv.Itoa(r.cfg.Lines), strconv.Itoa(r.cfg.People - 1)}
+		if r.cfg.Network != nil {
+			if args = append(args, "perceive"); c.isMeridian() && !r.cfg.PlainSDK {
+				args = append(args, "helper")
+			}
+		}
+		if err := p.browser.Start(r.Stage, place, "the browser "+p.name, r.cfg.Caller, args...); err != nil {
 			return err
 		}
 		r.people = append(r.people, p)
@@ -151,6 +159,9 @@ func (r *run) open(c Contestant) error {
 		}
 	}
 	guests := r.cfg.People - len(r.people)
+	if r.cfg.Network != nil {
+		return r.publish(home, url[home], guests)
+	}
 	if err := r.publish(home, url[home], (guests+1)/2); err != nil {
 		return err
 	}
@@ -220,11 +231,19 @@ func (r *run) browsers() (all []*stage.Program) {
 }
 
 // measure waits for the duration of the measurement, with its outages, and evaluates it.
-func (r *run) measure(t *Turn) error {
+func (r *run) measure(ctx context.Context, c Contestant, t *Turn) (err error) {
 	there, back := r.Net.Bytes(home, away), r.Net.Bytes(away, home)
 	before := stage.ReadProcessors()
 	from := time.Now()
 	end := from.Add(r.cfg.Duration)
+	lastSamples := 300 * time.Millisecond
+	var ways []*direction
+	if r.cfg.Network != nil {
+		if ways, err = r.drive(ctx, c, from); err != nil {
+			return err
+		}
+		lastSamples += cellular.LateAfter
+	}
 	if r.cfg.Outage > 0 {
 		for at := from.Add(r.cfg.Every / 2); at.Add(r.cfg.Outage).Before(end); at = at.Add(r.cfg.Every) {
 			if err := r.Wait(time.Until(at), r.browsers()...); err != nil {
@@ -243,7 +262,7 @@ func (r *run) measure(t *Turn) error {
 	t.There = int64(float64(r.Net.Bytes(home, away)-there) * 8 / seconds)
 	t.Back = int64(float64(r.Net.Bytes(away, home)-back) * 8 / seconds)
 	t.Busy = stage.ReadProcessors().BusySince(before)
-	if err := r.Wait(300*time.Millisecond, r.browsers()...); err != nil { // includes the last samples
+	if err := r.Wait(lastSamples, r.browsers()...); err != nil {
 		return err
 	}
 	var limited float64
@@ -271,7 +290,14 @@ func (r *run) measure(t *Turn) error {
 		}
 	}
 	t.Starved = starved(t.Stall, t.Busy, limited)
-	return nil
+	if ways == nil {
+		return nil
+	}
+	if r.judgeDrive(t, ways, from, end); r.cfg.Figures == "" {
+		return nil
+	}
+	name := fmt.Sprintf("%s-%gs-%s-%d", strings.ReplaceAll(r.cfg.Network.Name, ":", "-"), r.cfg.Skip.Seconds(), c.Name, t.Round)
+	return os.WriteFile(filepath.Join(r.cfg.Figures, name+".svg"), figure(name, ways, from, r.cfg.Duration), 0o644)
 }
 
 // outage drops all packets sent for a while. Packets in flight still arrive.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
 	"github.com/meridian-sfu/meridian/bench/stage"
+	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
@@ -38,6 +39,12 @@ type Config struct {
 	Every    time.Duration // time between the starts of outages; default 10 s
 	Duration time.Duration // length of the measurement, at least 5 s; default 20 s
 
+	// Network is played on the path during the measurement, from Skip on. Only one person, the phone, is then in the other place.
+	Network  *cellular.Network
+	Skip     time.Duration
+	PlainSDK bool   // on a Network, Meridian's clients do without its library
+	Figures  string // folder for a plot of each turn on a Network; "" means none
+
 	Screenshots string // folder for a screenshot of each browser at the end of each round; "" means none
 	Nice        int    // scheduling priority of all processes, -20 (first) to 19; default 0
 }
@@ -65,6 +72,8 @@ func (c Config) Validate() error {
 	check.Require(c.Outage >= 0 && c.Every >= 2*c.Outage && c.Every >= time.Second, "an outage of %v every %v: must take at most half of the time, and start at most once a second", c.Outage, c.Every)
 	check.Require(c.Duration >= 5*time.Second, "duration is %v, must be at least 5s", c.Duration)
 	check.Require(c.Nice >= -20 && c.Nice <= 19, "nice is %d, must be -20 to 19", c.Nice)
+	check.Require(c.Network == nil || c.Rate == 0 && c.Outage == 0, "a trace has its own rate and outages")
+	check.Require(c.Skip >= 0, "skip is %v, must not be negative", c.Skip)
 	return check.Err()
 }
 
@@ -73,6 +82,12 @@ func (c Config) Path() string {
 	text := "WAN"
 	if c.Access {
 		text = "access"
+	}
+	if c.Network != nil {
+		text = fmt.Sprintf("%s, %g to %g s,", c.Network.Name, c.Skip.Seconds(), (c.Skip + c.Duration).Seconds())
+	}
+	if c.PlainSDK {
+		text += " plain SDK,"
 	}
 	text += fmt.Sprintf(" %v", c.RTT)
 	switch {
@@ -100,6 +115,8 @@ type Contestant struct {
 	Away *stage.Server // if nil, people in the other place use Home
 }
 
+func (c Contestant) isMeridian() bool { return c.Home.Name == "meridian" }
+
 func (c Config) link() testnet.Link {
 	return testnet.Link{Delay: c.RTT / 2, Loss: c.Loss, Burst: c.Burst, Rate: c.Rate, Queue: c.Queue}
 }
@@ -112,6 +129,9 @@ const (
 )
 
 func (c Config) browsers() int {
+	if c.Network != nil { // two at home, to show what the phone does to others
+		return min(c.People, withBrowsers)
+	}
 	if c.People > withBrowsers {
 		return moreBrowsers
 	}

@@ -23,6 +23,8 @@ type View struct {
 	NACKs     int64    `json:"nacks"`
 	PLIs      int64    `json:"plis"`
 	Lost      int64    `json:"lost_packets"`
+
+	Perceived *Perceived `json:"perceived,omitempty"` // with Config.Network
 }
 
 // judge evaluates what a person received of another between two times. joined is when both had joined. Times are milliseconds since

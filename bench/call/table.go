@@ -29,11 +29,13 @@ func spreadOf[T any](all []T, figure func(T) *float64) (s spread, missing int) {
 	return spread{(known[(n-1)/2] + known[n/2]) / 2, known[n-1]}, len(all) - n
 }
 
-// columns are the values for one person's view of another.
-var columns = []struct {
+// column is a value of one person's view of another.
+type column struct {
 	title, format string
 	figure        func(View) *float64
-}{
+}
+
+var pathColumns = []column{
 	{"frozen, s", "%.2f", func(v View) *float64 { return &v.Frozen }},
 	{"longest freeze, ms", "%.0f", func(v View) *float64 { return &v.Still }},
 	{"audio concealed, %", "%.2f", func(v View) *float64 { return scaled(v.Concealed, 100) }},
@@ -50,7 +52,24 @@ func scaled(x *float64, by float64) *float64 {
 
 // WriteTable writes a Markdown line for each path and direction, with the servers side by side: the median over all rounds and
 // people, and the worst value. Turns on an overloaded machine are left out if there are others, and listed below the table.
+// Turns on a trace have tables of their own.
 func WriteTable(w io.Writer, turns []*Turn) error {
+	var tables []string
+	driven := slices.DeleteFunc(slices.Clone(turns), func(t *Turn) bool { return !t.isDriven() })
+	if others := slices.DeleteFunc(slices.Clone(turns), (*Turn).isDriven); len(others) > 0 || len(driven) == 0 {
+		tables = append(tables, table(others, pathColumns))
+	}
+	if len(driven) > 0 {
+		tables = append(tables, table(driven, driveColumns))
+	}
+	if stalls := byStall(driven); len(stalls) > 0 {
+		tables = append(tables, table(stalls, stallColumns))
+	}
+	_, err := io.WriteString(w, strings.Join(tables, "\n"))
+	return err
+}
+
+func table(turns []*Turn, columns []column) string {
 	var paths, servers []string
 	for _, t := range turns {
 		if !slices.Contains(paths, t.Path) {
@@ -81,17 +100,16 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 			}
 			counted[i] = good
 		}
-		writePath(&b, path, counted)
+		writePath(&b, path, counted, columns)
 	}
 	if len(notes) > 0 {
 		b.WriteString("\n" + strings.Join(notes, "\n\n") + "\n")
 	}
-	_, err := w.Write(b.Bytes())
-	return err
+	return b.String()
 }
 
 // writePath writes a line for each direction; turns are grouped by server.
-func writePath(b *bytes.Buffer, path string, turns [][]*Turn) {
+func writePath(b *bytes.Buffer, path string, turns [][]*Turn, columns []column) {
 	var ways []string
 	for _, t := range slices.Concat(turns...) {
 		for _, v := range t.Views {

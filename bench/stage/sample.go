@@ -2,11 +2,12 @@ package stage
 
 // Sample is the report of a page on the media it receives, at one moment. Counters only increase.
 type Sample struct {
-	At      int64    `json:"at"`            // milliseconds since 1970
-	State   string   `json:"state"`         // of the connection, as named by the SDK
-	Stall   int64    `json:"stall_ms"`      // maximum lateness of a timer of the page since the last sample
-	CPU     float64  `json:"cpu_limited_s"` // seconds in which its encoder reduced the picture size because of the processor
-	Sources []Source `json:"sources"`
+	At       int64    `json:"at"`            // milliseconds since 1970
+	State    string   `json:"state"`         // of the connection, as named by the SDK
+	Stall    int64    `json:"stall_ms"`      // maximum lateness of a timer of the page since the last sample
+	CPU      float64  `json:"cpu_limited_s"` // seconds in which its encoder reduced the picture size because of the processor
+	Estimate int64    `json:"estimate"`      // bits per second that it believes it can send
+	Sources  []Source `json:"sources"`
 }
 
 // Source is what arrived from a participant's camera or microphone.

@@ -179,6 +179,12 @@ func (n *Net) Bytes(from, to string) (sum int64) {
 	return sum
 }
 
+// Queued returns how long it takes until the packets that wait between two hosts have left.
+func (n *Net) Queued(from, to string) (wait time.Duration) {
+	_ = n.with(from, to, func(p *path) { wait = p.shaper.Wait(time.Now()) })
+	return wait
+}
+
 // Unrouted counts packets without a host as destination, IPv6 and multicast.
 func (n *Net) Unrouted() uint64 { return n.router.unrouted.Load() }
 

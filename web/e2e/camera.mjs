@@ -1,7 +1,8 @@
 /**
  * Defines window.camera(lines), a track whose frames contain their time, and window.age(video), which returns the age in milliseconds of the
  * frame on screen. The time is a row of black and white fields at the top: 16 bits of milliseconds and 4 check bits.
- * Both work on the planes of YUV frames, since drawing canvases of 720 lines in two browsers would use all of two processors.
+ * window.ssim(frame, captured, lines) compares the luma of a frame with what a camera drew at that time, in blocks of 8×8 (Wang et al., 2004).
+ * All work on the planes of YUV frames, since drawing canvases of 720 lines in two browsers would use all of two processors.
  * This function runs in a page: evaluate it before functions that use camera or age.
  */
 export function defineCamera() {
@@ -21,26 +22,34 @@ export function defineCamera() {
     return { width, height, w, data }
   }
 
+  const planesOf = (lines, width = (lines * 16) / 9) => [wall(width, lines, 31), wall(width / 2, lines / 2, 47), wall(width / 2, lines / 2, 59)]
+  const head = [190, 110, 150] // its shade in each plane
+
+  /** Draws the scene as it is at a time. */
+  const draw = (planes, picture, now) => {
+    const t = now / 1000
+    let at = 0
+    for (const [i, p] of planes.entries()) {
+      const [left, top] = [Math.round((0.05 + 0.01 * Math.sin(t)) * p.width), Math.round((0.05 + 0.01 * Math.sin(1.7 * t)) * p.height)]
+      for (let y = 0; y < p.height; y++, at += p.width) {
+        picture.set(p.data.subarray((top + y) * p.w + left, (top + y) * p.w + left + p.width), at)
+        const half = p.width * 0.12 * Math.sqrt(Math.max(0, 1 - ((y / p.height - 0.6) / 0.28) ** 2))
+        const middle = p.width * (0.5 + 0.1 * Math.sin(1.3 * t))
+        picture.fill(head[i], at + Math.round(middle - half), at + Math.round(middle + half))
+      }
+    }
+  }
+
   window.camera = (lines) => {
     const [width, height] = [(lines * 16) / 9, lines]
-    const planes = [wall(width, height, 31), wall(width / 2, height / 2, 47), wall(width / 2, height / 2, 59)]
-    const head = [190, 110, 150] // its shade in each plane
+    const planes = planesOf(lines)
     const picture = new Uint8Array(width * height * 1.5)
     const track = new window.MediaStreamTrackGenerator({ kind: 'video' })
     const out = track.writable.getWriter()
     setInterval(() => {
-      const t = performance.now() / 1000
-      let at = 0
-      for (const [i, p] of planes.entries()) {
-        const [left, top] = [Math.round((0.05 + 0.01 * Math.sin(t)) * p.width), Math.round((0.05 + 0.01 * Math.sin(1.7 * t)) * p.height)]
-        for (let y = 0; y < p.height; y++, at += p.width) {
-          picture.set(p.data.subarray((top + y) * p.w + left, (top + y) * p.w + left + p.width), at)
-          const half = p.width * 0.12 * Math.sqrt(Math.max(0, 1 - ((y / p.height - 0.6) / 0.28) ** 2))
-          const middle = p.width * (0.5 + 0.1 * Math.sin(1.3 * t))
-          picture.fill(head[i], at + Math.round(middle - half), at + Math.round(middle + half))
-        }
-      }
-      const ms = Date.now() & 0xffff
+      const now = Date.now()
+      draw(planes, picture, now)
+      const ms = now & 0xffff
       const mark = (ms << 4) | check(ms)
       for (let y = 0; y < width / fields; y++) {
         for (let i = 0; i < fields; i++) picture.fill((mark >> i) & 1 ? 235 : 16, y * width + (i * width) / fields, y * width + ((i + 1) * width) / fields)
@@ -50,8 +59,35 @@ export function defineCamera() {
     return track
   }
 
-  window.age = async (video) => {
-    const now = Date.now()
+  let original
+  window.ssim = async (frame, captured, lines) => {
+    const width = (lines * 16) / 9
+    original ??= { planes: planesOf(lines).slice(0, 1), luma: new Uint8Array(width * lines) }
+    const data = new Uint8Array(frame.allocationSize())
+    const [{ offset, stride }] = await frame.copyTo(data)
+    const scale = frame.visibleRect.width / width
+    draw(original.planes, original.luma, captured)
+    let [sum, blocks] = [0, 0]
+    for (let top = width / fields + 12; top + 8 <= lines; top += 12) {
+      for (let left = 0; left + 8 <= width; left += 12, blocks++) {
+        let [a, b, squares, products] = [0, 0, 0, 0]
+        for (let i = 0; i < 64; i++) {
+          const x = left + (i & 7)
+          const y = top + (i >> 3)
+          const was = original.luma[y * width + x]
+          const is = data[offset + Math.floor(y * scale) * stride + Math.floor(x * scale)]
+          a += was / 64
+          b += is / 64
+          squares += (was * was + is * is) / 64
+          products += (was * is) / 64
+        }
+        sum += ((2 * a * b + 6.5) * (2 * (products - a * b) + 58.5)) / ((a * a + b * b + 6.5) * (squares - a * a - b * b + 58.5))
+      }
+    }
+    return sum / blocks
+  }
+
+  window.age = async (video, now = Date.now()) => {
     const frame = new window.VideoFrame(video)
     const size = frame.codedWidth / fields
     const row = { x: 0, y: 2 * Math.round(size / 4), width: frame.codedWidth, height: 2 }

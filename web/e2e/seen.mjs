@@ -2,7 +2,7 @@
 
 /**
  * Defines window.element(width, height), which adds a video to the page, and window.watch(room, place, age), which shows and measures the room's
- * media. place(participant) returns the video elements of a camera, of which the first is measured. age(video), if given, returns the age in
+ * media. place(participant) returns the video elements of a camera, of which the first is measured. age(video, who), if given, returns the age in
  * milliseconds of the frame on screen. window.sample() returns the statistics since its last call, in the format of stage.Sample in bench/stage.
  */
 export function defineWatch() {
@@ -27,7 +27,7 @@ export function defineWatch() {
       const shown = async () => {
         source.frames.push(Date.now())
         video.requestVideoFrameCallback(shown)
-        const ms = await age(video)
+        const ms = await age(video, source.who)
         if (ms !== undefined) source.delays.push(ms)
       }
       video.requestVideoFrameCallback(shown)
@@ -45,6 +45,7 @@ export function defineWatch() {
       const reports = await Promise.all(window.connections.filter((c) => c.connectionState === 'connected').map((c) => c.getStats()))
       for (const s of reports.flatMap((r) => [...r.values()])) {
         if (s.type === 'outbound-rtp') out.cpu_limited_s = Math.max(out.cpu_limited_s, s.qualityLimitationDurations?.cpu ?? 0)
+        if (s.type === 'candidate-pair' && s.availableOutgoingBitrate) out.estimate = Math.round(s.availableOutgoingBitrate)
         const source = s.type === 'inbound-rtp' && sources.get(s.trackIdentifier)
         if (!source) continue
         out.sources.push({

@@ -11,13 +11,14 @@ import (
 	"github.com/meridian-sfu/meridian/bench/call"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
 )
 
 // callFlags holds the flags as entered.
 type callFlags struct {
 	call.Config
 	contestFlags
-	where string
+	where, trace string
 }
 
 // Positions of the emulated path, and the defaults for an access link.
@@ -27,6 +28,8 @@ const (
 
 	accessRTT   = 40 * time.Millisecond
 	accessLines = 720
+
+	traceRTT, traceQueue, traceDuration = 50 * time.Millisecond, time.Second, time.Minute
 )
 
 func newCallCommand() *cobra.Command {
@@ -53,12 +56,23 @@ Results are the median and the worst over all rounds and people. A round starts 
   longest freeze          70 to 90 ms without a problem
   audio concealed         concealed by the browser (concealedSamples)
   first frame             since the later of both started to join
-  over the path           all IP packets in that direction, including lost ones`,
+  over the path           all IP packets in that direction, including lost ones
+
+With --trace, one person (away) is a phone on a mobile network, and all use a single node. A trace is in Mahimahi's format: each line is a
+millisecond at which 1,500 bytes may pass. It is the files NAME.down and NAME.up, or one file for both, of up to 64 MiB each. KIND:SEED
+generates one: lte, umts, evdo, handover (from Wi-Fi to LTE and another address), or stalls (of 1, 3 and 6 s). The defaults are then --rtt 50ms,
+--queue 1s, --duration 1m and --rounds 3. People speak, which needs ffmpeg with flite, and what they see and hear is compared with what went in.
+  stale video             time in which the frame on the screen is over a second old, pauses included
+  width, SSIM             mean width in the rest of the time; similarity to the camera's frame, where 1 is equal
+  late or lost speech     not recognised at the other end within 400 ms
+  its bound               what remains for a sender that knows the trace, with audio and the lowest layer`,
 		Example: `  meridian bench call --loss 5% --burst 4
   meridian bench call --rtt 150ms --loss 2% --peer .tools/livekit-server-v1.13.3 --out bench/results/call.json
   meridian bench call --outage 300ms --outage-every 10s --rounds 3
   meridian bench call --where access --loss 5% --burst 4
   meridian bench call --where access --rate 0.5M
+  meridian bench call --trace umts:3 --figures bench/results
+  meridian bench call --trace traces/Verizon-LTE-short --skip 60s
   meridian bench call --show bench/results/call-*.json`,
 		Args: func(_ *cobra.Command, args []string) error {
 			return f.checkFiles("call", args)
@@ -86,6 +100,10 @@ func (f *callFlags) define(fl *pflag.FlagSet) {
 	cli.DurationVar(fl, &f.Queue, "queue", f.Queue, "maximum wait before --rate drops packets")
 	cli.DurationVar(fl, &f.Outage, "outage", 0, "length of repeated outages of the path")
 	cli.DurationVar(fl, &f.Every, "outage-every", f.Every, "time between the starts of outages")
+	fl.StringVar(&f.trace, "trace", "", "mobile network to play: a Mahimahi trace, or a generated one such as lte:1")
+	cli.DurationVar(fl, &f.Skip, "skip", 0, "time of --trace at which the measurement begins")
+	fl.BoolVar(&f.PlainSDK, "plain-sdk", false, "with --trace: connect to Meridian without its client library")
+	fl.StringVar(&f.Figures, "figures", "", "with --trace: directory for a plot of each turn's capacity, estimate, layer, queue delay and frame age")
 	fl.IntVar(&f.People, "people", f.People, "number of participants in the call, half of them in the other region: 2 to 9")
 	fl.IntVar(&f.Lines, "lines", f.Lines, "height of the camera video: 180, 360, 540 or 720; the default for --where access is 720")
 	cli.DurationVar(fl, &f.Duration, "duration", f.Duration, "measured time of a turn")
@@ -112,16 +130,49 @@ func (f *callFlags) complete(changed func(string) bool) error {
 	if f.Access && !changed("lines") {
 		f.Lines = accessLines
 	}
+	if err := f.useTrace(changed); err != nil {
+		return err
+	}
 	if err := f.Validate(); err != nil {
 		return cli.UsageError("%w\nsee 'meridian bench call --help'", err)
 	}
-	for _, dir := range []string{f.Screenshots, filepath.Dir(f.out)} {
+	for _, dir := range []string{f.Screenshots, f.Figures, filepath.Dir(f.out)} {
 		if dir == "" || dir == "." {
 			continue
 		}
 		if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // results are for everybody
 			return err
 		}
+	}
+	return nil
+}
+
+// useTrace reads --trace, and sets the defaults that go with it.
+func (f *callFlags) useTrace(changed func(string) bool) error {
+	switch {
+	case f.trace == "" && (changed("skip") || changed("plain-sdk") || changed("figures")):
+		return cli.UsageError("--skip, --plain-sdk and --figures need --trace")
+	case f.trace == "":
+		return nil
+	case changed("where"):
+		return cli.UsageError("--trace is always an access link: leave out --where")
+	}
+	network, err := cellular.Open(f.trace)
+	if err != nil {
+		return cli.UsageError("--trace: %w", err)
+	}
+	f.Network, f.Access = &network, true
+	if !changed("rtt") {
+		f.RTT = traceRTT
+	}
+	if !changed("queue") {
+		f.Queue = traceQueue
+	}
+	if !changed("duration") {
+		f.Duration = traceDuration
+	}
+	if !changed("rounds") {
+		f.rounds = 3
 	}
 	return nil
 }

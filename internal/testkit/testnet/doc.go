@@ -1,4 +1,4 @@
-// Package testnet emulates wide-area networks: delay, jitter, random and bursty loss, limited bandwidth, blocked paths and
+// Package testnet emulates wide-area networks: delay, jitter, random and bursty loss, limited or traced bandwidth, blocked paths and
 // partitions. Tests run whole meshes over it in memory, and `meridian dev --delay` uses it between real processes.
 //
 //	             ┌─ shaper.go ─────────────┐

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -15,12 +16,20 @@ type Link struct {
 	Loss       float64       // fraction of packets lost before the queue, 0 to 1
 	Burst      float64       // mean number of consecutive lost packets (Gilbert–Elliott); up to 1 losses are independent
 	Rate       int64         // bits per second of UDP payload; 0 is unlimited
+	Trace      *Trace        // takes the place of Rate
 	Queue      time.Duration // maximum wait for Rate before packets are dropped
 	QueueBytes int64         // maximum number of bytes waiting for Rate before packets are dropped; an idle link accepts a packet of any size
 }
 
 // DefaultQueue is the maximum wait for a Link's Rate if neither Queue nor QueueBytes is set.
 const DefaultQueue = 100 * time.Millisecond
+
+func (l Link) queueLimits() (wait time.Duration, bytes int64) {
+	if l.Queue == 0 && l.QueueBytes == 0 {
+		return DefaultQueue, 0
+	}
+	return l.Queue, l.QueueBytes
+}
 
 // Validate returns all problems of l, joined.
 func (l Link) Validate() error {
@@ -41,5 +50,8 @@ func (l Link) Validate() error {
 	check(l.Rate >= 0, "rate %d is negative", l.Rate)
 	check(l.Queue >= 0, "queue %v is negative", l.Queue)
 	check(l.QueueBytes >= 0, "queue of %d bytes is negative", l.QueueBytes)
+	if t := l.Trace; t != nil {
+		check(len(t.Times) > 0 && slices.IsSorted(t.Times) && t.Times[0] >= 0 && t.Times[len(t.Times)-1] > 0, "the times of the trace do not ascend from 0")
+	}
 	return errors.Join(errs...)
 }

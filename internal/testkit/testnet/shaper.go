@@ -23,6 +23,7 @@ type Shaper struct {
 	rnd     *rand.Rand
 	bad     bool      // Gilbert–Elliott state
 	free    time.Time // when the bottleneck will have sent all accepted packets
+	traced  int64     // bytes of Link.Trace that are used or lost
 	lastDue time.Time // arrival of the latest packet, which later ones do not overtake unless Reorder is set
 }
 
@@ -32,7 +33,12 @@ func NewShaper(l Link, seed1, seed2 uint64) *Shaper {
 }
 
 // Set changes the Link, which must be valid. Packets accepted earlier keep their due times.
-func (s *Shaper) Set(l Link) { s.link = l }
+func (s *Shaper) Set(l Link) {
+	if l.Trace != s.link.Trace {
+		s.traced = 0
+	}
+	s.link = l
+}
 
 // Wait returns how long a packet sent now would wait for Link.Rate.
 func (s *Shaper) Wait(now time.Time) time.Duration { return max(0, s.free.Sub(now)) }
@@ -43,7 +49,12 @@ func (s *Shaper) Packet(now time.Time, size int) (due time.Time, v Verdict) {
 		return now, Lost
 	}
 	due = now
-	if s.link.Rate > 0 {
+	if s.link.Trace != nil {
+		if !s.enqueueTraced(now, size) {
+			return now, Overflow
+		}
+		due = s.free
+	} else if s.link.Rate > 0 {
 		start := now
 		if s.free.After(now) {
 			start = s.free
@@ -75,10 +86,7 @@ func (s *Shaper) Packet(now time.Time, size int) (due time.Time, v Verdict) {
 
 // full reports whether the queue rejects a packet that would have to wait for the given time.
 func (s *Shaper) full(wait time.Duration, size int) bool {
-	queue, bytes := s.link.Queue, s.link.QueueBytes
-	if queue == 0 && bytes == 0 {
-		queue = DefaultQueue
-	}
+	queue, bytes := s.link.queueLimits()
 	if queue > 0 && wait > queue {
 		return true
 	}
