@@ -24,7 +24,7 @@ NFPM      := nfpm-v2.48.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-mobile bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -198,6 +198,10 @@ bench-call: build $(TOOLS)/$(PEER) ## compare calls over bad paths through Merid
 	@scripts/need chromium netns
 	scripts/bench-call $(TOOLS)/$(PEER) bench/results
 	scripts/put-table bench-call bench/results/call.md docs/planning/performance.md
+
+bench-mobile: build $(TOOLS)/$(PEER) ## compare calls on mobile networks, generated or those in TRACES=FOLDER; about an hour
+	@scripts/need chromium ffmpeg netns
+	scripts/bench-mobile $(TOOLS)/$(PEER) bench/results
 
 bench-join: build $(TOOLS)/$(PEER) ## compare how soon people see each other through Meridian and another server; about 8 minutes
 	@scripts/need chromium netns

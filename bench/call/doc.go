@@ -6,6 +6,7 @@
 //	Chromium ◀─▶ server ◀════════════════════════════════════════════════▶ Chromium     one server at home
 //
 // Each picture contains the time at which its camera drew it, and the page that shows it reads the time from the picture.
+// With Config.Network the path follows a trace (drive.go), and what people see and hear is compared with what went in (perceived.go).
 //
 // # Entry points
 //

@@ -61,15 +61,17 @@ func (r *run) drive(ctx context.Context, c Contestant, from time.Time) (ways []*
 // estimateOf returns the kbit/s that a node believes the phone can receive, or 0.
 func estimateOf(ctx context.Context, node apiclient.Client) float64 {
 	var status struct {
-		Participants []struct {
-			Identity  string
-			Reception struct {
-				Estimate float64 `json:"estimate_bps"`
+		Room struct {
+			Participants []struct {
+				Identity  string
+				Reception struct {
+					Estimate float64 `json:"estimate_bps"`
+				}
 			}
 		}
 	}
-	_ = node.Get(ctx, "/debug/rooms/"+room, &status) // The figure then has a gap.
-	for _, p := range status.Participants {
+	_ = node.Get(ctx, "/debug/rooms/"+room, &status) // The figure then shows 0.
+	for _, p := range status.Room.Participants {
 		if p.Identity == phone {
 			return p.Reception.Estimate / 1000
 		}

@@ -97,16 +97,26 @@ func recognise(said, heard []spectrum) (all []syllable) {
 	return withoutStrays(all)
 }
 
-// withoutStrays counts a syllable as lost unless two near it have about its delay: it has only sounded like another one.
+// withoutStrays keeps the longest sequence of syllables that were heard in the order in which they were said. The others have only sounded like
+// a later one, and count as lost.
 func withoutStrays(all []syllable) []syllable {
-	for i := range all {
-		agree := 0
-		for _, other := range all[max(i-3, 0):min(i+4, len(all))] {
-			if other.heard && (other.delay-all[i].delay).Abs() <= 100*time.Millisecond {
-				agree++
+	length, previous, last := make([]int, len(all)), make([]int, len(all)), -1
+	for i, s := range all {
+		if !s.heard {
+			continue
+		}
+		length[i], previous[i] = 1, -1
+		for j, o := range all[:i] {
+			if length[j] >= length[i] && o.said+o.delay < s.said+s.delay {
+				length[i], previous[i] = length[j]+1, j
 			}
 		}
-		all[i].heard = all[i].heard && agree >= 3
+		if all[i].heard = false; last < 0 || length[i] > length[last] {
+			last = i
+		}
+	}
+	for ; last >= 0; last = previous[last] {
+		all[last].heard = true
 	}
 	return all
 }
