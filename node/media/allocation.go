@@ -81,7 +81,7 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 	if g.bandwidth.unproven(now) {
 		x.capFirstPictures(given)
 	}
-	g.keepLastPicture(x, given, now)
+	g.keepLastPicture(x, given, narrow, now)
 	for i, s := range x.senders {
 		l := layers.Paused
 		if given[i] != bwe.Paused {
@@ -131,23 +131,24 @@ const (
 const lastPictureFor = time.Second
 
 // keepLastPicture gives the claim with the highest priority its first step if all video would be paused, for
-// lastPictureFor at most.
-func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, now time.Duration) {
+// lastPictureFor at most unless the path is bursty. estimate is 0 if a ceiling is the limit.
+func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.Bitrate, now time.Duration) {
 	last := -1
+	tried := func(i int) bool { return estimate > 0 && g.bandwidth.leftToWindow(x.claims[i].Steps[0].Rate, estimate) }
 	for i, c := range x.claims {
 		switch {
 		case c.Audio:
 		case given[i] != bwe.Paused:
 			g.division.lastPictureAt = now
 			return
-		case c.Current != bwe.Paused && (last < 0 || c.Priority > x.claims[last].Priority):
+		case (c.Current != bwe.Paused || tried(i)) && (last < 0 || c.Priority > x.claims[last].Priority):
 			last = i
 		}
 	}
 	if last < 0 {
 		return
 	}
-	if x.senders[last].isNew() && g.bandwidth.neverFull() {
+	if tried(last) || x.senders[last].isNew() && g.bandwidth.neverFull() {
 		g.division.lastPictureAt = now
 	}
 	if now-g.division.lastPictureAt < lastPictureFor {
@@ -197,6 +198,8 @@ func (s *Sender) audioRate(now time.Duration) bwe.Bitrate {
 	defer s.mu.Unlock()
 	rate := bwe.Bitrate(s.input.Load().media.Stream(0).Rate(0, 0))
 	switch b := s.bound.Load(); {
+	case b != nil && b.RED.spared:
+		rate = rate * 11 / 20 // one of two blocks, and the header
 	case b == nil || !b.RED.added:
 	case b.RED.From != 0:
 		rate *= 2

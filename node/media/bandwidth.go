@@ -22,12 +22,16 @@ import (
 //
 // A client that sends no feedback has no limit. It is safe for concurrent use.
 type bandwidth struct {
-	twcc    atomic.Bool  // the client receives video, and packets get transport-wide sequence numbers where negotiated
-	remb    atomic.Bool  // the client sends REMB instead
-	pace    atomic.Int64 // bits per second of the pacer; 0 is no pacing
-	probing atomic.Bool  // a probe is in progress
-	lossy   atomic.Bool  // the client has sent a NACK for video (lossypath.go)
-	padding atomic.Int32 // bytes of padding in each packet of the probe
+	twcc      atomic.Bool   // the client receives video, and packets get transport-wide sequence numbers where negotiated
+	remb      atomic.Bool   // the client sends REMB instead
+	pace      atomic.Int64  // bits per second of the pacer; 0 is no pacing
+	probing   atomic.Bool   // a probe is in progress
+	lossy     atomic.Bool   // the client has sent a NACK for video (lossypath.go)
+	bursty    atomic.Bool   // see bwe.Estimator.Bursty
+	windowNow atomic.Uint32 // a bwe.Window
+	catchUps  atomic.Uint32 // see bwe.Estimator.CatchUps
+	heardAt   atomic.Int64  // when RTP last came from the client
+	padding   atomic.Int32  // bytes of padding in each packet of the probe
 
 	clock   clock
 	wake    func() // makes the downlink divide the bandwidth again
@@ -289,12 +293,13 @@ func (w *bandwidth) tick(now time.Duration) bool {
 	return w.updateLocked(now)
 }
 
-// updateLocked updates pace and probe. It reports whether a probe has begun or the estimate calls for another division.
+// updateLocked updates pace, window and probe. It reports whether a probe has begun, or the window or the estimate calls for another division.
 func (w *bandwidth) updateLocked(now time.Duration) bool {
 	if !w.hasEstimateLocked(now) {
+		w.windowNow.Store(uint32(bwe.Wide))
 		return w.pace.Swap(0) != 0 || w.divided != divided{}
 	}
-	began := false
+	began, changed := false, w.updateWindowLocked(now)
 	if w.probe.until != 0 && now >= w.probe.until {
 		w.endProbeLocked(now)
 	}
@@ -317,7 +322,7 @@ func (w *bandwidth) updateLocked(now time.Duration) bool {
 		w.metrics.probesPassed.Inc()
 	}
 	switch {
-	case began, e < d.used:
+	case began, changed, e < d.used:
 		return true
 	case d.used >= d.wish: // everything fits
 		return d.wish == 0

@@ -15,6 +15,7 @@ type Binding struct {
 	PayloadType    uint8
 	RTXPayloadType uint8
 	TWCCID         uint8 // ID of the header extension for transport-wide sequence numbers; 0 without
+	NoiseType      uint8 // payload type of comfort noise beside Opus (flush.go); 0 without
 	RED            Redundancy
 	Extensions     [3]ExtensionMap // forwarded header extensions; unused entries are zero
 	Playout        PlayoutExtension

@@ -103,7 +103,7 @@ func (s *Sender) counters(now time.Duration) SubscriptionCounters {
 
 // redundant reports whether audio packets have RED. b may be nil.
 func (b *Binding) redundant() bool {
-	return b != nil && (b.RED.added || b.RED.From != 0 && b.RED.To != 0)
+	return b != nil && (b.RED.added || b.RED.From != 0 && b.RED.To != 0 && !b.RED.spared)
 }
 
 // missingLocked returns how many sequence numbers of the outgoing stream have had no media.

@@ -50,6 +50,7 @@
 //     some 50 ms later than it would (playout.go). So is one whose picture a late repair between nodes has frozen twice in 8 s.
 //     After a move to another node it keeps that delay until it loses packets there.
 //   - After the node has stood still for a second, pictures begin anew 300 ms later (standstill.go).
+//   - When a client's path stalls, its pictures stop, and begin anew with a keyframe (stall.go). Its late audio is flushed (flush.go).
 //   - Until a path is known 7 kB at most are under way, and everybody begins with the smallest picture. Pictures become larger
 //     one after the other below 30 Mbit/s. None begins a larger encoding with a quarter of its frames, shared screens excepted.
 //   - The last picture of a client outlives the estimate by a second: a browser without a processor looks like a path that

@@ -53,10 +53,13 @@ type Downlink struct {
 	roundAt           time.Duration // start of the latest round that served it
 	division          divisionState
 	pacer             pacer
+	keyBytes          int           // see keyframeTime
 	padWaitSince      time.Duration // since when a probe waits for the end of a picture; 0 if it does not
 	backlogged        []*Sender     // senders with a backlog
 	nextBandwidthTick time.Duration // when to call bandwidth.tick
 	videoFrom         time.Duration // no video is sent before; see standstill.go
+	scoutAt           time.Duration // see admitsAudio
+	standstills       uint8         // of the node; see flush.go
 	inDelayedList     bool          // it is in the worker's delayed list
 	sending           sendMemory    // see prefetch.go
 
@@ -199,7 +202,7 @@ func (g *Downlink) serve(now time.Duration, buf *scratch, delayed bool) (more, r
 	if g.ended {
 		return false, false
 	}
-	g.pacer.advance(g.bandwidth.pace.Load(), g.bandwidth.probing.Load(), now)
+	g.advancePacer(now)
 	g.answerNACKs(now, buf)
 	if delayed {
 		g.sendDelayed(now, buf)
@@ -229,7 +232,8 @@ func (g *Downlink) addBacklogged(s *Sender) {
 
 // sendDelayed sends paced packets, the next portion of each backlog, and the padding of a probe.
 func (g *Downlink) sendDelayed(now time.Duration, buf *scratch) {
-	g.pacer.advance(g.bandwidth.pace.Load(), g.bandwidth.probing.Load(), now)
+	g.advancePacer(now)
+	g.dropOldVideo(now)
 	for g.pacer.ready() {
 		it, ok := g.pacer.pop()
 		if !ok {
@@ -268,7 +272,11 @@ func (g *Downlink) control(now time.Duration, buf *scratch) time.Duration {
 	g.prefetchSenders()
 	g.listSending()
 	g.divide(now, &buf.division)
-	g.pacer.advance(g.bandwidth.pace.Load(), g.bandwidth.probing.Load(), now) // a replay may begin
+	g.advancePacer(now) // a replay may begin
+	if g.pacer.held {
+		g.scout(now, buf)
+		next = quickTick
+	}
 	if p := g.senders.Load(); p != nil {
 		for _, s := range *p {
 			if s.tick(now, buf) {

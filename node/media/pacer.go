@@ -21,6 +21,7 @@ type pacer struct {
 	burst int           // packets may leave while debt is below this
 	debt  int           // bytes sent ahead of the pace; negative if it is behind
 	at    time.Duration // when debt was updated
+	held  bool          // nothing leaves; see stall.go
 	even  bool          // packets leave evenly, for a probe
 
 	queue []queuedPacket // packets that wait, from head on
@@ -50,7 +51,7 @@ func (p *pacer) advance(pace int64, even bool, now time.Duration) {
 }
 
 // ready reports whether another packet may leave now.
-func (p *pacer) ready() bool { return p.pace == 0 || p.debt < p.burst }
+func (p *pacer) ready() bool { return !p.held && (p.pace == 0 || p.debt < p.burst) }
 
 // hold queues a packet and takes over its reference. If the queue is full, it returns the oldest one, which must be
 // dropped.

@@ -13,14 +13,16 @@ import (
 
 // Redundancy says how RED packets are forwarded to a client.
 type Redundancy struct {
-	From  uint8 // RED payload type of the publisher; 0 without
-	To    uint8 // RED payload type of the client; 0 if it gets the primary block only
-	added bool  // the node adds redundancy
+	From   uint8 // RED payload type of the publisher; 0 without
+	To     uint8 // RED payload type of the client; 0 if it gets the primary block only
+	spared bool  // the path has no room for the publisher's
+	added  bool  // the node adds redundancy
 }
 
 // When the node adds redundancy.
 const (
 	redundantFor   = 30 * time.Second // after the latest loss that the client reported
+	redundantPace  = 800_000          // bits per second below which a bursty path gets no redundancy, because it loses packets only when it is full
 	redundantShare = 10               // only while the source takes less than this fraction of the bandwidth; otherwise the source itself may cause the losses
 )
 
@@ -35,9 +37,11 @@ func (s *Sender) updateRedundancy(now time.Duration) {
 	made := lost != 0 && now-lost < redundantFor
 	s.mu.Unlock()
 	made = made && int(s.input.Load().media.Stream(0).Rate(0, 0)) <= 8*s.down.bandwidth.replayLimit(time.Second)/redundantShare
-	if made != b.RED.added {
+	full := s.down.pacer.held || s.down.bandwidth.bursty.Load() && 8*s.down.bandwidth.replayLimit(time.Second) < redundantPace
+	made, spared := made && !full, full && b.RED.From != 0
+	if made != b.RED.added || spared != b.RED.spared {
 		next := *b
-		next.RED.added = made
+		next.RED.added, next.RED.spared = made, spared
 		s.bound.CompareAndSwap(b, &next) // fails if the stream was renegotiated; the next tick repeats it
 	}
 }
@@ -69,6 +73,11 @@ func (b *Binding) appendPayload(dst []byte, p *rtpstream.Packet, w rtpstream.Rew
 	if b.stripsRED(p) {
 		if primary, _, ok := rtpstream.ParseRED(p.Payload()); ok {
 			return append(dst, primary...)
+		}
+	}
+	if b.RED.spared && p.PayloadType == b.RED.From {
+		if primary, codec, ok := rtpstream.ParseRED(p.Payload()); ok && codec == b.PayloadType {
+			return append(append(dst, codec), primary...)
 		}
 	}
 	if b.RED.added {

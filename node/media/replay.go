@@ -52,6 +52,8 @@ type replayState struct {
 	tries            int           // replays, each within replayPatience of the previous one
 	joiningUntil     time.Duration // until then its keyframe requests count as those of a new subscriber
 	joinedAt         time.Duration // when it joined
+	keyArrival       time.Duration // when the latest keyframe that was sent had arrived
+	keyTimestamp     uint32        // of that keyframe
 	keyframeAt       time.Duration // when the latest keyframe was sent
 	repairsPaidUntil time.Duration // rate limit of requests for lost pictures, one per lossGap
 	newer            newerKeyframe
@@ -125,6 +127,8 @@ func (s *Sender) recoverPicture(now time.Duration) {
 // replayLimitLocked returns the maximum bytes of a replay that begins now.
 func (s *Sender) replayLimitLocked(now time.Duration) int {
 	switch {
+	case s.down.bandwidth.bursty.Load() && s.total.Packets > 0 && !s.hasManySubscribers(now):
+		return 0 // A keyframe is smaller, and has nothing old.
 	case s.rewriter.Current() != layers.NoEncoding:
 		return s.down.replayRoom(replayOnSwitch)
 	case now-s.choice.GoalSince >= replayAnywayAfter:
@@ -234,7 +238,7 @@ func (s *Sender) dropPictureLocked(now time.Duration) {
 // replay sends the packets of an encoding since its latest keyframe, and continues with the encoding. It returns false
 // if there are none, or more than the given bytes. The source must already know the demand for the encoding.
 func (s *Sender) replay(encoding, maxBytes int, now time.Duration, buf *scratch) bool {
-	if s.bound.Load() == nil || now < s.down.videoFrom {
+	if s.bound.Load() == nil || now < s.down.videoFrom || s.down.pacer.held {
 		return false
 	}
 	packets := s.input.Load().media.Stream(uint8(encoding)).Replay(now, maxBytes, nil)

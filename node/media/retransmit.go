@@ -116,6 +116,10 @@ func (s *Sender) resend(sequenceNumber uint16, to *outBatch) (bytes int) {
 		return 0
 	}
 	defer p.Release()
+	if s.skipsRepair(p) {
+		s.metrics.drops[dropNACKLate].Inc()
+		return 0
+	}
 	bytes = len(p.Payload()) + rtxOverhead
 	s.mu.Lock()
 	w, ok := s.rewriter.Again(sequenceNumber, p)

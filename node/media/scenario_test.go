@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,7 @@ type simulatedPath struct {
 	start    time.Time
 	bytes    int
 	lost     int
+	phone    *phone         // decodes what arrives, and has an uplink of its own
 	remb     *simulatedREMB // the client sends REMB instead of transport-wide feedback
 }
 
@@ -84,7 +86,7 @@ func (w *simulatedPath) WriteTo(b []byte, _ net.Addr) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	due, verdict := w.shaper.Packet(now, size)
+	due, verdict := w.shaper.Packet(now, size+w.phone.headers())
 	if verdict != testnet.Pass {
 		if v := w.views[ssrc]; v != nil {
 			v.lost++
@@ -96,6 +98,9 @@ func (w *simulatedPath) WriteTo(b []byte, _ net.Addr) (int, error) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.bytes += size
+		if w.phone != nil {
+			w.phone.receive(h, payload, now)
+		}
 		v := w.views[ssrc]
 		if w.remb == nil {
 			w.recorder.Record(ssrc, number.TransportSequence, time.Since(w.start).Microseconds())
@@ -132,7 +137,13 @@ func (w *simulatedPath) report(ctx context.Context, delay time.Duration) {
 			if err != nil {
 				panic(err)
 			}
-			time.AfterFunc(delay, func() { w.g.bandwidth.takeFeedback(raw) })
+			w.mu.Lock()
+			if w.phone != nil {
+				w.phone.sendFeedback(raw)
+			} else {
+				time.AfterFunc(delay, func() { w.g.bandwidth.takeFeedback(raw) })
+			}
+			w.mu.Unlock()
 		}
 	}
 }
@@ -162,12 +173,14 @@ func (w *simulatedPath) during(d time.Duration) float64 {
 
 // encoder simulates a camera with simulcast and three temporal layers, or a microphone.
 type encoder struct {
-	media *rtpstream.Source
-	rates []int // bits per second
-	pool  rtpstream.Pool
-	now   func() time.Duration
-	keeps bool // the smallest encoding is sent without demand, as by browsers
-	plain bool // it has no temporal layers
+	media    *rtpstream.Source
+	rates    []int // bits per second
+	pool     rtpstream.Pool
+	now      func() time.Duration
+	keeps    bool    // the smallest encoding is sent without demand, as by browsers
+	red      bool    // each packet of audio repeats the one before
+	keyBytes float64 // least size of a keyframe
+	plain    bool    // it has no temporal layers
 
 	mu    sync.Mutex
 	gates rtpstream.KeyframeGates
@@ -215,7 +228,7 @@ func (c *encoder) film(ctx context.Context) {
 				tid, size = 0, float64(rate)/8/30
 			}
 			if key {
-				due[e], tid, size = 0, 0, float64(rate)/8/30*6
+				due[e], tid, size = 0, 0, max(float64(rate)/8/30*6, c.keyBytes)
 				c.mu.Lock()
 				c.gates.Arrived(uint8(e))
 				c.mu.Unlock()
@@ -232,7 +245,7 @@ func (c *encoder) film(ctx context.Context) {
 				if payload[len(head)] = 1; key {
 					payload[len(head)] = 0
 				}
-				payload[len(payload)-1] = byte(e)
+				stamp{c.now(), key && i == 0, e}.put(payload)
 				seq[e]++
 				c.put(uint8(e), seq[e], uint32(frame*3000), i == n-1, payload)
 			}
@@ -249,7 +262,13 @@ func (c *encoder) speak(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			c.put(0, uint16(i), uint32(i*960), false, make([]byte, c.rates[0]/8/50))
+			n := c.rates[0] / 8 / 50
+			payload := make([]byte, n)
+			if c.red {
+				payload = slices.Concat([]byte{0x80 | 111, 960 >> 6, 0, byte(n), 111}, payload, payload)
+			}
+			stamp{at: c.now()}.put(payload)
+			c.put(0, uint16(i), uint32(i*960), false, payload)
 		}
 	}
 }

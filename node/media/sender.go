@@ -38,6 +38,7 @@ type Sender struct {
 
 	mu       sync.Mutex
 	closed   bool               // guarded by mu
+	catchUps uint8              // guarded by mu; see flush.go
 	media    *rtpstream.Source  // guarded by mu; that of input, which would be another cache line for each packet
 	rewriter rtpstream.Rewriter // guarded by mu
 	choice   selection          // guarded by mu; layer choice
@@ -60,6 +61,7 @@ type Sender struct {
 	pictures pictures          // guarded by mu
 	sentAt   time.Duration     // guarded by mu; time of the latest packet
 	announce announcement      // guarded by mu; padding before any media
+	flushes  RateLimit         // guarded by mu
 	delivery reportedDelivery  // guarded by mu
 
 	id      mesh.SourceID
@@ -289,7 +291,8 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 	if rise {
 		s.choice.layerAskedAt = now
 	}
-	if padding || p.Quiet || !pass || p.Stream.Muted() || b.unreadable(p) || s.replays.newer.supersedes(p, &s.rewriter) {
+	if padding || p.Quiet || !pass || p.Stream.Muted() || b.unreadable(p) || s.replays.newer.supersedes(p, &s.rewriter) ||
+		s.kind == mesh.Audio && !s.down.admitsAudio(now) {
 		s.rewriter.Skip(p)
 		s.mu.Unlock()
 		if rise {
@@ -324,6 +327,9 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 	if marker {
 		s.pictureEnd = max(s.pictureEnd, w.ExtSeq)
 	}
+	if b.NoiseType != 0 {
+		b = s.flushingLocked(b, p, now)
+	}
 	bytes := s.stage(buf.out, b, p, w, marker)
 	if bytes < 0 {
 		s.mu.Unlock()
@@ -331,8 +337,8 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 		return
 	}
 	s.sentAt = now
-	if p.Keyframe {
-		s.replays.keyframeAt = now
+	if s.kind == mesh.Video {
+		s.noteVideoLocked(p, now)
 	}
 	if marker && s.kind == mesh.Video {
 		s.pictures.add(now)

@@ -70,7 +70,14 @@ func (g *Downlink) withholdVideo(now time.Duration) {
 	g.serving.Lock()
 	defer g.serving.Unlock()
 	g.videoFrom = now + oldVideoFor
+	g.standstills++
+	g.dropPictures(now)
+}
+
+// dropPictures stops all pictures until a replay or a keyframe.
+func (g *Downlink) dropPictures(now time.Duration) {
 	g.releaseDelayed()
+	g.keyBytes = 0
 	senders := g.senders.Load()
 	if senders == nil {
 		return

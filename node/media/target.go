@@ -6,6 +6,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/media/layers"
+	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
 
 // This file selects the encoding that a sender sends, and requests the keyframes for it.
@@ -54,9 +55,10 @@ func (s *Sender) retarget(now time.Duration) (waiting bool) {
 	down := waiting && current != layers.NoEncoding && target < current && current > s.choice.Limit.Encoding
 	settled := waiting && now-s.choice.GoalSince >= resizeAfter                                              // also if there is no picture yet
 	gone := waiting && current != layers.NoEncoding && !s.input.Load().media.Available().Has(uint8(current)) // the publisher no longer sends it
-	urgent := few && (down || settled) || s.replays.pictureDropped || gone
+	bursty := s.down.bandwidth.bursty.Load()                                                                 // Such a client loses its picture often, for which an audience must not pay.
+	urgent := few && (down || settled) || s.replays.pictureDropped && (few || !bursty) || gone
 	ask := waiting && s.kind == mesh.Video && (s.choice.askedAt == 0 || now-s.choice.askedAt >= keyframeRetry) &&
-		!s.blockedByReplaysLocked() && !s.input.Load().media.Stream(uint8(target)).CanReplay(now, s.replayLimitLocked(now))
+		s.down.bandwidth.window() == bwe.Wide && !s.blockedByReplaysLocked() && !s.input.Load().media.Stream(uint8(target)).CanReplay(now, s.replayLimitLocked(now))
 	if ask {
 		s.choice.askedAt = now
 	}

@@ -199,6 +199,7 @@ func (in *Uplink) takeRTP(sealed []byte, now time.Duration, traffic uint64) {
 	in.mu.Lock()
 	if s := in.open(o, p, sealed, now); s != nil {
 		in.receivedBytes.Add(traffic)
+		in.down.bandwidth.heardAt.Store(int64(now))
 		in.forward(s, p, now)
 		in.listStream(s)
 	}

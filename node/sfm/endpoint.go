@@ -180,6 +180,12 @@ func (e *Endpoint) Stats() EndpointStats {
 	}
 }
 
+// UpdateBandwidth brings the estimate in stats up to date. It does not wait.
+func (e *Endpoint) UpdateBandwidth(stats *EndpointStats) {
+	d := e.down.Stats()
+	stats.Estimate, stats.Used, stats.Wish, stats.Way = int64(d.Estimate), int64(d.Used), int64(d.Wish), d.Path
+}
+
 // Counters returns the counters of the client's media. It does not wait.
 func (e *Endpoint) Counters() Counters { return e.down.Counters() }
 
@@ -290,8 +296,7 @@ func (e *Endpoint) collectStats() EndpointStats {
 			})
 		}
 	}
-	d := e.down.Stats()
-	out.Estimate, out.Used, out.Wish, out.Way = int64(d.Estimate), int64(d.Used), int64(d.Wish), d.Path
+	e.UpdateBandwidth(&out)
 	for _, s := range e.subscriptions {
 		stats, rtt := s.sender.Stats()
 		stats.Bound = s.transceiver != nil

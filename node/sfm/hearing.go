@@ -46,6 +46,9 @@ func (e *Endpoint) Hearing() Hearing {
 	return h.Hearing
 }
 
+// LatestStall returns the latest time in which the client was heard but received nothing, or zeros. It does not wait.
+func (e *Endpoint) LatestStall() (from, to time.Time) { return e.down.LatestStall() }
+
 func (h *hearing) extendLocked(now time.Time, stalled time.Duration) {
 	if p := &h.Present; !p.From.IsZero() {
 		p.To, p.Lasted = now, now.Sub(p.From)-(stalled-h.stalled)

@@ -237,6 +237,7 @@ func (e *Endpoint) chooseREDs(d *sdp.SessionDescription, sections []description.
 				wanted = r.Source.RED != 0 // subscribers know the format of a published source
 			}
 			description.ChooseRED(m, wanted)
+			description.RemoveNoise(m)
 		}
 	}
 }

@@ -128,6 +128,12 @@ func newMediaEngine(receive, send bool) (*webrtc.MediaEngine, error) {
 			return nil, fmt.Errorf("sfm: register %s: %w", c.MIME, err)
 		}
 	}
+	if send {
+		noise := webrtc.RTPCodecParameters{PayloadType: description.NoisePayloadType, RTPCodecCapability: webrtc.RTPCodecCapability{MimeType: description.MimeNoise, ClockRate: 8000}}
+		if err := m.RegisterCodec(noise, webrtc.RTPCodecTypeAudio); err != nil {
+			return nil, fmt.Errorf("sfm: register %s: %w", noise.MimeType, err)
+		}
+	}
 	if err := registerVideo(m, feedback); err != nil {
 		return nil, err
 	}

@@ -80,6 +80,11 @@ func (t *localTrack) Bind(ctx webrtc.TrackLocalContext) (webrtc.RTPCodecParamete
 	if !t.plain {
 		b.RED.To = agreedRED(codecs, chosen.PayloadType)
 	}
+	for _, c := range codecs {
+		if strings.EqualFold(c.MimeType, description.MimeNoise) && c.ClockRate != chosen.ClockRate {
+			b.NoiseType = uint8(c.PayloadType)
+		}
+	}
 	if rtx := uint32(ctx.SSRCRetransmission()); rtx != 0 && (t.continues.SSRC == 0 || t.continues.RTXSSRC != 0) {
 		apt := "apt=" + strconv.Itoa(int(chosen.PayloadType))
 		for _, c := range codecs {

@@ -35,6 +35,7 @@ type Packet struct {
 	Quiet      bool  // audio without speech, which nobody needs to hear
 	Skippable  bool  // Quiet, and counted in Skipped of a later packet, so that a Rewriter need not see it; set by Stream.Write
 	Skipped    uint8 // number of Skippable packets since the latest other one; set by Stream.Write
+	CatchUps   uint8 // changes when audio is in time again after a stall; set by Stream.Write
 	Past       bool  // video from before the present, sent so that new subscribers can start; sinks get it from Stream.Replay only
 
 	size, payload, payloadEnd int

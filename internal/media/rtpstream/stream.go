@@ -37,6 +37,7 @@ type Stream struct {
 
 	mute  muting            // used by Write only
 	quiet quietRun          // used by Write only
+	late  lateness          // used by Write only
 	pids  pictureIDs        // used by Write only
 	seq   Unwrapper[uint16] // used by Write only
 	ts    Unwrapper[uint32] // used by Write only
@@ -85,6 +86,7 @@ func (s *Stream) Write(p *Packet) {
 	if s.source.Info.Audio {
 		s.source.ear.process(p)
 		s.quiet.mark(p)
+		s.late.mark(p, s.source.Info.ClockRate)
 	} else {
 		s.gop.put(p, s.source.Info.ClockRate) // before the fanout: see Replay
 	}

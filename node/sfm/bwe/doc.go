@@ -19,10 +19,12 @@
 //   - Pause: probes are also sent without media, before the first video and after the last one was paused.
 //   - Scheduling: when the node or the client gets no processor time, packets arrive late and then all at once, while a queue drains
 //     evenly. That does not lower the estimate. A probe that was possibly affected proves nothing and is repeated.
+//   - Bursts: a path that delivers nothing for 200 ms and then much at once, as mobile networks do, has rules of its own (bursty.go).
+//   - Window: when the queue is long or feedback stops, video stops, and later audio too (window.go).
 //
 // # Entry points
 //
-//   - Estimator: one per client. Estimate is the input of Divide, Pace of the pacer, Probe of the padding.
+//   - Estimator: one per client. Estimate is the input of Divide, Pace and Window of the pacer, Probe of the padding.
 //   - Divide: audio first, then by priority; every video gets its lowest quality before any gets a higher one.
 //
 // # Goroutines

@@ -15,6 +15,8 @@
 //     inconclusive probe is repeated up to three times, and a single gap does not count as a queue.
 //   - A step up must leave 3 % of the estimate free. A smaller margin would use one more percent of the path, but cause queues of
 //     80 ms.
+//   - The two directions of a mobile network stall independently. So a client that is not heard at all gets video, at a falling rate, until a
+//     second's worth is in flight, and audio throughout.
 //
 // # Known limits
 //

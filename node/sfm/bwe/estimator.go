@@ -3,6 +3,8 @@ package bwe
 import (
 	"math"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
 )
 
 // Estimator estimates the bandwidth to one client. It is not safe for concurrent use. All times are of one monotonic
@@ -17,6 +19,9 @@ type Estimator struct {
 	base           baseDelay
 	newestReceived uint64        // newest packet that arrived
 	feedbackAt     time.Duration // when the latest feedback arrived
+	feedbackGap    time.Duration // mean time between two messages
+	unanswered     time.Duration // for which the client was heard while feedback was overdue
+	heardAt        time.Duration // see Heard
 	resentAt       time.Duration // see Resent
 	hasFeedback    bool          // transport-wide feedback has arrived
 	rtt            time.Duration
@@ -31,6 +36,8 @@ type Estimator struct {
 	seenFull      bool    // congestion was seen at about the estimate
 	silenceFactor float64 // share of the estimate that remains without feedback
 	settledBefore uint64  // no feedback is awaited for packets before this one
+	bursts        bursts
+	catchUps      congestion.CatchUps
 	drain         drain
 	share         sharing
 	lossTrial     lossTrial
@@ -67,17 +74,23 @@ func (e *Estimator) Feedback(raw []byte, now time.Duration) error {
 		e.stats.Malformed++
 		return err
 	}
+	passed := e.bursts.decay(now)
 	newer, clean := e.recordArrivals(&f, now)
 	if !newer {
 		return nil
 	}
+	e.noteAnswer(now)
 	e.feedbackAt, e.hasFeedback, e.silenceFactor = now, true, 1
 	if clean && now-e.viewAt < calmInterval && e.isCalm() {
 		return nil
 	}
 	e.view, e.viewAt = e.computeView(e.emptyThreshold()), now
 	e.updateAverages()
-	e.control(now)
+	if e.Bursty() {
+		e.followBursts(passed, now)
+	} else {
+		e.control(now)
+	}
 	e.clamp()
 	return nil
 }
@@ -136,6 +149,8 @@ func (e *Estimator) recordArrivals(f *feedback, now time.Duration) (newer, clean
 			clean = clean && p.delay() < empty
 			if n > e.newestReceived || !e.history.has(e.newestReceived) {
 				e.newestReceived, newer = n, true
+				e.noteService(p, delay-base, now)
+				e.catchUps.Add(delay-base, now)
 			}
 		}
 		n += uint64(packets)
@@ -229,6 +244,8 @@ func (e *Estimator) Pace(now time.Duration) Bitrate {
 	switch {
 	case e.drain.on && now < e.drain.until:
 		rate *= drainPace
+	case e.Bursty():
+		rate = max(rate*(burstyPace-float64(max(e.view.queue-lowQueue, 0))/float64(videoQueue)), drainPace*rate, minBurstyPace)
 	case !e.seenFull && e.silenceFactor == 1:
 		rate *= freePace
 	default:
@@ -268,17 +285,15 @@ func (e *Estimator) resetAfterPause(now time.Duration) {
 	e.silenceFactor = 1
 	e.view.queue = 0
 	e.drain, e.share = drain{}, sharing{}
+	e.bursts.until, e.unanswered = 0, 0
 	e.lossTrial.since, e.lossTrial.until = 0, 0
 }
 
 // backOffWhenSilent reduces the rate while packets are sent and no feedback arrives.
 func (e *Estimator) backOffWhenSilent(now time.Duration) {
-	if !e.hasFeedback || e.history.first == e.history.next || e.history.next-1 == e.newestReceived || e.settledBefore == e.history.next {
+	first, awaited := e.firstAwaited()
+	if !awaited {
 		return
-	}
-	first := max(e.newestReceived+1, e.settledBefore)
-	if !e.history.has(first) {
-		first = e.history.first
 	}
 	patience := silentAfter + 2*e.rtt
 	waited := now - max(e.history.get(first).at, e.feedbackAt)

@@ -106,7 +106,7 @@ func (e *Estimator) Probe(now time.Duration) (p Probe, ok bool) {
 	if e.estimate < poorRate {
 		early = now < min(q.next, q.ended+poorInterval)
 	}
-	if q.on || early || e.drain.on || e.share.on || e.lossTrial.until != 0 || e.silenceFactor < 1 {
+	if q.on || early || e.Bursty() || e.drain.on || e.share.on || e.lossTrial.until != 0 || e.silenceFactor < 1 {
 		return Probe{}, false
 	}
 	want := wishMargin * e.wish

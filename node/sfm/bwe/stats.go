@@ -16,6 +16,9 @@ type Stats struct {
 	Malformed uint64 // feedback messages
 	Reported  int64  // packets that transport-wide feedback has covered
 	Lost      int64  // those of them that were lost
+
+	// The latest time of over a second in which the client was heard but received nothing; 0 if there was none.
+	StalledFrom, StalledUntil time.Duration
 }
 
 // State is what currently determines the estimate.

@@ -29,6 +29,19 @@ var VideoCodecs = []struct {
 // MimeOpus is the MIME type of Opus.
 const MimeOpus = "audio/opus"
 
+// MimeNoise is the MIME type of comfort noise (RFC 3389), and NoisePayloadType its static payload type at 8 kHz. The node only sends it.
+const (
+	MimeNoise        = "audio/CN"
+	NoisePayloadType = 13
+)
+
+// RemoveNoise removes comfort noise from an m-line on which a client sends. With G.711 it would send that in its pauses.
+func RemoveNoise(m *sdp.MediaDescription) {
+	if i := slices.Index(m.MediaName.Formats, strconv.Itoa(NoisePayloadType)); i >= 0 && len(m.MediaName.Formats) > 1 {
+		keepFormats(m, slices.Delete(m.MediaName.Formats, i, i+1))
+	}
+}
+
 // PhoneCodecs are the codecs of telephones beside Opus (ITU-T G.711), with their static payload types (RFC 3551 §6). A description may
 // name these payload types without an rtpmap.
 var PhoneCodecs = []struct {

@@ -99,6 +99,9 @@ func removeUselessFormats(m *sdp.MediaDescription) bool {
 	}
 	useful := func(pt string) bool {
 		f := formats[pt]
+		if f.name == codecName(MimeNoise) && (pt != strconv.Itoa(NoisePayloadType) || !ours[codecName(MimeOpus)]) {
+			return false
+		}
 		return usefulNames[f.name] && (m.MediaName.Media == "audio") == audioNames[f.name] && (f.hasOurProfile() || !ours[f.name])
 	}
 	kept := slices.DeleteFunc(slices.Clone(m.MediaName.Formats), func(pt string) bool {
@@ -137,7 +140,7 @@ func keepFormats(m *sdp.MediaDescription, kept []string) {
 
 // audioNames are the useful codecs of audio.
 var audioNames = func() map[string]bool {
-	out := map[string]bool{codecName(MimeOpus): true, codecName(MimeRED): true}
+	out := map[string]bool{codecName(MimeOpus): true, codecName(MimeRED): true, codecName(MimeNoise): true}
 	for _, c := range PhoneCodecs {
 		out[codecName(c.MIME)] = true
 	}

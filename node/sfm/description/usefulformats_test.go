@@ -21,7 +21,7 @@ func TestUselessFormats(t *testing.T) {
 		formats := strings.Join(m.MediaName.Formats, " ")
 		switch m.MediaName.Media {
 		case "audio":
-			require.Equal(t, "111 63 0 8", formats)
+			require.Equal(t, "111 63 0 8 13", formats)
 		case "video": // VP8, VP9, H.264 in two packetization modes, AV1, each with RTX
 			require.Equal(t, "96 97 98 99 108 109 114 115 45 46", formats)
 		default:

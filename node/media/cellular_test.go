@@ -1,0 +1,194 @@
+package media
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/cellular"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
+	"github.com/meridian-sfu/meridian/node/media/layers"
+)
+
+var (
+	traceSeeds = flag.Int("traces", 10, "generated traces of each kind")
+	traceNames = flag.String("trace", "", "traces to play in their place, with commas; a single one logs its course")
+	traceQueue = flag.Duration("queue", time.Second, "longest wait on a trace")
+)
+
+// drive is a minute of a call to a phone.
+type drive struct {
+	*phone
+	link     testnet.Link
+	from, to time.Time
+}
+
+// caller is who calls the phone. The zero value speaks, and has a camera of 640×360.
+type caller struct{ mute, screen bool }
+
+func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d drive) {
+	synctest.Test(t, func(t *testing.T) {
+		link := testnet.Link{Delay: 25 * time.Millisecond, Queue: queue}
+		x := newScenario(t, link)
+		microphone := x.source(mesh.Audio, 48_000)
+		microphone.red = true
+		audio := x.show(microphone, layers.Wanted{}).s
+		audio.bound.Store(&Binding{SSRC: phoneAudio, PayloadType: 111, NoiseType: 13, TWCCID: x.number, RED: Redundancy{From: 96, To: 63}})
+		if !c.mute {
+			x.begin(microphone)
+		}
+		camera := x.source(mesh.Video, 160_000, 450_000)
+		if c.screen {
+			camera = x.source(mesh.Video, 100_000)
+			camera.plain, camera.keyBytes = true, 120_000
+		}
+		camera.keeps = true
+		x.begin(camera)
+		video := x.show(camera, layers.Wanted{Quality: 2}).s
+		p := &phone{g: x.path.g, video: video, uplink: testnet.NewShaper(link, 1, 2), packets: map[uint16]videoPacket{}, asked: map[uint16]int{}}
+		locked := func(f func()) {
+			x.path.mu.Lock()
+			defer x.path.mu.Unlock()
+			f()
+		}
+		locked(func() { x.path.phone = p })
+		video.Activate(x.forwarder.Now())
+		audio.Activate(x.forwarder.Now())
+		time.Sleep(5 * time.Second)
+
+		d = drive{p, link, time.Now(), time.Now().Add(time.Minute)}
+		d.link.Trace, link.Trace = &testnet.Trace{Times: n.Down, Start: d.from}, &testnet.Trace{Times: n.Up, Start: d.from}
+		x.path.set(d.link)
+		locked(func() { p.uplink.Set(link) })
+		const every = 100 * time.Millisecond
+		for i := range 605 {
+			rate := x.path.during(every)
+			locked(p.tick)
+			if *traceNames != "" && !strings.Contains(*traceNames, ",") {
+				passing := func(t *testnet.Trace) int64 { return 120 * (t.Before(time.Now()) - t.Before(time.Now().Add(-every))) }
+				sent, _ := video.Stats()
+				s := x.path.g.Stats()
+				locked(func() {
+					t.Logf("%.1f link %d/%d got %.0f queue %d %v %d layer %d of %d.%d age %d", float64(i+1)/10, passing(d.link.Trace), passing(link.Trace), rate/1000,
+						x.path.shaper.Wait(time.Now()).Milliseconds(), s.Path.State, s.Estimate/1000, sent.Current, sent.Limit, sent.LimitLayers.Temporal,
+						time.Since(p.frames[len(p.frames)-1].Captured).Milliseconds())
+				})
+			}
+		}
+	})
+	return d
+}
+
+// score has means over drives. Shares are in percent, beyond the bound.
+type score struct{ stale, width, late, playedLate float64 }
+
+func scoreOf(t *testing.T, names []string) (s score) {
+	for _, name := range names {
+		n, err := cellular.Open(name)
+		require.NoError(t, err)
+		d := driveOn(t, n, *traceQueue, caller{})
+		bound, part := cellular.BoundOf(d.link, d.from, d.to), 1/float64(len(names))
+		stale, width := cellular.Stale(d.frames, d.from, d.to)
+		late, played := d.late(d.from, d.to)
+		s = score{s.stale + 100*part*(stale-bound.Stale), s.width + part*width, s.late + 100*part*(late-bound.Late), s.playedLate + 100*part*(played-bound.Late)}
+	}
+	t.Logf("%-28s stale %5.1f %%, width %3.0f, audio late %5.1f %%, played late %5.1f %%", names[0][strings.LastIndex(names[0], "/")+1:], s.stale, s.width, s.late, s.playedLate)
+	return s
+}
+
+// With -v -traces 100 this is the benchmark by which the congestion control is tuned.
+func TestScenarioCellular(t *testing.T) {
+	testneed.WithoutRace(t)
+	if *traceNames != "" {
+		for name := range strings.SplitSeq(*traceNames, ",") {
+			scoreOf(t, []string{name})
+		}
+		return
+	}
+	for kind, worst := range map[string]score{"lte": {4, 580, 4, 10}, "umts": {20, 450, 17, 35}, "evdo": {8, 420, 20, 35}, "handover": {4, 580, 4, 10}} {
+		var names []string
+		for seed := range *traceSeeds {
+			names = append(names, fmt.Sprint(kind, ":", seed))
+		}
+		s := scoreOf(t, names)
+		require.True(t, s.stale < worst.stale && s.width > worst.width && s.late < worst.late && s.playedLate < worst.playedLate, "%s: %+v", kind, s)
+	}
+}
+
+// steady returns a trace with 1,500 bytes at an interval, except where it is stalled.
+func steady(every time.Duration, stalled func(at time.Duration) bool) (times []time.Duration) {
+	for at := every; at < cellular.Length; at += every {
+		if !stalled(at) {
+			times = append(times, at)
+		}
+	}
+	return times
+}
+
+// Whichever direction stalls, and however much it queues, media is back soon. A stall of the uplink is feedback that comes late and all at
+// once, or never: it costs no audio.
+func TestScenarioStalls(t *testing.T) {
+	testneed.WithoutRace(t)
+	whole, stalls := steady(2*time.Millisecond, func(time.Duration) bool { return false }), cellular.Generate("stalls", 0).Down
+	for _, n := range []cellular.Network{{Name: "both", Down: stalls, Up: stalls}, {Name: "down", Down: stalls, Up: whole}, {Name: "up", Down: whole, Up: stalls}} {
+		for _, queue := range []time.Duration{100 * time.Millisecond, time.Second, 10 * time.Second} {
+			for _, mute := range []bool{false, true} {
+				t.Run(fmt.Sprint(n.Name, " ", queue, " mute ", mute), func(t *testing.T) {
+					d := driveOn(t, n, queue, caller{mute: mute})
+					for _, s := range cellular.Stalls(&testnet.Trace{Times: stalls, Start: d.from}, d.from, d.to) {
+						stale, _ := cellular.Stale(d.frames, s.To.Add(time.Second), s.To.Add(10*time.Second))
+						require.Zero(t, stale, "after %v", s.To.Sub(s.From))
+						_, width := cellular.Stale(d.frames, s.To.Add(8*time.Second), s.To.Add(10*time.Second))
+						require.InDelta(t, 640, width, 1, "after %v", s.To.Sub(s.From))
+						since := s.To.Add(500 * time.Millisecond)
+						if n.Name == "up" {
+							since = s.From
+						}
+						_, late := d.late(since, s.To.Add(5*time.Second))
+						require.True(t, mute || late < 0.02, "%.2f of the audio is late after %v", late, s.To.Sub(s.From))
+					}
+					if from, to := d.g.LatestStall(); n.Name == "down" {
+						require.InDelta(t, 6, to.Sub(from).Seconds(), 0.5)
+					} else {
+						require.Zero(t, to)
+					}
+				})
+			}
+		}
+	}
+}
+
+// A keyframe that takes a second to leave is not dropped for its age.
+func TestScenarioScreenOnABurstyPath(t *testing.T) {
+	testneed.WithoutRace(t)
+	trace := steady(10*time.Millisecond, func(at time.Duration) bool { return at/time.Second/3 == 2 || at%(2*time.Second) < 250*time.Millisecond })
+	d := driveOn(t, cellular.Network{Down: trace, Up: trace}, time.Second, caller{screen: true})
+	stale, _ := cellular.Stale(d.frames, d.from.Add(20*time.Second), d.to)
+	require.Less(t, stale, 0.05)
+}
+
+// A device that lacks CPU time reads its packets and sends its feedback late.
+func TestScenarioBusyDevice(t *testing.T) {
+	testneed.WithoutRace(t)
+	for seed := range uint64(*traceSeeds) {
+		rnd, until, asleep := rand.New(rand.NewPCG(seed, 0)), time.Duration(0), true
+		trace := steady(3*time.Millisecond, func(at time.Duration) bool {
+			if at >= until {
+				asleep, until = !asleep, at+time.Duration(min(200*rnd.ExpFloat64(), 700))*time.Millisecond
+			}
+			return asleep
+		})
+		d := driveOn(t, cellular.Network{Down: trace, Up: trace}, time.Second, caller{})
+		stale, width := cellular.Stale(d.frames, d.from, d.to)
+		require.Less(t, stale, 0.07, "seed %d", seed)
+		require.Greater(t, width, 550.0, "seed %d", seed)
+	}
+}
