@@ -97,6 +97,10 @@ func TestTimelinesPlaceEachFault(t *testing.T) {
 		silence := lasts(4 * time.Second)
 		net.Unblock(alice.addr, us)
 		time.Sleep(4 * time.Second)
+		net.Block(alice.addr, us)
+		stall := lasts(1500 * time.Millisecond)
+		net.Unblock(alice.addr, us)
+		time.Sleep(4 * time.Second)
 		alice.Disconnect()
 		left := time.Now()
 
@@ -127,6 +131,10 @@ func TestTimelinesPlaceEachFault(t *testing.T) {
 		require.WithinDuration(t, silence.from, outages[0].At, 300*time.Millisecond)
 		require.WithinDuration(t, silence.to, outages[0].End(), 300*time.Millisecond)
 		require.Empty(t, eventsOf(b, session.Outage))
+		stalls := eventsOf(a, session.Stall)
+		require.Len(t, stalls, 1)
+		require.Equal(t, "uplink", stalls[0].Detail)
+		require.WithinDuration(t, stall.to, stalls[0].End(), 300*time.Millisecond)
 		frozen := 0
 		for _, s := range (stretch{link.to.Add(-4 * time.Second), left.Add(time.Minute)}).samples(t, b) {
 			frozen += s.Down.FrozenMs

@@ -99,6 +99,8 @@ const (
 	NodeLost EventKind = "node_lost"
 	// NodeUnreachable repeats a NodeLost with its length, when that node is heard again or the leg ends.
 	NodeUnreachable EventKind = "node_unreachable"
+	// Stall is a pause of the "uplink" that is too short for an outage, or one of the "downlink" alone. It is written when it is over.
+	Stall EventKind = "stall"
 	// Outage means that nothing came from the client from At on. It is written when it is over, so it follows later entries, and may begin
 	// before its leg. Detail: NetworkChanged, NodeLost or NeverConnected, if that is known to be the cause.
 	Outage  EventKind = "outage"

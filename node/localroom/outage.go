@@ -35,11 +35,12 @@ const (
 
 // outages is what a session has made of its client's silences.
 type outages struct {
-	judged  time.Time     // The silences that ended by then have been judged.
-	movedAt time.Time     // The client's address last changed then.
-	latest  session.Event // latest outage
-	lost    failure       // latest failure noted
-	cuts    []cut         // failures that may turn out to be partitions
+	judged    time.Time     // The silences that ended by then have been judged.
+	movedAt   time.Time     // The client's address last changed then.
+	stalledAt time.Time     // The latest stall of its downlink ended then.
+	latest    session.Event // latest outage
+	lost      failure       // latest failure noted
+	cuts      []cut         // failures that may turn out to be partitions
 }
 
 // cut is the failure of a node that may have kept its clients, whose media this session then lacked.
@@ -66,6 +67,10 @@ func (s *Session) findOutages(now time.Time, last bool) {
 	if h.MovedAt.After(t.outages.movedAt) {
 		t.outages.movedAt = h.MovedAt
 		s.note(session.Event{At: h.MovedAt, Kind: session.NetworkChanged})
+	}
+	if from, to := s.endpoint.LatestStall(); to.After(t.outages.stalledAt) {
+		t.outages.stalledAt = to
+		s.noteStall(from, to, "downlink")
 	}
 	clearUntil := now
 	for i, silence := range append(h.Past[:], h.Present) {
@@ -94,7 +99,13 @@ func (s *Session) judge(silence sfm.Silence) {
 		s.noteOutage(since, silence.To, session.NetworkChanged)
 	case lasted >= outageWithoutMedia, lasted >= outageWithMedia && s.hasMedia():
 		s.noteOutage(since, silence.To, "")
+	case slices.ContainsFunc(s.record.Sources, func(source mesh.Source) bool { return source.Type == mesh.SourceMicrophone && !source.Muted }):
+		s.noteStall(since, silence.To, "uplink")
 	}
+}
+
+func (s *Session) noteStall(from, to time.Time, direction string) {
+	s.note(session.Event{At: from, Kind: session.Stall, Detail: direction, LastedMs: milliseconds(to.Sub(from))})
 }
 
 // hasMedia reports whether the client sends or receives a source that is not muted.

@@ -125,7 +125,10 @@ func (r *Room) View(f func(*room.Room)) bool { return r.call(func() { f(r.state)
 // use it.
 func (r *Room) Reception(id mesh.ParticipantID) (stats sfm.EndpointStats, here bool) {
 	if s := r.sessions[id]; s != nil {
-		return s.stats, true
+		if stats = s.stats; s.endpoint != nil && len(stats.Subscriptions) > 0 {
+			s.endpoint.UpdateBandwidth(&stats)
+		}
+		return stats, true
 	}
 	return stats, false
 }

@@ -68,7 +68,7 @@ func oddRoom(r *rand.Rand, oddness byte) []session.Timeline {
 					t.Events = append(t.Events, session.Event{
 						At: moment(now), LastedMs: number(0, 3000, 20000), Detail: oneOf(r, "", "a", "b", "camera", "microphone", "node_lost", "network_changed"),
 						Kind: oneOf(r, session.Joined, session.Connected, session.Published, session.Muted, session.Disconnected, session.NetworkChanged,
-							session.Moved, session.Paused, session.Resumed, session.NodeLost, session.NodeUnreachable, session.Outage, session.Ended, "of a later release"),
+							session.Moved, session.Paused, session.Resumed, session.NodeLost, session.NodeUnreachable, session.Stall, session.Outage, session.Ended, "of a later release"),
 					})
 				}
 			}

@@ -83,6 +83,7 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
     case 'node_unreachable': return `The node ${asText(detail)} was unreachable for ${lengthText(lasted_ms)}`
     case 'no_codec': return `No ${asText(detail)} codec is enabled`
     case 'publish_refused': return `Could not publish the ${plain(detail)}`
+    case 'stall': return `The ${detail} stalled for ${lengthText(lasted_ms)}`
     case 'outage': return `No packets for ${lengthText(lasted_ms)}${detail && ` (${plain(detail)})`}`
     case 'ended': return lookUp(reasons, detail)
     case 'dropped': return 'Too many events: some that follow are missing'
@@ -90,7 +91,7 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
   }
 }
 
-const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'dropped', 'refusal', 'publish_refused']
+const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'stall', 'dropped', 'refusal', 'publish_refused']
 const badEnds = ['connection_lost', 'never_connected', 'node_stopped', 'node_failed', 'failed']
 
 export const isTrouble = (e: SessionEvent) => (e.kind === 'ended' ? badEnds.includes(e.detail ?? '') : troubles.includes(e.kind))
