@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { createECDH } from 'node:crypto'
 import { describe } from 'node:test'
-import { allMeet, until, watch } from './people.mjs'
+import { allMeet, sleep, until, watch } from './people.mjs'
 import { useMesh } from './scene.mjs'
+import { watchConnections } from './sdkpage.mjs'
 import { Spy, tokenOf, toneAndKeys } from './spy.mjs'
 import { Device, withoutEncryption } from './users.mjs'
 
@@ -39,6 +40,34 @@ async function codeOf(person) {
 
 describe('encrypted calls', () => {
   const scene = useMesh('encrypted-mesh', { args: ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'] })
+
+  scene('a stall is named, causes no reconnect, and its late audio is flushed', async ({ us, eu, browser }) => {
+    const [alice, bob] = await Promise.all([start(browser, us, 'Alice'), start(browser, us, 'Bob', [watchConnections])])
+    const { act } = await callOfTwo(us, alice, bob)
+    const flushes = () => bob.page.evaluate(async () => {
+      const reports = await Promise.all(window.connections.map((c) => c.getStats()))
+      return reports.flatMap((r) => [...r.values()]).reduce((sum, s) => sum + (s.kind === 'audio' && s.packetsDiscarded || 0), 0)
+    })
+    try {
+      await allShow([alice, bob], 'on')
+      await allMeet([alice, bob])
+      const [before, sockets] = [await flushes(), []]
+      bob.page.on('websocket', (ws) => ws.url().includes('/rtc') && sockets.push(ws))
+      for (const { pid } of [us, eu]) process.kill(pid, 'SIGSTOP') // to a client, that is its own network
+      try {
+        await allRead([bob], 'Your network is weak')
+        await sleep(1000)
+      } finally {
+        for (const { pid } of [us, eu]) process.kill(pid, 'SIGCONT')
+      }
+      await until('a flush', async () => (await flushes()) > before)
+      await allMeet([alice, bob])
+      await allShow([alice, bob], 'on')
+      assert.equal(sockets.length, 0)
+    } finally {
+      await act('end')
+    }
+  })
 
   scene('nobody else reads a call of three, nor one who was removed what follows', async ({ us, eu, browser }) => {
     const [alice, bob, chandra, spy] = await Promise.all([start(browser, us, 'Alice'), start(browser, eu, 'Bob'), start(browser, us, 'Chandra'), Spy.open(browser, eu)])

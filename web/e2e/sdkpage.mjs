@@ -27,7 +27,7 @@ export async function openSDKPage({ executablePath, at, args = [] } = {}) {
   return page
 }
 
-function watchConnections() {
+export function watchConnections() {
   window.connections = []
   const Native = window.RTCPeerConnection
   window.RTCPeerConnection = class extends Native {

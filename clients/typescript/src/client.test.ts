@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import type { Room } from 'livekit-client'
 import { build, type Rolldown } from 'vite'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { connect, firstReady, keepConnected } from './index.js'
+import { connect, firstReady, keepConnected, watchStalls } from './index.js'
 
 type State = 'up' | 'slow' | 'draining' | 'refused' | 'silent'
 
@@ -138,6 +138,44 @@ describe('the helper', () => {
     Object.assign(room, { playing: false, delay: 450 })
     await pass(10_000)
     expect(room.opened).toEqual(['wss://a'])
+  })
+
+  /** A call whose edge sends a message each second while it is signalling, and whose SDK resumes after its ping timeout. */
+  async function withTimeout() {
+    const room = Object.assign(new FakeRoom(), { signalling: true })
+    const client = Object.assign(room.engine.client, { pingTimeoutDuration: 2 })
+    await finish(connect(room as unknown as Room, 'wss://a', 'good'), 100)
+    let silent = 0
+    setInterval(() => {
+      silent = room.works && room.signalling ? 0 : silent + 1
+      if (!silent) client.pingTimeout++
+      if (silent === client.pingTimeoutDuration) void room.simulateScenario()
+    }, 1000)
+    await pass(3000)
+    return room
+  }
+
+  it.each([1000, 3000, 6000])('sits out a stall of %i ms, after which TCP waits as long again', async (ms) => {
+    const [room, onChange] = [await withTimeout(), vi.fn()]
+    watchStalls(room as unknown as Room, onChange)
+    nodes = { a: 'silent', b: 'silent', c: 'silent', d: 'silent' }
+    room.works = room.signalling = false
+    await pass(ms)
+    nodes = {}
+    room.works = true
+    await pass(ms)
+    room.signalling = true
+    await pass(20_000)
+    expect(room.opened).toEqual(['wss://a'])
+    expect(onChange.mock.calls.flat()).toEqual(ms > 1500 ? [true, false] : [])
+  })
+
+  it('resumes when only its signalling has failed', async () => {
+    const room = await withTimeout()
+    nodes = { a: 'silent' }
+    room.signalling = false
+    await pass(2400)
+    expect(room.opened.slice(0, 2)).toEqual(['wss://a', 'wss://b'])
   })
 
   it('sends no pings while media plays, and few otherwise', async () => {

@@ -1,6 +1,7 @@
 // Measures the edges that the mesh has marked, and orders a list by the results. All times are in milliseconds.
 import { type Edge, type EdgeList, isReady, patienceMs, urlOf } from './edges.js'
 import { ageOf, recall, remember } from './memory.js'
+import { clock } from './silence.js'
 
 /** A client goes at most this far out of its way for a room, or to avoid load. It is roomReach of package geo. */
 const reachMs = 40
@@ -37,9 +38,9 @@ export async function roundTrip(url: string, early?: (rtt: number, answeredAt: n
     // This platform has no Resource Timing.
   }
   if (await isReady(url)) {
-    answeredAt = performance.now()
+    answeredAt = clock()
     if (best) note(best)
-    if (await isReady(url)) note(performance.now() - answeredAt)
+    if (await isReady(url)) note(clock() - answeredAt)
   }
   observer?.disconnect()
   return answeredAt ? best : undefined
@@ -69,7 +70,7 @@ type Answers = Map<string, number>
 
 /** Measures edges at once. Resolves when none that has yet to answer can be the best, or when waiting for it would cost too much. */
 function race(edges: Edge[], network: string, onFigure?: () => void): Promise<Answers> {
-  const began = performance.now()
+  const began = clock()
   const answeredAt = new Map<string, number>()
   let waiting = edges
   let timer: ReturnType<typeof setTimeout>
@@ -91,7 +92,7 @@ function race(edges: Edge[], network: string, onFigure?: () => void): Promise<An
       const favourite = waiting[0] === edges[0]
       const slowestWinner = rtt + Math.min(reachMs, Math.max(-reachMs, ...waiting.map((e) => extra(best) - extra(e) + (favourite ? tieMs : 0))))
       const limit = answeredAt.get(best.url)! + Math.max(rtt + waitMs, favourite ? patienceMs : 0)
-      timer = setTimeout(finish, Math.min(began + 3 * slowestWinner + setupMs, limit) - performance.now())
+      timer = setTimeout(finish, Math.min(began + 3 * slowestWinner + setupMs, limit) - clock())
     }
     for (const edge of edges) {
       void roundTrip(edge.url, (rtt, at) => {

@@ -1,7 +1,7 @@
 // All that the helper uses of livekit-client beyond its documented API. The SDK has no option for resuming at another URL, and none for
 // asking whether its server is alive (src/api/SignalClient.ts, src/room/RTCEngine.ts).
 import type { ReconnectPolicy, Room } from 'livekit-client'
-import { quietMs } from './silence.js'
+import { clock, quietMs } from './silence.js'
 
 type Open = (url: string, ...rest: unknown[]) => Promise<unknown>
 
@@ -13,6 +13,8 @@ export interface Signalling {
   rtt: number
   /** A timer that every message of the edge replaces. */
   pingTimeout?: unknown
+  /** Its length in seconds. */
+  pingTimeoutDuration?: number
   ws?: { close(): void }
 }
 
@@ -37,9 +39,11 @@ export function redirect(room: Room, client: Signalling, choose: () => Promise<s
     },
   }
   const at = (open: Open): Open => async (_, ...rest) => open.call(client, await choose(), ...rest)
-  Object.assign(client, { join: at(join), reconnect: at(reconnect) })
+  client.join = at(join)
+  client.reconnect = at(reconnect)
   return () => {
-    Object.assign(client, { join, reconnect })
+    client.join = join
+    client.reconnect = reconnect
     engine.reconnectPolicy = reconnectPolicy
   }
 }
@@ -58,7 +62,7 @@ export function resume(room: Room, client: Signalling): Promise<void> {
 
 /** Reports whether any received track has just been played. */
 export function receivesMedia(room: Room): boolean {
-  const now = performance.timeOrigin + performance.now()
+  const now = performance.timeOrigin + clock()
   for (const { trackPublications } of room.remoteParticipants.values()) {
     for (const { track } of trackPublications.values()) {
       if (track?.receiver?.getSynchronizationSources?.().some((s) => Math.abs(now - s.timestamp) < quietMs)) return true

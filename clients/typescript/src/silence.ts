@@ -11,18 +11,20 @@ const lateMs = 250
 /** ping: ask the edge for a sign of life. suspect: it has not answered in time. */
 export type Action = 'ping' | 'suspect' | undefined
 
-export class Silence {
-  /** When the edge was last heard. */
-  heardAt = 0
-  private pingedAt = 0
-  private tickAt = 0
-
-  tick(now: number, heard: boolean, rtt: number): Action {
-    if (heard || now - this.tickAt > lateMs) this.heardAt = now
-    this.tickAt = now
-    if (this.pingedAt > this.heardAt) return now - this.pingedAt >= rtt + answerMs ? 'suspect' : undefined
-    if (now === this.heardAt || now - this.pingedAt < pingEveryMs) return undefined
-    this.pingedAt = now
-    return 'ping'
+/** Returns the function for each tick. Its result also says when the edge was last heard, and whether the tick is late. */
+export function silence(): (now: number, heard: boolean, rtt: number) => [heardAt: number, late: boolean, action?: Action] {
+  let heardAt = 0
+  let pingedAt = 0
+  let tickAt = 0
+  return (now, heard, rtt) => {
+    const late = now - tickAt > lateMs
+    let action: Action
+    tickAt = now
+    if (heard || late) heardAt = now
+    else if (pingedAt > heardAt) action = now - pingedAt >= rtt + answerMs ? 'suspect' : undefined
+    else if (now - pingedAt >= pingEveryMs) [action, pingedAt] = ['ping', now]
+    return [heardAt, late, action]
   }
 }
+
+export const clock = () => performance.now()

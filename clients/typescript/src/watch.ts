@@ -4,7 +4,7 @@ import type { Room } from 'livekit-client'
 import { type Edge, type EdgeList, firstReady, listIn, listRequest, request } from './edges.js'
 import { byFigures } from './probe.js'
 import { receivesMedia, redirect, resume, signallingOf, tokenOf } from './sdk.js'
-import { Silence } from './silence.js'
+import { clock, silence } from './silence.js'
 
 export interface WatchOptions {
   /** Called when the room goes on at another edge. */
@@ -21,53 +21,74 @@ const refreshMs = 60_000
 const graceMs = 200
 /** Further time for an edge that answers new connections: it may just have been busy. */
 const sameEdgeMs = 300
+/** A search that takes longer shows that the client's own network stalls. */
+const stalledMs = 1000
+/** After a stall, TCP may wait so long before it repeats a packet. */
+const backoffMs = 10_000
+/** Seconds without a message after which the SDK resumes by itself, although the helper has seen no reason. */
+const stallTimeout = 15
 
 /**
  * Watches a room that is connected to edge, until it disconnects. When the edge falls silent, fails or drains, the room resumes at the first
  * of edges that answers; when only the client's network has changed, at the same edge. The list is renewed every minute.
+ * A stall of the client's network causes no resume.
  *
  * Returns false, and leaves reconnecting to the SDK, if the room is not connected or its SDK is not supported.
  */
 export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, region, network }: WatchOptions = {}): boolean {
   const client = signallingOf(room)
   if (!client) return false
-  const silence = new Silence()
+  const tick = silence()
   const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
   let list: EdgeList = { edges, network }
   const find = () => firstReady([edge, ...byFigures(list)])
   let latest = client.pingTimeout
+  const timeout = client.pingTimeoutDuration!
+  let messageDue = clock() + 1000 * timeout
+  let heardAt = 0
   let searching = false
   let found: Edge | undefined // by the search that made the room resume
 
   const restore = redirect(room, client, async () => {
     const next = found ?? (await find()) ?? edge
     found = undefined
-    const moves = next.url !== edge.url
+    const { url } = edge
     edge = next
-    if (moves) onMove?.(edge)
-    return edge.url
+    if (next.url !== url) onMove?.(next)
+    return next.url
   })
 
-  const search = async () => {
-    const { heardAt } = silence
-    const silent = () => silence.heardAt === heardAt && !heard()
+  const search = async (silent: () => boolean) => {
+    const began = clock()
     const [next] = await Promise.all([find(), sleep(graceMs)])
-    if (next === edge && silent()) await sleep(sameEdgeMs)
+    const took = clock() - began
+    if (next === edge && silent()) await sleep(took > stalledMs / 2 ? stalledMs : sameEdgeMs)
+    if (!next || took > stalledMs) messageDue = clock() + backoffMs
     if (!next || !silent()) return // if no edge answers, the client itself is cut off
     found = next
     await resume(room, client)
   }
 
-  const heard = () => room.state !== 'connected' || client.pingTimeout !== latest || receivesMedia(room)
+  const signalled = () => room.state !== 'connected' || client.pingTimeout !== latest
+  const heard = () => signalled() || receivesMedia(room)
+  // Media can go on without signalling, when a proxy fails.
+  const unsignalled = () => clock() > messageDue
 
   const ticker = setInterval(() => {
-    const action = silence.tick(performance.now(), heard(), client.rtt)
+    const now = clock()
+    const [since, late, action] = tick(now, heard(), client.rtt)
+    heardAt = since
+    if (signalled()) messageDue = Math.max(messageDue, now + 1000 * timeout)
+    if (now - heardAt > stalledMs / 2) messageDue = now + backoffMs
     latest = client.pingTimeout
+    // The SDK takes every silence for a failure, which is better than nothing while the timers of a hidden page are throttled.
+    client.pingTimeoutDuration = late ? timeout : stallTimeout
     if (action === 'ping') client.sendPing().catch(() => undefined) // then the socket has closed, and the SDK resumes
-    if (action !== 'suspect' || searching) return
+    if ((action !== 'suspect' && !unsignalled()) || searching) return
     searching = true
+    const silent = () => unsignalled() || (since === heardAt && !heard())
     // The pause limits the requests of a client that is cut off, and lets the SDK begin to resume.
-    void search().finally(() => setTimeout(() => (searching = false), sameEdgeMs))
+    void search(silent).finally(() => setTimeout(() => (searching = false), sameEdgeMs))
   }, tickMs)
 
   const refresher = setInterval(async () => {

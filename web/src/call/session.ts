@@ -3,7 +3,7 @@ import {
   ConnectionState, DisconnectReason, type LocalTrack, MediaDeviceFailure, type Participant, type ReconnectContext, type RemoteTrack, Room,
   RoomEvent, Track, VideoPresets,
 } from 'livekit-client'
-import { type Encryption, keepConnected } from '@meridian/client'
+import { type Encryption, keepConnected, watchStalls } from '@meridian/client'
 import { fetchRefusal, candidates, type Candidate, fastest, type Grant, requestGrant, type Edge } from '../edges'
 import { t } from '../i18n'
 import type { Codec } from '../params'
@@ -65,6 +65,8 @@ export interface Snapshot {
   screenOn: boolean
   permissions: Permissions
   audioBlocked: boolean
+  /** Nothing arrives from the edge. */
+  stalled: boolean
   /** Undefined in a room without any encryption. */
   lock?: LockView
   region?: string
@@ -120,6 +122,7 @@ export class Session {
   private snapshot: Snapshot
   private listeners = new Set<() => void>()
   private dirty = false
+  private stalled = false
   private phase: Phase = 'connecting'
   private problem?: Problem
   private readonly notices = new Map<Subject, Problem>()
@@ -330,6 +333,10 @@ export class Session {
           this.inspect.connected()
           this.edge = c
           keepConnected(this.room, c, list, { onMove: (edge) => (this.edge = edge), region: this.req.region, network: this.grant!.network })
+          watchStalls(this.room, (stalled) => {
+            this.stalled = stalled
+            this.changed()
+          })
           return
         } catch (err) {
           last = err
@@ -564,6 +571,7 @@ export class Session {
       cameraOn: local.isCameraEnabled,
       screenOn: local.isScreenShareEnabled,
       permissions: permissionsOf(local, this.req.access),
+      stalled: this.stalled,
       audioBlocked: !this.room.canPlaybackAudio,
       lock: this.cipher.lock,
       region: this.edge?.region,
