@@ -88,7 +88,9 @@ func (g *Downlink) scout(now time.Duration, buf *scratch) {
 		return
 	}
 	if by, _ := g.paddingSender(); by != nil {
-		g.bandwidth.padding.Store(1)
+		if !g.bandwidth.probing.Load() {
+			g.bandwidth.padding.Store(1)
+		}
 		by.pad(buf.out)
 		g.scoutAt = now
 	}
