@@ -55,7 +55,8 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 	}
 	c.keepOrder(string(old))
 	c.keepDisk(string(old))
-	if c.text, err = c.hcl(modules); err != nil || c.text == string(old) {
+	text, err := c.hcl(modules)
+	if c.text = withoutDeclared(text, o.Dir, entries); err != nil || c.text == string(old) {
 		return c, err
 	}
 	if before := firstModule.FindString(string(old)); before != "" && before != firstModule.FindString(c.text) {
@@ -81,6 +82,22 @@ func Prepare(m Mesh, o Options) (*Config, error) {
 	c.former = old
 	c.warnOfChanges(string(old))
 	return c, nil
+}
+
+var variableName = regexp.MustCompile(`(?m)^\s*variable\s+"?(\w+)["\s]`)
+
+// withoutDeclared removes the variables that the user's other files declare, because Terraform refuses a second declaration.
+func withoutDeclared(text, dir string, entries []os.DirEntry) string {
+	for _, e := range entries {
+		if name := e.Name(); name == "main.tf" || filepath.Ext(name) != ".tf" || strings.HasSuffix("_"+name, "_override.tf") {
+			continue
+		}
+		own, _ := os.ReadFile(filepath.Join(dir, e.Name())) // Terraform reports a file that cannot be read.
+		for _, m := range variableName.FindAllStringSubmatch(string(own), -1) {
+			text = regexp.MustCompile(`(?ms)^variable "`+m[1]+`" \{.*?^\}\n\n`).ReplaceAllString(text, "")
+		}
+	}
+	return text
 }
 
 var databaseLine = regexp.MustCompile(`(?m)^\s*database\s*=`)

@@ -196,6 +196,11 @@ func TestPlanningAgainNamesWhatIsLost(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, edited, string(former))
 
+	require.NoError(t, os.WriteFile(filepath.Join(o.Dir, "mine.tf"), []byte(`variable "operators" {}`), 0o600))
+	text := write(aws("a", 3, 3)).text
+	require.NotContains(t, text, `variable "operators"`)
+	require.Contains(t, text, `variable "ssh_authorized_keys"`)
+
 	c.keepDisk("disk_gb = 99")
 	require.Equal(t, 99, c.stores.DiskGB)
 	require.ErrorContains(t, c.checkStoresStay("database = { url = var.database_url }"), "keep 'rings'")

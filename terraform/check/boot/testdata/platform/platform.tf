@@ -6,7 +6,3 @@ variable "platform" {
 variable "log_level" {
   default = "info"
 }
-
-variable "ssh_authorized_keys" {
-  default = []
-}
