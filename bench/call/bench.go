@@ -30,7 +30,8 @@ const (
 
 // Turn is the call of one contestant in one round.
 type Turn struct {
-	Path    string    `json:"path"` // Config.Path
+	Path    string    `json:"path"`            // Config.Path
+	Trace   string    `json:"trace,omitempty"` // name of Config.Network, with which Path begins
 	Server  string    `json:"server"`
 	Round   int       `json:"round"` // starting with 1
 	Time    time.Time `json:"time"`
@@ -242,6 +243,7 @@ func (r *run) measure(ctx context.Context, c Contestant, t *Turn) (err error) {
 		if ways, err = r.drive(ctx, c, from); err != nil {
 			return err
 		}
+		t.Trace = r.cfg.Network.Name
 		lastSamples += cellular.LateAfter
 	}
 	if r.cfg.Outage > 0 {

@@ -21,6 +21,7 @@ func perceivedColumn(title, format string, figure func(*Perceived) *float64) col
 var driveColumns = []column{
 	perceivedColumn("stale video, %", "%.1f", func(p *Perceived) *float64 { return new(100 * p.Stale) }),
 	perceivedColumn("its bound", "%.1f", func(p *Perceived) *float64 { return new(100 * p.Bound.Stale) }),
+	pathColumns[0],
 	perceivedColumn("width, px", "%.0f", func(p *Perceived) *float64 { return &p.Width }),
 	perceivedColumn("SSIM", "%.3f", func(p *Perceived) *float64 { return p.SSIM }),
 	perceivedColumn("late or lost speech, %", "%.1f", func(p *Perceived) *float64 { return new(100 * p.Late) }),

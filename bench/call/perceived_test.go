@@ -45,3 +45,15 @@ func TestASyllableOutOfOrderIsLost(t *testing.T) {
 	got := withoutStrays([]syllable{{0, 1, true}, {1, 30, true}, {2, 1, true}, {3, 1, true}})
 	require.Equal(t, []syllable{{0, 1, true}, {1, 30, false}, {2, 1, true}, {3, 1, true}}, got)
 }
+
+func TestSummaryHasMeansBeyondTheBound(t *testing.T) {
+	turn := func(trace, server string, stale float64) *Turn {
+		p := &Perceived{Stale: stale, Width: 320, Late: 0.5, Bound: cellular.Bound{Stale: 0.1, Late: 0.2}}
+		return &Turn{Path: trace + ", 0 to 60 s", Trace: trace, Server: server, Views: []View{{From: "home-1", To: phone, Perceived: p}}}
+	}
+	turns := []*Turn{turn("car", "meridian", 0.1), turn("car", "peer", 0.4), turn("bus", "meridian", 0.3), turn("bus", "peer", 0.6)}
+	require.Contains(t, summary(turns), "| 2 traces, 0 to 60 s | to the phone | 10.0 / 40.0 = **0.25** | 320 / 320 = **1.00** | 30.0 / 30.0 = **1.00** |")
+	require.Contains(t, summary(turns), "| from the phone | – / – |")
+	require.NotContains(t, summary(turns[:3]), "=", "the servers have played different traces")
+	require.Empty(t, summary(turns[:2]))
+}

@@ -59,6 +59,9 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 	if others := slices.DeleteFunc(slices.Clone(turns), (*Turn).isDriven); len(others) > 0 || len(driven) == 0 {
 		tables = append(tables, table(others, pathColumns))
 	}
+	if means := summary(driven); means != "" {
+		tables = append(tables, means)
+	}
 	if len(driven) > 0 {
 		tables = append(tables, table(driven, driveColumns))
 	}
@@ -69,16 +72,22 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 	return err
 }
 
-func table(turns []*Turn, columns []column) string {
-	var paths, servers []string
+// distinct returns the values of key, in the order in which they first occur.
+func distinct(turns []*Turn, key func(*Turn) string) (all []string) {
 	for _, t := range turns {
-		if !slices.Contains(paths, t.Path) {
-			paths = append(paths, t.Path)
-		}
-		if !slices.Contains(servers, t.Server) {
-			servers = append(servers, t.Server)
+		if !slices.Contains(all, key(t)) {
+			all = append(all, key(t))
 		}
 	}
+	return all
+}
+
+func serversOf(turns []*Turn) []string {
+	return distinct(turns, func(t *Turn) string { return t.Server })
+}
+
+func table(turns []*Turn, columns []column) string {
+	paths, servers := distinct(turns, func(t *Turn) string { return t.Path }), serversOf(turns)
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "| %s | from → to |", label.Servers(servers...))
 	for _, c := range columns {
@@ -93,7 +102,9 @@ func table(turns []*Turn, columns []column) string {
 			good := slices.DeleteFunc(slices.Clone(all), func(t *Turn) bool { return t.Starved != "" })
 			if n := len(all) - len(good); n > 0 {
 				what := "left out"
-				if len(good) == 0 {
+				if all[0].isDriven() { // A minute is seldom without a late timer, and a trace stalls for far longer.
+					good, what = all, "counted"
+				} else if len(good) == 0 {
 					good, what = all, "counted, because there are no others"
 				}
 				notes = append(notes, fmt.Sprintf("%s, %s: %d of %d rounds on an overloaded machine, %s (%s).", path, label.Servers(server), n, len(all), what, reasons(all)))
