@@ -75,6 +75,21 @@ func (in *Uplink) takeAudio(s *inStream, p *rtpstream.Packet, now time.Duration)
 	return asked > 0, asked > loss.AudioResponseTimeout
 }
 
+// minStallGap is the number of packets, lost in a stall, from which a keyframe replaces them. They are old, and would fill the path when it is back.
+const minStallGap = 8
+
+// takeVideo records a video packet, and reports whether it is a retransmission.
+func (s *inStream) takeVideo(now time.Duration) (again bool) {
+	l := &s.losses
+	stalled := l.Begun && s.index > l.Newest+minStallGap && now-l.NewestAt > oldRepair
+	again = l.Received(s.index, now, loss.NACKDelay) > 0
+	if s.answersEarly(s.index, false, now); stalled {
+		l.Missing = l.Missing[:0]
+		s.receiver.RequestKeyframe(s.encoding, rtpstream.KeyframeForRepair)
+	}
+	return again
+}
+
 // losingNACKInterval is the most time between NACKs to a client that keeps losing packets, on a short path. NACKs and their responses get lost there,
 // which also makes the response time seem longer than it is.
 const losingNACKInterval = 35 * time.Millisecond

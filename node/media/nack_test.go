@@ -353,3 +353,27 @@ func TestEarlyNACKsForVideoWaitLonger(t *testing.T) {
 	numbers, _ := x.asked(20, 3*losingNACKInterval)
 	require.GreaterOrEqual(t, len(slices.DeleteFunc(numbers, func(n uint16) bool { return n != 18 })), 5)
 }
+
+func TestKeyframeReplacesWhatAStallHasLost(t *testing.T) {
+	for name, tc := range map[string]struct {
+		silence  time.Duration
+		lost     uint16 // pictures
+		keyframe bool
+	}{
+		"a stall":                  {2 * time.Second, 10, true},
+		"a stall that only delays": {2 * time.Second, 0, false},
+		"a still screen":           {2 * time.Second, 1, false},
+		"a short outage":           {300 * time.Millisecond, 6, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newLossyUplink(t)
+			x.picture(1, 0, 1, 2)
+			x.now += tc.silence
+			x.picture(2+tc.lost, 0, 1, 2)
+			ask, _ := x.in.stream(20).receiver.due(x.now)
+			require.Equal(t, tc.keyframe, ask != 0)
+			nacks, _ := x.asked(20, 20*time.Millisecond)
+			require.Equal(t, tc.lost > 0 && !tc.keyframe, len(nacks) > 0)
+		})
+	}
+}

@@ -324,8 +324,7 @@ func (in *Uplink) forward(s *inStream, p *rtpstream.Packet, now time.Duration) {
 		s.timing.Received(s.index, p.Timestamp, audio || p.Marker, s.receiver.Source.ClockRate, now)
 		var again, late bool
 		if !audio {
-			again = s.losses.Received(s.index, now, loss.NACKDelay) > 0
-			s.answersEarly(s.index, false, now)
+			again = s.takeVideo(now)
 		} else {
 			again, late = in.takeAudio(s, p, now)
 		}
