@@ -19,13 +19,13 @@ const (
 
 	lowQueue     = 40 * time.Millisecond // Below it the estimate rises, …
 	highQueue    = 80 * time.Millisecond // … and above it falls, so that the queue drains within a second.
-	safeShare    = 0.4                   // of the measured rate, to which the estimate rises at once
+	safeShare    = 0.55                  // of the measured rate, to which the estimate rises at once
 	provenGrowth = 1.0                   // per second, up to the measured rate
 	trialGrowth  = 0.15                  // per second, beyond it
 	trialGain    = 2.0                   // highest multiple of the measured rate, which waiting for the radio's slots makes too low
 
 	burstyPace    = 1.3     // of the estimate; less with a queue
-	minBurstyPace = 140_000 // bits per second at which a small keyframe is not old before it has left
+	minBurstyPace = 200_000 // bits per second at which a small keyframe is not old before it has left
 )
 
 // bursts measures how a path serves the packets that wait for it.
