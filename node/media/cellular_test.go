@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -29,10 +30,14 @@ type drive struct {
 	*phone
 	link     testnet.Link
 	from, to time.Time
+	paused   time.Duration // for which any video was
 }
 
 // caller is who calls the phone. The zero value speaks, and has a camera of 640×360.
-type caller struct{ mute, screen bool }
+type caller struct {
+	mute, screen bool
+	others       int // further cameras, which the phone does not decode
+}
 
 func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d drive) {
 	synctest.Test(t, func(t *testing.T) {
@@ -62,9 +67,12 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 		locked(func() { x.path.phone = p })
 		video.Activate(x.forwarder.Now())
 		audio.Activate(x.forwarder.Now())
+		for range c.others {
+			x.watch(mesh.Video, layers.Wanted{Quality: 2}, 160_000, 450_000)
+		}
 		time.Sleep(5 * time.Second)
 
-		d = drive{p, link, time.Now(), time.Now().Add(time.Minute)}
+		d = drive{p, link, time.Now(), time.Now().Add(time.Minute), 0}
 		d.link.Trace, link.Trace = &testnet.Trace{Times: n.Down, Start: d.from}, &testnet.Trace{Times: n.Up, Start: d.from}
 		x.path.set(d.link)
 		locked(func() { p.uplink.Set(link) })
@@ -72,6 +80,9 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 		for i := range 605 {
 			rate := x.path.during(every)
 			locked(p.tick)
+			if slices.ContainsFunc(x.views, func(v *view) bool { s, _ := v.s.Stats(); return s.Limit == layers.NoEncoding }) {
+				d.paused += every
+			}
 			if *traceNames != "" && !strings.Contains(*traceNames, ",") {
 				passing := func(t *testnet.Trace) int64 { return 120 * (t.Before(time.Now()) - t.Before(time.Now().Add(-every))) }
 				sent, _ := video.Stats()
@@ -166,6 +177,28 @@ func TestScenarioStalls(t *testing.T) {
 	}
 }
 
+// When feedback ends for good, video stops without piling up, and audio goes on.
+func TestScenarioFeedbackEnds(t *testing.T) {
+	testneed.WithoutRace(t)
+	d := driveOn(t, cellular.Network{
+		Down: steady(2*time.Millisecond, func(time.Duration) bool { return false }),
+		Up:   []time.Duration{time.Hour},
+	}, time.Second, caller{})
+	_, late := d.late(d.from, d.to)
+	require.Less(t, late, 0.01)
+	require.WithinDuration(t, d.from, d.frames[len(d.frames)-1].Shown, 5*time.Second)
+	require.Less(t, len(d.g.pacer.queue), 100)
+}
+
+// The margins of a bursty path do not keep a wide one from the full frame rate.
+func TestScenarioWideBurstyPath(t *testing.T) {
+	testneed.WithoutRace(t)
+	trace := steady(2*time.Millisecond, func(at time.Duration) bool { return at/time.Second/3 == 2 || at%(4*time.Second) < 300*time.Millisecond })
+	d := driveOn(t, cellular.Network{Down: trace, Up: trace}, time.Second, caller{})
+	full := slices.DeleteFunc(d.frames, func(f cellular.Frame) bool { return f.Width < 640 || d.to.Sub(f.Shown) > 30*time.Second })
+	require.Greater(t, len(full), 25*30)
+}
+
 // A keyframe that takes a second to leave is not dropped for its age.
 func TestScenarioScreenOnABurstyPath(t *testing.T) {
 	testneed.WithoutRace(t)
@@ -175,7 +208,7 @@ func TestScenarioScreenOnABurstyPath(t *testing.T) {
 	require.Less(t, stale, 0.05)
 }
 
-// A device that lacks CPU time reads its packets and sends its feedback late.
+// A device that lacks CPU time reads its packets and sends its feedback late. That pauses no video.
 func TestScenarioBusyDevice(t *testing.T) {
 	testneed.WithoutRace(t)
 	for seed := range uint64(*traceSeeds) {
@@ -190,5 +223,8 @@ func TestScenarioBusyDevice(t *testing.T) {
 		stale, width := cellular.Stale(d.frames, d.from, d.to)
 		require.Less(t, stale, 0.07, "seed %d", seed)
 		require.Greater(t, width, 550.0, "seed %d", seed)
+
+		wide := slices.Sorted(slices.Values(slices.Repeat(trace, 6)))
+		require.Zero(t, driveOn(t, cellular.Network{Down: wide, Up: wide}, time.Second, caller{others: 3}).paused, "seed %d", seed)
 	}
 }

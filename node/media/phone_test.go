@@ -84,7 +84,7 @@ func (p *phone) sendFeedback(raw []byte) {
 func (p *phone) receive(h *rtp.Header, payload []byte, sent time.Time) {
 	n := h.SequenceNumber
 	switch {
-	case len(payload) == 0:
+	case len(payload) == 0, h.SSRC%1000 > phoneVideo:
 		return
 	case h.SSRC == phoneAudio:
 		p.audio = append(p.audio, heardPacket{sent, time.Now(), h.PayloadType == 13})

@@ -21,11 +21,15 @@ func TestSenderOfRED(t *testing.T) {
 		payloads []string
 	}{
 		"agreed": {63, []uint8{63, 63, 111, 63}, []string{redundant, unreadable, "plain", redundant}},
+		"spared": {63, []uint8{63, 63, 111, 63}, []string{"\x6fnew", unreadable, "plain", "\x6fnew"}},
 		"plain":  {0, []uint8{111, 111, 111}, []string{"new", "plain", "new"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			info := rtpstream.SourceInfo{ID: "TR_A", Audio: true, MIMEType: "audio/opus", ClockRate: 48000, Encodings: 1, RED: 96}
 			x := benchOf(t, info, Binding{SSRC: 7, PayloadType: 111, RED: Redundancy{From: 96, To: tc.to}})
+			x.s.bound.Load().RED.spared = name == "spared"
+			x.s.down.bandwidth.bursty.Store(name == "spared")
+			x.s.down.bandwidth.pace.Store(redundantPace / 2)
 			send := func(payload string) {
 				x.seq++
 				x.put(0, []byte(payload))

@@ -40,3 +40,11 @@ func TestSameFormat(t *testing.T) {
 	require.False(t, SameFormat("video/H264", "packetization-mode=1", "profile-level-id=42e01f"))
 	require.True(t, SameFormat("video/H264", "packetization-mode=x", ""))
 }
+
+func TestRemoveNoise(t *testing.T) {
+	m := new(sdp.MediaDescription).WithCodec(13, "CN", 8000, 0, "")
+	RemoveNoise(m)
+	require.Equal(t, []string{"13"}, m.MediaName.Formats, "an m-line needs a format")
+	RemoveNoise(m.WithCodec(0, "PCMU", 8000, 0, ""))
+	require.Equal(t, new(sdp.MediaDescription).WithCodec(0, "PCMU", 8000, 0, ""), m)
+}
