@@ -60,7 +60,7 @@ Results are the median and the worst over all rounds and people. A round starts 
 
 With --trace, one person (away) is a phone on a mobile network, and all use a single node. A trace is in Mahimahi's format: each line is a
 millisecond at which 1,500 bytes may pass. It is the files NAME.down and NAME.up, or one file for both, of up to 64 MiB each. KIND:SEED
-generates one: lte, umts, evdo, handover (from Wi-Fi to LTE and another address), or stalls (of 1, 3 and 6 s). The defaults are then --rtt 50ms,
+generates one: lte, umts, evdo, handover (from Wi-Fi to LTE and another address), stalls (of 1, 3 and 6 s), or steady. The defaults are then --rtt 50ms,
 --queue 1s, --duration 1m and --rounds 3. People speak, which needs ffmpeg with flite, and what they see and hear is compared with what went in.
   stale video             time in which the frame on the screen is over a second old, pauses included
   width, SSIM             mean width in the rest of the time; similarity to the camera's frame, where 1 is equal

@@ -9,8 +9,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
-// Kinds are the networks that Generate knows. "handover" is Wi-Fi that fades, and then LTE. "stalls" is 5 Mbit/s with stalls of 1, 3 and 6 s.
-var Kinds = []string{"lte", "umts", "evdo", "handover", "stalls"}
+// Kinds are the networks that Generate knows. "handover" is Wi-Fi that fades, and then LTE. "steady" is 5 Mbit/s, and "stalls" the same
+// with stalls of 1, 3 and 6 s.
+var Kinds = []string{"lte", "umts", "evdo", "handover", "stalls", "steady"}
 
 // Length is that of a generated trace.
 const Length = 2 * time.Minute
@@ -40,10 +41,10 @@ const (
 // Generate returns a network of one of Kinds.
 func Generate(kind string, seed uint64) Network {
 	n, rnd := Network{Name: fmt.Sprintf("%s:%d", kind, seed)}, rand.New(rand.NewPCG(seed, uint64(kind[0])))
-	if kind == "stalls" {
+	if kind == "stalls" || kind == "steady" {
 		rates := make([]float64, steps)
 		for i := range rates {
-			if s := i / 10 % 60; s != 6 && (s < 20 || s >= 23) && (s < 40 || s >= 46) {
+			if s := i / 10 % 60; kind == "steady" || s != 6 && (s < 20 || s >= 23) && (s < 40 || s >= 46) {
 				rates[i] = 5e6
 			}
 		}
