@@ -26,7 +26,9 @@ const (
 type autopilot struct {
 	known  map[mesh.NodeID]candidate // servers as last seen in gossip
 	health map[mesh.NodeID]health    // of servers, while this node leads
-	stuck  map[mesh.NodeID]time.Time // when staged servers timed out
+	stuck  map[mesh.NodeID]time.Time // when staged servers timed out or drained
+
+	drainAt time.Time // when a fixed server last began to drain
 }
 
 type health struct {
@@ -71,6 +73,9 @@ func (o *Ownership) reconcile(ctx context.Context, r *raft.Raft, p *autopilot) {
 			o.handovers.review(c, began)
 			return
 		}
+		if (s.kind == stepPromote || s.kind == stepRemove) && time.Since(p.drainAt) < stopTogether {
+			return // If the whole mesh is stopping, its fixed voters keep their seats.
+		}
 		if err := o.applyStep(r, s); err != nil {
 			o.log.Warn("raft configuration could not be changed", "node", s.node, "err", err)
 			return
@@ -111,6 +116,9 @@ func (o *Ownership) candidates(p *autopilot, servers []raft.Server) map[mesh.Nod
 	for _, m := range o.deps.Members() {
 		if m.RaftCluster == cluster || m.ID == o.self || isServer(servers, m.ID) {
 			live[m.ID] = candidate{m.ID, m.Region, m.Draining || live[m.ID].draining || o.handovers.stops(m.ID), m.Ephemeral}
+			if live[m.ID].draining && !p.known[m.ID].draining && !m.Ephemeral && isServer(servers, m.ID) {
+				p.drainAt = time.Now()
+			}
 			p.known[m.ID] = live[m.ID]
 		}
 	}
@@ -124,19 +132,22 @@ func (o *Ownership) candidates(p *autopilot, servers []raft.Server) map[mesh.Nod
 // choice collects the input for choosing voters.
 func (o *Ownership) choice(ctx context.Context, r *raft.Raft, p *autopilot) choice {
 	servers := serversOf(r)
-	var staged []mesh.NodeID
+	var asked []mesh.NodeID // Voters are asked too while a drain is new, because gossip is slow to tell of theirs.
 	for _, s := range servers {
-		if s.Suffrage != raft.Voter && o.progress.healthy(mesh.NodeID(s.ID)) {
-			staged = append(staged, mesh.NodeID(s.ID))
+		if id := mesh.NodeID(s.ID); id != o.self && (s.Suffrage != raft.Voter || time.Since(p.drainAt) < stoppingValid) && o.progress.healthy(id) {
+			asked = append(asked, id)
 		}
 	}
-	answers, live, now := o.askAll(ctx, staged), o.candidates(p, servers), time.Now()
+	answers, live, now := o.askAll(ctx, asked), o.candidates(p, servers), time.Now()
 	c := choice{self: o.self, replaceAfter: o.cfg.VoterReplaceAfter}
 	for _, rs := range servers {
 		id := mesh.NodeID(rs.ID)
 		_, here := live[id]
 		s := server{candidate: p.known[id], voter: rs.Suffrage == raft.Voter}
 		s.id, s.draining = id, live[id].draining || answers[id].GetStopping()
+		if s.draining && !s.voter {
+			p.stuck[id] = now
+		}
 		s.caughtUp = answers[id].GetClusterId() == o.clusterID() && !answers[id].GetRecovering()
 		healthy := id == o.self || here && o.progress.healthy(id) && (s.voter || s.caughtUp)
 		if h, known := p.health[id]; !known || h.healthy != healthy {

@@ -30,6 +30,7 @@ type fleet struct {
 	dir     string
 	up      map[mesh.NodeID]*testNode
 	revoked sync.Map
+	drains  sync.Map // nodes that drain, of which gossip tells nobody else
 	acked   []string // keys of the records that were acknowledged
 	puts    int
 }
@@ -53,6 +54,16 @@ func (f *fleet) start(nodes string) {
 		f.up[id] = startWith(f.t, f.mesh, id, mesh.Region("r"+id), f.dir, func(d *Deps) {
 			f.mesh.update(id, func(i *mesh.NodeInfo) { i.Ephemeral = id >= "x" })
 			d.Dismissed = func(id mesh.NodeID) bool { _, is := f.revoked.Load(id); return is }
+			f.drains.Delete(id)
+			members := d.Members
+			d.Members = func() []mesh.NodeInfo {
+				all := members()
+				for i, m := range all {
+					_, drains := f.drains.Load(id)
+					all[i].Draining = m.Draining || drains && m.ID == id
+				}
+				return all
+			}
 		}, func(c *Config) { c.Bootstrap = id == "a" })
 	}
 }
@@ -69,12 +80,19 @@ func (f *fleet) kill(nodes string) {
 }
 
 // drain stops nodes together, before gossip has told anybody.
-func (f *fleet) drain(nodes string) {
+func (f *fleet) drain(nodes string) { f.drainWith(nodes, func() (_, _ time.Duration) { return 0, 0 }) }
+
+// drainWith is drain with a time after which each node begins, and one that it takes to move its clients.
+func (f *fleet) drainWith(nodes string, times func() (after, takes time.Duration)) {
 	var wg sync.WaitGroup
 	for _, id := range letters(nodes) {
 		n := f.up[id]
+		after, takes := times()
 		delete(f.up, id)
 		wg.Go(func() {
+			time.Sleep(after)
+			f.drains.Store(id, true)
+			time.Sleep(takes)
 			_ = n.HandOver(ctx10(f.t))
 			n.kill(f.t)
 			assert.NoError(f.t, n.err)
@@ -208,6 +226,23 @@ func TestStoppedMeshReturnsWithoutItsEphemeralNodes(t *testing.T) {
 		f.start("abc")
 		f.requireAll()
 	})
+}
+
+// The signals that stop a whole mesh never arrive at once. Any two of its three fixed nodes are still a quorum afterwards.
+func TestStoppedMeshKeepsItsVoters(t *testing.T) {
+	for seed := range uint64(12) {
+		inFleet(t, fmt.Sprint(seed), "abcx", func(_ *testing.T, f *fleet) {
+			rnd := rand.New(rand.NewPCG(seed, 0))
+			time.Sleep(time.Minute)
+			f.awaitVoters("abc")
+			f.drainWith("abcx", func() (after, takes time.Duration) {
+				return time.Duration(rnd.IntN(400)) * time.Millisecond, time.Duration(rnd.IntN(2)) * 3 * time.Second
+			})
+			f.start([]string{"ab", "bc", "ac"}[seed%3])
+			f.requireAll()
+			f.awaitVoters("abc")
+		})
+	}
 }
 
 func TestRemovedVoterStopsCampaigning(t *testing.T) {

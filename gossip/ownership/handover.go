@@ -20,7 +20,8 @@ const (
 	handoverPoll = 50 * time.Millisecond
 	// stoppingValid is how long a node counts as stopping after it has asked.
 	stoppingValid = 2 * time.Second
-	// stopTogether is how long a voter stays for ephemeral ones that may be stopping too: their removal needs a quorum.
+	// stopTogether is how long a voter waits for other nodes that may be stopping too. The removal of ephemeral voters needs a quorum, and a seat
+	// must not pass to a node that is about to stop.
 	stopTogether = 500 * time.Millisecond
 )
 
@@ -45,6 +46,11 @@ func (o *Ownership) HandOver(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
 		}
 	}
+}
+
+// drains reports whether this node drains or stops.
+func (o *Ownership) drains() bool {
+	return o.departing.Load() || slices.ContainsFunc(o.deps.Members(), func(m mesh.NodeInfo) bool { return m.ID == o.self && m.Draining })
 }
 
 func (o *Ownership) majorityLives(voters []mesh.NodeID) bool {

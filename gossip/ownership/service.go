@@ -103,6 +103,7 @@ func (o *Ownership) respond(ctx context.Context, r *raft.Raft, peer mesh.NodeID,
 		o.refuse(refusedBad)
 	}
 	resp.Group = o.groupProto(r)
+	resp.Group.Stopping = req.GetProbe() != nil && o.drains()
 	return resp
 }
 

@@ -95,7 +95,7 @@ func (o *Ownership) groupProto(r *raft.Raft) *ownershippb.Group {
 		ClusterId: o.clusterID(), Leader: string(g.leader), Term: g.term, Voters: idStrings(g.voters),
 		Index: o.fsm.index(), LastLogIndex: end.index, LastLogTerm: end.term, WouldBootstrap: waiting,
 		Leaving: leaving, CouldRefound: max(o.view.newest(o.clusterID()), end.index) + 1,
-		VotersTerm: g.asOf.term, VotersIndex: g.asOf.index, Recovering: o.store.recovering.Load(), Stopping: o.departing.Load(),
+		VotersTerm: g.asOf.term, VotersIndex: g.asOf.index, Recovering: o.store.recovering.Load(),
 	}
 }
 
