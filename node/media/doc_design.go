@@ -65,6 +65,10 @@
 // lost sound. REMB counts only for clients without transport-wide numbers. Such a client says at most half as much again as comes,
 // so it gets padding while more is wished, and says 8 % more a second.
 //
+// A publisher's feedback leaves out the delay that stalls of its path have caused (congestion.StallDelay), if its video has send times. Otherwise
+// Chromium's estimate falls to 30 kbit/s on a radio link of 1 Mbit/s, and video waits for seconds in its pacer. Only the lowest layer is protected
+// from stalls: a publisher that kept a higher rate would fill the next narrow stretch and delay its audio.
+//
 // All video is numbered, although fewer numbers would mean fewer reports to read: for video without a number libwebrtc runs its own
 // estimator and sends REMB as well (receive_side_congestion_controller.cc), and the node would notice congestion later.
 //

@@ -1,12 +1,15 @@
 package media
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
 
 	"github.com/pion/interceptor/pkg/twcc"
 	"github.com/pion/rtcp"
 
+	"github.com/meridian-sfu/meridian/internal/media/congestion"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -22,18 +25,40 @@ type feedback struct {
 	ssrc uint32         // the node's, in RTCP
 	twcc *twcc.Recorder // nil until the first transport-wide sequence number arrives
 
+	stalls congestion.StallDelay
+	delay  time.Duration // see oneWayDelay
+
 	twccAt, receptionAt time.Duration // when each was last sent
 	nacks               []uint16      // scratch memory for NACKs
 }
 
-// noteArrival records a packet by its transport-wide sequence number.
-func (in *Uplink) noteArrival(ssrc uint32, number uint16, now time.Duration) {
+// noteArrival records a packet for transport-wide feedback, without the delay that stalls have caused. libwebrtc would take that for congestion,
+// fall to the rate that arrived during the stall, and recover by only 8 % a second (aimd_rate_control.cc).
+func (in *Uplink) noteArrival(ssrc uint32, p *rtpstream.Packet, now time.Duration) {
 	u := &in.feedback
+	number := in.extension(p, in.ids.twcc)
+	if len(number) != 2 {
+		return
+	}
 	if u.twcc == nil {
 		u.twcc = twcc.NewRecorder(u.ssrc)
 		in.expectFeedback()
 	}
-	u.twcc.Record(ssrc, number, now.Microseconds())
+	if sent := in.extension(p, in.ids.sendTime); len(sent) == 3 {
+		now -= u.stalls.Add(len(p.Raw()), u.oneWayDelay(sent, now), now)
+	}
+	u.twcc.Record(ssrc, binary.BigEndian.Uint16(number), now.Microseconds())
+}
+
+// sendTimePeriod is the period of abs-send-time, whose 24 bits have 18 for the fraction of a second.
+const sendTimePeriod = 64 * time.Second
+
+// oneWayDelay returns the time since an abs-send-time, with an unknown offset. Of the possible values it takes the nearest to the previous one.
+func (u *feedback) oneWayDelay(sent []byte, now time.Duration) time.Duration {
+	at := time.Duration(int(sent[0])<<16|int(sent[1])<<8|int(sent[2])) * time.Second >> 18
+	change := now - at - u.delay
+	u.delay += change - change.Round(sendTimePeriod)
+	return u.delay
 }
 
 // reception counts the packets of a stream for receiver reports (RFC 3550 A.3).

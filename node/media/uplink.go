@@ -51,7 +51,7 @@ type Uplink struct {
 	declared      map[uint32]DeclaredSSRC // guarded by mu; in the latest offer
 	repairedTypes [128]uint8              // guarded by mu; RTX payload type → original payload type; 0 is none
 	ids           struct {                // guarded by mu; IDs of header extensions, 0 if not negotiated
-		mid, rid, repair, twcc uint8
+		mid, rid, repair, twcc, sendTime uint8
 	}
 	feedback    feedback      // guarded by mu
 	registered  bool          // guarded by mu; worker knows that there is feedback to send
@@ -184,6 +184,8 @@ func (in *Uplink) Negotiated(declared []DeclaredSSRC, repairs map[uint8]uint8, e
 			in.ids.repair = x.ID
 		case sdp.TransportCCURI:
 			in.ids.twcc = x.ID
+		case sdp.ABSSendTimeURI:
+			in.ids.sendTime = x.ID
 		}
 	}
 }
@@ -306,9 +308,7 @@ func (in *Uplink) addStream(ssrc uint32, now time.Duration) *inStream {
 
 // forward passes a decrypted packet to its receiver.
 func (in *Uplink) forward(s *inStream, p *rtpstream.Packet, now time.Duration) {
-	if number := in.extension(p, in.ids.twcc); len(number) == 2 {
-		in.noteArrival(s.ssrc, binary.BigEndian.Uint16(number), now)
-	}
+	in.noteArrival(s.ssrc, p, now)
 	if s.stream == nil && !in.findReceiver(s, p) {
 		s.droppedBefore = true
 		if s.ssrc != 0 { // SSRC 0 is used for bandwidth probes

@@ -47,6 +47,7 @@ func newUplinkBenchOf(t testing.TB, p srtp.Profile) *uplinkBench {
 		{ID: 2, URI: sdp.SDESRTPStreamIDURI},
 		{ID: 3, URI: sdp.SDESRepairRTPStreamIDURI},
 		{ID: 4, URI: sdp.TransportCCURI},
+		{ID: 5, URI: sdp.ABSSendTimeURI},
 	})
 	return b
 }
@@ -306,6 +307,38 @@ func TestUplinkSendsFeedback(t *testing.T) {
 	for _, p := range b.in.dueFeedback(2 * receptionInterval) {
 		require.IsType(t, &rtcp.TransportLayerNack{}, p, "nothing else is new")
 	}
+}
+
+// A stall is not reported as delay, wherever in the period of abs-send-time it lies. Without send times it is.
+func TestUplinkLeavesStallsOutOfItsFeedback(t *testing.T) {
+	const every, stallFrom, stallTo = 100 * time.Millisecond, time.Second, 3 * time.Second
+	longestGap := func(clock time.Duration, sendTimes bool) (gap time.Duration) {
+		b := newUplinkBench(t)
+		b.publish("v", mesh.Video)
+		for i := range uint16(80) {
+			sent := time.Duration(i/2) * every
+			now := sent + time.Duration(i)*time.Microsecond
+			if sent >= stallFrom {
+				now += max(stallTo-sent, 0)
+			}
+			stamp := ""
+			if at := (clock + sent) << 18 / time.Second; sendTimes {
+				stamp = string([]byte{byte(at >> 16), byte(at >> 8), byte(at)})
+			}
+			h := rtp.Header{SSRC: 20, SequenceNumber: i, PayloadType: testVP8}
+			require.True(t, b.in.Receive(b.seal(h, 0, string(make([]byte, 900)), "", "", "", string([]byte{0, byte(i)}), stamp), now))
+		}
+		report := b.in.dueFeedback(4 * time.Second)[0].(*rtcp.TransportLayerCC)
+		require.Len(t, report.RecvDeltas, 80)
+		for _, d := range report.RecvDeltas {
+			gap = max(gap, time.Duration(d.Delta)*time.Microsecond)
+		}
+		return gap
+	}
+	for clock := time.Duration(0); clock < sendTimePeriod; clock += time.Second / 2 {
+		require.InDelta(t, every, longestGap(clock, true), float64(time.Millisecond), "the client's clock begins at %v", clock)
+	}
+	require.Greater(t, longestGap(0, false), stallTo-stallFrom)
 }
 
 // Pion sees no RTP or RTCP. What comes before the handshake has ended is dropped.

@@ -158,7 +158,7 @@ func newMediaEngine(receive, send bool) (*webrtc.MediaEngine, error) {
 	register(uriPlayoutDelay, receive && send, true, video) // where the client offers, the IDs are read from a receiver (agreedContext)
 	register(sdp.TransportCCURI, receive, send, video)
 	if receive {
-		for _, uri := range []string{sdp.SDESRTPStreamIDURI, sdp.SDESRepairRTPStreamIDURI, rtpstream.AllocationURI} {
+		for _, uri := range []string{sdp.SDESRTPStreamIDURI, sdp.SDESRepairRTPStreamIDURI, rtpstream.AllocationURI, sdp.ABSSendTimeURI} {
 			register(uri, true, false, video)
 		}
 	}

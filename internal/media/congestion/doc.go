@@ -1,5 +1,5 @@
 // Package congestion has what the rate control of links between nodes and that towards clients share: the delay of a path
-// without a queue, and the competition with other traffic in a full queue.
+// without a queue, the delay that stalls cause, and the competition with other traffic in a full queue.
 //
 // # Goroutines
 //
