@@ -31,9 +31,8 @@ func (h *Host) ListenUDP(port uint16) (*Endpoint, error) {
 	if h.life.crashed.Load() {
 		return nil, syscall.ENETDOWN
 	}
-	e, err := h.net.Listen(netip.AddrPortFrom(h.addr, port))
+	e, err := h.net.listen(netip.AddrPortFrom(h.addr, port), h.life)
 	if err == nil {
-		e.life = h.life
 		h.life.own(e)
 	}
 	return e, err

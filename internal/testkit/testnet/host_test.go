@@ -76,3 +76,21 @@ func TestHostUDPHearsOnlyItsPeer(t *testing.T) {
 		require.Equal(t, []byte{53}, b)
 	})
 }
+
+// A switch may close while a host opens a port. The race detector checks this.
+func TestSwitchClosesWhileAHostListens(t *testing.T) {
+	for range 100 {
+		s := NewSwitch(1)
+		h, listens := s.Host(netip.MustParseAddr("192.0.2.1")), make(chan *Endpoint)
+		go func() {
+			e, _ := h.ListenUDP(0)
+			listens <- e
+		}()
+		time.Sleep(time.Millisecond)
+		require.NoError(t, s.Close())
+		if e := <-listens; e != nil {
+			_, _, err := e.ReadFrom(nil)
+			require.ErrorIs(t, err, net.ErrClosed)
+		}
+	}
+}

@@ -52,7 +52,10 @@ func NewSwitch(seed uint64) *Switch {
 }
 
 // Listen adds an endpoint at addr. Port 0 selects a free port. The error wraps ErrAddrInUse, or is net.ErrClosed.
-func (s *Switch) Listen(addr netip.AddrPort) (*Endpoint, error) {
+func (s *Switch) Listen(addr netip.AddrPort) (*Endpoint, error) { return s.listen(addr, nil) }
+
+// listen is Listen for an endpoint that belongs to a life, which is set before Close can find the endpoint.
+func (s *Switch) listen(addr netip.AddrPort, l *life) (*Endpoint, error) {
 	addr = canonical(addr)
 	if !addr.Addr().IsValid() || addr.Addr().IsUnspecified() {
 		return nil, fmt.Errorf("testnet: listen %s: a host of a Switch needs a specific address", addr)
@@ -75,6 +78,7 @@ func (s *Switch) Listen(addr netip.AddrPort) (*Endpoint, error) {
 		return nil, fmt.Errorf("testnet: listen %s: %w", addr, ErrAddrInUse)
 	}
 	e := newEndpoint(s, addr)
+	e.life = l
 	s.endpoints[addr] = e
 	return e, nil
 }
