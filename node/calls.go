@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,7 +25,7 @@ func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 	n.callBridge = callBridge{directory: n.directory}
 	deps := n.callsDeps(mesh.DefaultProject)
 	deps.Database, deps.OwnedRooms = n.db, n.callBridge.ownedRoomNames
-	deps.Voters = func() int { return len(n.ownership.Status().Voters) }
+	deps.Voters = n.votersForCalls
 	n.calls, err = calls.New(n.cfg.Calls, deps, n.log, reg)
 	n.callBridge.calls = n.calls
 	n.observers.Add(n.callBridge.observe)
@@ -150,4 +151,14 @@ func (r callRooms) End(ctx context.Context, room string) {
 			return
 		}
 	}
+}
+
+// votersForCalls returns the number of Raft's voters. An autoscaled node that drains still counts itself after it has given up its seat: the
+// group may have shrunk to one voter, but a call that only this node has would be deleted with its disk.
+func (n *Node) votersForCalls() int {
+	voters := n.ownership.Status().Voters
+	if n.cfg.Ephemeral && n.drain.active.Load() && !slices.Contains(voters, n.cfg.ID) {
+		return len(voters) + 1
+	}
+	return len(voters)
 }
