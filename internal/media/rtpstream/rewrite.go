@@ -251,6 +251,10 @@ func (r *Rewriter) begin(p *Packet, ts uint32) {
 	r.replay = replay{}
 }
 
+// maxStallSeconds is how far a sender report may differ from the arrival times. If a stall of the publisher's path went into the timestamps,
+// a browser would hold back later frames for as long (libwebrtc, timestamp_extrapolator.cc).
+const maxStallSeconds = 10
+
 // continueTimestamp returns the outgoing timestamp of p as the first packet of another encoding.
 func (r *Rewriter) continueTimestamp(p *Packet) uint32 {
 	rate := int64(r.cfg.ClockRate)
@@ -266,12 +270,11 @@ func (r *Rewriter) continueTimestamp(p *Packet) uint32 {
 		sinceReport := int64(int32(p.Timestamp - current.RTPTimestamp))
 		between := ntpUnits(current.NTP, previous.NTP, rate)
 		byClock := previous.RTPTimestamp + uint32(between+sinceReport) + r.last.tsOffset
-		// Ignore a sender report that differs from the arrival times by more than a second.
-		if r.withinSecond(byClock, byArrival) {
+		if r.within(maxStallSeconds, byClock, byArrival) {
 			ts = byClock
 		}
 	}
-	if same := p.Timestamp + r.last.tsOffset; r.moved && r.withinSecond(same, byArrival) {
+	if same := p.Timestamp + r.last.tsOffset; r.moved && r.within(1, same, byArrival) {
 		ts = same
 	}
 	if int32(ts-r.last.highest()) <= 0 {

@@ -41,7 +41,7 @@ func (r *Rewriter) repeats(p *Packet) bool {
 	return r.moved && r.cfg.Audio && r.last.captured-p.Timestamp < r.cfg.ClockRate
 }
 
-// withinSecond reports whether two timestamps are less than a second apart.
-func (r *Rewriter) withinSecond(a, b uint32) bool {
-	return a-b < r.cfg.ClockRate || b-a < r.cfg.ClockRate
+// within reports whether two timestamps are less than so many seconds apart.
+func (r *Rewriter) within(seconds, a, b uint32) bool {
+	return min(a-b, b-a) < seconds*r.cfg.ClockRate
 }
