@@ -152,7 +152,7 @@ func (m *testMesh) manager(t testing.TB, cfg Config) *CertManager {
 		services := meshnet.Services{Network: net}
 		nodes = cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list}, log)
 	}
-	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend}, log, prometheus.NewRegistry())
+	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend, Remembers: func(id mesh.NodeID) bool { return id == "dead" }}, log, prometheus.NewRegistry())
 	require.NoError(t, err)
 	return k
 }
@@ -433,6 +433,18 @@ func TestJoinThatWaitsForAQuorum(t *testing.T) {
 }
 
 // The list reaches a node that was not told directly, and the revoked node stops.
+func TestConsultTellsATypoFromADeadNode(t *testing.T) {
+	testbubble.Run(t, func(t *testing.T) {
+		m := newTestMesh(t)
+		a, _ := m.startTwo()
+		for id, want := range map[mesh.NodeID]bool{"": false, "b": false, "dead": false, "daed": true} {
+			_, unknown, err := Consult(t.Context(), a.net.LocalAddr().String(), m.ca, "", id)
+			require.NoError(t, err)
+			require.Equal(t, want, unknown, id)
+		}
+	})
+}
+
 func TestRevocationSpreads(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newTestMesh(t)

@@ -100,10 +100,15 @@ func (cm *CertManager) respond(ctx context.Context, w requester, req *admissionp
 		}
 	case *admissionpb.Request_Revocations:
 		a = cm.compareList(w, body.Revocations.GetStatement())
-		a.NotMember = req.GetAbout() != "" && !slices.ContainsFunc(cm.deps.Members(), func(m mesh.NodeInfo) bool { return string(m.ID) == req.GetAbout() })
+		a.NotMember = req.GetAbout() != "" && !cm.knows(mesh.NodeID(req.GetAbout()))
 		return kindRevocations, a
 	}
 	return kindOther, refuse(admissionpb.Code_CODE_INVALID, "this release does not answer such requests here")
+}
+
+// knows reports whether a node is a member, live or not.
+func (cm *CertManager) knows(id mesh.NodeID) bool {
+	return cm.deps.Remembers != nil && cm.deps.Remembers(id) || slices.ContainsFunc(cm.deps.Members(), func(m mesh.NodeInfo) bool { return m.ID == id })
 }
 
 func refuse(code admissionpb.Code, format string, args ...any) *admissionpb.Answer {

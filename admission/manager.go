@@ -42,6 +42,8 @@ type Deps struct {
 	Cluster *cluster.Cluster
 	// Members returns the live members of the mesh, including this node. It must not block.
 	Members func() []mesh.NodeInfo
+	// Remembers reports whether a node that is not live has been a member. May be nil.
+	Remembers func(mesh.NodeID) bool
 	// Spend records a use of a token for the whole mesh. It returns ErrSpent, or the reason why the use cannot be recorded now.
 	Spend func(ctx context.Context, use Use) error
 	// Shared returns the encrypted shared configuration and its key, for invited machines. May be nil.

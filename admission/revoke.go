@@ -67,7 +67,7 @@ func Tell(ctx context.Context, addr string, ca meshnet.Fingerprint, list string)
 }
 
 // Consult adds to a list the entries that the member at addr has from the same CA, so that an old copy of the CA's folder lifts no revocation.
-// It also reports whether node, which may be empty, is no live member.
+// It also reports whether node, which may be empty, is unknown there.
 func Consult(ctx context.Context, addr string, ca *meshnet.CA, list string, node mesh.NodeID) (merged string, notMember bool, err error) {
 	req := listRequest("")
 	req.About = string(node)

@@ -78,6 +78,10 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 	}
 	n.admission, err = admission.New(n.cfg.Admission(), admission.Deps{
 		Net: n.mesh, Cluster: n.cluster, Members: n.gossip.Members, Audit: n.audit.Add, Shared: n.shared.current,
+		Remembers: func(id mesh.NodeID) bool {
+			_, known := n.gossip.Remembered(id)
+			return known
+		},
 		Spend: func(ctx context.Context, use admission.Use) error { return spendToken(ctx, n.ownership, use) },
 	}, n.log, reg)
 	if err != nil {

@@ -194,7 +194,7 @@ func sendRevocations(cmd *cobra.Command, addr string, ca *meshnet.CA, file, list
 		return "", err
 	}
 	if notMember {
-		cmd.Printf("no running node is named %s: if yours still runs, check its name with 'meridian status'\n", node)
+		cmd.Printf("%s knows no node named %s: check the name with 'meridian status'\n", addr, node)
 	}
 	if err := os.WriteFile(file, []byte(list+"\n"), 0o600); err != nil {
 		return "", err

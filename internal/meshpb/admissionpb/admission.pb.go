@@ -408,7 +408,7 @@ type Answer struct {
 	Issuer       []byte `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	SharedKey    string `protobuf:"bytes,10,opt,name=shared_key,json=sharedKey,proto3" json:"shared_key,omitempty"`
 	SharedConfig []byte `protobuf:"bytes,11,opt,name=shared_config,json=sharedConfig,proto3" json:"shared_config,omitempty"`
-	// No live member has the name in Request.about.
+	// No member, live or remembered, has the name in Request.about.
 	NotMember     bool `protobuf:"varint,12,opt,name=not_member,json=notMember,proto3" json:"not_member,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -149,7 +149,7 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 
 	// An old copy of the CA lifts no revocation.
 	const revoke = "meridian ca revoke --tell " + firstIP
-	require.Contains(t, first.Run("cp -a /etc/meridian/mesh-ca /root && "+revoke+" --dir /etc/meridian/mesh-ca --node lost"), "no running node")
+	require.Contains(t, first.Run("cp -a /etc/meridian/mesh-ca /root && "+revoke+" --dir /etc/meridian/mesh-ca --node lost"), "knows no node named lost")
 	first.Run(revoke + " --dir /root/mesh-ca --node other")
 	refuses(second, line+" | meridian join --dir /srv/new --name lost", "revoked")
 }
