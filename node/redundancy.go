@@ -36,7 +36,7 @@ func redundancyOf(live []mesh.NodeInfo, absent []gossip.Peer, voters []mesh.Node
 		}
 	}
 	for _, p := range absent {
-		d := api.NodeDuties{Node: p.Node, LastSeen: p.Seen, Database: p.Node == database, Issuer: p.Issuer && issuers == 0}
+		d := api.NodeDuties{Node: p.Node, LastSeen: p.Seen, Ephemeral: p.Ephemeral, Database: p.Node == database, Issuer: p.Issuer && issuers == 0}
 		if !p.Ephemeral || d.Database || d.Issuer || slices.Contains(voters, p.Node) {
 			r.Missing = append(r.Missing, d)
 		}

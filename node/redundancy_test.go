@@ -21,4 +21,7 @@ func TestIssuerIsMissedOnlyWithoutAnother(t *testing.T) {
 
 	r = redundancyOf([]mesh.NodeInfo{{ID: "b", Issuer: true}, {ID: "c", Issuer: true}}, absent, nil, "")
 	require.Empty(t, r.SinglePointsOfFailure)
+
+	r = redundancyOf([]mesh.NodeInfo{{ID: "b", Issuer: true}}, absent, []mesh.NodeID{"b", "scaled-in"}, "")
+	require.Equal(t, []api.NodeDuties{{Node: "a"}, {Node: "scaled-in", Ephemeral: true}}, r.Missing)
 }

@@ -40,6 +40,8 @@ type NodeDuties struct {
 	LastSeen time.Time   `json:"last_seen,omitzero"` // of a missing node, if known
 	Database bool        `json:"database,omitempty"` // it keeps the SQLite file
 	Issuer   bool        `json:"issuer,omitempty"`   // it has an intermediate CA, and no other live node has
+
+	Ephemeral bool `json:"ephemeral,omitempty"` // it is missing, and was autoscaled
 }
 
 // PublicAddress is an address at which the Internet sees the answering node.

@@ -55,6 +55,10 @@ func (s *meshStatus) healthLines() (lines []string) {
 	}
 	for _, d := range r.Missing {
 		with := dutiesText(d)
+		if with == "" && d.Ephemeral && s.Ownership.Leader != "" {
+			add("Warning: the autoscaled voter %s is gone (last seen %s ago): the leader replaces it as soon as another node can vote", d.Node, ageText(d.LastSeen, s.Time))
+			continue
+		}
 		if with != "" {
 			with = ", and with it " + with
 		}

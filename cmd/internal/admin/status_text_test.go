@@ -46,7 +46,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 func TestStatusOfTheWholeMesh(t *testing.T) {
 	now := time.Now()
 	s := meshStatus{Status: api.Status{Node: "a", Time: now, Ownership: api.OwnershipStatus{Leader: "a"}, Redundancy: &api.Redundancy{
-		Missing: []api.NodeDuties{{Node: "e", LastSeen: now.Add(-85 * time.Second), Database: true}},
+		Missing: []api.NodeDuties{{Node: "e", LastSeen: now.Add(-85 * time.Second), Database: true}, {Node: "f", LastSeen: now.Add(-5 * time.Second), Ephemeral: true}},
 	}}}
 	warns := &api.NodeView{Warnings: []string{"keys_file is not valid"}}
 	s.addOthers(&api.Mesh{
@@ -58,6 +58,7 @@ func TestStatusOfTheWholeMesh(t *testing.T) {
 		"Warning of d: settings and warnings not known: no answer in time",
 		"Warning: nodes disagree on keys: one value on b c, another on a",
 		"Warning: e is missing (last seen 1m25s ago), and with it the calls database: start it, or revoke it if it is gone for good",
+		"Warning: the autoscaled voter f is gone (last seen 5s ago): the leader replaces it as soon as another node can vote",
 		"Failure tolerance: none, the quorum needs every live voter",
 	}, s.healthLines())
 }
