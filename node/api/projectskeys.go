@@ -53,7 +53,7 @@ func (a *API) withdrawKey(c *projectChange) error {
 	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
 		i := slices.IndexFunc(p.Keys, func(k project.Key) bool { return k.ID == key })
 		if i < 0 {
-			return httpapi.New(http.StatusNotFound, "the project has no such key", "GET /v1/projects/{id} and 'meridian projects show' list its keys")
+			return httpapi.New(http.StatusNotFound, "the project has no such key", "it is withdrawn already, or mistyped: GET /v1/projects/{id} and 'meridian projects show' list the keys")
 		}
 		if slices.ContainsFunc(p.Settings.Webhooks, func(hook project.Webhook) bool { return hook.Key == key }) {
 			return httpapi.New(http.StatusConflict, "a webhook of the project is signed with this key",
