@@ -155,7 +155,7 @@ describe('the helper', () => {
     return room
   }
 
-  it.each([1000, 3000, 6000])('sits out a stall of %i ms, after which TCP waits as long again', async (ms) => {
+  it.each([1000, 3000, 6000, 12_000])('sits out a stall of %i ms, after which TCP waits as long again', async (ms) => {
     const [room, onChange] = [await withTimeout(), vi.fn()]
     watchStalls(room as unknown as Room, onChange)
     nodes = { a: 'silent', b: 'silent', c: 'silent', d: 'silent' }

@@ -23,10 +23,10 @@ const graceMs = 200
 const sameEdgeMs = 300
 /** A search that takes longer shows that the client's own network stalls. */
 const stalledMs = 1000
-/** After a stall, TCP may wait so long before it repeats a packet. */
-const backoffMs = 10_000
-/** Seconds without a message after which the SDK resumes by itself, although the helper has seen no reason. */
-const stallTimeout = 15
+/** After a stall, TCP may wait so long before it repeats a packet: it doubles its 200 ms each time. */
+const backoffMs = 13_000
+/** Seconds without a message after which the SDK resumes by itself, although the helper has seen no reason. A node waits 30. */
+const stallTimeout = 27
 
 /**
  * Watches a room that is connected to edge, until it disconnects. When the edge falls silent, fails or drains, the room resumes at the first
