@@ -62,6 +62,9 @@ func missChanges(t *testing.T, seed uint64) {
 	}
 	for version := 2; version < 7; version++ {
 		requireOneMesh(t, 3, nodes...)
+		require.Eventually(t, func() bool { // Two followers may still lack their link, and a change skips who does not answer.
+			return !slices.ContainsFunc(nodes, func(n *testNode) bool { return n.status(t).Redundancy.FailureTolerance == 0 })
+		}, time.Minute, 100*time.Millisecond)
 		i, next, old := random.IntN(3), seal(version, fmt.Sprint("key", version)), docs[random.IntN(len(docs))]
 		others := slices.Delete(slices.Clone(nodes), i, i+1)
 		require.Equal(t, http.StatusConflict, change(others[0], seal(version, string(configs[i].ID))))
