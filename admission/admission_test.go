@@ -437,7 +437,7 @@ func TestConsultTellsATypoFromADeadNode(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		m := newTestMesh(t)
 		a, _ := m.startTwo()
-		for id, want := range map[mesh.NodeID]bool{"": false, "b": false, "dead": false, "daed": true} {
+		for id, want := range map[mesh.NodeID]bool{"": false, "b": false, "dead": false, "deaf": true} {
 			_, unknown, err := Consult(t.Context(), a.net.LocalAddr().String(), m.ca, "", id)
 			require.NoError(t, err)
 			require.Equal(t, want, unknown, id)

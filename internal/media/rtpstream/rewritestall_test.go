@@ -29,9 +29,10 @@ func TestRewriterKeepsItsOffsetOverStalls(t *testing.T) {
 			if at >= from {
 				at = max(at, until)
 			}
-			if i == stop {
+			switch i {
+			case stop:
 				g.r.SetTarget(NoEncoding)
-			} else if i == stop+restart {
+			case stop + restart:
 				g.r.SetTarget(rnd.IntN(2))
 			}
 			for encoding, base := range bases {
