@@ -28,6 +28,7 @@ type bandwidth struct {
 	probing   atomic.Bool   // a probe is in progress
 	lossy     atomic.Bool   // the client has sent a NACK for video (lossypath.go)
 	bursty    atomic.Bool   // see bwe.Estimator.Bursty
+	suffices  atomic.Bool   // the latest division had room for all that the client wants
 	windowNow atomic.Uint32 // a bwe.Window
 	catchUps  atomic.Uint32 // see bwe.Estimator.CatchUps
 	heardAt   atomic.Int64  // when RTP last came from the client
@@ -404,6 +405,7 @@ func (w *bandwidth) noteDivision(estimate bwe.Bitrate, d bwe.Divided, now time.D
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.divided = divided{estimate, d.Used, d.Audio, d.Wish}
+	w.suffices.Store(d.Used >= d.Wish)
 	w.estimator.Wish(d.Wish*wishRoom/100, now)
 	w.updateLocked(now)
 }

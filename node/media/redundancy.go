@@ -37,13 +37,19 @@ func (s *Sender) updateRedundancy(now time.Duration) {
 	made := lost != 0 && now-lost < redundantFor
 	s.mu.Unlock()
 	made = made && int(s.input.Load().media.Stream(0).Rate(0, 0)) <= 8*s.down.bandwidth.replayLimit(time.Second)/redundantShare
-	full := s.down.pacer.held || s.down.bandwidth.bursty.Load() && 8*s.down.bandwidth.replayLimit(time.Second) < redundantPace
+	full := s.down.pacer.held || s.down.bandwidth.slowAndBursty()
 	made, spared := made && !full, full && b.RED.From != 0
 	if made != b.RED.added || spared != b.RED.spared {
 		next := *b
 		next.RED.added, next.RED.spared = made, spared
 		s.bound.CompareAndSwap(b, &next) // fails if the stream was renegotiated; the next tick repeats it
 	}
+}
+
+// slowAndBursty reports whether the path has no room for redundancy. A low estimate alone does not show that: it never grows beyond what the
+// client wants, and a busy client looks bursty on any path.
+func (w *bandwidth) slowAndBursty() bool {
+	return w.bursty.Load() && !w.suffices.Load() && 8*w.replayLimit(time.Second) < redundantPace
 }
 
 // typeOf returns the outgoing payload type of a packet.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
 
 // Clients with RED get the published packets unchanged, even malformed ones. Others get the primary block, and no gap
@@ -125,5 +126,18 @@ func TestPlayoutDelayInHeaders(t *testing.T) {
 	for range 2 {
 		p, _ := client.packet()
 		require.Equal(t, []byte{6, 0x40, 200}, p.GetExtension(4))
+	}
+}
+
+func TestBurstyClientKeepsREDWhileItGetsAllItWants(t *testing.T) {
+	x := newBench(t, mesh.Audio, 1, Binding{SSRC: 7, PayloadType: 111, RED: Redundancy{From: 96, To: 63}})
+	w := &x.g.bandwidth
+	w.enableTWCC()
+	for wish, spared := range map[bwe.Bitrate]bool{250_000: false, 700_000: true} {
+		w.noteDivision(300_000, bwe.Divided{Used: 250_000, Wish: wish}, time.Second)
+		w.bursty.Store(true)
+		w.pace.Store(redundantPace / 2)
+		x.s.updateRedundancy(time.Second)
+		require.Equal(t, spared, x.s.bound.Load().RED.spared, wish)
 	}
 }
