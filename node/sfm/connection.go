@@ -55,7 +55,12 @@ func (e *Endpoint) connect(t Target, from api) (*connection, error) {
 	c.emulated = e.sfm.cfg.UDPConn != nil
 	from.settings.DisableCloseByDTLS(c.emulated)
 	api := from.newAPI(e.sfm.sockets, c)
-	pc, err := e.sfm.newPeerConnection(api)
+	certificate := e.sfm.certificate
+	if e.cfg.Resumed != nil {
+		// A client repeats its handshake only for another fingerprint, and it may know the shared one: handovers keep that of its first node.
+		certificate = newCertificate
+	}
+	pc, err := newPeerConnection(api, certificate)
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,11 @@ func (c *client) arriveAt(s *SFM, arrival *handover.Arrival, h Handler) *Endpoin
 	c.t.Helper()
 	resumed := &Resumed{Answer: c.pub.RemoteDescription().SDP, Handover: arrival}
 	require.Equal(c.t, arrival.Fingerprint, resumed.Fingerprint())
+	return c.resumeAt(s, resumed, h)
+}
+
+func (c *client) resumeAt(s *SFM, resumed *Resumed, h Handler) *Endpoint {
+	c.t.Helper()
 	ep, err := s.NewEndpoint(EndpointConfig{ID: "PA_bob", SinglePC: true, CanPublish: true, CanSubscribe: true, Resumed: resumed}, h)
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() {
@@ -103,6 +108,24 @@ func TestConnectionIsHandedOverTwice(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After handovers a client still knows the certificate of its first node. If it fails over to that node, it must see another one.
+func TestClientThatReturnsWithoutKeysGetsAnotherCertificate(t *testing.T) {
+	first := newSFM(t, nil)
+	bob := newClientOver(t, first, "PA_bob", true, []webrtc.NetworkType{webrtc.NetworkTypeUDP4}, nil)
+	bob.ep.Expect(mic("B"))
+	bob.publish(mic("B"))
+	bob.source(mic("B"))
+	bob.eventually("the first answer", func() bool { return bob.pub.RemoteDescription() != nil })
+	resumed := &Resumed{Answer: bob.pub.RemoteDescription().SDP}
+	require.NotEmpty(t, resumed.Fingerprint())
+
+	bob.resumeAt(first, resumed, bob)
+	bob.do(func() { bob.sendOffer(&webrtc.OfferOptions{ICERestart: true}) })
+	bob.eventually("an answer with another fingerprint", func() bool {
+		return sdpValue(bob.answers[len(bob.answers)-1].SDP, "fingerprint") != resumed.Fingerprint()
+	})
 }
 
 // abandoned is a client that learns of a failed handover.

@@ -82,7 +82,7 @@ func (s *SFM) newSelfCaller() (*webrtc.PeerConnection, *webrtc.TrackLocalStaticR
 	if err = errors.Join(err, engine.RegisterCodec(webrtc.RTPCodecParameters{RTPCodecCapability: opus, PayloadType: 111}, webrtc.RTPCodecTypeAudio)); err != nil {
 		return nil, nil, err
 	}
-	pc, err := s.newPeerConnection(webrtc.NewAPI(webrtc.WithMediaEngine(engine), webrtc.WithInterceptorRegistry(nil), webrtc.WithSettingEngine(settings)))
+	pc, err := newPeerConnection(webrtc.NewAPI(webrtc.WithMediaEngine(engine), webrtc.WithInterceptorRegistry(nil), webrtc.WithSettingEngine(settings)), s.certificate)
 	if err != nil {
 		return nil, nil, err
 	}

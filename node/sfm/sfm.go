@@ -176,6 +176,14 @@ func (s *SFM) certificate() (webrtc.Certificate, error) {
 	if time.Now().Before(s.certUntil) {
 		return s.cert, nil
 	}
+	cert, err := newCertificate()
+	if err == nil {
+		s.cert, s.certUntil = cert, time.Now().Add(certificateLife)
+	}
+	return cert, err
+}
+
+func newCertificate() (webrtc.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return webrtc.Certificate{}, fmt.Errorf("sfm: generate key: %w", err)
@@ -184,12 +192,11 @@ func (s *SFM) certificate() (webrtc.Certificate, error) {
 	if err != nil {
 		return webrtc.Certificate{}, fmt.Errorf("sfm: generate certificate: %w", err)
 	}
-	s.cert, s.certUntil = *cert, time.Now().Add(certificateLife)
-	return s.cert, nil
+	return *cert, nil
 }
 
-func (s *SFM) newPeerConnection(api *webrtc.API) (*webrtc.PeerConnection, error) {
-	cert, err := s.certificate()
+func newPeerConnection(api *webrtc.API, certificate func() (webrtc.Certificate, error)) (*webrtc.PeerConnection, error) {
+	cert, err := certificate()
 	if err != nil {
 		return nil, err
 	}
