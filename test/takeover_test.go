@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/room"
+	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/sfm/description"
 )
 
@@ -63,6 +64,44 @@ func TestSubscriberOfMovedParticipantWithoutMediaYet(t *testing.T) {
 		alice.publish(t)
 		carol.gets(t, alice)
 		bob.gets(t, alice)
+	})
+}
+
+// A client that repeats its handshake at another node closes its media at the former one first. Nobody sees it leave, unless it stays away.
+func TestClientClosesItsMediaBeforeItArrives(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		join(t, nodes[1], "r", "bob", personOptions{})
+		time.Sleep(time.Second)
+		alice, _, _ := newMover(t, nodes[0], mintFor(t, "r", token.Claims{Identity: "alice"}))
+		missed := nodes[1].missing(t, "r", "alice")
+		breakOff := func(n *testNode) {
+			sessions := n.rooms.Find("r").Connected()
+			_ = alice.ws.CloseNow()
+			time.Sleep(200 * time.Millisecond)
+			for _, s := range sessions {
+				if string(s.Participant()) == alice.joined.GetParticipant().GetSid() {
+					s.StateChanged(sfm.Failed)
+				}
+			}
+			time.Sleep(time.Second)
+		}
+		breakOff(nodes[0])
+		require.Zero(t, missed.Load(), "bob saw alice leave")
+
+		alice.dial(t, nodes[1], alice.next, &livekit.JoinRequest{Reconnect: true, ParticipantSid: alice.joined.GetParticipant().GetSid()})
+		alice.until(t, func(r *livekit.SignalResponse) bool { return r.GetReconnect() != nil })
+		alice.say(t, &livekit.SignalRequest{Message: &livekit.SignalRequest_SyncState{SyncState: &livekit.SyncState{
+			Answer: &livekit.SessionDescription{Type: "answer", Sdp: alice.pc.RemoteDescription().SDP},
+		}}})
+		alice.negotiate(t, true)
+		time.Sleep(6 * time.Second)
+		require.Zero(t, missed.Load(), "bob saw alice leave")
+
+		breakOff(nodes[1])
+		time.Sleep(5 * time.Second)
+		require.Positive(t, missed.Load(), "alice has not resumed, and is still in the room")
 	})
 }
 

@@ -136,10 +136,10 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	return s, nil
 }
 
-// mayArriveElsewhere reports whether the client may be resuming at another node with two connections. If their keys are not handed over, it closes
-// its media here before that node has reported it.
+// mayArriveElsewhere reports whether the client may be resuming at another node. If its keys are not handed over, it closes its media here before
+// that node has reported it.
 func (s *Session) mayArriveElsewhere() bool {
-	return s.conn == nil && !s.askedToMove && !s.req.SinglePC && !needsNewConnections(s.req)
+	return s.conn == nil && !s.askedToMove && !s.offerOnly && !needsNewConnections(s.req)
 }
 
 // SSRCsChanged implements sfm.SSRCHandler. Only the records of clients that can resume at another node need them.

@@ -10,7 +10,7 @@ export async function openMesh(name) {
   const other = process.env.SDK_URL
   const mesh = other
     ? { regions: Array(3).fill({ url: other, http: other.replace(/^ws/, 'http') }), stop: () => {} }
-    : await startMesh(name, ['--log', 'warn'])
+    : await startMesh(name, ['--log', 'info'])
   const apis = mesh.regions.map((r) => new RoomServiceClient(r.http, key, secret))
   return {
     stop: mesh.stop,
