@@ -181,6 +181,9 @@ func (o *Ownership) applyStep(r *raft.Raft, s step) error {
 		future = r.AddNonvoter(id, addr, 0, timeout)
 	case stepPromote:
 		future = r.AddVoter(id, addr, 0, timeout)
+		// hashicorp/raft v1.7.3 sends the entry before it counts the new voter (appendConfigurationEntry), and so can miss its answer. If the
+		// quorum needs that, only a further entry commits the promotion.
+		r.Barrier(timeout)
 	case stepRemove:
 		future = r.RemoveServer(id, 0, timeout)
 	case stepTransfer:
