@@ -68,6 +68,7 @@ type account struct {
 	counted      Reading // included in the totals
 	pushes       int64   // not yet in the totals
 	today, total sqldb.Used
+	queued       sqldb.Used // today as last put into the unstored rows; behind until this node learns that the mesh stores usage
 }
 
 // New adds the meter's methods to the cluster, and reads its file.
@@ -135,15 +136,15 @@ func (m *Meter) count() {
 	}
 	for p, a := range m.accounts {
 		more := a.advance(readings[p])
-		if a.total = a.total.Plus(more); stores && more != (sqldb.Used{}) {
-			a.today = a.today.Plus(more)
+		if a.total, a.today = a.total.Plus(more), a.today.Plus(more); stores && a.today != a.queued {
+			a.queued = a.today
 			m.unstored.put(sqldb.UsageRow{UsageKey: sqldb.UsageKey{Day: m.day, Project: p, Region: m.deps.Region, Counter: m.counter}, Used: a.today}, true)
 		}
 	}
 	if day := dayOf(time.Now()); day != m.day {
 		m.day, m.counter = day, rand.Text()
 		for _, a := range m.accounts {
-			a.today = sqldb.Used{}
+			a.today, a.queued = sqldb.Used{}, sqldb.Used{}
 		}
 	}
 }

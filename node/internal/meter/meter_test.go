@@ -232,7 +232,7 @@ func TestMeshWithoutProjectsAndDatabaseHasOnlyMetrics(t *testing.T) {
 
 		w.projects.Store(project.NewSet(&project.Project{ID: "acme", State: project.Deleted, Version: 3}))
 		time.Sleep(30 * time.Second)
-		require.Equal(t, 9500*time.Millisecond, w.stored()[firstDay], "storing begins with the first project")
+		require.Equal(t, 70*time.Second, w.stored()[firstDay], "storing begins with the day of the first project, however late a node learns of it")
 		require.Equal(t, map[string]float64{"default": 0}, a.series(t, metric))
 	})
 }
