@@ -136,10 +136,9 @@ func (ra *roomsAPI) sendAgents(ctx context.Context, room mesh.Room, asked []disp
 
 // observeAgents passes on what happens in the rooms that this node owns.
 func observeAgents(a *agents.Agents, e directory.Event) {
-	switch e.Type {
-	case directory.ParticipantLeft, directory.ConnectionAborted:
+	if (e.Type == directory.ParticipantLeft || e.Type == directory.ConnectionAborted) && !e.Superseded {
 		a.Left(e.Room.Name, e.Participant.Identity, e.Participant.DisconnectReason)
-	default:
+	} else {
 		a.Changed(e.Room.Name)
 	}
 }

@@ -34,7 +34,7 @@ func (cb *callBridge) ownedRoomNames() (names []mesh.RoomName) {
 
 // observe passes on who comes and goes in the rooms that this node owns.
 func (cb *callBridge) observe(e directory.Event) {
-	if of := cb.calls.Of(e.Room.Name.Project()); of != nil && (e.Type == directory.ParticipantJoined || e.Type == directory.ParticipantLeft) {
+	if of := cb.calls.Of(e.Room.Name.Project()); of != nil && !e.Superseded && (e.Type == directory.ParticipantJoined || e.Type == directory.ParticipantLeft) {
 		came := e.Type == directory.ParticipantJoined
 		of.RoomChanged(e.Room.Name.Local(), string(e.Participant.Identity), came, !came && e.Participant.DisconnectReason == reasonClientInitiated)
 	}

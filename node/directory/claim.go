@@ -232,7 +232,7 @@ func (c *claim) verify() {
 func (r *room) wantsOwner() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.ended && (r.usage.handles > 0 || r.usage.creating > 0 || len(r.roster.Records[r.d.self]) > 0)
+	return !r.ended && (r.usage.handles > 0 || r.usage.creating > 0 || len(r.roster.Records[r.d.self]) > 0 || len(r.announcer.visits) > 0)
 }
 
 // jitter returns a random duration from 50 to 100 % of d.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,6 +42,7 @@ type Directory struct {
 	began         time.Time
 	started       chan struct{} // closed when Run begins
 	problems      logonce.Problems
+	visits        atomic.Int64 // kept by all rooms; see visits.go
 
 	frames    *cluster.Feed[pb.Frame]
 	lossy     *cluster.Feed[pb.Frame]

@@ -67,7 +67,9 @@ func (a *attachment) attach(now time.Time) {
 func (r *room) report(to mesh.NodeID, epoch uint64, snapshot bool, records []mesh.Participant) {
 	var number uint64
 	if to == r.claim.owner.Node && (snapshot || len(records) > 0) {
-		number = r.announcer.reported(records)
+		if number = r.announcer.reported(records); snapshot {
+			r.announcer.reportVisits(epoch, number)
+		}
 	}
 	batches(records, func(batch []*pb.Participant, first, more bool) {
 		rep := &pb.Report{Snapshot: snapshot && first, More: more, Participants: batch}

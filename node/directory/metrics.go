@@ -36,6 +36,8 @@ type metrics struct {
 	tooMany   prometheus.Counter
 	expired   prometheus.Counter
 	takeovers prometheus.Counter
+
+	lostVisits prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -60,6 +62,8 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		tooMany:   prometheus.NewCounter(opts("participants_too_many_total", "Participants removed because a room exceeded its limit, after nodes had admitted them without reaching its owner.")),
 		expired:   prometheus.NewCounter(opts("participants_expired_total", "Participants removed because their node stopped responding.")),
 		takeovers: prometheus.NewCounter(opts("takeovers_total", "Room failovers: rooms that this node took over from a failed owner.")),
+
+		lostVisits: prometheus.NewCounter(opts("visits_dropped_total", "Participants who joined and left a room without an owner, and whose events could wait no longer.")),
 	}
 	for _, r := range []Role{RoleOwner, RoleEdge, RoleProvisional} {
 		m.rooms.WithLabelValues(string(r))
@@ -72,7 +76,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	for _, r := range []string{dropQueueFull, dropRoomFull, dropLinkDown, dropUnknown, dropNoRoom, dropForeign, dropInvalid, dropEarly} {
 		m.dropped.WithLabelValues(r)
 	}
-	reg.MustRegister(m.rooms, m.reports, m.updates, m.data, m.dropped, m.stale, m.forged, m.moves, m.late, m.resyncs, m.refused, m.evictions, m.tooMany, m.expired, m.takeovers)
+	reg.MustRegister(m.rooms, m.reports, m.updates, m.data, m.dropped, m.stale, m.forged, m.moves, m.late, m.resyncs, m.refused, m.evictions, m.tooMany, m.expired, m.takeovers, m.lostVisits)
 	return m
 }
 

@@ -42,6 +42,7 @@ type Event struct {
 	Participant mesh.Participant // unset in events of a room
 	Source      mesh.Source      // set in events of a source
 	Absences    uint32           // how often the participant was taken for gone before, and has returned
+	Superseded  bool             // the participant's identity is in the room under another ID
 
 	Participants, Publishers uint32 // after the event; counted as in RoomFigures, but only those whose media connection is up
 }
@@ -65,6 +66,7 @@ type announcer struct {
 	closed      map[mesh.ParticipantID]bool              // who has left since this node became the owner; nil after settlingTime
 	since       time.Time                                // when this node became the owner
 
+	visits    []visit // oldest first; they outlast the room's entry
 	absences  absences
 	inherited map[mesh.ParticipantID]bool // records of other nodes from a room that has ended; announced only if their node reports them again
 }
@@ -75,7 +77,6 @@ type announced struct {
 	sources []mesh.Source
 	figures RoomFigures
 	left    *mesh.Participant // the last record if the participant left while this node was not the owner
-	unsure  bool              // its join was reported, but perhaps not announced
 }
 
 type unconfirmedReport struct {
@@ -94,16 +95,20 @@ func newAnnouncer(r *room) announcer {
 
 func (a *announcer) off() bool { return a.room.d.deps.Observe == nil }
 
+// announces reports whether this node is the owner, and the room is not about to end.
+func (a *announcer) announces() bool {
+	return a.room.currentRole() == RoleOwner && !a.room.sequencer.releasing && !a.room.over()
+}
+
 // ---- on any node: what an owner has announced
 
-func (a *announcer) put(p mesh.Participant) *announced {
+func (a *announcer) put(p mesh.Participant) {
 	a.remove(p.ID)
 	k := &announced{node: p.Node, sources: p.Sources}
 	k.figures.add(&p)
 	a.known[p.ID] = k
 	a.figures.Participants += k.figures.Participants
 	a.figures.Publishers += k.figures.Publishers
-	return k
 }
 
 func (a *announcer) remove(id mesh.ParticipantID) {
@@ -157,6 +162,7 @@ func (a *announcer) reported(records []mesh.Participant) uint64 {
 
 // confirmed notes that the owner has announced the changes up to a report.
 func (a *announcer) confirmed(number uint64) {
+	a.takeVisits(a.visitsBefore(func(v visit) bool { return v.report > number }))
 	for ; len(a.reportOrder) > 0 && a.reportOrder[0].number <= number; a.reportOrder = a.reportOrder[1:] {
 		if x := a.reportOrder[0]; a.unconfirmed[x.id].number == x.number {
 			a.learn(a.unconfirmed[x.id].record)
@@ -245,6 +251,9 @@ func (a *announcer) reconcile() {
 	}
 	clear(a.unconfirmed)
 	a.announceDepartures()
+	for _, v := range a.takeVisits(len(a.visits)) {
+		a.announceVisit(v.record)
+	}
 	for _, p := range a.room.roster.Except("") {
 		a.changed(p)
 	}
@@ -279,7 +288,7 @@ func (a *announcer) changed(p mesh.Participant) {
 	}
 	k := a.known[p.ID]
 	switch {
-	case a.room.currentRole() != RoleOwner || a.room.sequencer.releasing || a.room.over() || a.doubts(p):
+	case !a.announces() || a.doubts(p):
 		a.postpone(k, p)
 	case p.State == mesh.StateDisconnected:
 		a.leave(p)
@@ -293,18 +302,12 @@ func (a *announcer) changed(p mesh.Participant) {
 }
 
 func (a *announcer) postpone(k *announced, p mesh.Participant) {
-	if p.State != mesh.StateDisconnected {
-		if k != nil {
-			k.left = nil
-		}
-		return
-	}
-	if u, ok := a.unconfirmed[p.ID]; ok && k == nil && u.record.State == mesh.StateActive {
-		k = a.put(u.record)
-		k.unsure = true
-	}
-	if k != nil {
+	switch {
+	case k == nil:
+	case p.State == mesh.StateDisconnected:
 		k.left = &p
+	default:
+		k.left = nil
 	}
 }
 
@@ -322,11 +325,6 @@ func (a *announcer) leave(p mesh.Participant) {
 	if k == nil {
 		a.emit(Event{Type: ConnectionAborted, Participant: p})
 		return
-	}
-	if k.unsure {
-		before := p
-		before.State, before.DisconnectReason, before.Sources = mesh.StateActive, 0, k.sources
-		a.join(before)
 	}
 	a.remove(p.ID)
 	a.sources(p, k.sources, nil)
@@ -412,6 +410,8 @@ func (a *announcer) emit(e Event) {
 	if !a.off() {
 		e.Time, e.Room, e.Participants, e.Publishers = time.Now(), a.room.meta, a.figures.Participants, a.figures.Publishers
 		e.Absences = a.absences.count[e.Participant.ID]
+		h, held := a.room.sequencer.holders[e.Participant.Identity]
+		e.Superseded = held && h.id != e.Participant.ID
 		a.room.d.deps.Observe(e)
 	}
 }

@@ -131,6 +131,9 @@ func (r *room) receiveReport(peer mesh.NodeID, epoch uint64, rep *pb.Report) {
 	stranger := len(r.roster.Records[peer]) == 0
 	if r.currentRole() == RoleOwner && epoch == r.claim.owner.Epoch {
 		r.announcer.restore(rep)
+		for _, w := range rep.GetVisits() {
+			r.announcer.announceVisit(wire.DecodeParticipant(w))
+		}
 	}
 	e := r.edge(peer)
 	if rep.GetSnapshot() {

@@ -69,6 +69,9 @@ func (r *room) drop(node mesh.NodeID, id mesh.ParticipantID, reason int32) {
 		delete(r.sequencer.holders, p.Identity)
 	}
 	r.remember(p, reason)
+	if node == r.d.self {
+		r.announcer.noteVisit(p, reason)
+	}
 	p.State, p.DisconnectReason, p.Sources = mesh.StateDisconnected, reason, nil
 	r.changed(node, p)
 }

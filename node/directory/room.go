@@ -149,6 +149,7 @@ func withOwnership(m mesh.Room, o Ownership) mesh.Room {
 func (r *room) run(ctx context.Context) {
 	defer close(r.done)
 	defer r.unlist()
+	defer func() { r.announcer.takeVisits(len(r.announcer.visits)) }()
 	gauge := r.d.metrics.rooms
 	role := RoleProvisional
 	gauge.WithLabelValues(string(role)).Inc()
@@ -326,6 +327,7 @@ func (r *room) tick(now time.Time) {
 		r.claim.checkAt = now.Add(recheckInterval)
 	}
 	r.expire(now)
+	r.announcer.expireVisits(now)
 	if now.After(r.listing.until) {
 		r.unlist()
 	}

@@ -469,6 +469,7 @@ type Report struct {
 	Number        uint64                 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`        // of this report, if it has changes to announce: see Update.announced
 	Announced     []string               `protobuf:"bytes,7,rep,name=announced,proto3" json:"announced,omitempty"`   // IDs of the reported participants and their sources that an owner has announced to observers
 	Departed      []*Participant         `protobuf:"bytes,8,rep,name=departed,proto3" json:"departed,omitempty"`     // in a snapshot: participants of any node who were announced, and whose departure may not have been
+	Visits        []*Participant         `protobuf:"bytes,9,rep,name=visits,proto3" json:"visits,omitempty"`         // before a snapshot: participants of the sender who have left, and whose join may not have been announced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +556,13 @@ func (x *Report) GetAnnounced() []string {
 func (x *Report) GetDeparted() []*Participant {
 	if x != nil {
 		return x.Departed
+	}
+	return nil
+}
+
+func (x *Report) GetVisits() []*Participant {
+	if x != nil {
+		return x.Visits
 	}
 	return nil
 }
@@ -3789,7 +3797,7 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\x04body\"Z\n" +
 	"\x05Hello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12/\n" +
-	"\x13cluster_incarnation\x18\x02 \x01(\x06R\x12clusterIncarnation\"\xed\x02\n" +
+	"\x13cluster_incarnation\x18\x02 \x01(\x06R\x12clusterIncarnation\"\xa9\x03\n" +
 	"\x06Report\x12\x1a\n" +
 	"\bsnapshot\x18\x01 \x01(\bR\bsnapshot\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12F\n" +
@@ -3800,7 +3808,8 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"remembered\x12\x16\n" +
 	"\x06number\x18\x06 \x01(\x04R\x06number\x12\x1c\n" +
 	"\tannounced\x18\a \x03(\tR\tannounced\x12>\n" +
-	"\bdeparted\x18\b \x03(\v2\".meridian.directory.v1.ParticipantR\bdeparted\"\x87\x02\n" +
+	"\bdeparted\x18\b \x03(\v2\".meridian.directory.v1.ParticipantR\bdeparted\x12:\n" +
+	"\x06visits\x18\t \x03(\v2\".meridian.directory.v1.ParticipantR\x06visits\"\x87\x02\n" +
 	"\x06Update\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\bR\bsnapshot\x12\x12\n" +
@@ -4165,55 +4174,56 @@ var file_meridian_directory_v1_directory_proto_depIdxs = []int32{
 	37, // 16: meridian.directory.v1.Report.known:type_name -> meridian.directory.v1.Room
 	38, // 17: meridian.directory.v1.Report.remembered:type_name -> meridian.directory.v1.Participant
 	38, // 18: meridian.directory.v1.Report.departed:type_name -> meridian.directory.v1.Participant
-	38, // 19: meridian.directory.v1.Update.participants:type_name -> meridian.directory.v1.Participant
-	37, // 20: meridian.directory.v1.Update.room:type_name -> meridian.directory.v1.Room
-	8,  // 21: meridian.directory.v1.Command.order:type_name -> meridian.directory.v1.Order
-	9,  // 22: meridian.directory.v1.Order.evict:type_name -> meridian.directory.v1.Evict
-	10, // 23: meridian.directory.v1.Order.mute:type_name -> meridian.directory.v1.Mute
-	11, // 24: meridian.directory.v1.Order.change:type_name -> meridian.directory.v1.Change
-	12, // 25: meridian.directory.v1.Order.subscribe:type_name -> meridian.directory.v1.Subscribe
-	48, // 26: meridian.directory.v1.Change.attributes:type_name -> meridian.directory.v1.Change.AttributesEntry
-	42, // 27: meridian.directory.v1.Change.permission:type_name -> meridian.directory.v1.Permission
-	15, // 28: meridian.directory.v1.Voices.voices:type_name -> meridian.directory.v1.Voice
-	22, // 29: meridian.directory.v1.Request.moderate:type_name -> meridian.directory.v1.Moderate
-	23, // 30: meridian.directory.v1.Request.set_metadata:type_name -> meridian.directory.v1.SetMetadata
-	25, // 31: meridian.directory.v1.Request.end_room:type_name -> meridian.directory.v1.EndRoom
-	26, // 32: meridian.directory.v1.Request.list:type_name -> meridian.directory.v1.List
-	13, // 33: meridian.directory.v1.Request.send:type_name -> meridian.directory.v1.Data
-	27, // 34: meridian.directory.v1.Request.seat:type_name -> meridian.directory.v1.Seat
-	37, // 35: meridian.directory.v1.Request.create:type_name -> meridian.directory.v1.Room
-	34, // 36: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
-	28, // 37: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
-	29, // 38: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
-	24, // 39: meridian.directory.v1.Request.confirm:type_name -> meridian.directory.v1.Confirm
-	8,  // 40: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
-	32, // 41: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
-	30, // 42: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
-	31, // 43: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
-	37, // 44: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
-	0,  // 45: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
-	37, // 46: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
-	38, // 47: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
-	36, // 48: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
-	33, // 49: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
-	37, // 50: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
-	49, // 51: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
-	42, // 52: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
-	45, // 53: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
-	43, // 54: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
-	41, // 55: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
-	40, // 56: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
-	39, // 57: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
-	45, // 58: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
-	50, // 59: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
-	46, // 60: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
-	47, // 61: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
-	44, // 62: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	38, // 19: meridian.directory.v1.Report.visits:type_name -> meridian.directory.v1.Participant
+	38, // 20: meridian.directory.v1.Update.participants:type_name -> meridian.directory.v1.Participant
+	37, // 21: meridian.directory.v1.Update.room:type_name -> meridian.directory.v1.Room
+	8,  // 22: meridian.directory.v1.Command.order:type_name -> meridian.directory.v1.Order
+	9,  // 23: meridian.directory.v1.Order.evict:type_name -> meridian.directory.v1.Evict
+	10, // 24: meridian.directory.v1.Order.mute:type_name -> meridian.directory.v1.Mute
+	11, // 25: meridian.directory.v1.Order.change:type_name -> meridian.directory.v1.Change
+	12, // 26: meridian.directory.v1.Order.subscribe:type_name -> meridian.directory.v1.Subscribe
+	48, // 27: meridian.directory.v1.Change.attributes:type_name -> meridian.directory.v1.Change.AttributesEntry
+	42, // 28: meridian.directory.v1.Change.permission:type_name -> meridian.directory.v1.Permission
+	15, // 29: meridian.directory.v1.Voices.voices:type_name -> meridian.directory.v1.Voice
+	22, // 30: meridian.directory.v1.Request.moderate:type_name -> meridian.directory.v1.Moderate
+	23, // 31: meridian.directory.v1.Request.set_metadata:type_name -> meridian.directory.v1.SetMetadata
+	25, // 32: meridian.directory.v1.Request.end_room:type_name -> meridian.directory.v1.EndRoom
+	26, // 33: meridian.directory.v1.Request.list:type_name -> meridian.directory.v1.List
+	13, // 34: meridian.directory.v1.Request.send:type_name -> meridian.directory.v1.Data
+	27, // 35: meridian.directory.v1.Request.seat:type_name -> meridian.directory.v1.Seat
+	37, // 36: meridian.directory.v1.Request.create:type_name -> meridian.directory.v1.Room
+	34, // 37: meridian.directory.v1.Request.rooms:type_name -> meridian.directory.v1.Rooms
+	28, // 38: meridian.directory.v1.Request.recall:type_name -> meridian.directory.v1.Recall
+	29, // 39: meridian.directory.v1.Request.perform:type_name -> meridian.directory.v1.Perform
+	24, // 40: meridian.directory.v1.Request.confirm:type_name -> meridian.directory.v1.Confirm
+	8,  // 41: meridian.directory.v1.Moderate.order:type_name -> meridian.directory.v1.Order
+	32, // 42: meridian.directory.v1.Perform.call:type_name -> meridian.directory.v1.Call
+	30, // 43: meridian.directory.v1.Perform.move:type_name -> meridian.directory.v1.Move
+	31, // 44: meridian.directory.v1.Perform.forward:type_name -> meridian.directory.v1.Forward
+	37, // 45: meridian.directory.v1.Move.to:type_name -> meridian.directory.v1.Room
+	0,  // 46: meridian.directory.v1.Response.status:type_name -> meridian.directory.v1.Status
+	37, // 47: meridian.directory.v1.Response.room:type_name -> meridian.directory.v1.Room
+	38, // 48: meridian.directory.v1.Response.participants:type_name -> meridian.directory.v1.Participant
+	36, // 49: meridian.directory.v1.Response.rooms:type_name -> meridian.directory.v1.RoomFigures
+	33, // 50: meridian.directory.v1.Response.outcome:type_name -> meridian.directory.v1.Outcome
+	37, // 51: meridian.directory.v1.RoomFigures.room:type_name -> meridian.directory.v1.Room
+	49, // 52: meridian.directory.v1.Participant.attributes:type_name -> meridian.directory.v1.Participant.AttributesEntry
+	42, // 53: meridian.directory.v1.Participant.permission:type_name -> meridian.directory.v1.Permission
+	45, // 54: meridian.directory.v1.Participant.sources:type_name -> meridian.directory.v1.Source
+	43, // 55: meridian.directory.v1.Participant.subscribers:type_name -> meridian.directory.v1.SubscriberACL
+	41, // 56: meridian.directory.v1.Participant.quality:type_name -> meridian.directory.v1.Quality
+	40, // 57: meridian.directory.v1.Participant.data_tracks:type_name -> meridian.directory.v1.DataTrack
+	39, // 58: meridian.directory.v1.Participant.backups:type_name -> meridian.directory.v1.Backup
+	45, // 59: meridian.directory.v1.Backup.source:type_name -> meridian.directory.v1.Source
+	50, // 60: meridian.directory.v1.SubscriberACL.identities:type_name -> meridian.directory.v1.SubscriberACL.IdentitiesEntry
+	46, // 61: meridian.directory.v1.Source.encodings:type_name -> meridian.directory.v1.Encoding
+	47, // 62: meridian.directory.v1.Source.extensions:type_name -> meridian.directory.v1.HeaderExtension
+	44, // 63: meridian.directory.v1.SubscriberACL.IdentitiesEntry.value:type_name -> meridian.directory.v1.SourceList
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_meridian_directory_v1_directory_proto_init() }

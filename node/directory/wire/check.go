@@ -47,7 +47,8 @@ func Check(f *pb.Frame, from mesh.NodeID) error {
 	switch b := f.GetBody().(type) {
 	case *pb.Frame_Report:
 		return errors.Join(checkBatch(b.Report.GetParticipants(), from), CheckRoom(b.Report.GetKnown()), checkBatch(b.Report.GetRemembered(), ""),
-			checkBatch(b.Report.GetDeparted(), ""), atMost("announced IDs", len(b.Report.GetAnnounced()), MaxBatch*(1+mesh.MaxSourcesPerMember)))
+			checkBatch(b.Report.GetDeparted(), ""), checkBatch(b.Report.GetVisits(), from),
+			atMost("announced IDs", len(b.Report.GetAnnounced()), MaxBatch*(1+mesh.MaxSourcesPerMember)))
 	case *pb.Frame_Update:
 		if len(b.Update.GetReported()) > MaxNodes {
 			return fmt.Errorf("%w: %d nodes", ErrFrame, len(b.Update.GetReported()))

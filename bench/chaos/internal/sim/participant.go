@@ -100,7 +100,7 @@ func (p *participant) attend(ctx context.Context, room string, active chan<- str
 			if info.GetSid() == sid && info.GetState() == livekit.ParticipantInfo_ACTIVE && len(info.GetTracks()) > 0 && p.track.Swap(&info.Tracks[0].Sid) == nil {
 				wait.Wake(active)
 				p.wg.Go(func() {
-					if wait.For(ctx, 2*time.Second) && !p.faulty.Load() {
+					if wait.For(ctx, 2*time.Second) && p.announcesJoins(room) {
 						p.webhooks.expect("participant_joined", room+" "+sid)
 					}
 				})

@@ -57,6 +57,13 @@ func (r *run) receiveWebhook(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
+// announcesJoins reports whether a participant who is in a room now must get its event. During faults that may wait in a node's memory, which ends
+// with the process, and with the room of a call.
+func (r *run) announcesJoins(room string) bool {
+	stops := slices.ContainsFunc([]Fault{Crash, Drain, EmptyDisk, StaleDisk, Rolling, ScaleIn, Replace}, r.Has)
+	return !r.faulty.Load() || !stops && !strings.HasPrefix(room, "call")
+}
+
 func (w *webhooks) expect(event, subject string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
