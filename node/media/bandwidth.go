@@ -42,6 +42,7 @@ type bandwidth struct {
 	estimator        *bwe.Estimator // guarded by mu; nil until the first feedback or numbered packet
 	nextNumber       uint64         // guarded by mu; sequence number of the next packet
 	firstSentAt      time.Duration  // guarded by mu
+	lastSentAt       time.Duration  // guarded by mu
 	reports          bool           // guarded by mu; the client has sent feedback
 	reportLimit      RateLimit      // guarded by mu; of the client's feedback
 	unconfirmedBytes int            // guarded by mu; sent on streams that the client may not know yet
@@ -141,7 +142,7 @@ func (w *bandwidth) takeNumberLocked(bytes int, now time.Duration) uint16 {
 		w.firstSentAt = now
 	}
 	n := w.nextNumber
-	w.nextNumber++
+	w.nextNumber, w.lastSentAt = n+1, now
 	w.estimator.Sent(n, bytes, now, w.probe.id)
 	if w.unprovenLocked(now) {
 		w.paceLocked(now)

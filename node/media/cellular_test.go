@@ -190,6 +190,24 @@ func TestScenarioFeedbackEnds(t *testing.T) {
 	require.Less(t, len(d.g.pacer.queue), 100)
 }
 
+// On a path that audio nearly fills, the node adds nothing that would keep a queue from draining.
+func TestScenarioAudioAloneDrainsAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newScenario(t, narrow(400_000))
+		audio := x.watch(mesh.Audio, layers.Wanted{}, 32_000)
+		x.watch(mesh.Video, layers.Wanted{}, 150_000)
+		time.Sleep(5 * time.Second)
+		x.path.set(narrow(51_000))
+		time.Sleep(20 * time.Second)
+
+		x.path.mu.Lock()
+		x.path.shaper.Packet(time.Now(), 1800) // signalling
+		x.path.mu.Unlock()
+		x.say("after it", x.path.during(2*time.Second))
+		require.Less(t, x.seen(audio).latest, 200*time.Millisecond)
+	})
+}
+
 // The margins of a bursty path do not keep a wide one from the full frame rate.
 func TestScenarioWideBurstyPath(t *testing.T) {
 	testneed.WithoutRace(t)

@@ -16,6 +16,7 @@ const (
 	oldRepair     = 700 * time.Millisecond // age from which a keyframe is better than a retransmission
 	smallKeyframe = 8000                   // bytes
 	tinyVideo     = 150_000                // bits per second of a step that is always worth a try
+	scoutEvery    = quickTick / 2
 )
 
 // updateWindowLocked reports whether the window has changed.
@@ -82,9 +83,10 @@ func (g *Downlink) dropOldVideo(now time.Duration) {
 	}
 }
 
-// scout sends a packet of padding now and then while the window is narrow, because there may be no audio that causes feedback.
+// scout sends a packet of padding now and then while the window is narrow, because there may be no audio that causes feedback. Beside audio
+// it would only take the room that a slow path needs to drain its queue.
 func (g *Downlink) scout(now time.Duration, buf *scratch) {
-	if now-g.scoutAt < quickTick/2 {
+	if now-g.scoutAt < scoutEvery || g.bandwidth.window() != bwe.Closed && g.bandwidth.sentSince(now-scoutEvery) {
 		return
 	}
 	if by, _ := g.paddingSender(); by != nil {
@@ -94,6 +96,13 @@ func (g *Downlink) scout(now time.Duration, buf *scratch) {
 		by.pad(buf.out)
 		g.scoutAt = now
 	}
+}
+
+// sentSince reports whether a packet that causes feedback has left after a time.
+func (w *bandwidth) sentSince(at time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lastSentAt > at
 }
 
 // admitsAudio reports whether a packet of audio is to be sent now. Without scouts it always is.
