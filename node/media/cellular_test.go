@@ -192,20 +192,36 @@ func TestScenarioFeedbackEnds(t *testing.T) {
 
 // On a path that audio nearly fills, the node adds nothing that would keep a queue from draining.
 func TestScenarioAudioAloneDrainsAQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		x := newScenario(t, narrow(400_000))
-		audio := x.watch(mesh.Audio, layers.Wanted{}, 32_000)
-		x.watch(mesh.Video, layers.Wanted{}, 150_000)
-		time.Sleep(5 * time.Second)
-		x.path.set(narrow(51_000))
-		time.Sleep(20 * time.Second)
-
-		x.path.mu.Lock()
-		x.path.shaper.Packet(time.Now(), 1800) // signalling
-		x.path.mu.Unlock()
-		x.say("after it", x.path.during(2*time.Second))
-		require.Less(t, x.seen(audio).latest, 200*time.Millisecond)
-	})
+	for _, bursty := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newScenario(t, narrow(1_000_000))
+			audio := x.watch(mesh.Audio, layers.Wanted{}, 32_000)
+			x.watch(mesh.Video, layers.Wanted{}, 150_000)
+			otherTraffic := func(bytes int) {
+				x.path.mu.Lock()
+				defer x.path.mu.Unlock()
+				x.path.shaper.Packet(time.Now(), bytes)
+			}
+			time.Sleep(5 * time.Second)
+			if bursty {
+				otherTraffic(35_000)
+				time.Sleep(2 * time.Second)
+				x.path.set(narrow(51_000))
+			} else {
+				x.path.set(narrow(51_000))
+				time.Sleep(20 * time.Second)
+				otherTraffic(1800)
+			}
+			least := time.Second
+			time.Sleep(time.Second)
+			require.Equal(t, bursty, x.path.g.bandwidth.bursty.Load())
+			for range 20 {
+				time.Sleep(100 * time.Millisecond)
+				least = min(least, x.seen(audio).latest)
+			}
+			require.Less(t, least, 200*time.Millisecond, "bursty: %v", bursty)
+		})
+	}
 }
 
 // The margins of a bursty path do not keep a wide one from the full frame rate.

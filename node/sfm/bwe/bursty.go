@@ -46,7 +46,8 @@ type bursts struct {
 func (e *Estimator) noteService(p *sentPacket, queue, now time.Duration) {
 	b := &e.bursts
 	service := max(min(p.arrival()-b.arrival, queue), 0)
-	if b.gap >= laterBurstGap && queue > service && burstRatio*service*time.Duration(b.gapBytes) <= b.gap*time.Duration(p.bytes) {
+	fast := service.Seconds()*poorRate < 8*float64(p.bytes) // On a slower path, a single packet of other traffic causes such a gap.
+	if fast && b.gap >= laterBurstGap && queue > service && burstRatio*service*time.Duration(b.gapBytes) <= b.gap*time.Duration(p.bytes) {
 		if now < b.until {
 			b.until = now + burstyFor
 		} else if (b.gap-firstBurstGap).Seconds()*e.estimate >= 8*float64(b.gapBytes) { // beyond the packet's transmission
