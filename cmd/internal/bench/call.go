@@ -59,13 +59,21 @@ Results are the median and the worst over all rounds and people. A round starts 
   over the path           all IP packets in that direction, including lost ones
 
 With --trace, one person (away) is a phone on a mobile network, and all use a single node. A trace is in Mahimahi's format: each line is a
-millisecond at which 1,500 bytes may pass. It is the files NAME.down and NAME.up, or one file for both, of up to 64 MiB each. KIND:SEED
-generates one: lte, umts, evdo, handover (from Wi-Fi to LTE and another address), stalls (of 1, 3 and 6 s), or steady. The defaults are then --rtt 50ms,
+millisecond at which 1,500 bytes may pass. It is the files NAME.down and NAME.up, or one file for both, of up to 64 MiB each, and repeats
+at its end. KIND:SEED generates two minutes: lte, umts, evdo, handover (from Wi-Fi to LTE and another address, between 13 and 35 s),
+stalls (of 1, 3 and 6 s, at 6, 20 and 40 s), or steady. The defaults are then --rtt 50ms,
 --queue 1s, --duration 1m and --rounds 3. People speak, which needs ffmpeg with flite, and what they see and hear is compared with what went in.
   stale video             time in which the frame on the screen is over a second old, pauses included
   width, SSIM             mean width in the rest of the time; similarity to the camera's frame, where 1 is equal
   late or lost speech     not recognised at the other end within 400 ms
-  its bound               what remains for a sender that knows the trace, with audio and the lowest layer`,
+  its bound               what remains for a sender that knows the trace, with audio and the lowest layer at 5 fps; more frames can beat it
+  mouth to ear            median delay of speech, without that of a real microphone and loudspeaker
+  receiver's reconnects   resumes included
+
+A second table has the stalls of at least 1 s that lie 5 s or more from other stalls and from both ends of the measurement.
+  audio back              from the end of the stall until speech is heard
+  fresh video             from the end of the stall until video is no longer stale
+  delay added             delay 5 s after the stall, less that before it`,
 		Example: `  meridian bench call --loss 5% --burst 4
   meridian bench call --rtt 150ms --loss 2% --peer .tools/livekit-server-v1.13.3 --out bench/results/call.json
   meridian bench call --outage 300ms --outage-every 10s --rounds 3
@@ -75,10 +83,16 @@ generates one: lte, umts, evdo, handover (from Wi-Fi to LTE and another address)
   meridian bench call --trace traces/Verizon-LTE-short --skip 60s
   meridian bench call --show bench/results/call-*.json`,
 		Args: func(_ *cobra.Command, args []string) error {
+			if f.trace != "" && !f.show && len(args) > 0 {
+				return cli.UsageError("--trace takes one name, and finds the other direction's file itself: leave out %s", args[0])
+			}
 			return f.checkFiles("call", args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.show {
+				if f.trace != "" || f.Figures != "" {
+					return cli.UsageError("--trace and --figures need a new measurement: leave them out, or --show")
+				}
 				return showRuns(cmd.OutOrStdout(), args, call.WriteTable)
 			}
 			if err := f.complete(cmd.Flags().Changed); err != nil {
@@ -156,6 +170,8 @@ func (f *callFlags) useTrace(changed func(string) bool) error {
 		return nil
 	case changed("where"):
 		return cli.UsageError("--trace is always an access link: leave out --where")
+	case f.Rate != 0 || f.Outage != 0:
+		return cli.UsageError("a trace has its own rate and outages: leave out --rate and --outage")
 	}
 	network, err := cellular.Open(f.trace)
 	if err != nil {
@@ -181,6 +197,9 @@ func (f *callFlags) run(cmd *cobra.Command) error {
 	b, err := call.New(f.Config)
 	if err != nil {
 		return err
+	}
+	if n := f.Network; n != nil && n.Handover > 0 && (n.Handover < f.Skip || n.Handover >= f.Skip+f.Duration) {
+		cmd.PrintErrf("the handover at %v lies outside the measurement: change --skip or --duration to include it\n", n.Handover)
 	}
 	return contest[call.Turn]{
 		services: f.contestants,

@@ -46,6 +46,23 @@ func TestCallFlags(t *testing.T) {
 	}
 }
 
+func TestCallNamesMistakesWithATrace(t *testing.T) {
+	for args, want := range map[string]string{
+		"--trace a.down a.up":               "leave out a.up",
+		"--trace lte --rate 1M":             "leave out --rate",
+		"--show a.json --figures plots":     "need a new measurement",
+		"--trace handover:1 --duration 10s": "outside the measurement",
+	} {
+		var said strings.Builder
+		cmd := newCallCommand()
+		cmd.SilenceUsage = true
+		cmd.SetErr(&said)
+		cmd.SetArgs(append(strings.Fields(args), "--web", t.TempDir()))
+		require.Error(t, cmd.Execute())
+		require.Contains(t, said.String(), want)
+	}
+}
+
 // On a long path Meridian has a node on each side and the peer a single server. All written configurations are valid.
 func TestCallContestants(t *testing.T) {
 	f := callFlags{contestFlags: contestFlags{peer: "peer"}}

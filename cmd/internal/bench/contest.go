@@ -105,6 +105,9 @@ func (c contest[T]) run(cmd *cobra.Command, f *contestFlags) error {
 		})
 	}
 	if len(turns) == 0 {
+		if cmd.Context().Err() != nil {
+			return errors.New("interrupted before the first turn ended: nothing was saved")
+		}
 		return err
 	}
 	return errors.Join(err, cli.SaveJSON(f.out, turns), cli.PrintAs(cmd.OutOrStdout(), f.json, turns, c.table))

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 // PrintJSON writes v as indented JSON.
@@ -44,8 +46,8 @@ func ReadJSON(name string, into any) error {
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+	if err := json.Unmarshal(userinput.Text(text), into); err != nil {
+		return fmt.Errorf("%s is not the JSON that this command reads: %w", name, err)
 	}
 	return nil
 }

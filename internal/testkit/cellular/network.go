@@ -49,7 +49,7 @@ func Open(name string) (n Network, err error) {
 		n.Up, err = read(up)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: a trace is the files NAME.down and NAME.up, one file for both, or one of %s", err, strings.Join(Kinds, ", "))
+		err = fmt.Errorf("%w: a trace is the files NAME.down and NAME.up, one file with another ending for both, or one of %s", err, strings.Join(Kinds, ", "))
 	}
 	return n, err
 }
