@@ -148,10 +148,10 @@ func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.
 	if last < 0 {
 		return
 	}
-	if tried(last) || x.senders[last].isNew() && g.bandwidth.neverFull() {
+	if x.senders[last].isNew() && g.bandwidth.neverFull() {
 		g.division.lastPictureAt = now
 	}
-	if now-g.division.lastPictureAt < lastPictureFor {
+	if tried(last) || now-g.division.lastPictureAt < lastPictureFor {
 		given[last] = 0
 	}
 }

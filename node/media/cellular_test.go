@@ -1,6 +1,7 @@
 package media
 
 import (
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -30,7 +31,7 @@ type drive struct {
 	*phone
 	link     testnet.Link
 	from, to time.Time
-	paused   time.Duration // for which any video was
+	paused   []time.Time // at which any video was
 }
 
 // caller is who calls the phone. The zero value speaks, and has a camera of 640×360.
@@ -72,7 +73,7 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 		}
 		time.Sleep(5 * time.Second)
 
-		d = drive{p, link, time.Now(), time.Now().Add(time.Minute), 0}
+		d = drive{p, link, time.Now(), time.Now().Add(time.Minute), nil}
 		d.link.Trace, link.Trace = &testnet.Trace{Times: n.Down, Start: d.from}, &testnet.Trace{Times: n.Up, Start: d.from}
 		x.path.set(d.link)
 		locked(func() { p.uplink.Set(link) })
@@ -81,7 +82,7 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 			rate := x.path.during(every)
 			locked(p.tick)
 			if slices.ContainsFunc(x.views, func(v *view) bool { s, _ := v.s.Stats(); return s.Limit == layers.NoEncoding }) {
-				d.paused += every
+				d.paused = append(d.paused, time.Now())
 			}
 			if *traceNames != "" && !strings.Contains(*traceNames, ",") {
 				passing := func(t *testnet.Trace) int64 { return 120 * (t.Before(time.Now()) - t.Before(time.Now().Add(-every))) }
@@ -177,6 +178,18 @@ func TestScenarioStalls(t *testing.T) {
 	}
 }
 
+// In a group, all videos are back soon after a stall.
+func TestScenarioStallsInAGroup(t *testing.T) {
+	testneed.WithoutRace(t)
+	n := cellular.Generate("stalls", 0)
+	d := driveOn(t, n, time.Second, caller{others: 2})
+	for _, s := range cellular.Stalls(d.link.Trace, d.from, d.to) {
+		for _, at := range d.paused {
+			require.False(t, at.After(s.To.Add(time.Second)) && at.Before(s.To.Add(10*time.Second)), "%v after a stall of %v", at.Sub(s.To), s.To.Sub(s.From))
+		}
+	}
+}
+
 // When feedback ends for good, video stops without piling up, and audio goes on.
 func TestScenarioFeedbackEnds(t *testing.T) {
 	testneed.WithoutRace(t)
@@ -196,7 +209,7 @@ func TestScenarioAudioAloneDrainsAQueue(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			x := newScenario(t, narrow(1_000_000))
 			audio := x.watch(mesh.Audio, layers.Wanted{}, 32_000)
-			x.watch(mesh.Video, layers.Wanted{}, 150_000)
+			video := x.watch(mesh.Video, layers.Wanted{}, 150_000)
 			otherTraffic := func(bytes int) {
 				x.path.mu.Lock()
 				defer x.path.mu.Unlock()
@@ -206,6 +219,7 @@ func TestScenarioAudioAloneDrainsAQueue(t *testing.T) {
 			if bursty {
 				otherTraffic(35_000)
 				time.Sleep(2 * time.Second)
+				require.True(t, x.path.g.bandwidth.bursty.Load())
 				x.path.set(narrow(51_000))
 			} else {
 				x.path.set(narrow(51_000))
@@ -214,12 +228,14 @@ func TestScenarioAudioAloneDrainsAQueue(t *testing.T) {
 			}
 			least := time.Second
 			time.Sleep(time.Second)
-			require.Equal(t, bursty, x.path.g.bandwidth.bursty.Load())
+			require.True(t, bursty || !x.path.g.bandwidth.bursty.Load())
 			for range 20 {
 				time.Sleep(100 * time.Millisecond)
 				least = min(least, x.seen(audio).latest)
 			}
 			require.Less(t, least, 200*time.Millisecond, "bursty: %v", bursty)
+			x.path.during(8 * time.Second)
+			require.Zero(t, x.seen(video).packets, "bursty: %v", bursty)
 		})
 	}
 }
@@ -259,6 +275,32 @@ func TestScenarioBusyDevice(t *testing.T) {
 		require.Greater(t, width, 550.0, "seed %d", seed)
 
 		wide := slices.Sorted(slices.Values(slices.Repeat(trace, 6)))
-		require.Zero(t, driveOn(t, cellular.Network{Down: wide, Up: wide}, time.Second, caller{others: 3}).paused, "seed %d", seed)
+		require.Empty(t, driveOn(t, cellular.Network{Down: wide, Up: wide}, time.Second, caller{others: 3}).paused, "seed %d", seed)
+	}
+}
+
+// When a path collapses to little more than its audio, its queue overflows only until feedback has shown that. Otherwise signalling would be lost,
+// too, and the client would resume.
+func TestScenarioCollapse(t *testing.T) {
+	for phase := range time.Duration(8) {
+		synctest.Test(t, func(t *testing.T) {
+			link := testnet.Link{Rate: 400_000, Delay: 25 * time.Millisecond, Queue: 300 * time.Millisecond}
+			x := newScenario(t, link)
+			audio := x.watch(mesh.Audio, layers.Wanted{}, 32_000)
+			for range 3 {
+				x.watch(mesh.Video, layers.Wanted{}, 100_000)
+			}
+			time.Sleep(10*time.Second + phase*137*time.Millisecond)
+			link.Rate = 52_000
+			x.path.set(link)
+			time.Sleep(700 * time.Millisecond)
+			for i := range 10 {
+				sent, _ := audio.s.Stats()
+				nack := binary.BigEndian.AppendUint32(nil, uint32(x.seen(audio).newest-16)<<16|0xffff)
+				x.path.g.queueNACK(audio.s.bound.Load().SSRC, nack, x.forwarder.Now())
+				x.path.during(50 * time.Millisecond)
+				require.Zero(t, x.seen(audio).lost, "phase %d, step %d, after %d retransmissions", phase, i, sent.Retransmits)
+			}
+		})
 	}
 }

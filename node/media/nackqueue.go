@@ -102,7 +102,7 @@ func (g *Downlink) answerNACKs(now time.Duration, buf *scratch) {
 		case x.sender.kind == mesh.Video && !g.pacer.ready():
 			left = append(left, x)
 		case x.unasked && x.sender.retransmits.has(x.sequenceNumber):
-		case x.sender.kind == mesh.Audio && x.sender.roundTrip() > maxAudioNACKRoundTrip:
+		case x.sender.kind == mesh.Audio && (g.pacer.held || x.sender.roundTrip() > maxAudioNACKRoundTrip): // In a full queue it displaces new audio.
 			g.forwarder.metrics.nacksReceived.Inc()
 			g.forwarder.metrics.drops[dropNACKLate].Inc()
 		case x.sender.retransmits.tooSoon(x, now, max(flight, x.sender.roundTrip())):

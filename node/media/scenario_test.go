@@ -57,6 +57,7 @@ type view struct {
 	latest   time.Duration // delay of the latest packet
 	worst    time.Duration // longest delay
 	encoding int
+	newest   uint16 // sequence number
 }
 
 // WriteTo implements net.PacketConn.
@@ -116,6 +117,7 @@ func (w *simulatedPath) WriteTo(b []byte, _ net.Addr) (int, error) {
 		}
 		v.last, v.latest, v.encoding = arrived, arrived.Sub(now), encoding
 		v.worst = max(v.worst, v.latest)
+		v.newest = h.SequenceNumber
 		v.packets++
 	})
 	return size, nil

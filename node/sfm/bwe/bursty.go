@@ -13,6 +13,7 @@ const (
 	burstyFor     = 12 * time.Second       // … for this time
 	burstRatio    = 10                     // The packet after the one that ends a gap arrives so many times faster.
 	foreignAfter  = 3 * time.Second        // A queue that has stood so long despite the window is that of other traffic.
+	evenAfter     = time.Second            // A slow path that serves a queue for so long without a burst is throttled, and has no room to try video.
 
 	serviceMemory  = 700 * time.Millisecond // time constant of the measured rate
 	longestService = 200 * time.Millisecond // A longer gap says no more about the rate after it.
@@ -56,6 +57,9 @@ func (e *Estimator) noteService(p *sentPacket, queue, now time.Duration) {
 	}
 	if service >= longestService || queue < videoQueue {
 		b.lowAt = now
+	}
+	if e.estimate < poorRate && now-max(b.lowAt, b.until-burstyFor) > evenAfter {
+		b.until = 0
 	}
 	b.arrival, b.gap, b.gapBytes = p.arrival(), service, p.bytes
 	b.bytes, b.busy = b.bytes+float64(p.bytes), b.busy+min(service, longestService)

@@ -64,10 +64,15 @@ func (e *Estimator) Window(now time.Duration) Window {
 	switch {
 	case queue > audioQueue && queue < maxClosed && unheard < videoQueue:
 		return Closed
-	case queue > videoQueue, now-due > videoQueue && rate(int64(e.Flight()), blindFlight+e.rtt) > max(e.estimate, minBlindRate):
+	case queue > videoQueue, e.starved(), now-due > videoQueue && rate(int64(e.Flight()), blindFlight+e.rtt) > max(e.estimate, minBlindRate):
 		return NoVideo
 	}
 	return Wide
+}
+
+// starved reports whether a path without room for video has a long queue of our packets. Even the lowest pace would keep that full.
+func (e *Estimator) starved() bool {
+	return e.estimate < poorRate && e.view.queue > videoQueue && !e.share.on && !e.Bursty()
 }
 
 // firstAwaited returns the oldest packet for which feedback is still expected.
