@@ -48,6 +48,20 @@ func TestSpeakerHasPriorityOnNarrowPath(t *testing.T) {
 			return told && (state == livekit.StreamState_PAUSED) == paused
 		}
 		carol.eventually("bob's picture is held back", func() bool { return held(bob, true) && held(alice, false) })
+		carol.eventually("the pause is repeated, because an SDK ignores it until it has the track", func() bool {
+			inARow := 0
+			for _, m := range carol.answers {
+				for _, s := range m.GetStreamStateUpdate().GetStreamStates() {
+					if s.ParticipantSid != bob.LocalParticipant.SID() {
+						continue
+					}
+					if inARow++; s.State != livekit.StreamState_PAUSED {
+						inARow = 0
+					}
+				}
+			}
+			return inARow > 1
+		})
 		speaks(bob, alice)
 		carol.eventually("alice's picture is held back", func() bool { return held(alice, true) && held(bob, false) })
 		carol.eventually("her connection is told to be poor", func() bool {

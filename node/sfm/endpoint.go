@@ -340,17 +340,24 @@ func (e *Endpoint) reportDemand() (pending bool) {
 	return pending
 }
 
+// trackKnownAfter is the time until a client on a slow path has applied an m-line. SDKs ignore the pause of a track that they do not have yet, so
+// an earlier pause is repeated.
+const trackKnownAfter = 5 * time.Second
+
 // reportPaused reports sources that were paused for lack of bandwidth, or resumed, to the Handler. It returns whether time alone may change
 // that.
 func (e *Endpoint) reportPaused() (pending bool) {
 	var list []Paused
 	now := e.sfm.now()
 	for _, s := range e.subscriptions {
-		pending = pending || s.sender.PausePending(now)
-		if p := s.sender.Paused(now); p != s.paused {
-			s.paused = p
+		if p := s.sender.Paused(now); p != s.paused || s.repeatAt != 0 && now >= s.repeatAt {
+			s.paused, s.repeatAt = p, 0
+			if age := now - s.boundAt; p && age < trackKnownAfter {
+				s.repeatAt = now + age
+			}
 			list = append(list, Paused{s.Publisher, s.Source.ID, p})
 		}
+		pending = pending || s.repeatAt != 0 || s.sender.PausePending(now)
 	}
 	if list != nil {
 		e.h.PausedChanged(list)

@@ -23,10 +23,11 @@ type subscription struct {
 	transceiver  *webrtc.RTPTransceiver // nil until there is an m-line
 	rtp          *webrtc.RTPSender
 	boundAt      time.Duration
-	resumed      bool // the client had the source from another node, and its picture was not refreshed yet
-	paused       bool // as last reported to the client
-	reported     bool // a SendingHandler was told that the source is sent
-	codecRefused bool // the Handler was told that the client does not support the codec
+	repeatAt     time.Duration // when a pause is reported again; 0 is never
+	resumed      bool          // the client had the source from another node, and its picture was not refreshed yet
+	paused       bool          // as last reported to the client
+	reported     bool          // a SendingHandler was told that the source is sent
+	codecRefused bool          // the Handler was told that the client does not support the codec
 }
 
 // subscribe begins to send a source as soon as it has an m-line.

@@ -121,7 +121,7 @@ type Handler interface {
 	// DemandChanged reports what all subscribers in the mesh need of a video source of the client. A higher demand is
 	// reported at once, a lower one after a while.
 	DemandChanged(id mesh.SourceID, d rtpstream.Demand)
-	// PausedChanged reports sources that were paused for lack of bandwidth, and those that were resumed.
+	// PausedChanged reports sources that were paused for lack of bandwidth, and those that were resumed. It may repeat a pause.
 	PausedChanged(list []Paused)
 	// CodecRefused reports that the client does not support the codec of a source it is subscribed to. The source will
 	// not be sent.
