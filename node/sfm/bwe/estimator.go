@@ -56,7 +56,7 @@ func New(cfg Config) *Estimator {
 // Sent records a packet that leaves now. n is its unwrapped transport-wide sequence number, always one more than the
 // last; bytes its UDP payload; probe the Probe.ID it belongs to, or 0. It allocates only while the history grows.
 func (e *Estimator) Sent(n uint64, bytes int, at time.Duration, probe uint8) {
-	e.history.add(n, sentPacket{at: at, bytes: uint16(min(bytes+headBytes, math.MaxUint16)), probe: probe})
+	e.history.add(n, sentPacket{at: at, bytes: uint16(min(bytes+headBytes, math.MaxUint16)), probe: probe}, e.keepTime())
 	if probe != 0 {
 		e.probe.sent(n, bytes, at, probe)
 	}

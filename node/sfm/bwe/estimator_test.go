@@ -292,7 +292,7 @@ func TestHistoryGrows(t *testing.T) {
 	n, at := uint64(math.MaxUint16-3), time.Duration(0)
 	for range 40_000 {
 		at += 100 * time.Microsecond
-		h.add(n, sentPacket{at: at, bytes: uint16(n % 1000)})
+		h.add(n, sentPacket{at: at, bytes: uint16(n % 1000)}, historyTime)
 		n++
 	}
 	if len(h.ring) != historyMaxPackets || h.next != n || h.next-h.first != historyMaxPackets {
@@ -306,7 +306,7 @@ func TestHistoryGrows(t *testing.T) {
 	if got := h.extend(uint16(n - 10)); got != n-10 {
 		t.Errorf("%d extended to %d", n-10, got)
 	}
-	h.add(n+5, sentPacket{})
+	h.add(n+5, sentPacket{}, historyTime)
 	if h.first != n+5 || h.next != n+6 {
 		t.Error("the history does not restart after a gap")
 	}

@@ -51,13 +51,13 @@ type history struct {
 	first, next uint64
 }
 
-// add adds packet n. If n does not follow the last packet, the history restarts.
-func (h *history) add(n uint64, p sentPacket) {
+// add adds packet n. If n does not follow the last packet, the history restarts. Packets are kept for the given time at least.
+func (h *history) add(n uint64, p sentPacket, keep time.Duration) {
 	if n != h.next {
 		h.first, h.next = n, n
 	}
 	if size := uint64(len(h.ring)); h.next-h.first == size {
-		if size == 0 || size < historyMaxPackets && p.at-h.get(h.first).at < historyTime {
+		if size == 0 || size < historyMaxPackets && p.at-h.get(h.first).at < keep {
 			h.grow()
 		} else {
 			h.first++
@@ -65,6 +65,14 @@ func (h *history) add(n uint64, p sentPacket) {
 	}
 	h.next++
 	*h.get(n) = p
+}
+
+// keepTime returns how long the oldest packet is kept. During a stall it tells how long feedback has been missing, and how much is in flight.
+func (e *Estimator) keepTime() time.Duration {
+	if e.hasFeedback && e.newestReceived <= e.history.first {
+		return maxClosed
+	}
+	return historyTime
 }
 
 func (h *history) grow() {

@@ -21,7 +21,7 @@ const (
 	heardFor       = 100 * time.Millisecond // after each packet of the client
 	maxFeedbackGap = 250 * time.Millisecond // of libwebrtc
 
-	blindFlight  = time.Second // So much of the estimate, …
+	blindFlight  = time.Second // So much of the estimate, as far as it is wanted, …
 	minBlindRate = 400_000     // … or of this rate, may be in flight while feedback is overdue.
 )
 
@@ -64,7 +64,7 @@ func (e *Estimator) Window(now time.Duration) Window {
 	switch {
 	case queue > audioQueue && queue < maxClosed && unheard < videoQueue:
 		return Closed
-	case queue > videoQueue, e.starved(), now-due > videoQueue && rate(int64(e.Flight()), blindFlight+e.rtt) > max(e.estimate, minBlindRate):
+	case queue > videoQueue, e.starved(), now-due > videoQueue && rate(int64(e.Flight()), blindFlight+e.rtt) > max(min(e.estimate, wishMargin*e.wish/e.payloadShare), minBlindRate):
 		return NoVideo
 	}
 	return Wide
