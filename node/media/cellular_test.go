@@ -32,6 +32,7 @@ type drive struct {
 	link     testnet.Link
 	from, to time.Time
 	paused   []time.Time // at which any video was
+	stopped  []time.Time // at which any was paused, or waited for a keyframe
 }
 
 // caller is who calls the phone. The zero value speaks, and has a camera of 640×360.
@@ -69,11 +70,12 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 		video.Activate(x.forwarder.Now())
 		audio.Activate(x.forwarder.Now())
 		for range c.others {
-			x.watch(mesh.Video, layers.Wanted{Quality: 2}, 160_000, 450_000)
+			other := x.publish(160_000, 450_000)
+			x.show(other, layers.Wanted{Quality: 2}).s.Activate(x.forwarder.Now())
 		}
 		time.Sleep(5 * time.Second)
 
-		d = drive{p, link, time.Now(), time.Now().Add(time.Minute), nil}
+		d = drive{p, link, time.Now(), time.Now().Add(time.Minute), nil, nil}
 		d.link.Trace, link.Trace = &testnet.Trace{Times: n.Down, Start: d.from}, &testnet.Trace{Times: n.Up, Start: d.from}
 		x.path.set(d.link)
 		locked(func() { p.uplink.Set(link) })
@@ -83,6 +85,9 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 			locked(p.tick)
 			if slices.ContainsFunc(x.views, func(v *view) bool { s, _ := v.s.Stats(); return s.Limit == layers.NoEncoding }) {
 				d.paused = append(d.paused, time.Now())
+			}
+			if slices.ContainsFunc(x.views, func(v *view) bool { s, _ := v.s.Stats(); return s.Current == layers.NoEncoding }) {
+				d.stopped = append(d.stopped, time.Now())
 			}
 			if *traceNames != "" && !strings.Contains(*traceNames, ",") {
 				passing := func(t *testnet.Trace) int64 { return 120 * (t.Before(time.Now()) - t.Before(time.Now().Add(-every))) }
@@ -182,9 +187,9 @@ func TestScenarioStalls(t *testing.T) {
 func TestScenarioStallsInAGroup(t *testing.T) {
 	testneed.WithoutRace(t)
 	n := cellular.Generate("stalls", 0)
-	d := driveOn(t, n, time.Second, caller{others: 2})
+	d := driveOn(t, n, time.Second, caller{others: 4})
 	for _, s := range cellular.Stalls(d.link.Trace, d.from, d.to) {
-		for _, at := range d.paused {
+		for _, at := range d.stopped {
 			require.False(t, at.After(s.To.Add(time.Second)) && at.Before(s.To.Add(10*time.Second)), "%v after a stall of %v", at.Sub(s.To), s.To.Sub(s.From))
 		}
 	}

@@ -56,7 +56,8 @@ func (s *Sender) retarget(now time.Duration) (waiting bool) {
 	settled := waiting && now-s.choice.GoalSince >= resizeAfter                                              // also if there is no picture yet
 	gone := waiting && current != layers.NoEncoding && !s.input.Load().media.Available().Has(uint8(current)) // the publisher no longer sends it
 	bursty := s.down.bandwidth.bursty.Load()                                                                 // Such a client loses its picture often, for which an audience must not pay.
-	urgent := few && (down || settled) || s.replays.pictureDropped && (few || !bursty) || gone
+	stopped := bursty && current == layers.NoEncoding                                                        // It gets no replay.
+	urgent := few && (down || settled || stopped) || s.replays.pictureDropped && (few || !bursty) || gone
 	ask := waiting && s.kind == mesh.Video && (s.choice.askedAt == 0 || now-s.choice.askedAt >= keyframeRetry) &&
 		s.down.bandwidth.window() == bwe.Wide && !s.blockedByReplaysLocked() && !s.input.Load().media.Stream(uint8(target)).CanReplay(now, s.replayLimitLocked(now))
 	if ask {
