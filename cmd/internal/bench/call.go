@@ -201,6 +201,9 @@ func (f *callFlags) run(cmd *cobra.Command) error {
 	if n := f.Network; n != nil && n.Handover > 0 && (n.Handover < f.Skip || n.Handover >= f.Skip+f.Duration) {
 		cmd.PrintErrf("the handover at %v lies outside the measurement: change --skip or --duration to include it\n", n.Handover)
 	}
+	if f.Figures != "" {
+		cmd.PrintErrf("each turn adds a plot to %s\n", filepath.Join(f.Figures, "*.svg"))
+	}
 	return contest[call.Turn]{
 		services: f.contestants,
 		turn: func(s service, round int, progress func(string)) (*call.Turn, error) {
