@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -15,6 +16,35 @@ func TestURLWithSeveralServers(t *testing.T) {
 	c, err := connectionConfig(Config{Postgres: source})
 	require.NoError(t, err)
 	require.NotNil(t, c.ValidateConnect, "only the primary is accepted")
+}
+
+// A commit on a slow disk keeps readers out for longer than SQLite waits.
+func TestReadOutlastsOwnSlowWrite(t *testing.T) {
+	s, err := Open(t.Context(), Config{File: filepath.Join(t.TempDir(), "calls.db"), Create: true})
+	require.NoError(t, err)
+	defer func() { _ = s.Close() }()
+	e := s.(*sqliteEngine)
+	var tables []string
+	read := func() error {
+		return e.Do(t.Context(), KindRead, "", func(s *Session) error {
+			s.Texts(&tables, `SELECT name FROM sqlite_schema LIMIT 1`)
+			return nil
+		})
+	}
+	require.NoError(t, read())
+	_, err = e.writer.Exec(`BEGIN EXCLUSIVE`)
+	require.NoError(t, err)
+	require.ErrorContains(t, read(), "locked", "a lock outside a turn is that of another program")
+
+	done := make(chan error, 1)
+	require.NoError(t, e.inTurn(t.Context(), func() error {
+		go func() { done <- read() }()
+		time.Sleep(1500 * time.Millisecond)
+		_, err := e.writer.Exec(`COMMIT`)
+		return err
+	}))
+	require.NoError(t, <-done)
+	require.Len(t, tables, 2)
 }
 
 // The file is as an earlier release leaves it when it is killed: the latest changes are in its write-ahead log.

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/pressly/goose/v3"
-	_ "modernc.org/sqlite" // the driver "sqlite"
+	sqlitedriver "modernc.org/sqlite"
+	sqlitelib "modernc.org/sqlite/lib"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -89,13 +90,31 @@ func createPrivate(file string) error {
 func (e *sqliteEngine) Do(ctx context.Context, k Kind, _ string, work func(*Session) error) error {
 	switch {
 	case k == KindReadTimelines:
-		return workOn(ctx, e.timelines, work)
+		return workOn(ctx, patientReader{e.timelines, e.turn}, work)
 	case k == KindWriteTimelines:
 		return e.writeTimelines(ctx, work)
 	case !k.writes():
-		return workOn(ctx, e.reader, work)
+		return workOn(ctx, patientReader{e.reader, e.turn}, work)
 	}
 	return e.writeInTurn(ctx, work)
+}
+
+// patientReader waits for the engine's own writes as long as its caller does. On a slow disk they outlast busy_timeout, which is meant for the
+// locks of other programs.
+type patientReader struct {
+	*sql.DB
+	turn chan struct{} // of the writer
+}
+
+func (r patientReader) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
+	for {
+		writers := len(r.turn)
+		rows, err := r.DB.QueryContext(ctx, query, args...)
+		var refusal *sqlitedriver.Error
+		if !errors.As(err, &refusal) || refusal.Code() != sqlitelib.SQLITE_BUSY || writers+len(r.turn) == 0 {
+			return rows, err
+		}
+	}
 }
 
 // writeTimelines lets one transaction of timelines at a time wait for its turn, and then pauses for as long as that has taken. Readers poll for
