@@ -178,6 +178,18 @@ describe('the helper', () => {
     expect(room.opened.slice(0, 2)).toEqual(['wss://a', 'wss://b'])
   })
 
+  it.each([3000, 8000, 11_000])('waits %i ms for TCP while media plays and its edge answers, but not for ever', async (ms) => {
+    const room = await withTimeout()
+    for (const signalling of [false, true, false, true]) {
+      room.signalling = signalling
+      await pass(ms)
+    }
+    expect(room.opened).toEqual(['wss://a'])
+    room.signalling = false
+    await pass(15_000)
+    expect(room.opened.slice(0, 2)).toEqual(['wss://a', 'wss://a'])
+  })
+
   it('sends no pings while media plays, and few otherwise', async () => {
     const room = await inCall()
     await pass(10_000)

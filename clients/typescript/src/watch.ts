@@ -42,9 +42,10 @@ export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, r
   const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
   let list: EdgeList = { edges, network }
   const find = () => firstReady([edge, ...byFigures(list)])
-  let latest = client.pingTimeout
+  let latest: unknown // the SDK's timer at the last tick
   const timeout = client.pingTimeoutDuration!
-  let messageDue = clock() + 1000 * timeout
+  let stalledAt = -backoffMs
+  let messageAt = 0
   let heardAt = 0
   let searching = false
   let found: Edge | undefined // by the search that made the room resume
@@ -63,7 +64,9 @@ export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, r
     const [next] = await Promise.all([find(), sleep(graceMs)])
     const took = clock() - began
     if (next === edge && silent()) await sleep(took > stalledMs / 2 ? stalledMs : sameEdgeMs)
-    if (!next || took > stalledMs) messageDue = clock() + backoffMs
+    if (!next || took > stalledMs) stalledAt = clock()
+    // A full queue drops messages, and a resume would have to pass the same queue.
+    if (next === edge && stalledAt < messageAt) stalledAt = messageAt
     if (!next || !silent()) return // if no edge answers, the client itself is cut off
     found = next
     await resume(room, client)
@@ -72,14 +75,14 @@ export function keepConnected(room: Room, edge: Edge, edges: Edge[], { onMove, r
   const signalled = () => room.state !== 'connected' || client.pingTimeout !== latest
   const heard = () => signalled() || receivesMedia(room)
   // Media can go on without signalling, when a proxy fails.
-  const unsignalled = () => clock() > messageDue
+  const unsignalled = () => clock() > Math.max(stalledAt + backoffMs, messageAt + 1000 * timeout)
 
   const ticker = setInterval(() => {
     const now = clock()
     const [since, late, action] = tick(now, heard(), client.rtt)
     heardAt = since
-    if (signalled()) messageDue = Math.max(messageDue, now + 1000 * timeout)
-    if (now - heardAt > stalledMs / 2) messageDue = now + backoffMs
+    if (signalled()) messageAt = now
+    if (now - heardAt > stalledMs / 2) stalledAt = now
     latest = client.pingTimeout
     // The SDK takes every silence for a failure, which is better than nothing while the timers of a hidden page are throttled.
     client.pingTimeoutDuration = late ? timeout : stallTimeout
