@@ -1,10 +1,12 @@
 package sqldb
 
 import (
+	"context"
 	"database/sql"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -45,6 +47,35 @@ func TestReadOutlastsOwnSlowWrite(t *testing.T) {
 	}))
 	require.NoError(t, <-done)
 	require.Len(t, tables, 2)
+}
+
+// A new connection polls for its lock in real time. If reads kept opening them, virtual time would stand still, and the writer with it.
+func TestReadSleepsUntilOwnWriteEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Open(t.Context(), Config{File: filepath.Join(t.TempDir(), "calls.db"), Create: true})
+		require.NoError(t, err)
+		defer func() { _ = s.Close() }()
+		e := s.(*sqliteEngine)
+		patient, hasty := make(chan error, 1), make(chan error, 1)
+		read := func(timeout time.Duration, done chan<- error) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			done <- e.Do(ctx, KindRead, "", func(s *Session) error {
+				s.Texts(new([]string), `SELECT name FROM sqlite_schema`)
+				return nil
+			})
+		}
+		require.NoError(t, e.inTurn(t.Context(), func() error {
+			_, err := e.writer.Exec(`BEGIN EXCLUSIVE`)
+			require.NoError(t, err)
+			go read(time.Minute, patient)
+			go read(5*time.Second, hasty)
+			require.ErrorIs(t, <-hasty, context.DeadlineExceeded)
+			_, err = e.writer.Exec(`COMMIT`)
+			return err
+		}))
+		require.NoError(t, <-patient)
+	})
 }
 
 // The file is as an earlier release leaves it when it is killed: the latest changes are in its write-ahead log.

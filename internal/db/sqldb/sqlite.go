@@ -90,11 +90,11 @@ func createPrivate(file string) error {
 func (e *sqliteEngine) Do(ctx context.Context, k Kind, _ string, work func(*Session) error) error {
 	switch {
 	case k == KindReadTimelines:
-		return workOn(ctx, patientReader{e.timelines, e.turn}, work)
+		return workOn(ctx, patientReader{e.timelines, e}, work)
 	case k == KindWriteTimelines:
 		return e.writeTimelines(ctx, work)
 	case !k.writes():
-		return workOn(ctx, patientReader{e.reader, e.turn}, work)
+		return workOn(ctx, patientReader{e.reader, e}, work)
 	}
 	return e.writeInTurn(ctx, work)
 }
@@ -103,16 +103,19 @@ func (e *sqliteEngine) Do(ctx context.Context, k Kind, _ string, work func(*Sess
 // locks of other programs.
 type patientReader struct {
 	*sql.DB
-	turn chan struct{} // of the writer
+	engine *sqliteEngine
 }
 
 func (r patientReader) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
 	for {
-		writers := len(r.turn)
+		writers := len(r.engine.turn)
 		rows, err := r.DB.QueryContext(ctx, query, args...)
 		var refusal *sqlitedriver.Error
-		if !errors.As(err, &refusal) || refusal.Code() != sqlitelib.SQLITE_BUSY || writers+len(r.turn) == 0 {
+		if !errors.As(err, &refusal) || refusal.Code() != sqlitelib.SQLITE_BUSY || writers+len(r.engine.turn) == 0 {
 			return rows, err
+		}
+		if err := r.engine.inTurn(ctx, func() error { return nil }); err != nil { // sleeps until those writes have ended
+			return nil, err
 		}
 	}
 }
