@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -21,6 +23,7 @@ var (
 	schedule  = flag.String("schedule", "", "schedule that TestSchedules runs instead of testdata/schedules.txt")
 	traces    = flag.String("traces", "", "directory for the requests, webhooks and node logs of runs that fail")
 	shrink    = flag.Bool("shrink", true, "shorten a schedule that fails")
+	runLimit  = flag.Duration("run-limit", 10*time.Minute, "real time after which a run counts as hung")
 )
 
 func TestSeeds(t *testing.T) {
@@ -94,6 +97,13 @@ func simulate(t *testing.T, s Schedule) (result Result) {
 		}()
 		trace = file
 	}
+	// A goroutine that spins or waits for a mutex stops the virtual clock, and every timeout in the bubble with it.
+	watchdog := time.AfterFunc(*runLimit, func() {
+		os.RemoveAll(dir)
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d still runs after %v; repeat it with: make simulate SCHEDULE='%v'", s.Seed, *runLimit, s))
+	})
+	defer watchdog.Stop()
 	testbubble.RunWithLibraries(t, func(t *testing.T) {
 		world := newVirtualWorld(t, s, dir, trace)
 		result, err = Run(t.Context(), world, Config{Schedule: s, Dir: dir, Trace: trace})
