@@ -146,7 +146,7 @@ func (d *drainer) beforeStop() {
 	defer d.handOverSeat(time.Now().Add(seatTimeout))
 	for {
 		s := d.status()
-		if s.Empty() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
+		if s.Empty() && !d.rooms.HandingOver() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
 			if d.cfg.Ephemeral && s.Refuges > 0 {
 				time.Sleep(announceTime - time.Since(s.Since))
 			}

@@ -3,9 +3,11 @@ package test
 import (
 	"encoding/base64"
 	"encoding/json"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,11 +19,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble/pionnet"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
+	nodemedia "github.com/meridian-sfu/meridian/node/media"
+	"github.com/meridian-sfu/meridian/node/sfm/handover"
 )
 
 // mover is a client with one peer connection that resumes as a browser does, which the Go SDK cannot.
@@ -158,5 +163,38 @@ func TestDrainHandsOverAConnection(t *testing.T) {
 		require.Zero(t, nodes[0].rooms.Attached())
 		require.Equal(t, 1, nodes[0].drainStatus(t).PassedOn)
 		talk("after the move")
+	})
+}
+
+// A participant has moved once its subscriber connection has. On a slow device the publisher connection follows seconds later.
+func TestConnectionIsReleasedAfterItsParticipantHasMoved(t *testing.T) {
+	t.Run("the node stays", func(t *testing.T) { releaseLate(t, false) })
+	t.Run("the node stops", func(t *testing.T) { releaseLate(t, true) })
+}
+
+func releaseLate(t *testing.T, stops bool) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		join(t, nodes[1], "r", "bob", personOptions{silent: true})
+		alice, _, _ := newMover(t, nodes[0], mintFor(t, "r", token.Claims{Identity: "alice"}))
+		_ = alice.ws.CloseNow()
+		time.Sleep(200 * time.Millisecond)
+		here, there := net.Pipe()
+		go nodes[0].rooms.ServeHandover(nodes[1].cfg.ID, there)
+		arrival, err := handover.Request{Room: "r", Participant: mesh.ParticipantID(alice.joined.GetParticipant().GetSid())}.Ask(t.Context(), here)
+		require.NoError(t, err)
+
+		joinWith(t, nodes[1], alice.next, "alice", personOptions{silent: true})
+		require.Eventually(t, func() bool { return nodes[0].rooms.Attached() == 0 }, patience(t), 20*time.Millisecond)
+		if stops {
+			var stopping sync.WaitGroup
+			stopping.Go(nodes[0].stop)
+			defer stopping.Wait()
+		}
+		time.Sleep(4 * time.Second)
+		began := time.Now()
+		arrival.Release()
+		arrival.Run(func(_ nodemedia.Release, err error) { require.NoError(t, err) })
+		require.Less(t, time.Since(began), 3*time.Second, "the former node closes its endpoint")
 	})
 }

@@ -110,6 +110,9 @@ func (g *Registry) ServeHandover(peer mesh.NodeID, stream io.ReadWriteCloser) {
 	r.log.Debug("handover ended", "participant", req.Participant, "node", peer, "err", handOver(stream))
 }
 
+// HandingOver reports whether a participant that has moved away still has a connection here that its new node waits for.
+func (g *Registry) HandingOver() bool { return g.handingOver.Load() > 0 }
+
 // askHandovers adds to resumed the connections that the client's former node hands over. On the others the client repeats its handshake.
 func (s *Session) askHandovers(from mesh.NodeID, resumed *sfm.Resumed) {
 	var asking sync.WaitGroup

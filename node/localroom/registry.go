@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -102,6 +103,8 @@ type Registry struct {
 	failures   failures
 	refusals   refusalLimits
 	tallies    tallies
+
+	handingOver atomic.Int32 // participants; see HandingOver
 
 	mu    sync.Mutex
 	rooms map[mesh.RoomName]*Room // guarded by mu

@@ -374,7 +374,7 @@ func (r *Room) handOver(s *Session) {
 	for _, id := range s.ownSources() {
 		ending[id] = r.rooms.media.find(id)
 	}
-	time.AfterFunc(handOverTime, func() {
+	closeMedia := func() {
 		if endpoint != nil {
 			endpoint.Close()
 			r.rooms.tallies.removeEndpoint(r.name.Project(), endpoint)
@@ -382,7 +382,15 @@ func (r *Room) handOver(s *Session) {
 		for id, media := range ending {
 			r.rooms.media.retire(id, media)
 		}
-	})
+	}
+	r.rooms.handingOver.Add(1)
+	go func() {
+		defer r.rooms.handingOver.Add(-1)
+		if endpoint != nil {
+			endpoint.AwaitHandovers() // a client's second connection may follow seconds after its first
+		}
+		time.AfterFunc(handOverTime, closeMedia)
+	}()
 	s.log.Info("participant moved to another node")
 	s.vacate()
 }

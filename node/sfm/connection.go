@@ -27,12 +27,12 @@ type connection struct {
 	held             transport.Path // the path in use before an ICE restart; zero without one
 	transport        *transport.Conn
 	keys             *srtpKeyExporter
-	up               *media.Uplink // receives the client's RTP and RTCP
-	writer           *media.Writer // sends to the client; nil until the connection is up
-	arrival          *arrival      // nil unless another node has handed it over; set before the first packet
-	offered          bool          // another node has got its keys
-	hadPath          bool          // ICE has chosen a path at some time
-	emulated         bool          // its network is in memory, and its clock may be virtual
+	up               *media.Uplink   // receives the client's RTP and RTCP
+	writer           *media.Writer   // sends to the client; nil until the connection is up
+	arrival          *arrival        // nil unless another node has handed it over; set before the first packet
+	departed         <-chan struct{} // nil until another node gets its keys; closed at the release, or the end of that handover
+	hadPath          bool            // ICE has chosen a path at some time
+	emulated         bool            // its network is in memory, and its clock may be virtual
 }
 
 // connect creates a peer connection that posts its events to the loop.

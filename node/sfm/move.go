@@ -40,7 +40,9 @@ func (e *Endpoint) handOver(t Target, stream io.ReadWriteCloser) error {
 	ctx, cancel := context.WithTimeout(e.ctx, handoverTime)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = stream.Close() })
-	d, err := inLoop(ctx, e, func() (*handover.Departure, error) { return e.depart(e.connectionOf(t)) })
+	pending, released := context.WithCancel(ctx)
+	defer released()
+	d, err := inLoop(ctx, e, func() (*handover.Departure, error) { return e.depart(e.connectionOf(t), pending.Done(), released) })
 	if err != nil {
 		return err
 	}
@@ -49,6 +51,21 @@ func (e *Endpoint) handOver(t Target, stream io.ReadWriteCloser) error {
 
 // HandedOver reports whether another node has taken a connection over, so that this endpoint cannot go on with it.
 func (e *Endpoint) HandedOver() bool { return e.handedOver.Load() }
+
+// AwaitHandovers returns when each connection whose keys another node has got is released, or its handover has ended.
+func (e *Endpoint) AwaitHandovers() {
+	for _, t := range []Target{Publisher, Subscriber} {
+		departed, _ := inLoop(e.ctx, e, func() (departed <-chan struct{}, _ error) { // an endpoint that has ended has no handovers
+			if c := e.connectionOf(t); c != nil {
+				departed = c.departed
+			}
+			return departed, nil
+		})
+		if departed != nil {
+			<-departed
+		}
+	}
+}
 
 // inLoop calls f in the endpoint's loop, and returns its results.
 func inLoop[T any](ctx context.Context, e *Endpoint, f func() (T, error)) (none T, _ error) {
@@ -79,14 +96,14 @@ func (e *Endpoint) connectionOf(t Target) *connection {
 
 // canDepart reports whether a connection can be handed over. c may be nil.
 func (c *connection) canDepart() bool {
-	return c != nil && c.writer != nil && !c.offered && c.keys.sessionKeys().CanMove()
+	return c != nil && c.writer != nil && c.departed == nil && c.keys.sessionKeys().CanMove()
 }
 
-func (e *Endpoint) depart(c *connection) (*handover.Departure, error) {
+func (e *Endpoint) depart(c *connection, departed <-chan struct{}, released func()) (*handover.Departure, error) {
 	if !c.canDepart() {
 		return nil, errNoHandover
 	}
-	c.offered = true
+	c.departed = departed
 	d := &handover.Departure{Connection: handover.Connection{Fingerprint: c.fingerprint(), Keys: c.keys.sessionKeys(), Incoming: c.up.Incoming()}}
 	var senders []*media.Sender
 	for _, s := range e.subscriptions {
@@ -96,6 +113,7 @@ func (e *Endpoint) depart(c *connection) (*handover.Departure, error) {
 	}
 	d.Receive = func(packet []byte) { c.up.ReceiveCopy(packet, e.sfm.now()) }
 	d.Release = func() (media.Release, error) {
+		defer released()
 		return inLoop(e.ctx, e, func() (media.Release, error) {
 			e.handedOver.Store(true)
 			c.transport.SetFilter(dropDTLS) // the alert with which Pion closes would end the client's connection
