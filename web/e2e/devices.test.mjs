@@ -72,7 +72,8 @@ describe('several devices', () => {
     for (const name of [/Bob/, /Chandra/]) await alice.page.getByRole('checkbox', { name }).check()
     await alice.press('Call')
     for (const callee of [bob, chandra]) await callee.rings(alice).then(() => callee.press('Answer without video'))
-    await hears(alice, bob)
+    // Chromium can crash if a page is left while a track is on its way to the encryption worker: see endWorker.
+    await Promise.all([hears(alice, bob), hears(bob, alice), hears(bob, chandra)])
 
     const app = bob.page.url()
     await bob.page.goto('about:blank')

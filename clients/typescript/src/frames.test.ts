@@ -99,3 +99,15 @@ it('takes the lock away while somebody cannot be decrypted, but not for a moment
   expect(frames.locked).toBe(true)
   clock.mockRestore()
 })
+
+it('ends the worker only after the tasks that the main thread has queued', async () => {
+  const { frames, worker } = setUp()
+  const { terminate } = Object.assign(worker, { terminate: vi.fn() })
+  vi.useFakeTimers()
+  frames.close()
+  await vi.advanceTimersByTimeAsync(0)
+  const early = terminate.mock.calls.length
+  await vi.runAllTimersAsync()
+  vi.useRealTimers()
+  expect([early, terminate.mock.calls.length]).toEqual([0, 1])
+})

@@ -28,6 +28,14 @@ interface Sender {
 
 const senderOf = (local: LocalParticipant) => local as unknown as Sender
 
+/**
+ * Ends the encryption worker of a room that has disconnected, a second from now. After a track is given to the worker, audio frames may still be
+ * queued on the main thread. If the worker is gone by their turn, Chromium 148 crashes the tab (RTCEncodedAudioUnderlyingSource).
+ */
+export function endWorker(worker: Worker): void {
+  setTimeout(() => worker.terminate(), 1000)
+}
+
 /** It lists no keys: the worker keeps them, and would stretch each listed one again whenever somebody publishes a track. */
 class KeyRing extends BaseKeyProvider {
   constructor() {
@@ -145,7 +153,7 @@ export class FrameEncryption {
 
   /** Ends the worker. Call it when the room has disconnected for good. */
   close(): void {
-    this.worker.terminate()
+    endWorker(this.worker)
   }
 
   private get others(): RemoteParticipant[] {

@@ -1,6 +1,6 @@
 // End-to-end encryption of a session: with the passphrase of a link, or with the keys that the devices of a call make. It says what the lock shows.
 import type { Encryption } from '@meridian/client'
-import { FrameEncryption } from '@meridian/client/frames'
+import { endWorker, FrameEncryption } from '@meridian/client/frames'
 import { ExternalE2EEKeyProvider, isE2EESupported, type Participant, type Room, RoomEvent, type RoomOptions } from 'livekit-client'
 import EncryptionWorker from 'livekit-client/e2ee-worker?worker'
 import { keyProblem, type Problem } from '../problems'
@@ -83,7 +83,7 @@ class Passphrase implements Cipher {
   }
 
   stop(): void {
-    this.worker?.terminate()
+    if (this.worker) endWorker(this.worker)
   }
 }
 
