@@ -69,6 +69,7 @@ describe('the app on a phone', () => {
       await press(bob.page, 'mic')
       await press(bob.page, 'camera')
       await sends(bob, true, false)
+      await bob.seesAndHears(alice, { video: false }) // Chromium can crash if a page is left before its tracks play: see endWorker.
       const began = performance.now()
       await bob.page.reload()
       await bob.page.locator('[data-testid=call][data-phase=connected], [data-testid=home][data-connected=true]:visible').waitFor()
