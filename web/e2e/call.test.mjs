@@ -5,7 +5,7 @@ import { after, describe } from 'node:test'
 import { noteFirstFrame, reportFirstFrames } from './first-frame.mjs'
 import { patience } from './mesh.mjs'
 import { allMeet, sleep, until, watch } from './people.mjs'
-import { useMesh } from './scene.mjs'
+import { busyMachine, useMesh } from './scene.mjs'
 
 const callSeconds = Number(process.env.MERIDIAN_CALL_SECONDS ?? 15)
 
@@ -23,8 +23,18 @@ function reconnectWhilePublishing() {
   })
 }
 
+/** Runs in the page before all other scripts: no echo cancellation, noise suppression or gain control. */
+function captureRawAudio() {
+  const capture = navigator.mediaDevices?.getUserMedia.bind(navigator.mediaDevices)
+  const raw = { echoCancellation: false, noiseSuppression: false, autoGainControl: false }
+  if (capture) navigator.mediaDevices.getUserMedia = ({ audio, video }) => capture({ audio: audio && raw, video })
+}
+
+/** Three pages and three nodes fill two cores, so calls of three go without audio processing. */
+const cheap = { before: [captureRawAudio] }
+
 describe('a call across regions', () => {
-  const scene = useMesh('call-mesh')
+  const scene = useMesh('call-mesh', busyMachine)
   after(reportFirstFrames)
 
   scene('two people in different regions see and hear each other', async ({ us, eu, join }) => {
@@ -45,16 +55,16 @@ describe('a call across regions', () => {
   })
 
   scene(`three people, one per region, for ${callSeconds} s without a freeze`, async ({ us, eu, ap, join }) => {
-    const people = await Promise.all([join(us, 'Ada'), join(eu, 'Grace'), join(ap, 'Raman')])
+    const people = await Promise.all([join(us, 'Ada', cheap), join(eu, 'Grace', cheap), join(ap, 'Raman', cheap)])
     await allMeet(people)
     await sleep(2000) // the bandwidth estimate climbs to its first plateau
     await watch(people, callSeconds)
   })
 
   scene('a late joiner gets everybody at once', async ({ us, eu, ap, join }) => {
-    const early = await Promise.all([join(us, 'Ada'), join(eu, 'Grace')])
+    const early = await Promise.all([join(us, 'Ada', cheap), join(eu, 'Grace', cheap)])
     await allMeet(early, { frames: 25 }) // the first keyframes are long past
-    const late = await join(ap, 'Raman')
+    const late = await join(ap, 'Raman', cheap)
     await allMeet([...early, late])
     for (const p of early) await noteFirstFrame(late, p, 'late joiner')
   })
@@ -134,7 +144,7 @@ describe('a call across regions', () => {
   })
 
   scene('data packets: reliable and lossy, to all and to one', async ({ us, eu, ap, join }) => {
-    const [ada, grace, raman] = await Promise.all([join(us, 'Ada'), join(eu, 'Grace'), join(ap, 'Raman')])
+    const [ada, grace, raman] = await Promise.all([join(us, 'Ada', cheap), join(eu, 'Grace', cheap), join(ap, 'Raman', cheap)])
     await allMeet([ada, grace, raman])
     for (const p of [grace, raman]) {
       await p.page.evaluate(() => {

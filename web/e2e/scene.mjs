@@ -1,8 +1,15 @@
 // The mesh and the browser of a test file. Each scene is a test with its own room.
 import { randomBytes } from 'node:crypto'
 import { after, before, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { chromiumPath } from './chromium.mjs'
 import { startMesh } from './mesh.mjs'
 import { openBrowser } from './people.mjs'
+
+process.env.SCENES_CHROMIUM = chromiumPath
+
+/** Options of useMesh for calls that fill the CPU: audio threads wake less often, and have no priority over the pages' scripts. */
+export const busyMachine = { executablePath: fileURLToPath(new URL('scenes/chromium', import.meta.url)), flags: ['--audio-buffer-size=2048'] }
 
 /**
  * Starts a mesh and a browser for all scenes of a file. name also names the mesh's log. flags and executablePath are the browser's, args are

@@ -5,12 +5,10 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { describe } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { chromiumPath } from '../chromium.mjs'
 import { press } from '../controls.mjs'
 import { results } from '../mesh.mjs'
 import { allMeet, until } from '../people.mjs'
-import { useMesh } from '../scene.mjs'
+import { busyMachine, useMesh } from '../scene.mjs'
 import { Device } from '../users.mjs'
 import { hasColour, looks, prepared } from './page.mjs'
 import { hasFFmpeg, openVideo } from './video.mjs'
@@ -18,12 +16,8 @@ import { hasFFmpeg, openVideo } from './video.mjs'
 const dir = mkdtempSync(joinPath(tmpdir(), 'meridian-scenes-'))
 process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
 
-process.env.SCENES_CHROMIUM = chromiumPath
-const executablePath = fileURLToPath(new URL('chromium', import.meta.url))
-const flags = ['--audio-buffer-size=2048'] // audio threads wake less often
-
 describe('scenes', () => {
-  const scene = useMesh('scenes-mesh', { executablePath, flags, args: ['--dir', dir], ownSession: true })
+  const scene = useMesh('scenes-mesh', { ...busyMachine, args: ['--dir', dir], ownSession: true })
 
   scene('three people in three regions see and hear each other', async ({ mesh, join }) => {
     const people = await Promise.all(['Ada', 'Grace', 'Raman'].map((name, i) => join(mesh.regions[i], name, prepared(mesh.regions[i], looks[i]))))
