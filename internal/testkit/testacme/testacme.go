@@ -67,8 +67,8 @@ func New(t testing.TB, cfg Config) *Authority {
 	maker := ca.New(logger, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {}})
 	checks := va.New(logger, cfg.HTTPPort, cfg.TLSPort, true, cfg.DNS, store)
 	front := wfe.New(logger, store, checks, maker, nil, true, false, 0, 0)
-	server := httptest.NewTLSServer(front.Handler())
-	t.Cleanup(server.Close)
+	server := httptest.NewTLSServer(avoidDeadlocks(front.Handler(), store))
+	t.Cleanup(func() { _ = server.Config.Close() }) // server.Close would wait for a blocked handler
 	a := &Authority{
 		Directory: server.URL + wfe.DirectoryPath, Roots: x509.NewCertPool(), Issuer: x509.NewCertPool(), manage: front.ManagementHandler(),
 	}

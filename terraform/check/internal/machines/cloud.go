@@ -159,12 +159,7 @@ func (c *Cloud) serveACME() []byte {
 			}
 		},
 	}
-	var turn sync.Mutex // Pebble's handlers take its locks in different orders
-	c.Serve(acmeHost, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		turn.Lock()
-		defer turn.Unlock()
-		proxy.ServeHTTP(w, r)
-	}))
+	c.Serve(acmeHost, proxy)
 	return authority.IssuerPEM
 }
 
