@@ -134,7 +134,9 @@ const lastPictureFor = time.Second
 // lastPictureFor at most unless the path is bursty. estimate is 0 if a ceiling is the limit.
 func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.Bitrate, now time.Duration) {
 	last := -1
-	tried := func(i int) bool { return estimate > 0 && g.bandwidth.leftToWindow(x.claims[i].Steps[0].Rate, estimate) }
+	tried := func(i int) bool {
+		return estimate > 0 && g.bandwidth.leftToWindow(x.senders[i].rateBetweenKeyframes(x.steps[x.begin[i]]), estimate)
+	}
 	for i, c := range x.claims {
 		switch {
 		case c.Audio:
@@ -154,6 +156,12 @@ func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.
 	if tried(last) || now-g.division.lastPictureAt < lastPictureFor {
 		given[last] = 0
 	}
+}
+
+// rateBetweenKeyframes returns the rate of a step without its keyframes. That of a shared screen multiplies the measured rate for seconds. A pause
+// for it would waste the keyframe, and end with another one.
+func (s *Sender) rateBetweenKeyframes(step layers.Step) bwe.Bitrate {
+	return step.Rate - min(bwe.Bitrate(s.input.Load().media.Stream(uint8(step.Encoding)).KeyframeRate()), step.Rate)
 }
 
 // isNew reports whether the sender never had a limit.

@@ -14,14 +14,18 @@ const (
 
 // rates holds the measured bit rate of each layer of a stream.
 type rates struct {
-	known [rateLayers][rateLayers]atomic.Uint32 // bits per second, by spatial and temporal layer
+	known     [rateLayers][rateLayers]atomic.Uint32 // bits per second, by spatial and temporal layer
+	keyframes atomic.Uint32                         // the part of known[0][0] that keyframes take
 
 	// Used by Write only.
-	bytes    [rateLayers][rateLayers]uint32 // in the current period
-	since    time.Duration                  // start of the period
-	begun    bool
-	measured bool // a full period has been measured
-	withheld bool // packets were left out on purpose upstream during the period
+	bytes        [rateLayers][rateLayers]uint32 // in the current period
+	keyBytes     uint32                         // the part of bytes[0][0] in keyframes
+	keyTimestamp uint32                         // of the latest keyframe
+	hasKey       bool                           // a keyframe has arrived
+	since        time.Duration                  // start of the period
+	begun        bool
+	measured     bool // a full period has been measured
+	withheld     bool // packets were left out on purpose upstream during the period
 }
 
 // count adds a packet. Probes of the publisher and replayed packets do not count.
@@ -37,12 +41,18 @@ func (r *rates) count(p *Packet) {
 		r.restart(p.Arrival)
 	}
 	r.bytes[min(p.Spatial, rateLayers-1)][min(p.Temporal, rateLayers-1)] += uint32(p.size)
+	if p.Keyframe {
+		r.keyTimestamp, r.hasKey = p.Timestamp, true
+	}
+	if r.hasKey && p.Timestamp == r.keyTimestamp && p.Spatial == 0 && p.Temporal == 0 {
+		r.keyBytes += uint32(p.size)
+	}
 	r.withheld = r.withheld || p.Withheld > 0
 }
 
 func (r *rates) restart(now time.Duration) {
 	r.begun, r.since, r.withheld = true, now, false
-	r.bytes = [rateLayers][rateLayers]uint32{}
+	r.bytes, r.keyBytes = [rateLayers][rateLayers]uint32{}, 0
 }
 
 // settle updates the known rates at the end of a period. A layer that was not sent to this node for the whole period keeps its
@@ -51,13 +61,18 @@ func (r *rates) settle(length time.Duration) {
 	for s := range r.bytes {
 		for t, bytes := range r.bytes[s] {
 			rate, previous := int64(bytes)*8*1000/length.Milliseconds(), int64(r.known[s][t].Load())
-			switch {
-			case r.withheld && rate <= previous*3/4:
+			if r.withheld && rate <= previous*3/4 {
 				continue
-			case previous > 0 && r.measured:
-				rate = previous + (rate-previous)/rateWeight
 			}
-			r.known[s][t].Store(uint32(rate))
+			weight := int64(1)
+			if previous > 0 && r.measured {
+				weight = rateWeight
+			}
+			r.known[s][t].Store(uint32(previous + (rate-previous)/weight))
+			if s == 0 && t == 0 {
+				rate, previous = int64(r.keyBytes)*8*1000/length.Milliseconds(), int64(r.keyframes.Load())
+				r.keyframes.Store(uint32(previous + (rate-previous)/weight))
+			}
 		}
 	}
 	r.measured = true
@@ -71,3 +86,6 @@ func (s *Stream) Rate(spatial, temporal uint8) uint32 {
 	}
 	return s.rates.known[spatial][temporal].Load()
 }
+
+// KeyframeRate returns the part of Rate(0, 0) that keyframes take. It is safe for concurrent use.
+func (s *Stream) KeyframeRate() uint32 { return s.rates.keyframes.Load() }

@@ -50,3 +50,23 @@ func TestRates(t *testing.T) {
 	near(40_000, 0, 3)
 	require.Less(t, s.Rate(0, 1), uint32(10_000))
 }
+
+func TestKeyframeRate(t *testing.T) {
+	s := NewSource(SourceInfo{MIMEType: "video/VP8", ClockRate: 90000}, nil).Stream(0)
+	peak := uint32(0)
+	for frame := range 600 {
+		packets := 1
+		if frame%200 == 100 {
+			packets = 100
+		}
+		for i := range packets {
+			p := &Packet{size: 1000, payloadEnd: 1000, Arrival: time.Duration(frame) * 50 * time.Millisecond}
+			p.Timestamp, p.Keyframe = uint32(frame*4500), packets > 1 && i == 0
+			s.rates.count(p)
+		}
+		if peak = max(peak, s.Rate(0, 0)); frame > 10 {
+			require.InEpsilon(t, 160_000, s.Rate(0, 0)-s.KeyframeRate(), 0.05, "frame %d", frame)
+		}
+	}
+	require.Greater(t, peak, uint32(500_000))
+}
