@@ -254,13 +254,20 @@ func TestScenarioWideBurstyPath(t *testing.T) {
 	require.Greater(t, len(full), 25*30)
 }
 
-// A keyframe that takes a second to leave is not dropped for its age.
+// A keyframe that takes seconds to leave is not dropped for its age, paused for its size, or repeated for the client's impatience.
 func TestScenarioScreenOnABurstyPath(t *testing.T) {
 	testneed.WithoutRace(t)
-	trace := steady(10*time.Millisecond, func(at time.Duration) bool { return at/time.Second/3 == 2 || at%(2*time.Second) < 250*time.Millisecond })
-	d := driveOn(t, cellular.Network{Down: trace, Up: trace}, time.Second, caller{screen: true})
-	stale, _ := cellular.Stale(d.frames, d.from.Add(20*time.Second), d.to)
-	require.Less(t, stale, 0.05)
+	for _, every := range []time.Duration{10 * time.Millisecond, 20 * time.Millisecond, 30 * time.Millisecond} { // 1,200 to 400 kbit/s
+		for phase := range time.Duration(3) {
+			trace := steady(every, func(at time.Duration) bool {
+				at += phase * 660 * time.Millisecond
+				return at/time.Second/3 == 2 || at%(2*time.Second) < 250*time.Millisecond
+			})
+			d := driveOn(t, cellular.Network{Down: trace, Up: trace}, time.Second, caller{screen: true})
+			stale, _ := cellular.Stale(d.frames, d.from.Add(25*time.Second), d.to)
+			require.Less(t, stale, 0.05, "a packet every %v, phase %d", every, phase)
+		}
+	}
 }
 
 // A device that lacks CPU time reads its packets and sends its feedback late. That pauses no video.

@@ -21,6 +21,7 @@ const (
 	replayLeaveTime = 200 * time.Millisecond // the same, in addition to the round-trip time
 	replayPatience  = 2 * time.Second        // another replay, replayTries at most, as the first may have been lost
 	replayTries     = 2
+	slowKeyframe    = time.Second // ignored during a keyframe that takes longer to leave
 )
 
 // Classification of a client's keyframe requests. A client that has sent NACKs since its latest keyframe really has
@@ -55,6 +56,7 @@ type replayState struct {
 	keyArrival       time.Duration // when the latest keyframe that was sent had arrived
 	keyTimestamp     uint32        // of that keyframe
 	keyframeAt       time.Duration // when the latest keyframe was sent
+	keyframeUntil    time.Duration // when its latest packet was sent
 	repairsPaidUntil time.Duration // rate limit of requests for lost pictures, one per lossGap
 	newer            newerKeyframe
 	droppedFirst     atomic.Bool // the client may have dropped the first picture, and has not requested a keyframe since
@@ -75,6 +77,12 @@ func (x *replayState) noteReplay(now time.Duration) {
 // exhausted reports whether replays did not help.
 func (x *replayState) exhausted(now time.Duration) bool {
 	return x.tries >= replayTries && now-x.replayedAt < replayPatience
+}
+
+// awaitsKeyframe reports whether a slow keyframe was still on its way when the client sent a request. A browser sends one after 3 s without a
+// frame, and another keyframe would take as long.
+func (x *replayState) awaitsKeyframe(now, flight time.Duration) bool {
+	return x.keyframeUntil-x.keyframeAt > slowKeyframe && now-x.keyframeUntil < flight
 }
 
 // keyframeReason classifies a keyframe request of the client. missed is the time of its latest NACK; many says that the
@@ -102,7 +110,7 @@ func (s *Sender) recoverPicture(now time.Duration) {
 		flight = min(flight, s.rtt+replayLeaveTime)
 	}
 	early := !s.replays.droppedFirst.Swap(false) && s.replays.replayedAt != 0 && now-s.replays.replayedAt < flight
-	if encoding == layers.NoEncoding || early || s.rewriter.Target() == layers.NoEncoding {
+	if encoding == layers.NoEncoding || early || s.replays.awaitsKeyframe(now, flight) || s.rewriter.Target() == layers.NoEncoding {
 		s.mu.Unlock()
 		return
 	}

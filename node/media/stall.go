@@ -61,6 +61,7 @@ func (s *Sender) noteVideoLocked(p *rtpstream.Packet, now time.Duration) {
 		s.replays.keyframeAt, s.replays.keyArrival, s.replays.keyTimestamp = now, p.Arrival, p.Timestamp
 	}
 	if p.Timestamp == s.replays.keyTimestamp {
+		s.replays.keyframeUntil = now
 		s.down.keyBytes += len(p.Payload())
 	} else if !s.down.pacer.hasQueued() {
 		s.down.keyBytes = 0
