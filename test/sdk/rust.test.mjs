@@ -1,38 +1,14 @@
 // LiveKit's SDK for Node.js resumes at other nodes. It is the Rust SDK on libwebrtc, as is the one for Python.
 import assert from 'node:assert/strict'
-import net from 'node:net'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as lk from '@livekit/rtc-node'
+import { oneAddress } from './balancer.mjs'
 import { openMesh } from './server.mjs'
 
 let mesh
 before(async () => (mesh = await openMesh('rust')))
 after(() => mesh.stop())
-
-/** One address for all nodes. A client that finds no /rtc/v1 uses two peer connections, as the SDKs for phones do. */
-async function oneAddress(t, url, connections) {
-  const sockets = new Set()
-  const server = net.createServer((client) => {
-    client.on('error', () => {}).once('data', (request) => {
-      if (connections === 2 && request.toString().startsWith('GET /rtc/v1')) return client.end('HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n')
-      const { hostname, port } = new URL(url)
-      const node = net.connect(Number(port), hostname).on('error', () => {})
-      node.write(request)
-      client.pipe(node).pipe(client)
-      sockets.add(client).add(node)
-    })
-  })
-  await new Promise((listening) => server.listen(0, '127.0.0.1', listening))
-  t.after(() => server.close())
-  return {
-    url: `ws://127.0.0.1:${server.address().port}`,
-    moveTo(next) {
-      url = next
-      for (const s of sockets) s.destroy()
-    },
-  }
-}
 
 /** Joins with a tone, a camera and data messages, and counts what arrives. */
 async function join(t, url, token) {
