@@ -147,3 +147,26 @@ func TestUpdateThatCutsOffTheDatabaseIsUndone(t *testing.T) {
 	f.send("2", "A='the calls database is not available: the calls database is missing'", "", 0)
 	require.Regexp(t, `^2 done`, f.tick())
 }
+
+// A busy node is unready or silent for moments. Only one that stays so may need the revision, and gets it out of turn.
+func TestNodeSkipsItsTurnOnlyIfItStaysUnready(t *testing.T) {
+	for fault, file := range map[string]string{"unready": environment, "silent": "stopped"} {
+		t.Run(fault, func(t *testing.T) {
+			f := newFleet(t)
+			second := f.machines[1]
+			f.send("1", "A=1", "", 1)
+			fail := func(runs int) {
+				second.write(t, second.root, file, "A=BROKEN")
+				for range runs {
+					require.Regexp(t, `^installed\n1 waiting`, f.tick())
+				}
+			}
+			fail(3)
+			require.NoError(t, os.RemoveAll(second.root+"/stopped"))
+			second.write(t, second.root, environment, "A=first")
+			require.Regexp(t, `^installed\n1 waiting`, f.tick())
+			fail(3)
+			require.Regexp(t, `^installed\n1 done`, f.tick())
+		})
+	}
+}
