@@ -209,11 +209,12 @@ func TestAnotherProgramIsNotInstalled(t *testing.T) {
 func refusing(t *testing.T) map[string]string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/meridian" {
+		switch {
+		case r.URL.Path == "/meridian":
 			_, _ = io.WriteString(w, program)
-		} else if strings.HasSuffix(r.URL.Path, "/public-ipv4") {
+		case strings.HasSuffix(r.URL.Path, "/public-ipv4"):
 			_, _ = io.WriteString(w, "203.0.113.9")
-		} else {
+		default:
 			http.Error(w, "no", http.StatusForbidden)
 		}
 	}))
