@@ -112,9 +112,16 @@ func (w *way) plan() {
 	w.config = tf.New(w, tf.Terraform, dir, append(w.account.Env(), "no_proxy=."+zone)...)
 }
 
+// converge applies the configuration, and publishes its DNS records.
+func (w *way) converge(args ...string) {
+	w.Helper()
+	w.config.Apply(args...)
+	w.cloud.LoadRecords()
+}
+
 func (w *way) apply() {
 	w.config.Vars(map[string]any{"zone": zone, "binary": w.lastRelease(), "platform": w.platform.variable()})
-	w.config.Apply()
+	w.converge()
 	var outputs map[string]struct{ Value json.RawMessage }
 	require.NoError(w, json.Unmarshal([]byte(w.config.Run("output", "-json")), &outputs))
 	var keys map[string]string
@@ -192,7 +199,7 @@ func (w *way) addEdge() {
 	for _, n := range w.planned {
 		groups = append(groups, fmt.Sprintf(`-replace=module.meridian.module.region[%q].aws_autoscaling_group.edge["edges"]`, n.Region))
 	}
-	w.config.Apply(groups...)
+	w.converge(groups...)
 	instances := w.instances(true)
 	require.NotEmpty(w, instances, "the scenario must need edges")
 	w.edge = w.cloud.Boot(instances[0])
@@ -250,7 +257,7 @@ func (w *way) replaceResources(node int, kinds ...string) {
 	for _, kind := range kinds {
 		flags = append(flags, fmt.Sprintf("-replace=module.meridian.module.region[%q].%s.node[%q]", w.planned[old.Name].Region, kind, old.Name))
 	}
-	w.config.Apply(flags...)
+	w.converge(flags...)
 
 	instances := w.instances(false)
 	i := instances[slices.IndexFunc(instances, func(i machines.Instance) bool { return i.Name == old.Name })]

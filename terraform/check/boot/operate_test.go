@@ -95,7 +95,7 @@ func (w *way) requireTurns() {
 func (w *way) upgrade() {
 	w.release = w.localRelease(os.Getenv(programVariable))
 	w.config.Vars(map[string]any{"binary": w.release})
-	w.config.Apply()
+	w.converge()
 	for _, m := range w.nodes {
 		w.awaitRelease(m)
 		w.awaitOn(m, "grep 'done$' /var/lib/meridian-update/state")
@@ -115,7 +115,7 @@ func (w *way) changeSecret() {
 	w.platform.hookToken = rand.Text()
 	w.edge.Run(`printf '#!/bin/sh\necho 0' | install /dev/stdin /usr/local/bin/shuf`) // It draws the shortest delay.
 	w.config.Vars(map[string]any{"platform": w.platform.variable(), "ssh_authorized_keys": []string{string(key)}})
-	w.config.Apply()
+	w.converge()
 	hasSecret := "grep -q " + w.platform.hookToken + " /proc/" + mainPID + "/environ && grep 'done$' /var/lib/meridian-update/state"
 	for _, m := range w.nodes {
 		m.Run(hasSecret) // The apply has waited.
@@ -158,7 +158,7 @@ func (w *way) rollBack() {
 
 	before[0] = processes()[0]
 	w.config.Vars(map[string]any{"binary": w.release})
-	w.config.Apply()
+	w.converge()
 	require.Equal(w, before, processes(), "no other node has restarted, and undoing the change restarts none")
 }
 

@@ -24,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testacme"
@@ -53,7 +54,7 @@ type Cloud struct {
 
 	mu       sync.Mutex
 	hosts    map[string]http.Handler
-	zoneFile []string
+	records  []dns.RR
 	sessions map[string]*session // by access key
 }
 

@@ -32,15 +32,14 @@ func (c *Cloud) serveDNS(within func(func() error) error, address string, atEnd 
 	go func() { _ = dns.ActivateAndServe(tcp, nil, handler) }()
 }
 
-// resolve answers from the cloud's own names, from Route 53, or from the name servers that Route 53 delegates to. It keeps nothing.
+// resolve answers from the cloud's own names, from its records, or from the name servers that they delegate to. It caches no reply.
 func (c *Cloud) resolve(name string, kind uint16) (answer []dns.RR, code int) {
 	if kind == dns.TypeAAAA { // the cloud has no IPv6
 		return nil, dns.RcodeSuccess
 	}
-	records, err := c.records()
-	if err != nil {
-		return nil, dns.RcodeServerFailure
-	}
+	c.mu.Lock()
+	records := c.records
+	c.mu.Unlock()
 	if c.handler(strings.TrimSuffix(name, ".")) != nil {
 		records = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: 300}, A: net.ParseIP(Internet)}}
 	}
@@ -75,36 +74,32 @@ func askServer(records []dns.RR, server, name string, kind uint16) *dns.Msg {
 	return nil
 }
 
-// SetRecords replaces the DNS records of a cloud without an account, by lines of a zone file.
+// SetRecords replaces the DNS records by lines of a zone file.
 func (c *Cloud) SetRecords(lines ...string) {
+	c.t.Helper()
+	var records []dns.RR
+	for _, line := range lines {
+		r, err := dns.NewRR(line)
+		require.NoError(c.t, err)
+		records = append(records, r)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.zoneFile = lines
+	c.records = records
 }
 
-// records returns the records of all hosted zones, without those that name Route 53's own servers.
-func (c *Cloud) records() (all []dns.RR, err error) {
-	if c.moto.Host == "" {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		for _, line := range c.zoneFile {
-			r, err := dns.NewRR(line)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, r)
-		}
-		return all, nil
-	}
+// LoadRecords replaces the DNS records by those of all hosted zones, without those that name Route 53's own servers. Queries do not
+// go to moto, which on a busy machine answers later than the 2 s that Pebble waits.
+func (c *Cloud) LoadRecords() {
+	c.t.Helper()
 	var list struct {
 		Zones []struct {
 			ID   string `xml:"Id"`
 			Name string
 		} `xml:"HostedZones>HostedZone"`
 	}
-	if err := c.get("route53", "us-east-1", "/2013-04-01/hostedzone", &list); err != nil {
-		return nil, err
-	}
+	require.NoError(c.t, c.get("route53", "us-east-1", "/2013-04-01/hostedzone", &list))
+	var lines []string
 	for _, zone := range list.Zones {
 		var content struct {
 			Sets []struct {
@@ -113,21 +108,15 @@ func (c *Cloud) records() (all []dns.RR, err error) {
 				Values     []string `xml:"ResourceRecords>ResourceRecord>Value"`
 			} `xml:"ResourceRecordSets>ResourceRecordSet"`
 		}
-		if err := c.get("route53", "us-east-1", "/2013-04-01/hostedzone/"+strings.TrimPrefix(zone.ID, "/hostedzone/")+"/rrset", &content); err != nil {
-			return nil, err
-		}
+		require.NoError(c.t, c.get("route53", "us-east-1", "/2013-04-01/hostedzone/"+strings.TrimPrefix(zone.ID, "/hostedzone/")+"/rrset", &content))
 		for _, set := range content.Sets {
 			if dns.Fqdn(set.Name) == dns.Fqdn(zone.Name) && (set.Type == "NS" || set.Type == "SOA") {
 				continue
 			}
 			for _, value := range set.Values {
-				r, err := dns.NewRR(fmt.Sprintf("%s %d IN %s %s", dns.Fqdn(set.Name), set.TTL, set.Type, value))
-				if err != nil {
-					return nil, err
-				}
-				all = append(all, r)
+				lines = append(lines, fmt.Sprintf("%s %d IN %s %s", dns.Fqdn(set.Name), set.TTL, set.Type, value))
 			}
 		}
 	}
-	return all, nil
+	c.SetRecords(lines...)
 }

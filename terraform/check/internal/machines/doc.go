@@ -7,8 +7,9 @@
 // namespace. The gateway translates between the machine's private and public address, enforces the ingress rules of its security
 // groups, and serves DHCP, DNS and the instance metadata (IMDSv2 only).
 //
-// DNS answers from moto's Route 53, and follows delegations. The HTTPS server is Systems Manager and S3, where it checks signatures and role
-// policies before it asks moto; Let's Encrypt, played by Pebble; an empty Debian repository; and what a test adds with [Cloud.Serve].
+// DNS answers from a copy of moto's Route 53 ([Cloud.LoadRecords]), and follows delegations. The HTTPS server is Systems Manager and S3, where it
+// checks signatures and role policies before it asks moto; Let's Encrypt, played by Pebble; an empty Debian repository; and what a test adds
+// with [Cloud.Serve].
 //
 // # Entry points
 //
