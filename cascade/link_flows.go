@@ -242,13 +242,12 @@ func (l *link) serveKeyframe(m *cascadepb.KeyframeRequest) {
 	f.serveKeyframeRequest(uint8(m.GetEncoding()), why, l.c.now())
 }
 
-// EndFlow ends the flow that the peer pulls under an ID, and reports whether there was one.
+// endFlow ends the flow that the peer pulls under an ID, and reports whether there was one.
 func (l *link) endFlow(id uint32) bool {
-	f := l.removeFlow(id)
+	f := l.removeFlow(id, l.c.now())
 	if f == nil {
 		return false
 	}
-	l.closedOut.Add(id, l.c.now())
 	l.tx.EndFlow(&f.Flow)
 	l.c.unrelay(f.sub.Source(), f)
 	f.sub.Close()

@@ -3,10 +3,12 @@ package cascade
 import (
 	"net"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/linktest"
+	"github.com/meridian-sfu/meridian/cascade/internal/sender"
 	"github.com/meridian-sfu/meridian/cascade/internal/wire"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -40,6 +42,31 @@ func TestInvalidContexts(t *testing.T) {
 		require.False(t, l.takeContext(m), name)
 	}
 	require.True(t, l.takeContext(&cascadepb.HeaderContext{FlowId: 4000, Octets: 0x8060}), "it ended, perhaps")
+}
+
+// A flow that ends is served or recently closed at every moment, so that a message that crosses its end is never invalid.
+func TestEndingFlowIsNeverUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // the clock stands still, so no closed flow expires
+		const flows = 1000
+		l, cam := newTestLink(t), linktest.NewCamera("s", false, 1)
+		for id := range uint32(flows) {
+			f := &outFlow{Flow: sender.Flow{ID: id}, link: l}
+			f.sub = cam.Subscribe(f)
+			l.addFlow(f)
+		}
+		go func() {
+			for id := range uint32(flows) {
+				l.endFlow(id)
+			}
+		}()
+		for id := uint32(0); id < flows; {
+			if f, _ := l.servedFlow(id); f == nil {
+				require.True(t, l.closedOut.Recent(id, l.c.now()), "flow %d", id)
+				id++
+			}
+		}
+		synctest.Wait()
+	})
 }
 
 // What a peer reports about its links is bounded.

@@ -3,6 +3,7 @@ package cascade
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/meridian-sfu/meridian/cascade/internal/flowid"
 	"github.com/meridian-sfu/meridian/cascade/internal/stats"
@@ -32,12 +33,15 @@ func (s *servedFlows) addFlow(f *outFlow) {
 	s.flows[f.ID] = f
 }
 
-// removeFlow removes and returns the flow with an ID, or returns nil.
-func (s *servedFlows) removeFlow(id uint32) *outFlow {
+// removeFlow removes and returns the flow with an ID, or returns nil. Whoever then misses the flow finds it in closedOut.
+func (s *servedFlows) removeFlow(id uint32, now time.Duration) *outFlow {
 	s.flowMu.Lock()
 	defer s.flowMu.Unlock()
 	f := s.flows[id]
-	delete(s.flows, id)
+	if f != nil {
+		s.closedOut.Add(id, now)
+		delete(s.flows, id)
+	}
 	return f
 }
 
