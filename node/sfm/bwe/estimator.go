@@ -23,6 +23,7 @@ type Estimator struct {
 	unanswered     time.Duration // for which the client was heard while feedback was overdue
 	heardAt        time.Duration // see Heard
 	resentAt       time.Duration // see Resent
+	feedbackNumber uint8         // of the latest feedback
 	hasFeedback    bool          // transport-wide feedback has arrived
 	rtt            time.Duration
 	view           view
@@ -75,12 +76,13 @@ func (e *Estimator) Feedback(raw []byte, now time.Duration) error {
 		return err
 	}
 	passed := e.bursts.decay(now)
+	e.noteLostFeedback(&f, now)
 	newer, clean := e.recordArrivals(&f, now)
 	if !newer {
 		return nil
 	}
 	e.noteAnswer(now)
-	e.feedbackAt, e.hasFeedback, e.silenceFactor = now, true, 1
+	e.feedbackAt, e.feedbackNumber, e.hasFeedback, e.silenceFactor = now, f.number, true, 1
 	if clean && now-e.viewAt < calmInterval && e.isCalm() {
 		return nil
 	}

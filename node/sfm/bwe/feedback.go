@@ -50,8 +50,9 @@ var (
 
 // feedback is a validated message, so next cannot fail.
 type feedback struct {
-	base  uint16 // sequence number of the first packet in it
-	count int    // packets that next has not returned yet
+	number uint8  // counts the client's messages
+	base   uint16 // sequence number of the first packet in it
+	count  int    // packets that next has not returned yet
 
 	arrival time.Duration // of the latest packet, by the client's clock, modulo referenceWrap
 	chunks  chunks
@@ -77,6 +78,7 @@ func parseFeedback(raw []byte) (feedback, error) {
 		}
 	}
 	f := feedback{
+		number:  raw[19],
 		base:    binary.BigEndian.Uint16(raw[12:]),
 		count:   int(binary.BigEndian.Uint16(raw[14:])),
 		arrival: time.Duration(binary.BigEndian.Uint32(raw[16:])>>8) * referenceUnit,

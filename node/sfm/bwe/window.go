@@ -81,5 +81,18 @@ func (e *Estimator) firstAwaited() (n uint64, ok bool) {
 	return n, e.hasFeedback && n < e.history.next
 }
 
+// noteLostFeedback infers a stall from the messages that are missing before f, since a single one may report all late packets. A client reports
+// at least every maxFeedbackGap while packets arrive. If the missing messages are too few for that, the packets that f skips have come in a burst.
+func (e *Estimator) noteLostFeedback(f *feedback, now time.Duration) {
+	first, last := max(e.newestReceived+1, e.history.first), e.history.extend(f.base)-1
+	if !e.hasFeedback || last <= first || !e.history.has(last) {
+		return
+	}
+	missing := time.Duration(f.number - e.feedbackNumber - 1)
+	if stalled := e.history.get(last).at - e.history.get(first).at - missing*maxFeedbackGap; stalled > maxFeedbackGap {
+		e.catchUps.Add(stalled, now)
+	}
+}
+
 // CatchUps changes when packets arrive in time again after a stall.
 func (e *Estimator) CatchUps() uint8 { return e.catchUps.Count() }

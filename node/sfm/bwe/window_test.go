@@ -23,3 +23,34 @@ func TestWindowStaysNarrowDuringAStall(t *testing.T) {
 		}
 	}
 }
+
+// A stall of the downlink counts once, even if the feedback on its late packets is lost. Lost feedback alone does not count.
+func TestCatchUpsWithLostFeedback(t *testing.T) {
+	const ms, began = time.Millisecond, 10 * time.Second
+	for _, downlink := range []bool{false, true} {
+		for _, lasts := range []time.Duration{time.Second, 3 * time.Second, 6 * time.Second} {
+			for _, every := range []time.Duration{60 * ms, 100 * ms, 240 * ms} {
+				e, ended := New(DefaultConfig()), began+lasts
+				var unreported []time.Duration
+				var message, want uint8
+				for n := 1; n < 1000; n++ {
+					now := time.Duration(n) * 20 * ms
+					e.Sent(uint64(n), 100, now, 0)
+					e.Tick(now)
+					if downlink && now >= began && now < ended {
+						unreported, want = append(unreported, ended), 1
+						continue
+					}
+					if unreported = append(unreported, now); now%every != 0 {
+						continue
+					}
+					if now < began || now >= ended+every {
+						require.NoError(t, e.Feedback(appendFeedback(nil, uint16(n+1-len(unreported)), message, unreported), now))
+					}
+					unreported, message = nil, message+1
+				}
+				require.Equal(t, want, e.CatchUps(), "downlink %v, for %v, feedback every %v", downlink, lasts, every)
+			}
+		}
+	}
+}
