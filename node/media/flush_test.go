@@ -42,3 +42,25 @@ func TestAudioIsFlushedAfterAPublishersStall(t *testing.T) {
 		})
 	}
 }
+
+// However long a publisher has stalled, the flush waits for the end of its late audio.
+func TestAudioIsFlushedBehindTheLatePackets(t *testing.T) {
+	const s, frame = time.Second, 20 * time.Millisecond
+	for _, ends := range []time.Duration{2 * s, 7 * s, 20 * s} {
+		x := newBench(t, mesh.Audio, 1, Binding{SSRC: 7, PayloadType: 111, NoiseType: 13})
+		for i := range 1200 {
+			at := time.Duration(i) * frame
+			x.seq, x.now = x.seq+1, s+max(at, min(at/s, 1)*ends)
+			x.putAt(0, uint32(960*i), false, []byte{0x78, 1, 2})
+			x.drain(x.now)
+		}
+		var late []time.Duration
+		for i, p := range x.sent() {
+			if p.header.PayloadType == 13 {
+				late = append(late, ends-time.Duration(i)*frame)
+			}
+		}
+		require.Len(t, late, 1)
+		require.LessOrEqual(t, late[0].Abs(), 3*frame, "stall until %v", ends)
+	}
+}
