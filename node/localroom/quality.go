@@ -269,17 +269,35 @@ func (r *Room) sendConnectionQualities() {
 		if s.conn == nil {
 			continue
 		}
-		if r.unrated[id] && len(all) > 0 {
-			s.conn.Send(allMessage)
-		} else if len(changed) > 0 {
-			s.conn.Send(changedMessage)
+		list, message := changed, changedMessage
+		if r.unrated[id] {
+			list, message = all, allMessage
+		}
+		switch {
+		case len(list) == 0:
+		case signal.ConnectionLevel(r.qualities[id].Level) == signal.ConnectionLost:
+			s.conn.SendConnectionQuality(qualitiesFor(id, list...))
+		default:
+			s.conn.Send(message)
 		}
 		if large && len(s.record.Sources) == 0 {
 			if q, known := rate(&s.record); known && (r.unrated[id] || s.toldQuality != s.record.Quality) {
-				s.conn.SendConnectionQuality([]signal.ConnectionQuality{q})
+				s.conn.SendConnectionQuality(qualitiesFor(id, q))
 			}
 		}
 		s.toldQuality = s.record.Quality
 	}
 	clear(r.unrated)
+}
+
+// qualitiesFor returns a copy of list in which a participant's own connection is at worst poor. "Lost" would reach the client only after its
+// stall, and livekit-client joins anew unless the next rating follows within 10 s. Session.tick handles media that has failed for good.
+func qualitiesFor(id mesh.ParticipantID, list ...signal.ConnectionQuality) []signal.ConnectionQuality {
+	list = slices.Clone(list)
+	for i, q := range list {
+		if q.Participant == id && q.Level == signal.ConnectionLost {
+			list[i].Level = signal.ConnectionPoor
+		}
+	}
+	return list
 }
