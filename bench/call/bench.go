@@ -140,6 +140,9 @@ func (r *run) open(c Contestant) error {
 			if args = append(args, "perceive"); c.isMeridian() && !r.cfg.PlainSDK {
 				args = append(args, "helper")
 			}
+			if r.cfg.Network.Name == "stalls" { // Speech must be recognisable whenever a stall ends.
+				args = append(args, "staccato")
+			}
 		}
 		if err := p.browser.Start(r.Stage, place, "the browser "+p.name, r.cfg.Caller, args...); err != nil {
 			return err

@@ -2,9 +2,10 @@
 // joins when it reads a line; each later line is the path for a screenshot. Four times a second it prints received and shown media as a line
 // of JSON, until stdin ends. `meridian bench call` runs several and evaluates their output.
 //
-//   node caller.mjs ws://10.77.0.1:7880 TOKEN LINES OTHERS [perceive] [helper]
+//   node caller.mjs ws://10.77.0.1:7880 TOKEN LINES OTHERS [perceive] [staccato] [helper]
 //
-// With "perceive" it speaks, and reports what it hears and sees. With "helper" it connects through the TypeScript library.
+// With "perceive" it speaks, and reports what it hears and sees; "staccato" chooses that speech.
+// With "helper" it connects through the TypeScript library.
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { defineCamera } from './camera.mjs'
@@ -14,7 +15,7 @@ import { defineWatch } from './seen.mjs'
 import { defineVoice } from './voice.mjs'
 
 const [url, token, lines, others, ...options] = process.argv.slice(2)
-const wav = options.includes('perceive') && speech()
+const wav = options.includes('perceive') && speech(options.includes('staccato'))
 const page = await openSDKPage().catch((err) => {
   console.error(err.message.split('\n')[0]) // the rest is the browser's log
   process.exit(1)

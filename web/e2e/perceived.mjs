@@ -5,9 +5,16 @@ const text = `hello I am on my way to the station and the traffic is moving slow
 we should go through the budget for next year before anyone books a flight because prices have changed a great deal since June
 could you also ask the workshop whether the blue chairs are finished and which day would suit them for delivery`
 
-/** Returns about 20 s of synthesized speech, as WAV in base64. */
-export function speech() {
-  const args = ['-v', 'error', '-f', 'lavfi', '-i', `flite=voice=slt:text=${text.replaceAll('\n', ' ')}`, '-f', 'wav', '-']
+const staccatoText = `pack six cups put fifty peaches at the back check that ticket stop to pick up a packet of biscuits fetch the thick socks
+keep a copy of each sketch fix the top step cut the cake to pieces stack the sixty boxes get a cheap taxi at eight`
+
+/**
+ * Returns 10 to 20 s of synthesized speech, as WAV in base64. Ordinary speech has up to a second of pauses and voiced sounds, in which
+ * bench/call recognises nothing. Staccato speech has no such stretch.
+ */
+export function speech(staccato) {
+  const source = staccato ? staccatoText + ',silenceremove=start_periods=1:start_threshold=-30dB,areverse'.repeat(2) : text
+  const args = ['-v', 'error', '-f', 'lavfi', '-i', `flite=voice=slt:text=${source.replaceAll('\n', ' ')}`, '-f', 'wav', '-']
   try {
     return execFileSync('ffmpeg', args, { maxBuffer: 1 << 24 }).toString('base64')
   } catch (cause) {
