@@ -21,6 +21,7 @@ type divisionState struct {
 	observedAt    time.Duration // when the estimate was last added to the metrics
 	limited       bool          // the senders have limits
 	lastPictureAt time.Duration // when a division last had room for video
+	leastVideo    bwe.Bitrate   // total rate of each video's lowest step
 	videoLateAt   time.Duration // when the pacer was last late; 0 is never
 }
 
@@ -78,10 +79,13 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 		free = room / catchUpReserve
 	}
 	d := bwe.Divide(room, free, x.claims, given)
+	g.division.leastVideo = d.Least - d.Audio
 	if g.bandwidth.unproven(now) {
 		x.capFirstPictures(given)
 	}
-	g.keepLastPicture(x, given, narrow, now)
+	if g.keepLastPicture(x, given, narrow, now) {
+		d.Paused--
+	}
 	for i, s := range x.senders {
 		l := layers.Paused
 		if given[i] != bwe.Paused {
@@ -131,8 +135,8 @@ const (
 const lastPictureFor = time.Second
 
 // keepLastPicture gives the claim with the highest priority its first step if all video would be paused, for
-// lastPictureFor at most unless the path is bursty. estimate is 0 if a ceiling is the limit.
-func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.Bitrate, now time.Duration) {
+// lastPictureFor at most unless the path is bursty. It reports whether it did. estimate is 0 if a ceiling is the limit.
+func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.Bitrate, now time.Duration) bool {
 	last := -1
 	tried := func(i int) bool {
 		return estimate > 0 && g.bandwidth.leftToWindow(x.senders[i].rateBetweenKeyframes(x.steps[x.begin[i]]), estimate)
@@ -142,13 +146,13 @@ func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.
 		case c.Audio:
 		case given[i] != bwe.Paused:
 			g.division.lastPictureAt = now
-			return
+			return false
 		case (c.Current != bwe.Paused || tried(i)) && (last < 0 || c.Priority > x.claims[last].Priority):
 			last = i
 		}
 	}
 	if last < 0 {
-		return
+		return false
 	}
 	if x.senders[last].isNew() && g.bandwidth.neverFull() {
 		g.division.lastPictureAt = now
@@ -156,6 +160,7 @@ func (g *Downlink) keepLastPicture(x *divisionBuffer, given []int, estimate bwe.
 	if tried(last) || now-g.division.lastPictureAt < lastPictureFor {
 		given[last] = 0
 	}
+	return given[last] == 0
 }
 
 // rateBetweenKeyframes returns the rate of a step without its keyframes. That of a shared screen multiplies the measured rate for seconds. A pause
@@ -204,20 +209,22 @@ func (s *Sender) claim(steps []layers.Step, rates []bwe.Step, now time.Duration)
 func (s *Sender) audioRate(now time.Duration) bwe.Bitrate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	rate := bwe.Bitrate(s.input.Load().media.Stream(0).Rate(0, 0))
+	rate := s.publishedRateLocked(now)
 	switch b := s.bound.Load(); {
 	case b != nil && b.RED.spared:
-		rate = rate * 11 / 20 // one of two blocks, and the header
-	case b == nil || !b.RED.added:
-	case b.RED.From != 0:
-		rate *= 2
-	default:
-		rate *= 4
-	}
-	if now-s.sentAt > audioSilent {
-		return minAudioRate
+		rate = primaryRate(rate)
+	case b != nil && b.RED.added:
+		rate *= b.RED.addedFactor()
 	}
 	return max(rate+min(rate, audioOverhead), minAudioRate)
+}
+
+// publishedRateLocked returns the rate at which audio arrives for the client, or 0 if it is silent.
+func (s *Sender) publishedRateLocked(now time.Duration) bwe.Bitrate {
+	if now-s.sentAt > audioSilent {
+		return 0
+	}
+	return bwe.Bitrate(s.input.Load().media.Stream(0).Rate(0, 0))
 }
 
 // setLimit sets the best step the sender may send. If that begins or ends a pause, it notifies the endpoint, which tells the client.

@@ -51,6 +51,7 @@ type bandwidth struct {
 	numbered         *numbered      // guarded by mu; nil unless lossy
 
 	nextRecord prefetch.Region // see bwe.Estimator.NextRecords; owned by the worker
+	withheld   bwe.Bitrate     // of audio redundancy for which the estimate has to grow; owned by the worker
 }
 
 // clock is implemented by Forwarder. An interface value takes less memory per client than a method value, which is a separate
@@ -407,7 +408,12 @@ func (w *bandwidth) noteDivision(estimate bwe.Bitrate, d bwe.Divided, now time.D
 	defer w.mu.Unlock()
 	w.divided = divided{estimate, d.Used, d.Audio, d.Wish}
 	w.suffices.Store(d.Used >= d.Wish)
-	w.estimator.Wish(d.Wish*wishRoom/100, now)
+	w.estimator.Wish((d.Wish+w.withheld)*wishRoom/100, now)
+	need := bwe.Bitrate(0)
+	if d.Paused > 0 {
+		need = d.Least * wishRoom / 100
+	}
+	w.estimator.Need(need)
 	w.updateLocked(now)
 }
 

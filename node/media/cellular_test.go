@@ -21,14 +21,17 @@ import (
 )
 
 var (
-	traceSeeds = flag.Int("traces", 10, "generated traces of each kind")
-	traceNames = flag.String("trace", "", "traces to play in their place, with commas; a single one logs its course")
-	traceQueue = flag.Duration("queue", time.Second, "longest wait on a trace")
+	traceSeeds  = flag.Int("traces", 10, "generated traces of each kind")
+	traceNames  = flag.String("trace", "", "traces to play in their place, with commas; a single one logs its course")
+	traceGroup  = flag.Int("people", 2, "people in the call of TestScenarioCellular, who all speak")
+	traceSingle = flag.Int("single", 0, "bits per second of its cameras, if they have a single encoding")
+	traceQueue  = flag.Duration("queue", time.Second, "longest wait on a trace")
 )
 
 // drive is a minute of a call to a phone.
 type drive struct {
 	*phone
+	*tile    // the caller's
 	link     testnet.Link
 	from, to time.Time
 	paused   []time.Time // at which any video was
@@ -38,21 +41,31 @@ type drive struct {
 // caller is who calls the phone. The zero value speaks, and has a camera of 640×360.
 type caller struct {
 	mute, screen bool
-	others       int // further cameras, which the phone does not decode
+	single       int // rate of cameras that have a single encoding without layers, as browsers send 320×180
+	others       int // further cameras
+	voices       int // further microphones
 }
 
 func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d drive) {
 	synctest.Test(t, func(t *testing.T) {
-		link := testnet.Link{Delay: 25 * time.Millisecond, Queue: queue}
+		link := testnet.Link{Delay: 25 * time.Millisecond, Jitter: 6 * time.Millisecond, Queue: queue}
 		x := newScenario(t, link)
-		microphone := x.source(mesh.Audio, 48_000)
-		microphone.red = true
-		audio := x.show(microphone, layers.Wanted{}).s
-		audio.bound.Store(&Binding{SSRC: phoneAudio, PayloadType: 111, NoiseType: 13, TWCCID: x.number, RED: Redundancy{From: 96, To: 63}})
-		if !c.mute {
-			x.begin(microphone)
+		for range 1 + c.voices {
+			microphone := x.source(mesh.Audio, 48_000)
+			microphone.red = true
+			audio := x.show(microphone, layers.Wanted{}).s
+			audio.bound.Store(&Binding{SSRC: audio.bound.Load().SSRC, PayloadType: 111, NoiseType: 13, TWCCID: x.number, RED: Redundancy{From: 96, To: 63}})
+			if !c.mute {
+				x.begin(microphone)
+				time.Sleep(7 * time.Millisecond) // Sources do not send in step.
+			}
 		}
-		camera := x.source(mesh.Video, 160_000, 450_000)
+		rates := []int{160_000, 450_000}
+		if c.single > 0 {
+			rates = []int{c.single}
+		}
+		camera := x.source(mesh.Video, rates...)
+		camera.plain = c.single > 0
 		if c.screen {
 			camera = x.source(mesh.Video, 100_000)
 			camera.plain, camera.keyBytes = true, 120_000
@@ -60,22 +73,23 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 		camera.keeps = true
 		x.begin(camera)
 		video := x.show(camera, layers.Wanted{Quality: 2}).s
-		p := &phone{g: x.path.g, video: video, uplink: testnet.NewShaper(link, 1, 2), packets: map[uint16]videoPacket{}, asked: map[uint16]int{}}
+		p := &phone{g: x.path.g, uplink: testnet.NewShaper(link, 1, 2), tiles: []*tile{newTile(video)}}
+		for range c.others {
+			time.Sleep(11 * time.Millisecond)
+			p.tiles = append(p.tiles, newTile(x.show(x.publish(rates...), layers.Wanted{Quality: 2}).s))
+		}
 		locked := func(f func()) {
 			x.path.mu.Lock()
 			defer x.path.mu.Unlock()
 			f()
 		}
 		locked(func() { x.path.phone = p })
-		video.Activate(x.forwarder.Now())
-		audio.Activate(x.forwarder.Now())
-		for range c.others {
-			other := x.publish(160_000, 450_000)
-			x.show(other, layers.Wanted{Quality: 2}).s.Activate(x.forwarder.Now())
+		for _, v := range slices.Backward(x.views) { // Audio is numbered only after video has begun.
+			v.s.Activate(x.forwarder.Now())
 		}
 		time.Sleep(5 * time.Second)
 
-		d = drive{p, link, time.Now(), time.Now().Add(time.Minute), nil, nil}
+		d = drive{p, p.tiles[0], link, time.Now(), time.Now().Add(time.Minute), nil, nil}
 		d.link.Trace, link.Trace = &testnet.Trace{Times: n.Down, Start: d.from}, &testnet.Trace{Times: n.Up, Start: d.from}
 		x.path.set(d.link)
 		locked(func() { p.uplink.Set(link) })
@@ -96,7 +110,7 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 				locked(func() {
 					t.Logf("%.1f link %d/%d got %.0f queue %d %v %d layer %d of %d.%d age %d", float64(i+1)/10, passing(d.link.Trace), passing(link.Trace), rate/1000,
 						x.path.shaper.Wait(time.Now()).Milliseconds(), s.Path.State, s.Estimate/1000, sent.Current, sent.Limit, sent.LimitLayers.Temporal,
-						time.Since(p.frames[len(p.frames)-1].Captured).Milliseconds())
+						time.Since(d.frames[len(d.frames)-1].Captured).Milliseconds())
 				})
 			}
 		}
@@ -107,13 +121,17 @@ func driveOn(t *testing.T, n cellular.Network, queue time.Duration, c caller) (d
 // score has means over drives. Shares are in percent, beyond the bound.
 type score struct{ stale, width, late, playedLate float64 }
 
-func scoreOf(t *testing.T, names []string) (s score) {
+func scoreOf(t *testing.T, names []string, people int) (s score) {
 	for _, name := range names {
 		n, err := cellular.Open(name)
 		require.NoError(t, err)
-		d := driveOn(t, n, *traceQueue, caller{})
+		d := driveOn(t, n, *traceQueue, caller{others: people - 2, voices: people - 2, single: *traceSingle})
 		bound, part := cellular.BoundOf(d.link, d.from, d.to), 1/float64(len(names))
-		stale, width := cellular.Stale(d.frames, d.from, d.to)
+		var stale, width float64
+		for _, tile := range d.tiles {
+			s, w := cellular.Stale(tile.frames, d.from, d.to)
+			stale, width = stale+s/float64(len(d.tiles)), width+w/float64(len(d.tiles))
+		}
 		late, played := d.late(d.from, d.to)
 		s = score{s.stale + 100*part*(stale-bound.Stale), s.width + part*width, s.late + 100*part*(late-bound.Late), s.playedLate + 100*part*(played-bound.Late)}
 	}
@@ -126,7 +144,7 @@ func TestScenarioCellular(t *testing.T) {
 	testneed.WithoutRace(t)
 	if *traceNames != "" {
 		for name := range strings.SplitSeq(*traceNames, ",") {
-			scoreOf(t, []string{name})
+			scoreOf(t, []string{name}, *traceGroup)
 		}
 		return
 	}
@@ -135,7 +153,10 @@ func TestScenarioCellular(t *testing.T) {
 		for seed := range *traceSeeds {
 			names = append(names, fmt.Sprint(kind, ":", seed))
 		}
-		s := scoreOf(t, names)
+		s := scoreOf(t, names, *traceGroup)
+		if *traceGroup > 2 || *traceSingle > 0 { // The limits are those of the default call.
+			continue
+		}
 		require.True(t, s.stale < worst.stale && s.width > worst.width && s.late < worst.late && s.playedLate < worst.playedLate, "%s: %+v", kind, s)
 	}
 }
@@ -192,6 +213,55 @@ func TestScenarioStallsInAGroup(t *testing.T) {
 		for _, at := range d.stopped {
 			require.False(t, at.After(s.To.Add(time.Second)) && at.Before(s.To.Add(10*time.Second)), "%v after a stall of %v", at.Sub(s.To), s.To.Sub(s.From))
 		}
+	}
+}
+
+// A group's phone leaves poor coverage, in which audio filled its link. All its videos are back soon, and redundant audio pauses none of them.
+func TestScenarioGroupLeavesPoorCoverage(t *testing.T) {
+	testneed.WithoutRace(t)
+	const cycle, stalled, poor = 15 * time.Second, 5 * time.Second, 6 * time.Second
+	const good = poor + 3*time.Second
+	whole := steady(2*time.Millisecond, func(time.Duration) bool { return false })
+	var waits []time.Duration
+	for seed := range uint64(*traceSeeds) {
+		rnd := rand.New(rand.NewPCG(seed, 0))
+		trace := steady(time.Millisecond, func(at time.Duration) bool {
+			rate := 2.5e6
+			if at %= cycle; at >= stalled && at < poor {
+				rate = 0
+			} else if at >= poor && at < good {
+				rate = 300e3
+			}
+			return rnd.Float64() >= rate/8/1000/testnet.TraceBytes
+		})
+		d := driveOn(t, cellular.Network{Down: trace, Up: whole}, time.Second, caller{single: 160_000 * int(seed%2), others: 2, voices: 2})
+		for from := d.from.Add(good); from.Before(d.to); from = from.Add(cycle) {
+			wait := time.Duration(0)
+			for _, at := range d.stopped {
+				if since := at.Sub(from); since > 0 && since < cycle-good+stalled {
+					wait = since
+				}
+			}
+			waits = append(waits, wait)
+		}
+	}
+	slices.Sort(waits)
+	t.Logf("all video is back after %v at the median, and %v at worst", waits[len(waits)/2], waits[len(waits)-1])
+	require.LessOrEqual(t, waits[len(waits)/2], 1200*time.Millisecond)
+	require.Less(t, waits[len(waits)-1], 3*time.Second)
+}
+
+// On a bursty path that has room, audio gets its redundancy back after a stall, however little video there is.
+func TestScenarioRedundancyReturns(t *testing.T) {
+	testneed.WithoutRace(t)
+	trace := steady(2*time.Millisecond, func(at time.Duration) bool {
+		poor := at > 10*time.Second && at < 15*time.Second && at%(100*time.Millisecond) != 0
+		return poor || at%(8*time.Second) < 300*time.Millisecond
+	})
+	for people := 2; people <= 4; people++ {
+		d := driveOn(t, cellular.Network{Down: trace, Up: trace}, time.Second, caller{single: 40_000, others: people - 2, voices: people - 2})
+		require.True(t, d.g.bandwidth.bursty.Load())
+		require.Equal(t, Redundancy{From: 96, To: 63}, (*d.g.senders.Load())[0].bound.Load().RED, "%d people", people)
 	}
 }
 

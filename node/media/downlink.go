@@ -271,6 +271,7 @@ func (g *Downlink) control(now time.Duration, buf *scratch) time.Duration {
 	next := idleTick
 	g.prefetchSenders()
 	g.listSending()
+	g.updateRedundancy(now)
 	g.divide(now, &buf.division)
 	g.advancePacer(now) // a replay may begin
 	if g.pacer.held {

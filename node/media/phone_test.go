@@ -31,13 +31,19 @@ func stampOf(payload []byte) stamp {
 	return stamp{time.Duration(binary.BigEndian.Uint32(end)) * time.Millisecond, end[4] == 1, int(end[5])}
 }
 
-const phoneAudio, phoneVideo = 1, 2 // SSRCs
+const phoneAudio = 1 // SSRC
 
-// phone receives one microphone and one camera as libwebrtc does. It is guarded by the mutex of its path.
+// phone receives one microphone and its cameras as libwebrtc does. It is guarded by the mutex of its path.
 type phone struct {
 	g      *Downlink
-	video  *Sender
 	uplink *testnet.Shaper
+	tiles  []*tile
+	audio  []heardPacket
+}
+
+// tile decodes one camera.
+type tile struct {
+	video *Sender
 
 	packets      map[uint16]videoPacket // not decoded yet
 	asked        map[uint16]int         // NACKs for each missing packet
@@ -46,8 +52,10 @@ type phone struct {
 	decodes      bool
 	waitsSince   time.Time
 	frames       []cellular.Frame
+}
 
-	audio []heardPacket
+func newTile(video *Sender) *tile {
+	return &tile{video: video, packets: map[uint16]videoPacket{}, asked: map[uint16]int{}}
 }
 
 type videoPacket struct {
@@ -82,52 +90,65 @@ func (p *phone) sendFeedback(raw []byte) {
 }
 
 func (p *phone) receive(h *rtp.Header, payload []byte, sent time.Time) {
-	n := h.SequenceNumber
-	switch {
-	case len(payload) == 0, h.SSRC%1000 > phoneVideo:
+	if len(payload) == 0 {
 		return
-	case h.SSRC == phoneAudio:
+	}
+	if h.SSRC == phoneAudio {
 		p.audio = append(p.audio, heardPacket{sent, time.Now(), h.PayloadType == 13})
-		return
-	case h.SSRC != phoneVideo:
-		n = binary.BigEndian.Uint16(payload)
 	}
-	if !p.begun {
-		p.begun, p.next, p.newest = true, n-32, n
+	for _, t := range p.tiles {
+		switch b := t.video.bound.Load(); h.SSRC {
+		case b.SSRC:
+			t.receive(h.SequenceNumber, h.Marker, payload)
+		case b.RTXSSRC:
+			t.receive(binary.BigEndian.Uint16(payload), h.Marker, payload)
+		}
 	}
-	for ; int16(n-p.newest) > 0; p.newest++ {
-		p.asked[p.newest+1] = 0
+}
+
+func (t *tile) receive(n uint16, last bool, payload []byte) {
+	if !t.begun {
+		t.begun, t.next, t.newest = true, n-32, n
 	}
-	if delete(p.asked, n); int16(n-p.next) >= 0 {
-		p.packets[n] = videoPacket{stampOf(payload), h.Marker}
-		p.decode()
+	for ; int16(n-t.newest) > 0; t.newest++ {
+		t.asked[t.newest+1] = 0
+	}
+	if delete(t.asked, n); int16(n-t.next) >= 0 {
+		t.packets[n] = videoPacket{stampOf(payload), last}
+		t.decode()
 	}
 }
 
 // decode shows the complete frames that follow the last one or a keyframe.
-func (p *phone) decode() {
-	whole := p.decodes
-	for n := p.next; n != p.newest+1; n++ {
-		x, ok := p.packets[n]
+func (t *tile) decode() {
+	whole := t.decodes
+	for n := t.next; n != t.newest+1; n++ {
+		x, ok := t.packets[n]
 		if whole = ok && (whole || x.key); !whole || !x.last {
 			continue
 		}
-		for ; p.next != n+1; p.next++ {
-			delete(p.packets, p.next)
+		for ; t.next != n+1; t.next++ {
+			delete(t.packets, t.next)
 		}
-		p.decodes, p.waitsSince = true, time.Now()
-		p.frames = append(p.frames, cellular.Frame{Captured: p.g.forwarder.start.Add(x.at), Shown: time.Now().Add(cellular.Devices), Width: 320 << x.encoding})
+		t.decodes, t.waitsSince = true, time.Now()
+		t.frames = append(t.frames, cellular.Frame{Captured: t.video.down.forwarder.start.Add(x.at), Shown: time.Now().Add(cellular.Devices), Width: 320 << x.encoding})
 	}
 }
 
 // tick sends what is due each 100 ms: the phone's own audio, NACKs, and a PLI after three seconds without a frame.
 func (p *phone) tick() {
 	p.send(1400, func() { p.g.bandwidth.heardAt.Store(int64(p.g.forwarder.Now())) })
+	for _, t := range p.tiles {
+		p.requestMissing(t)
+	}
+}
+
+func (p *phone) requestMissing(t *tile) {
 	var pairs []byte
 	var missing []uint16
-	for n := range p.asked {
-		if p.asked[n]++; p.asked[n] == 100 {
-			delete(p.asked, n)
+	for n := range t.asked {
+		if t.asked[n]++; t.asked[n] == 100 {
+			delete(t.asked, n)
 		}
 		missing = append(missing, n)
 	}
@@ -136,11 +157,11 @@ func (p *phone) tick() {
 		pairs = binary.BigEndian.AppendUint32(pairs, uint32(n)<<16)
 	}
 	if len(pairs) > 0 {
-		p.send(12+len(pairs)/8, func() { p.g.queueNACK(phoneVideo, pairs, p.g.forwarder.Now()) })
+		p.send(12+len(pairs)/8, func() { p.g.queueNACK(t.video.bound.Load().SSRC, pairs, p.g.forwarder.Now()) })
 	}
-	if time.Since(p.waitsSince) > 3*time.Second {
-		p.waitsSince = time.Now()
-		p.send(12, func() { p.video.recoverPicture(p.g.forwarder.Now()) })
+	if time.Since(t.waitsSince) > 3*time.Second {
+		t.waitsSince = time.Now()
+		p.send(12, func() { t.video.recoverPicture(p.g.forwarder.Now()) })
 	}
 }
 

@@ -1,9 +1,12 @@
 package media
 
 import (
+	"math"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/sfm/bwe"
 )
 
 // This file handles redundant audio (RED, RFC 2198): each packet repeats the previous one, so a single loss is
@@ -23,11 +26,58 @@ type Redundancy struct {
 const (
 	redundantFor   = 30 * time.Second // after the latest loss that the client reported
 	redundantPace  = 800_000          // bits per second below which a bursty path gets no redundancy, because it loses packets only when it is full
+	redundantRoom  = 110              // estimate of a bursty path, in percent of audio with redundancy and the lowest steps of video
 	redundantShare = 10               // only while the source takes less than this fraction of the bandwidth; otherwise the source itself may cause the losses
 )
 
-// updateRedundancy adds redundancy while the client loses packets. The worker calls it.
-func (s *Sender) updateRedundancy(now time.Duration) {
+// updateRedundancy sets the redundancy of all audio. The worker calls it before a division, so that no video is paused for redundancy that
+// is about to end.
+func (g *Downlink) updateRedundancy(now time.Duration) {
+	list := g.senders.Load()
+	if list == nil {
+		return
+	}
+	room, published := g.audioRoom(*list, now)
+	if g.bandwidth.withheld = 0; room < 1 {
+		g.bandwidth.withheld = published - primaryRate(published)
+	}
+	for _, s := range *list {
+		if s.kind == mesh.Audio && s.active.Load() {
+			s.updateRedundancy(room, now)
+		}
+	}
+}
+
+// audioRoom returns the multiple of its published rate that all audio may take beside the lowest step of each video, and that rate. Only a
+// bursty path has such a limit: its losses come from stalls, which redundancy does not bridge.
+func (g *Downlink) audioRoom(senders []*Sender, now time.Duration) (room float64, published bwe.Bitrate) {
+	if !g.bandwidth.bursty.Load() || g.division.leastVideo == 0 {
+		return math.Inf(1), 0
+	}
+	for _, s := range senders {
+		if s.kind == mesh.Audio {
+			s.mu.Lock()
+			published += s.publishedRateLocked(now)
+			s.mu.Unlock()
+		}
+	}
+	estimate, _ := g.bandwidth.estimate(now)
+	return float64(estimate*100/redundantRoom-g.division.leastVideo) / float64(max(published, minAudioRate)), published
+}
+
+// primaryRate returns what remains of a publisher's RED without the redundancy: one of two blocks, and the header.
+func primaryRate(published bwe.Bitrate) bwe.Bitrate { return published * 11 / 20 }
+
+// addedFactor returns the multiple of its published rate that a source takes with the node's redundancy.
+func (r Redundancy) addedFactor() bwe.Bitrate {
+	if r.From != 0 {
+		return 2
+	}
+	return 4
+}
+
+// updateRedundancy adds redundancy while the client loses packets, and removes it from a path without room. See Downlink.audioRoom.
+func (s *Sender) updateRedundancy(room float64, now time.Duration) {
 	b := s.bound.Load()
 	if b == nil || b.RED.To == 0 {
 		return
@@ -37,8 +87,8 @@ func (s *Sender) updateRedundancy(now time.Duration) {
 	made := lost != 0 && now-lost < redundantFor
 	s.mu.Unlock()
 	made = made && int(s.input.Load().media.Stream(0).Rate(0, 0)) <= 8*s.down.bandwidth.replayLimit(time.Second)/redundantShare
-	full := s.down.pacer.held || s.down.bandwidth.slowAndBursty()
-	made, spared := made && !full, full && b.RED.From != 0
+	full := s.down.bandwidth.window() != bwe.Wide || s.down.bandwidth.slowAndBursty() || room < 1
+	made, spared := made && !full && room >= float64(b.RED.addedFactor()), full && b.RED.From != 0
 	if made != b.RED.added || spared != b.RED.spared {
 		next := *b
 		next.RED.added, next.RED.spared = made, spared

@@ -63,7 +63,7 @@ func TestRedundancyIsAddedForLosses(t *testing.T) {
 	var last [3]string
 	next := func(now time.Duration, redundant bool, why string) {
 		t.Helper()
-		x.s.tick(now, x.buf)
+		x.g.updateRedundancy(now)
 		payload := "opus" + string(rune('a'+x.seq%26))
 		x.seq++
 		x.now += 20 * time.Millisecond
@@ -137,7 +137,41 @@ func TestBurstyClientKeepsREDWhileItGetsAllItWants(t *testing.T) {
 		w.noteDivision(300_000, bwe.Divided{Used: 250_000, Wish: wish}, time.Second)
 		w.bursty.Store(true)
 		w.pace.Store(redundantPace / 2)
-		x.s.updateRedundancy(time.Second)
+		x.g.updateRedundancy(time.Second)
 		require.Equal(t, spared, x.s.bound.Load().RED.spared, wish)
+	}
+}
+
+// On a bursty path, audio has as much redundancy as leaves room for the lowest step of each video.
+func TestRedundancyGivesWayToVideo(t *testing.T) {
+	x, _ := sealedBench(t, mesh.Audio, Binding{SSRC: 7, PayloadType: 111, RED: Redundancy{From: 96, To: 63}})
+	for range 100 { // until the rate is known
+		x.seq++
+		x.now += 20 * time.Millisecond
+		x.putAt(0, uint32(x.seq)*960, false, make([]byte, 100))
+		x.drain(time.Second)
+	}
+	x.s.noteReport(rtcp.ReceptionReport{SSRC: 7, FractionLost: 1}, time.Second)
+	w := &x.g.bandwidth
+	w.enableTWCC()
+	w.suffices.Store(true)
+	w.pace.Store(0)
+	estimate, _ := w.estimate(time.Second)
+	audio := x.s.publishedRateLocked(time.Second)
+	for _, c := range []struct {
+		left          bwe.Bitrate // beside video
+		bursty        bool
+		spared, added bool
+	}{
+		{3 * audio, true, false, true},
+		{audio * 3 / 2, true, false, false},
+		{audio / 2, true, true, false},
+		{-audio, true, true, false},
+		{-audio, false, false, true},
+	} {
+		x.g.division.leastVideo = estimate*100/redundantRoom - c.left
+		w.bursty.Store(c.bursty)
+		x.g.updateRedundancy(time.Second)
+		require.Equal(t, Redundancy{96, 63, c.spared, c.added}, x.s.bound.Load().RED, "%+v", c)
 	}
 }

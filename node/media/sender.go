@@ -402,8 +402,6 @@ func (s *Sender) tick(now time.Duration, buf *scratch) (soon bool) {
 	if s.kind == mesh.Video {
 		s.dropLatePicture(now)
 		s.updatePlayout(now)
-	} else {
-		s.updateRedundancy(now)
 	}
 	soon = s.retarget(now)
 	if s.kind == mesh.Video && s.replayIfNeeded(now, soon, buf) {

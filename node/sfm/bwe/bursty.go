@@ -25,14 +25,19 @@ const (
 	trialGrowth  = 0.15                  // per second, beyond it
 	trialGain    = 2.0                   // highest multiple of the measured rate, which waiting for the radio's slots makes too low
 
+	// While video is paused, the measured rate is little more than that of audio, however wide the path has become.
+	idleAfter  = 200 * time.Millisecond // without a packet that met a queue, …
+	idleGrowth = 4.0                    // … the estimate rises this much per second, until no video is paused
+
 	burstyPace    = 1.3     // of the estimate; less with a queue
 	minBurstyPace = 200_000 // bits per second at which a small keyframe is not old before it has left
 )
 
 // bursts measures how a path serves the packets that wait for it.
 type bursts struct {
-	until time.Duration // The path counts as bursty until then.
-	lowAt time.Duration // The queue was last short then, or explained by a gap.
+	until    time.Duration // The path counts as bursty until then.
+	lowAt    time.Duration // The queue was last short then, or explained by a gap.
+	waitedAt time.Duration // A packet last waited for longer than lowQueue then.
 
 	arrival  time.Duration // of the latest packet
 	gap      time.Duration // for which that was the first to wait
@@ -57,6 +62,9 @@ func (e *Estimator) noteService(p *sentPacket, queue, now time.Duration) {
 	}
 	if service >= longestService || queue < videoQueue {
 		b.lowAt = now
+	}
+	if queue > lowQueue {
+		b.waitedAt = now
 	}
 	if e.estimate < poorRate && now-max(b.lowAt, b.until-burstyFor) > evenAfter {
 		b.until = 0
@@ -91,7 +99,11 @@ func (e *Estimator) followBursts(passed, now time.Duration) {
 		if e.estimate < served {
 			growth = provenGrowth
 		}
-		grown := max(e.estimate*math.Exp(growth*min(passed, rateWindow).Seconds()), safeShare*served)
+		step := min(passed, rateWindow).Seconds()
+		grown := max(e.estimate*math.Exp(growth*step), safeShare*served)
+		if now-e.bursts.waitedAt > idleAfter {
+			grown = max(grown, min(e.estimate*math.Exp(idleGrowth*step), wishMargin*e.need/e.payloadShare))
+		}
 		e.estimate = min(grown, trialGain*served, max(e.estimate, wishMargin*e.wish/e.payloadShare))
 	}
 }

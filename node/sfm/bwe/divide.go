@@ -1,5 +1,7 @@
 package bwe
 
+import "slices"
+
 // Step is a quality in which a source can be sent: an encoding or spatial layer, up to one of its temporal layers.
 type Step struct {
 	Rate Bitrate // measured, including all layers it depends on; 0: not sent by the publisher now, so never selected
@@ -30,6 +32,7 @@ type Divided struct {
 	Used   Bitrate // total rate of the selected steps
 	Audio  Bitrate // part of Used that is audio
 	Wish   Bitrate // total rate of the best steps; pass it to Estimator.Wish
+	Least  Bitrate // total rate of audio and of each video's first step
 	Paused int     // number of claims with an available step that got none
 }
 
@@ -60,9 +63,11 @@ func Divide(estimate, free Bitrate, claims []Claim, out []int) Divided {
 		if c.Audio {
 			out[i] = best
 			d.Used += c.Steps[best].Rate
+		} else {
+			d.Least += c.Steps[slices.IndexFunc(c.Steps, func(s Step) bool { return s.Rate > 0 })].Rate
 		}
 	}
-	d.Audio = d.Used
+	d.Audio, d.Least = d.Used, d.Least+d.Used
 	v := division{estimate: estimate, free: free, claims: claims, out: out, used: d.Used}
 	v.raise(func(c *Claim) int { return c.Need })
 	v.raise(func(c *Claim) int { return c.Enough })

@@ -81,11 +81,18 @@ func TestDivideInvariants(t *testing.T) {
 		estimate := Bitrate(rnd.IntN(5_000_000))
 		out := make([]int, len(claims))
 		d := Divide(estimate, 0, claims, out)
-		var used, audio, wish Bitrate
+		var used, audio, wish, least Bitrate
 		paused := 0
 		for i, c := range claims {
 			if best := c.best(); best != Paused {
 				wish += c.Steps[best].Rate
+				first := best
+				for s := best; s >= 0 && !c.Audio; s-- {
+					if c.Steps[s].Rate > 0 {
+						first = s
+					}
+				}
+				least += c.Steps[first].Rate
 				if out[i] == Paused {
 					paused++
 				}
@@ -98,7 +105,7 @@ func TestDivideInvariants(t *testing.T) {
 				audio += c.Steps[out[i]].Rate
 			}
 		}
-		if d != (Divided{Used: used, Audio: audio, Wish: wish, Paused: paused}) || used > max(estimate, audio) {
+		if d != (Divided{Used: used, Audio: audio, Wish: wish, Least: least, Paused: paused}) || used > max(estimate, audio) {
 			t.Fatalf("%d for %+v: %v is %+v, used %d", estimate, claims, out, d, used)
 		}
 		for i := range claims {

@@ -17,6 +17,8 @@
 //     80 ms.
 //   - The two directions of a mobile network stall independently. So a client that is not heard at all gets video, at a falling rate, until a
 //     second's worth is in flight, and audio throughout.
+//   - A bursty path without a queue shows little more than the rate that is sent. So the estimate tries rates beyond that: slowly for a better
+//     layer, since a failed trial delays audio, and quickly for a paused video.
 //
 // # Known limits
 //

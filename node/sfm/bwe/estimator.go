@@ -12,6 +12,7 @@ import (
 type Estimator struct {
 	cfg  Config
 	wish float64 // rate of everything the client wants, in UDP payload
+	need float64 // see Need
 	remb remb
 
 	history        history
@@ -264,6 +265,10 @@ func (e *Estimator) Wish(b Bitrate, now time.Duration) {
 	}
 	e.wish = float64(b)
 }
+
+// Need sets the rate at which no video would be paused, from Divided.Least, or 0 if none is. On a bursty path without a queue, the estimate
+// rises to it quickly.
+func (e *Estimator) Need(b Bitrate) { e.need = float64(b) }
 
 // Tick handles timeouts. Call it every 25 to 100 ms, even if nothing is sent.
 func (e *Estimator) Tick(now time.Duration) {
