@@ -34,7 +34,14 @@ type streamKey struct {
 // losses counts packets. Earlier counts are halved with every measurement, so that a few packets do not determine the rating.
 type losses struct{ packets, lost, gaps float64 }
 
-func (l *losses) decay() { l.packets, l.lost, l.gaps = l.packets/2, l.lost/2, l.gaps/2 }
+// add takes the counts of a measurement. One with enough packets and no loss ends the earlier losses, or a stall of two seconds would be rated for
+// half a minute.
+func (l *losses) add(now losses) {
+	if now.lost == 0 && now.packets >= fewPackets {
+		l.lost, l.gaps = 0, 0
+	}
+	l.packets, l.lost, l.gaps = l.packets/2+now.packets, l.lost/2+now.lost, l.gaps/2+now.gaps
+}
 
 func (l *losses) delivery(rtt time.Duration, redundant bool) audioDelivery {
 	out := audioDelivery{rtt: rtt, redundant: redundant}
@@ -53,8 +60,7 @@ func (l *losses) delivery(rtt time.Duration, redundant bool) audioDelivery {
 func (l *qualityMeter) measure(now time.Time, stats sfm.EndpointStats, own *mesh.Participant, wanted func(mesh.SourceID) rtpstream.EncodingSet, find func(mesh.SourceID) (mesh.Source, bool)) (heard, worst float64) {
 	elapsed := now.Sub(l.at)
 	l.at = now
-	l.up.decay()
-	l.down.decay()
+	var up, down losses
 	redundant := [2]bool{true, true}
 	streams := map[streamKey]rtpstream.Stats{}
 	pictures := map[mesh.SourceID][]receivedEncoding{}
@@ -67,9 +73,9 @@ func (l *qualityMeter) measure(now time.Time, stats sfm.EndpointStats, own *mesh
 			continue
 		}
 		if source.Kind == mesh.Audio {
-			l.up.packets += float64(p.Packets - before.Packets)
-			l.up.lost += max(0, float64(p.Lost)-float64(before.Lost))
-			l.up.gaps += float64(p.Gaps - before.Gaps)
+			up.packets += float64(p.Packets - before.Packets)
+			up.lost += max(0, float64(p.Lost)-float64(before.Lost))
+			up.gaps += float64(p.Gaps - before.Gaps)
 			redundant[0] = redundant[0] && source.RED != 0
 		} else if source.Type != mesh.SourceScreenShare { // a shared screen may not change for minutes
 			pictures[p.Source] = append(pictures[p.Source], receivedEncoding{
@@ -107,8 +113,8 @@ func (l *qualityMeter) measure(now time.Time, stats sfm.EndpointStats, own *mesh
 		case s.Packets == before:
 		case source.Kind == mesh.Audio:
 			packets := float64(s.Packets - before)
-			l.down.packets += packets * (1 - s.FractionLost)
-			l.down.lost += packets * s.FractionLost
+			down.packets += packets * (1 - s.FractionLost)
+			down.lost += packets * s.FractionLost
 			redundant[1] = redundant[1] && s.Redundant
 		case s.Current >= 0 && s.Wanted > s.Current:
 			worst = min(worst, videoDelivery{frames: 1, bits: 1, missing: s.Wanted - s.Current}.rating())
@@ -119,6 +125,8 @@ func (l *qualityMeter) measure(now time.Time, stats sfm.EndpointStats, own *mesh
 			return !slices.ContainsFunc(stats.Subscriptions, func(s sfm.SubscriptionStats) bool { return s.Source == id })
 		})
 	}
+	l.up.add(up)
+	l.down.add(down)
 	heard = min(l.up.delivery(stats.RTT, redundant[0]).rating(), l.down.delivery(stats.RTT, redundant[1]).rating())
 	return heard, min(worst, heard)
 }

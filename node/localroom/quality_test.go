@@ -189,3 +189,20 @@ func TestQualityMeter(t *testing.T) {
 	heard, _ = flow(func(mic, _, _ *rtpstream.Stats, _, _ *sfm.SubscriptionStats) { mic.Lost += 100 })
 	require.Equal(t, signal.ConnectionExcellent, level(heard), "muted")
 }
+
+// Apps warn of a weak network while the level is poor, so that has to end with the first measurement after a stall.
+func TestStallIsRatedForWhatItLasts(t *testing.T) {
+	var l qualityMeter
+	own := &mesh.Participant{Sources: []mesh.Source{{ID: "mic", Kind: mesh.Audio}}}
+	now, mic := time.Unix(1000, 0), sfm.StreamStats{Source: "mic"}
+	rate := func(lost uint64) signal.ConnectionLevel {
+		now, mic.Packets, mic.Lost, mic.Gaps = now.Add(qualityInterval), mic.Packets+250-lost, mic.Lost+lost, mic.Gaps+min(lost, 1)
+		_, worst := l.measure(now, sfm.EndpointStats{Published: []sfm.StreamStats{mic}}, own, nil, nil)
+		l.update(worst)
+		return l.level
+	}
+	rate(0)
+	require.Equal(t, signal.ConnectionExcellent, rate(0))
+	require.Equal(t, signal.ConnectionPoor, rate(110))
+	require.Equal(t, signal.ConnectionGood, rate(0))
+}

@@ -98,7 +98,8 @@ func level(rating float64) signal.ConnectionLevel {
 	return signal.ConnectionPoor
 }
 
-// smoothedRating smooths the ratings of a participant: lower ratings have more weight, and the level has hysteresis.
+// smoothedRating smooths the ratings of a participant: lower ratings have more weight, and the level has hysteresis. An excellent rating
+// ends the level poor at once, because apps warn of a weak network for as long as it lasts.
 type smoothedRating struct {
 	rating float64
 	level  signal.ConnectionLevel
@@ -114,7 +115,9 @@ func (s *smoothedRating) update(rating float64) {
 	if rating < s.rating {
 		weight = 0.7
 	}
-	s.rating += weight * (rating - s.rating)
+	if s.rating += weight * (rating - s.rating); rating >= excellentFrom {
+		s.rating = max(s.rating, goodFrom+levelMargin)
+	}
 	if to := level(s.rating); to < s.level {
 		s.level = to
 	} else if to = level(s.rating - levelMargin); to > s.level {
