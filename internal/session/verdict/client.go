@@ -10,13 +10,14 @@ import (
 // direction is the upload or the download.
 type direction struct {
 	cause                  Cause
+	link                   string // its name in the event of a stall
 	of                     func(*point) *session.Direction
 	lost, reduced, stopped symptom
 }
 
 var (
-	up   = &direction{Upload, func(p *point) *session.Direction { return &p.Up }, upLoss, upReduced, upStill}
-	down = &direction{Download, func(p *point) *session.Direction { return &p.Down }, downLoss, downReduced, downPaused}
+	up   = &direction{Upload, "uplink", func(p *point) *session.Direction { return &p.Up }, upLoss, upReduced, upStill}
+	down = &direction{Download, "downlink", func(p *point) *session.Direction { return &p.Down }, downLoss, downReduced, downPaused}
 )
 
 func (d *direction) loss(p *point) float64 { return loss(d.of(p)) }
@@ -61,7 +62,7 @@ func (r *room) judgeNetwork(m *member) []span {
 
 	name := m.person.name
 	for _, s := range ups {
-		f := &finding{span: s.span, cause: Upload, of: m, text: name + "'s upload lost " + percent(s.typical(up.loss))}
+		f := &finding{span: s.span, cause: Upload, of: m, text: up.lossText(s)}
 		for len(downs) > 0 && downs[0].from < s.from-crowdWithin {
 			r.reportDownload(downs[0])
 			downs = downs[1:]
@@ -174,7 +175,7 @@ func (r *room) reportNarrow(d *direction, s stretch) {
 func (r *room) reportDownload(s stretch) {
 	m := s.of
 	f := &finding{span: s.span, cause: Download, of: m, affected: []*member{m}}
-	f.text = m.person.name + "'s download lost " + percent(s.typical(down.loss))
+	f.text = down.lossText(s)
 	switch {
 	case s.shows(downPaused):
 		f.text += "; video was paused"

@@ -7,7 +7,7 @@
 //	busy node             stalls, or loss for most clients at full load   all symptoms of its clients, the links to its region
 //	link                  heavy or unrepaired loss, standstill, detour    reduced video behind it
 //	outage, new network   events, also across two sessions of a person    all symptoms of that client
-//	upload, download      loss, or video that is reduced or paused        that client's round trip, frames and reduced video
+//	upload, download      loss, a stall, or reduced or paused video       that client's round trip, frames and reduced video
 //	connection            loss in both directions, a swollen round trip   the same
 //	device                few frames, or a frozen camera
 //	unknown               a bad opinion score

@@ -24,6 +24,7 @@ func Judge(timelines []session.Timeline) []Verdict {
 	for _, n := range r.nodes {
 		r.judgeCrowds(n)
 	}
+	r.judgeStalls()
 	r.judgeLimits()
 	r.judgeRest()
 

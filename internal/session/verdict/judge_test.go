@@ -524,3 +524,25 @@ func TestKilledNodeWithoutWitnesses(t *testing.T) {
 		}
 	}
 }
+
+func TestStalls(t *testing.T) {
+	check(t, []story{
+		{
+			"a download that queues", func(_ *scene, _, bob, _ *actor) { bob.stalls(60, 64, "downlink") },
+			[]want{{60, 64, verdict.Download, "Bob", "Bob's download stalled for 4 s; Bob received nothing", "Bob"}},
+		},
+		{
+			"a download that drops", func(_ *scene, _, bob, _ *actor) { bob.stalls(60, 66, "downlink").losesDown(60, 66, 0.9) },
+			[]want{{60, 66, verdict.Download, "Bob", "Bob's download stalled for 6 s*", "Bob"}},
+		},
+		{
+			"an upload that drops", func(_ *scene, _, bob, _ *actor) { bob.stalls(60, 62.5, "uplink").losesUp(60, 62.5, 1) },
+			[]want{{60, 62.5, verdict.Upload, "Bob", "Bob's upload stalled for 2.5 s*", "*"}},
+		},
+		{
+			"a stall in a long loss", func(_ *scene, _, bob, _ *actor) { bob.stalls(70, 74, "downlink").losesDown(60, 90, 0.1) },
+			[]want{{60, 90, verdict.Download, "Bob", "Bob's download lost 10 %*", "Bob"}},
+		},
+		{"a short one without harm", func(_ *scene, _, bob, _ *actor) { bob.stalls(60, 61.5, "downlink") }, nil},
+	})
+}

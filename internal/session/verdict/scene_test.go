@@ -106,6 +106,11 @@ func (a *actor) silent(from, to float64, cause session.EventKind) *actor {
 	return a
 }
 
+func (a *actor) stalls(from, to float64, link string) *actor {
+	a.events = append(a.events, session.Event{At: second(from), Kind: session.Stall, Detail: link, LastedMs: int((to - from) * 1000)})
+	return a
+}
+
 // ends ends the current leg. Without a reason, its node was killed and has not stored its last seconds.
 func (a *actor) ends(at float64, why session.Reason) *actor {
 	l := &a.legs[len(a.legs)-1]
