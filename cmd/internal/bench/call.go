@@ -51,7 +51,8 @@ A turn takes about 10s longer than --duration. Progress goes to stderr; Ctrl-C k
 the ip command, Node and Chromium, and the packages of web/ ('make bench-call' installs them).
 
 Results are the median and the worst over all rounds and people. A round starts 3 s after all have seen each other. Cameras have 640×360, or
-1280×720 with --where access. Rounds on an overloaded machine are omitted, and listed below the table.
+1280×720 with --where access. Rounds on an overloaded machine are listed below the table. They count only with --trace, or if there
+are no others.
   frozen                  total time of pauses and of freezes (webrtc-stats: three times the usual gap, and at least 150 ms longer)
   longest freeze          70 to 90 ms without a problem
   audio concealed         concealed by the browser (concealedSamples)
@@ -164,6 +165,8 @@ func (f *callFlags) complete(changed func(string) bool) error {
 // useTrace reads --trace, and sets the defaults that go with it.
 func (f *callFlags) useTrace(changed func(string) bool) error {
 	switch {
+	case f.trace == "" && changed("trace"):
+		return cli.UsageError("--trace is empty: name a trace, or a generated network such as lte:1")
 	case f.trace == "" && (changed("skip") || changed("plain-sdk") || changed("figures")):
 		return cli.UsageError("--skip, --plain-sdk and --figures need --trace")
 	case f.trace == "":

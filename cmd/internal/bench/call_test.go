@@ -49,6 +49,9 @@ func TestCallFlags(t *testing.T) {
 func TestCallNamesMistakesWithATrace(t *testing.T) {
 	for args, want := range map[string]string{
 		"--trace a.down a.up":               "leave out a.up",
+		"--trace=":                          "is empty",
+		"--trace umst:1":                    "no kind of generated network",
+		"--trace .":                         "name one trace in it",
 		"--trace lte --rate 1M":             "leave out --rate",
 		"--show a.json --figures plots":     "need a new measurement",
 		"--trace handover:1 --duration 10s": "outside the measurement",

@@ -39,6 +39,9 @@ func Open(name string) (n Network, err error) {
 		}
 		return Generate(kind, seed), nil
 	}
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return n, fmt.Errorf("%s is a directory: name one trace in it, as in %s", name, filepath.Join(name, "NAME.down"))
+	}
 	stem := strings.TrimSuffix(strings.TrimSuffix(name, ".down"), ".up")
 	down, up := stem+".down", stem+".up"
 	if _, err := os.Stat(name); err == nil && stem == name {
@@ -48,7 +51,9 @@ func Open(name string) (n Network, err error) {
 	if n.Down, err = read(down); err == nil {
 		n.Up, err = read(up)
 	}
-	if errors.Is(err, fs.ErrNotExist) {
+	if kind, _, has := strings.Cut(name, ":"); has && errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(name, `/\`) {
+		err = fmt.Errorf("%q is no kind of generated network: use one of %s", kind, strings.Join(Kinds, ", "))
+	} else if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w: a trace is the files NAME.down and NAME.up, one file with another ending for both, or one of %s", err, strings.Join(Kinds, ", "))
 	}
 	return n, err
