@@ -109,7 +109,11 @@ func supervise(ctx context.Context, nodes []*Node, out io.Writer) error {
 			return nil
 		case n := <-gone:
 			left--
-			_, _ = fmt.Fprintf(out, "node %s ended (%v); %d left\n", n.ID, n.child.Wait(), left)
+			how := "stopped"
+			if err := n.child.Wait(); err != nil {
+				how = fmt.Sprintf("ended (%v)", err)
+			}
+			_, _ = fmt.Fprintf(out, "node %s %s; %d left\n", n.ID, how, left)
 		}
 	}
 	return errors.New("dev: every node has ended")
