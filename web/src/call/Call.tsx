@@ -158,7 +158,7 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
         {phone?.waiting && <div className="banner"><i className="spinner" />{phone.waiting}</div>}
         {s.phase === 'connecting' && !phone?.waiting && <div className="banner"><i className="spinner" />{t('Connecting…')}</div>}
         {s.phase === 'reconnecting' && <div className="banner warn"><i className="spinner" />{t('Connection interrupted. Reconnecting…')}</div>}
-        {s.phase === 'moving' && <div className="banner warn"><i className="spinner" />{t('This edge is gone. Moving you to the next one…')}</div>}
+        {s.phase === 'moving' && <div className="banner warn"><i className="spinner" />{t('This edge does not answer. Trying the next one…')}</div>}
         {s.phase === 'connected' && <WeakNetwork people={people} stalled={s.stalled} />}
         {s.audioBlocked && (
           <button type="button" className="banner action" onClick={() => void session.startAudio()}><SpeakerIcon size={18} />{t('Tap to hear the others')}</button>

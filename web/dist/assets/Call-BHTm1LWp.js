@@ -1,0 +1,1 @@
+export{t as default}from"./Call-iw52hUa9.js";

@@ -1,1 +1,0 @@
-export{t as default}from"./Call--AW8sm6v.js";
