@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,6 +40,7 @@ type calling struct {
 	redundant   int // bytes of an audio packet that repeats the one before, as browsers send them; 0: plain ones
 	length      time.Duration
 	seed        uint64
+	sent        *atomic.Int64 // if set, counts the bytes that leave the publisher's node once the path is known, with the headers of IP and UDP
 }
 
 const (
@@ -46,6 +48,9 @@ const (
 	callOneWay  = 75 * ms
 	callBuffer  = 30 * ms // jitter buffer of the browser that shows it
 	callStarted = 2 * time.Second
+	callKnown   = 14 * time.Second // A link takes losses for bursts in the first ten seconds of media.
+
+	datagramOverhead = 28 + 16 // IP, UDP, the tag and the packet number
 )
 
 // picture is one frame of the camera.
@@ -59,7 +64,13 @@ func (c calling) run(t *testing.T) (frozen time.Duration, lateAudio float64) {
 	synctest.Test(t, func(t *testing.T) {
 		h := linktest.NewHub(callOneWay)
 		paths := map[mesh.NodeID]*linktest.Gilbert{"a": linktest.NewGilbert(c.seed, c.loss, c.burst), "b": linktest.NewGilbert(c.seed+1000, c.loss, c.burst)}
-		h.SetDrop(func(from, _ mesh.NodeID, _ *linktest.Conn, _ []byte) bool { return paths[from].Lost() })
+		known := time.Now().Add(callKnown)
+		h.SetDrop(func(from, _ mesh.NodeID, _ *linktest.Conn, datagram []byte) bool {
+			if c.sent != nil && from == "a" && time.Now().After(known) {
+				c.sent.Add(int64(len(datagram)) + datagramOverhead)
+			}
+			return paths[from].Lost()
+		})
 		timers := rand.New(rand.NewPCG(c.seed, 4))
 		h.Jitter = func(*linktest.Conn) time.Duration { return lateTimer(time.Now(), h.Delay, timers) }
 		a, b := startTestNode(t, h, "a"), startTestNode(t, h, "b")
@@ -197,6 +208,34 @@ func TestSmallCallOverAnOcean(t *testing.T) {
 			t.Logf("frozen %.4f, late audio %.4f", frozen, late)
 			require.LessOrEqual(t, frozen, x.frozen)
 			require.LessOrEqual(t, late, x.lateAudio)
+		})
+	}
+}
+
+// price returns the bytes of a call as a multiple of those over a path without loss, with its shares of frozen time and of late audio.
+func (c calling) price(t *testing.T, seeds uint64) (times, frozen, late float64) {
+	clean := c
+	clean.loss, clean.sent, c.sent = 0, new(atomic.Int64), new(atomic.Int64)
+	clean.run(t)
+	for c.seed = range seeds {
+		f, l := c.run(t)
+		frozen, late = frozen+f.Seconds()/c.length.Seconds(), late+l
+	}
+	n := float64(seeds)
+	return float64(c.sent.Load()) / n / float64(clean.sent.Load()), frozen / n, late / n
+}
+
+// Single losses need little parity, however much the budget of a small link would allow. The planner has these prices (bench/plan/repair.go).
+func TestPriceOfRepairForOneCall(t *testing.T) {
+	testneed.WithoutRace(t)
+	for loss, most := range map[float64]float64{0.002: 1.25, 0.01: 1.4, 0.02: 1.55, 0.05: 1.8} {
+		t.Run(fmt.Sprint(loss), func(t *testing.T) {
+			t.Parallel()
+			times, frozen, late := calling{loss: loss, burst: 1, rate: 490e3, redundant: 220, length: wanSeconds(t, 60)}.price(t, 6)
+			t.Logf("%.2f times the bytes, frozen %.4f, late audio %.4f", times, frozen, late)
+			require.LessOrEqual(t, times, most)
+			require.LessOrEqual(t, frozen, 0.002)
+			require.LessOrEqual(t, late, 0.001)
 		})
 	}
 }

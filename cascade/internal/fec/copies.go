@@ -20,14 +20,15 @@ type Copier struct {
 	rest  float64 // fraction of a copy that the packets so far have left
 }
 
-// Plan sets the mean number of copies, from the bytes of repair for each byte of media, Plan.Bursty and the number
-// of packets in a window.
-func (c *Copier) Plan(perByte, bursty float64, packets int) {
+// Plan sets the mean number of copies, from the bytes of repair for each byte of media, the plan for parity and the number
+// of packets in a window. Parity recovers single losses in time, so they need no copies beside it.
+func (c *Copier) Plan(perByte float64, plan Plan, packets int) {
+	bursty := plan.Bursty()
 	c.mean = min((2+perByte)*surplus(perByte, copyAll)*bursty, MaxCopies)
 	if most := max(copyShare, c.audio) * perByte; c.mean*c.audio > most {
 		c.mean = most / c.audio
 	}
-	if packets < copyFewer {
+	if packets < copyFewer && (bursty > 0 || !plan.needed()) {
 		c.mean = max(c.mean, copyAtLeast)
 	}
 }

@@ -25,7 +25,7 @@ func TestRepairHasNoSteps(t *testing.T) {
 	at := func(rate float64) (perByte, copies, parity float64, window time.Duration) {
 		perByte = worthAt(rate)
 		var c Copier
-		c.Plan(perByte, 1, MaxPackets)
+		c.Plan(perByte, Plan{loss: 0.05, burst: 4}, MaxPackets)
 		e := SlidingEncoder{ladder: ladder}
 		e.SetPerMediaByte(perByte, 150*ms)
 		return perByte, c.mean, e.share(), e.window()
@@ -53,7 +53,7 @@ func TestCopiesOfAudioLeaveParityForVideo(t *testing.T) {
 			c.Count(true, int(audio/1000))
 			c.Count(false, int(video/1000))
 		}
-		c.Plan(worthAt(audio+video), 1, MaxPackets)
+		c.Plan(worthAt(audio+video), Plan{loss: 0.05, burst: 4}, MaxPackets)
 		return c.mean
 	}
 	require.InDelta(t, MaxCopies, copies(50e3, 300e3), 0.01)

@@ -15,6 +15,8 @@ const (
 	slideSlots       = 256
 	slideGoal        = 7e-6 // residual loss by Ladder, which is made for blocks: a window reaches a third of it
 	slideGoalShort   = 2e-4
+	slideGoalSmall   = 3e-4 // on a small link that loses packets one by one
+	slideLongSingle  = 0.6  // share of the longest window that such a link has
 	slideAge         = 52 * time.Millisecond
 	slideBurstAge    = 47 * time.Millisecond // shorter, so that packets that parity does not recover can be requested afterwards
 	slideLongest     = 160 * time.Millisecond
@@ -87,10 +89,10 @@ func (e *SlidingEncoder) SetPerMediaByte(perByte float64, rtt time.Duration) {
 // window returns how long a packet stays in the window. On a small link, a burst of losses takes the packets of 20 ms
 // and the symbols between them, and few symbols follow within the 50 ms that suffice on a large link. A longer window
 // recovers more packets, but later. Even after 100 ms, a recovered packet shortens the time for which the picture is
-// frozen. Single losses need no longer window than on a large link.
+// frozen. Against single losses a longer window needs fewer symbols, and most losses are still recovered by the next.
 func (e *SlidingEncoder) window() time.Duration {
 	short := e.ladder.plan.window()
-	long := surplus(e.perMediaByte, slideLong) * e.ladder.plan.Bursty()
+	long := surplus(e.perMediaByte, slideLong) * max(e.ladder.plan.Bursty(), slideLongSingle)
 	return short + time.Duration(long*float64(max(e.longest-short, 0)))
 }
 
@@ -145,6 +147,14 @@ func (e *SlidingEncoder) slide(now time.Duration) {
 	}
 }
 
+// goal returns the rung of residual loss that parity aims at. A small link has few packets, so a higher share of them freezes its video
+// no more often. Against bursts it takes all its bytes, because they are never enough.
+func (e *SlidingEncoder) goal() int {
+	small := float64(rungOf(slideGoalSmall)) * (1 - e.ladder.plan.Bursty())
+	large := float64(rungOf(slideGoal))
+	return int(large + surplus(e.perMediaByte, slideLong)*(small-large))
+}
+
 // plan sets the number of symbols per window, their sizes and the time between them.
 func (e *SlidingEncoder) plan(now time.Duration) {
 	e.slide(now)
@@ -161,8 +171,7 @@ func (e *SlidingEncoder) plan(now time.Duration) {
 	slices.Sort(lens)
 	slices.Reverse(lens)
 	budget := e.share() * float64(bytes)
-	goal := float64(rungOf(slideGoal)) * (1 - surplus(e.perMediaByte, slideLong)) // with enough bytes, the lowest residual loss
-	for r := int(goal); r < ladderRungs; r++ {
+	for r := e.goal(); r < ladderRungs; r++ {
 		cost := 0.0
 		for e.count = 0; e.count < MaxSymbols; e.count++ {
 			least := int(e.ladder.minPackets[r][e.count])

@@ -77,7 +77,7 @@ func (s *Sender) AdaptRepair(rtt time.Duration, loss, burst float64, features ui
 	r.slide.Follow(ladder)
 	r.bursts = plan.Bursty() > 0
 	r.copying = copying
-	r.copier.Plan(perByte, plan.Bursty(), r.slide.Planned)
+	r.copier.Plan(perByte, plan, r.slide.Planned)
 	return loss
 }
 
