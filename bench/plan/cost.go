@@ -86,6 +86,9 @@ func (p Plan) writeCosts(b *bytes.Buffer) {
 	for _, r := range p.Regions {
 		fixed, edges, hours = fixed+r.Fleet.Fixed, edges+r.Fleet.Edges, hours+r.Fleet.Hours
 	}
+	if p.PerThousand > 0 {
+		fmt.Fprintf(b, "\n- 1,000 participant-minutes: %s %s.", threeDigits(p.PerThousand), p.Currency)
+	}
 	fmt.Fprintf(b, "\n- Machines: %d fixed", fixed)
 	if edges > 0 {
 		fmt.Fprintf(b, " and up to %d autoscaled, %.1f in all on average", edges, hours/hoursPerMonth)

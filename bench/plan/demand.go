@@ -87,6 +87,7 @@ type demand struct {
 // demand returns the load of the sorted regions, which have count nodes.
 func (in Input) demand(names []string, count []int, c Calibration) demand {
 	d := demand{steady: make([]Load, len(names))}
+	c.TrunkOverhead += in.repairOverhead(names, count)
 	for use := range uses {
 		d.hourly[use], d.events[use], d.monthly[use] = newFlows(len(names)), newFlows(len(names)), newFlows(len(names))
 	}

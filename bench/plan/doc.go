@@ -13,6 +13,7 @@
 // # Entry points
 //
 //   - Make: creates a Plan from an Input, a Calibration and Prices; their Validate methods return what is wrong with them.
+//   - Savings: the changes of an Input that would lower its price most.
 //   - Media.Loads and Calibration.Need: the load of a single call, for comparing the model with a measured mesh.
 //   - Calibration.Fit: fits the costs to measured Points (`meridian bench calibrate`).
 //

@@ -34,6 +34,10 @@ type Input struct {
 	Utilisation float64 `yaml:"utilisation" unit:"share"`
 	// Media describes what participants send and see.
 	Media Media `yaml:"media"`
+	// Direct is the share of calls of two whose media goes without the mesh.
+	Direct float64 `yaml:"direct_share" unit:"share"`
+	// LinkLoss is the share of packets that the paths between regions lose.
+	LinkLoss float64 `yaml:"link_loss" unit:"share"`
 	// Relayed is the share of clients whose media goes through the nodes' TURN.
 	Relayed float64 `yaml:"relayed_share" unit:"share"`
 	// Rings describes the use of the calls API.
@@ -105,6 +109,8 @@ func (in Input) Validate(prices Prices) error {
 	check.Require(in.Redundancy != "region" || len(in.Regions) > 1, `redundancy: "region" needs a second region; with one, use "node"`)
 	check.Require(in.Utilisation > 0 && in.Utilisation <= 1, "utilisation must be above 0 and at most 1, not %g", in.Utilisation)
 	check.Require(share(in.Relayed), "relayed_share must be 0 to 1, not %g", in.Relayed)
+	check.Require(share(in.Direct), "direct_share must be 0 to 1, not %g", in.Direct)
+	check.Require(in.LinkLoss >= 0 && in.LinkLoss <= maxLinkLoss, "link_loss must be 0 to %g, such as 2%%, not %g", maxLinkLoss, in.LinkLoss)
 	_, known := in.Regions[in.StorageRegion]
 	check.Require(known || in.StorageRegion == "", "storage_region: %q is not among the regions (%s)", in.StorageRegion, names(in.Regions))
 	errs := []error{check.Err(), in.Media.Validate(), in.Rings.validate(), in.Recording.validate(in.records())}
@@ -119,7 +125,7 @@ func (in Input) Validate(prices Prices) error {
 func (in Input) traffic(names []string, overhead float64) (loads []Load, between, shared [][]float64) {
 	all, shared := newFlows(len(names)), newFlows(len(names)).between
 	in.eachCall(names, func(call Call, begin, running float64) {
-		one, links := in.Media.Loads(call, overhead)
+		one, links := in.loads(call, overhead)
 		for i, here := range call.Watchers {
 			if here == 0 {
 				continue

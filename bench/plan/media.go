@@ -1,9 +1,13 @@
 package plan
 
 import (
+	"maps"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/meridian-sfu/meridian/bench/internal/problems"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // Overhead of packets on the wire.
@@ -49,6 +53,11 @@ type Media struct {
 	Tiles []int `yaml:"tiles"`
 	// Everything means that cameras send all encodings, even those nobody watches, like clients without dynacast.
 	Everything bool `yaml:"all_encodings"`
+	// Codec scales the bitrates of Encodings, which are then those of VP8: "vp8", "h264" or "vp9". Empty: they hold as they are.
+	Codec string `yaml:"codec"`
+	// SubscriberKbit and PublisherKbit are the bitrate ceilings of each participant. 0 is none.
+	SubscriberKbit float64 `yaml:"subscriber_kbit"`
+	PublisherKbit  float64 `yaml:"publisher_kbit"`
 }
 
 // DefaultMedia returns the defaults of LiveKit-compatible clients with 720p cameras: three encodings, and a speaker with five small
@@ -73,6 +82,9 @@ func (m Media) Validate() error {
 	check.Require(valid(m.AudioRate) && m.AudioRate > 0, "audio_bits_per_second must be positive")
 	check.Require(valid(m.Speaking), "speaking must not be negative")
 	check.Require(len(m.Tiles) > 0, "tiles: at least one is needed")
+	check.Require(m.Codec == "" || codecRates[m.Codec] > 0, "codec must be %s, not %q", strings.Join(slices.Sorted(maps.Keys(codecRates)), ", "), m.Codec)
+	check.Require(checkCeiling(m.SubscriberKbit), "subscriber_kbit must be from %d to %d, or 0 for none, not %g", mesh.MinCeiling, mesh.MaxCeiling, m.SubscriberKbit)
+	check.Require(checkCeiling(m.PublisherKbit), "publisher_kbit must be from %d to %d, or 0 for none, not %g", mesh.MinCeiling, mesh.MaxCeiling, m.PublisherKbit)
 	return check.Err()
 }
 
@@ -115,6 +127,7 @@ func (m Media) voice(microphones float64) stream {
 // Loads returns the load of a call for each region, and the bytes per second between each pair of regions. overhead is what links
 // add to media.
 func (m Media) Loads(c Call, overhead float64) (loads []Load, between [][]float64) {
+	m = m.sent()
 	regions := len(c.Watchers)
 	loads, between = make([]Load, regions), make([][]float64, regions)
 	microphones, cameras := sum(c.Microphones), sum(c.Cameras)
@@ -177,20 +190,16 @@ func (m Media) camera(encoding int) stream {
 	return wire(e.packets(), e.Bitrate/8)
 }
 
-// seen returns how many pictures of each encoding a watcher receives.
+// seen returns how many pictures of each encoding a watcher receives. One with fewer frames counts as a part.
 func (m Media) seen(cameras, watchers float64, apart bool) []float64 {
 	others := cameras
 	if !apart && watchers > 0 {
 		others -= min(1, cameras/watchers)
 	}
 	out := make([]float64, len(m.Encodings))
-	for _, height := range m.Tiles {
-		one := math.Min(1, others)
-		if one <= 0 {
-			break
-		}
-		out[m.shown(height)] += one
-		others -= one
+	for _, l := range m.fitting(int(min(max(math.Ceil(others), 0), float64(len(m.Tiles))))) {
+		out[l.encoding] += l.share * math.Min(1, others)
+		others--
 	}
 	return out
 }

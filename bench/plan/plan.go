@@ -13,6 +13,9 @@ type Plan struct {
 	Limits  []Limit `json:"limits"`
 	Stores  Stores  `json:"stores,omitzero"`
 
+	ParticipantMinutes float64 `json:"participant_minutes_per_month,omitempty"`
+	PerThousand        float64 `json:"cost_per_1000_participant_minutes,omitempty"`
+
 	// The following are empty if the input has nothing but calls.
 	Uses       []Use      `json:"uses,omitempty"`
 	Database   Database   `json:"database,omitzero"`
@@ -192,6 +195,12 @@ func (in Input) plan(count []int, alone Calibration, prices Prices) Plan {
 	}
 	p.Stores = in.stores(p, month, prices)
 	in.price(&p, month, prices)
+	for _, l := range month.loads {
+		p.ParticipantMinutes += l.Clients * hoursPerMonth * 60
+	}
+	if p.ParticipantMinutes > 0 {
+		p.PerThousand = 1000 * p.Total / p.ParticipantMinutes
+	}
 	return p
 }
 

@@ -36,6 +36,7 @@ func (r Recording) validate(used bool) error {
 // The recorder takes each camera in its largest encoding, also if nobody watches that.
 func (r Recording) add(f *flows, m Media, call Call, calls float64, c Calibration) {
 	microphones, cameras := sum(call.Microphones), sum(call.Cameras)
+	m = m.sent()
 	top := len(m.Encodings) - 1
 	camera, voice, unwatched := m.camera(top), m.voice(microphones), 0.0
 	if cameras > 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strconv"
 	"strings"
 )
 
@@ -79,4 +80,12 @@ func Money(v float64) string {
 	}
 	step := math.Pow(10, math.Floor(math.Log10(v))-2)
 	return fmt.Sprintf("%.0f", math.Round(v/step)*step)
+}
+
+// threeDigits is Money for an amount that may be small.
+func threeDigits(v float64) string {
+	if v >= 100 {
+		return Money(v)
+	}
+	return strconv.FormatFloat(v, 'f', 2-int(math.Floor(math.Log10(v))), 64)
 }

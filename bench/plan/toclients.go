@@ -28,7 +28,7 @@ func (in Input) ToClients() (sound, picture Rate) {
 	all := in
 	all.Calls = map[string]float64{"": sum(slices.Sorted(maps.Values(in.Calls)))}
 	all.eachCall([]string{""}, func(call Call, _, running float64) {
-		loads, _ := in.Media.Loads(call, 0)
+		loads, _ := in.loads(call, 0)
 		add(loads, sum(call.Microphones), running)
 	})
 	for _, a := range in.Audiences {

@@ -113,7 +113,7 @@ func (f *planFlags) run(ctx context.Context, w io.Writer) error {
 	}
 	p := plan.Make(in, costs, prices)
 	p.OldPrices = prices.Old(in, time.Now())
-	result := Result{plan: p, Forecast: f.from.foresee(asked, costs, prices), Choice: choice, Notes: siting.Notes(in, prices)}
+	result := Result{plan: p, Savings: plan.Savings(in, costs, prices), Forecast: f.from.foresee(asked, costs, prices), Choice: choice, Notes: siting.Notes(in, prices)}
 	if result.Terraform, err = f.terraform.prepare(in, p, prices); err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func ReadInput(b []byte, in *plan.Input) error {
 	if err := userinput.DecodeYAML(b, in, "'meridian plan --print-example'"); err != nil {
 		return err
 	}
-	in.Redundancy = strings.ToLower(in.Redundancy)
+	in.Redundancy, in.Media.Codec = strings.ToLower(in.Redundancy), strings.ToLower(in.Media.Codec)
 	if len(in.Sizes) == 0 {
 		in.Sizes = sizes
 	}

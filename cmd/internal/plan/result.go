@@ -15,6 +15,7 @@ import (
 // Result is all that 'meridian plan' shows. In JSON its keys stand beside those of the plan.
 type Result struct {
 	plan      plan.Plan
+	Savings   []plan.Saving      `json:"savings,omitempty"`
 	Forecast  *observed.Forecast `json:"forecast,omitempty"`
 	Choice    *siting.Choice     `json:"choice,omitempty"`
 	Terraform *tfconfig.Config   `json:"terraform,omitempty"`
@@ -44,6 +45,7 @@ func writePlanText(w io.Writer, r Result) error {
 		_ = r.Choice.WriteTable(&b)
 	}
 	_ = r.plan.WriteTable(&b)
+	_ = r.plan.WriteSavings(&b, r.Savings)
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "\n%s\n", note)
 	}
