@@ -83,7 +83,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		Seated:     n.quotas.holdParticipant, Expels: n.access.expels, Silences: n.access.silences, Measured: n.callBridge.measured,
 		Outcome: n.health.Outcome, Learn: n.edges.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
 		Way: n.meshObserver.way, CPUTime: n.cfg.cpuTimeEach, Timeline: n.timelines.open, Noted: n.callBridge.noteEvent,
-		Suspended: n.access.suspended, Replaced: n.access.replaced,
+		Suspended: n.access.suspended, Replaced: n.access.replaced, Ceilings: n.quotas.ceilings,
 	})
 	return nil
 }

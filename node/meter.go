@@ -40,7 +40,7 @@ type meterBridge struct {
 func (mb *meterBridge) readTallies() map[mesh.Project]meter.Reading {
 	all := map[mesh.Project]meter.Reading{}
 	for p, t := range mb.rooms.Tally() {
-		all[p] = meter.Reading{Participants: t.Participants, Connected: t.Connected, BytesIn: t.BytesIn, BytesOut: t.BytesOut}
+		all[p] = meter.Reading{Participants: t.Participants, Connected: t.Connected, Direct: t.Direct, BytesIn: t.BytesIn, BytesOut: t.BytesOut}
 	}
 	for p, t := range mb.recordings.Tally() {
 		r := all[p]
@@ -68,7 +68,7 @@ func (mb *meterBridge) projectUsage(ctx context.Context, id *mesh.Project, first
 	for _, r := range report.Rows {
 		out.Usage = append(out.Usage, api.UsageRow{
 			Project: r.Project, Day: r.Day, Region: r.Region, ParticipantMinutes: api.Minutes(r.ConnectedMs), BytesIn: r.BytesIn, BytesOut: r.BytesOut,
-			Recordings: r.Recordings, RecordingMinutes: api.Minutes(r.RecordedMs), Pushes: r.Pushes,
+			Recordings: r.Recordings, RecordingMinutes: api.Minutes(r.RecordedMs), Pushes: r.Pushes, DirectMinutes: api.Minutes(r.DirectMs),
 		})
 	}
 	return out, nil

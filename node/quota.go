@@ -56,6 +56,11 @@ func (pq *projectQuotas) admitRequest(id mesh.Project) error {
 	return pq.quota.Request(id)
 }
 
+// ceilings is localroom.Deps.Ceilings.
+func (pq *projectQuotas) ceilings(id mesh.Project) mesh.Ceilings {
+	return pq.projects.Current().Of(id).Limits.Ceilings()
+}
+
 func participantPlace(room mesh.RoomName, who mesh.Identity) quota.Place {
 	return quota.Place{Kind: quota.Participant, Room: room, Name: string(who)}
 }

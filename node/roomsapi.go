@@ -142,7 +142,7 @@ func (ra *roomsAPI) CreateRoom(ctx context.Context, c api.CreateRoom) (api.RoomI
 	}
 	now := time.Now()
 	created, err := ra.quotas.createRoom(ctx, mesh.Room{
-		Agents: agents, Regions: c.Regions,
+		Agents: agents, Regions: c.Regions, Ceilings: c.Ceilings,
 		Name: c.Name, Metadata: c.Metadata, CreatedAt: now,
 		EmptyTimeout: c.EmptyTimeout, DepartureTimeout: c.DepartureTimeout, MaxParticipants: c.MaxParticipants,
 		MinPlayoutDelay: c.MinPlayoutDelay, MaxPlayoutDelay: c.MaxPlayoutDelay, SyncStreams: c.SyncStreams,

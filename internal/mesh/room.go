@@ -230,6 +230,7 @@ type Room struct {
 	MinPlayoutDelay  time.Duration // minimum delay before clients show media …
 	MaxPlayoutDelay  time.Duration // … and the maximum; 0 lets clients decide
 	SyncStreams      bool          // a participant's microphone and camera are announced as one stream, which clients synchronize
+	Ceilings         Ceilings      // for each of its participants
 	Regions          Pin           // the regions to which it is confined; fixed when it opens
 	Owner            NodeID        // empty while the room is open provisionally
 	Epoch            uint64        // fencing token of the owner; 0 while provisional
@@ -258,6 +259,12 @@ type Voice struct {
 
 // GuestAttribute is the attribute of a participant who has chosen its identity. It tells two such guests apart. Only the participant's node sets it.
 const GuestAttribute = "meridian.guest"
+
+// DirectAttribute is set by a participant while it gets the other's media on a direct path.
+const DirectAttribute = "meridian.direct"
+
+// CodecsAttribute is set by a participant to the video codecs that it decodes well. Only other clients read it.
+const CodecsAttribute = "meridian.codecs"
 
 // UserAttribute is the attribute of a participant in a call that names its user.
 const UserAttribute = "meridian.user"

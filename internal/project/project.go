@@ -62,6 +62,20 @@ type Limits struct {
 	Recordings   int     `json:"recordings,omitempty"`   // running at once
 	Requests     int     `json:"requests,omitempty"`     // a second, to the APIs
 	Mbit         float64 `json:"mbit,omitempty"`         // a second, of media between nodes and clients
+
+	SubscriberKbit int `json:"subscriber_kbit,omitempty"` // a second, of media to each participant
+	PublisherKbit  int `json:"publisher_kbit,omitempty"`  // a second, of media from each participant
+}
+
+// Ceilings returns the limits that hold for each participant.
+func (l Limits) Ceilings() mesh.Ceilings {
+	return mesh.Ceilings{Subscriber: uint32(l.SubscriberKbit), Publisher: uint32(l.PublisherKbit)} // #nosec G115 -- checked by the registry
+}
+
+// Quotas returns the limits that need counters over the whole mesh.
+func (l Limits) Quotas() Limits {
+	l.SubscriberKbit, l.PublisherKbit = 0, 0
+	return l
 }
 
 // Clone returns a copy that may be changed.

@@ -93,8 +93,12 @@ const (
 	Reconnected    EventKind = "reconnected"     // The client has resumed its signalling at the same node.
 	NetworkChanged EventKind = "network_changed" // Its media comes from another address.
 	Moved          EventKind = "moved"           // first event of each leg but the first; Detail: the former node
-	Paused         EventKind = "paused"          // A video that it receives is paused for lack of bandwidth, and none was before. Detail: ProjectLimit, or none.
+	Paused         EventKind = "paused"          // A video that it receives is paused for lack of bandwidth, and none was before. Detail: ProjectLimit, Ceiling or none.
 	Resumed        EventKind = "resumed"         // No video is paused any more.
+	OverCeiling    EventKind = "over_ceiling"    // It sends more than its bitrate ceiling, so video of it is dropped.
+	WithinCeiling  EventKind = "within_ceiling"  // No video of it is dropped any more.
+	Direct         EventKind = "direct"          // It gets the other's media on a direct path, of which samples say nothing.
+	DirectEnded    EventKind = "direct_ended"
 	// NodeLost means that a node which had participants of the room has failed. At is when it was last heard. Detail: that node.
 	NodeLost EventKind = "node_lost"
 	// NodeUnreachable repeats a NodeLost with its length, when that node is heard again or the leg ends.
@@ -110,3 +114,6 @@ const (
 
 // ProjectLimit is the detail of a pause that the project's limit of the bit rate has caused.
 const ProjectLimit = "project_limit"
+
+// Ceiling is the detail of a pause that the participant's bitrate ceiling has caused.
+const Ceiling = "ceiling"

@@ -10,8 +10,18 @@ import (
 func (c *Claims) Pin() (mesh.Pin, error) { return mesh.PinOfTags(c.tags()) }
 
 // SetPin pins the token's room to regions, and keeps the rest of its RoomConfig. The empty Pin changes nothing.
-func (c *Claims) SetPin(pin mesh.Pin) {
-	if pin == "" {
+func (c *Claims) SetPin(pin mesh.Pin) { c.setTag(mesh.PinTag, string(pin)) }
+
+// KeepTags gives the token's room those of the tags that another token has.
+func (c *Claims) KeepTags(from *Claims, keys ...string) {
+	tags := from.tags()
+	for _, key := range keys {
+		c.setTag(key, tags[key])
+	}
+}
+
+func (c *Claims) setTag(key, value string) {
+	if value == "" {
 		return
 	}
 	var config map[string]json.RawMessage
@@ -22,7 +32,7 @@ func (c *Claims) SetPin(pin mesh.Pin) {
 	if tags == nil {
 		tags = map[string]string{}
 	}
-	tags[mesh.PinTag] = string(pin)
+	tags[key] = value
 	config["tags"], _ = json.Marshal(tags) // Neither can fail: both hold strings or valid JSON.
 	c.RoomConfig, _ = json.Marshal(config)
 }

@@ -88,7 +88,7 @@ func (a *API) verify(raw string) (*token.Claims, error) {
 
 // Paths returns the paths at which to mount Handler. It serves everything below a path that ends in a slash.
 func (a *API) Paths() []string {
-	return []string{"/healthz", "/readyz", "/v1/", "/settings/", "/debug/rooms/", "/metrics", "/twirp/"}
+	return []string{"/healthz", "/readyz", "/v1/", "/settings/", "/debug/rooms/", "/debug/pprof/", "/metrics", "/twirp/"}
 }
 
 // Handler serves the requests for Paths; other paths get 404.
@@ -165,6 +165,7 @@ func (a *API) routes() http.Handler {
 	handle(videoRoute, "recording_file", get, true, a.limited(a.gated(a.recordingFile)))
 	handle(filesRoute, "recording_file", get, true, a.limited(a.gated(a.recordingFile)))
 	handle("/debug/rooms/{name...}", "room", get, false, a.requireStatusAccess(a.room))
+	handle(pprofRoute, "pprof", []string{http.MethodGet}, false, a.requireAdmin(serveProfile))
 	handle("/twirp/{service}/{method}", "twirp", nil, true, a.twirp)
 	handle("/twirp/", "twirp", nil, true, a.twirp)
 	if a.cfg.ServeMetrics && a.deps.Gatherer != nil {
@@ -224,6 +225,9 @@ func (a *API) timeoutFor(r *http.Request) time.Duration {
 	}
 	if r.Pattern == backupRoute {
 		return backupTimeout
+	}
+	if r.Pattern == pprofRoute {
+		return pprofTimeout
 	}
 	return a.cfg.RequestTimeout
 }

@@ -240,6 +240,7 @@ type CreateRoom struct {
 	MinPlayoutDelay  time.Duration
 	MaxPlayoutDelay  time.Duration
 	SyncStreams      bool
+	Ceilings         mesh.Ceilings
 	Regions          mesh.Pin       // An open room must be pinned to these, or to some of them.
 	Agents           *dispatch.List // sent into the room, unless it has them already; nil: none
 }

@@ -7,6 +7,7 @@
 //	GET  /settings/regions         regions, nearest first                   access token
 //	POST /twirp/livekit.RoomService/{method}                                access token with the method's grant
 //	GET  /v1/status /v1/mesh /v1/usage /debug/rooms/{name}                  Config.OpenStatus or AdminToken
+//	GET  /debug/pprof/{profile}    Go's profiles                            AdminToken
 //	GET  /v1/examine               what 'meridian doctor' asks              AdminToken
 //	POST /v1/reload                reads the configuration again            AdminToken
 //	POST /v1/config                changes the shared configuration         AdminToken, and the key that seals it

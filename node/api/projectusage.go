@@ -47,6 +47,7 @@ type UsageRow struct {
 	Recordings         int64        `json:"recordings"`
 	RecordingMinutes   float64      `json:"recording_minutes"`
 	Pushes             int64        `json:"pushes"`
+	DirectMinutes      float64      `json:"direct_minutes"` // part of ParticipantMinutes
 }
 
 // Minutes converts milliseconds for a UsageRow, which has three decimals.

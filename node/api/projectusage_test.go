@@ -29,7 +29,7 @@ func newUsageAPI(t *testing.T, failure error) func(target, token string) answer 
 		u := ProjectUsage{Complete: true}
 		for _, p := range []mesh.Project{"old", "shop"} {
 			if id == nil || *id == p {
-				u.Usage = append(u.Usage, UsageRow{p, "", first.Format(time.DateOnly), "eu", Minutes(90_030), 1 << 40, 2, 3, Minutes(60_000), 4})
+				u.Usage = append(u.Usage, UsageRow{p, "", first.Format(time.DateOnly), "eu", Minutes(90_030), 1 << 40, 2, 3, Minutes(60_000), 4, Minutes(30_000)})
 			}
 		}
 		return u, failure
@@ -43,7 +43,7 @@ func newUsageAPI(t *testing.T, failure error) func(target, token string) answer 
 func TestUsageIsShownToTheOperatorAndTheOwnAdministrator(t *testing.T) {
 	get := newUsageAPI(t, nil)
 	require.JSONEq(t, `{"from":"2028-02-03","to":"2028-02-29","complete":true,"usage":[{"project":"shop","name":"=SUM(1,\"2\")","day":"2028-02-03",
-		"region":"eu","participant_minutes":1.501,"bytes_in":1099511627776,"bytes_out":2,"recordings":3,"recording_minutes":1,"pushes":4}]}`,
+		"region":"eu","participant_minutes":1.501,"bytes_in":1099511627776,"bytes_out":2,"recordings":3,"recording_minutes":1,"pushes":4,"direct_minutes":0.5}]}`,
 		get("shop/usage?from=2028-02-03", shopUsageToken).body)
 	for target, rows := range map[string]int{"-/usage": 2, "old/usage": 1, "default/usage": 0} {
 		var u ProjectUsage
@@ -59,8 +59,8 @@ func TestUsageIsShownToTheOperatorAndTheOwnAdministrator(t *testing.T) {
 
 func TestUsageAsCSV(t *testing.T) {
 	got := newUsageAPI(t, nil)("shop/usage?to=2026-12-05&format=csv", adminToken)
-	require.Equal(t, "project,name,day,region,participant_minutes,bytes_in,bytes_out,recordings,recording_minutes,pushes\r\n"+
-		`shop,"'=SUM(1,""2"")",2026-12-01,eu,1.501,1099511627776,2,3,1.000,4`+"\r\n", got.body)
+	require.Equal(t, "project,name,day,region,participant_minutes,bytes_in,bytes_out,recordings,recording_minutes,pushes,direct_minutes\r\n"+
+		`shop,"'=SUM(1,""2"")",2026-12-01,eu,1.501,1099511627776,2,3,1.000,4,0.500`+"\r\n", got.body)
 	require.Equal(t, `attachment; filename="usage-2026-12-01-2026-12-05.csv"`, got.header.Get("Content-Disposition"))
 	require.Equal(t, "true", got.header.Get(usageCompleteHeader))
 

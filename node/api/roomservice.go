@@ -75,6 +75,10 @@ func createRoom(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Cr
 	if err != nil {
 		return nil, invalidArgument(err)
 	}
+	ceilings, err := mesh.CeilingsOfTags(m.Tags)
+	if err != nil {
+		return nil, invalidArgument(err)
+	}
 	agents, err := roomAgents(m.Agents)
 	if err != nil {
 		return nil, err
@@ -88,7 +92,7 @@ func createRoom(ctx context.Context, rooms Rooms, in mesh.Project, m *livekit.Cr
 		return nil, unsupportedField("egress", "this server does not record rooms")
 	}
 	info, err := rooms.CreateRoom(ctx, CreateRoom{
-		Agents: agents, Regions: pin,
+		Agents: agents, Regions: pin, Ceilings: ceilings,
 		Name: name, Metadata: m.Metadata, MaxParticipants: m.MaxParticipants,
 		EmptyTimeout:     time.Duration(m.EmptyTimeout) * time.Second,
 		DepartureTimeout: time.Duration(m.DepartureTimeout) * time.Second,

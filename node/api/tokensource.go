@@ -317,8 +317,7 @@ func closedClaims(req *tokenRequest, given *token.Claims) (*token.Claims, error)
 			return forbid("the token does not allow configuring the room", "leave room_config out, or create a token with roomCreate")
 		}
 		c.RoomConfig = roomConfigJSON(req.roomConfig)
-		pin, _ := given.Pin() // The client may not lift it.
-		c.SetPin(pin)
+		c.KeepTags(given, mesh.PinTag, mesh.SubscriberCeilingTag, mesh.PublisherCeilingTag) // The client may not lift these.
 	}
 	return c, nil
 }
@@ -334,5 +333,6 @@ func checkLimits(name, metadata string, attributes map[string]string) error {
 	if total := mesh.AttributesBytes(attributes); total > mesh.MaxAttributesBytes {
 		return fmt.Errorf("the attributes have %d bytes, at most %d are allowed", total, mesh.MaxAttributesBytes)
 	}
-	return nil
+	_, err := mesh.CeilingsOfAttributes(attributes)
+	return err
 }

@@ -21,6 +21,7 @@ var parameters = map[string][]string{
 	"/v1/status":                {"project"},
 	"/v1/mesh":                  {"room", "project"},
 	"/debug/rooms/{name...}":    {"project"},
+	pprofRoute:                  {"seconds", "debug", "gc"},
 	"/v1/drain":                 {"within"},
 	sessionsRoute:               {"room", "user", "call", "search", "bad", "from", "to", "limit", "after", "project"},
 	reportRoute:                 {"room", "call", "from", "to", "at", "project"},

@@ -37,6 +37,8 @@ type Room struct {
 	MinPlayoutDelay  time.Duration `json:"min_playout_delay_ns,omitempty"`
 	MaxPlayoutDelay  time.Duration `json:"max_playout_delay_ns,omitempty"`
 	SyncStreams      bool          `json:"sync_streams,omitempty"`
+	SubscriberKbit   uint32        `json:"subscriber_kbit,omitempty"`
+	PublisherKbit    uint32        `json:"publisher_kbit,omitempty"`
 	Agents           string        `json:"agents,omitempty"` // a list of package dispatch, without jobs
 }
 
@@ -44,6 +46,7 @@ func roomOf(r mesh.Room) (Room, error) {
 	kept := Room{
 		Name: r.Name, Owner: r.Owner, Metadata: r.Metadata, Regions: r.Regions, MaxParticipants: r.MaxParticipants, EmptyTimeout: r.EmptyTimeout,
 		DepartureTimeout: r.DepartureTimeout, MinPlayoutDelay: r.MinPlayoutDelay, MaxPlayoutDelay: r.MaxPlayoutDelay, SyncStreams: r.SyncStreams,
+		SubscriberKbit: r.Ceilings.Subscriber, PublisherKbit: r.Ceilings.Publisher,
 	}
 	if r.Agents == "" {
 		return kept, nil
@@ -62,6 +65,7 @@ func (r Room) record() mesh.Room {
 	return mesh.Room{
 		Name: r.Name, CreatedAt: time.Now(), Metadata: r.Metadata, Regions: r.Regions, MaxParticipants: r.MaxParticipants, EmptyTimeout: r.EmptyTimeout,
 		DepartureTimeout: r.DepartureTimeout, MinPlayoutDelay: r.MinPlayoutDelay, MaxPlayoutDelay: r.MaxPlayoutDelay, SyncStreams: r.SyncStreams, Agents: r.Agents,
+		Ceilings: mesh.Ceilings{Subscriber: r.SubscriberKbit, Publisher: r.PublisherKbit},
 	}
 }
 

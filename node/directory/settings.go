@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"hash/fnv"
 	"time"
@@ -41,6 +42,7 @@ func withSettings(m, from mesh.Room) mesh.Room {
 	m.MaxParticipants, m.LimitedAt = from.MaxParticipants, from.LimitedAt
 	m.EmptyTimeout, m.DepartureTimeout = from.EmptyTimeout, from.DepartureTimeout
 	m.MinPlayoutDelay, m.MaxPlayoutDelay, m.SyncStreams = from.MinPlayoutDelay, from.MaxPlayoutDelay, from.SyncStreams
+	m.Ceilings = from.Ceilings
 	if !m.Regions.Within(from.Regions) { // A pin is never widened.
 		m.Regions = from.Regions
 	}
@@ -204,6 +206,8 @@ func (r *room) configure(asked mesh.Room) {
 		meta.MinPlayoutDelay, meta.MaxPlayoutDelay = asked.MinPlayoutDelay, asked.MaxPlayoutDelay
 	}
 	meta.SyncStreams = meta.SyncStreams || asked.SyncStreams
+	meta.Ceilings.Subscriber = cmp.Or(asked.Ceilings.Subscriber, meta.Ceilings.Subscriber)
+	meta.Ceilings.Publisher = cmp.Or(asked.Ceilings.Publisher, meta.Ceilings.Publisher)
 	if hash := hashOf(asked.Metadata); hash != 0 && hash != meta.AskedMetadata {
 		meta.Metadata, meta.AskedMetadata = asked.Metadata, hash
 	}

@@ -259,6 +259,7 @@ func (s *Session) setEndpoint(endpoint *sfm.Endpoint) {
 	}
 	s.endpoint, s.messages.reader = endpoint, &reader{backlog: endpoint.DataBehind}
 	s.meter(endpoint)
+	s.applyCeilings()
 	s.joinTrace.reach(joinNegotiating)
 	s.updateData()
 	early := s.onReady

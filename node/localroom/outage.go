@@ -73,8 +73,11 @@ func (s *Session) findOutages(now time.Time, last bool) {
 		s.noteStall(from, to, "downlink")
 	}
 	clearUntil := now
-	for i, silence := range append(h.Past[:], h.Present) {
-		present := i == len(h.Past)
+	for i := range len(h.Past) + 1 {
+		silence, present := h.Present, i == len(h.Past)
+		if !present {
+			silence = h.Past[i]
+		}
 		switch {
 		case silence.Lasted < sfm.MinSilence || !silence.To.After(t.outages.judged):
 		case present && s.endpoint.HandedOver(): // The client is heard by another node.

@@ -3,6 +3,7 @@ package localroom
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -38,7 +39,9 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 		if u.Metadata != "" {
 			c.Metadata = &u.Metadata
 		}
-		if !s.updateOwnProfile(c) {
+		if _, err := mesh.CeilingsOfAttributes(u.Attributes); err != nil {
+			answer.Reason, answer.Message = signal.RequestNotAllowed, err.Error()
+		} else if !s.updateOwnProfile(c) {
 			answer.Reason, answer.Message = signal.RequestNotAllowed, "the token does not allow the participant to update its own metadata"
 		}
 		if s.conn != nil && (answer.Reason != signal.RequestOK || s.req.Client.Protocol > 14) {
@@ -49,12 +52,27 @@ func (s *Session) UpdateMetadata(u signal.UpdateMetadata) {
 
 // updateOwnProfile publishes a change that the participant asks for, and reports whether it is permitted.
 func (s *seat) updateOwnProfile(c directory.Change) bool {
-	if !s.record.Permission.CanUpdateMetadata {
+	if !s.record.Permission.CanUpdateMetadata && !s.needsNoGrant(c) {
 		return false
 	}
 	s.changeProfile(c)
 	s.publish()
 	return true
+}
+
+// mediaAttributes are about a participant's own media. They need no grant, up to maxMediaAttribute bytes each.
+var mediaAttributes = []string{mesh.CeilingAttribute, mesh.DirectAttribute, mesh.CodecsAttribute}
+
+const maxMediaAttribute = 32
+
+// needsNoGrant reports whether a change sets only mediaAttributes. SDKs repeat the name and the metadata in each request.
+func (s *seat) needsNoGrant(c directory.Change) bool {
+	for key, value := range c.Attributes {
+		if !slices.Contains(mediaAttributes, key) || len(value) > maxMediaAttribute {
+			return false
+		}
+	}
+	return len(c.Attributes) > 0 && (c.Name == nil || *c.Name == s.record.Name) && (c.Metadata == nil || *c.Metadata == s.record.Metadata)
 }
 
 // changeProfile applies the parts of the profile that c sets. An attribute with an empty value is deleted.

@@ -62,6 +62,8 @@ type Deps struct {
 	Replaced func(req *signal.JoinRequest) bool
 	// Suspended reports whether a project is suspended or deleted. It must not block. It may be nil.
 	Suspended func(mesh.Project) bool
+	// Ceilings returns the bitrate ceilings for each participant of a project. It must not block. It may be nil.
+	Ceilings func(mesh.Project) mesh.Ceilings
 	// Silences reports whether a participant may publish no sound. It is called like Expels, and for each new source. It may be nil.
 	Silences func(req *signal.JoinRequest) (silenced, known bool)
 	// Measured is called every few seconds for each participant whose media is up. It must not block or keep p. It may be nil.

@@ -20,7 +20,7 @@ const (
 	fewPackets = 50
 	// smoothFrames is the frame rate from which a video has no impairment. Small sizes and dim light halve the usual one.
 	smoothFrames = 12
-	// heldBackFor is the time within which video that the limit of its project has held back gets its keyframe.
+	// heldBackFor is the time within which video that a ceiling has held back gets its keyframe.
 	heldBackFor = 2 * time.Second
 )
 
@@ -75,7 +75,7 @@ type span struct {
 	find        func(mesh.SourceID) (mesh.Source, bool)
 	mutes       mutes
 	frames      map[mesh.SourceID]float64 // usual frame rate of each camera that the client sends
-	heldBack    bool                      // The limit of the project has held back video, which therefore says nothing of the connection.
+	heldBack    bool                      // A ceiling has held back video, which therefore says nothing of the connection.
 }
 
 func (x *span) length() time.Duration { return x.now.at.Sub(x.before.at) }

@@ -312,6 +312,8 @@ func (s *Session) tick(now time.Time) {
 	if s.arrival != nil {
 		s.tickArrival(now)
 	}
+	s.applyCeilings()
+	s.followDirect()
 	s.followSilence()
 	s.tickPath(now)
 	s.tickTimeline(now)

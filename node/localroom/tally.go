@@ -18,6 +18,7 @@ import (
 type Tally struct {
 	Participants      int           // including those that this node waits for
 	Connected         time.Duration // sum over all participants; wraps around after 292 years, and differences stay right
+	Direct            time.Duration // the part of Connected on direct paths
 	BytesIn, BytesOut uint64        // as in sfm.Traffic
 }
 
@@ -44,6 +45,7 @@ type trafficCounter interface{ Traffic() sfm.Traffic }
 type visit struct {
 	since  time.Time // The time before is in account.past.
 	absent bool
+	direct bool
 }
 
 // count begins the participant's visit if that is due.
@@ -88,6 +90,13 @@ func (t *tallies) setAbsent(p mesh.Project, v *visit, absent bool) {
 	})
 }
 
+func (t *tallies) setDirect(p mesh.Project, v *visit, direct bool) {
+	t.change(p, func(a *account) {
+		a.settle(v)
+		v.direct = direct
+	})
+}
+
 func (t *tallies) end(p mesh.Project, v *visit) {
 	t.change(p, func(a *account) {
 		a.settle(v)
@@ -116,7 +125,7 @@ func (t *tallies) read() map[mesh.Project]Tally {
 		sum.Participants = len(a.visits)
 		for v := range a.visits {
 			if !v.absent {
-				sum.Connected += now.Sub(v.since)
+				sum.addVisit(v, now)
 			}
 		}
 		for e := range a.endpoints {
@@ -131,8 +140,14 @@ func (t *tallies) read() map[mesh.Project]Tally {
 func (a *account) settle(v *visit) {
 	if _, open := a.visits[v]; open && !v.absent {
 		now := time.Now()
-		a.past.Connected += now.Sub(v.since)
+		a.past.addVisit(v, now)
 		v.since = now
+	}
+}
+
+func (t *Tally) addVisit(v *visit, now time.Time) {
+	if t.Connected += now.Sub(v.since); v.direct {
+		t.Direct += now.Sub(v.since)
 	}
 }
 

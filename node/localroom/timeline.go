@@ -27,6 +27,8 @@ type timeline struct {
 	connectedAt time.Time // zero until the media has been up
 	sources     map[mesh.SourceID]notedSource
 	paused      bool
+	overCeiling bool
+	direct      bool
 	outages     outages
 
 	log     *session.Log // nil if timelines are off
@@ -163,13 +165,22 @@ func (s *Session) tickTimeline(now time.Time) {
 	if paused && !t.paused {
 		why := ""
 		if s.endpoint != nil && s.endpoint.HeldBack(heldBackFor) {
-			why = session.ProjectLimit
+			if why = session.ProjectLimit; s.endpoint.OwnCeilingIsLower() {
+				why = session.Ceiling
+			}
 		}
 		s.noteNow(session.Paused, why)
 	} else if t.paused && !paused {
 		s.noteNow(session.Resumed, "")
 	}
 	t.paused = paused
+	over := s.endpoint != nil && s.endpoint.OverCeiling()
+	if over && !t.overCeiling {
+		s.noteNow(session.OverCeiling, "")
+	} else if t.overCeiling && !over {
+		s.noteNow(session.WithinCeiling, "")
+	}
+	t.overCeiling = over
 }
 
 // endTimeline is closeTimeline with the client's last sample and outages.

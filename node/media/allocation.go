@@ -42,7 +42,7 @@ func (g *Downlink) divide(now time.Duration, x *divisionBuffer) {
 		return
 	}
 	estimate, bound := g.bandwidth.estimate(now)
-	ceiling := bwe.Bitrate(g.ceiling.rate.Load())
+	ceiling := g.ceiling.divided()
 	if !bound && ceiling == 0 {
 		if g.division.limited {
 			for _, s := range *list {

@@ -391,8 +391,10 @@ func (w *bandwidth) feedbackDelay() time.Duration {
 }
 
 // replayLimit returns how many bytes of a replay leave within d, replayBytes at most.
-func (w *bandwidth) replayLimit(d time.Duration) int {
-	if pace := w.pace.Load(); pace > 0 {
+func (w *bandwidth) replayLimit(d time.Duration) int { return replayLimit(w.pace.Load(), d) }
+
+func replayLimit(pace int64, d time.Duration) int {
+	if pace > 0 {
 		return min(replayBytes, int(pace*d.Milliseconds()/8000))
 	}
 	return replayBytes

@@ -24,8 +24,8 @@
 // The bandwidth to a client is estimated from the client's feedback (bandwidth.go, package bwe) and divided over its sources
 // (allocation.go). Audio always gets its share. Video gets what is left, screens and active speakers first; a source that
 // does not fit is paused. The pacer sends video no faster than the path carries (pacer.go). Probes made of padding show whether
-// the path carries more (padding.go). A client that sends no feedback gets everything it asks for. A project above its
-// bit rate gives each client a ceiling, which is divided in place of a higher estimate (ceiling.go).
+// the path carries more (padding.go). A client that sends no feedback gets everything it asks for. A client's ceiling
+// is divided in place of a higher estimate (ceiling.go). A publisher is told its ceiling, and held to it (policer.go).
 //
 //	client ─ transport-wide feedback, REMB ─▶ bandwidth ─ estimate ─▶ division ─ a limit each ─▶ Senders ─▶ demand upstream
 //

@@ -92,7 +92,8 @@
 //   - Redundant audio (RED) travels as it was published, also where it cannot be read: an application may encrypt without saying
 //     so. Safari and Firefox get plain Opus. RED is agreed to only where Opus is payload type 111, because blocks name their
 //     codec by that. A slow, bursty path gets only the primary block, unless it carries all that is wanted. On any bursty path
-//     redundancy ends before a video is paused for it.
+//     redundancy ends before a video is paused for it. A steady path without losses gets only the primary block after its first 8 seconds,
+//     which saves two fifths of the audio's bytes.
 //   - A client that reports loss gets the three packets before with each, for 30 seconds after the last loss. Not further back:
 //     browsers hold 40 to 80 ms. Where a microphone takes more than a tenth of what the path carries no redundancy is made.
 //   - Lost audio is sent again over round trips of up to 80 ms; beyond, it comes too late and makes Chromium hold back more.

@@ -203,6 +203,7 @@ func (g *Downlink) serve(now time.Duration, buf *scratch, delayed bool) (more, r
 		return false, false
 	}
 	g.advancePacer(now)
+	g.creditPacer(now)
 	g.answerNACKs(now, buf)
 	if delayed {
 		g.sendDelayed(now, buf)

@@ -105,6 +105,9 @@ func (r *reception) block(ssrc uint32, jitter time.Duration, clockRate uint32, n
 func (in *Uplink) sendFeedback(now time.Duration, to *outBatch) {
 	in.mu.Lock()
 	packets := in.dueFeedback(now)
+	if len(packets) > 0 {
+		packets = in.appendREMB(packets, now)
+	}
 	in.feedbackAt.Store(int64(in.nextFeedback(now)))
 	in.mu.Unlock()
 	if out := in.out.Load(); len(packets) > 0 && out != nil {
@@ -163,6 +166,7 @@ func (in *Uplink) dueFeedback(now time.Duration) (out []rtcp.Packet) {
 		return out
 	}
 	u.receptionAt = now
+	in.reviewCeiling(now)
 	rr := &rtcp.ReceiverReport{SSRC: u.ssrc}
 	for _, s := range in.streams {
 		if s.receiver == nil || s.repair || s.reception.packets == s.reception.receivedBefore {

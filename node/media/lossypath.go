@@ -101,7 +101,7 @@ func (g *Downlink) sendCopies(now time.Duration, buf *scratch) {
 	a, due := &g.nacks, 0
 	for ; due < len(a.copies) && now-a.copies[due].askedAt >= copyDelay; due++ {
 		if x := a.copies[due]; g.pacer.ready() {
-			g.pacer.debt += x.sender.resend(x.sequenceNumber, buf.out)
+			g.pacer.spend(x.sender.resend(x.sequenceNumber, buf.out))
 		} else if now-x.askedAt < 3*copyDelay {
 			break
 		}

@@ -23,6 +23,7 @@ const (
 	dropNACKLate   = "nack_late"       // audio that is too late to be played
 	dropNACKGone   = "nack_gone"       // no longer in the cache
 	dropReport     = "report"          // the client sends too much RTCP
+	dropCeiling    = "ceiling"         // video of a publisher that exceeds its ceiling
 )
 
 // flow counts the packets of one kind and direction.
@@ -104,7 +105,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	for _, r := range []string{
 		dropMalformed, dropForged, dropReplayed, dropUnwanted, dropSlow, dropWrite, dropRepeated,
-		dropNACKBudget, dropNACKEarly, dropNACKLate, dropNACKGone, dropReport,
+		dropNACKBudget, dropNACKEarly, dropNACKLate, dropNACKGone, dropReport, dropCeiling,
 	} {
 		m.drops[r] = m.dropped.WithLabelValues(r)
 	}

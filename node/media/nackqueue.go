@@ -110,7 +110,7 @@ func (g *Downlink) answerNACKs(now time.Duration, buf *scratch) {
 			g.forwarder.metrics.drops[dropNACKEarly].Inc()
 		default:
 			bytes := x.sender.retransmit(x.sequenceNumber, buf.out)
-			if g.pacer.debt += bytes; bytes > 0 && free && x.sender.hasVideoRTX() && len(a.copies) < maxCopies {
+			if g.pacer.spend(bytes); bytes > 0 && free && x.sender.hasVideoRTX() && len(a.copies) < maxCopies {
 				x.askedAt = now
 				a.copies = append(a.copies, x)
 			}

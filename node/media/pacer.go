@@ -24,6 +24,9 @@ type pacer struct {
 	held  bool          // nothing leaves; see stall.go
 	even  bool          // packets leave evenly, for a probe
 
+	capped bool // The client has a ceiling of its own, …
+	credit int  // … which allows so many more bytes.
+
 	queue []queuedPacket // packets that wait, from head on
 	head  int
 }
@@ -51,7 +54,12 @@ func (p *pacer) advance(pace int64, even bool, now time.Duration) {
 }
 
 // ready reports whether another packet may leave now.
-func (p *pacer) ready() bool { return !p.held && (p.pace == 0 || p.debt < p.burst) }
+func (p *pacer) ready() bool {
+	return !p.held && (p.pace == 0 || p.debt < p.burst) && (!p.capped || p.credit > 0)
+}
+
+// spend counts bytes that have left.
+func (p *pacer) spend(bytes int) { p.debt, p.credit = p.debt+bytes, p.credit-bytes }
 
 // hold queues a packet and takes over its reference. If the queue is full, it returns the oldest one, which must be
 // dropped.

@@ -129,7 +129,7 @@ func (s *Sender) pad(to *outBatch) bool {
 		return false
 	}
 	bytes := to.pad(b.TWCCID, p)
-	s.down.pacer.debt += bytes + srtp.MaxTagBytes
+	s.down.pacer.spend(bytes + srtp.MaxTagBytes)
 	s.metrics.probed.Add(float64(bytes))
 	if b.TWCCID == 0 {
 		s.down.bandwidth.notePadding(bytes + srtp.MaxTagBytes)

@@ -143,7 +143,7 @@ func (r *Receiver) due(now time.Duration) (ask rtpstream.EncodingSet, soon bool)
 		}
 	}
 	began &= r.Media.Available() // a request for an unavailable encoding would cause keyframes of all others
-	if r.Media.Muted() {
+	if began &^= r.Media.Blocked(); r.Media.Muted() {
 		began = 0 // the packets would not be forwarded
 	}
 	r.mu.Lock()
@@ -226,6 +226,7 @@ func (r *Receiver) take(p *rtpstream.Packet, stream *rtpstream.Stream, now time.
 	} else if r.levelID != 0 {
 		p.SetAudioLevel(p.Extension(r.levelID))
 	}
+	r.in.police(p, stream, now)
 	stream.Write(p)
 	if r.Source.Kind == mesh.Video && stream.Watch(p, true) && stream.Broken(now, r.repairTime()) {
 		r.RequestKeyframe(stream.Encoding, rtpstream.KeyframeForRepair) // subscribers would notice only seconds later

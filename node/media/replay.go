@@ -157,7 +157,7 @@ func (s *Sender) blockedByReplaysLocked() bool {
 // replayRoom returns how many bytes of another replay leave within d, after those that are waiting. Without this limit,
 // a dozen sources that switch up at once would fill a narrow path for seconds.
 func (g *Downlink) replayRoom(d time.Duration) int {
-	pace := g.bandwidth.pace.Load()
+	pace := g.lastingPace()
 	if pace == 0 {
 		return replayBytes
 	}
@@ -224,7 +224,7 @@ func (s *Sender) dropLatePicture(now time.Duration) {
 	if !late && left == 0 {
 		return
 	}
-	stuck := left > s.down.bandwidth.replayLimit(replayOnRepair)
+	stuck := left > replayLimit(s.down.lastingPace(), replayOnRepair)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stuck = stuck && now-s.replays.replayedAt > replayAnywayAfter

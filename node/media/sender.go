@@ -45,13 +45,14 @@ type Sender struct {
 	replays  replayState        // guarded by mu; replay of the past
 
 	// Retransmissions and padding need these fields, which are guarded by mu. prefetchForward relies on their order.
-	sealed      sealedStream
-	nackBudget  nackBudget
-	rtxIndex    uint64        // The next RTX packet gets this index, whose lower 16 bits are its sequence number.
-	pictureEnd  uint64        // This packet is the newest that ended a picture or was padding.
-	rtt         time.Duration // The round trip is unknown while this is 0.
-	lossAt      time.Duration // The client last reported a loss then, or never if this is 0.
-	repairDelay repairDelay
+	sealed       sealedStream
+	nackBudget   nackBudget
+	rtxIndex     uint64        // The next RTX packet gets this index, whose lower 16 bits are its sequence number.
+	pictureEnd   uint64        // This packet is the newest that ended a picture or was padding.
+	rtt          time.Duration // The round trip is unknown while this is 0.
+	audibleSince time.Duration // The redundancy of its audio was first decided then.
+	lossAt       time.Duration // The client last reported a loss then, or never if this is 0.
+	repairDelay  repairDelay
 
 	nackedAt    atomic.Int64      // The client last sent a NACK then, or never if this is 0.
 	retransmits recentRetransmits // The worker owns this field.
@@ -351,7 +352,7 @@ func (s *Sender) forward(p *rtpstream.Packet, now time.Duration, buf *scratch) {
 	s.nackBudget.earn(bytes)
 	s.report.sent(p, w.Timestamp, s.rewriter.TimestampOffset(), bytes)
 	s.mu.Unlock()
-	s.down.pacer.debt += bytes
+	s.down.pacer.spend(bytes)
 	if s.unconfirmed.Load() != nil {
 		s.down.bandwidth.noteUnconfirmed(bytes)
 	}

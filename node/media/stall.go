@@ -52,7 +52,7 @@ func (g *Downlink) advancePacer(now time.Duration) {
 // keyframeTime returns how much longer video may wait because it is behind large keyframes. Otherwise that of a shared screen would never
 // leave whole.
 func (g *Downlink) keyframeTime() time.Duration {
-	return 3 * time.Second * time.Duration(8*max(g.keyBytes-smallKeyframe, 0)) / time.Duration(max(g.pacer.pace, tinyVideo))
+	return 3 * time.Second * time.Duration(8*max(g.keyBytes-smallKeyframe, 0)) / time.Duration(max(lowerRate(g.pacer.pace, g.ceiling.own.Load()), tinyVideo))
 }
 
 // noteVideoLocked counts the bytes of keyframes for as long as other packets wait behind them.
@@ -70,7 +70,7 @@ func (s *Sender) noteVideoLocked(p *rtpstream.Packet, now time.Duration) {
 
 // dropOldVideo stops the pictures whose packets have waited too long.
 func (g *Downlink) dropOldVideo(now time.Duration) {
-	if !g.pacer.held && !g.bandwidth.bursty.Load() {
+	if !g.pacer.held && !g.bandwidth.bursty.Load() && (!g.pacer.capped || g.pacer.credit > 0) {
 		return
 	}
 	old := g.pacer.isLate(now, maxHeld+g.keyframeTime())

@@ -60,6 +60,8 @@ type Uplink struct {
 
 	gaps    loss.Gaps // guarded by mu; over all streams
 	watched bool      // guarded by mu; the worker checks for overdue packets, see noteGap
+
+	policer policer // guarded by mu
 }
 
 // inStream is one SSRC of the client.
@@ -135,6 +137,7 @@ func (in *Uplink) add(r *Receiver) {
 		return
 	}
 	in.receivers = append(in.receivers, r)
+	r.block(in.policer.blocked)
 	if !in.registered {
 		in.registered = true
 		in.down.worker.addUplink(in)

@@ -189,8 +189,17 @@ func (e *Endpoint) UpdateBandwidth(stats *EndpointStats) {
 // Counters returns the counters of the client's media. It does not wait.
 func (e *Endpoint) Counters() Counters { return e.down.Counters() }
 
-// HeldBack reports whether the ceiling of SetCeilings has held back video within some time before now. It does not wait.
+// SetOwnCeilings limits what the client receives, and what is forwarded of what it sends. It does not wait.
+func (e *Endpoint) SetOwnCeilings(c mesh.Ceilings) { e.down.SetOwnCeilings(c) }
+
+// HeldBack reports whether a ceiling has held back video for the client within some time before now. It does not wait.
 func (e *Endpoint) HeldBack(within time.Duration) bool { return e.down.HeldBack(within) }
+
+// OwnCeilingIsLower reports whether that ceiling is the one of SetOwnCeilings, and not that of SFM.SetCeilings. It does not wait.
+func (e *Endpoint) OwnCeilingIsLower() bool { return e.down.OwnCeilingIsLower() }
+
+// OverCeiling reports whether video that the client publishes is dropped because it exceeds the ceiling. It does not wait.
+func (e *Endpoint) OverCeiling() bool { return e.down.OverCeiling() }
 
 // Traffic counts the bytes of a client's media.
 type Traffic = media.Traffic

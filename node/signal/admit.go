@@ -127,6 +127,9 @@ func (j *JoinRequest) validate() error {
 		errors.As(err, &limit)
 		return badRequest(limit.what + " is too long")
 	}
+	if _, err = mesh.CeilingsOfAttributes(j.Attributes); err != nil {
+		return badRequest(err.Error())
+	}
 	return nil
 }
 

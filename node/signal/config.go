@@ -17,7 +17,7 @@ type Config struct {
 	NodeID mesh.NodeID // sent to clients
 	Region mesh.Region // sent to clients
 
-	ServerVersion   string // semantic version by which SDKs enable features; default "1.13.3"
+	ServerVersion   string // semantic version by which SDKs enable features; default "1.13.7", the first with VP9 and AV1 simulcast
 	SoftwareVersion string // version of this program, sent as debug information; may be empty
 
 	// PublishCodecs are the codecs that clients may publish, video first. Default: VP8, H.264, VP9, AV1, H.265, Opus, PCMU and PCMA.
@@ -66,7 +66,7 @@ type Config struct {
 // DefaultConfig returns the defaults. NodeID has none.
 func DefaultConfig() Config {
 	return Config{
-		ServerVersion: "1.13.3",
+		ServerVersion: "1.13.7",
 		PublishCodecs: []Codec{
 			{MIMEType: "video/VP8"}, {MIMEType: "video/H264"}, {MIMEType: "video/VP9"}, {MIMEType: "video/AV1"}, {MIMEType: "video/H265"}, {MIMEType: "audio/opus"}, {MIMEType: "audio/PCMU"}, {MIMEType: "audio/PCMA"},
 		},

@@ -13,8 +13,8 @@ import (
 )
 
 // readRoomConfig decodes the room settings in a token, which apply if the participant is the first in the room. It refuses settings for
-// features that this server does not have, so that applications do not rely on them. Of the tags only mesh.PinTag counts: no method of the
-// server API searches by them. The Joiner reads egress.
+// features that this server does not have, so that applications do not rely on them. Of the tags only the pin and the ceilings count: no method of
+// the server API searches by them. The Joiner reads egress.
 //
 // The grants need no such check. Those for services that this server does not have (ingressAdmin, canManageAgentSession, and the claims
 // sip, agent, inference and observability) only permit calls that are answered with "unimplemented".
@@ -40,8 +40,12 @@ func readRoomConfig(raw []byte, room mesh.RoomName) (mesh.Room, error) {
 	if err != nil {
 		return mesh.Room{}, err
 	}
+	ceilings, err := mesh.CeilingsOfTags(c.GetTags())
+	if err != nil {
+		return mesh.Room{}, err
+	}
 	return mesh.Room{
-		Agents: sentFor, Regions: pin,
+		Agents: sentFor, Regions: pin, Ceilings: ceilings,
 		Name: room, Metadata: c.GetMetadata(), MaxParticipants: c.GetMaxParticipants(),
 		EmptyTimeout:     time.Duration(c.GetEmptyTimeout()) * time.Second,
 		DepartureTimeout: time.Duration(c.GetDepartureTimeout()) * time.Second,

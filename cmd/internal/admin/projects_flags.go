@@ -42,6 +42,8 @@ func (s *settingFlags) add(cmd *cobra.Command) {
 	plainField(s, f.Int, "max-recordings", "limits.recordings", "maximum recordings that run at once")
 	plainField(s, f.Int, "max-requests", "limits.requests", "maximum requests per second to the APIs")
 	plainField(s, f.Float64, "max-mbit", "limits.mbit", "maximum Mbit/s of media between nodes and clients")
+	plainField(s, f.Int, "max-subscriber-kbit", "limits.subscriber_kbit", "maximum kbit/s of media that each participant receives, at least 64")
+	plainField(s, f.Int, "max-publisher-kbit", "limits.publisher_kbit", "maximum kbit/s of media that each participant sends, at least 64")
 	plainField(s, f.StringSlice, "codecs", "settings.codecs", "allow only these codecs, such as video/VP8,audio/opus")
 	plainField(s, f.StringSlice, "regions", "settings.regions", "pin every room to these regions (data residency), such as eu-west,eu-central")
 	s.days("history", "the history of calls")

@@ -49,7 +49,7 @@ func (t *terminalText) project(a *api.ProjectAnswer) {
 	}
 	t.line("")
 	t.table(rows)
-	if rows = settingRows(&p.Settings); len(rows) > 0 {
+	if rows = append(ceilingRows(l), settingRows(&p.Settings)...); len(rows) > 0 {
 		t.line("")
 		t.table(rows)
 	}
@@ -73,6 +73,17 @@ func (t *terminalText) projectWarnings(p *api.ProjectInfo) {
 	for _, warning := range p.Warnings {
 		t.line("Warning: %s", visibleLines(warning))
 	}
+}
+
+// ceilingRows returns a row for each bitrate ceiling that a project has.
+func ceilingRows(l project.Limits) (rows [][]string) {
+	if l.SubscriberKbit > 0 {
+		rows = append(rows, []string{"Each subscriber", fmt.Sprintf("at most %d kbit/s", l.SubscriberKbit)})
+	}
+	if l.PublisherKbit > 0 {
+		rows = append(rows, []string{"Each publisher", fmt.Sprintf("at most %d kbit/s", l.PublisherKbit)})
+	}
+	return rows
 }
 
 // settingRows returns a row for each setting that a project has.

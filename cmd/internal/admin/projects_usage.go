@@ -93,13 +93,13 @@ func (t *terminalText) usage(u *api.ProjectUsage) {
 		t.line("Nothing was used from %s to %s (UTC).", u.From, u.To)
 		return
 	}
-	rows := [][]string{{"DAY", "PROJECT", "REGION", "MINUTES", "GB IN", "GB OUT", "RECORDINGS", "RECORDED MINUTES", "PUSHES"}}
+	rows := [][]string{{"DAY", "PROJECT", "REGION", "MINUTES", "GB IN", "GB OUT", "RECORDINGS", "RECORDED MINUTES", "PUSHES", "DIRECT MINUTES"}}
 	minutes := func(n float64) string { return strconv.FormatFloat(n, 'f', 1, 64) }
 	gigabytes := func(n int64) string { return strconv.FormatFloat(float64(n)/1e9, 'f', 3, 64) }
 	add := func(day, project string, r *api.UsageRow) {
 		rows = append(rows, []string{
 			day, project, string(r.Region), minutes(r.ParticipantMinutes), gigabytes(r.BytesIn), gigabytes(r.BytesOut),
-			strconv.FormatInt(r.Recordings, 10), minutes(r.RecordingMinutes), strconv.FormatInt(r.Pushes, 10),
+			strconv.FormatInt(r.Recordings, 10), minutes(r.RecordingMinutes), strconv.FormatInt(r.Pushes, 10), minutes(r.DirectMinutes),
 		})
 	}
 	var sum api.UsageRow
@@ -111,6 +111,7 @@ func (t *terminalText) usage(u *api.ProjectUsage) {
 		sum.Recordings += r.Recordings
 		sum.RecordingMinutes += r.RecordingMinutes
 		sum.Pushes += r.Pushes
+		sum.DirectMinutes += r.DirectMinutes
 	}
 	add("total", "", &sum)
 	t.line("Usage from %s to %s (UTC)", u.From, u.To)

@@ -59,13 +59,14 @@ type Used struct {
 	Recordings  int64 `json:"recordings,omitempty"`
 	RecordedMs  int64 `json:"recorded_ms,omitempty"`
 	Pushes      int64 `json:"pushes,omitempty"`
+	DirectMs    int64 `json:"direct_ms,omitempty"` // part of ConnectedMs
 }
 
 // usedColumns has the order of Used.figures.
-var usedColumns = []string{"connected_ms", "bytes_in", "bytes_out", "recordings", "recorded_ms", "pushes"}
+var usedColumns = []string{"connected_ms", "bytes_in", "bytes_out", "recordings", "recorded_ms", "pushes", "direct_ms"}
 
-func (u *Used) figures() [6]*int64 {
-	return [...]*int64{&u.ConnectedMs, &u.BytesIn, &u.BytesOut, &u.Recordings, &u.RecordedMs, &u.Pushes}
+func (u *Used) figures() [7]*int64 {
+	return [...]*int64{&u.ConnectedMs, &u.BytesIn, &u.BytesOut, &u.Recordings, &u.RecordedMs, &u.Pushes, &u.DirectMs}
 }
 
 // Plus returns the sums of the figures.

@@ -9,14 +9,19 @@ type Limited interface{ AvailableChanged() }
 
 // Available returns the encodings that can currently arrive: all of them, unless the link to this node has no bandwidth for the
 // larger ones. Consumers then select from this set, and still state in their Demand what they would prefer.
-func (s *Source) Available() EncodingSet { return AllEncodings &^ EncodingSet(s.withheld.Load()) }
+func (s *Source) Available() EncodingSet {
+	return AllEncodings &^ EncodingSet(s.withheld.Load()|s.blocked.Load()&^1)
+}
 
 // SetAvailable is called by the producer.
 func (s *Source) SetAvailable(set EncodingSet) {
 	withheld := uint32(AllEncodings &^ set)
-	if s.withheld.Swap(withheld) == withheld {
-		return
+	if s.withheld.Swap(withheld) != withheld {
+		s.notifyLimited()
 	}
+}
+
+func (s *Source) notifyLimited() {
 	s.mu.Lock()
 	subs := append([]*Subscription(nil), s.subs...)
 	s.mu.Unlock()

@@ -8,7 +8,7 @@ func (s *Source) SetMuted(muted bool) {
 		return
 	}
 	for _, st := range s.streams {
-		st.muted.Store(muted)
+		st.setClosed(closedByMute, muted)
 	}
 	if muted {
 		s.Forget()
@@ -22,11 +22,45 @@ func (s *Source) SetMuted(muted bool) {
 	}
 }
 
+// SetBlocked is called on the publisher's node, by one goroutine at a time. The packets of these encodings are dropped as those of a muted source,
+// and all but the smallest are not available.
+func (s *Source) SetBlocked(set EncodingSet) {
+	was := EncodingSet(s.blocked.Swap(uint32(set)))
+	if was == set {
+		return
+	}
+	wanted := s.Demand().Encodings
+	for _, st := range s.streams {
+		e := st.Encoding
+		if st.setClosed(closedByBlock, set.Has(e)); was.Has(e) && !set.Has(e) && wanted.Has(e) {
+			s.feedback.RequestKeyframe(e, KeyframeForUnmute)
+		}
+	}
+	s.notifyLimited()
+}
+
+// Blocked returns the encodings of SetBlocked.
+func (s *Source) Blocked() EncodingSet { return EncodingSet(s.blocked.Load()) }
+
+// The bits of Stream.closed.
+const (
+	closedByMute = 1 << iota
+	closedByBlock
+)
+
+func (s *Stream) setClosed(bit uint32, on bool) {
+	if on {
+		s.closed.Or(bit)
+	} else {
+		s.closed.And(^bit)
+	}
+}
+
 // Muted reports whether the source is muted.
 func (s *Source) Muted() bool { return s.muted.Load() }
 
 // Muted reports whether the source is muted. Packets of a muted source that are still queued must not be sent.
-func (s *Stream) Muted() bool { return s.muted.Load() }
+func (s *Stream) Muted() bool { return s.closed.Load()&closedByMute != 0 }
 
 // Forget releases all cached packets.
 func (s *Source) Forget() {
@@ -59,7 +93,7 @@ type muting struct {
 
 // drops sees every packet from the first mute on and reports whether to drop it.
 func (m *muting) drops(s *Stream, p *Packet) bool {
-	muted := s.muted.Load()
+	muted := s.closed.Load() != 0
 	n := m.seq.Unwrap(p.SequenceNumber)
 	if muted && !m.waiting {
 		m.begun, m.waiting, m.droppedPayload, m.unmuted = true, true, false, false

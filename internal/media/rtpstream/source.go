@@ -87,6 +87,7 @@ type Source struct {
 	ear      voiceState // audio only
 	done     chan struct{}
 	withheld atomic.Uint32 // EncodingSet that cannot arrive, see Available
+	blocked  atomic.Uint32 // EncodingSet, see SetBlocked
 	muted    atomic.Bool
 
 	count atomic.Int32 // length of subs

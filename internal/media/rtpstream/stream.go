@@ -24,7 +24,7 @@ type SenderClock struct {
 type Stream struct {
 	Encoding uint8 // index in the source, 0 the smallest
 
-	muted  atomic.Bool // set for all streams of a source
+	closed atomic.Uint32 // why packets are dropped: closedByMute, closedByBlock
 	source *Source
 	fanout Fanout
 	cache  *Cache
@@ -68,7 +68,7 @@ func (s *Stream) Source() *Source { return s.source }
 // is muted. The caller keeps its reference. Write must not be called concurrently on one stream.
 func (s *Stream) Write(p *Packet) {
 	p.Stream = s
-	if (s.mute.begun || s.muted.Load()) && s.mute.drops(s, p) {
+	if (s.mute.begun || s.closed.Load() != 0) && s.mute.drops(s, p) {
 		s.pids.widen(&p.vp8) // picture IDs advance while the source is muted, and a 7-bit one is ambiguous after a gap of 64
 		return
 	}
@@ -96,7 +96,7 @@ func (s *Stream) Write(p *Packet) {
 // Fresh reports whether a packet about to be written is new, that is neither a duplicate nor too late. Only the goroutine that
 // calls Write may call it.
 func (s *Stream) Fresh(p *Packet) bool {
-	return !s.muted.Load() && s.cache.fresh(s.seq.Peek(p.SequenceNumber+s.mute.shift))
+	return s.closed.Load() == 0 && s.cache.fresh(s.seq.Peek(p.SequenceNumber+s.mute.shift))
 }
 
 // Replay appends to out the packets that a decoder can start from: the newest keyframe and everything since, without gaps, at most

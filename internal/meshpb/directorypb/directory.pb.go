@@ -2635,6 +2635,8 @@ type Room struct {
 	Agents           []byte                 `protobuf:"bytes,20,opt,name=agents,proto3" json:"agents,omitempty"`                                             // JSON of package node/internal/dispatch
 	Regions          string                 `protobuf:"bytes,21,opt,name=regions,proto3" json:"regions,omitempty"`                                           // to which the room is pinned: sorted, with commas between them
 	Visited          bool                   `protobuf:"varint,22,opt,name=visited,proto3" json:"visited,omitempty"`                                          // only in the ownership table: people have been in the room, so its departure timeout applies
+	SubscriberKbit   uint32                 `protobuf:"varint,23,opt,name=subscriber_kbit,json=subscriberKbit,proto3" json:"subscriber_kbit,omitempty"`      // ceiling for what each participant receives, 0 is none
+	PublisherKbit    uint32                 `protobuf:"varint,24,opt,name=publisher_kbit,json=publisherKbit,proto3" json:"publisher_kbit,omitempty"`         // the same for what it sends
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2793,6 +2795,20 @@ func (x *Room) GetVisited() bool {
 		return x.Visited
 	}
 	return false
+}
+
+func (x *Room) GetSubscriberKbit() uint32 {
+	if x != nil {
+		return x.SubscriberKbit
+	}
+	return 0
+}
+
+func (x *Room) GetPublisherKbit() uint32 {
+	if x != nil {
+		return x.PublisherKbit
+	}
+	return 0
 }
 
 type Participant struct {
@@ -3939,7 +3955,7 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\fparticipants\x18\x02 \x01(\rR\fparticipants\x12\x1e\n" +
 	"\n" +
 	"publishers\x18\x03 \x01(\rR\n" +
-	"publishers\"\xb5\x04\n" +
+	"publishers\"\x85\x05\n" +
 	"\x04Room\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -3961,7 +3977,9 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\x0easked_metadata\x18\x0f \x01(\x06R\raskedMetadata\x12\x16\n" +
 	"\x06agents\x18\x14 \x01(\fR\x06agents\x12\x18\n" +
 	"\aregions\x18\x15 \x01(\tR\aregions\x12\x18\n" +
-	"\avisited\x18\x16 \x01(\bR\avisited\"\x9c\b\n" +
+	"\avisited\x18\x16 \x01(\bR\avisited\x12'\n" +
+	"\x0fsubscriber_kbit\x18\x17 \x01(\rR\x0esubscriberKbit\x12%\n" +
+	"\x0epublisher_kbit\x18\x18 \x01(\rR\rpublisherKbit\"\x9c\b\n" +
 	"\vParticipant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +

@@ -13,6 +13,7 @@ import (
 func Judge(timelines []session.Timeline) []Verdict {
 	r := newRoom(timelines)
 	r.findGaps()
+	r.judgeExcess()
 	for _, n := range r.nodes {
 		r.judgeFailures(n)
 		r.judgeLoad(n)

@@ -22,6 +22,7 @@ type member struct {
 	microphone, camera, screen source
 	paused, changes            []span // when video was paused for it, and the moments at which its network changed
 	limited                    []span // when its project's limit of the bit rate paused video for it
+	capped                     []span // when its bitrate ceiling did
 }
 
 // stay is a leg of a member.
@@ -95,11 +96,13 @@ func (m *member) readEvents() {
 		m.paused = m.paused[1:]
 	}
 	m.paused = slices.DeleteFunc(m.paused, func(s span) bool {
-		limited := slices.ContainsFunc(m.events, func(e event) bool { return e.from == s.from && e.detail == session.ProjectLimit })
-		if limited {
-			m.limited = append(m.limited, span{s.from, max(s.from, min(s.to, m.lastStay().to))})
+		for cause, list := range map[string]*[]span{session.ProjectLimit: &m.limited, session.Ceiling: &m.capped} {
+			if slices.ContainsFunc(m.events, func(e event) bool { return e.from == s.from && e.detail == cause }) {
+				*list = append(*list, span{s.from, max(s.from, min(s.to, m.lastStay().to))})
+				return true
+			}
 		}
-		return limited
+		return false
 	})
 }
 

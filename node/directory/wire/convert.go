@@ -138,6 +138,7 @@ func EncodeRoom(r mesh.Room) *pb.Room {
 		Owner: string(r.Owner), Epoch: r.Epoch, Version: r.Version,
 		MinPlayoutDelay: int64(r.MinPlayoutDelay), MaxPlayoutDelay: int64(r.MaxPlayoutDelay), SyncStreams: r.SyncStreams,
 		LimitedAt: timeToWire(r.LimitedAt), AskedMetadata: r.AskedMetadata, Agents: []byte(r.Agents), Regions: string(r.Regions),
+		SubscriberKbit: r.Ceilings.Subscriber, PublisherKbit: r.Ceilings.Publisher,
 	}
 }
 
@@ -149,6 +150,7 @@ func DecodeRoom(w *pb.Room) mesh.Room {
 		MaxParticipants: w.GetMaxParticipants(), Owner: mesh.NodeID(w.GetOwner()), Epoch: w.GetEpoch(), Version: w.GetVersion(),
 		MinPlayoutDelay: time.Duration(w.GetMinPlayoutDelay()), MaxPlayoutDelay: time.Duration(w.GetMaxPlayoutDelay()), SyncStreams: w.GetSyncStreams(),
 		LimitedAt: timeFromWire(w.GetLimitedAt()), AskedMetadata: w.GetAskedMetadata(), Agents: string(w.GetAgents()), Regions: mesh.Pin(w.GetRegions()),
+		Ceilings: mesh.Ceilings{Subscriber: w.GetSubscriberKbit(), Publisher: w.GetPublisherKbit()},
 	}
 }
 

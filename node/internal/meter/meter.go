@@ -29,7 +29,7 @@ const (
 // Reading is what a project uses of this node. All but Participants count from the start of the process, and may wrap around.
 type Reading struct {
 	Participants                  int
-	Connected, Recorded           time.Duration
+	Connected, Direct, Recorded   time.Duration
 	BytesIn, BytesOut, Recordings uint64
 }
 
@@ -160,11 +160,12 @@ func (m *Meter) accountLocked(p mesh.Project) *account {
 func (a *account) advance(r Reading) sqldb.Used {
 	was := a.counted
 	connected, recorded := (r.Connected - was.Connected).Truncate(time.Millisecond), (r.Recorded - was.Recorded).Truncate(time.Millisecond)
+	direct := (r.Direct - was.Direct).Truncate(time.Millisecond)
 	more := sqldb.Used{
 		ConnectedMs: connected.Milliseconds(), BytesIn: int64(r.BytesIn - was.BytesIn), BytesOut: int64(r.BytesOut - was.BytesOut),
-		Recordings: int64(r.Recordings - was.Recordings), RecordedMs: recorded.Milliseconds(), Pushes: a.pushes,
+		Recordings: int64(r.Recordings - was.Recordings), RecordedMs: recorded.Milliseconds(), Pushes: a.pushes, DirectMs: direct.Milliseconds(),
 	}
-	r.Connected, r.Recorded = was.Connected+connected, was.Recorded+recorded
+	r.Connected, r.Direct, r.Recorded = was.Connected+connected, was.Direct+direct, was.Recorded+recorded
 	a.counted, a.pushes = r, 0
 	return more
 }

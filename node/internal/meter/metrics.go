@@ -13,6 +13,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 var (
 	participantsMetric = describe("meridian_project_participants", "Participants of a project on this node.")
 	connectedMetric    = describe("meridian_project_participant_seconds_total", "Time that the participants of a project have spent on this node.")
+	directMetric       = describe("meridian_project_direct_seconds_total", "Part of the participants' time in which they received their media on a direct path.")
 	bytesMetric        = describe("meridian_project_bytes_total", "Bytes of SRTP received from and sent to the clients of a project.", "direction")
 	recordingsMetric   = describe("meridian_project_recordings_total", "Recordings of a project that this node has started.")
 	recordedMetric     = describe("meridian_project_recording_seconds_total", "Time that this node has recorded for a project.")
@@ -23,7 +24,7 @@ var (
 type collector struct{ *Meter }
 
 func (collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{participantsMetric, connectedMetric, bytesMetric, recordingsMetric, recordedMetric, pushesMetric} {
+	for _, d := range []*prometheus.Desc{participantsMetric, connectedMetric, directMetric, bytesMetric, recordingsMetric, recordedMetric, pushesMetric} {
 		to <- d
 	}
 }
@@ -35,6 +36,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		}
 		to <- prometheus.MustNewConstMetric(participantsMetric, prometheus.GaugeValue, float64(a.counted.Participants), p.String())
 		counter(connectedMetric, float64(a.total.ConnectedMs)/1000)
+		counter(directMetric, float64(a.total.DirectMs)/1000)
 		counter(bytesMetric, float64(a.total.BytesIn), "in")
 		counter(bytesMetric, float64(a.total.BytesOut), "out")
 		counter(recordingsMetric, float64(a.total.Recordings))

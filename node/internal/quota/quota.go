@@ -132,7 +132,7 @@ func (q *Quota) setLimits(set *project.Set) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range set.All() {
-		limits := p.Limits
+		limits := p.Limits.Quotas()
 		if p.State.Gone() {
 			limits = project.Limits{}
 		}

@@ -102,6 +102,12 @@ func (list *problems) checkLimits(l project.Limits) {
 			list.add("limits.%s: must be 0, which is no limit, up to %d", f.name, math.MaxInt32)
 		}
 	}
+	if err := mesh.CheckCeiling(int64(l.SubscriberKbit)); err != nil {
+		list.add("limits.subscriber_kbit: %v", err)
+	}
+	if err := mesh.CheckCeiling(int64(l.PublisherKbit)); err != nil {
+		list.add("limits.publisher_kbit: %v", err)
+	}
 }
 
 func (list *problems) checkSettings(p *project.Project) {
