@@ -1,6 +1,7 @@
 package media
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -11,20 +12,21 @@ import (
 
 // This file handles redundant audio (RED, RFC 2198): each packet repeats the previous one, so a single loss is
 // inaudible. Packets are forwarded as the publisher sent them, also to other nodes. Clients that did not negotiate RED
-// get only the primary block. For a client that loses packets, the node adds more redundancy, up to the third packet
+// get only the primary block, and so do those that have lost nothing for a while. For a client that loses packets, the node adds more redundancy, up to the third packet
 // before, because losses come in bursts.
 
 // Redundancy says how RED packets are forwarded to a client.
 type Redundancy struct {
 	From   uint8 // RED payload type of the publisher; 0 without
 	To     uint8 // RED payload type of the client; 0 if it gets the primary block only
-	spared bool  // the path has no room for the publisher's
+	spared bool  // the path has no room for the publisher's, or no need
 	added  bool  // the node adds redundancy
 }
 
-// When the node adds redundancy.
+// When a client gets redundancy.
 const (
 	redundantFor   = 30 * time.Second // after the latest loss that the client reported
+	redundantFirst = 8 * time.Second  // the publisher's redundancy passes at first, until the client has reported on its path
 	redundantPace  = 800_000          // bits per second below which a bursty path gets no redundancy, because it loses packets only when it is full
 	redundantRoom  = 110              // estimate of a bursty path, in percent of audio with redundancy and the lowest steps of video
 	redundantShare = 10               // only while the source takes less than this fraction of the bandwidth; otherwise the source itself may cause the losses
@@ -48,10 +50,15 @@ func (g *Downlink) updateRedundancy(now time.Duration) {
 	}
 }
 
-// audioRoom returns the multiple of its published rate that all audio may take beside the lowest step of each video, and that rate. Only a
-// bursty path has such a limit: its losses come from stalls, which redundancy does not bridge.
+// audioRoom returns the multiple of its published rate that all audio may take beside the lowest step of each video, and that rate. Only the
+// client's own ceiling and a bursty path have such a limit: that path's losses come from stalls, which redundancy does not bridge.
 func (g *Downlink) audioRoom(senders []*Sender, now time.Duration) (room float64, published bwe.Bitrate) {
-	if !g.bandwidth.bursty.Load() || g.division.leastVideo == 0 {
+	limit := g.ceiling.own.Load()
+	if g.bandwidth.bursty.Load() && g.division.leastVideo != 0 {
+		estimate, _ := g.bandwidth.estimate(now)
+		limit = lowerRate(limit, max(int64(estimate), 1))
+	}
+	if limit == 0 {
 		return math.Inf(1), 0
 	}
 	for _, s := range senders {
@@ -61,8 +68,7 @@ func (g *Downlink) audioRoom(senders []*Sender, now time.Duration) (room float64
 			s.mu.Unlock()
 		}
 	}
-	estimate, _ := g.bandwidth.estimate(now)
-	return float64(estimate*100/redundantRoom-g.division.leastVideo) / float64(max(published, minAudioRate)), published
+	return float64(bwe.Bitrate(limit)*100/redundantRoom-g.division.leastVideo) / float64(max(published, minAudioRate)), published
 }
 
 // primaryRate returns what remains of a publisher's RED without the redundancy: one of two blocks, and the header.
@@ -76,7 +82,7 @@ func (r Redundancy) addedFactor() bwe.Bitrate {
 	return 4
 }
 
-// updateRedundancy adds redundancy while the client loses packets, and removes it from a path without room. See Downlink.audioRoom.
+// updateRedundancy adds redundancy while the client loses packets, and removes it from a path without losses or room. See Downlink.audioRoom.
 func (s *Sender) updateRedundancy(room float64, now time.Duration) {
 	b := s.bound.Load()
 	if b == nil || b.RED.To == 0 {
@@ -85,10 +91,12 @@ func (s *Sender) updateRedundancy(room float64, now time.Duration) {
 	s.mu.Lock()
 	lost := max(s.lossAt, time.Duration(s.nackedAt.Load()))
 	made := lost != 0 && now-lost < redundantFor
+	s.audibleSince = cmp.Or(s.audibleSince, now)
+	clean := !made && now-s.audibleSince > redundantFirst && !s.down.bandwidth.bursty.Load()
 	s.mu.Unlock()
 	made = made && int(s.input.Load().media.Stream(0).Rate(0, 0)) <= 8*s.down.bandwidth.replayLimit(time.Second)/redundantShare
 	full := s.down.bandwidth.window() != bwe.Wide || s.down.bandwidth.slowAndBursty() || room < 1
-	made, spared := made && !full && room >= float64(b.RED.addedFactor()), full && b.RED.From != 0
+	made, spared := made && !full && room >= float64(b.RED.addedFactor()), (full || clean) && b.RED.From != 0
 	if made != b.RED.added || spared != b.RED.spared {
 		next := *b
 		next.RED.added, next.RED.spared = made, spared

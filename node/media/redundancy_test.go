@@ -129,6 +129,21 @@ func TestPlayoutDelayInHeaders(t *testing.T) {
 	}
 }
 
+func TestPublishedREDPassesOnlyAtFirstAndAfterLosses(t *testing.T) {
+	x := newBench(t, mesh.Audio, 1, Binding{SSRC: 7, PayloadType: 111, RED: Redundancy{From: 96, To: 63}})
+	passes := func(now time.Duration) bool {
+		x.g.updateRedundancy(now)
+		return !x.s.bound.Load().RED.spared
+	}
+	require.True(t, passes(time.Second), "nothing is known of the path")
+	require.True(t, passes(time.Second+redundantFirst))
+	require.False(t, passes(2*time.Second+redundantFirst), "it has lost nothing")
+	x.s.noteReport(rtcp.ReceptionReport{SSRC: 7, FractionLost: 1}, time.Minute)
+	require.True(t, passes(time.Minute), "a loss")
+	require.True(t, passes(time.Minute+redundantFor-time.Second))
+	require.False(t, passes(time.Minute+redundantFor))
+}
+
 func TestBurstyClientKeepsREDWhileItGetsAllItWants(t *testing.T) {
 	x := newBench(t, mesh.Audio, 1, Binding{SSRC: 7, PayloadType: 111, RED: Redundancy{From: 96, To: 63}})
 	w := &x.g.bandwidth
