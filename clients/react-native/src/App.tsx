@@ -1,6 +1,7 @@
 // The app's screen: a field for whom to call, or the call with everybody's video.
 import { RoomContext, useTracks, VideoTrack } from '@livekit/react-native'
-import type { Call, CurrentCall } from '@meridian/client'
+import { type MediaStream, RTCView } from '@livekit/react-native-webrtc'
+import type { Call, CurrentCall, DirectVideo } from '@meridian/client'
 import { Track } from 'livekit-client'
 import { useState, useSyncExternalStore } from 'react'
 import { Alert, Button, StyleSheet, Text, TextInput, View } from 'react-native'
@@ -28,14 +29,14 @@ function Dialer({ joinable }: { joinable: Call[] }) {
 }
 
 function InCall({ call }: { call: CurrentCall }) {
-  const { room, camera } = useSyncExternalStore(media.subscribe, () => media.state)
+  const { room, camera, directVideo } = useSyncExternalStore(media.subscribe, () => media.state)
   return (
     <>
       <Text>{call.record && nameOf(call.record)} (not encrypted end to end)</Text>
       <View style={styles.fill}>
         {room && (
           <RoomContext.Provider value={room}>
-            <Videos />
+            <Videos direct={directVideo} />
           </RoomContext.Provider>
         )}
       </View>
@@ -49,10 +50,18 @@ function InCall({ call }: { call: CurrentCall }) {
   )
 }
 
-function Videos() {
+function Videos({ direct }: { direct?: DirectVideo }) {
   return useTracks([Track.Source.Camera, Track.Source.ScreenShare])
     .filter(({ publication }) => !publication.isMuted)
-    .map((track) => <VideoTrack key={track.publication.trackSid} trackRef={track} mirror={track.participant.isLocal} objectFit="contain" style={styles.fill} />)
+    .map((track) => {
+      const covered = direct?.identity === track.participant.identity && track.source === Track.Source.Camera
+      return (
+        <View key={track.publication.trackSid} style={styles.fill}>
+          <VideoTrack trackRef={track} mirror={track.participant.isLocal} objectFit="contain" style={styles.fill} />
+          {covered && <RTCView streamURL={(direct.stream as unknown as MediaStream).toURL()} zOrder={1} objectFit="contain" style={StyleSheet.absoluteFill} />}
+        </View>
+      )
+    })
 }
 
 const styles = StyleSheet.create({

@@ -14,6 +14,7 @@ export const media = new CallMedia(phone, {
   open: AudioSession.startAudioSession,
   close: AudioSession.stopAudioSession,
   onError: console.warn,
+  direct: 'contacts',
 })
 
 let network: string | undefined

@@ -48,6 +48,8 @@ class KeyRing extends BaseKeyProvider {
 }
 
 export class FrameEncryption {
+  /** What only the holders of the present key know, for a DirectPath. */
+  proof?: string
   private readonly ring = new KeyRing()
   private readonly post: (message: Message, transfer?: Transferable[]) => void
   private room?: Room
@@ -107,6 +109,7 @@ export class FrameEncryption {
     const [was, heardPlain] = [this.state, this.hearsPlain]
     if (state === was) return
     this.state = state
+    this.prove(state)
     this.step++
     if (state.status !== 'on') this.lastOpen = this.step
     if (state.sendWith !== undefined) this.firstKeyed = Math.min(this.firstKeyed, this.step)
@@ -133,6 +136,11 @@ export class FrameEncryption {
     return this.state.status === 'on' && this.done > this.lastOpen && this.unencrypted.length + this.unreadable.length === 0
   }
 
+  /** Reports whether media may take a DirectPath. While the user is being warned that encryption turns off, a node could already make an offer. */
+  get settled(): boolean {
+    return this.locked || (this.state.status === 'off' && this.state.plain)
+  }
+
   /** Participants with a track that is announced as not encrypted. It is played only while the status is 'off'. */
   get unencrypted(): RemoteParticipant[] {
     return this.others.filter((p) => p.trackPublications.size > 0 && !p.isEncrypted)
@@ -154,6 +162,15 @@ export class FrameEncryption {
   /** Ends the worker. Call it when the room has disconnected for good. */
   close(): void {
     endWorker(this.worker)
+  }
+
+  private prove(state: Encryption): void {
+    this.proof = undefined
+    const key = state.status === 'on' && state.keys.find(({ index }) => index === state.sendWith)
+    if (!key) return
+    void crypto.subtle.digest('SHA-256', new TextEncoder().encode(`meridian direct\n${key.passphrase}`)).then((digest) => {
+      if (state === this.state) this.proof = btoa(String.fromCharCode(...new Uint8Array(digest)))
+    })
   }
 
   private get others(): RemoteParticipant[] {

@@ -1,6 +1,10 @@
 // The client of a Meridian mesh. Phone rings, answers and encrypts calls. connect and keepConnected keep a room at the nearest edge that works.
 export { Api } from './api.js'
+export type { CameraCodec } from './capabilities.js'
+export { CodecChoice, type CodecOptions } from './codec.js'
 export { connect, type ConnectOptions, probeEdges } from './connect.js'
+export { type DirectKeys, type DirectOptions, DirectPath, type DirectRule, type DirectVideo } from './direct.js'
+export { directRule } from './directrule.js'
 export { type Edge, type EdgeList, firstReady, listIn } from './edges.js'
 export type { Encryption, FrameKey } from './encryption.js'
 export { ApiError, type ErrorCode, MeshError } from './errors.js'

@@ -1,8 +1,12 @@
 // Keeps a room of LiveKit's SDK in step with a phone's call: when to join, when to join again, and when the microphone and the camera are on.
 /** @ts-ignore The SDK is optional, and this comment stays in the package's declarations. */
 import type { Room } from 'livekit-client'
+import { CodecChoice } from './codec.js'
+import { DirectPath, type DirectRule, type DirectVideo } from './direct.js'
+import { directRule } from './directrule.js'
 import type { Connection } from './mesh.js'
 import type { Phone } from './phone.js'
+import type { User } from './types.js'
 import { keepConnected } from './watch.js'
 
 export interface MediaOptions {
@@ -14,6 +18,13 @@ export interface MediaOptions {
   close?(): Promise<unknown>
   /** Gets what has failed, such as a denied camera. The call goes on if it can. */
   onError?(error: unknown): void
+  /**
+   * Lets a call of two go without the mesh whenever that is no worse, with contacts or with anybody. The two then learn each other's IP addresses.
+   * The app has to show directVideo. Default: calls stay on the mesh.
+   */
+  direct?: 'contacts' | 'anybody'
+  /** Sends the camera in the best codec that all devices of the call handle well. Default: the room's publishDefaults hold. */
+  bestCodec?: boolean
 }
 
 export interface MediaState {
@@ -21,9 +32,13 @@ export interface MediaState {
   room?: Room
   /** The camera is to be on. It begins on only in a video call that the user has started or answered on this device. */
   camera: boolean
+  /** The other's media comes directly. */
+  direct?: boolean
+  /** Takes the place of the other's camera track. */
+  directVideo?: DirectVideo
 }
 
-type MediaPhone = Pick<Phone, 'state' | 'subscribe' | 'setMuted' | 'reconnect' | 'connectionLost'>
+type MediaPhone = Pick<Phone, 'state' | 'subscribe' | 'setMuted' | 'reconnect' | 'connectionLost'> & Partial<Pick<Phone, 'api'>>
 type Source = 'microphone' | 'camera'
 
 /** The attempts to join in a row, after which the user has dropped out. */
@@ -47,6 +62,8 @@ export class CallMedia {
   private applying: Promise<unknown> = Promise.resolve()
   /** The source that apply is turning off. Any other mute is the server's. */
   private muting?: Source
+  /** The direct path of the connected room, and the settings that its rule depends on. */
+  private direct?: { path: DirectPath; me?: User }
 
   constructor(private readonly phone: MediaPhone, private readonly options: MediaOptions) {
     phone.subscribe(() => this.follow())
@@ -85,6 +102,19 @@ export class CallMedia {
     }
     if (!call || call.phase !== 'joining') this.invited = call?.phase === 'dialing' || call?.phase === 'incoming'
     this.apply()
+    this.direct?.path.allow(this.rule())
+  }
+
+  private rule(): DirectRule {
+    const record = this.phone.state.call?.record
+    return record && record.id === this.carried?.id ? directRule(record, this.direct?.me, this.options.direct === 'anybody' ? 'no_worse' : 'never') : 'never'
+  }
+
+  private async goDirectly(room: Room): Promise<void> {
+    const path: DirectPath = new DirectPath(room, { onChange: () => path === this.direct?.path && this.show({ direct: path.active, directVideo: path.video }) })
+    const direct: typeof this.direct = (this.direct = { path })
+    direct.me = await this.phone.api?.me()
+    if (direct === this.direct) path.allow(this.rule())
   }
 
   private async carry(over: AbortSignal): Promise<void> {
@@ -112,6 +142,7 @@ export class CallMedia {
   private async stay(connection: Connection, over: AbortSignal): Promise<unknown> {
     if (over.aborted) return undefined
     const room = this.options.room()
+    if (this.options.bestCodec) new CodecChoice(room, { direct: () => this.direct?.path.connection })
     let leave: (reason?: unknown) => void = () => undefined
     const left = new Promise((resolve) => (leave = resolve))
     const hangUp = () => void room.disconnect().then(leave, leave) // It also ends an attempt to connect.
@@ -119,6 +150,7 @@ export class CallMedia {
     over.addEventListener('abort', hangUp)
     room.on('reconnected', () => this.apply())
     room.on('trackUnmuted', () => this.apply())
+    room.on('localTrackPublished', () => this.apply()) // A camera that changes its codec counts as off for a moment.
     room.on('trackMuted', ({ source }, participant) => participant === room.localParticipant && this.muted(source))
     try {
       await room.connect(connection.url, connection.token)
@@ -126,10 +158,13 @@ export class CallMedia {
       keepConnected(room, connection, connection.edges)
       this.show({ room })
       this.apply()
+      if (this.options.direct) this.goDirectly(room).catch((err: unknown) => this.options.onError?.(err))
       return await left
     } finally {
       over.removeEventListener('abort', hangUp)
+      this.direct = undefined
       if (this.current.room === room) this.show({ room: undefined })
+      if (this.current.direct || this.current.directVideo) this.show({ direct: false, directVideo: undefined })
       await room.disconnect()
     }
   }

@@ -1,6 +1,6 @@
 // All that the helper uses of livekit-client beyond its documented API. The SDK has no option for resuming at another URL, and none for
 // asking whether its server is alive (src/api/SignalClient.ts, src/room/RTCEngine.ts).
-import type { ReconnectPolicy, Room } from 'livekit-client'
+import type { LocalTrack, LocalTrackPublication, ReconnectPolicy, RemoteTrackPublication, Room, TrackPublishOptions } from 'livekit-client'
 import { clock, quietMs } from './silence.js'
 
 type Open = (url: string, ...rest: unknown[]) => Promise<unknown>
@@ -69,4 +69,51 @@ export function receivesMedia(room: Room): boolean {
     }
   }
   return false
+}
+
+/** Reports whether the app has restricted who may subscribe to its tracks. */
+export function limitsSubscribers(room: Room): boolean {
+  return (room.localParticipant as unknown as { allParticipantsAllowedToSubscribe?: boolean }).allParticipantsAllowedToSubscribe === false
+}
+
+/** Returns the room's STUN servers. A TURN server on UDP is one too (RFC 8656). */
+export function stunServers({ engine }: Room): RTCIceServer[] {
+  const servers: { urls: string | string[] }[] = engine.rtcConfig.iceServers ?? engine.latestJoinResponse?.iceServers ?? []
+  const urls = servers.flatMap((s) => s.urls).filter((u) => /^(stun|turn):/.test(u) && !u.includes('transport=tcp'))
+  return urls.map((u) => ({ urls: u.replace(/^turn/, 'stun').replace(/\?.*/, '') }))
+}
+
+/** Disables a track at the edge until the returned function is called. After setEnabled(true), adaptive stream would never pause it again. */
+export function disable(publication: RemoteTrackPublication): () => void {
+  const own = publication as unknown as { requestedDisabled?: boolean; emitTrackUpdate?(): void }
+  const was = own.requestedDisabled
+  publication.setEnabled(false)
+  return () => {
+    if (!publication.isDesired) return
+    if (own.requestedDisabled !== true || !own.emitTrackUpdate) return publication.setEnabled(true)
+    own.requestedDisabled = was
+    own.emitTrackUpdate()
+  }
+}
+
+/** Reports whether the SDK would send VP9 and AV1 to this server as simulcast (isSVCSimulcastSupportedByServer in src/room/utils.ts). */
+export function takesLayeredSimulcast(room: Room): boolean {
+  return (room.serverInfo?.version ?? '').localeCompare('1.13.6', 'en', { numeric: true }) > 0
+}
+
+/**
+ * Publishes one track anew, as republishAllTracks does all. The SDK holds back setCameraEnabled meanwhile, which would otherwise find no camera to
+ * turn off.
+ */
+export async function republish(room: Room, track: LocalTrack, options: TrackPublishOptions): Promise<LocalTrackPublication> {
+  const own = room.localParticipant as unknown as {
+    republishPromise?: Promise<unknown>
+    publishOrRepublishTrack(track: LocalTrack, options: TrackPublishOptions, again: boolean): Promise<LocalTrackPublication>
+  }
+  await own.republishPromise
+  const published = room.localParticipant.unpublishTrack(track, false).then(() => own.publishOrRepublishTrack(track, options, true))
+  const over = (own.republishPromise = published.catch(() => track.stop()).finally(() => {
+    if (own.republishPromise === over) own.republishPromise = undefined
+  }))
+  return published
 }
