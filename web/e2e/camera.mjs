@@ -1,7 +1,9 @@
 /**
  * Defines window.camera(lines), a track whose frames contain their time, and window.age(video), which returns the age in milliseconds of the
  * frame on screen. The time is a row of black and white fields at the top: 16 bits of milliseconds and 4 check bits.
- * window.ssim(frame, captured, lines) compares the luma of a frame with what a camera drew at that time, in blocks of 8×8 (Wang et al., 2004).
+ * window.ssim(frame, captured, lines, shrink) compares the luma of a frame with what a camera drew at that time, in blocks of 8×8 (Wang et al., 2004),
+ * at 1/shrink of the camera's size.
+ * With window.footage, a list of I420 frames of the camera's size, the camera plays those forwards and backwards in place of its drawn scene.
  * All work on the planes of YUV frames, since drawing canvases of 720 lines in two browsers would use all of two processors.
  * This function runs in a page: evaluate it before functions that use camera or age.
  */
@@ -27,6 +29,11 @@ export function defineCamera() {
 
   /** Draws the scene as it is at a time. */
   const draw = (planes, picture, now) => {
+    if (window.footage) {
+      const { length } = window.footage
+      const i = Math.floor((now * rate) / 1000) % (2 * length)
+      return picture.set(window.footage[Math.min(i, 2 * length - 1 - i)].subarray(0, picture.length))
+    }
     const t = now / 1000
     let at = 0
     for (const [i, p] of planes.entries()) {
@@ -46,8 +53,10 @@ export function defineCamera() {
     const picture = new Uint8Array(width * height * 1.5)
     const track = new window.MediaStreamTrackGenerator({ kind: 'video' })
     const out = track.writable.getWriter()
+    let drawn
     setInterval(() => {
       const now = Date.now()
+      if (window.footage && drawn === (drawn = Math.floor((now * rate) / 1000))) return // Each of its frames is sent once.
       draw(planes, picture, now)
       const ms = now & 0xffff
       const mark = (ms << 4) | check(ms)
@@ -55,12 +64,12 @@ export function defineCamera() {
         for (let i = 0; i < fields; i++) picture.fill((mark >> i) & 1 ? 235 : 16, y * width + (i * width) / fields, y * width + ((i + 1) * width) / fields)
       }
       if (out.desiredSize > 0) out.write(new window.VideoFrame(picture, { format: 'I420', codedWidth: width, codedHeight: height, timestamp: performance.now() * 1000 }))
-    }, 1000 / rate)
+    }, 1000 / rate / (window.footage ? 4 : 1))
     return track
   }
 
   let original
-  window.ssim = async (frame, captured, lines) => {
+  window.ssim = async (frame, captured, lines, shrink = 1) => {
     const width = (lines * 16) / 9
     original ??= { planes: planesOf(lines).slice(0, 1), luma: new Uint8Array(width * lines) }
     const data = new Uint8Array(frame.allocationSize())
@@ -68,14 +77,17 @@ export function defineCamera() {
     const scale = frame.visibleRect.width / width
     draw(original.planes, original.luma, captured)
     let [sum, blocks] = [0, 0]
-    for (let top = width / fields + 12; top + 8 <= lines; top += 12) {
-      for (let left = 0; left + 8 <= width; left += 12, blocks++) {
+    for (let top = width / fields + 12; top + 8 * shrink <= lines; top += 12) {
+      for (let left = 0; left + 8 * shrink <= width; left += 12, blocks++) {
         let [a, b, squares, products] = [0, 0, 0, 0]
         for (let i = 0; i < 64; i++) {
-          const x = left + (i & 7)
-          const y = top + (i >> 3)
-          const was = original.luma[y * width + x]
-          const is = data[offset + Math.floor(y * scale) * stride + Math.floor(x * scale)]
+          let [was, is] = [0, 0]
+          for (let part = 0; part < shrink * shrink; part++) {
+            const x = left + (i & 7) * shrink + (part % shrink)
+            const y = top + (i >> 3) * shrink + Math.floor(part / shrink)
+            was += original.luma[y * width + x] / shrink ** 2
+            is += data[offset + Math.floor(y * scale) * stride + Math.floor(x * scale)] / shrink ** 2
+          }
           a += was / 64
           b += is / 64
           squares += (was * was + is * is) / 64

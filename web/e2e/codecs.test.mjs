@@ -45,6 +45,27 @@ function withoutVP9() {
   }
 }
 
+/** Runs in a page before all other scripts: its device has the cores for VP9. A broken one decodes no VP9 although it claims to. */
+function asComputer(broken) {
+  Object.defineProperty(navigator, 'hardwareConcurrency', { value: 8 })
+  if (!broken) return
+  const read = RTCPeerConnection.prototype.getStats
+  RTCPeerConnection.prototype.getStats = async function () {
+    const report = await read.call(this)
+    return new Map([...report].map(([id, s]) => [id, report.get(s.codecId)?.mimeType === 'video/VP9' ? { ...s, framesDecoded: 0 } : s]))
+  }
+}
+
+const chooses = (broken = false) => ({ more: { codec: 'auto' }, before: [asComputer, broken] })
+
+async function seesIn(person, other, codec) {
+  const first = await until(`${person.name} sees ${other.name} in ${codec}`, async () => {
+    const now = await received(person, other)
+    return now?.frames > 0 && now.codec.toLowerCase() === `video/${codec}` && now
+  })
+  await until(`${person.name} sees more of ${other.name}`, async () => (await received(person, other)).frames >= first.frames + 20)
+}
+
 const small = { width: 280, height: 420 }
 const large = { width: 1280, height: 900 }
 
@@ -69,6 +90,23 @@ async function followsSize(person, other, codec) {
 
 describe('codecs', () => {
   const scene = useMesh('codecs-mesh')
+
+  scene('the page chooses vp9 as simulcast, also encrypted, and vp8 when a phone joins', async ({ us, eu, join }) => {
+    const key = 'a key of this test'
+    const [ada, grace] = await Promise.all([join(us, 'Ada', { ...chooses(), key, viewport: small }), join(eu, 'Grace', { ...chooses(), key, viewport: small })])
+    await allMeet([ada, grace])
+    assert.deepEqual(await sent(ada), ['L1T3', 'L1T3'])
+    await followsSize(grace, ada, 'vp9')
+    const phone = () => Object.defineProperty(navigator, 'userAgent', { value: `${navigator.userAgent} Mobile` })
+    const linus = await join(eu, 'Linus', { more: { codec: 'auto' }, key, viewport: small, before: [phone] })
+    for (const [person, other] of [[linus, ada], [grace, ada], [ada, grace], [ada, linus]]) await seesIn(person, other, 'vp8')
+  })
+
+  scene('the page chooses vp8 for a device that claims vp9 and decodes none', async ({ us, eu, join }) => {
+    const [ada, grace] = await Promise.all([join(us, 'Ada', { ...chooses(), viewport: small }), join(eu, 'Grace', { ...chooses(true), viewport: small })])
+    await seesIn(grace, ada, 'vp8')
+    await seesIn(ada, grace, 'vp9')
+  })
 
   scene('av1 in spatial layers, by what is shown', async ({ us, eu, join }) => {
     const more = { codec: 'av1' }
@@ -126,13 +164,7 @@ describe('codecs', () => {
     await allMeet([ada, grace])
     assert.equal((await received(grace, ada)).codec.toLowerCase(), 'video/vp9')
     const linus = await join(eu, 'Linus', { pc: 'dual', viewport: small, before: [withoutVP9] })
-    for (const person of [linus, grace]) {
-      const first = await until(`${person.name} sees Ada in vp8`, async () => {
-        const now = await received(person, ada)
-        return now?.frames > 0 && now.codec.toLowerCase() === 'video/vp8' && now
-      })
-      await until(`${person.name} sees more of her`, async () => (await received(person, ada)).frames >= first.frames + 20)
-    }
+    for (const person of [linus, grace]) await seesIn(person, ada, 'vp8')
     await until('Ada sends no vp9 any more', () => ada.page.evaluate(() => {
       const track = window.__meridian.room.localParticipant.getTrackPublication('camera').track
       return track.sender.getParameters().encodings.every((e) => !e.active)

@@ -78,10 +78,11 @@ export async function openPage(browser, { viewport, locale, colorScheme = 'light
 }
 
 export class Person {
+  /** The codec is VP8 unless more says otherwise, because the page's own choice depends on the machine. */
   static async open(browser, node, { room, name, region = node.name, pc, more = {}, key, ...options }) {
     const page = await openPage(browser, { viewport: { width: 640, height: 480 }, ...options })
     const person = new Person(page, name, region)
-    const query = new URLSearchParams({ autojoin: '1', video: '360', room, name, region, ...(pc ? { pc } : {}), ...more })
+    const query = new URLSearchParams({ autojoin: '1', video: '360', codec: 'vp8', room, name, region, ...(pc ? { pc } : {}), ...more })
     await page.goto(`${node.http}/?${query}${key ? `#${new URLSearchParams({ key })}` : ''}`)
     try {
       await person.connected()

@@ -35,7 +35,7 @@ function audio(person, other) {
 describe('redundant audio', () => {
   const scene = useMesh('red-mesh')
 
-  scene('is forwarded to browsers that accept it, and removed for others', async ({ us, eu, join }) => {
+  scene('is forwarded to browsers that accept it until their path is known to be clean, and removed for others', async ({ us, eu, join }) => {
     const ada = await join(us, 'Ada', { pc: 'single' })
     const grace = await join(eu, 'Grace', { pc: 'single' })
     const alan = await join(eu, 'Alan', { pc: 'single', before: [plainOpus] })
@@ -43,12 +43,15 @@ describe('redundant audio', () => {
     assert.equal((await audio(ada)).first.toLowerCase(), 'audio/red')
     assert.equal((await audio(alan)).first.toLowerCase(), 'audio/opus')
     const look = () => Promise.all([audio(grace, ada), audio(alan, ada)])
-    const was = await look()
-    const now = await until('200 packets each', async () => {
-      const now = await look()
-      return now.every((a, i) => a.packets >= was[i].packets + 200) && now
+    const [whole, plain] = await until('a path without losses gets no copies', async () => {
+      const was = await look()
+      const now = await until('200 packets each', async () => {
+        const now = await look()
+        return now.every((a, i) => a.packets >= was[i].packets + 200) && now
+      })
+      const [whole, plain] = now.map((a, i) => (a.bytes - was[i].bytes) / (a.packets - was[i].packets))
+      return whole < 1.1 * plain && now.map((a) => a.bytes / a.packets)
     })
-    const [whole, plain] = now.map((a, i) => (a.bytes - was[i].bytes) / (a.packets - was[i].packets))
-    assert.ok(whole > 1.4 * plain, `${whole} bytes a packet with redundancy, ${plain} without`)
+    assert.ok(whole > 1.1 * plain, `${whole} bytes a packet with redundancy at first, ${plain} without`)
   })
 })

@@ -18,7 +18,7 @@ export class Device extends Person {
     const page = await openPage(browser.browser, { viewport: { width: 390, height: 640 }, permissions: ['notifications'], ...options })
     const device = new Device(page, name ?? 'somebody')
     browser.people.add(device)
-    await device.page.goto(`${node.http}/?${new URLSearchParams({ app: '', video: '360', ...query })}`)
+    await device.page.goto(`${node.http}/?${new URLSearchParams({ app: '', video: '360', codec: 'vp8', ...query })}`)
     if (name) await device.press(new RegExp(`^${name}`)).then(() => device.online())
     return device
   }

@@ -103,7 +103,7 @@ function Guest({ params }: { params: Params }) {
     case 'ended': {
       const { req } = view.session
       return (
-        <Ended room={req.room} problem={view.problem} subject={subjectOf(req)} recorded={view.recorded}
+        <Ended room={req.room} problem={view.problem} bytes={view.session.data.bytes} subject={subjectOf(req)} recorded={view.recorded}
           onRejoin={() => void join(req)} onLobby={() => setView({ at: 'lobby' })} />
       )
     }

@@ -8,13 +8,13 @@ import { deviceProblem, endProblem, joinProblem, worthAnotherEdge } from './prob
 describe('params', () => {
   it('parses all parameters', () => {
     expect(parseParams('?room=r&name=Ada%20L&region=eu-west&pc=dual&autojoin=1&video=360&client_ip=1.2.3.4', '#token=abc&key=a%20b')).toEqual({
-      room: 'r', name: 'Ada L', region: 'eu-west', clientIp: '1.2.3.4', token: 'abc', key: 'a b', autojoin: true, guest: false, fromProvider: false, singlePeerConnection: false, video: 360, codec: 'vp8',
+      room: 'r', name: 'Ada L', region: 'eu-west', clientIp: '1.2.3.4', token: 'abc', key: 'a b', autojoin: true, guest: false, fromProvider: false, singlePeerConnection: false, video: 360, codec: undefined,
     })
   })
   it('has defaults and limits', () => {
-    expect(parseParams('')).toEqual({ room: undefined, name: undefined, region: undefined, clientIp: undefined, token: undefined, key: undefined, autojoin: false, guest: false, fromProvider: false, singlePeerConnection: undefined, video: 720, codec: 'vp8' })
+    expect(parseParams('')).toEqual({ room: undefined, name: undefined, region: undefined, clientIp: undefined, token: undefined, key: undefined, autojoin: false, guest: false, fromProvider: false, singlePeerConnection: undefined, video: 720, codec: undefined })
     expect(parseParams('?codec=vp9').codec).toBe('vp9')
-    expect(parseParams('?codec=theora').codec).toBe('vp8')
+    expect(parseParams('?codec=theora').codec).toBeUndefined()
     expect(parseParams(`?name=${'x'.repeat(10_000)}`).name).toHaveLength(64)
   })
   it.each(['Standup', ' Team  Sync ', 'Zoë/🎈', 'a&b=c#d+e', 'x'.repeat(200)])('keeps the room name %j unchanged, also in invite links', (room) => {

@@ -26,8 +26,8 @@ export interface Params {
   singlePeerConnection?: boolean
   /** Height of the published video in pixels, at 15 frames/s below 540. */
   video: 360 | 540 | 720
-  /** Codec of the camera. VP9 and AV1 use one stream with three spatial layers, the others three streams. */
-  codec: Codec
+  /** Codec of the camera; undefined: the best that all devices handle well. Named here, VP9 and AV1 use one stream with three spatial layers. */
+  codec?: Codec
 }
 
 const codecs = ['vp8', 'vp9', 'av1', 'h264'] as const
@@ -54,7 +54,7 @@ export function parseParams(search: string, hash = ''): Params {
     autojoin: q.get('autojoin') === '1',
     singlePeerConnection: pc === 'single' ? true : pc === 'dual' ? false : undefined,
     video: video === 360 || video === 540 ? video : 720,
-    codec: codecs.find((c) => c === q.get('codec')) ?? 'vp8',
+    codec: codecs.find((c) => c === q.get('codec')),
   }
 }
 

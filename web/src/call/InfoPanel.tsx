@@ -2,6 +2,7 @@ import { useEffect, useState } from 'react'
 import { regionLabel } from '../edges'
 import { t } from '../i18n'
 import { Sheet } from '../ui/Sheet'
+import { dataText } from './datameter'
 import { lockLabel } from './lockwords'
 import type { Session, Snapshot } from './session'
 
@@ -10,9 +11,11 @@ const directLabel = (s: Snapshot) => (s.lock?.status === 'on' ? t('Direct, encry
 
 export function InfoPanel({ session, snapshot: s, onClose }: { session: Session; snapshot: Snapshot; onClose(): void }) {
   const [rtt, setRtt] = useState<number>()
+  const [bytes, setBytes] = useState(0)
   useEffect(() => {
     let unmounted = false
     const update = async () => {
+      setBytes(session.data.bytes)
       const ms = await session.inspect.rtt()
       if (!unmounted) setRtt(ms)
     }
@@ -30,6 +33,7 @@ export function InfoPanel({ session, snapshot: s, onClose }: { session: Session;
         <div><dt>{t('Region')}</dt><dd>{s.region ? regionLabel(s.region) : '—'}</dd></div>
         <div><dt>{t('Edge')}</dt><dd dir="ltr">{s.url?.replace(/^wss?:\/\//, '') ?? '—'}</dd></div>
         <div><dt>{t('Round trip')}</dt><dd>{rtt === undefined ? '—' : t('{ms} ms', { ms: Number(rtt.toFixed(rtt < 10 ? 1 : 0)) })}</dd></div>
+        <div><dt>{t('Data used')}</dt><dd data-testid="data-used">{dataText(bytes)}</dd></div>
         {s.direct && <div><dt>{t('Path')}</dt><dd>{directLabel(s)}</dd></div>}
         {s.lock && <div><dt>{t('Encryption')}</dt><dd>{s.lock.status === 'on' ? t('Encrypted end to end') : lockLabel(s.lock)}</dd></div>}
       </dl>

@@ -1,7 +1,10 @@
 // What the user chooses for a call that runs: devices, front or back camera, and low-bandwidth mode.
-import { ConnectionQuality, type LocalVideoTrack, type Room, Track, VideoPresets, VideoQuality } from 'livekit-client'
+import { ConnectionQuality, ConnectionState, type LocalVideoTrack, type Room, Track, VideoPresets, VideoQuality } from 'livekit-client'
 import { loadPrefs, savePrefs } from '../prefs'
 import { AudioFirst } from './audiofirst'
+
+/** The ceiling of low-bandwidth mode, which nodes hold in each direction. It has room for audio and a few small videos. */
+const [ceilingAttribute, saverKbit] = ['meridian.max_kbit', '500']
 
 export class Devices {
   lowBandwidth = false
@@ -9,6 +12,8 @@ export class Devices {
   back = false
   private audioFirst = new AudioFirst()
   private readonly resolution
+  /** The participant and the mode for which the node was last told. */
+  private told = ''
 
   constructor(private readonly room: Room) {
     this.resolution = room.options.videoCaptureDefaults?.resolution
@@ -48,6 +53,7 @@ export class Devices {
   async setLowBandwidth(on: boolean): Promise<void> {
     savePrefs({ ...loadPrefs(), lowBandwidth: on })
     this.applyMode(on)
+    this.tellNode()
     const { camera } = this
     if (!camera) return
     // Encodings are chosen when a track is published. A muted camera gets the new size when it is switched on again.
@@ -63,6 +69,15 @@ export class Devices {
     this.limitReceived()
   }
 
+  /** Sets the ceiling, unless the token or a backend has set another one. */
+  private tellNode(): void {
+    const { localParticipant: own, state } = this.room
+    const [now, wanted, request] = [own.attributes[ceilingAttribute] ?? '', this.lowBandwidth ? saverKbit : '', `${own.sid} ${this.lowBandwidth}`]
+    if (state !== ConnectionState.Connected || request === this.told) return
+    this.told = request
+    if (now !== wanted && ['', saverKbit].includes(now)) own.setAttributes({ [ceilingAttribute]: wanted }).catch(() => undefined) // An earlier release refuses it.
+  }
+
   private limitReceived(): void {
     for (const p of this.room.remoteParticipants.values()) {
       const camera = p.getTrackPublication(Track.Source.Camera)
@@ -72,6 +87,7 @@ export class Devices {
 
   /** Call it every few seconds. The node pauses and resumes what this device receives; this does the same for what it sends. */
   async tick(now: number): Promise<void> {
+    this.tellNode()
     if (!this.lowBandwidth) return
     this.limitReceived()
     const { camera } = this

@@ -92,7 +92,6 @@ const goodNewsMs = 8000
 
 /** The keys that the devices of a call make. */
 class CallKeys implements Cipher {
-  proof?: string
   /** Undefined on a device that does not encrypt. */
   private readonly frames?: FrameEncryption
   private room?: Room
@@ -119,8 +118,11 @@ class CallKeys implements Cipher {
   }
 
   get settled(): boolean {
-    const { status } = this.lock
-    return status === 'on' || (status === 'off' && this.state.plain) // While the user is being warned, a node could already make an offer.
+    return this.frames?.settled ?? (this.state.status === 'off' && this.state.plain)
+  }
+
+  get proof(): string | undefined {
+    return this.frames?.proof
   }
 
   get lock(): LockView {
@@ -142,13 +144,6 @@ class CallKeys implements Cipher {
   update(state: Encryption): void {
     this.state = state
     this.frames?.update(state)
-    this.proof = undefined
-    const key = state.status === 'on' && state.keys.find(({ index }) => index === state.sendWith)
-    if (key) {
-      void crypto.subtle.digest('SHA-256', new TextEncoder().encode(`meridian direct\n${key.passphrase}`)).then((digest) => {
-        if (state === this.state) this.proof = btoa(String.fromCharCode(...new Uint8Array(digest)))
-      })
-    }
     this.changed()
   }
 

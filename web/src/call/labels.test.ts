@@ -1,9 +1,8 @@
-import { EventEmitter } from 'node:events'
-import { Encryption_Type, type Room, RoomEvent } from 'livekit-client'
+import { Encryption_Type, type Room } from 'livekit-client'
 import { createElement } from 'react'
 import { renderToStaticMarkup } from 'react-dom/server'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { Direct } from './direct'
+import { describe, expect, it } from 'vitest'
+import { isTrusted } from './data'
 import { InfoPanel } from './InfoPanel'
 import type { Session, Snapshot } from './session'
 
@@ -21,21 +20,7 @@ describe('the label of the direct path', () => {
   })
 })
 
-describe('signals for the direct path', () => {
-  beforeEach(() => void vi.useFakeTimers())
-  afterEach(() => void vi.useRealTimers())
-
-  it.each([
-    { key: false, sent: Encryption_Type.NONE, answers: 1 },
-    { key: true, sent: Encryption_Type.GCM, answers: 1 },
-    { key: true, sent: Encryption_Type.NONE, answers: 0 },
-  ])('with key $key and encryption $sent get $answers answers', async ({ key, sent, answers }) => {
-    const bob = { identity: 'bob' }
-    const publishData = vi.fn(async () => undefined)
-    const room = Object.assign(new EventEmitter(), { hasE2EESetup: key, remoteParticipants: new Map([['bob', bob]]), localParticipant: { identity: 'alice', publishData } })
-    new Direct(room as unknown as Room, { settled: true }, () => undefined).allow(true)
-    room.emit(RoomEvent.DataReceived, new TextEncoder().encode('{"type":"ping","id":1}'), bob, undefined, 'meridian.direct', sent)
-    await vi.advanceTimersByTimeAsync(0)
-    expect(publishData).toHaveBeenCalledTimes(answers)
-  })
+it('believes only encrypted signals in a room with a key', () => {
+  const believes = (hasE2EESetup: boolean, sent: Encryption_Type) => isTrusted({ hasE2EESetup } as Room, sent)
+  expect([believes(false, Encryption_Type.NONE), believes(true, Encryption_Type.GCM), believes(true, Encryption_Type.NONE)]).toEqual([true, true, false])
 })

@@ -1,34 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { AudioFirst } from './audiofirst'
-import { directHasFailed, directIsBetter, Pings } from './pings'
+import { DataMeter } from './datameter'
 import { QualityMeter } from './quality'
-
-/** Pings with these round trips; null is lost. */
-function pings(...rtts: (number | null)[]) {
-  const p = new Pings()
-  for (const rtt of rtts) {
-    const id = p.send(0)
-    if (rtt !== null) p.answer(id, rtt)
-  }
-  return p
-}
-const times = (n: number, rtt: number | null) => Array<number | null>(n).fill(rtt)
-
-describe('the direct path', () => {
-  const mesh = pings(90, 100, 400)
-  it('is taken if it is faster and loses nothing', () => {
-    expect(directIsBetter(pings(20, 20), mesh)).toBeUndefined()
-    expect(directIsBetter(pings(...times(8, 20), null), mesh)).toBe(true)
-    expect(directIsBetter(pings(...times(8, 95)), mesh)).toBe(false)
-    expect(directIsBetter(pings(null, ...times(8, 20)), mesh)).toBe(false)
-  })
-  it('is left if it is silent, lossy or slow', () => {
-    expect(directHasFailed(pings(...times(30, 20), null, 20, null, null), mesh)).toBe(false)
-    expect(directHasFailed(pings(...times(30, 20), ...times(5, null)), mesh)).toBe(true)
-    expect(directHasFailed(pings(...times(8, 0).flatMap(() => [null, 20, 20, 20])), mesh)).toBe(true)
-    expect(directHasFailed(pings(...times(40, 20), ...times(21, 200)), mesh)).toBe(true)
-  })
-})
 
 describe('low-bandwidth mode', () => {
   it('pauses video that harms the sound, and tries again after ever longer pauses', () => {
@@ -57,15 +30,17 @@ describe('the quality of a call', () => {
     meter.bridgedMs = 4000.4
     expect(meter.result()?.bridged_ms).toBe(4000)
   })
+})
 
-  it('counts a silence of the mesh from one answered ping to the next', () => {
-    const mesh = new Pings()
-    const added = [true, true, false, false, true, true].map((answered, n) => {
-      const ms = mesh.silenceAdded(2000 * n)
-      const id = mesh.send(2000 * n)
-      if (answered) mesh.answer(id, 2000 * n + 50)
-      return ms
-    })
-    expect(added).toEqual([0, 0, 0, 4000, 2000, 0])
+describe('the data of a call', () => {
+  it('adds up over its connections, with headers', () => {
+    const [meter, first, second] = [new DataMeter(), {}, {}]
+    const stats = (bytesSent: number) => [{ type: 'transport', bytesSent, bytesReceived: bytesSent, packetsSent: bytesSent / 1000 }, { type: 'candidate-pair', bytesSent }]
+    meter.add(first, stats(1000))
+    meter.add(first, stats(3000))
+    meter.add(first, [])
+    meter.add(second, stats(5000))
+    meter.add(second, stats(2000))
+    expect(meter.bytes).toBe(10 * 2028)
   })
 })

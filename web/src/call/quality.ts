@@ -26,7 +26,7 @@ export interface Stat {
 const mean = (sum: { total: number; count: number }) => (sum.count ? sum.total / sum.count : 0)
 
 export class QualityMeter {
-  /** See Direct.bridgedMs. */
+  /** See DirectPath.bridgedMs. */
   bridgedMs = 0
   private last = new Map<number | undefined, Stat>()
   private received = 0

@@ -3,7 +3,7 @@ import {
   ConnectionState, DisconnectReason, type LocalTrack, MediaDeviceFailure, type Participant, type ReconnectContext, type RemoteTrack, Room,
   RoomEvent, Track, VideoPresets,
 } from 'livekit-client'
-import { type Encryption, keepConnected, watchStalls } from '@meridian/client'
+import { CodecChoice, DirectPath, type DirectRule, type Encryption, keepConnected, watchStalls } from '@meridian/client'
 import { fetchRefusal, candidates, type Candidate, fastest, type Grant, requestGrant, type Edge } from '../edges'
 import { t } from '../i18n'
 import type { Codec } from '../params'
@@ -11,8 +11,8 @@ import type { Access } from '../access'
 import { type Device, deviceProblem, encryptionProblem, endProblem, joinProblem, type Problem, worthAnotherEdge } from '../problems'
 import type { ConsentView } from '../recording/consent'
 import { isTrusted } from './data'
+import { DataMeter } from './datameter'
 import { Devices } from './devices'
-import { Direct } from './direct'
 import { type Cipher, cipherFor } from './encryption'
 import { Inspector } from './inspect'
 import type { LockView } from './lockwords'
@@ -45,7 +45,7 @@ export interface JoinRequest {
   microphoneOn: boolean
   singlePeerConnection?: boolean
   video: 360 | 540 | 720
-  codec: Codec
+  codec?: Codec
   /** Gives the edge and the token in place of POST /v1/edge. It is asked again before the session moves to another edge. */
   grant?(): Promise<Grant>
 }
@@ -111,11 +111,12 @@ export class Session {
   readonly room: Room
   readonly inspect: Inspector
   readonly quality = new QualityMeter()
+  readonly data = new DataMeter()
   readonly recording: RoomRecording
   private readonly devices: Devices
-  private readonly direct: Direct
+  private readonly direct: DirectPath
   private readonly standIns: StandIns
-  private directAllowed = false
+  private directRule: DirectRule = 'never'
   private readonly ticker = setInterval(() => void this.tick().catch(() => undefined), tickMs)
   /** Set by prepare. */
   private prepared?: Promise<void>
@@ -150,12 +151,17 @@ export class Session {
       ...(req.singlePeerConnection === undefined ? {} : { singlePeerConnection: req.singlePeerConnection }),
       audioCaptureDefaults: { deviceId: req.microphone, echoCancellation: true, noiseSuppression: true, autoGainControl: true },
       videoCaptureDefaults: { deviceId: req.camera, resolution: { ...size.resolution, frameRate: req.video === 360 ? 15 : 30 } },
-      publishDefaults: { videoCodec: codec, simulcast: true, dtx: true, stopMicTrackOnMute: false },
+      publishDefaults: { ...(codec && { videoCodec: codec }), simulcast: true, dtx: true, stopMicTrackOnMute: false },
       reconnectPolicy: { nextRetryDelayInMs: (c) => this.retryDelay(c) },
     })
     this.inspect = new Inspector(this.room, () => ({ url: this.edge?.url, region: this.edge?.region }))
     this.devices = new Devices(this.room)
-    this.direct = new Direct(this.room, this.cipher, () => this.changed())
+    const { cipher, room } = this
+    this.direct = new DirectPath(room, {
+      keys: { get settled() { return cipher.settled }, get proof() { return cipher.proof }, accepts: (type) => isTrusted(room, type) },
+      onChange: () => this.changed(),
+    })
+    new CodecChoice(room, { codec, direct: () => this.direct.connection })
     this.standIns = new StandIns(this.room)
     this.recording = new RoomRecording(this.room, () => this.changed())
     this.listen()
@@ -211,8 +217,8 @@ export class Session {
   }
 
   /** Lets media go directly while only one other participant is in the room. */
-  allowDirect(allowed: boolean): void {
-    this.directAllowed = allowed
+  allowDirect(rule: DirectRule): void {
+    this.directRule = rule
     this.changed()
   }
 
@@ -483,6 +489,8 @@ export class Session {
     const reports = !this.req.grant ? [] : await Promise.all(connection ? [connection.getStats()] : tracks.map((t) => t.getRTCStatsReport()))
     this.quality.add(reports.flatMap((r) => [...(r?.values() ?? [])] as Stat[]))
     this.quality.bridgedMs = this.direct.bridgedMs
+    const { publisher, subscriber } = this.room.engine?.pcManager ?? {}
+    for (const pc of [publisher, subscriber, connection]) if (pc) this.data.add(pc, (await pc.getStats())?.values() ?? [])
     await this.devices.tick(performance.now())
     if (this.req.grant || this.devices.lowBandwidth) this.changed()
   }
@@ -547,7 +555,7 @@ export class Session {
     if (this.dirty) return
     this.dirty = true
     queueMicrotask(() => {
-      this.direct.allow(this.directAllowed && this.phase !== 'ended' && !this.devices.lowBandwidth) // the mesh adapts to a narrow path better
+      this.direct.allow(this.phase === 'ended' || this.devices.lowBandwidth ? 'never' : this.directRule) // The mesh adapts to a narrow path better.
       this.recording.update()
       if (this.phase !== 'ended' && this.room.localParticipant.permissions?.hidden === false) this.cipher.review?.()
       this.dirty = false
@@ -576,7 +584,7 @@ export class Session {
       lock: this.cipher.lock,
       region: this.edge?.region,
       url: this.edge?.url,
-      direct: Boolean(this.direct.connection),
+      direct: this.direct.active,
       lowBandwidth: this.devices.lowBandwidth,
       recording: this.recording.consent.view,
       mayRecord: this.recording.mayRecord,

@@ -1,6 +1,6 @@
 // Immutable data for the components, copied from the library's objects.
+import type { DirectVideo } from '@meridian/client'
 import { ConnectionQuality, type Participant, Track, type VideoTrack } from 'livekit-client'
-import type { DirectVideo } from './direct'
 import { regionOf } from './inspect'
 
 export type Quality = 'excellent' | 'good' | 'poor' | 'lost' | 'unknown'

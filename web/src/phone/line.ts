@@ -1,5 +1,5 @@
 // Binds the current call of the library's Phone to a Session, for users and for guests.
-import type { Call, Connection, CurrentCall, EndedCall, Phone, PhoneOptions } from '@meridian/client'
+import { type Call, type Connection, type CurrentCall, directRule, type EndedCall, type Phone, type PhoneOptions, type User } from '@meridian/client'
 import type { JoinRequest, Session } from '../call/session'
 import type { ChatEntry } from '../call/view'
 import type { Edge, Grant } from '../edges'
@@ -36,6 +36,8 @@ export function phoneOptions({ key }: MediaOptions): PhoneOptions {
 const reasonWithinMs = 2000
 const wantedKey = 'meridian.wanted'
 const chatKey = 'meridian.chat'
+const dataKey = 'meridian.data'
+const maxKeptData = 100
 
 export const grantOf = ({ url, token, edges, network }: Connection): Grant => ({ server_url: url, participant_token: token, edges: edges as Edge[], network })
 
@@ -65,6 +67,7 @@ export class Line {
   private answering?: string
   private lastEnd?: EndedCall
   private problem?: Problem
+  private me?: User
 
   /** The phone is made with phoneOptions. */
   constructor(
@@ -85,6 +88,12 @@ export class Line {
     return () => void this.listeners.delete(listener)
   }
   getSnapshot = () => this.state
+
+  /** Takes the user's settings, whose contacts decide about direct calls. */
+  setUser(me: User): void {
+    this.me = me
+    this.follow()
+  }
 
   /** Says how the next call begins. During a call it follows the user's buttons, so that a reload finds them as they were. */
   want({ cameraOn, microphoneOn }: Wanted): void {
@@ -155,7 +164,7 @@ export class Line {
     if (bound && call) {
       if (call.connection) bound.connect?.(call.connection)
       if (call.encryption !== bound.encryption) bound.session.setEncryption((bound.encryption = call.encryption))
-      bound.session.allowDirect(bound.entered && Boolean(call.record?.direct))
+      bound.session.allowDirect(bound.entered && call.record ? directRule(call.record, this.me, 'faster') : 'never')
       if (call.connection && !bound.entered && this.answering !== bound.id) {
         this.release() // Both have called at once, and the ring has become this device's call.
         return this.follow()
@@ -206,11 +215,18 @@ export class Line {
     clearTimeout(bound.timer)
     const measured = bound.session.quality.result()
     if (measured) void this.client.api.reportQuality(bound.id, measured).catch(() => undefined)
+    const { bytes } = bound.session.data
+    if (bound.entered && bytes > 0) tabStorage.setItem(dataKey, JSON.stringify([[bound.id, bytes + (dataOf(bound.id) ?? 0)], ...keptData()].slice(0, maxKeptData)))
     bound.session.leave()
   }
 }
 
 const wanted = (): Wanted => ({ cameraOn: false, microphoneOn: false, ...(JSON.parse(tabStorage.getItem(wantedKey) ?? '{}') as Partial<Wanted>) })
+
+const keptData = () => JSON.parse(tabStorage.getItem(dataKey) ?? '[]') as [call: string, bytes: number][]
+
+/** Returns the bytes that a call took in this tab. */
+export const dataOf = (call: string) => keptData().find(([id]) => id === call)?.[1]
 
 /** Returns what this tab has seen of a call's chat, before a reload or a lost connection. */
 function chatOf(id: string): ChatEntry[] {

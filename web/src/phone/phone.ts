@@ -284,6 +284,7 @@ export class Phone {
 
   private set(change: Partial<PhoneState>): void {
     this.state = { ...this.state, ...change }
+    if (change.me) this.line.setUser(change.me)
     for (const l of this.listeners) l()
   }
 }

@@ -8,7 +8,7 @@ import { draw, looksIn } from '../plot'
 import { go, type Route } from '../route'
 import { Table } from '../tables'
 import { allId, pathOf, titleOf, type UsageRow, type Used } from './answers'
-import { byDay, daysOf, figures, grouped, monthAfter, monthOf, monthText, sum } from './months'
+import { byDay, daysOf, directShare, figures, grouped, monthAfter, monthOf, monthText, sum } from './months'
 import { Card } from './parts'
 import { patienceMs, useChange } from './useChange'
 
@@ -66,7 +66,10 @@ function Sums({ rows, month, ofAll }: { rows: UsageRow[]; month: string; ofAll: 
   )
   return (
     <div className="usage">
-      <dl className="facts large">{figures.map((f) => <div key={f.key}><dt>{f.label}</dt><dd>{f.text(sum(rows, f.key))}</dd></div>)}</dl>
+      <dl className="facts large">
+        {figures.map((f) => <div key={f.key}><dt>{f.label}</dt><dd>{f.text(sum(rows, f.key))}</dd></div>)}
+        <div><dt>Share of direct minutes</dt><dd>{directShare(rows)}</dd></div>
+      </dl>
       <div className="console-actions">
         <label className="console-choice">
           <span>Each day</span>

@@ -65,7 +65,7 @@ export interface Room {
   recording: boolean
 }
 
-export type Figures = Record<'participant_minutes' | 'bytes_in' | 'bytes_out' | 'recordings' | 'recording_minutes' | 'pushes', number>
+export type Figures = Record<'participant_minutes' | 'bytes_in' | 'bytes_out' | 'recordings' | 'recording_minutes' | 'pushes' | 'direct_minutes', number>
 
 export interface UsageRow extends Figures {
   project: string

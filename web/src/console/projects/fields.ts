@@ -29,6 +29,13 @@ export const limitGroups: Group[] = [{
     { path: 'limits.mbit', label: 'Mbit/s', kind: 'number' },
     { path: 'limits.requests', label: 'Requests per second', kind: 'whole' },
   ],
+}, {
+  title: 'Bitrate ceilings',
+  hint: 'For each participant, at least 64. An empty field means no ceiling.',
+  fields: [
+    { path: 'limits.subscriber_kbit', label: 'Receiving, kbit/s', kind: 'whole' },
+    { path: 'limits.publisher_kbit', label: 'Sending, kbit/s', kind: 'whole' },
+  ],
 }]
 
 export const settingGroups: Group[] = [

@@ -27,6 +27,7 @@ export function bytes(n: number): string {
 
 export const figures: { key: keyof Figures; label: string; text(n: number): string }[] = [
   { key: 'participant_minutes', label: 'Participant minutes', text: amount },
+  { key: 'direct_minutes', label: 'Direct minutes', text: amount },
   { key: 'bytes_in', label: 'Ingress', text: bytes },
   { key: 'bytes_out', label: 'Egress', text: bytes },
   { key: 'recordings', label: 'Recordings', text: amount },
@@ -34,7 +35,10 @@ export const figures: { key: keyof Figures; label: string; text(n: number): stri
   { key: 'pushes', label: 'Pushes', text: amount },
 ]
 
-export const sum = (rows: UsageRow[], key: keyof Figures) => rows.reduce((total, row) => total + row[key], 0)
+/** A node of an earlier release leaves out direct_minutes. */
+export const sum = (rows: UsageRow[], key: keyof Figures) => rows.reduce((total, row) => total + (row[key] || 0), 0)
+
+export const directShare = (rows: UsageRow[]) => `${amount((100 * sum(rows, 'direct_minutes')) / (sum(rows, 'participant_minutes') || 1))} %`
 
 /** Returns the rows that have the same name, in the order of the names. */
 export function grouped(rows: UsageRow[], nameOf: (row: UsageRow) => string): [string, UsageRow[]][] {

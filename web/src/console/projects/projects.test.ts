@@ -25,7 +25,7 @@ describe('the forms of a project', () => {
 })
 
 describe('usage', () => {
-  const row = (day: string, region: string, pushes: number): UsageRow => ({ project: 'shop', day, region, pushes, participant_minutes: 0, bytes_in: 0, bytes_out: 0, recordings: 0, recording_minutes: 0 })
+  const row = (day: string, region: string, pushes: number): UsageRow => ({ project: 'shop', day, region, pushes, participant_minutes: 0, direct_minutes: 0, bytes_in: 0, bytes_out: 0, recordings: 0, recording_minutes: 0 })
   const rows = [row('2028-02-29', 'us', 4), row('2028-02-01', 'us', 1), row('2028-02-01', 'eu', 2)]
 
   it('has months in UTC', () => {

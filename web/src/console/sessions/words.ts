@@ -77,7 +77,11 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
     case 'reconnected': return 'Reconnected'
     case 'network_changed': return 'Network changed'
     case 'moved': return `Moved to another node${detail && `, from ${asText(detail)}`}`
-    case 'paused': return detail === 'project_limit' ? "Video paused at the project's bitrate limit" : 'Video paused for lack of bandwidth'
+    case 'paused': return `Video paused ${detail === 'project_limit' ? "at the project's bitrate limit" : detail === 'ceiling' ? 'at the bitrate ceiling' : 'for lack of bandwidth'}`
+    case 'direct': return 'Receives the other participant on a direct path'
+    case 'direct_ended': return 'Back on the mesh'
+    case 'within_ceiling': return 'Within the bitrate ceiling again'
+    case 'over_ceiling': return 'Sent more than the bitrate ceiling: video is dropped'
     case 'resumed': return 'Video resumed'
     case 'node_lost': return `The node ${asText(detail)} failed`
     case 'node_unreachable': return `The node ${asText(detail)} was unreachable for ${lengthText(lasted_ms)}`
@@ -91,7 +95,7 @@ export function eventText({ kind, detail = '', lasted_ms = 0 }: SessionEvent): s
   }
 }
 
-const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'node_lost', 'outage', 'stall', 'dropped', 'refusal', 'publish_refused']
+const troubles = ['disconnected', 'reconnected', 'network_changed', 'paused', 'over_ceiling', 'node_lost', 'outage', 'stall', 'dropped', 'refusal', 'publish_refused']
 const badEnds = ['connection_lost', 'never_connected', 'node_stopped', 'node_failed', 'failed']
 
 export const isTrouble = (e: SessionEvent) => (e.kind === 'ended' ? badEnds.includes(e.detail ?? '') : troubles.includes(e.kind))

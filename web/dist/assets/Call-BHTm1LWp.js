@@ -1,1 +1,0 @@
-export{t as default}from"./Call-iw52hUa9.js";
