@@ -9,9 +9,11 @@ import (
 // This file applies a scenario's codec and bitrate ceilings to its cameras.
 
 // codecRates has the bitrate that each codec needs for the quality of VP8, as a share of that one's.
-var codecRates = map[string]float64{"vp8": 1, "h264": 1, "vp9": 0.75}
+var codecRates = map[string]float64{"vp8": 1, "h264": 1, "vp9": 0.77}
 
 const (
+	// codecGainFrom is the height from which codecRates hold. Below it, VP9 needs VP8's bitrate.
+	codecGainFrom = 360
 	// ceilingUse is the share of a ceiling that layers may take. The rest is a node's margin for keyframes.
 	ceilingUse = 0.9
 	// leastLayer is the share of its bitrate below which libwebrtc stops a simulcast encoding.
@@ -37,7 +39,7 @@ func (m Media) sent() Media {
 	room := ceilingUse*1000*m.PublisherKbit - m.voice(1).srtpBits()
 	for i := range m.Encodings {
 		e := &m.Encodings[i]
-		if rate, known := codecRates[m.Codec]; known {
+		if rate, known := codecRates[m.Codec]; known && e.Height >= codecGainFrom {
 			e.Bitrate, e.Packets = e.Bitrate*rate, e.Packets*rate
 		}
 		if m.PublisherKbit == 0 {

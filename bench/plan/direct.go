@@ -6,7 +6,7 @@ const (
 	// directAfter is the number of seconds that such a call spends on the mesh first.
 	directAfter = 5
 	// directBytes is what a node still sends each participant in a second: feedback, pings and signalling.
-	directBytes = 2000
+	directBytes = 1700
 )
 
 // directTime returns the share of a kind of call's time that is direct. A recorded call never is.
