@@ -24,7 +24,7 @@ NFPM      := nfpm-v2.48.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
-.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-scenes bench-call bench-mobile bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
+.PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-bill bench-scenes bench-call bench-mobile bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -174,7 +174,7 @@ clips: ## generate the video and audio of bench/load (needs libvpx-dev and libop
 	$(CC) -O2 -Wall -Wextra -o $(TOOLS)/encode-clips bench/load/clips/encode.c -lvpx -lopus -lm
 	$(TOOLS)/encode-clips bench/load/clips
 
-bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under the same load; about 5 minutes on an idle machine
+bench-peers: build $(TOOLS)/$(PEER) ## compare Meridian and another server under the same load; about 9 minutes on an idle machine
 	scripts/bench-peers $(TOOLS)/$(PEER) bench/results
 	scripts/put-table bench-peers bench/results/table.md docs/planning/performance.md
 
@@ -186,6 +186,13 @@ bench-edges: build ## replay the choice of edges, and replace its tables and pic
 	mkdir -p bench/results
 	bin/meridian bench edges --figure docs/images/edges.svg >bench/results/edges.md
 	scripts/put-table bench-edges bench/results/edges.md docs/operations/edges.md
+
+bench-bill: build web/node_modules/.package-lock.json $(TOOLS)/$(PEER) ## compare the bytes of calls with those of the last release and another server; about 15 minutes
+	@scripts/need chromium ffmpeg footage netns
+	mkdir -p bench/results
+	scripts/build-commit $$(cat testdata/release/commit) $(TOOLS)/meridian-release
+	bin/meridian bench bill --release $(TOOLS)/meridian-release --peer $(TOOLS)/$(PEER) --out bench/results/bill.json >bench/results/bill.md
+	scripts/put-table bench-bill bench/results/bill.md docs/planning/performance.md
 
 bench-scenes: build $(TOOLS)/$(PEER) ## compare Meridian and another server for browsers with little bandwidth; about 6 minutes
 	@scripts/need chromium netns

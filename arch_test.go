@@ -30,6 +30,7 @@ var allowed = map[string][]string{
 
 	"admission": {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
 
+	"bench/bill":               {"bench/internal/browser", "bench/stage", "bench/wan", "internal/testkit/testnet"},
 	"bench/calibrate":          {"bench/load", "bench/plan", "internal/apiclient"},
 	"bench/call":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/cellular", "internal/testkit/testnet"},
 	"bench/chaos":              {"bench/chaos/internal/sim", "bench/internal/browser", "bench/internal/machine", "bench/stage", "bench/wan", "internal/apiclient", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
@@ -43,6 +44,7 @@ var allowed = map[string][]string{
 	"bench/internal/machine":   {},
 	"bench/internal/problems":  {},
 	"bench/join":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/floor":              {"bench/load", "internal/media/srtp", "internal/media/udpbatch"},
 	"bench/load":               {},
 	"bench/plan":               {"bench/internal/problems"},
 	"bench/probe":              {"bench/internal/browser", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/testnet"},
@@ -89,7 +91,7 @@ var allowed = map[string][]string{
 	"cascade/upstream":          {"cascade", "cascade/route"},
 
 	"cmd/internal/admin":                {"admission", "calls/store", "calls/user", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "internal/session/report", "internal/session/verdict", "node", "node/api", "node/backup", "recording/compose", "recording/storage", "recording/timeline"},
-	"cmd/internal/bench":                {"internal/testkit/cellular", "bench/calibrate", "bench/call", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/plan/siting", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
+	"cmd/internal/bench":                {"internal/testkit/cellular", "bench/bill", "bench/calibrate", "bench/call", "bench/floor", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/plan/siting", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
 	"cmd/internal/bench/audience":       {"bench/load"},
 	"cmd/internal/bench/replay":         {"cmd/internal/world", "geo", "geo/nearest"},
 	"cmd/internal/bench/servicecost":    {"bench/calibrate", "bench/load", "bench/plan", "bench/record", "bench/rings", "cmd/internal/bench/audience"},

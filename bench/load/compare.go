@@ -12,16 +12,19 @@ import (
 const (
 	Ours = "-meridian"
 	Peer = "-peer"
+	// Floor is that of a run of bench/floor, which is optional.
+	Floor = "-floor"
 )
 
 // WriteComparison writes a Markdown table with a line for each scenario that both servers completed: the minimum and maximum of all
 // rounds, and the ratio of the costs over all rounds. A single round says little on a shared machine.
 func WriteComparison(w io.Writer, rows []Row) error {
 	var b bytes.Buffer
-	b.WriteString("| Meridian / peer | rounds | CPU µs a packet | kB a subscriber | latency p50, ms | latency p99, ms | first frame p50, ms | lost | freezes |\n|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| Meridian / peer | rounds | CPU µs a packet | to the floor | kB a subscriber | latency p50, ms | latency p99, ms | first frame p50, ms | lost | freezes |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, c := range compare(rows) {
-		fmt.Fprintf(&b, "| %s | %d | %s | %s | %s | %s | %s | %s | %s |\n", c.scenario, len(c.ours),
+		fmt.Fprintf(&b, "| %s | %d | %s | %s | %s | %s | %s | %s | %s | %s |\n", c.scenario, len(c.ours),
 			c.cost("%.1f", func(r *Result) *float64 { return r.CPUPerPacket }),
+			c.overFloor(),
 			c.cost("%.0f", func(r *Result) *float64 {
 				if r.RSSPerSubscriber == nil {
 					return nil
@@ -42,6 +45,7 @@ func WriteComparison(w io.Writer, rows []Row) error {
 type comparison struct {
 	scenario   string
 	ours, peer []*Result
+	floor      []*Result // of the rounds that have one
 }
 
 // compare returns the rounds that both servers completed. The name of a run consists of scenario, round and server.
@@ -64,6 +68,9 @@ func compare(rows []Row) (all []*comparison) {
 			all = append(all, &comparison{scenario: name})
 		}
 		all[k].ours, all[k].peer = append(all[k].ours, &rows[i].Result), append(all[k].peer, &rows[j].Result)
+		if f := slices.IndexFunc(rows, func(r Row) bool { return r.Name == strings.TrimSuffix(rows[i].Name, Ours)+Floor }); f >= 0 {
+			all[k].floor = append(all[k].floor, &rows[f].Result)
+		}
 	}
 	return all
 }
@@ -81,6 +88,14 @@ func (c *comparison) cost(format string, figure func(*Result) *float64) string {
 		s += fmt.Sprintf(" = **%.2f**", ours/peer)
 	}
 	return s
+}
+
+// overFloor formats Meridian's CPU beside the floor's, if all rounds have that.
+func (c *comparison) overFloor() string {
+	if len(c.floor) != len(c.ours) {
+		return "–"
+	}
+	return (&comparison{ours: c.ours, peer: c.floor}).cost("%.1f", func(r *Result) *float64 { return r.CPUPerPacket })
 }
 
 // spreads formats the minimum and maximum of a value for both servers.

@@ -16,6 +16,8 @@ func TestComparison(t *testing.T) {
 		{"video-1-peer", with(10, 1_200_000)},
 		{"video-2-meridian", with(4, 300_000)},
 		{"video-2-peer", with(14, 1_200_000)},
+		{"video-1-floor", with(1, 1)},
+		{"video-2-floor", with(3, 1)},
 		{"audio-1-meridian", with(1, 1)},
 		{"rooms-1-meridian", with(3, 1)},
 		{"rooms-1-peer", with(10, 1)},
@@ -24,7 +26,7 @@ func TestComparison(t *testing.T) {
 	}))
 	lines := strings.Split(strings.TrimSpace(b.String()), "\n")[2:]
 	require.Len(t, lines, 3, "one line per scenario that both servers completed")
-	require.Contains(t, lines[0], "| video | 2 | 2.0–4.0 / 10.0–14.0 = **0.25** | 300 / 1200 = **0.25** |")
-	require.Contains(t, lines[1], "| rooms | 1 | 3.0 / 10.0 = **0.30** |")
-	require.Contains(t, lines[2], "| other | 1 | – / – | – / – |")
+	require.Contains(t, lines[0], "| video | 2 | 2.0–4.0 / 10.0–14.0 = **0.25** | 2.0–4.0 / 1.0–3.0 = **1.50** | 300 / 1200 = **0.25** |")
+	require.Contains(t, lines[1], "| rooms | 1 | 3.0 / 10.0 = **0.30** | – |")
+	require.Contains(t, lines[2], "| other | 1 | – / – | – | – / – |")
 }

@@ -62,6 +62,26 @@ func CameraPackets(bitrate int64) float64 {
 	return float64((frameSize(bitrate) + packetBytes - 1) / packetBytes * int(time.Second/framePeriod))
 }
 
+// Stream describes the packets of a microphone, or of an encoding of a camera without its keyframes.
+type Stream struct {
+	Period         time.Duration
+	Packets, Bytes int  // in each period, and the payload of each
+	Highest        bool // It is no lower encoding.
+}
+
+// Streams returns what a speaking publisher sends.
+func (s Scenario) Streams() (all []Stream) {
+	if s.audio() {
+		all = append(all, Stream{audioPeriod, 1, int(float64(s.AudioRate) / 8 * audioPeriod.Seconds()), true})
+	}
+	for i := 0; s.video() && i < s.Encodings; i++ {
+		size := frameSize(s.VideoRate >> (2 * i))
+		packets := (size + packetBytes - 1) / packetBytes
+		all = append(all, Stream{framePeriod, packets, size/packets + descriptorLen, i == 0})
+	}
+	return all
+}
+
 // frameSize is the size of an ordinary frame in bytes.
 func frameSize(bitrate int64) int { return int(float64(bitrate) / 8 * framePeriod.Seconds()) }
 

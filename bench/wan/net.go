@@ -179,6 +179,16 @@ func (n *Net) Bytes(from, to string) (sum int64) {
 	return sum
 }
 
+// Tap passes each IP packet that is sent from now on to see, lost ones included. see must be quick, and must neither keep the packet nor call n.
+// It is not called again once Tap(nil) has returned.
+func (n *Net) Tap(see func(from, to *Host, ip []byte)) {
+	n.router.mu.Lock()
+	defer n.router.mu.Unlock()
+	if n.router.tap = nil; see != nil {
+		n.router.tap = func(from, to int, ip []byte) { see(n.hosts[from], n.hosts[to], ip) }
+	}
+}
+
 // Queued returns how long it takes until the packets that wait between two hosts have left.
 func (n *Net) Queued(from, to string) (wait time.Duration) {
 	_ = n.with(from, to, func(p *path) { wait = p.shaper.Wait(time.Now()) })

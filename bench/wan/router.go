@@ -47,7 +47,8 @@ type router struct {
 	done     chan struct{}
 
 	mu    sync.Mutex
-	paths []path // guarded by mu; from*len(devices)+to
+	tap   func(from, to int, ip []byte) // guarded by mu; may be nil
+	paths []path                        // guarded by mu; from*len(devices)+to
 
 	line  testnet.Timeline[*packet] // packets in flight
 	free  []*packet
@@ -151,6 +152,9 @@ func (r *router) accept(host int, now time.Time) {
 		}
 		p.to, p.path = to, r.path(host, to)
 		p.path.bytes += int64(p.n)
+		if r.tap != nil {
+			r.tap(host, to, p.buf[:p.n])
+		}
 		if p.path.blocked || p.path.cut {
 			p.path.stats.Blocked++
 			r.free = append(r.free, p)

@@ -23,6 +23,7 @@ type loadFlags struct {
 	show    bool
 	compare bool
 	details bool
+	floor   uint16
 }
 
 func newLoadCommand() *cobra.Command {
@@ -63,12 +64,16 @@ Results:
 			if f.show || f.compare {
 				return f.showFiles(cmd.OutOrStdout(), args)
 			}
+			if f.floor != 0 {
+				return f.runFloor(cmd)
+			}
 			return f.run(cmd)
 		},
 	}
 	fl := cmd.Flags()
 	fl.StringSliceVar(&f.URLs, "url", nil, "address of a server: ws://host:port or wss://host; several for a mesh")
 	fl.StringSliceVar(&f.URLs, "urls", nil, "the same as --url")
+	fl.Uint16Var(&f.floor, "floor", 0, "port of 'meridian bench floor', in place of --url: measure only its CPU")
 	fl.StringVar(&f.Key, "key", os.Getenv("MERIDIAN_API_KEY"), "API key (default: MERIDIAN_API_KEY)")
 	fl.StringVar(&f.Secret, "secret", "", "API secret (default: MERIDIAN_API_SECRET)")
 	fl.IntSliceVar(&f.ServerPIDs, "server-pid", nil, "process ID of the server on this machine, for its CPU time and memory; several are added up")
