@@ -22,6 +22,7 @@ type connection struct {
 	pc               *webrtc.PeerConnection
 	dtls             *webrtc.DTLSTransport // kept here because pc holds its lock while it closes, which may hang
 	ice              *webrtc.ICETransport
+	pair             *webrtc.ICECandidatePair // the latest that ICE has selected, or nil; asking Pion for it parses both candidates
 	api              *webrtc.API
 	remoteCandidates candidates
 	held             transport.Path // the path in use before an ICE restart; zero without one
@@ -31,7 +32,6 @@ type connection struct {
 	writer           *media.Writer   // sends to the client; nil until the connection is up
 	arrival          *arrival        // nil unless another node has handed it over; set before the first packet
 	departed         <-chan struct{} // nil until another node gets its keys; closed at the release, or the end of that handover
-	hadPath          bool            // ICE has chosen a path at some time
 	emulated         bool            // its network is in memory, and its clock may be virtual
 }
 
@@ -70,8 +70,8 @@ func (e *Endpoint) connect(t Target, from api) (*connection, error) {
 		// needs. A virtual clock stands still while a goroutine waits for a mutex, so here the reader ends first.
 		pc.SCTP().OnClose(func(error) { _ = pc.Close() })
 	}
-	c.ice.OnSelectedCandidatePairChange(func(*webrtc.ICECandidatePair) {
-		e.post(func() { c.hadPath = true; e.updateDestination(c) })
+	c.ice.OnSelectedCandidatePairChange(func(pair *webrtc.ICECandidatePair) {
+		e.post(func() { c.pair = pair; e.updateDestination(c) })
 	})
 	var own gathered
 	pc.OnICECandidate(func(candidate *webrtc.ICECandidate) {

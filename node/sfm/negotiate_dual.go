@@ -56,7 +56,7 @@ func (e *Endpoint) offer() {
 // then takes another offer for an ICE restart, after which it never connects (haveRemoteCredentialsChange in its icetransport.go). The next offer
 // follows the choice of a path, during the DTLS handshake.
 func (e *Endpoint) clientStartsICE() bool {
-	return e.cfg.Pion && e.offers.id > 0 && !e.offers.restart && !e.sub.hadPath && e.sub.writer == nil
+	return e.cfg.Pion && e.offers.id > 0 && !e.offers.restart && e.sub.pair == nil && e.sub.writer == nil
 }
 
 func (e *Endpoint) sendOffer() error {

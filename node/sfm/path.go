@@ -55,9 +55,9 @@ func (e *Endpoint) measurePath(stats *EndpointStats) {
 	if c == nil || stats.State != Connected {
 		return
 	}
-	pair, err := c.ice.GetSelectedCandidatePair()
+	pair := c.pair
 	checks, ok := c.ice.GetSelectedCandidatePairStats()
-	if err != nil || pair == nil || !ok || checks.CurrentRoundTripTime <= 0 {
+	if pair == nil || !ok || checks.CurrentRoundTripTime <= 0 {
 		return
 	}
 	client, _ := netip.ParseAddr(pair.Remote.Address) // It stays invalid for a name.
