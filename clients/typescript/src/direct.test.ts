@@ -19,7 +19,7 @@ class FakeConnection {
     sender: { track: null as unknown, async replaceTrack(track: unknown) { this.track = track } },
   }))
   readonly channel = {
-    readyState: 'open', onmessage: (_: { data: string }) => undefined,
+    readyState: 'open', onmessage: (() => undefined) as (message: { data: string }) => void,
     send: (data: string) => this.other?.connectionState === 'connected' && net.directMs < Infinity && setTimeout(() => this.other!.channel.onmessage({ data }), net.directMs),
   }
 
