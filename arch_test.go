@@ -30,7 +30,7 @@ var allowed = map[string][]string{
 
 	"admission": {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
 
-	"bench/bill":               {"bench/internal/browser", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/bill":               {"bench/internal/browser", "bench/plan", "bench/stage", "bench/wan", "internal/testkit/testnet"},
 	"bench/calibrate":          {"bench/load", "bench/plan", "internal/apiclient"},
 	"bench/call":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/cellular", "internal/testkit/testnet"},
 	"bench/chaos":              {"bench/chaos/internal/sim", "bench/internal/browser", "bench/internal/machine", "bench/stage", "bench/wan", "internal/apiclient", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},

@@ -79,6 +79,8 @@ type Result struct {
 	FPS   float64 `json:"fps"`
 	Cores float64 `json:"cores_per_client"`
 	Busy  float64 `json:"cpu_busy"` // share of the machine's processors
+	// Planned is the planner's prediction of the sum of Bytes, for a Contestant with the Library.
+	Planned float64 `json:"planned_bytes,omitempty"`
 }
 
 // report is a line of web/e2e/billed.mjs.
@@ -224,6 +226,9 @@ func (r *run) play(s Scene) (Result, error) {
 	}
 	for _, f := range result.Bytes.fields() {
 		*f *= 60 / seconds / float64(s.People)
+	}
+	if r.contestant.Library {
+		result.Planned = planned(s, r.Lines, result.Video)
 	}
 	for _, ssim := range last.SSIM {
 		result.SSIM += ssim / float64(len(last.SSIM))

@@ -47,7 +47,7 @@ func TestEveryByteHasOnePurpose(t *testing.T) {
 
 func TestTableComparesWithTheFirstServer(t *testing.T) {
 	result := func(scene string, video, busy float64) Result {
-		return Result{Scene: scene, Bytes: Bytes{Video: video}, Video: "VP8 360p", Busy: busy}
+		return Result{Scene: scene, Bytes: Bytes{Video: video}, Video: "VP8 360p", Busy: busy, Planned: 0.9 * video}
 	}
 	var text strings.Builder
 	require.NoError(t, WriteTable(&text, []*Turn{
@@ -55,7 +55,16 @@ func TestTableComparesWithTheFirstServer(t *testing.T) {
 		{Server: "peer", Results: []Result{result("call", 5000e3, 1)}},
 		{Server: "meridian", Results: []Result{result("call", 1000e3, 0)}},
 	}))
-	for _, want := range []string{"| call | meridian | **2000** | – |", "| call | peer | **5000** | 2.500 |", "| direct | meridian | **100** | 0.050 |", "too low: call with peer."} {
+	for _, want := range []string{"| call | meridian | **2000** | – |", "| call | peer | **5000** | 2.500 |", "| direct | meridian | **100** | 0.050 |", "too low: call with peer.", "off by **-10.0 %**"} {
 		require.Contains(t, text.String(), want)
 	}
+}
+
+func TestPlannedCountsEachCopy(t *testing.T) {
+	call, direct, broadcast := planned(Scenes[0], 360, "VP8 360p"), planned(Scenes[1], 360, "VP8 360p"), planned(Scenes[3], 360, "VP8 360p")
+	const camera = 450e3 / 8 * 60
+	require.InEpsilon(t, 2*camera, call, 0.25, "one copy to the other region, and one to the participant")
+	require.InEpsilon(t, camera, broadcast, 0.3, "three viewers and one other region, for four participants")
+	require.Less(t, direct, 0.05*call)
+	require.InDelta(t, 0.79, planned(Scenes[0], 360, "VP9 360p")/call, 0.02)
 }

@@ -45,11 +45,30 @@ func WriteTable(w io.Writer, turns []*Turn) error {
 			}
 		}
 	}
+	if len(servers) > 0 {
+		b.WriteString(planErrors(turns, servers[0]))
+	}
 	if len(busy) > 0 {
 		fmt.Fprintf(&b, "\nThe machine was overloaded, so quality and bytes may be too low: %s.\n", strings.Join(busy, ", "))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// planErrors returns a paragraph that compares the planner with a server's results, or nothing if these have no prediction.
+func planErrors(turns []*Turn, server string) string {
+	var each []string
+	var predicted, measured float64
+	for _, s := range Scenes {
+		if r, ok := mean(turns, server, s.Name); ok && r.Planned > 0 {
+			each = append(each, fmt.Sprintf("%s %+.0f %%", s.Name, 100*(r.Planned/r.Bytes.Total()-1)))
+			predicted, measured = predicted+r.Planned*float64(s.People), measured+r.Bytes.Total()*float64(s.People)
+		}
+	}
+	if len(each) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\nThe planner is off by **%+.1f %%** for all these calls together (%s).\n", 100*(predicted/measured-1), strings.Join(each, ", "))
 }
 
 // mean returns the mean of a server's results for a scene, and whether there is one.
@@ -63,7 +82,9 @@ func mean(turns []*Turn, server, scene string) (m Result, ok bool) {
 			}
 		}
 	}
-	numbers := func(r *Result) []*float64 { return append(r.Bytes.fields(), &r.SSIM, &r.FPS, &r.Cores, &r.Busy) }
+	numbers := func(r *Result) []*float64 {
+		return append(r.Bytes.fields(), &r.SSIM, &r.FPS, &r.Cores, &r.Busy, &r.Planned)
+	}
 	for _, r := range all {
 		for i, f := range numbers(&r) {
 			*numbers(&m)[i] += *f / float64(len(all))

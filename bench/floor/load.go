@@ -35,7 +35,9 @@ func Load(ctx context.Context, at netip.AddrPort, sc load.Scenario) (load.Result
 		if i < sc.Subscribers {
 			wg.Go(func() { subscribe(c, i%sc.Rooms, &received) })
 			ssrc := uint32(i % sc.Rooms << 16) // #nosec G115 -- at most 10,000 clients
-			wg.Go(func() { publish(ctx, c, ssrc, feedback, feedback.Period*time.Duration(i)/time.Duration(sc.Subscribers)) })
+			wg.Go(func() {
+				publish(ctx, c, ssrc, feedback, feedback.Period*time.Duration(i)/time.Duration(sc.Subscribers))
+			})
 			continue
 		}
 		p := i - sc.Subscribers

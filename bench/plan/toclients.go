@@ -36,3 +36,12 @@ func (in Input) ToClients() (sound, picture Rate) {
 	}
 	return sound, picture
 }
+
+// BytesOut returns the bytes per second that nodes send to clients and to each other for a call, on links without loss.
+func (in Input) BytesOut(call Call, c Calibration) (bytes float64) {
+	loads, _ := in.loads(call, c.TrunkOverhead)
+	for _, l := range loads {
+		bytes += l.BytesOut + l.TrunkBytesOut
+	}
+	return bytes
+}

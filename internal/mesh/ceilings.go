@@ -13,9 +13,10 @@ type Ceilings struct {
 }
 
 const (
-	// SubscriberCeilingTag and PublisherCeilingTag are the tags of a room's configuration that set its Ceilings.
+	// SubscriberCeilingTag is the tag of a room's configuration that sets Ceilings.Subscriber.
 	SubscriberCeilingTag = "meridian.subscriber_kbit"
-	PublisherCeilingTag  = "meridian.publisher_kbit"
+	// PublisherCeilingTag is the tag that sets Ceilings.Publisher.
+	PublisherCeilingTag = "meridian.publisher_kbit"
 	// CeilingAttribute is a participant's own ceiling for each direction, such as that of a data saver.
 	CeilingAttribute = "meridian.max_kbit"
 

@@ -47,6 +47,8 @@ LiveKit server, use the SDK's defaults.
   SSIM              similarity of the shown frames to the camera's, where 1 is equal
   cores per client  the browser's CPU, divided by the people
 
+Below the table is the error of 'meridian plan' for the same calls.
+
 A scene takes about 12s longer than --duration. Progress goes to stderr; Ctrl-C keeps the results so far. Needs Linux, root, /dev/net/tun, the
 ip command, Node, Chromium, ffmpeg with flite, and the packages of web/ ('make bench-bill' installs them).`,
 		Example: `  meridian bench bill --rounds 1
