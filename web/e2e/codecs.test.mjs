@@ -2,6 +2,7 @@
 // (L3T3_KEY): a browser with a small element receives the lower ones, and more when the element grows.
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
+import { asPhone, chooses } from './devices.mjs'
 import { allMeet, until } from './people.mjs'
 import { useMesh } from './scene.mjs'
 
@@ -45,19 +46,6 @@ function withoutVP9() {
   }
 }
 
-/** Runs in a page before all other scripts: its device has the cores for VP9. A broken one decodes no VP9 although it claims to. */
-function asComputer(broken) {
-  Object.defineProperty(navigator, 'hardwareConcurrency', { value: 8 })
-  if (!broken) return
-  const read = RTCPeerConnection.prototype.getStats
-  RTCPeerConnection.prototype.getStats = async function () {
-    const report = await read.call(this)
-    return new Map([...report].map(([id, s]) => [id, report.get(s.codecId)?.mimeType === 'video/VP9' ? { ...s, framesDecoded: 0 } : s]))
-  }
-}
-
-const chooses = (broken = false) => ({ more: { codec: 'auto' }, before: [asComputer, broken] })
-
 async function seesIn(person, other, codec) {
   const first = await until(`${person.name} sees ${other.name} in ${codec}`, async () => {
     const now = await received(person, other)
@@ -97,8 +85,7 @@ describe('codecs', () => {
     await allMeet([ada, grace])
     assert.deepEqual(await sent(ada), ['L1T3', 'L1T3'])
     await followsSize(grace, ada, 'vp9')
-    const phone = () => Object.defineProperty(navigator, 'userAgent', { value: `${navigator.userAgent} Mobile` })
-    const linus = await join(eu, 'Linus', { more: { codec: 'auto' }, key, viewport: small, before: [phone] })
+    const linus = await join(eu, 'Linus', { ...asPhone, key, viewport: small })
     for (const [person, other] of [[linus, ada], [grace, ada], [ada, grace], [ada, linus]]) await seesIn(person, other, 'vp8')
   })
 

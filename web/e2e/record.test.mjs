@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
 import { press } from './controls.mjs'
+import { asPhone, chooses } from './devices.mjs'
 import { until } from './people.mjs'
 import { useMesh } from './scene.mjs'
 
@@ -10,18 +11,19 @@ const recordedMs = 3000
 describe('recordings', () => {
   const scene = useMesh('record-mesh', { args: ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'] })
 
-  scene('a call is recorded with consent, and played after hanging up', async ({ us, eu, room, join }) => {
+  const recordAndPlay = (graces, codec) => async ({ us, eu, room, join }) => {
     const asked = { room: `asked-${room}` } // `meridian dev` asks for consent in rooms with such a name
-    const ada = await join(us, 'Ada', asked)
+    const ada = await join(us, 'Ada', { ...asked, ...chooses() })
     await press(ada.page, 'record')
     await ada.press('Start recording')
     await agree(ada)
 
-    const grace = await join(eu, 'Grace', asked)
+    const grace = await join(eu, 'Grace', { ...asked, ...graces })
     assert.ok(await grace.control('recording-sign').isVisible(), 'the sign is there as soon as the call is')
     assert.match(await grace.control('recording-status').textContent(), /^This call is being recorded/)
     await agree(grace)
     await ada.seesAndHears(grace)
+    for (const person of [ada, grace]) await until(`${person.name} sends ${codec}`, async () => (await person.page.evaluate(cameraCodec)) === codec)
 
     const row = ada.control('recordings').getByRole('listitem')
     const seconds = async () => /(\d+):(\d\d)/.exec(await row.locator('small').textContent())?.slice(1).reduce((m, s) => 60 * m + Number(s), 0) ?? 0
@@ -45,8 +47,14 @@ describe('recordings', () => {
     await ada.press(/^Delete the recording/)
     await ada.press('Delete')
     await row.waitFor({ state: 'detached' })
-  })
+  }
+
+  scene('a call in vp9 is recorded with consent, and played after hanging up', recordAndPlay(chooses(), 'vp9'))
+  scene('a recording goes on when the cameras change to vp8 for a phone', recordAndPlay(asPhone, 'vp8'))
 })
+
+/** Runs in the page. */
+const cameraCodec = () => window.__meridian.room.localParticipant.getTrackPublication('camera')?.track?.codec
 
 /** Agrees by keyboard: the question takes the focus, and its second button is the yes. */
 async function agree(person) {
