@@ -65,8 +65,8 @@
 // as a poor one for its first ten seconds. Second copies of video would leave fewer packets later than 60 ms but ten
 // times as many later than 150 ms.
 //
-// Against single losses a small link leaves most of that budget: it aims at a residual loss that freezes its one video as seldom
-// as a large link's freezes any, over a window of up to 120 ms, and sends no copies of audio beside parity.
+// Against single losses a small link leaves most of that budget: it aims at a higher residual loss than a large link, because it has
+// fewer packets to lose. Its window is up to 120 ms, and it sends no copies of audio beside parity.
 //
 // Reports go on for a second when nothing comes. A node that hears its peer again after 80 ms of silence, and reads in
 // the first report that the peer heard nothing either, sends what it sent into the hole again. A flow that moves to

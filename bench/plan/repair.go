@@ -5,7 +5,7 @@ package plan
 // repairCosts has the bytes of repair for each byte of media, by the random loss of a path: on a link that carries many calls, and on one that
 // carries a single call. TestPriceOfRepairForOneCall in cascade/test measures the second up to 5 %, and `meridian bench trunk` the first at 1 and 2 %.
 // The others are estimates within the links' budget.
-var repairCosts = []struct{ loss, large, small float64 }{{0, 0, 0}, {0.002, 0.04, 0.16}, {0.01, 0.085, 0.3}, {0.02, 0.12, 0.42}, {0.05, 0.2, 0.66}, {maxLinkLoss, 0.27, 1}}
+var repairCosts = []struct{ loss, large, small float64 }{{0, 0, 0}, {0.002, 0.04, 0.26}, {0.01, 0.085, 0.34}, {0.02, 0.12, 0.54}, {0.05, 0.2, 0.72}, {maxLinkLoss, 0.27, 1}}
 
 const (
 	maxLinkLoss = 0.1

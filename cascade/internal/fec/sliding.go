@@ -15,7 +15,7 @@ const (
 	slideSlots       = 256
 	slideGoal        = 7e-6 // residual loss by Ladder, which is made for blocks: a window reaches a third of it
 	slideGoalShort   = 2e-4
-	slideGoalSmall   = 3e-4 // on a small link that loses packets one by one
+	slideGoalSmall   = 3e-5 // on a small link that loses packets one by one
 	slideLongSingle  = 0.6  // share of the longest window that such a link has
 	slideAge         = 52 * time.Millisecond
 	slideBurstAge    = 47 * time.Millisecond // shorter, so that packets that parity does not recover can be requested afterwards
