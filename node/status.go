@@ -178,6 +178,7 @@ func detailedRoomStatus(r *localroom.Room) (status api.RoomStatus, ok bool) {
 func roomStatus(m mesh.Room) api.RoomStatus {
 	return api.RoomStatus{
 		Name: m.Name, ID: m.ID, Owner: m.Owner, Epoch: m.Epoch, Version: m.Version, Provisional: m.Owner == "", CreatedAt: m.CreatedAt,
+		SubscriberKbit: m.Ceilings.Subscriber % mesh.MaxCeiling, PublisherKbit: m.Ceilings.Publisher % mesh.MaxCeiling, // A lifted one is MaxCeiling.
 	}
 }
 

@@ -40,6 +40,7 @@ func TestBitrateCeilings(t *testing.T) {
 				} else {
 					require.Zero(t, frames, "%s: %s", why, p.name)
 				}
+				require.False(t, p.warned.Load(), "%s: %s is warned of a weak network", why, p.name)
 			}
 		}
 		tag := func(key, kbit string) error {
@@ -63,6 +64,7 @@ func TestBitrateCeilings(t *testing.T) {
 		require.ErrorContains(t, tag(mesh.PublisherCeilingTag, "20"), "which audio needs")
 		require.NoError(t, tag(mesh.PublisherCeilingTag, "64"))
 		expect("a publisher ignores the room's ceiling", false, false)
+		require.Contains(t, us.asOperator(t, http.MethodGet, "/debug/rooms/stage?project=shop", ""), `"publisher_kbit":64`)
 		require.NoError(t, tag(mesh.PublisherCeilingTag, "0"))
 		expect("without it", true, true)
 

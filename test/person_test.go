@@ -19,6 +19,8 @@ import (
 
 // person is a participant with the Go SDK. It publishes a microphone and a camera, and counts the packets it receives.
 type person struct {
+	warned atomic.Bool // The node has rated somebody's connection as poor or lost.
+
 	*lksdk.Room
 	name  string
 	level atomic.Int32 // level of the microphone in −dBov, plus one; 0: none sent
@@ -67,6 +69,11 @@ func joinWith(t *testing.T, n *testNode, jwt, name string, o personOptions) *per
 				counter.Add(1)
 				codec.Add(1)
 			}
+		}
+	}
+	cb.OnConnectionQualityChanged = func(info *livekit.ConnectionQualityInfo, _ lksdk.Participant) {
+		if q := info.GetQuality(); q == livekit.ConnectionQuality_POOR || q == livekit.ConnectionQuality_LOST {
+			p.warned.Store(true)
 		}
 	}
 	cb.OnDataPacket = func(data lksdk.DataPacket, params lksdk.DataReceiveParams) {

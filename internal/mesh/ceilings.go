@@ -49,7 +49,7 @@ func CheckCeiling(kbit int64) error {
 func parseCeiling(text string) (uint32, error) {
 	kbit, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("must be a whole number of kbit/s, such as 500, not %.20q", text)
+		return 0, fmt.Errorf("must be a whole number of kbit/s, such as 500, or 0 for no ceiling, not %.20q", text)
 	}
 	if err = CheckCeiling(kbit); err != nil {
 		return 0, err
@@ -63,12 +63,12 @@ func parseCeiling(text string) (uint32, error) {
 // CeilingsOfTags returns the Ceilings in the tags of a room's configuration. It refuses a tag that looks like a misspelt one of them.
 func CeilingsOfTags(tags map[string]string) (c Ceilings, err error) {
 	for key, text := range tags {
-		switch lower := strings.ToLower(key); {
+		switch {
 		case key == SubscriberCeilingTag:
 			c.Subscriber, err = parseCeiling(text)
 		case key == PublisherCeilingTag:
 			c.Publisher, err = parseCeiling(text)
-		case strings.HasPrefix(lower, "meridian.") && strings.Contains(lower, "kb"):
+		case looksLikeCeiling(key):
 			err = fmt.Errorf("the tags for bitrate ceilings are spelt %s and %s", SubscriberCeilingTag, PublisherCeilingTag)
 		}
 		if err != nil {
@@ -78,8 +78,18 @@ func CeilingsOfTags(tags map[string]string) (c Ceilings, err error) {
 	return c, nil
 }
 
-// CeilingsOfAttributes returns the Ceilings that a participant's CeilingAttribute sets.
+func looksLikeCeiling(key string) bool {
+	const prefix = "meridian."
+	return len(key) > len(prefix) && strings.EqualFold(key[:len(prefix)], prefix) && strings.Contains(strings.ToLower(key), "kb")
+}
+
+// CeilingsOfAttributes returns the Ceilings that a participant's CeilingAttribute sets. It refuses what looks like a misspelt one.
 func CeilingsOfAttributes(attributes map[string]string) (Ceilings, error) {
+	for key, text := range attributes {
+		if key != CeilingAttribute && text != "" && looksLikeCeiling(key) {
+			return Ceilings{}, fmt.Errorf("attributes: %.60s: the attribute for a bitrate ceiling is spelt %s", key, CeilingAttribute)
+		}
+	}
 	text := attributes[CeilingAttribute]
 	if text == "" {
 		return Ceilings{}, nil

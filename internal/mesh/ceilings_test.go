@@ -30,3 +30,12 @@ func TestLowerCeilingWins(t *testing.T) {
 	require.Equal(t, Ceilings{300, 200}, Ceilings{Publisher: 200}.Within(own).Within(Ceilings{Subscriber: 900}))
 	require.Zero(t, Ceilings{}.Within(Ceilings{}))
 }
+
+func TestMisspeltCeilingAttribute(t *testing.T) {
+	for _, key := range []string{"meridian.max_kbits", "Meridian.max_kbit", SubscriberCeilingTag} {
+		_, err := CeilingsOfAttributes(map[string]string{key: "500"})
+		require.ErrorContains(t, err, "is spelt "+CeilingAttribute, key)
+	}
+	_, err := CeilingsOfAttributes(map[string]string{"meridian.max_kbits": "", "app.kbit": "x"})
+	require.NoError(t, err, "deleting one, and an app's own")
+}

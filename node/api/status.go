@@ -128,6 +128,10 @@ type RoomStatus struct {
 	Provisional  bool                `json:"provisional"`
 	CreatedAt    time.Time           `json:"created_at"`
 	Participants []ParticipantStatus `json:"participants"`
+
+	// The room's own bitrate ceilings; absent if it has none.
+	SubscriberKbit uint32 `json:"subscriber_kbit,omitempty"`
+	PublisherKbit  uint32 `json:"publisher_kbit,omitempty"`
 }
 
 // ParticipantStatus is one participant of a room.

@@ -24,6 +24,10 @@ type qualityMeter struct {
 	sent    map[mesh.SourceID]uint64  // packets, by subscription
 	frames  map[mesh.SourceID]float64 // expected frames per second, by published source
 	demand  map[mesh.SourceID]rtpstream.EncodingSet
+
+	// Video that a bitrate ceiling limits says nothing of the connection. The caller of measure sets these.
+	cappedUntil time.Time // for the video it sends
+	cappedDown  bool
 }
 
 type streamKey struct {
@@ -91,7 +95,9 @@ func (l *qualityMeter) measure(now time.Time, stats sfm.EndpointStats, own *mesh
 		demand[id] = wanted(id)
 		var p videoDelivery
 		p, frames[id] = compareVideo(source, came, demand[id]&l.demand[id], l.frames[id], elapsed)
-		worst = min(worst, p.rating())
+		if now.After(l.cappedUntil) {
+			worst = min(worst, p.rating())
+		}
 	}
 	l.demand, l.frames = demand, frames
 	if l.sent == nil {
@@ -103,7 +109,7 @@ func (l *qualityMeter) measure(now time.Time, stats sfm.EndpointStats, own *mesh
 		l.sent[s.Source] = s.Packets
 		source, there := find(s.Source)
 		switch {
-		case !there || source.Muted || !known:
+		case !there || source.Muted || !known || l.cappedDown && source.Kind == mesh.Video:
 		case s.Paused:
 			still := videoDelivery{frames: 1, bits: 1, frozen: 1}
 			if s.Packets != before { // paused for only a part of the interval
@@ -227,6 +233,11 @@ func (r *Room) rateConnections() {
 func (r *Room) rate(s *Session, stats sfm.EndpointStats, now time.Time) {
 	before := s.stats
 	s.stats = stats
+	up, down := s.capped(qualityInterval + heldBackFor)
+	if up {
+		s.quality.cappedUntil = now.Add(5 * qualityInterval / 2) // A camera needs some seconds to get back to its rate.
+	}
+	s.quality.cappedDown = down
 	heard, worst := s.quality.measure(now, stats, &s.record, r.demandOf, r.state.Source)
 	s.quality.update(worst)
 	r.reportMeasurement(s, before)
