@@ -9,7 +9,7 @@ import (
 // This file applies a scenario's codec and bitrate ceilings to its cameras.
 
 // codecRates has the bitrate that each codec needs for the quality of VP8, as a share of that one's.
-var codecRates = map[string]float64{"vp8": 1, "h264": 1, "vp9": 0.77}
+var codecRates = map[string]float64{"vp8": 1, "h264": 1, "vp9": 0.77, "av1": 0.77}
 
 const (
 	// codecGainFrom is the height from which codecRates hold. Below it, VP9 needs VP8's bitrate.
@@ -85,4 +85,9 @@ func (m Media) fitting(tiles int) []layer {
 		}
 	}
 	return got
+}
+
+// leastKbit returns the subscriber ceiling that has room for audio and for one video in its smallest encoding.
+func (m Media) leastKbit() float64 {
+	return (m.voice(1).srtpBits() + m.sent().camera(0).srtpBits()) / ceilingUse / 1000
 }

@@ -30,7 +30,7 @@ media:
   speaking: 1.2              # of a call, heard at a time
   tiles: [720, 180, 180, 180, 180, 180]        # heights of the videos on a screen; who does not fit is not seen
   all_encodings: false       # cameras send encodings that nobody wants
-  codec: ""                  # vp8, h264, or vp9, which needs three quarters of the bitrates above
+  codec: ""                  # vp8, h264, or vp9 or av1, which need three quarters of the bitrates above
   subscriber_kbit: 0         # bitrate ceiling for what each participant receives; 0 is none
   publisher_kbit: 0          # the same for what it sends
 direct_share: 0              # calls of two that go peer-to-peer; about 70% can

@@ -53,7 +53,7 @@ type Media struct {
 	Tiles []int `yaml:"tiles"`
 	// Everything means that cameras send all encodings, even those nobody watches, like clients without dynacast.
 	Everything bool `yaml:"all_encodings"`
-	// Codec scales the bitrates of Encodings, which are then those of VP8: "vp8", "h264" or "vp9". Empty: they hold as they are.
+	// Codec scales the bitrates of Encodings, which are then those of VP8: "vp8", "h264", "vp9" or "av1". Empty: they hold as they are.
 	Codec string `yaml:"codec"`
 	// SubscriberKbit and PublisherKbit are the bitrate ceilings of each participant. 0 is none.
 	SubscriberKbit float64 `yaml:"subscriber_kbit"`
@@ -83,8 +83,8 @@ func (m Media) Validate() error {
 	check.Require(valid(m.Speaking), "speaking must not be negative")
 	check.Require(len(m.Tiles) > 0, "tiles: at least one is needed")
 	check.Require(m.Codec == "" || codecRates[m.Codec] > 0, "codec must be %s, not %q", strings.Join(slices.Sorted(maps.Keys(codecRates)), ", "), m.Codec)
-	check.Require(checkCeiling(m.SubscriberKbit), "subscriber_kbit must be from %d to %d, or 0 for none, not %g", mesh.MinCeiling, mesh.MaxCeiling, m.SubscriberKbit)
-	check.Require(checkCeiling(m.PublisherKbit), "publisher_kbit must be from %d to %d, or 0 for none, not %g", mesh.MinCeiling, mesh.MaxCeiling, m.PublisherKbit)
+	check.Require(checkCeiling(m.SubscriberKbit), "subscriber_kbit must be from %d to %d, or 0 for none, not %.0f", mesh.MinCeiling, mesh.MaxCeiling, m.SubscriberKbit)
+	check.Require(checkCeiling(m.PublisherKbit), "publisher_kbit must be from %d to %d, or 0 for none, not %.0f", mesh.MinCeiling, mesh.MaxCeiling, m.PublisherKbit)
 	return check.Err()
 }
 

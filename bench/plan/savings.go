@@ -35,17 +35,19 @@ func Savings(in Input, c Calibration, prices Prices) (list []Saving) {
 		}
 	}
 	try("direct_share: 70%", "calls of two go peer-to-peer, and the two learn each other's IP addresses", func(in *Input) { in.Direct = usualDirect })
-	try("media.codec: vp9", "the same quality, for more CPU on the devices", func(in *Input) { in.Media.Codec = "vp9" })
+	try("media: {codec: vp9}", "the same quality, for more CPU on the devices", func(in *Input) { in.Media.Codec = "vp9" })
 	kbit := 800.0
 	if has := in.Media.SubscriberKbit; has > 0 && has <= kbit {
 		kbit = has / 2
 	}
-	try(fmt.Sprintf("media.subscriber_kbit: %.0f", kbit), "a bitrate ceiling, under which large videos get a lower layer", func(in *Input) { in.Media.SubscriberKbit = kbit })
-	try("media.all_encodings: false", "the apps turn dynacast on", func(in *Input) { in.Media.Everything = false })
+	if kbit >= in.Media.leastKbit() {
+		try(fmt.Sprintf("media: {subscriber_kbit: %.0f}", kbit), "a bitrate ceiling, under which large videos get a lower layer", func(in *Input) { in.Media.SubscriberKbit = kbit })
+	}
+	try("media: {all_encodings: false}", "the apps turn dynacast on", func(in *Input) { in.Media.Everything = false })
 	try("link_loss: 0", "paths between regions without packet loss need no FEC", func(in *Input) { in.LinkLoss = 0 })
-	try("recording.composed_share: 0", "recordings stay separate tracks", func(in *Input) { in.Recording.Composed = 0 })
+	try("recording: {composed_share: 0}", "recordings stay separate tracks", func(in *Input) { in.Recording.Composed = 0 })
 	days := in.Recording.KeepDays / 2
-	try(fmt.Sprintf("recording.keep_days: %g", days), "recordings are deleted sooner", func(in *Input) { in.Recording.KeepDays = days })
+	try(fmt.Sprintf("recording: {keep_days: %g}", days), "recordings are deleted sooner", func(in *Input) { in.Recording.KeepDays = days })
 	if in.Redundancy == "region" {
 		try("redundancy: node", "the others may be overloaded if a region fails at peak", func(in *Input) { in.Redundancy = "node" })
 	}

@@ -1,10 +1,8 @@
 package plan
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,9 +18,6 @@ func readScenario(t *testing.T, name, change string) Input {
 	in.Sizes = nil
 	require.NoError(t, userinput.DecodeYAML(b, &in, ""))
 	if change != "" {
-		if outer, inner, nested := strings.Cut(change, "."); nested && !strings.Contains(outer, ":") {
-			change = fmt.Sprintf("%s: {%s}", outer, inner)
-		}
 		require.NoError(t, userinput.DecodeYAML([]byte(change), &in, ""))
 	}
 	require.NoError(t, in.Validate(DefaultPrices()))
@@ -80,4 +75,15 @@ func TestLossCostsOnlyBetweenRegions(t *testing.T) {
 	require.InEpsilon(t, clean.Egress, lossy.Egress, 0.001)
 	require.Greater(t, lossy.Ocean, 1.1*clean.Ocean)
 	require.Less(t, lossy.Ocean, 1.6*clean.Ocean)
+}
+
+func TestNoSavingTakesVideoAway(t *testing.T) {
+	for _, s := range Savings(readScenario(t, "family-calls", "media: {subscriber_kbit: 300}"), DefaultCalibration(), DefaultPrices()) {
+		require.NotContains(t, s.Change, "subscriber_kbit")
+	}
+}
+
+func TestDottedKeySaysHowToWriteIt(t *testing.T) {
+	in := DefaultInput()
+	require.ErrorContains(t, userinput.DecodeYAML([]byte("media.codec: vp9"), &in, ""), `write "codec:" indented on a line below "media:"`)
 }

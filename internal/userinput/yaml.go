@@ -264,6 +264,9 @@ func (c *checker) items(n *yaml.Node, t reflect.Type, path string) bool {
 
 // suggest names the known key closest to an unknown one, preferably in the same section.
 func (c *checker) suggest(unknown, path string, beside []string) string {
+	if section, key, dotted := strings.Cut(unknown, "."); dotted && slices.Contains(beside, section) {
+		return fmt.Sprintf(": write %q indented on a line below %q", key+":", section+":")
+	}
 	if near := Nearest(unknown, beside); near != "" {
 		return fmt.Sprintf(": did you mean %q?", join(path, near))
 	}
