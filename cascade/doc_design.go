@@ -65,7 +65,7 @@
 // as a poor one for its first ten seconds. Second copies of video would leave fewer packets later than 60 ms but ten
 // times as many later than 150 ms.
 //
-// Against single losses a small link leaves most of that budget: it aims at a higher residual loss than a large link, because it has
+// Against single losses a link with one call leaves most of that budget: it aims at a higher residual loss than a large link, because it has
 // fewer packets to lose. Its window is up to 120 ms, and it sends no copies of audio beside parity.
 //
 // Reports go on for a second when nothing comes. A node that hears its peer again after 80 ms of silence, and reads in

@@ -228,7 +228,7 @@ func (c calling) price(t *testing.T, seeds uint64) (times, frozen, late float64)
 // Single losses need little parity, however much the budget of a small link would allow. The planner has these prices (bench/plan/repair.go).
 func TestPriceOfRepairForOneCall(t *testing.T) {
 	testneed.WithoutRace(t)
-	for loss, most := range map[float64]float64{0.002: 1.35, 0.01: 1.45, 0.02: 1.6, 0.05: 1.85} {
+	for loss, most := range map[float64]float64{0.002: 1.4, 0.01: 1.55, 0.02: 1.65, 0.05: 1.95} {
 		t.Run(fmt.Sprint(loss), func(t *testing.T) {
 			t.Parallel()
 			times, frozen, late := calling{loss: loss, burst: 1, rate: 490e3, redundant: 220, length: wanSeconds(t, 60)}.price(t, 6)

@@ -21,15 +21,19 @@ type Copier struct {
 }
 
 // Plan sets the mean number of copies, from the bytes of repair for each byte of media, the plan for parity and the number
-// of packets in a window. Parity recovers single losses in time, so they need no copies beside it.
+// of packets in a window. On a link with one call, single losses get no copies beside parity.
 func (c *Copier) Plan(perByte float64, plan Plan, packets int) {
 	bursty := plan.Bursty()
 	c.mean = min((2+perByte)*surplus(perByte, copyAll)*bursty, MaxCopies)
 	if most := max(copyShare, c.audio) * perByte; c.mean*c.audio > most {
 		c.mean = most / c.audio
 	}
-	if packets < copyFewer && (bursty > 0 || !plan.needed()) {
-		c.mean = max(c.mean, copyAtLeast)
+	if packets < copyFewer {
+		least := float64(copyAtLeast)
+		if bursty == 0 && plan.needed() {
+			least *= 1 - oneCall(perByte)
+		}
+		c.mean = max(c.mean, least)
 	}
 }
 
@@ -54,3 +58,7 @@ func (c *Copier) Next() int {
 func surplus(perByte, more float64) float64 {
 	return min(max((perByte-RepairPercent/100.0)/more, 0), 1)
 }
+
+// oneCall returns how much a link with these bytes of repair for each byte of media is that of a single call: 0 from 1.7 Mbit/s of media on, where
+// the whole budget is a fair price, and 1 up to 1.1 Mbit/s.
+func oneCall(perByte float64) float64 { return min(max((perByte-0.6)/0.3, 0), 1) }

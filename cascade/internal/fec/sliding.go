@@ -15,7 +15,7 @@ const (
 	slideSlots       = 256
 	slideGoal        = 7e-6 // residual loss by Ladder, which is made for blocks: a window reaches a third of it
 	slideGoalShort   = 2e-4
-	slideGoalSmall   = 3e-5 // on a small link that loses packets one by one
+	slideGoalSmall   = 3e-5 // on a link with one call that loses packets one by one
 	slideLongSingle  = 0.6  // share of the longest window that such a link has
 	slideAge         = 52 * time.Millisecond
 	slideBurstAge    = 47 * time.Millisecond // shorter, so that packets that parity does not recover can be requested afterwards
@@ -92,7 +92,7 @@ func (e *SlidingEncoder) SetPerMediaByte(perByte float64, rtt time.Duration) {
 // frozen. Against single losses a longer window needs fewer symbols, and most losses are still recovered by the next.
 func (e *SlidingEncoder) window() time.Duration {
 	short := e.ladder.plan.window()
-	long := surplus(e.perMediaByte, slideLong) * max(e.ladder.plan.Bursty(), slideLongSingle)
+	long := surplus(e.perMediaByte, slideLong) * max(e.ladder.plan.Bursty(), slideLongSingle*oneCall(e.perMediaByte))
 	return short + time.Duration(long*float64(max(e.longest-short, 0)))
 }
 
@@ -147,10 +147,10 @@ func (e *SlidingEncoder) slide(now time.Duration) {
 	}
 }
 
-// goal returns the rung of residual loss that parity aims at. A small link has few packets, so a higher share of them freezes its video
-// no more often. Against bursts it takes all its bytes, because they are never enough.
+// goal returns the rung of residual loss that parity aims at. A small link takes the lowest that its bytes allow, unless it carries
+// one call and loses packets one by one: that call has so few packets that a higher share of them seldom freezes it.
 func (e *SlidingEncoder) goal() int {
-	small := float64(rungOf(slideGoalSmall)) * (1 - e.ladder.plan.Bursty())
+	small := float64(rungOf(slideGoalSmall)) * (1 - e.ladder.plan.Bursty()) * oneCall(e.perMediaByte)
 	large := float64(rungOf(slideGoal))
 	return int(large + surplus(e.perMediaByte, slideLong)*(small-large))
 }
