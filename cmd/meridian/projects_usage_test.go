@@ -34,7 +34,7 @@ total                        181.0    0.004  6.000   2           40.0           
 
 	out, err = usage("--month", "2026-11", "--csv")
 	require.NoError(t, err)
-	require.Contains(t, out, "\r\n"+`shop,'=\u001b[2J,2026-11-02,eu,90.500,2000000,3000000000,1,20.000,7,30.000`+"\r\n")
+	require.Contains(t, out, "\r\n"+`shop,'=\u001b[2J,2026-11-02,eu,90.500,2000000,3000000000,1,20.000,7`+"\r\n")
 
 	out, err = usage("shop", "--from", "2026-11-02", "--to", "2026-11-03")
 	require.ErrorContains(t, err, "may still grow")

@@ -59,8 +59,8 @@ func TestUsageIsShownToTheOperatorAndTheOwnAdministrator(t *testing.T) {
 
 func TestUsageAsCSV(t *testing.T) {
 	got := newUsageAPI(t, nil)("shop/usage?to=2026-12-05&format=csv", adminToken)
-	require.Equal(t, "project,name,day,region,participant_minutes,bytes_in,bytes_out,recordings,recording_minutes,pushes,direct_minutes\r\n"+
-		`shop,"'=SUM(1,""2"")",2026-12-01,eu,1.501,1099511627776,2,3,1.000,4,0.500`+"\r\n", got.body)
+	require.Equal(t, "project,name,day,region,participant_minutes,bytes_in,bytes_out,recordings,recording_minutes,pushes\r\n"+
+		`shop,"'=SUM(1,""2"")",2026-12-01,eu,1.501,1099511627776,2,3,1.000,4`+"\r\n", got.body)
 	require.Equal(t, `attachment; filename="usage-2026-12-01-2026-12-05.csv"`, got.header.Get("Content-Disposition"))
 	require.Equal(t, "true", got.header.Get(usageCompleteHeader))
 

@@ -17,12 +17,11 @@ func asText(cell string) string { return formulaStart.ReplaceAllString(cell, "$1
 func (u *ProjectUsage) WriteCSV(w io.Writer) error {
 	whole := func(n int64) string { return strconv.FormatInt(n, 10) }
 	minutes := func(n float64) string { return strconv.FormatFloat(n, 'f', 3, 64) }
-	lines := [][]string{{"project", "name", "day", "region", "participant_minutes", "bytes_in", "bytes_out", "recordings", "recording_minutes", "pushes", "direct_minutes"}}
+	lines := [][]string{{"project", "name", "day", "region", "participant_minutes", "bytes_in", "bytes_out", "recordings", "recording_minutes", "pushes"}}
 	for _, r := range u.Usage {
 		lines = append(lines, []string{
 			asText(r.Project.String()), asText(r.Name), r.Day, asText(string(r.Region)),
 			minutes(r.ParticipantMinutes), whole(r.BytesIn), whole(r.BytesOut), whole(r.Recordings), minutes(r.RecordingMinutes), whole(r.Pushes),
-			minutes(r.DirectMinutes),
 		})
 	}
 	out := csv.NewWriter(w)
