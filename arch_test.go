@@ -17,7 +17,7 @@ const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
 var leaves = []string{
-	"internal/audit", "internal/disk", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
+	"internal/account", "internal/audit", "internal/disk", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
 	"internal/media/prefetch", "internal/media/rtpstream", "internal/media/srtp", "internal/media/udpbatch", "internal/media/videoheader", "internal/mesh",
 	"internal/metric", "internal/osprocess", "internal/overload", "internal/project", "internal/ratelimit", "internal/seal", "internal/session", "internal/sharedconfig",
 	"internal/stats", "internal/token", "internal/trace", "internal/userinput", "internal/wait",
@@ -59,10 +59,11 @@ var allowed = map[string][]string{
 	"bench/wan":                {"bench/internal/machine", "internal/testkit/netns", "internal/testkit/testnet"},
 
 	"calls":                   {"calls/call", "calls/internal/denylist", "calls/internal/wal", "calls/peers", "calls/push", "calls/store", "calls/user", "internal/cluster", "internal/db", "internal/db/sqldb", "internal/db/writebehind"},
-	"calls/api":               {"calls", "calls/auth", "calls/call", "calls/internal/workers", "calls/store", "calls/user"},
+	"calls/api":               {"calls", "calls/auth", "calls/call", "calls/internal/photo", "calls/internal/workers", "calls/store", "calls/user"},
 	"calls/auth":              {"calls/call", "calls/user"},
 	"calls/call":              {},
 	"calls/internal/denylist": {"calls/user"},
+	"calls/internal/photo":    {},
 	"calls/internal/wal":      {},
 	"calls/internal/workers":  {},
 	"calls/peers":             {"calls/internal/workers", "internal/cluster"},
@@ -124,6 +125,7 @@ var allowed = map[string][]string{
 	"gossip":           {"internal/meshnet", "internal/meshpb/gossippb"},
 	"gossip/ownership": {"internal/meshnet", "internal/meshpb/ownershippb"},
 
+	"internal/account":                    {},
 	"internal/apiclient":                  {},
 	"internal/audit":                      {},
 	"internal/cluster":                    {"internal/meshnet", "internal/meshpb/clusterpb"},
@@ -315,8 +317,12 @@ var exclusive = map[string][]string{
 	"github.com/bluenviron/": {"recording/compose/broadcast", "recording/compose/ffmpeg"},
 	// the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
 	"github.com/datarhei/gosrt": {"recording/compose/broadcast"},
-	// draws names without installed fonts
-	"golang.org/x/image": {"recording/compose/canvas"},
+	// draws names without installed fonts; scales photos, and decodes WebP
+	"golang.org/x/image": {"recording/compose/canvas", "calls/internal/photo"},
+	// the usual relying party of WebAuthn in Go
+	"github.com/go-webauthn/": {"internal/account"},
+	// QR codes, without dependencies
+	"rsc.io/qr": {"internal/account", "cmd/internal/cli"},
 	// the protocol of trace collectors, with retries and batches
 	"go.opentelemetry.io/": {"internal/trace"},
 	// exponential backoff with jitter; the trace exporter links it already

@@ -11,6 +11,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/peers"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/calls/store"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/db"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -89,6 +90,8 @@ type Deps struct {
 	// Database is the node's, which runs for longer than the service. Nil: the service runs one of its own, as Config says, and without Raft. Outdated
 	// copies of the database and of users then go unnoticed, and while the database is away, only users in memory ring.
 	Database *db.DB
+	// Revocations has the sign-ins that have ended; Service.RevocationsChanged tells of new ones. Nil: nobody signs in with a passkey.
+	Revocations account.Revocations
 	// Voters returns the number of Raft's voters, as far as this node knows. Nil: one.
 	Voters func() int
 	// OwnedRooms returns the rooms of all projects that this node owns, or inherits from a failed owner. Nil: only the node of a call closes its room.

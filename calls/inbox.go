@@ -49,6 +49,9 @@ type delivery struct {
 	replicas *replicator
 	resolver *resolver
 	users    *userTable
+
+	signedIn map[*Inbox]struct{} // guarded by mu; the inboxes of sign-ins with a passkey
+	reviewed uint64              // guarded by mu; shared.revoked when they were last compared with the revocations
 }
 
 // Message is an event of a call, or a presence.
@@ -121,9 +124,9 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 		dv.takeReceiptLocked(r)
 	}
 	switch {
-	case p.keepsOut(who, device):
+	case p.keepsOut(who, device) || dv.isRevoked(who):
 		return nil, ErrSignedOut
-	case err != nil && own.User == nil && !own.absent && !who.Backend && dv.db.deny.check(p.key, p.key.Device(device)) != denylist.Allowed:
+	case err != nil && own.User == nil && !own.absent && !who.Backend && who.SignIn == "" && dv.db.deny.check(p.key, p.key.Device(device)) != denylist.Allowed:
 		return nil, errNoDatabase // The device may have been signed out.
 	case dv.ctx.Err() != nil || dv.suspended:
 		return nil, errUndecided
@@ -132,6 +135,9 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 	}
 	in := &Inbox{dv: dv, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: dv.clock.Now(), heardAt: dv.clock.Now(), visitAt: dv.clock.Now().Add(visitInterval)}
 	p.inboxes = append(p.inboxes, in)
+	if who.SignIn != "" {
+		dv.signedIn[in] = struct{}{}
+	}
 	dv.metrics.inboxes.Inc()
 	var readUntil time.Time
 	if err == nil {
@@ -343,6 +349,7 @@ func (in *Inbox) closeLocked(why error) {
 	p.inboxes, in.err, in.queue = slices.Delete(p.inboxes, i, i+1), why, nil
 	in.signal()
 	in.visitLocked()
+	delete(in.dv.signedIn, in)
 	in.dv.metrics.inboxes.Dec()
 	in.dv.announceSessionLocked(p, false)
 }

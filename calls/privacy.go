@@ -82,6 +82,12 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	if err := s.eraser.eraseFromLiveCalls(ctx, id); err != nil {
 		return nil, err
 	}
+	accounts := s.Realm() // Its tokens would make the user again.
+	accounts.Prepare = nil
+	hadAccount := accounts.Delete(ctx, id)
+	if hadAccount != nil && !hasNoAccount(hadAccount) {
+		return nil, hadAccount
+	}
 	receipt := &Erasure{ID: mesh.NewID("ER_"), User: id, Recordings: []string{}, Nodes: []mesh.NodeID{}, Unreached: []mesh.NodeID{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -110,6 +116,9 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 		return nil, err
 	}
 	receipt.At, receipt.Erased = s.clock.Now(), *found.Erased
+	if hadAccount == nil {
+		receipt.Erased.Accounts++
+	}
 	return receipt, nil
 }
 

@@ -24,6 +24,12 @@ var (
 
 // Search returns some of the people whom a user may find by the beginnings of words of their name.
 func (s *Service) Search(ctx context.Context, asker, name string) (*store.Found, error) {
+	return s.SearchAs(ctx, Who{User: asker}, name)
+}
+
+// SearchAs is Search, but somebody who has signed in with a passkey also finds the other members.
+func (s *Service) SearchAs(ctx context.Context, who Who, name string) (*store.Found, error) {
+	asker := who.User
 	if err := user.CheckText("name", name, 4*user.MaxName); err != nil {
 		return nil, Invalid(err)
 	}
@@ -34,7 +40,7 @@ func (s *Service) Search(ctx context.Context, asker, name string) (*store.Found,
 	if !s.limits.searches.Allow(asker, 1, time.Now()) {
 		return nil, errManySearches
 	}
-	found, err := s.db.do(ctx, &store.Request{Search: &store.Search{User: asker, Words: words, Directory: s.cfg.Directory}})
+	found, err := s.db.do(ctx, &store.Request{Search: &store.Search{User: asker, Words: words, Directory: s.cfg.Directory, Members: who.SignIn != ""}})
 	if err != nil {
 		return nil, errNoDatabase
 	} else if found.Found == nil {

@@ -60,6 +60,7 @@ type Who struct {
 	Backend bool   // a backend acts for the user
 
 	Issued time.Time // of the user's token; zero if it does not say
+	SignIn string    // with a passkey, from which the token comes; may be empty
 }
 
 // New creates the service of the default project, which has those of the others. It writes nothing to the disk, and does not open the database.
@@ -74,6 +75,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	c, runCluster := clusterOf(&deps, log)
 	meshDB, runDatabase := databaseOf(&cfg, &deps, c, log)
 	sh := &shared{cfg: cfg, self: c.Self(), cluster: c, clock: &cluster.Clock{Measure: deps.ClockBehind}, table: deps.Projects, voters: deps.Voters}
+	sh.revocations = deps.Revocations
 	s := newProjectSet(newTenant(context.Background(), sh, mesh.DefaultProject, deps, log)).root
 	s.push.pusher, s.projects.runCluster, s.projects.runDatabase = pusher, runCluster, runDatabase
 	s.metrics = newMetrics(reg, s)
@@ -166,6 +168,7 @@ func (s *Service) tick(now time.Time) {
 	if s.suspended {
 		s.putOutLocked()
 	}
+	s.delivery.closeRevokedLocked()
 	s.journal.flushSoonLocked()
 	s.follower.settleLocked(time.Now())
 	s.webhooks.secureMilestonesLocked()

@@ -1,15 +1,17 @@
 package calls
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/internal/wal"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 )
 
-// shared is what the services of all projects have in common. It does not change after New.
+// shared is what the services of all projects have in common. Only revoked changes after New.
 type shared struct {
 	cfg     Config
 	self    mesh.NodeID
@@ -19,6 +21,9 @@ type shared struct {
 	table   *project.Table    // may be nil
 	voters  func() int        // may be nil
 	pending *wal.Log[version] // the calls whose end is not stored yet
+
+	revocations account.Revocations // may be nil
+	revoked     atomic.Uint64       // counts their changes
 }
 
 func (sh *shared) homes(id string) []mesh.NodeID { return sh.cluster.Homes("user/"+id, userHomes) }

@@ -45,6 +45,7 @@ func newService(t *tenant, projects *projectSet) *Service {
 	s.delivery = delivery{
 		tenant: t, board: &s.board, follower: &s.follower, journal: &s.journal, peers: &s.peers, policy: &s.policy, presence: &s.presence,
 		replicas: &s.replicas, resolver: &s.resolver, users: &s.users,
+		signedIn: map[*Inbox]struct{}{},
 	}
 	s.push = pushSender{
 		tenant: t, delivery: &s.delivery, policy: &s.policy, resolver: &s.resolver, users: &s.users,

@@ -37,7 +37,10 @@ func (n *Node) buildRevocation() (err error) {
 	rc.File = filepath.Join(n.cfg.DataDir, "revocations")
 	n.revocations, err = revocation.New(rc, revocation.Deps{
 		Cluster: n.cluster, Table: records{n.ownership},
-		Changed: func() { n.rooms.RemoveRevoked(n.access.tokenRevoked) }, // this node may have been away when the participant was removed
+		Changed: func() {
+			n.rooms.RemoveRevoked(n.access.tokenRevoked) // this node may have been away when the participant was removed
+			n.calls.RevocationsChanged()
+		},
 	}, n.log)
 	return err
 }
@@ -54,6 +57,9 @@ type accessPolicy struct {
 
 // tokenRevoked reports whether a token is revoked. Tokens without a room or an identity, such as those of applications, cannot be.
 func (ap *accessPolicy) tokenRevoked(c *token.Claims) bool {
+	if c.SignIn != "" && (signInRevocations{ap.revocations}).Revoked(c.Project, c.SignIn) {
+		return true
+	}
 	return c.Identity != "" && c.Grant.Room != "" && ap.revocations.Revoked(c.Room(), c.Identity, c.NotBefore)
 }
 
@@ -62,17 +68,24 @@ func (ap *accessPolicy) checkRevocation(ctx context.Context, c *token.Claims) er
 	if c.Identity == "" || c.Grant.Room == "" {
 		return nil
 	}
-	select {
-	case <-ap.revocations.CaughtUp():
-	case <-time.After(catchUpTimeout):
-		return errCatchingUp
-	case <-ctx.Done():
+	if !awaitRevocations(ctx, ap.revocations) {
 		return errCatchingUp
 	}
 	if ap.tokenRevoked(c) {
 		return token.ErrRevoked
 	}
 	return nil
+}
+
+// awaitRevocations reports whether this node knows all revocations, or does within catchUpTimeout.
+func awaitRevocations(ctx context.Context, s *revocation.Store) bool {
+	select {
+	case <-s.CaughtUp():
+		return true
+	case <-time.After(catchUpTimeout):
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // undecided reports whether an error of allows may pass, so that the request should be repeated.

@@ -25,7 +25,7 @@ func (n *Node) buildCalls(reg prometheus.Registerer) (err error) {
 	n.callBridge = callBridge{directory: n.directory}
 	deps := n.callsDeps(mesh.DefaultProject)
 	deps.Database, deps.OwnedRooms = n.db, n.callBridge.ownedRoomNames
-	deps.Voters = n.votersForCalls
+	deps.Voters, deps.Revocations = n.votersForCalls, signInRevocations{n.revocations}
 	n.calls, err = calls.New(n.cfg.Calls, deps, n.log, reg)
 	n.callBridge.calls = n.calls
 	n.observers.Add(n.callBridge.observe)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/push"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/node/internal/registry"
@@ -53,7 +54,7 @@ func (n *Node) buildRegistry(reg prometheus.Registerer) (err error) {
 
 // checkSettings asks the parts that will use a project's settings for their problems.
 func (c *Config) checkSettings(s *project.Settings) error {
-	errs := []error{push.Check(s.Push), auth.CheckOIDC(s.OIDC)}
+	errs := []error{push.Check(s.Push), auth.CheckOIDC(s.OIDC), account.CheckSite("settings.passkeys", s.Passkeys)}
 	fail := func(field string, err error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("settings.%s: %w", field, err))

@@ -10,7 +10,7 @@
 //
 // # Units and limits
 //
-// A body has at most 512 KiB, a message of a device 1 KiB. Tokens for the room of a call are valid for six hours, and join only while the call lets them.
+// A body has at most 512 KiB, a photo 16 MiB, a message of a device 1 KiB. Tokens for the room of a call are valid for six hours, and join only while the call lets them.
 package api
 
 import (
@@ -33,6 +33,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/internal/workers"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -84,7 +85,8 @@ type API struct {
 	mux    *http.ServeMux
 	tokens *tokenMetrics
 
-	senders workers.Pool // write to inboxes
+	uploads chan struct{} // has an element for each photo that is being received
+	senders workers.Pool  // write to inboxes
 }
 
 // access says who may use a route.
@@ -96,6 +98,7 @@ const (
 	userOrNobody         // also somebody without a token
 	userOrBackend        // also a backend that names none
 	orAdmin              // as userOrBackend, or the admin token, also for a suspended project
+	managers             // a backend, or the admin token
 	operators            // a backend, or who may read the status
 )
 
@@ -149,12 +152,13 @@ func (a *API) routes() []route {
 	for _, verb := range []calls.Verb{calls.Accept, calls.Decline, calls.Cancel, calls.Leave, calls.Invite} {
 		routes = append(routes, route{"POST /v1/calls/{id}/" + string(verb), asUser, http.StatusOK, func(r *request) (any, error) { return a.act(r, verb) }})
 	}
-	return append(routes, a.meetingRoutes()...)
+	return slices.Concat(routes, a.meetingRoutes(), a.passkeyRoutes(), a.accountRoutes(), a.photoRoutes())
 }
 
 // New creates the handler.
 func New(cfg auth.Config, deps Deps) *API {
 	a := &API{Deps: deps, cfg: cfg, auth: auth.NewForProjects(cfg, deps.Keys, deps.Projects), mux: http.NewServeMux(), tokens: newTokenMetrics(deps.Metrics, deps.Keys)}
+	a.uploads = make(chan struct{}, maxUploads)
 	if a.EdgesIn == nil {
 		a.EdgesIn = func(r *http.Request, _ mesh.Project) (func(string) string, error) { return a.Edges(r) }
 	}
@@ -222,6 +226,8 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 		body, err = rt.handle(r)
 	}
 	switch {
+	case errors.Is(err, account.ErrSignedOut) && rt.status == http.StatusSwitchingProtocols:
+		refuseSignedOut(r)
 	case err != nil:
 		httpapi.CodedJSON.Write(w, httpError(err))
 	case body == nil:
@@ -246,7 +252,7 @@ func (a *API) admit(r *request, needs access) (err error) {
 		}
 		return a.enter(r, id)
 	}
-	if needs == orAdmin && a.Admin != nil && a.Admin(r.Request) {
+	if (needs == orAdmin || needs == managers) && a.Admin != nil && a.Admin(r.Request) {
 		return a.enterAsAdmin(r)
 	}
 	raw, ok := bearer(r.Request)
@@ -266,6 +272,9 @@ func (a *API) admit(r *request, needs access) (err error) {
 	if err := a.enter(r, r.id.Project); err != nil {
 		return err
 	}
+	if err := a.checkSignIn(r); err != nil {
+		return err
+	}
 	if err := r.chooseUser(needs); err != nil { // It comes first, so that one user cannot use up the rate of the project.
 		return err
 	}
@@ -274,13 +283,13 @@ func (a *API) admit(r *request, needs access) (err error) {
 
 // chooseUser finds out for which user a request with a valid token is, and counts it for a user who has sent it.
 func (r *request) chooseUser(needs access) error {
-	if named := r.URL.Query().Get("project"); (needs == operators || needs == orAdmin) && named != "" && named != r.project.String() {
+	if named := r.URL.Query().Get("project"); (needs == operators || needs == orAdmin || needs == managers) && named != "" && named != r.project.String() {
 		return errOperatorsOnly
 	}
-	r.who = calls.Who{User: r.id.User, Name: r.id.Name, Backend: r.id.Backend, Issued: r.id.Issued}
+	r.who = calls.Who{User: r.id.User, Name: r.id.Name, Backend: r.id.Backend, Issued: r.id.Issued, SignIn: r.id.SignIn}
 	named := r.URL.Query().Get("user")
 	switch {
-	case !r.id.Backend && (needs == operators || named != "" && named != r.id.User):
+	case !r.id.Backend && (needs == operators || needs == managers || named != "" && named != r.id.User):
 		return errBackendsOnly
 	case !r.id.Backend:
 		return r.calls.Allow(r.id.User)

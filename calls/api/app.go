@@ -13,6 +13,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
 
@@ -48,10 +49,12 @@ func (a *API) app(r *request) (any, error) {
 	}
 	provider := a.auth.Provider(id)
 	body := struct {
-		WebPushKey string     `json:"web_push_key"`
-		OIDC       oidcClient `json:"oidc,omitzero"`
-		DemoUsers  []demoUser `json:"demo_users,omitempty"`
+		WebPushKey string           `json:"web_push_key"`
+		OIDC       oidcClient       `json:"oidc,omitzero"`
+		Passkeys   project.Passkeys `json:"passkeys,omitzero"`
+		DemoUsers  []demoUser       `json:"demo_users,omitempty"`
 	}{WebPushKey: r.calls.WebPushKey(), OIDC: oidcClient{Issuer: provider.Issuer, ClientID: provider.ClientID}}
+	body.Passkeys = a.siteOf(id)
 	if provider.ClientSecret != "" {
 		body.OIDC.TokenPath = tokenPathOf(id)
 	}

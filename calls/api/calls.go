@@ -127,7 +127,8 @@ func (r *request) decodeRequest(known *userinput.Fields) (body calls.Request, er
 	if err := user.CheckText("device", body.Device, user.MaxIDBytes); err != nil {
 		return body, calls.Invalid(err)
 	}
-	return body, nil
+	body.Device = cmp.Or(body.Device, r.id.Device)
+	return body, r.ownDevice(body.Device)
 }
 
 func (a *API) start(r *request) (any, error) {

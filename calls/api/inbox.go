@@ -68,6 +68,9 @@ func (a *API) inbox(r *request) (any, error) {
 	if err := user.CheckID("the parameter device, which names this installation,", device); err != nil {
 		return nil, calls.Invalid(err)
 	}
+	if err := r.ownDevice(device); err != nil {
+		return nil, err
+	}
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		return nil, httpapi.Coded(http.StatusUpgradeRequired, "invalid", "the inbox is a WebSocket", "open it with ws:// or wss://; a proxy must pass Upgrade on")
 	}
@@ -79,11 +82,8 @@ func (a *API) inbox(r *request) (any, error) {
 	if r.id.GuestOf == "" { // A guest is in a call already, and cannot get another token.
 		s.key, s.secret = r.id.Key, a.Keys()[r.id.Key]
 	}
-	anyOrigin := &websocket.AcceptOptions{InsecureSkipVerify: true} // the token decides
 	if s.inbox, err = a.connect(r, s.device); errors.Is(err, calls.ErrSignedOut) {
-		if conn, err := websocket.Accept(r.w, r.Request, anyOrigin); err == nil { // a page cannot read the status of a refused WebSocket
-			_ = conn.Close(closeSignedOut, calls.ErrSignedOut.Error()) // the device may be gone
-		}
+		refuseSignedOut(r)
 		return written{}, nil
 	} else if err != nil {
 		return nil, err
@@ -94,6 +94,16 @@ func (a *API) inbox(r *request) (any, error) {
 	}
 	s.start()
 	return written{}, nil
+}
+
+// anyOrigin accepts all pages, because the token decides.
+var anyOrigin = &websocket.AcceptOptions{InsecureSkipVerify: true}
+
+// refuseSignedOut opens the WebSocket only to close it, because a page cannot read the status of a refused one.
+func refuseSignedOut(r *request) {
+	if conn, err := websocket.Accept(r.w, r.Request, anyOrigin); err == nil {
+		_ = conn.Close(closeSignedOut, calls.ErrSignedOut.Error()) // the device may be gone
+	}
 }
 
 // start serves the device until it disconnects or its inbox is closed.

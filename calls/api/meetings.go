@@ -143,6 +143,10 @@ func (a *API) joinByLink(r *request) (_ any, err error) {
 	if err := r.decodeFields(&v, visitFields); err != nil {
 		return nil, err
 	}
+	v.Device = cmp.Or(v.Device, r.id.Device)
+	if err := r.ownDevice(v.Device); err != nil {
+		return nil, err
+	}
 	if r.calls == nil {
 		if err := a.enterByLink(r, v.Link); err != nil {
 			return nil, err

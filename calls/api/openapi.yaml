@@ -478,6 +478,8 @@ paths:
                 properties:
                   exported_at: { $ref: '#/components/schemas/Time' }
                   user: { type: object, description: 'Settings, and devices with their push addresses. Only the ID for somebody who has only joined rooms.' }
+                  account: { $ref: '#/components/schemas/Account' }
+                  photo: { type: string, description: A JPEG in base64. }
                   consents: { type: array, items: { $ref: '#/components/schemas/Consent' } }
                   links: { type: array, items: { $ref: '#/components/schemas/Link' } }
                   calls: { type: array, items: { $ref: '#/components/schemas/Call' } }
@@ -500,6 +502,165 @@ paths:
                         samples: { type: array, description: The connection every few seconds., items: { type: object } }
                         events: { type: array, items: { type: object } }
                         damaged: { type: boolean, description: Some samples or events could not be read. }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/users/{id}/photo:
+    parameters: [{ $ref: '#/components/parameters/Subject' }]
+    get:
+      operationId: getPhoto
+      summary: A profile photo
+      description: For the user, a backend, those who may see the presence, and the other members unless the user is unlisted.
+      responses:
+        '200': { description: 256 × 256 pixels., content: { image/jpeg: {} } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+    put:
+      operationId: putPhoto
+      summary: Set the profile photo
+      description: At most 16 MiB and 52 megapixels, or 17 for PNG and WebP. Only its middle square is kept, without metadata.
+      requestBody:
+        required: true
+        content: { image/jpeg: {}, image/png: {}, image/webp: {} }
+      responses:
+        '200': { description: The user., content: { application/json: { schema: { $ref: '#/components/schemas/User' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deletePhoto
+      summary: Remove the profile photo
+      responses:
+        '204': { description: Removed. }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/invitations:
+    post:
+      operationId: invite
+      summary: Invite a person to sign in with a passkey
+      description: For backends and the admin token. `user` is by default the name in lower case, with hyphens. With `replace`, its use removes the passkeys and devices of an account.
+      parameters: [{ $ref: '#/components/parameters/Project' }]
+      requestBody:
+        required: true
+        content: { application/json: { schema: { type: object, properties: { name: { type: string, maxLength: 128 }, user: { $ref: '#/components/schemas/ID' }, replace: { type: boolean } } } } }
+      responses:
+        '201': { description: The invitation., content: { application/json: { schema: { $ref: '#/components/schemas/InvitationLink' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/accounts:
+    get:
+      operationId: listAccounts
+      summary: The accounts of a project
+      description: For backends and the admin token.
+      parameters: [{ $ref: '#/components/parameters/Project' }, { name: after, in: query, description: '`next` of the previous page.', schema: { type: string } }]
+      responses:
+        '200': { description: At most 200., content: { application/json: { schema: { type: object, required: [accounts], properties: { accounts: { type: array, items: { $ref: '#/components/schemas/Account' } }, next: { type: string } } } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/accounts/{id}:
+    delete:
+      operationId: deleteAccount
+      summary: Sign a user out everywhere, and delete the passkeys and the invitation
+      description: For backends and the admin token.
+      parameters: [{ name: id, in: path, required: true, schema: { $ref: '#/components/schemas/ID' } }, { $ref: '#/components/parameters/Project' }]
+      responses:
+        '204': { description: Deleted. The user and the calls stay. }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/account:
+    get:
+      operationId: getAccount
+      summary: The user's devices and passkeys
+      parameters: [{ $ref: '#/components/parameters/User' }]
+      responses:
+        '200': { description: The account., content: { application/json: { schema: { $ref: '#/components/schemas/Account' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/account/links:
+    post:
+      operationId: addDevice
+      summary: Make the link that signs another device in
+      responses:
+        '201': { description: Good for one use within ten minutes., content: { application/json: { schema: { $ref: '#/components/schemas/InvitationLink' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/account/passkeys/{id}:
+    delete:
+      operationId: removePasskey
+      summary: Remove a passkey, and sign out the other devices that have used it
+      parameters: [{ name: id, in: path, required: true, schema: { $ref: '#/components/schemas/ID' } }, { $ref: '#/components/parameters/User' }]
+      responses:
+        '204': { description: Removed. }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/members:
+    get:
+      operationId: listMembers
+      summary: The other people who sign in with passkeys
+      parameters: [{ name: after, in: query, description: '`next` of the previous page.', schema: { type: string } }]
+      responses:
+        '200': { description: At most 200., content: { application/json: { schema: { type: object, required: [users], properties: { users: { type: array, items: { $ref: '#/components/schemas/Member' } }, next: { type: string } } } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/invitation:
+    post:
+      operationId: openInvitation
+      summary: Read an invitation, without using it up
+      security: []
+      parameters: [{ $ref: '#/components/parameters/Project' }]
+      requestBody:
+        required: true
+        content: { application/json: { schema: { type: object, required: [code], properties: { code: { type: string } } } } }
+      responses:
+        '200': { description: Whose it is., content: { application/json: { schema: { type: object, required: [user, name, kind, expires_at, options], properties: { user: { type: string }, name: { type: string }, kind: { $ref: '#/components/schemas/InvitationKind' }, expires_at: { $ref: '#/components/schemas/Time' }, options: { type: object, description: PublicKeyCredentialCreationOptionsJSON of WebAuthn. } } } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/register:
+    post:
+      operationId: register
+      summary: Use an invitation with a new passkey
+      security: []
+      parameters: [{ $ref: '#/components/parameters/Project' }]
+      requestBody:
+        required: true
+        content: { application/json: { schema: { allOf: [{ $ref: '#/components/schemas/Proof' }, { type: object, required: [code], properties: { code: { type: string } } }] } } }
+      responses:
+        '201': { description: The device is signed in., content: { application/json: { schema: { $ref: '#/components/schemas/Tokens' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/challenge:
+    post:
+      operationId: getChallenge
+      summary: Begin a sign-in with a passkey
+      security: []
+      parameters: [{ $ref: '#/components/parameters/Project' }]
+      responses:
+        '200': { description: Good for five minutes., content: { application/json: { schema: { type: object, required: [options], properties: { options: { type: object, description: PublicKeyCredentialRequestOptionsJSON of WebAuthn. } } } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/passkey:
+    post:
+      operationId: signIn
+      summary: Sign in with a passkey
+      security: []
+      parameters: [{ $ref: '#/components/parameters/Project' }]
+      requestBody:
+        required: true
+        content: { application/json: { schema: { $ref: '#/components/schemas/Proof' } } }
+      responses:
+        '201': { description: The device is signed in., content: { application/json: { schema: { $ref: '#/components/schemas/Tokens' } } } }
+        4XX: { $ref: '#/components/responses/Refusal' }
+        '503': { $ref: '#/components/responses/Refusal' }
+  /v1/sign-in/refresh:
+    post:
+      operationId: refresh
+      summary: Exchange a refresh token for new tokens
+      description: A used refresh token counts again within 30 s, or with the same Idempotency-Key. Otherwise it signs the device out.
+      security: []
+      parameters: [{ $ref: '#/components/parameters/Key' }]
+      requestBody:
+        required: true
+        content: { application/json: { schema: { type: object, required: [refresh_token], properties: { refresh_token: { type: string } } } } }
+      responses:
+        '200': { description: Keep both., content: { application/json: { schema: { $ref: '#/components/schemas/Tokens' } } } }
         4XX: { $ref: '#/components/responses/Refusal' }
         '503': { $ref: '#/components/responses/Refusal' }
   /v1/statistics:
@@ -626,7 +787,7 @@ components:
           type: string
           enum: [invalid, unauthorized, forbidden, blocked, not_caller, no_path, no_call, no_user, ended, answered, answered_elsewhere, not_ringing, not_in_call,
             in_call, not_host, no_link, not_started, locked, removed, stale_key, signed_out, key_reused, in_progress, too_many, unavailable, database_away, internal,
-            suspended, no_project, limit, no_key]
+            suspended, no_project, limit, no_key, passkeys_off, no_account, no_invitation, no_passkey, no_photo, exists, expired, challenge, last_passkey]
         error: { type: string }
         hint: { type: string, description: The way out. }
     Call:
@@ -769,6 +930,8 @@ components:
         name: { type: string }
         status: { type: string, enum: [online, away, in_call, dnd, offline, unknown] }
         last_seen: { $ref: '#/components/schemas/Time' }
+        photo: { $ref: '#/components/schemas/Photo' }
+        keys_changed_at: { $ref: '#/components/schemas/KeysChangedAt' }
     ChosenStatus: { type: string, enum: [online, away, dnd] }
     Visibility: { type: string, enum: [contacts, everyone, nobody] }
     Settings:
@@ -780,6 +943,7 @@ components:
         contacts: { $ref: '#/components/schemas/Users' }
         blocked: { $ref: '#/components/schemas/Users' }
         direct: { type: boolean, description: "The other user of a call may learn this one's addresses, for media without the mesh." }
+        unlisted: { type: boolean, description: The other members and the directory do not find the user. }
     User:
       allOf:
         - { $ref: '#/components/schemas/Settings' }
@@ -788,10 +952,76 @@ components:
           properties:
             id: { type: string }
             devices: { type: array, items: { $ref: '#/components/schemas/Device' } }
+            photo: { $ref: '#/components/schemas/Photo' }
+            keys_changed_at: { $ref: '#/components/schemas/KeysChangedAt' }
             lost_devices:
               type: array
               description: The latest 20 that were signed out.
               items: { type: object, required: [id, at], properties: { id: { type: string }, at: { $ref: '#/components/schemas/Time' } } }
+    Photo: { type: string, description: Changes with the profile photo. Missing without one. }
+    KeysChangedAt: { type: string, format: date-time, description: When an invitation last replaced all passkeys and devices of the user. }
+    Member:
+      type: object
+      required: [user, name]
+      properties: { user: { type: string }, name: { type: string }, photo: { $ref: '#/components/schemas/Photo' }, keys_changed_at: { $ref: '#/components/schemas/KeysChangedAt' } }
+    InvitationKind: { type: string, enum: [new, device, recovery], description: '`device` adds a passkey, and `recovery` replaces all.' }
+    InvitationLink:
+      type: object
+      required: [user, name, kind, url, qr, expires_at]
+      properties:
+        user: { type: string }
+        name: { type: string }
+        kind: { $ref: '#/components/schemas/InvitationKind' }
+        url: { type: string, description: 'Ends with `#invite=CODE`.' }
+        qr: { type: string, description: 'The URL as a PNG image, in a data URL.' }
+        expires_at: { $ref: '#/components/schemas/Time' }
+    Proof:
+      type: object
+      required: [credential, device]
+      properties:
+        credential: { type: object, description: From PublicKeyCredential.toJSON. }
+        device: { $ref: '#/components/schemas/ID' }
+        device_name: { type: string, maxLength: 128 }
+    Tokens:
+      type: object
+      required: [token, expires_in, refresh_token, user, device]
+      properties:
+        token: { type: string, description: A user's token that works only with this device ID. }
+        expires_in: { type: integer, description: Seconds. }
+        refresh_token: { type: string }
+        user: { type: string }
+        device: { type: string }
+    Account:
+      type: object
+      required: [user, name, created_at, devices, passkeys]
+      properties:
+        user: { type: string }
+        name: { type: string, description: As in the first invitation. }
+        created_at: { $ref: '#/components/schemas/Time' }
+        invited_until: { $ref: '#/components/schemas/Time' }
+        devices:
+          type: array
+          items:
+            type: object
+            required: [id, passkey, signed_in_at, renewed_at]
+            properties:
+              id: { type: string }
+              name: { type: string }
+              passkey: { type: string }
+              signed_in_at: { $ref: '#/components/schemas/Time' }
+              renewed_at: { $ref: '#/components/schemas/Time' }
+              current: { type: boolean }
+        passkeys:
+          type: array
+          items:
+            type: object
+            required: [id, synced, created_at, used_at]
+            properties:
+              id: { type: string }
+              name: { type: string }
+              synced: { type: boolean }
+              created_at: { $ref: '#/components/schemas/Time' }
+              used_at: { $ref: '#/components/schemas/Time' }
     Service: { type: string, enum: [apns, fcm, webpush, unifiedpush] }
     Device:
       type: object
@@ -877,6 +1107,10 @@ components:
             issuer: { type: string }
             client_id: { type: string }
             token_path: { type: string, description: "The path on any node that takes the place of the provider's token endpoint, if that wants a secret." }
+        passkeys:
+          type: object
+          required: [url]
+          properties: { url: { type: string, description: The page at which they work. }, origins: { type: array, items: { type: string } } }
         demo_users:
           type: array
           items: { type: object, required: [id, name], properties: { id: { type: string }, name: { type: string }, region: { type: string } } }

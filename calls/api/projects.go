@@ -83,9 +83,10 @@ func (a *API) namedProject(r *request) (mesh.Project, error) {
 type signer struct {
 	project   mesh.Project
 	preferred string // may be empty, or withdrawn
+	signIn    string // with which the tokens end; may be empty
 }
 
-func (r *request) signer() signer { return signer{r.project, r.id.Key} }
+func (r *request) signer() signer { return signer{r.project, r.id.Key, r.id.SignIn} }
 
 var errNoKey = httpapi.Coded(http.StatusConflict, "no_key", "the project has no API key to sign tokens with",
 	"its administrator adds one: POST /v1/projects/{id}/keys")
@@ -103,5 +104,6 @@ func (a *API) sign(by signer, claims token.Claims, ttl time.Duration) (string, e
 	if key == "" {
 		return "", errNoKey
 	}
+	claims.SignIn = by.signIn
 	return token.Mint(key, secret, claims, ttl, time.Now())
 }

@@ -23,10 +23,8 @@ func tokenPathOf(id mesh.Project) string {
 
 // exchange gets a user's tokens from the provider.
 func (a *API) exchange(r *request) (any, error) {
-	if a.Allow != nil {
-		if err := a.Allow(r.Request); err != nil {
-			return nil, httpapi.Coded(http.StatusTooManyRequests, "too_many", err.Error(), "try again in a second")
-		}
+	if err := a.allowStranger(r); err != nil {
+		return nil, err
 	}
 	id, err := a.namedProject(r)
 	if err == nil {
@@ -50,6 +48,17 @@ func (a *API) exchange(r *request) (any, error) {
 		return nil, calls.Invalid(err)
 	}
 	return tokens, nil
+}
+
+// allowStranger limits the requests without a token by their address.
+func (a *API) allowStranger(r *request) error {
+	if a.Allow == nil {
+		return nil
+	}
+	if err := a.Allow(r.Request); err != nil {
+		return httpapi.Coded(http.StatusTooManyRequests, "too_many", err.Error(), "try again in a second")
+	}
+	return nil
 }
 
 func providerAway(err error) error {

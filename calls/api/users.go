@@ -118,7 +118,7 @@ func (a *API) putDevice(r *request) (any, error) {
 		Expiration any `json:"expirationTime"` // of a browser's PushSubscription; its service reports when it is over
 	}
 	id, err := r.device()
-	if err = cmp.Or(err, r.decode(&body)); err != nil {
+	if err = cmp.Or(err, r.ownDevice(id), r.decode(&body)); err != nil {
 		return nil, err
 	}
 	if body.Service == "" && body.Endpoint != "" { // the JSON of a browser's PushSubscription
@@ -134,7 +134,11 @@ func (a *API) deleteDevice(r *request) (any, error) {
 		return nil, err
 	}
 	lost, err := r.flag("lost", r.who.Backend) // an app also deletes its own device to turn push off
-	if err == nil {
+	signedOut := false
+	if err == nil && lost {
+		signedOut, err = a.signOut(r, id)
+	}
+	if err == nil && !signedOut {
 		_, err = a.update(r, store.Update{Device: id, Remove: true, Lost: lost}, r.URL.Query().Get("where"))
 	}
 	return nil, err
@@ -167,14 +171,20 @@ func (a *API) putPresence(r *request) (any, error) {
 	return own, err
 }
 
+// actor names the sender of a request for the audit log.
+func (r *request) actor() string {
+	switch {
+	case r.admin:
+		return "admin"
+	case r.who.Backend:
+		return "key:" + r.id.Key
+	}
+	return "user"
+}
+
 // audit records what was done to a user's data. It names neither the user nor an address, so that the line can stay when the user is erased.
 func (a *API) audit(r *request, action, receipt string, err error) {
-	e := audit.Entry{Project: r.project, Actor: "user", Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
-	if r.admin {
-		e.Actor = "admin"
-	} else if r.who.Backend {
-		e.Actor = "key:" + r.id.Key
-	}
+	e := audit.Entry{Project: r.project, Actor: r.actor(), Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
 	if refusal := new(calls.Refusal); errors.As(err, &refusal) {
 		e.Outcome = refusal.Code
 	}
@@ -211,12 +221,16 @@ func (a *API) export(r *request) (any, error) {
 	if err == nil {
 		links, err = r.calls.Links(r.Context(), r.who.User)
 	}
+	parts := map[string]any{}
+	if err == nil {
+		err = exportAccount(r, parts)
+	}
 	if a.audit(r, audit.UserExport, "", err); err != nil {
 		return nil, err
 	}
-	head, err := json.Marshal(map[string]any{
-		"exported_at": time.Now().UTC().Truncate(time.Second), "user": profile, "consents": append([]user.Consent{}, consents...), "links": describeLinks(links...),
-	})
+	parts["exported_at"], parts["user"] = time.Now().UTC().Truncate(time.Second), profile
+	parts["consents"], parts["links"] = append([]user.Consent{}, consents...), describeLinks(links...)
+	head, err := json.Marshal(parts)
 	if err != nil {
 		return nil, err
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -29,13 +30,15 @@ import (
 // Config configures how users prove themselves, besides by access tokens of the application.
 type Config struct {
 	OIDC OIDCConfig
+	// Passkeys lets the users of the default project sign in with passkeys.
+	Passkeys project.Passkeys
 	// DemoUsers are accounts with which anybody can sign in, each with the region through which the page connects it. For development.
 	DemoUsers map[string]mesh.Region
 }
 
 // Validate returns all problems, each with its key.
 func (c *Config) Validate() error {
-	errs := []error{c.OIDC.validate("auth.oidc")}
+	errs := []error{c.OIDC.validate("auth.oidc"), account.CheckSite("auth.passkeys", c.Passkeys)}
 	for id := range c.DemoUsers {
 		errs = append(errs, user.CheckID("auth.demo_users: a user", id))
 	}
@@ -52,6 +55,9 @@ type Identity struct {
 	Key     string // the API key that signed the token; empty for a token of the provider
 	Expires time.Time
 	Issued  time.Time // zero if an identity provider's token does not say
+
+	SignIn string // with a passkey, if the token comes from one
+	Device string // of that sign-in
 }
 
 // ErrUnavailable means that the provider does not answer. The token may be valid.
@@ -126,6 +132,9 @@ func ofApplication(keys token.Keys, raw string) (Identity, error) {
 	}
 	g := &c.Grant
 	id := Identity{Project: c.Project, User: string(c.Identity), Name: c.Name, Key: c.APIKey, Issued: issued(c), Expires: c.Expires.Add(token.Leeway)}
+	if id.SignIn, id.Device = c.SignIn, c.Device; id.SignIn != "" {
+		id.Issued = id.Issued.Add(time.Second) // nbf is rounded down, and a device may sign in within the second of its sign-out.
+	}
 	switch {
 	case g.RoomCreate && !g.RoomJoin:
 		id.Backend, id.Name = true, ""

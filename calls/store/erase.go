@@ -17,6 +17,9 @@ type Erased struct {
 	Qualities int `json:"qualities"`
 	Links     int `json:"links"`
 
+	Accounts int `json:"accounts,omitempty"`
+	Photos   int `json:"photos,omitempty"`
+
 	Timelines      int `json:"timelines"` // one for each node on which a session was
 	TimelineBlocks int `json:"timeline_blocks"`
 }
@@ -75,6 +78,8 @@ func (s *session) eraseUsers(ids []string, count *Erased) {
 	s.Exec(`DELETE FROM link_hosts WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 	s.Exec(`DELETE FROM link_hosts WHERE link_id IN (SELECT id FROM links WHERE user_id IN `+sqldb.List(len(ids))+`)`, arguments(ids)...)
 	s.Count(&count.Links, `DELETE FROM links WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	s.Count(&count.Accounts, `DELETE FROM accounts WHERE people = 'users' AND user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
+	s.Count(&count.Photos, `DELETE FROM photos WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 	s.Count(&count.Consents, `DELETE FROM consents WHERE user_id IN `+sqldb.List(len(ids)), arguments(ids)...)
 }
 

@@ -35,6 +35,7 @@ func (sc scope) delete(ctx context.Context) (more bool, _ error) {
 		err := s.expire(&Retention{CallsBefore: sqldb.Forever, UsersBefore: sqldb.Forever}, &out)
 		if !out.More {
 			s.expireLinks(sqldb.Forever)
+			s.Exec(`DELETE FROM accounts WHERE project = ?`, s.ProjectColumn())
 			s.Exec(`DELETE FROM secrets WHERE project = ?`, s.ProjectColumn())
 		}
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
@@ -23,6 +24,10 @@ type Request struct {
 	Calls   *Query   `json:"calls,omitempty"` // → Calls and Qualities
 
 	Links *LinkRequest `json:"links,omitempty"` // → Links
+
+	Accounts *account.Request `json:"accounts,omitempty"` // → Accounts. A request with it asks for nothing else.
+	Members  *MemberQuery     `json:"members,omitempty"`  // → Members
+	Photo    string           `json:"photo,omitempty"`    // of this user → Photo
 
 	FirstWebPushKey string `json:"first_web_push_key,omitempty"` // is stored unless there is one
 	WebPushKey      bool   `json:"web_push_key,omitempty"`       // → WebPushKey
@@ -54,6 +59,10 @@ type Response struct {
 	Erased     *Erased        `json:"erased,omitempty"`
 	More       bool           `json:"more,omitempty"` // there is more to expire or to delete
 	Statistics *Statistics    `json:"statistics,omitempty"`
+
+	Accounts *Accounts `json:"accounts,omitempty"`
+	Members  *Members  `json:"members,omitempty"`
+	Photo    []byte    `json:"photo,omitempty"`
 
 	Narrowed bool `json:"narrowed,omitzero"` // the Update has hidden a presence from somebody, or taken a push address away
 	Widened  bool `json:"widened,omitzero"`  // the Update has shortened a block list, or ended "do not disturb"
@@ -128,9 +137,11 @@ func (r *Request) kind() (k sqldb.Kind, user string) {
 		return sqldb.KindJournal, ""
 	case r.Update != nil:
 		return sqldb.KindUpdate, r.Update.User
-	case r.Links.Writes():
+	case r.Links.Writes() || r.Accounts.Writes():
 		return sqldb.KindJournal, ""
-	case r.Calls != nil && r.Calls.Key == "" || r.Links != nil || r.Consents != "" || r.WebPushKey:
+	case r.Members != nil:
+		return sqldb.KindScan, ""
+	case r.Accounts != nil || r.Photo != "" || r.Calls != nil && r.Calls.Key == "" || r.Links != nil || r.Consents != "" || r.WebPushKey:
 		return sqldb.KindRead, ""
 	}
 	return sqldb.KindLookUp, ""
@@ -157,6 +168,15 @@ func (s *session) request(r *Request, out *Response) error {
 		if err := s.links(r.Links, r.Now, out); err != nil {
 			return err
 		}
+	}
+	if r.Accounts != nil {
+		s.accounts(r.Accounts, out)
+	}
+	if r.Members != nil {
+		s.members(r.Members, out)
+	}
+	if r.Photo != "" {
+		s.photo(r.Photo, out)
 	}
 	if r.FirstWebPushKey != "" {
 		s.keepSecret(webPushKey, r.FirstWebPushKey)

@@ -17,6 +17,7 @@ type Search struct {
 	User      string   `json:"user"`
 	Words     []string `json:"words"`               // from user.Words
 	Directory bool     `json:"directory,omitempty"` // also finds strangers, unless they show their presence to nobody
+	Members   bool     `json:"members,omitempty"`   // also finds the members who are listed
 }
 
 // Found is the result of a Search: first those whom the user knows, and then the others.
@@ -62,7 +63,7 @@ func (s *session) search(q *Search, out *Response) error {
 		named, args = named+` AND name_words LIKE ? ESCAPE '\'`, append(args, "% "+likeText.Replace(w)+"%")
 	}
 	ranks := map[Named]int{}
-	consider := func(limit int, condition string, args ...any) {
+	consider := func(members bool, limit int, condition string, args ...any) {
 		var id, name, settings string
 		s.Each(`SELECT id, name, settings FROM users WHERE `+condition+` LIMIT ?`, slices.Concat(args, []any{limit}), []any{&id, &name, &settings}, func() error {
 			u := user.New(s.Plain(id), name)
@@ -70,14 +71,14 @@ func (s *session) search(q *Search, out *Response) error {
 				return nil
 			}
 			err := json.Unmarshal([]byte(settings), &u.Settings)
-			if rank, ok := q.rank(&u, known); ok {
+			if rank, ok := q.rank(&u, known); ok || members && u.ID != q.User && u.ListedFor(q.User) {
 				ranks[Named{u.ID, name}] = rank
 			}
 			return err
 		})
 	}
 	if len(known) > 0 {
-		consider(maxCandidates, projectFilter+` AND `+named+` AND id IN `+sqldb.List(len(known)), slices.Concat(args, s.AllStored(known))...)
+		consider(false, maxCandidates, projectFilter+` AND `+named+` AND id IN `+sqldb.List(len(known)), slices.Concat(args, s.AllStored(known))...)
 	}
 	open := `settings LIKE '%"visible_to":"everyone"%'`
 	if q.Directory {
@@ -87,10 +88,13 @@ func (s *session) search(q *Search, out *Response) error {
 	if len(projects) == 0 { // All users are of the default project, and reading the table is faster than going through an index.
 		inProject = projectFilter
 	}
-	consider(maxCandidates, inProject+` AND `+named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`,
+	consider(false, maxCandidates, inProject+` AND `+named+` AND (`+open+` OR settings LIKE ? ESCAPE '\')`,
 		append(args, `%"contacts":[%`+likeText.Replace(sqldb.Encode(q.User))+`%"blocked":%`)...)
+	if q.Members {
+		consider(true, maxCandidates, inProject+` AND `+named+` AND settings NOT LIKE '%"unlisted":true%' AND `+isMember, args...)
+	}
 	if s.Project == mesh.DefaultProject { // Earlier releases write no other.
-		consider(maxUnindexed, `words_of <> name AND `+projectFilter, s.ProjectColumn())
+		consider(false, maxUnindexed, `words_of <> name AND `+projectFilter, s.ProjectColumn())
 	}
 	if err := s.Send(); err != nil {
 		return err
@@ -144,7 +148,7 @@ func (q *Search) rank(u *user.User, known []string) (rank int, ok bool) {
 	case slices.Contains(u.Contacts, q.User):
 		return 1, true
 	}
-	return 2, u.VisibleTo == user.Everyone || q.Directory && u.VisibleTo != user.Nobody
+	return 2, !u.Unlisted && (u.VisibleTo == user.Everyone || q.Directory && u.VisibleTo != user.Nobody)
 }
 
 // withoutWords appends some of the users whose words a node of an earlier release has not written. Their IDs are as they are stored.

@@ -20,6 +20,9 @@ type Update struct {
 	Change user.Change `json:"change,omitzero"`
 	Where  string      `json:"where,omitempty"` // of the consents that it implies
 
+	Photo       *[]byte `json:"photo,omitempty"`        // a JPEG; an empty one removes the photo
+	KeysChanged bool    `json:"keys_changed,omitempty"` // all passkeys of the user are replaced
+
 	Device string        `json:"device,omitempty"` // is created if necessary
 	Push   *user.Address `json:"push,omitempty"`   // its new address
 	Remove bool          `json:"remove,omitempty"` // removes the device
@@ -50,7 +53,13 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	u := &found.Users[0]
 	before, was := sqldb.Encode(u), *u
 	consents := up.Change.Apply(u)
-	out.Narrowed = len(others) > 0 || was.VisibleTo == user.Everyone && u.VisibleTo != user.Everyone ||
+	if up.Photo != nil {
+		s.setPhoto(u, *up.Photo)
+	}
+	if up.KeysChanged {
+		u.KeysChangedAt = now.UTC().Truncate(time.Second)
+	}
+	out.Narrowed = len(others) > 0 || u.Unlisted && !was.Unlisted || was.VisibleTo == user.Everyone && u.VisibleTo != user.Everyone ||
 		slices.ContainsFunc(was.Contacts, func(id string) bool { return was.ShowsTo(id) && !u.ShowsTo(id) })
 	out.Widened = len(u.Blocked) < len(was.Blocked) || was.Status == user.DoNotDisturb && u.Status != was.Status
 	switch d := u.Device(up.Device); {

@@ -15,6 +15,7 @@ type Change struct {
 	Contacts  *[]string   `json:"contacts,omitempty"`
 	Blocked   *[]string   `json:"blocked,omitempty"`
 	Direct    *bool       `json:"direct,omitempty"`
+	Unlisted  *bool       `json:"unlisted,omitempty"`
 }
 
 // Consent records that a user allowed something or withdrew that, and where.
@@ -77,6 +78,9 @@ func (c *Change) Apply(u *User) (consents []Consent) {
 	if c.VisibleTo != nil {
 		u.VisibleTo = *c.VisibleTo
 		consents = append(consents, Consent{Purpose: "presence", Given: u.VisibleTo != Nobody})
+	}
+	if c.Unlisted != nil {
+		u.Unlisted = *c.Unlisted
 	}
 	if c.Direct != nil {
 		u.Direct = *c.Direct

@@ -21,6 +21,9 @@ type Presence struct {
 	Name     string    `json:"name,omitempty"`
 	Status   Status    `json:"status"`
 	LastSeen time.Time `json:"last_seen,omitzero"` // while no device is connected
+
+	Photo         string    `json:"photo,omitempty"`
+	KeysChangedAt time.Time `json:"keys_changed_at,omitzero"`
 }
 
 // Activity is what the mesh knows of a user's devices.
@@ -33,7 +36,7 @@ type Activity struct {
 
 // Presence combines the user's choice with the activity of the devices.
 func (u *User) Presence(a Activity) Presence {
-	p := Presence{User: u.ID, Name: u.Name, Status: Online}
+	p := Presence{User: u.ID, Name: u.Name, Status: Online, Photo: u.Photo, KeysChangedAt: u.KeysChangedAt}
 	switch {
 	case u.Status == DoNotDisturb:
 		p.Status = DoNotDisturb

@@ -45,6 +45,10 @@ type Settings struct {
 	Blocked   []string   `json:"blocked"`  // sorted
 	Direct    bool       `json:"direct"`   // the other user of a call may learn this one's addresses, for media without the mesh
 
+	Unlisted      bool      `json:"unlisted,omitempty"`       // the other members and the directory do not find the user
+	Photo         string    `json:"photo,omitempty"`          // changes with the profile photo; empty without one
+	KeysChangedAt time.Time `json:"keys_changed_at,omitzero"` // when an invitation last replaced all passkeys and devices
+
 	Lost []LostDevice `json:"lost_devices,omitempty"` // oldest first
 }
 
@@ -74,6 +78,9 @@ func (u *User) ShowsTo(other string) bool {
 	_, contact := slices.BinarySearch(u.Contacts, other)
 	return other == u.ID || !u.Blocks(other) && (u.VisibleTo == Everyone || u.VisibleTo == Contacts && contact)
 }
+
+// ListedFor reports whether another member of the project may find this one.
+func (u *User) ListedFor(other string) bool { return !u.Unlisted && !u.Blocks(other) }
 
 // CheckID returns an error unless id can be that of a user or a device. what begins its text.
 func CheckID(what, id string) error {

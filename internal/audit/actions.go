@@ -39,6 +39,12 @@ const (
 	ProjectToken         = "project.token" // the administrators of a project got a new token
 	UserExport           = "user.export"
 	UserErase            = "user.erase"
+	AccountInvite        = "account.invite"
+	AccountDelete        = "account.delete"
+	SignIn               = "account.sign_in"
+	SignOut              = "account.sign_out"
+	PasskeyAdd           = "passkey.add"
+	PasskeyRemove        = "passkey.remove"
 	SessionRead          = "session.read"
 	LinkCreate           = "link.create"
 	LinkChange           = "link.change"

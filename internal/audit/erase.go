@@ -104,6 +104,9 @@ func withoutIdentity(text []byte, project mesh.Project, identity string) []byte 
 		parts[3] = erased
 		l.Object = strings.Join(parts, "/")
 	}
+	if own := User(identity); l.Object == own || len(l.Object) > maxValue-utf8.UTFMax && strings.HasPrefix(own, l.Object) {
+		l.Object = "user/" + erased
+	}
 	b, err := json.Marshal(l)
 	if l == before || err != nil {
 		return nil

@@ -18,6 +18,9 @@ func Source(room, identity, source string) string {
 	return Participant(room, identity) + "/source/" + within.Replace(source)
 }
 
+// User returns the object name of a user's account.
+func User(id string) string { return "user/" + within.Replace(id) }
+
 // Project returns the object name of a project.
 func Project(id string) string { return "project/" + within.Replace(id) }
 

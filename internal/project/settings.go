@@ -17,6 +17,7 @@ type Settings struct {
 	Webhooks []Webhook `json:"webhooks,omitempty"`
 	Push     Push      `json:"push,omitzero"`
 	OIDC     OIDC      `json:"oidc,omitzero"`
+	Passkeys Passkeys  `json:"passkeys,omitzero"`
 	Keep     Keep      `json:"keep,omitzero"`
 }
 
@@ -55,6 +56,12 @@ type OIDC struct {
 	UserClaim    string `json:"user_claim,omitempty"`
 }
 
+// Passkeys says where people sign in with passkeys. Without a URL they do not.
+type Passkeys struct {
+	URL     string   `json:"url,omitempty"`     // of the page that opens invitations; passkeys belong to its host
+	Origins []string `json:"origins,omitempty"` // further pages and apps that may use them
+}
+
 // Keep says for how many days data is kept.
 type Keep struct {
 	History    Days `json:"history_days,omitempty"`
@@ -82,5 +89,6 @@ func (s *Settings) Secrets() []*string {
 func (s *Settings) clone() Settings {
 	c := *s
 	c.Regions, c.Codecs, c.Webhooks = slices.Clone(s.Regions), slices.Clone(s.Codecs), slices.Clone(s.Webhooks)
+	c.Passkeys.Origins = slices.Clone(s.Passkeys.Origins)
 	return c
 }

@@ -38,6 +38,9 @@ type Claims struct {
 	User  string // in tokens of the calls API: the user for whom the bearer is in the call
 	Guest string // in tokens whose bearer has chosen the identity: a random name of that bearer
 
+	SignIn string // in all tokens of a device that has signed in with a passkey: that sign-in, with which they end
+	Device string // in its access token: the only device ID that it may use
+
 	profile uint64 // Profile of the token this one was derived from, or 0
 
 	NotBefore time.Time // zero if absent

@@ -80,6 +80,10 @@ type wire struct {
 	User string `json:"meridianUser,omitempty"`
 	// A random name for a bearer who has chosen the identity. The token cannot replace another participant with that identity.
 	Guest string `json:"meridianGuest,omitempty"`
+	// The sign-in with a passkey that the token comes from. The token ends when its device is signed out.
+	SignIn string `json:"meridianSignIn,omitempty"`
+	// The only device ID that the bearer may use in the calls API.
+	Device string `json:"meridianDevice,omitempty"`
 }
 
 // Verify checks the signature and validity period of raw at time now and returns its claims. The error wraps ErrUnknownKey if the
@@ -215,6 +219,8 @@ func MintUntil(key, secret string, c Claims, end, now time.Time) (string, error)
 		Stays:            c.Stays,
 		User:             c.User,
 		Guest:            c.Guest,
+		SignIn:           c.SignIn,
+		Device:           c.Device,
 		Attributes:       c.Attributes,
 	}
 	raw, err := sign(&minted{wire: w, ExpiresAt: end.Unix(), NotBefore: c.start(now), IssuedAt: now.Unix()}, secret)
@@ -244,6 +250,8 @@ func (w *wire) claims() *Claims {
 		Stays:       w.Stays,
 		User:        w.User,
 		Guest:       w.Guest,
+		SignIn:      w.SignIn,
+		Device:      w.Device,
 		Attributes:  w.Attributes,
 		Kind:        EnumName(w.Kind),
 		KindDetails: enumNames(w.KindDetails),

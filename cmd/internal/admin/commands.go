@@ -18,6 +18,7 @@ func Commands() []*cobra.Command {
 		newStatusCommand(),
 		newSessionsCommand(),
 		newProjectsCommand(),
+		newUsersCommand(),
 		newWebhooksCommand(),
 		newTokenCommand(),
 		newCACommand(),

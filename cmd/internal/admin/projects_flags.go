@@ -31,7 +31,9 @@ type settingField struct {
 }
 
 // removable has the paths of the settings that --remove names.
-var removable = map[string]string{"oidc": "settings.oidc", "apns": "settings.push.apns", "fcm": "settings.push.fcm", "webhooks": "settings.webhooks"}
+var removable = map[string]string{
+	"passkeys": "settings.passkeys", "oidc": "settings.oidc", "apns": "settings.push.apns", "fcm": "settings.push.fcm", "webhooks": "settings.webhooks",
+}
 
 func (s *settingFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
@@ -52,6 +54,8 @@ func (s *settingFlags) add(cmd *cobra.Command) {
 	s.days("sessions", "the timelines of sessions")
 	f.StringArrayVar(&s.webhooks, "webhook", nil, "add a receiver of the project's events with this URL, or give it another key")
 	f.StringVar(&s.webhookKey, "webhook-key", "", "the API key that signs for the receivers of --webhook (default: the project's alphabetically first)")
+	plainField(s, f.String, "passkeys-url", "settings.passkeys.url", "let invited people sign in with passkeys at this page, such as https://call.example.org")
+	plainField(s, f.StringSlice, "passkeys-origins", "settings.passkeys.origins", "further origins that may use those passkeys")
 	plainField(s, f.String, "oidc-issuer", "settings.oidc.issuer", "URL of the OpenID Connect provider of the project's users")
 	plainField(s, f.String, "oidc-client-id", "settings.oidc.client_id", "the client ID at that provider")
 	s.secret("oidc-client-secret-file", "settings.oidc.client_secret", readSecretFile, "file with the client's secret")
@@ -67,7 +71,7 @@ func (s *settingFlags) add(cmd *cobra.Command) {
 
 func (s *settingFlags) addRemovals(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&s.removedWebhooks, "remove-webhook", nil, "remove the receiver with this URL")
-	cmd.Flags().StringSliceVar(&s.removed, "remove", nil, "remove these settings as a whole: oidc, apns, fcm, webhooks")
+	cmd.Flags().StringSliceVar(&s.removed, "remove", nil, "remove these settings as a whole: passkeys, oidc, apns, fcm, webhooks")
 }
 
 // plainField defines a flag whose value is sent as it is.
@@ -131,7 +135,7 @@ func (s *settingFlags) patch(hooks []project.Webhook) (map[string]any, error) {
 	for _, name := range s.removed {
 		path, ok := removable[strings.ToLower(name)]
 		if !ok {
-			return nil, cli.UsageError(`--remove: %q is none of oidc, apns, fcm and webhooks; a value of 0 or "" removes any other setting`, name)
+			return nil, cli.UsageError(`--remove: %q is none of passkeys, oidc, apns, fcm and webhooks; a value of 0 or "" removes any other setting`, name)
 		}
 		for other, value := range values {
 			if value != nil && strings.HasPrefix(other, path) {

@@ -108,6 +108,7 @@ func settingRows(s *project.Settings) (rows [][]string) {
 	for _, hook := range s.Webhooks {
 		add(true, "Webhook", "%s, signed with %s", quoteName(hook.URL), cmp.Or(hook.Key, "the alphabetically first key"))
 	}
+	add(s.Passkeys.URL != "", "Passkeys", "%s", strings.Join(append([]string{s.Passkeys.URL}, s.Passkeys.Origins...), ", "))
 	oidc, apns, fcm := s.OIDC, s.Push.APNs, s.Push.FCM
 	add(oidc != project.OIDC{}, "Identity provider", "%s, client %s, secret %s, user claim %s",
 		quoteName(oidc.Issuer), quoteName(oidc.ClientID), optionalCell(oidc.ClientSecret), optionalCell(oidc.UserClaim))

@@ -5,6 +5,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/calls/push"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/project"
 )
 
 type callsSection struct {
@@ -75,12 +76,18 @@ type authSection struct {
 		// The client's secret, for a [provider that wants one](../apps/sign-in.md), such as Google. It stays on the nodes.
 		ClientSecret string `yaml:"client_secret"`
 	} `yaml:"oidc"`
+	Passkeys struct {
+		// Lets invited people [sign in with passkeys](../apps/accounts.md) at this page, such as `https://call.example.org`. Passkeys belong to its host name.
+		URL string `yaml:"url"`
+		// Further origins that may use those passkeys: subdomains of that host, or `android:apk-key-hash:…` for an Android app.
+		Origins []string `yaml:"origins"`
+	} `yaml:"passkeys"`
 	// Users as whom anybody may sign in, each with a region: `{alice: us-east}`. For development only.
 	DemoUsers map[string]string `yaml:"demo_users"`
 }
 
 func (s *authSection) to(c *auth.Config) {
-	c.OIDC = auth.OIDCConfig(s.OIDC)
+	c.OIDC, c.Passkeys = auth.OIDCConfig(s.OIDC), project.Passkeys(s.Passkeys)
 	for id, region := range s.DemoUsers {
 		if c.DemoUsers == nil {
 			c.DemoUsers = map[string]mesh.Region{}

@@ -1,6 +1,7 @@
 package devmesh
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -100,6 +101,10 @@ func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]me
 	f.Calls.Directory = true
 	if n.Issuer != "" {
 		f.Auth.OIDC.Issuer, f.Auth.OIDC.ClientID = n.Issuer, "meridian"
+	}
+	f.Auth.Passkeys.URL = fmt.Sprintf("http://localhost:%d", all[0].Port) // Browsers offer no passkeys at an IP address.
+	for _, o := range all[1:min(len(all), 17)] {
+		f.Auth.Passkeys.Origins = append(f.Auth.Passkeys.Origins, fmt.Sprintf("http://localhost:%d", o.Port))
 	}
 	f.Auth.DemoUsers = map[string]string{}
 	for i, id := range demoUsers {

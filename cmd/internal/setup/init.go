@@ -12,36 +12,42 @@ import (
 	"github.com/meridian-sfu/meridian/admission"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/sharedconfig"
+	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/certificate"
 )
 
 func newInitCommand() *cobra.Command {
 	var m machine
 	var acme certificate.ACME
+	var first string
 	cmd := &cobra.Command{
 		Use:        "init --domain NAME",
 		SuggestFor: []string{"setup", "install", "create"},
 		Short:      "Make this machine the first node of a new mesh",
 		Long: `Creates the mesh's CA, an API key, the admin token, the seal key and this node's configuration. It prints the DNS records and ports that
-the mesh needs, the address of the console, and the line that joins further machines. If a check fails, nothing is installed.
+the mesh needs, the address of the console, the first invitation to the web app, and the line that joins further machines. If a check fails,
+nothing is installed.
 
 The nodes get their TLS certificates from Let's Encrypt, whose terms you thereby accept. For a private network, a proxy in front or your own
 certificates, write the configuration by hand: docs/tutorials/two-machines.md.`,
 		Example: "  meridian init --domain call.example.org --dry-run\n  sudo meridian init --domain call.example.org --systemd",
 		Args:    cli.Takes("domain"),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return m.init(cmd, acme) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return m.init(cmd, acme, first) },
 	}
 	m.addFlags(cmd, "that of the domain")
 	cmd.Flags().StringVar(&m.Domain, "domain", "", "name by which clients reach the mesh (required)")
 	cmd.Flags().StringVar(&acme.Email, "email", "", "contact for the certificate authority")
 	cmd.Flags().StringVar(&acme.Directory, "acme-directory", "", "URL of another certificate authority than Let's Encrypt")
+	cmd.Flags().StringVar(&first, "invite", "Admin", `name of the first person who signs in with a passkey; "" leaves passkeys off`)
 	_ = cmd.MarkFlagRequired("domain")
 	return cmd
 }
 
-func (m *machine) init(cmd *cobra.Command, acme certificate.ACME) error {
+func (m *machine) init(cmd *cobra.Command, acme certificate.ACME, first string) error {
 	ctx := cmd.Context()
 	if _, host, isURL := strings.Cut(m.Domain, "://"); isURL {
 		m.Domain = host
@@ -50,6 +56,9 @@ func (m *machine) init(cmd *cobra.Command, acme certificate.ACME) error {
 	acme.Domains = []string{m.Domain}
 	if err := errors.Join(acme.Problems()...); err != nil {
 		return cli.UsageError("%s", strings.NewReplacer("domains:", "--domain:", "email:", "--email:", "directory:", "--acme-directory:").Replace(err.Error()))
+	}
+	if err := (&account.Invitee{Name: first}).Complete(); err != nil && first != "" {
+		return cli.UsageError("--invite: %w", err)
 	}
 	if err := m.prepare(); err != nil {
 		return err
@@ -72,11 +81,11 @@ func (m *machine) init(cmd *cobra.Command, acme certificate.ACME) error {
 	if err != nil || m.dryRun {
 		return err
 	}
-	return m.found(cmd, acme)
+	return m.found(cmd, acme, first)
 }
 
 // found creates the mesh's secrets and its first node.
-func (m *machine) found(cmd *cobra.Command, acme certificate.ACME) error {
+func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string) error {
 	ca, issuer, err := config.NewCA()
 	if err != nil {
 		return err
@@ -85,8 +94,17 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME) error {
 	if err != nil {
 		return err
 	}
-	key := newSecret()
-	doc, err := sharedconfig.Seal(key, 1, fmt.Appendf(nil, firstShared, newSecret(), newSecret(), acme.Email, acme.Directory, newSecret()))
+	key, apiSecret := newSecret(), newSecret()
+	shared := fmt.Appendf(nil, firstShared, apiSecret, newSecret(), acme.Email, acme.Directory, newSecret())
+	var invitation *account.Link
+	if first != "" {
+		users := &account.Realm{People: account.Users, Site: project.Passkeys{URL: "https://" + m.Domain}, Keys: token.Keys{"app": apiSecret}}
+		if invitation, err = account.FirstInvitation(users, first); err != nil {
+			return cli.UsageError("--domain: %w; or leave passkeys off with --invite ''", err)
+		}
+		shared = fmt.Appendf(shared, withPasskeys, users.Site.URL)
+	}
+	doc, err := sharedconfig.Seal(key, 1, shared)
 	if err != nil {
 		return err
 	}
@@ -105,6 +123,10 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME) error {
 		show = "meridian config show --config " + shellWord(m.configFile())
 	}
 	cmd.Printf(summary, m.Domain, m.Zone(), show, m.Dir)
+	if invitation != nil {
+		cli.PrintInvitation(cmd.OutOrStdout(), invitation)
+		cmd.Printf("Invite others with: %s NAME\n\n", strings.Replace(show, "config show", "users invite", 1))
+	}
 	line := joinLine{uses: defaultUses, ttl: defaultTTL, systemd: m.isService()}
 	return errors.Join(line.print(cmd, ca, cfg), startErr)
 }
@@ -124,6 +146,11 @@ http:
       directory: %q
 projects:
   seal_key: %s
+`
+
+const withPasskeys = `auth:
+  passkeys:
+    url: %q
 `
 
 const summary = `

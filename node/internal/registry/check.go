@@ -112,8 +112,8 @@ func (list *problems) checkLimits(l project.Limits) {
 
 func (list *problems) checkSettings(p *project.Project) {
 	s := &p.Settings
-	if p.ID == mesh.DefaultProject && (len(s.Webhooks) > 0 || s.Push != project.Push{} || s.OIDC != project.OIDC{} || s.Keep != project.Keep{}) {
-		list.add("settings: the default project takes only regions and codecs here: its webhooks, push, oidc and keep are in the nodes' configuration")
+	if p.ID == mesh.DefaultProject && (len(s.Webhooks) > 0 || s.Push != project.Push{} || s.OIDC != project.OIDC{} || s.Passkeys.URL != "" || s.Keep != project.Keep{}) {
+		list.add("settings: the default project takes only regions and codecs here: its webhooks, push, oidc, passkeys and keep are in the nodes' configuration")
 	}
 	if len(s.Regions) > mesh.MaxPinRegions {
 		list.add("settings.regions: at most %d are possible", mesh.MaxPinRegions)

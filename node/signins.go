@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/account"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/node/revocation"
+)
+
+// signInRoom stands for the room in the revocation of a sign-in, whose ID stands for the participant.
+const signInRoom = "\x00sign-in"
+
+var errManyRevocations = httpapi.Coded(http.StatusInsufficientStorage, "limit", "the device cannot be signed out, because the mesh's list of revoked tokens is full",
+	"the operator withdraws the project's API key, which ends all its access tokens")
+
+// signInRevocations keeps the ended sign-ins among the revoked tokens.
+type signInRevocations struct{ store *revocation.Store }
+
+var _ account.Revocations = signInRevocations{}
+
+// Revoke implements account.Revocations. A node that is away does not hold it up, and gets it from Raft.
+func (r signInRevocations) Revoke(ctx context.Context, p mesh.Project, id string) error {
+	err := r.store.Revoke(ctx, p.Room(signInRoom), mesh.Identity(id), time.Now())
+	switch _, committed := errors.AsType[*revocation.UnconfirmedError](err); {
+	case err == nil || committed:
+		return nil
+	case errors.Is(err, revocation.ErrFull):
+		return errManyRevocations
+	}
+	return account.ErrUnconfirmed
+}
+
+// Check implements account.Revocations.
+func (r signInRevocations) Check(ctx context.Context, p mesh.Project, id string) error {
+	caughtUp := awaitRevocations(ctx, r.store)
+	switch {
+	case r.Revoked(p, id):
+		return account.ErrSignedOut
+	case !caughtUp:
+		return account.ErrUndecided
+	}
+	return nil
+}
+
+// Revoked implements account.Revocations. It holds for all tokens of the sign-in, whenever they were made.
+func (r signInRevocations) Revoked(p mesh.Project, id string) bool {
+	return r.store.Revoked(p.Room(signInRoom), mesh.Identity(id), time.Time{})
+}
