@@ -1,7 +1,10 @@
 // The routes of the calls API that keep no state on the device. Every method throws ApiError.
+import { ApiError } from './errors.js'
 import { Mesh } from './mesh.js'
 import { Tokens, type TokenSource } from './tokens.js'
-import type { AppInfo, Call, Erasure, Link, LinkRules, Measured, Meeting, Presence, Settings, User } from './types.js'
+import type { Account, AccountLink, AppInfo, Call, Erasure, Link, LinkRules, Measured, Meeting, Member, Presence, Settings, User } from './types.js'
+
+const maxPhotoBytes = 16 << 20
 
 export const callPath = (id: string, verb = '') => `/v1/calls/${encodeURIComponent(id)}${verb && `/${verb}`}`
 
@@ -42,6 +45,50 @@ export class Api {
 
   async findPeople(name: string): Promise<{ user: string; name: string }[]> {
     return (await this.mesh.request<{ users: { user: string; name: string }[] }>('GET', '/v1/users', { query: { name } })).users
+  }
+
+  /** Returns the people who have an account in the project and are not unlisted. after is next of the previous page. */
+  members(after?: string): Promise<{ users: Member[]; next?: string }> {
+    return this.mesh.request('GET', '/v1/members', { query: { after } })
+  }
+
+  /** Returns a user's photo as a JPEG image, or undefined if there is none. Keep it until the field photo of the user changes. */
+  photo(user = 'me'): Promise<Blob | undefined> {
+    return this.mesh.request<Blob>('GET', `/v1/users/${encodeURIComponent(user)}/photo`, { image: true }).catch((err: unknown) => {
+      if (err instanceof ApiError && err.status === 404) return undefined
+      throw err
+    })
+  }
+
+  /** Takes a JPEG, PNG or WebP image of at most 16 MiB. */
+  async setPhoto(image: Blob | Uint8Array<ArrayBuffer>): Promise<User> {
+    // A node refuses it before it is sent in full, which a browser reports as a network error.
+    if (('size' in image ? image.size : image.length) > maxPhotoBytes) throw new ApiError('invalid', 'the photo has more than 16 MiB', 'send a smaller one', 413)
+    return this.mesh.request('PUT', '/v1/users/me/photo', { upload: image })
+  }
+
+  async removePhoto(): Promise<void> {
+    await this.mesh.request('DELETE', '/v1/users/me/photo')
+  }
+
+  /** Returns the devices and passkeys of a user who has signed in with one. */
+  account(): Promise<Account> {
+    return this.mesh.request('GET', '/v1/account')
+  }
+
+  /** Makes the link and the QR code by which another device of the user gets a passkey. It withdraws this device's earlier one. */
+  addDevice(): Promise<AccountLink> {
+    return this.mesh.request('POST', '/v1/account/links')
+  }
+
+  /** Signs one of the user's devices out at every node. Its passkey stays. */
+  async signOutDevice(id: string): Promise<void> {
+    await this.mesh.request('DELETE', `/v1/devices/${encodeURIComponent(id)}`, { query: { lost: true } })
+  }
+
+  /** The last one is refused with the code last_passkey. */
+  async removePasskey(id: string): Promise<void> {
+    await this.mesh.request('DELETE', `/v1/account/passkeys/${encodeURIComponent(id)}`)
   }
 
   /** Returns the presence of the user's contacts. */

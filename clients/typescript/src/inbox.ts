@@ -86,6 +86,7 @@ export class Inbox {
       const final = finalCodes[code]
       if (final) {
         this.stop()
+        void mesh.tokens.signedOut(token)
         this.on.state(final)
       } else if (code === tokenExpired) this.failed('closed', () => mesh.tokens.renew(token))
       else this.failed(opened ? 'closed' : 'refused', () => mesh.failOver(opened ? undefined : base))

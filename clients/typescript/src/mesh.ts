@@ -15,8 +15,12 @@ export interface Connection extends EdgeList {
 export interface Request {
   query?: Record<string, string | number | boolean | undefined>
   body?: object
-  /** The request would take effect twice if it were repeated at another node, so it gets an Idempotency-Key. */
-  once?: boolean
+  /** The request would take effect twice if it were repeated at another node, so it gets an Idempotency-Key: this one, or a new one. */
+  once?: boolean | string
+  /** An image in place of a body. */
+  upload?: Blob | Uint8Array<ArrayBuffer>
+  /** The answer is an image, which is returned as a Blob. */
+  image?: boolean
   /** The route takes no token. */
   open?: boolean
   /** A token in place of the user's. */
@@ -31,6 +35,8 @@ export interface KnownNodes {
 
 /** A node needs up to six seconds to find the successor of a node that has failed. */
 const timeoutMs = 8000
+/** As long as a node waits for a photo. */
+const uploadMs = 60_000
 /** A request that another node is still executing is repeated so often. Giving up at once would leave its call ringing without a caller. */
 const maxRepeats = 8
 const repeatMs = 500
@@ -102,30 +108,34 @@ export class Mesh {
   }
 
   /** Sends a request, to one node after the other until one decides it, and returns its JSON. A refused token is renewed once. Throws ApiError. */
-  async request<T>(method: string, path: string, { query, body, once, open, token: given }: Request = {}): Promise<T> {
+  async request<T>(method: string, path: string, { query, body, once, upload, image, open, token: given }: Request = {}): Promise<T> {
     const text = body && JSON.stringify(body)
-    const headers = { ...(text && { 'Content-Type': 'application/json' }), ...(once && { 'Idempotency-Key': randomId() }) }
-    const keepalive = method !== 'GET' && (text?.length ?? 0) < maxKeepaliveBytes // lets a call be left while its page closes
+    const headers = { ...(text && { 'Content-Type': 'application/json' }), ...(once && { 'Idempotency-Key': once === true ? randomId() : once }) }
+    const keepalive = method !== 'GET' && !upload && (text?.length ?? 0) < maxKeepaliveBytes // lets a call be left while its page closes
     const send = (token?: string) =>
-      this.send<T>(path + queryOf(query), { method, body: text, keepalive, headers: { ...headers, ...(token && { Authorization: `Bearer ${token}` }) } })
+      this.send<T>(path + queryOf(query), { method, body: upload ?? text, keepalive, headers: { ...headers, ...(token && { Authorization: `Bearer ${token}` }) } }, image)
+    const sendAsUser = (token?: string) => send(token).catch((err: ApiError) => {
+      if (err.code === 'signed_out') void this.tokens.signedOut(token)
+      throw err
+    })
     await (this.recalled ??= this.recall())
     if (open || given) return send(given)
     const token = await this.tokens.get()
-    return send(token).catch(async (err: ApiError) => {
+    return sendAsUser(token).catch(async (err: ApiError) => {
       const next = err.status === 401 ? await this.tokens.renew(token) : undefined
       if (!next || next === token) throw err
-      return send(next)
+      return sendAsUser(next)
     })
   }
 
-  private async send<T>(path: string, init: RequestInit): Promise<T> {
+  private async send<T>(path: string, init: RequestInit, image?: boolean): Promise<T> {
     let problem = new ApiError('unreachable', 'no node answers', 'check the connection')
     const first = this.base
     for (const base of new Set([first, ...this.bases()])) {
-      let answer = await exchange(base + path, init)
+      let answer = await exchange(base + path, init, image)
       for (let n = 0; n < maxRepeats && hasCode(answer, 'in_progress'); n++) {
         await new Promise((resolve) => setTimeout(resolve, repeatMs))
-        answer = await exchange(base + path, init)
+        answer = await exchange(base + path, init, image)
       }
       if (answer && !(answer instanceof ApiError && answer.code === 'unavailable')) {
         if (this.base === first) this.base = base // unless a better node was found meanwhile
@@ -148,12 +158,13 @@ export class Mesh {
 }
 
 /** Returns a node's answer or refusal, or undefined if there is none. The page of a proxy or of a hotel's network is none. */
-async function exchange(url: string, init: RequestInit): Promise<{ body?: unknown } | ApiError | undefined> {
+async function exchange(url: string, init: RequestInit, image?: boolean): Promise<{ body?: unknown } | ApiError | undefined> {
   const abort = new AbortController()
-  const timer = setTimeout(() => abort.abort(), timeoutMs)
+  const timer = setTimeout(() => abort.abort(), typeof init.body === 'object' ? uploadMs : timeoutMs)
   try {
     const res = await fetch(url, { ...init, signal: abort.signal })
     if (res.status === 204) return {}
+    if (res.ok && image) return res.headers.get('Content-Type')?.startsWith('image/') ? { body: await res.blob() } : undefined
     const body: unknown = await res.json()
     if (res.ok) return { body }
     const { code, error, hint } = body as Partial<Refusal>

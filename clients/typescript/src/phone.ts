@@ -6,6 +6,7 @@ import { ApiError, hasCode, isTemporary } from './errors.js'
 import { Inbox, type InboxEvents, pauseAfter, type SocketClass } from './inbox.js'
 import { DeviceKey, KnownDevices } from './keys.js'
 import { type Beginning, Line, type LineDeps } from './line.js'
+import { notify } from './listeners.js'
 import { type Connection, Mesh } from './mesh.js'
 import { type HangUp, Outbox } from './outbox.js'
 import { readPush } from './push.js'
@@ -168,7 +169,7 @@ export class Phone {
       if (push.user !== this.user) return 'over'
       await this.confirm(push.callId) // An app that has slept may still show a ring that is over.
     } catch (err) {
-      return push.type === 'ring' && !hasCode(err, 'unauthorized') ? 'unknown' : 'over'
+      return push.type === 'ring' && !hasCode(err, 'unauthorized', 'signed_out') ? 'unknown' : 'over'
     }
     return this.rings.get(push.callId) ? 'ringing' : 'over'
   }
@@ -390,7 +391,7 @@ export class Phone {
         this.status = 'offline'
         this.timer = setTimeout(() => void this.ready().catch(() => undefined), pauseAfter(this.startFailures++))
         this.show()
-      } else this.shutDown(this.status === 'offline' && hasCode(err, 'unauthorized') ? 'signed_out' : 'stopped')
+      } else this.shutDown(this.status === 'offline' && hasCode(err, 'unauthorized', 'signed_out') ? 'signed_out' : 'stopped')
       throw err
     }
   }
@@ -616,14 +617,5 @@ export class Phone {
     if (JSON.stringify(next) === JSON.stringify(this.current)) return
     this.current = next
     for (const listener of [...this.listeners]) notify(listener, this.current)
-  }
-}
-
-/** A listener's error is the app's, and must not end a call, or keep the news from other listeners. */
-function notify<T>(listener: (value: T) => void, value: T): void {
-  try {
-    listener(value)
-  } catch (err) {
-    console.error(err)
   }
 }

@@ -743,6 +743,250 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/users/{id}/photo": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description `me`, or any user for a backend. */
+                id: components["parameters"]["Subject"];
+            };
+            cookie?: never;
+        };
+        /**
+         * A profile photo
+         * @description For the user, a backend, those who may see the presence, and the other members unless the user is unlisted.
+         */
+        get: operations["getPhoto"];
+        /**
+         * Set the profile photo
+         * @description At most 16 MiB and 52 megapixels, or 17 for PNG and WebP. Only its middle square is kept, without metadata.
+         */
+        put: operations["putPhoto"];
+        post?: never;
+        /** Remove the profile photo */
+        delete: operations["deletePhoto"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/invitations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Invite a person to sign in with a passkey
+         * @description For backends and the admin token. `user` is by default the name in lower case, with hyphens. With `replace`, its use removes the passkeys and devices of an account.
+         */
+        post: operations["invite"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/accounts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * The accounts of a project
+         * @description For backends and the admin token.
+         */
+        get: operations["listAccounts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/accounts/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Sign a user out everywhere, and delete the passkeys and the invitation
+         * @description For backends and the admin token.
+         */
+        delete: operations["deleteAccount"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/account": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The user's devices and passkeys */
+        get: operations["getAccount"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/account/links": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Make the link that signs another device in */
+        post: operations["addDevice"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/account/passkeys/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Remove a passkey, and sign out the other devices that have used it */
+        delete: operations["removePasskey"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/members": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The other people who sign in with passkeys */
+        get: operations["listMembers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/sign-in/invitation": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Read an invitation, without using it up */
+        post: operations["openInvitation"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/sign-in/register": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Use an invitation with a new passkey */
+        post: operations["register"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/sign-in/challenge": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Begin a sign-in with a passkey */
+        post: operations["getChallenge"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/sign-in/passkey": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Sign in with a passkey */
+        post: operations["signIn"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/sign-in/refresh": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Exchange a refresh token for new tokens
+         * @description A used refresh token counts again within 30 s, or with the same Idempotency-Key. Otherwise it signs the device out.
+         */
+        post: operations["refresh"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/statistics": {
         parameters: {
             query?: never;
@@ -881,7 +1125,7 @@ export interface components {
         Refusal: {
             status: number;
             /** @enum {string} */
-            code: "invalid" | "unauthorized" | "forbidden" | "blocked" | "not_caller" | "no_path" | "no_call" | "no_user" | "ended" | "answered" | "answered_elsewhere" | "not_ringing" | "not_in_call" | "in_call" | "not_host" | "no_link" | "not_started" | "locked" | "removed" | "stale_key" | "signed_out" | "key_reused" | "in_progress" | "too_many" | "unavailable" | "database_away" | "internal" | "suspended" | "no_project" | "limit" | "no_key";
+            code: "invalid" | "unauthorized" | "forbidden" | "blocked" | "not_caller" | "no_path" | "no_call" | "no_user" | "ended" | "answered" | "answered_elsewhere" | "not_ringing" | "not_in_call" | "in_call" | "not_host" | "no_link" | "not_started" | "locked" | "removed" | "stale_key" | "signed_out" | "key_reused" | "in_progress" | "too_many" | "unavailable" | "database_away" | "internal" | "suspended" | "no_project" | "limit" | "no_key" | "passkeys_off" | "no_account" | "no_invitation" | "no_passkey" | "no_photo" | "exists" | "expired" | "challenge" | "last_passkey";
             error: string;
             /** @description The way out. */
             hint: string;
@@ -1056,6 +1300,8 @@ export interface components {
             /** @enum {string} */
             status: "online" | "away" | "in_call" | "dnd" | "offline" | "unknown";
             last_seen?: components["schemas"]["Time"];
+            photo?: components["schemas"]["Photo"];
+            keys_changed_at?: components["schemas"]["KeysChangedAt"];
         };
         /** @enum {string} */
         ChosenStatus: "online" | "away" | "dnd";
@@ -1070,14 +1316,83 @@ export interface components {
             blocked?: components["schemas"]["Users"];
             /** @description The other user of a call may learn this one's addresses, for media without the mesh. */
             direct?: boolean;
+            /** @description The other members and the directory do not find the user. */
+            unlisted?: boolean;
         };
         User: components["schemas"]["Settings"] & {
             id: string;
             devices: components["schemas"]["Device"][];
+            photo?: components["schemas"]["Photo"];
+            keys_changed_at?: components["schemas"]["KeysChangedAt"];
             /** @description The latest 20 that were signed out. */
             lost_devices?: {
                 id: string;
                 at: components["schemas"]["Time"];
+            }[];
+        };
+        /** @description Changes with the profile photo. Missing without one. */
+        Photo: string;
+        /**
+         * Format: date-time
+         * @description When an invitation last replaced all passkeys and devices of the user.
+         */
+        KeysChangedAt: string;
+        Member: {
+            user: string;
+            name: string;
+            photo?: components["schemas"]["Photo"];
+            keys_changed_at?: components["schemas"]["KeysChangedAt"];
+        };
+        /**
+         * @description `device` adds a passkey, and `recovery` replaces all.
+         * @enum {string}
+         */
+        InvitationKind: "new" | "device" | "recovery";
+        InvitationLink: {
+            user: string;
+            name: string;
+            kind: components["schemas"]["InvitationKind"];
+            /** @description Ends with `#invite=CODE`. */
+            url: string;
+            /** @description The URL as a PNG image, in a data URL. */
+            qr: string;
+            expires_at: components["schemas"]["Time"];
+        };
+        Proof: {
+            /** @description From PublicKeyCredential.toJSON. */
+            credential: Record<string, never>;
+            device: components["schemas"]["ID"];
+            device_name?: string;
+        };
+        Tokens: {
+            /** @description A user's token that works only with this device ID. */
+            token: string;
+            /** @description Seconds. */
+            expires_in: number;
+            refresh_token: string;
+            user: string;
+            device: string;
+        };
+        Account: {
+            user: string;
+            /** @description As in the first invitation. */
+            name: string;
+            created_at: components["schemas"]["Time"];
+            invited_until?: components["schemas"]["Time"];
+            devices: {
+                id: string;
+                name?: string;
+                passkey: string;
+                signed_in_at: components["schemas"]["Time"];
+                renewed_at: components["schemas"]["Time"];
+                current?: boolean;
+            }[];
+            passkeys: {
+                id: string;
+                name?: string;
+                synced: boolean;
+                created_at: components["schemas"]["Time"];
+                used_at: components["schemas"]["Time"];
             }[];
         };
         /** @enum {string} */
@@ -1173,6 +1488,11 @@ export interface components {
                 client_id: string;
                 /** @description The path on any node that takes the place of the provider's token endpoint, if that wants a secret. */
                 token_path?: string;
+            };
+            passkeys?: {
+                /** @description The page at which they work. */
+                url: string;
+                origins?: string[];
             };
             demo_users?: {
                 id: string;
@@ -2310,6 +2630,9 @@ export interface operations {
                         exported_at: components["schemas"]["Time"];
                         /** @description Settings, and devices with their push addresses. Only the ID for somebody who has only joined rooms. */
                         user: Record<string, never>;
+                        account?: components["schemas"]["Account"];
+                        /** @description A JPEG in base64. */
+                        photo?: string;
                         consents: components["schemas"]["Consent"][];
                         links?: components["schemas"]["Link"][];
                         calls: components["schemas"]["Call"][];
@@ -2332,6 +2655,430 @@ export interface operations {
                             damaged?: boolean;
                         }[];
                     };
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    getPhoto: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description `me`, or any user for a backend. */
+                id: components["parameters"]["Subject"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description 256 × 256 pixels. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "image/jpeg": unknown;
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    putPhoto: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description `me`, or any user for a backend. */
+                id: components["parameters"]["Subject"];
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "image/jpeg": unknown;
+                "image/png": unknown;
+                "image/webp": unknown;
+            };
+        };
+        responses: {
+            /** @description The user. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["User"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    deletePhoto: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description `me`, or any user for a backend. */
+                id: components["parameters"]["Subject"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    invite: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    name?: string;
+                    user?: components["schemas"]["ID"];
+                    replace?: boolean;
+                };
+            };
+        };
+        responses: {
+            /** @description The invitation. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InvitationLink"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    listAccounts: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+                /** @description `next` of the previous page. */
+                after?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description At most 200. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        accounts: components["schemas"]["Account"][];
+                        next?: string;
+                    };
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    deleteAccount: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
+            header?: never;
+            path: {
+                id: components["schemas"]["ID"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Deleted. The user and the calls stay. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    getAccount: {
+        parameters: {
+            query?: {
+                /** @description The user for whom a backend acts. */
+                user?: components["parameters"]["User"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The account. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Account"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    addDevice: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Good for one use within ten minutes. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["InvitationLink"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    removePasskey: {
+        parameters: {
+            query?: {
+                /** @description The user for whom a backend acts. */
+                user?: components["parameters"]["User"];
+            };
+            header?: never;
+            path: {
+                id: components["schemas"]["ID"];
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    listMembers: {
+        parameters: {
+            query?: {
+                /** @description `next` of the previous page. */
+                after?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description At most 200. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        users: components["schemas"]["Member"][];
+                        next?: string;
+                    };
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    openInvitation: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    code: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Whose it is. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        user: string;
+                        name: string;
+                        kind: components["schemas"]["InvitationKind"];
+                        expires_at: components["schemas"]["Time"];
+                        /** @description PublicKeyCredentialCreationOptionsJSON of WebAuthn. */
+                        options: Record<string, never>;
+                    };
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    register: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Proof"] & {
+                    code: string;
+                };
+            };
+        };
+        responses: {
+            /** @description The device is signed in. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tokens"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    getChallenge: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Good for five minutes. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description PublicKeyCredentialRequestOptionsJSON of WebAuthn. */
+                        options: Record<string, never>;
+                    };
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    signIn: {
+        parameters: {
+            query?: {
+                /** @description The ID of a project. Default: that of the token, or `default`. */
+                project?: components["parameters"]["Project"];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Proof"];
+            };
+        };
+        responses: {
+            /** @description The device is signed in. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tokens"];
+                };
+            };
+            503: components["responses"]["Refusal"];
+            "4XX": components["responses"]["Refusal"];
+        };
+    };
+    refresh: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description A request that is repeated with its key changes nothing, and returns the same call as it is now. 422 if the key was used for another request. */
+                "Idempotency-Key"?: components["parameters"]["Key"];
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    refresh_token: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Keep both. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Tokens"];
                 };
             };
             503: components["responses"]["Refusal"];

@@ -7,6 +7,13 @@ import { ApiError } from './errors.js'
  */
 export type TokenSource = string | ((renew: boolean) => string | undefined | Promise<string | undefined>)
 
+/** A source that renews its token ahead of time, as that of PasskeySignIn does. It is asked for each request. */
+export interface RenewingSource {
+  (renew: boolean, refused?: string): Promise<string | undefined>
+  /** Is told that the mesh has ended the sign-in of a token. Never rejects. */
+  signedOut(token: string): Promise<void>
+}
+
 /** A source that takes longer is asked again. */
 const deadlineMs = 10_000
 
@@ -22,19 +29,29 @@ export class Tokens {
 
   /** Throws ApiError. */
   get(): Promise<string | undefined> {
-    return this.current ?? this.ask(false)
+    return this.renewing ? this.ask(false) : (this.current ?? this.ask(false))
   }
 
   /** Returns a token in place of one that was refused. All who find the same token refused share one renewal. Throws ApiError. */
   async renew(refused: string | undefined): Promise<string | undefined> {
+    if (this.renewing) return this.ask(true, refused)
     const asked = this.current
     if ((await asked) !== refused && asked) return asked
     return this.current && this.current !== asked ? this.current : this.ask(true)
   }
 
-  private ask(renew: boolean): Promise<string | undefined> {
-    const { source } = this
-    const asked = (async () => (typeof source === 'function' ? inTime(source(renew)) : source))().catch((err: unknown) => {
+  /** Passes on that the mesh has ended the sign-in of a token. Never rejects. */
+  async signedOut(token: string | undefined): Promise<void> {
+    if (token) await this.renewing?.signedOut(token)
+  }
+
+  private get renewing(): RenewingSource | undefined {
+    return typeof this.source === 'function' && 'signedOut' in this.source ? (this.source as RenewingSource) : undefined
+  }
+
+  private ask(renew: boolean, refused?: string): Promise<string | undefined> {
+    const { source, renewing } = this
+    const asked = (async () => (typeof source === 'function' ? inTime(renewing ? renewing(renew, refused) : source(renew)) : source))().catch((err: unknown) => {
       if (this.current === asked) this.current = undefined
       throw err instanceof ApiError ? err : new ApiError('unreachable', `the app could not get a token: ${err instanceof Error ? err.message : String(err)}`)
     })
