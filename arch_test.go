@@ -184,6 +184,7 @@ var allowed = map[string][]string{
 	"internal/testkit/testnet":            {},
 	"internal/testkit/testnode":           {"internal/meshnet", "internal/testkit/testneed", "node"},
 	"internal/testkit/testpage":           {},
+	"internal/testkit/testpasskey":        {},
 	"internal/testkit/testpush":           {},
 	"internal/testkit/tests3":             {},
 	"internal/testkit/testscript":         {},
