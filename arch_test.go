@@ -34,7 +34,7 @@ var allowed = map[string][]string{
 	"bench/calibrate":          {"bench/load", "bench/plan", "internal/apiclient"},
 	"bench/call":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/cellular", "internal/testkit/testnet"},
 	"bench/chaos":              {"bench/chaos/internal/sim", "bench/internal/browser", "bench/internal/machine", "bench/stage", "bench/wan", "internal/apiclient", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
-	"bench/chaos/internal/sim": {"internal/apiclient", "internal/testkit/testnet", "node/api"},
+	"bench/chaos/internal/sim": {"internal/apiclient", "internal/testkit/testnet", "internal/testkit/testpasskey", "node/api"},
 	"bench/churn":              {"bench/internal/problems", "bench/load", "internal/apiclient"},
 	"bench/failover":           {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testkit/testnet"},
 	"bench/fairness":           {"bench/internal/child", "bench/internal/problems", "bench/trunk", "bench/wan", "internal/testkit/testnet"},

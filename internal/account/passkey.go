@@ -147,7 +147,7 @@ func (r *Realm) Register(ctx context.Context, code string, p Proof) (*Tokens, er
 		if err != nil {
 			return nil, refusal(err)
 		}
-		if e.confirm, e.recovered = true, i.Kind == KindRecovery; e.recovered {
+		if e.recovered = i.Kind == KindRecovery; e.recovered {
 			e.SignOutEverywhere()
 			e.Passkeys, e.Answered = nil, nil
 		}

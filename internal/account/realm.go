@@ -52,7 +52,7 @@ type edit struct {
 	*Account
 	version   int64 // 0 if there is no row; the edit may then set Account
 	recovered bool
-	confirm   bool // It adds or takes away a passkey or an invitation.
+	confirm   bool // It must not be lost, as a refresh or a link for a device may.
 	deletes   bool
 }
 

@@ -14,8 +14,10 @@ import (
 	"github.com/meridian-sfu/meridian/internal/project"
 )
 
+// MaxOrigins limits the further origins of a site.
+const MaxOrigins = 16
+
 const (
-	maxOrigins  = 16
 	maxURLBytes = 512
 
 	// androidOrigin begins what Android's Credential Manager names as the origin of an app.
@@ -31,8 +33,8 @@ func CheckSite(section string, s project.Passkeys) error {
 	if err != nil {
 		return fmt.Errorf("%s.url: %w", section, err)
 	}
-	if len(s.Origins) > maxOrigins {
-		return fmt.Errorf("%s.origins: at most %d are possible", section, maxOrigins)
+	if len(s.Origins) > MaxOrigins {
+		return fmt.Errorf("%s.origins: at most %d are possible", section, MaxOrigins)
 	}
 	var errs []error
 	for i, origin := range s.Origins {

@@ -106,7 +106,7 @@ func (r *Realm) admit(ctx context.Context, account string, d Device, prove func(
 		}
 		now, secret := time.Now().UTC(), random()
 		s := SignIn{ID: random(), Device: d.ID, Name: d.Name, Passkey: p.ID, CreatedAt: now, RenewedAt: now, Secret: hash(secret), Key: random()}
-		p.UsedAt = now
+		p.UsedAt, e.confirm = now, true
 		e.begin(s)
 		out, err = r.tokens(e.Account, &s, secret)
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/node"
@@ -102,9 +103,11 @@ func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]me
 	if n.Issuer != "" {
 		f.Auth.OIDC.Issuer, f.Auth.OIDC.ClientID = n.Issuer, "meridian"
 	}
-	f.Auth.Passkeys.URL = fmt.Sprintf("http://localhost:%d", all[0].Port) // Browsers offer no passkeys at an IP address.
-	for _, o := range all[1:min(len(all), 17)] {
-		f.Auth.Passkeys.Origins = append(f.Auth.Passkeys.Origins, fmt.Sprintf("http://localhost:%d", o.Port))
+	if n.Passkeys {
+		f.Auth.Passkeys.URL = fmt.Sprintf("http://localhost:%d", all[0].Port) // Browsers offer no passkeys at an IP address.
+		for _, o := range all[1:min(len(all), 1+account.MaxOrigins)] {
+			f.Auth.Passkeys.Origins = append(f.Auth.Passkeys.Origins, fmt.Sprintf("http://localhost:%d", o.Port))
+		}
 	}
 	f.Auth.DemoUsers = map[string]string{}
 	for i, id := range demoUsers {

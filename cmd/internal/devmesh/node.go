@@ -46,10 +46,11 @@ type Options struct {
 
 // Node is a node of a mesh on this machine.
 type Node struct {
-	ID      mesh.NodeID
-	Region  mesh.Region
-	Address string // default: loopback address
-	Port    int
+	ID       mesh.NodeID
+	Region   mesh.Region
+	Address  string // default: loopback address
+	Port     int
+	Passkeys bool // Its users can sign in with them. Release 0.3 refuses such a configuration.
 	Options
 	child *osprocess.Child // nil until Run starts it
 }
@@ -82,9 +83,10 @@ func ParseRegions(s string, basePort int) ([]*Node, error) {
 		for range n {
 			count[name]++
 			nodes = append(nodes, &Node{
-				ID:     mesh.NodeID(fmt.Sprintf("%s-%d", name, count[name])),
-				Region: region,
-				Port:   basePort + portsPerNode*len(nodes),
+				ID:       mesh.NodeID(fmt.Sprintf("%s-%d", name, count[name])),
+				Region:   region,
+				Port:     basePort + portsPerNode*len(nodes),
+				Passkeys: true,
 			})
 		}
 	}

@@ -63,7 +63,7 @@ func check(t *testing.T, s Schedule) {
 		result := simulate(t, s)
 		t.Log(result.Tally())
 		if len(result.Violations) == 0 {
-			for _, rule := range []Rule{ruleRoom, ruleProject, ruleBlock, ruleCall, ruleWebhook} {
+			for _, rule := range []Rule{ruleRoom, ruleProject, ruleBlock, ruleSignIn, ruleCall, ruleWebhook} {
 				require.NotZero(t, result.Acknowledged[rule], "the workload has not tested the rule %s", rule)
 			}
 			return

@@ -17,6 +17,7 @@ const (
 	ruleKey       Rule = "key"
 	ruleProject   Rule = "project"
 	ruleBlock     Rule = "block"
+	ruleSignIn    Rule = "sign-in"
 	ruleCall      Rule = "call"
 	ruleRecording Rule = "recording"
 	ruleWebhook   Rule = "webhook"

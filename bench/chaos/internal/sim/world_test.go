@@ -101,6 +101,7 @@ func (w *virtualWorld) config(m Machine) (product.Config, error) {
 	cfg.ID, cfg.Region, cfg.DataDir, cfg.DrainDeadline = m.ID, m.Region, m.DataDir, DrainDeadline
 	cfg.Host = w.net.Host(w.addrs[m.Slot])
 	cfg.Keys, cfg.HTTP.AdminToken, cfg.Projects.SealKey = token.Keys{Key: Secret}, Secret, Secret
+	cfg.Auth.Passkeys.URL = "https://call.example.org"
 	cfg.Mesh.Listen, cfg.HTTP.Listen = netip.AddrPortFrom(cfg.Host.Addr(), meshPort), w.Addr(m.Slot)
 	cfg.Media.IncludeLoopback, cfg.Rooms.EmptyTimeout, cfg.Rooms.DepartureTimeout = true, EmptyTimeout, DepartureTimeout
 	cfg.Webhooks = []product.Webhook{{URL: m.Webhook}}
