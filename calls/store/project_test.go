@@ -16,6 +16,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/user"
+	"github.com/meridian-sfu/meridian/internal/account"
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	timeline "github.com/meridian-sfu/meridian/internal/session"
@@ -52,6 +53,8 @@ func life(project mesh.Project) (all []Request, fills int) {
 		}},
 		adding("long", "carol", "", day), adding("short", "carol", "", time.Hour), adding("into", "carol", first.ID, day),
 		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{[]string{"alice", "bob"}, AdmitUsers}}},
+		putting(account.Users, account.Row{ID: fmt.Sprintf("id<%s>", project), User: "alice", Version: 1, Joined: true}),
+		{Update: &Update{User: "alice", Photo: &[]byte{0xff, 0xd8, 0}}},
 		{FirstWebPushKey: fmt.Sprintf("key<%s>", project)},
 		{Sessions: &timeline.Request{Write: []timeline.Part{alice, partIn(project, "bob", time.Hour, 0), partIn(project, "carol", day, 0)}}},
 	}
@@ -60,6 +63,9 @@ func life(project mesh.Project) (all []Request, fills int) {
 		{Users: []string{"alice", "bob", "carol"}, Consents: "alice", WebPushKey: true, Statistics: t0, Links: &LinkRequest{User: "carol"}},
 		{Calls: &Query{User: "bob", Limit: 9, Qualities: true}, Links: &LinkRequest{ID: "long"}, Search: &Search{User: "alice", Words: []string{"b"}}},
 		{Calls: &Query{ID: first.ID, Qualities: true}, Search: &Search{User: "nobody", Words: []string{"a"}, Directory: true}},
+		{Members: &MemberQuery{User: "bob"}, Photo: "alice", Search: &Search{User: "carol", Words: []string{"a"}, Members: true}},
+		{Accounts: &account.Request{People: account.Users}},
+		{Accounts: &account.Request{People: account.Users, User: "alice"}},
 		{Calls: &Query{User: "alice", UnreadBy: "phone", Before: talk(9, "", "").ID, Since: t0, Limit: 9}},
 	}
 	for _, q := range []timeline.Query{
