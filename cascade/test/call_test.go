@@ -216,19 +216,20 @@ func TestSmallCallOverAnOcean(t *testing.T) {
 func (c calling) price(t *testing.T, seeds uint64) (times, frozen, late float64) {
 	clean := c
 	clean.loss, clean.sent, c.sent = 0, new(atomic.Int64), new(atomic.Int64)
-	clean.run(t)
 	for c.seed = range seeds {
+		clean.seed = c.seed
+		clean.run(t)
 		f, l := c.run(t)
 		frozen, late = frozen+f.Seconds()/c.length.Seconds(), late+l
 	}
 	n := float64(seeds)
-	return float64(c.sent.Load()) / n / float64(clean.sent.Load()), frozen / n, late / n
+	return float64(c.sent.Load()) / float64(clean.sent.Load()), frozen / n, late / n
 }
 
 // Single losses need little parity, however much the budget of a small link would allow. The planner has these prices (bench/plan/repair.go).
 func TestPriceOfRepairForOneCall(t *testing.T) {
 	testneed.WithoutRace(t)
-	for loss, most := range map[float64]float64{0.002: 1.4, 0.01: 1.55, 0.02: 1.65, 0.05: 1.95} {
+	for loss, most := range map[float64]float64{0.002: 1.4, 0.01: 1.55, 0.02: 1.6, 0.05: 1.95} {
 		t.Run(fmt.Sprint(loss), func(t *testing.T) {
 			t.Parallel()
 			times, frozen, late := calling{loss: loss, burst: 1, rate: 490e3, redundant: 220, length: wanSeconds(t, 60)}.price(t, 6)
