@@ -17,6 +17,7 @@ export 'src/errors.dart';
 export 'src/keys.dart' show FrameKey;
 export 'src/mesh.dart' show Connection;
 export 'src/message.dart';
+export 'src/passkeys.dart' hide tokensOf;
 export 'src/phone.dart' show Phone;
 export 'src/primitives.dart';
 export 'src/push.dart';

@@ -5,13 +5,14 @@ import 'dart:io';
 import 'encryption.dart' as encryption;
 import 'keys.dart' as keys;
 import 'parsing.dart' as parsing;
+import 'passkeys.dart' as passkeys;
 import 'phone.dart' as phone;
 
 /// Only a hang reaches it.
 const patience = Duration(minutes: 2);
 
 Future<void> main() async {
-  final tests = {...keys.tests, ...encryption.tests, ...parsing.tests, ...phone.tests};
+  final tests = {...keys.tests, ...encryption.tests, ...parsing.tests, ...phone.tests, ...passkeys.tests};
   for (final MapEntry(key: name, value: test) in tests.entries) {
     try {
       await Future.sync(test).timeout(patience);

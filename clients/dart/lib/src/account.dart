@@ -15,12 +15,20 @@ final class Presence {
     : user = json.text('user') ?? '',
       name = json.text('name'),
       status = json.choice('status', PresenceStatus.values, .unknown) ?? .unknown,
+      photo = json.text('photo'),
+      keysChangedAt = json.time('keys_changed_at'),
       lastSeen = json.time('last_seen');
 
   final String user;
   final String? name;
   final PresenceStatus status;
   final DateTime? lastSeen;
+
+  /// Changes with the profile photo, and is null without one.
+  final String? photo;
+
+  /// When an invitation last replaced all passkeys and devices of the user.
+  final DateTime? keysChangedAt;
 }
 
 /// A user's settings and devices.
@@ -35,6 +43,9 @@ final class User {
       contacts = json.texts('contacts'),
       blocked = json.texts('blocked'),
       direct = json.flag('direct'),
+      unlisted = json.flag('unlisted'),
+      photo = json.text('photo'),
+      keysChangedAt = json.time('keys_changed_at'),
       devices = json.objects('devices', (d) => (id: Json(d).text('id') ?? '', service: Json(d).text('service')));
 
   final String id;
@@ -46,6 +57,15 @@ final class User {
 
   /// Whether the other user of a call may learn this one's addresses, for media without the mesh.
   final bool direct;
+
+  /// Whether the project's list of members leaves the user out.
+  final bool unlisted;
+
+  /// Changes with the profile photo, and is null without one.
+  final String? photo;
+
+  /// When an invitation last replaced all passkeys and devices of the user.
+  final DateTime? keysChangedAt;
 
   /// The user's devices, each with its push service if it has one.
   final List<({String id, String? service})> devices;
@@ -140,6 +160,7 @@ final class AppInfo {
         ),
         null => null,
       },
+      passkeysUrl = json.object('passkeys')?.text('url'),
       demoUsers = json.objects('demo_users', (u) => (id: Json(u).text('id') ?? '', name: Json(u).text('name') ?? ''));
 
   /// The mesh's public VAPID key, in base64url.
@@ -147,5 +168,121 @@ final class AppInfo {
 
   /// The mesh's OpenID Connect provider, if it has one.
   final ({String issuer, String clientId, String? tokenPath})? oidc;
+
+  /// The page at which the project's passkeys work, if it has them.
+  final String? passkeysUrl;
   final List<({String id, String name})> demoUsers;
+}
+
+/// What an invitation does. [first] gives an account its first passkey, [device] adds one, and [recovery] replaces all.
+enum InvitationKind { first, device, recovery, unknown }
+
+/// An invitation to an account that can be used.
+final class OpenedInvitation {
+  OpenedInvitation.fromJson(Map<String, Object?> json) : this._(Json(json));
+
+  OpenedInvitation._(Json json)
+    : user = json.text('user') ?? '',
+      name = json.text('name') ?? '',
+      kind = json.text('kind') == 'new' ? .first : json.choice('kind', InvitationKind.values, .unknown) ?? .unknown,
+      expiresAt = json.time('expires_at');
+
+  final String user;
+  final String name;
+  final InvitationKind kind;
+  final DateTime? expiresAt;
+}
+
+/// The link by which another device of the user gets a passkey.
+final class AccountLink {
+  AccountLink.fromJson(Map<String, Object?> json) : this._(Json(json));
+
+  AccountLink._(Json json)
+    : url = json.text('url') ?? '',
+      qr = json.text('qr') ?? '',
+      expiresAt = json.time('expires_at');
+
+  final String url;
+
+  /// [url] as a QR code: a PNG image in a data URL.
+  final String qr;
+  final DateTime? expiresAt;
+}
+
+/// The devices and passkeys of a user who has signed in with one.
+final class Account {
+  Account.fromJson(Map<String, Object?> json) : this._(Json(json));
+
+  Account._(Json json)
+    : user = json.text('user') ?? '',
+      name = json.text('name') ?? '',
+      devices = json.objects('devices', (d) => AccountDevice._(Json(d))),
+      passkeys = json.objects('passkeys', (p) => Passkey._(Json(p)));
+
+  final String user;
+
+  /// As in the first invitation.
+  final String name;
+  final List<AccountDevice> devices;
+  final List<Passkey> passkeys;
+}
+
+/// A device that is signed in.
+final class AccountDevice {
+  AccountDevice._(Json json)
+    : id = json.text('id') ?? '',
+      name = json.text('name'),
+      passkey = json.text('passkey') ?? '',
+      signedInAt = json.time('signed_in_at'),
+      renewedAt = json.time('renewed_at'),
+      current = json.flag('current');
+
+  final String id;
+  final String? name;
+
+  /// The ID of the passkey with which it signed in, which may have been removed.
+  final String passkey;
+  final DateTime? signedInAt;
+  final DateTime? renewedAt;
+
+  /// Whether it is this device.
+  final bool current;
+}
+
+/// A passkey of the user.
+final class Passkey {
+  Passkey._(Json json)
+    : id = json.text('id') ?? '',
+      name = json.text('name'),
+      synced = json.flag('synced'),
+      createdAt = json.time('created_at'),
+      usedAt = json.time('used_at');
+
+  final String id;
+  final String? name;
+
+  /// Whether its provider has it on other devices too.
+  final bool synced;
+  final DateTime? createdAt;
+  final DateTime? usedAt;
+}
+
+/// Somebody who has an account in the project.
+final class Member {
+  Member.fromJson(Map<String, Object?> json) : this._(Json(json));
+
+  Member._(Json json)
+    : user = json.text('user') ?? '',
+      name = json.text('name') ?? '',
+      photo = json.text('photo'),
+      keysChangedAt = json.time('keys_changed_at');
+
+  final String user;
+  final String name;
+
+  /// Changes with the profile photo, and is null without one.
+  final String? photo;
+
+  /// When an invitation last replaced all passkeys and devices of the user.
+  final DateTime? keysChangedAt;
 }

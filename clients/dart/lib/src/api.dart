@@ -1,8 +1,11 @@
+import 'dart:typed_data';
+
 import 'account.dart';
 import 'call.dart';
 import 'errors.dart';
 import 'json.dart';
 import 'mesh.dart';
+import 'passkeys.dart';
 import 'tokens.dart';
 
 Api apiOf(Mesh mesh) => Api._(mesh);
@@ -10,7 +13,8 @@ Api apiOf(Mesh mesh) => Api._(mesh);
 /// The routes of the calls API that keep no state on the device. Every method throws [ApiException].
 final class Api {
   /// Returns the routes without a phone, as for signing in. It keeps no connection open.
-  Api({required List<Uri> urls, TokenSource? token}) : this._(Mesh(urls, Tokens(token)));
+  Api({required List<Uri> urls, TokenSource? token, SignedIn? signedIn})
+    : this._(Mesh(urls, tokensOf(token, signedIn)));
 
   Api._(this._mesh);
 
@@ -35,6 +39,7 @@ final class Api {
     List<String>? contacts,
     List<String>? blocked,
     bool? direct,
+    bool? unlisted,
     String? where,
   }) async {
     final body = {
@@ -44,6 +49,7 @@ final class Api {
       'contacts': ?contacts,
       'blocked': ?blocked,
       'direct': ?direct,
+      'unlisted': ?unlisted,
       'where': ?where,
     };
     return User.fromJson((await _mesh.request('PUT', '/v1/users/me', body: body)).fields);
@@ -59,6 +65,53 @@ final class Api {
   Future<List<({String user, String name})>> findPeople(String name) async {
     final answer = await _mesh.request('GET', '/v1/users', query: {'name': name});
     return answer.objects('users', (u) => (user: Json(u).text('user') ?? '', name: Json(u).text('name') ?? ''));
+  }
+
+  /// Returns the people who have an account in the project and are not unlisted. [after] is `next` of the previous page.
+  Future<({List<Member> users, String? next})> members({String? after}) async {
+    final answer = await _mesh.request('GET', '/v1/members', query: {'after': after});
+    return (users: answer.objects('users', Member.fromJson), next: answer.text('next'));
+  }
+
+  /// Returns a user's photo as a JPEG image, or null if there is none. Keep it until the user's field `photo` changes.
+  Future<Uint8List?> photo([String user = 'me']) async {
+    try {
+      final answer = await _mesh.request('GET', '/v1/users/${Uri.encodeComponent(user)}/photo', image: true);
+      return answer.fields['image'] as Uint8List?;
+    } on ApiException catch (error) {
+      if (error.status == 404) return null;
+      rethrow;
+    }
+  }
+
+  /// Takes a JPEG, PNG or WebP [image] of at most 16 MiB.
+  Future<User> setPhoto(List<int> image) async {
+    // A node refuses it before it is sent in full, which would look like a broken connection.
+    if (image.length > 16 << 20)
+      throw const ApiException(.invalid, 'the photo has more than 16 MiB', hint: 'send a smaller one', status: 413);
+    return User.fromJson((await _mesh.request('PUT', '/v1/users/me/photo', upload: image)).fields);
+  }
+
+  /// Removes the user's photo.
+  Future<void> removePhoto() async {
+    await _mesh.request('DELETE', '/v1/users/me/photo');
+  }
+
+  /// Returns the devices and passkeys of a user who has signed in with one.
+  Future<Account> account() async => Account.fromJson((await _mesh.request('GET', '/v1/account')).fields);
+
+  /// Makes the link by which another device of the user gets a passkey. It withdraws this device's earlier one.
+  Future<AccountLink> addDevice() async =>
+      AccountLink.fromJson((await _mesh.request('POST', '/v1/account/links')).fields);
+
+  /// Signs one of the user's devices out at every node. Its passkey stays.
+  Future<void> signOutDevice(String id) async {
+    await _mesh.request('DELETE', '/v1/devices/${Uri.encodeComponent(id)}', query: {'lost': true});
+  }
+
+  /// Removes a passkey. The last one is refused with [ErrorCode.lastPasskey].
+  Future<void> removePasskey(String id) async {
+    await _mesh.request('DELETE', '/v1/account/passkeys/${Uri.encodeComponent(id)}');
   }
 
   /// Returns the presence of the user's contacts.

@@ -33,6 +33,15 @@ enum ErrorCode {
   noProject,
   limit,
   noKey,
+  passkeysOff,
+  noAccount,
+  noInvitation,
+  noPasskey,
+  noPhoto,
+  exists,
+  expired,
+  challenge,
+  lastPasskey,
 
   /// No node, or no identity provider, has answered.
   unreachable,

@@ -6,8 +6,9 @@ import 'dart:typed_data';
 
 import 'json.dart';
 
-/// A server's answer. `json` is null unless the body is a JSON object. `roundTrip` leaves out the handshakes.
-typedef Reply = ({int status, Json? json, Duration roundTrip});
+/// A server's answer. `json` is null unless the body is a JSON object, and `image` unless it is one. `roundTrip` leaves
+/// out the handshakes.
+typedef Reply = ({int status, Json? json, Uint8List? image, Duration roundTrip});
 
 const _maxBodyBytes = 64 << 20;
 
@@ -46,6 +47,7 @@ final class Http {
     String method = 'GET',
     Map<String, String> headers = const {},
     String? body,
+    List<int>? upload,
     Duration timeout = const Duration(seconds: 5),
     bool again = true,
   }) async {
@@ -62,7 +64,7 @@ final class Http {
       opened.followRedirects = false;
       headers.forEach(opened.headers.set);
       if (method != 'GET') {
-        final bytes = utf8.encode(body ?? '');
+        final bytes = upload ?? utf8.encode(body ?? '');
         opened
           ..contentLength = bytes.length
           ..add(bytes);
@@ -84,7 +86,7 @@ final class Http {
     } finally {
       pool.release();
     }
-    return send(url, method: method, headers: headers, body: body, timeout: timeout, again: false);
+    return send(url, method: method, headers: headers, body: body, upload: upload, timeout: timeout, again: false);
   }
 
   static Future<Reply?> _read(HttpClientResponse response, Duration roundTrip) async {
@@ -92,8 +94,9 @@ final class Http {
     await for (final chunk in response) {
       if ((bytes..add(chunk)).length > _maxBodyBytes) return null;
     }
-    final json = Json.parse(utf8.decode(bytes.takeBytes(), allowMalformed: true));
-    return (status: response.statusCode, json: json, roundTrip: roundTrip);
+    final image = response.headers['Content-Type']?.first.startsWith('image/') ?? false ? bytes.takeBytes() : null;
+    final json = image == null ? Json.parse(utf8.decode(bytes.takeBytes(), allowMalformed: true)) : null;
+    return (status: response.statusCode, json: json, image: image, roundTrip: roundTrip);
   }
 }
 

@@ -117,6 +117,7 @@ final class Inbox {
     switch (code) {
       case _signedOut || _erased:
         stop();
+        if (token != null) _mesh.tokens.renewing?.signedOut(token);
         onState(code == _erased ? .erased : .signedOut);
       case _tokenExpired:
         _failed(.closed, () => _mesh.tokens.renew(token));
@@ -127,6 +128,7 @@ final class Inbox {
 
   void _check() {
     if (_socket == null) return;
+    _mesh.tokens.renewing?.keepFresh();
     _send({'type': 'presence', 'away': _away});
     _send({'type': 'ping'});
     _after(_answerWithin, () => _failed(.closed, _mesh.failOver));

@@ -31,6 +31,9 @@ final class Connection with Value {
 
 /// A node needs up to six seconds to find the successor of a node that has failed.
 const _timeout = Duration(seconds: 8);
+
+/// As long as a node waits for a photo.
+const _uploadTimeout = Duration(minutes: 1);
 const _repeatAfter = Duration(milliseconds: 500);
 const _maxRepeats = 8;
 
@@ -138,47 +141,68 @@ final class Mesh {
 
   /// Sends a request to one node after the other until one decides it. A refused token is renewed once.
   ///
-  /// A request that would take effect twice if it were repeated needs [once]. An [open] route takes no token,
-  /// and [token] takes the place of the user's. Throws [ApiException].
+  /// A request that would take effect twice if it were repeated needs [once], or its own [key]. An [open] route takes
+  /// no token, and [token] takes the place of the user's. [upload] takes the place of [body]. With [image] the answer
+  /// is one, and is returned in the field `image`. Throws [ApiException].
   Future<Json> request(
     String method,
     String path, {
     Map<String, Object?> query = const {},
     Map<String, Object?>? body,
+    List<int>? upload,
+    bool image = false,
     bool once = false,
+    String? key,
     bool open = false,
     String? token,
   }) async {
     final fields = encodeFields(query);
     final target = fields.isEmpty ? path : '$path?$fields';
     final text = body == null ? null : jsonEncode(body);
-    final headers = {if (text != null) 'Content-Type': 'application/json', if (once) 'Idempotency-Key': randomId()};
+    final headers = {
+      if (text != null) 'Content-Type': 'application/json',
+      if (once || key != null) 'Idempotency-Key': key ?? randomId(),
+    };
     Future<Json> send(String? token) =>
-        _send(method, target, {...headers, if (token != null) 'Authorization': 'Bearer $token'}, text);
+        _send(method, target, {...headers, if (token != null) 'Authorization': 'Bearer $token'}, text, upload, image);
+    Future<Json> sendAsUser(String? token) => send(token).onError<ApiException>((error, _) {
+      if (error.code == .signedOut && token != null) tokens.renewing?.signedOut(token);
+      throw error;
+    });
     await _recalled;
     if (open || token != null) return send(token);
     token = await tokens.get();
     try {
-      return await send(token);
+      return await sendAsUser(token);
     } on ApiException catch (error) {
       final next = error.status == 401 ? await tokens.renew(token) : null;
       if (next == null || next == token) rethrow;
-      return send(next);
+      return sendAsUser(next);
     }
   }
 
-  Future<Json> _send(String method, String target, Map<String, String> headers, String? body) async {
+  Future<Json> _send(
+    String method,
+    String target,
+    Map<String, String> headers,
+    String? body,
+    List<int>? upload,
+    bool image,
+  ) async {
+    final timeout = upload == null ? _timeout : _uploadTimeout;
     var problem = const ApiException(.unreachable, 'no node answers', hint: 'check the connection');
     final first = base;
     for (final node in {first, ...bases}) {
-      Future<Reply?> ask() => http.send(node + target, method: method, headers: headers, body: body, timeout: _timeout);
+      Future<Reply?> ask() =>
+          http.send(node + target, method: method, headers: headers, body: body, upload: upload, timeout: timeout);
       var reply = await ask();
       // The node may still work on the same request, whose answer was lost.
       for (var n = 0; n < _maxRepeats && reply?.json?.text('code') == 'in_progress'; n++) {
         reply = await Future.delayed(_repeatAfter, ask);
       }
       if (reply == null) continue;
-      final answer = reply.status == 204 ? const Json({}) : (reply.status < 300 ? reply.json : null);
+      final content = image ? (reply.image == null ? null : Json({'image': reply.image})) : reply.json;
+      final answer = reply.status == 204 ? const Json({}) : (reply.status < 300 ? content : null);
       final refusal = answer == null ? _refusalIn(reply) : null;
       problem = refusal ?? problem;
       // The page of a proxy or of a hotel's network is neither an answer nor a refusal.

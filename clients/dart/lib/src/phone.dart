@@ -11,6 +11,7 @@ import 'line.dart';
 import 'mesh.dart';
 import 'message.dart';
 import 'outbox.dart';
+import 'passkeys.dart';
 import 'primitives.dart';
 import 'push.dart';
 import 'rings.dart';
@@ -37,7 +38,8 @@ final class Phone {
   /// Makes a phone, and does not start it.
   ///
   /// * [urls] are the mesh's name, or some of its nodes. The phone learns the others from the first that answers.
-  /// * Without [token] the phone is a guest's, and can only [join] meetings.
+  /// * [signedIn] is from [PasskeySignIn], and takes the place of [token], [user] and [deviceId].
+  /// * Without it and [token] the phone is a guest's, and can only [join] meetings.
   /// * Without [user], the user's ID, the phone asks the mesh for it, and is offline while that or its database is away.
   /// * [storage] keeps the device's ID and key, the keys and nodes that it has seen, its call, and hang-ups that wait.
   ///   The default is memory.
@@ -49,6 +51,7 @@ final class Phone {
   /// Throws [ArgumentError] for a wrong argument.
   Phone({
     required List<Uri> urls,
+    SignedIn? signedIn,
     TokenSource? token,
     String? user,
     Storage? storage,
@@ -56,13 +59,15 @@ final class Phone {
     String? region,
     CryptoPrimitives? crypto,
     bool requireEncryption = false,
-  }) : _mesh = Mesh(urls, Tokens(token), region: region, storage: storage),
-       _isGuest = token == null,
-       _user = user ?? '',
-       _state = PhoneState(user: user),
+  }) : _mesh = Mesh(urls, tokensOf(token, signedIn), region: region, storage: storage),
+       _isGuest = token == null && signedIn == null,
+       _user = signedIn?.user ?? user ?? '',
+       _state = PhoneState(user: signedIn?.user ?? user),
        _storage = storage ?? MemoryStorage(),
-       _settings = (id: deviceId, crypto: crypto, strict: requireEncryption) {
+       _settings = (id: signedIn?.deviceId ?? deviceId, crypto: crypto, strict: requireEncryption) {
     if (requireEncryption && crypto == null) throw ArgumentError('needs the argument crypto', 'requireEncryption');
+    if (signedIn != null && (user ?? deviceId) != null)
+      throw ArgumentError('takes the place of the arguments user and deviceId', 'signedIn');
     if (deviceId == '') throw ArgumentError('is empty: leave it out to get a random one', 'deviceId');
   }
 
@@ -176,7 +181,7 @@ final class Phone {
       if (push.user != _user) return .over;
       await _confirm(push.callId); // An app that has slept may still show a ring that is over.
     } on ApiException catch (error) {
-      return push.type == .ring && error.code != .unauthorized ? .unknown : .over;
+      return push.type == .ring && error.code != .unauthorized && error.code != .signedOut ? .unknown : .over;
     }
     return _rings[push.callId] == null ? .over : .ringing;
   }
