@@ -216,8 +216,8 @@ describe('renewal', () => {
     vi.spyOn(storage, 'getItem').mockImplementation(() => {
       throw new Error('locked')
     })
-    await expect(signedIn.token(false)).rejects.toMatchObject({ code: 'unreachable' })
-    expect(tab.current).toBe(signedIn)
+    expect([await signedIn.token(false), tab.current]).toEqual(['access 100', signedIn])
+    await expect(newTab().restore()).rejects.toMatchObject({ code: 'unreachable' })
   })
 })
 

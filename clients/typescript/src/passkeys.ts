@@ -62,6 +62,8 @@ export class PasskeySignIn {
   private readonly name: string
   private readonly listeners = new Set<(signedIn: SignedIn | undefined) => void>()
   private signedIn?: SignedIn
+  /** What was read or written last. */
+  private seen?: Kept
   /** What the storage has refused. It holds while the storage has the refresh token over. */
   private unsaved?: { over?: string; kept?: Kept }
   private last: Promise<unknown> = Promise.resolve()
@@ -167,15 +169,16 @@ export class PasskeySignIn {
   /** Its source gives no token of another user who signs in later. */
   private describe({ user, device }: Kept): SignedIn {
     const own = (kept?: Kept) => (kept?.user === user && kept.device === device ? kept : undefined)
+    const read = () => this.read().catch((err: unknown) => this.seen ?? Promise.reject(err as ApiError)) // The last tokens work while the storage is locked.
     const token = async (renew: boolean, refused?: string) => {
-      const kept = own(await this.read())
+      const kept = own(await read())
       if (!kept) return undefined
       if (renew && kept.token === (refused ?? kept.token)) return own(await this.renew(kept))?.token
       const renewed = this.renewIfDue(kept)
       return ageOf(kept) < 1 ? kept.token : own(await renewed)?.token
     }
     const signedOut = async (refused: string) => {
-      const kept = own(await this.read())
+      const kept = own(await read())
       // Another token may be of this sign-in, or of one that it has replaced. The mesh knows.
       if (kept) await (kept.token === refused ? this.forget() : this.renew(kept))
     }
@@ -273,6 +276,7 @@ export class PasskeySignIn {
   }
 
   private show(kept: Kept | undefined): Kept | undefined {
+    this.seen = kept
     if (kept?.user === this.signedIn?.user && kept?.device === this.signedIn?.device) return kept
     this.signedIn = kept && this.describe(kept)
     for (const listener of [...this.listeners]) notify(listener, this.signedIn)
