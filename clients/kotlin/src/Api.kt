@@ -4,6 +4,8 @@ package meridian.client
 import kotlin.time.Duration
 import kotlinx.coroutines.Dispatchers
 
+private const val MAX_PHOTO_BYTES = 16 shl 20
+
 internal fun callPath(id: String, verb: String? = null) = "/v1/calls/${escape(id)}" + verb?.let { "/$it" }.orEmpty()
 
 /** History, settings, people and links. Every function may be called from any thread, can be cancelled, and throws [ApiException]. */
@@ -27,7 +29,7 @@ public class Api internal constructor(private val mesh: Mesh) {
         val body = with(settings) {
             mapOf("name" to name, "status" to status, "visible_to" to visibleTo, "contacts" to contacts, "blocked" to blocked, "direct" to direct)
         }
-        return mesh.request(Request("PUT", "/v1/users/me", body = body + ("where" to where)), ::userIn)
+        return mesh.request(Request("PUT", "/v1/users/me", body = body + ("unlisted" to settings.unlisted) + ("where" to where)), ::userIn)
     }
 
     /** Returns all that is kept of the user, as JSON. */
@@ -39,6 +41,40 @@ public class Api internal constructor(private val mesh: Mesh) {
     /** Finds people by the beginnings of the words of their names. */
     public suspend fun findPeople(name: String): List<Person> =
         mesh.request(Request("GET", "/v1/users", mapOf("name" to name))) { f -> f.children("users").map { Person(it.required("user"), it.required("name")) } }
+
+    /** Returns the people who have an account in the project and are not unlisted. [after] is `next` of the previous page. */
+    public suspend fun members(after: String? = null): MemberPage =
+        mesh.request(Request("GET", "/v1/members", mapOf("after" to after))) { MemberPage(it.children("users").map(::memberIn), it.text("next")) }
+
+    /** Returns a user's photo as a JPEG image, or null if there is none. Keep it until the user's field `photo` changes. */
+    public suspend fun photo(user: String = "me"): ByteArray? = try {
+        mesh.request(Request("GET", "/v1/users/${escape(user)}/photo", image = true)) { it.all["image"] as? ByteArray }
+    } catch (e: ApiException) {
+        if (e.status == 404) null else throw e
+    }
+
+    /** Takes a JPEG, PNG or WebP [image] of at most 16 MiB. */
+    public suspend fun setPhoto(image: ByteArray): User {
+        // A node refuses it before it is sent in full, which would look like a broken connection.
+        if (image.size > MAX_PHOTO_BYTES) throw ApiException(ErrorCode.INVALID, "the photo has more than 16 MiB", "send a smaller one", 413)
+        return mesh.request(Request("PUT", "/v1/users/me/photo", upload = image), ::userIn)
+    }
+
+    /** Removes the user's photo. */
+    public suspend fun removePhoto(): Unit = mesh.request(Request("DELETE", "/v1/users/me/photo")) {}
+
+    /** Returns the devices and passkeys of a user who has signed in with one. */
+    public suspend fun account(): UserAccount = mesh.request(Request("GET", "/v1/account"), ::accountIn)
+
+    /** Makes the link by which another device of the user gets a passkey. It withdraws this device's earlier one. */
+    public suspend fun addDevice(): AccountLink =
+        mesh.request(Request("POST", "/v1/account/links")) { AccountLink(it.required("url"), it.required("qr"), it.time("expires_at")) }
+
+    /** Signs one of the user's devices out at every node. Its passkey stays. */
+    public suspend fun signOutDevice(id: String): Unit = mesh.request(Request("DELETE", "/v1/devices/${escape(id)}", mapOf("lost" to true))) {}
+
+    /** Removes a passkey. The last one is refused with [ErrorCode.LAST_PASSKEY]. */
+    public suspend fun removePasskey(id: String): Unit = mesh.request(Request("DELETE", "/v1/account/passkeys/${escape(id)}")) {}
 
     /** Returns the presence of the user's contacts. */
     public suspend fun presence(): List<Presence> = mesh.request(Request("GET", "/v1/presence")) { it.children("users").map(::presenceIn) }

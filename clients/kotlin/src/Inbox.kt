@@ -72,6 +72,7 @@ internal class Inbox(
             } finally {
                 socket?.close()
             }
+            if (code == SIGNED_OUT || code == ERASED) mesh.tokens.signedOut(token)
             if (code == SIGNED_OUT) return changed(State.SIGNED_OUT)
             if (code == ERASED) return changed(State.ERASED)
             pause(if (socket == null) State.REFUSED else State.CLOSED)
@@ -112,6 +113,7 @@ internal class Inbox(
         }
 
         fun check() {
+            mesh.tokens.signedIn?.signIn?.keepFresh()
             socket.send(toJson(mapOf("type" to "presence", "away" to away)))
             socket.send("""{"type":"ping"}""")
             after(ANSWER_WITHIN_MS) { reader?.cancel() }

@@ -18,10 +18,19 @@ internal class Request(
     val open: Boolean = false,
     /** A token in place of the user's. */
     val token: String? = null,
+    /** An Idempotency-Key that outlasts this request. */
+    val key: String? = null,
+    /** An image in place of a body. */
+    val upload: ByteArray? = null,
+    /** The answer is an image, which is read as the field `image`. */
+    val image: Boolean = false,
 )
 
 /** A node needs up to six seconds to find the successor of a node that has failed. */
 private const val TIMEOUT_MS = 8000L
+
+/** As long as a node waits for a photo. */
+private const val UPLOAD_TIMEOUT_MS = 60_000L
 private const val LIST_TIMEOUT_MS = 5000L
 private const val MAX_REPEATS = 8
 private const val REPEAT_MS = 500L
@@ -101,17 +110,24 @@ internal class Mesh(
     suspend fun <T> request(request: Request, read: (Fields) -> T): T = scope.confined {
         val headers = buildMap {
             if (request.body != null) put("Content-Type", "application/json")
-            if (request.once) put("Idempotency-Key", randomId())
+            if (request.upload != null) put("Content-Type", "application/octet-stream")
+            if (request.once || request.key != null) put("Idempotency-Key", request.key ?: randomId())
         }
         recalled.join()
         val own = !request.open && request.token == null
         val token = if (own) tokens.get() else request.token
-        try {
+        suspend fun sendWith(token: String?) = try {
             send(request, headers + bearer(token), read)
+        } catch (e: ApiException) {
+            if (own && e.code == ErrorCode.SIGNED_OUT) tokens.signedOut(token)
+            throw e
+        }
+        try {
+            sendWith(token)
         } catch (e: ApiException) {
             val next = if (own && e.status == 401) tokens.renew(token) else null
             if (next == null || next == token) throw e
-            send(request, headers + bearer(next), read)
+            sendWith(next)
         }
     }
 
@@ -121,8 +137,11 @@ internal class Mesh(
         val first = base
         for (node in (listOf(first) + bases()).distinct()) {
             val url = node + request.path + queryOf(request.query)
-            val response = exchange(HttpRequest(request.method, url, headers, request.body?.let(::toJson))) ?: continue
-            val answer = fieldsIn(if (response.status == 204) "{}" else response.body) ?: continue
+            val response = exchange(HttpRequest(request.method, url, headers, request.body?.let(::toJson), request.upload)) ?: continue
+            val answer = when {
+                request.image && response.status == 200 -> response.image?.let { Fields(mapOf("image" to it)) }
+                else -> fieldsIn(if (response.status == 204) "{}" else response.body)
+            } ?: continue
             try {
                 if (response.status in 200..299) return read(answer).also { if (base == first) base = node }
                 val code = choiceOf<ErrorCode>(answer.required("code")) ?: ErrorCode.UNKNOWN
@@ -139,12 +158,13 @@ internal class Mesh(
 
     /** Repeats a request that another node is still executing. Giving up at once would leave its call ringing without a caller. */
     private suspend fun exchange(request: HttpRequest): HttpResponse? {
+        val timeoutMs = if (request.image == null) TIMEOUT_MS else UPLOAD_TIMEOUT_MS
         repeat(MAX_REPEATS) {
-            val response = transport.within(TIMEOUT_MS, request)
+            val response = transport.within(timeoutMs, request)
             if (response == null || response.status < 400 || fieldsIn(response.body)?.text("code") != "in_progress") return response
             delay(REPEAT_MS)
         }
-        return transport.within(TIMEOUT_MS, request)
+        return transport.within(timeoutMs, request)
     }
 
     private fun bases() = (edges.map { edge -> urlOf(edge.http?.takeIf { it.startsWith("http") } ?: edge.url, "") } + seeds + former).distinct()

@@ -19,7 +19,7 @@ import kotlinx.coroutines.launch
  *
  * @param urls the mesh's name, or the URLs of some nodes. The phone learns the others from the first that answers. A wrong one is an IllegalArgumentException.
  * @param storage keeps the device's ID and key, the keys and nodes that it has seen, the current call, and hang-ups that wait.
- * @param token without it the phone is a guest's, and can only join meetings.
+ * @param token without it the phone is a guest's, and can only join meetings. A [SignedIn] takes the place of `user` and `device` too.
  * @param user the user's ID. Without it the phone asks the mesh, and is offline while that or its database is away.
  * @param device the same for the life of the installation. Default: a random one, which is kept in the storage.
  * @param region edges of this region come first. Default: the nearest.
@@ -40,7 +40,9 @@ public class Phone(
 ) {
     private val scope = confinedScope(dispatcher)
     private val mesh = Mesh(urls, token, transport, scope, region, storage)
-    private val session = Session(mesh, Installation(storage, guest = token == null, device, encryption, keys, dispatcher), user.orEmpty())
+    private val signedIn = (token as? SignedIn)?.also { require((user ?: device) == null) { "a SignedIn has the user and the device: leave both out" } }
+    private val session =
+        Session(mesh, Installation(storage, guest = token == null, signedIn?.device ?: device, encryption, keys, dispatcher), signedIn?.user ?: user.orEmpty())
 
     /** The routes for history, settings, people and links. */
     public val api: Api = session.api

@@ -110,7 +110,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
             if (push.user != user || identity == null) return PushResult.OVER
             confirm(push.callId) // An app that has slept may still show a ring that is over.
         } catch (e: ApiException) {
-            return if (push.type == Push.Type.RING && e.code != ErrorCode.UNAUTHORIZED) PushResult.UNKNOWN else PushResult.OVER
+            return if (push.type == Push.Type.RING && e.code != ErrorCode.UNAUTHORIZED && e.code != ErrorCode.SIGNED_OUT) PushResult.UNKNOWN else PushResult.OVER
         }
         return if (rings[push.callId] == null) PushResult.OVER else PushResult.RINGING
     }

@@ -24,16 +24,17 @@ public interface Transport {
     public suspend fun openWebSocket(url: String, headers: Map<String, String>): WebSocket
 }
 
-/** A request. Its [body] is sent in UTF-8. */
+/** A request. Its [body] is sent in UTF-8. A photo is sent as [image] in its place. */
 public class HttpRequest(
     public val method: String,
     public val url: String,
     public val headers: Map<String, String> = emptyMap(),
     public val body: String? = null,
+    public val image: ByteArray? = null,
 )
 
-/** A response with all of its [body]. */
-public class HttpResponse(public val status: Int, public val body: String)
+/** A response with all of its [body], or with [image] in its place if its Content-Type begins with `image/`. */
+public class HttpResponse(public val status: Int, public val body: String, public val image: ByteArray? = null)
 
 /** A WebSocket that carries text. */
 public interface WebSocket {
@@ -71,10 +72,11 @@ public class DefaultTransport(private val tls: SSLSocketFactory? = null) : Trans
             // Repeating is harmless: every request of the library may go to a second node anyway.
             if (request.body != null || request.method == "POST" || request.method == "PUT") {
                 connection.doOutput = true
-                connection.outputStream.use { it.write(request.body.orEmpty().toByteArray()) }
+                connection.outputStream.use { it.write(request.image ?: request.body.orEmpty().toByteArray()) }
             }
             val status = connection.responseCode
-            HttpResponse(status, (if (status >= 400) connection.errorStream else connection.inputStream)?.use(::readBody).orEmpty())
+            val body = (if (status >= 400) connection.errorStream else connection.inputStream)?.use(::readBody) ?: ByteArray(0)
+            if (connection.contentType.orEmpty().startsWith("image/")) HttpResponse(status, "", body) else HttpResponse(status, String(body))
         }
     }
 
@@ -90,7 +92,7 @@ public class DefaultTransport(private val tls: SSLSocketFactory? = null) : Trans
     }
 }
 
-/** Frees the thread of a request that was cancelled before it had a socket. It is above every time limit of the library. */
+/** Frees the thread of a request that was cancelled before it had a socket. It is above every time that the library waits for a silent node. */
 internal const val SOCKET_TIMEOUT_MS = 30_000
 private const val MAX_BODY_BYTES = 32 shl 20
 
@@ -123,12 +125,12 @@ private fun checked(headers: Map<String, String>): Map<String, String> = headers
     if ((name + value).any { it !in ' '..'~' }) throw IOException("a header has a character that HTTP forbids")
 }
 
-private fun readBody(input: InputStream): String {
+private fun readBody(input: InputStream): ByteArray {
     val body = ByteArrayOutputStream()
     val buffer = ByteArray(8192)
     while (true) {
         val n = input.read(buffer)
-        if (n < 0) return body.toString("UTF-8")
+        if (n < 0) return body.toByteArray()
         if (body.size() + n > MAX_BODY_BYTES) throw IOException("the response has more than $MAX_BODY_BYTES bytes")
         body.write(buffer, 0, n)
     }

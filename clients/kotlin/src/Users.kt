@@ -3,8 +3,15 @@ package meridian.client
 
 import java.time.Instant
 
-/** Whether a user can be reached. UNKNOWN is also the status of a user who does not show it. */
-public data class Presence(val user: String, val status: Status, val name: String? = null, val lastSeen: Instant? = null) {
+/** Whether a user can be reached. UNKNOWN is also the status of a user who does not show it. The last two fields are as in [Member]. */
+public data class Presence(
+    val user: String,
+    val status: Status,
+    val name: String? = null,
+    val lastSeen: Instant? = null,
+    val photo: String? = null,
+    val keysChangedAt: Instant? = null,
+) {
     public enum class Status { ONLINE, AWAY, IN_CALL, DND, OFFLINE, UNKNOWN }
 }
 
@@ -18,12 +25,14 @@ public data class Settings(
     val blocked: List<String>? = null,
     /** The other user of a call may learn this one's addresses, for media without the mesh. */
     val direct: Boolean? = null,
+    /** The project's list of members leaves the user out. */
+    val unlisted: Boolean? = null,
 ) {
     public enum class Visibility { CONTACTS, EVERYONE, NOBODY, UNKNOWN }
 }
 
-/** The user who is signed in. */
-public data class User(val id: String, val settings: Settings, val devices: List<Device>)
+/** The user who is signed in. The last two fields are as in [Member]. */
+public data class User(val id: String, val settings: Settings, val devices: List<Device>, val photo: String? = null, val keysChangedAt: Instant? = null)
 
 /** A device of the user, with the [service] that pushes to it. */
 public data class Device(val id: String, val service: Service? = null) {
@@ -66,22 +75,24 @@ public data class Erasure(
     val nodesNotReached: List<String>,
 )
 
-/** How users sign in. [webPushKey] is the public VAPID key, which UnifiedPush takes too. */
-public data class AppInfo(val webPushKey: String, val provider: Provider?, val demoUsers: List<Person>) {
+/** How users sign in. [webPushKey] is the public VAPID key, which UnifiedPush takes too. [passkeysUrl] is the page at which passkeys work, if any do. */
+public data class AppInfo(val webPushKey: String, val provider: Provider?, val demoUsers: List<Person>, val passkeysUrl: String? = null) {
     /** The mesh's OpenID Connect provider. If it wants a secret, [tokenPath] on any node takes the place of its token endpoint. */
     public data class Provider(val issuer: String, val clientId: String, val tokenPath: String?)
 }
 
-internal fun presenceIn(f: Fields) =
-    Presence(f.required("user"), f.choice<Presence.Status>("status") ?: Presence.Status.UNKNOWN, f.text("name"), f.time("last_seen"))
+internal fun presenceIn(f: Fields) = Presence(
+    f.required("user"), f.choice<Presence.Status>("status") ?: Presence.Status.UNKNOWN, f.text("name"), f.time("last_seen"), f.text("photo"), f.time("keys_changed_at"),
+)
 
 internal fun userIn(f: Fields) = User(
     f.required("id"),
     Settings(
         f.text("name"), f.choice<Presence.Status>("status"), f.choice<Settings.Visibility>("visible_to"), f.texts("contacts"), f.texts("blocked"),
-        f.all["direct"] as? Boolean,
+        f.all["direct"] as? Boolean, f.all["unlisted"] as? Boolean,
     ),
     f.children("devices").map { Device(it.required("id"), it.choice<Device.Service>("service")) },
+    f.text("photo"), f.time("keys_changed_at"),
 )
 
 internal fun linkIn(f: Fields) = Link(
@@ -96,4 +107,5 @@ internal fun appIn(f: Fields) = AppInfo(
     f.required("web_push_key"),
     f.child("oidc")?.let { AppInfo.Provider(it.required("issuer"), it.required("client_id"), it.text("token_path")) },
     f.children("demo_users").map { Person(it.required("id"), it.required("name")) },
+    f.child("passkeys")?.text("url"),
 )

@@ -98,6 +98,7 @@ fun main(args: Array<String>) {
     suite.network(File(args[2]))
     suite.keys(File(args[1]))
     suite.phones(File(args[2]))
+    suite.passkeys()
     println("${suite.passed} tests passed, ${suite.failed} failed")
     exitProcess(if (suite.failed == 0 && suite.passed > 0) 0 else 1)
 }
