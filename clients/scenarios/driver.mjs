@@ -54,9 +54,10 @@ export class Driver {
     if (this.#unshifted && !readFileSync(`/proc/${this.child.pid}/maps`, 'utf8').includes('libfaketime')) this.#fail('libfaketime was not loaded')
     this.#unshifted = false
     try {
-      const { id, phone, state, message, ...answer } = JSON.parse(line)
+      const { id, phone, state, message, options, ...answer } = JSON.parse(line)
       if (state) this.#phones.get(phone).states.push(state)
       else if (message) this.#phones.get(phone).messages.push(message)
+      else if (options) void this.#send({ phone, do: 'credential', credential: this.#phones.get(phone).authenticator.answer(options) })
       else this.#pending.get(id)(answer)
     } catch {
       this.#fail(`it wrote ${line}`)

@@ -1,6 +1,7 @@
 // One run of one scenario: its phones, its variables and its steps. The README describes the format.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Authenticator } from './authenticator.mjs'
 import { expand, matches } from './match.mjs'
 import { tokenOf } from './meshes.mjs'
 import { Proxy } from './proxy.mjs'
@@ -45,7 +46,7 @@ export class Run {
     }
   }
 
-  async create(name, { user, at = 'us-east', tokens = ['valid'], tokenHangs, provider, proxy, storage = name, clock, knowsUser, region, encryption }) {
+  async create(name, { user, at = 'us-east', tokens = ['valid'], tokenHangs, provider, passkey, proxy, storage = name, clock, knowsUser, region, encryption }) {
     const { mesh, variables } = this
     this.phones[name] = this.driverOf(Object.keys(this.scenario.phones).indexOf(storage), clock).phone()
     const id = user && (variables[user] = `${user}+ü ${this.id}`) // An ID needs escaping in a URL, and is longer in bytes than in characters.
@@ -58,10 +59,17 @@ export class Run {
       far.edges = node.edges = [far, node].map((p) => ({ ...p.edge, probe: true }))
       node = far
     }
-    const signed = id && tokens.map((kind) => tokenOf({ sub: id, name: user[0].toUpperCase() + user.slice(1) }, kind))
+    const person = id && { user: id, name: user[0].toUpperCase() + user.slice(1) }
+    const signed = id && !passkey ? tokens.map((kind) => tokenOf({ sub: id, name: person.name }, kind)) : undefined
     variables[name] = { tokens: signed }
     const options = { urls: [node.http], storage: `${this.id} ${storage}`, tokens: signed, tokenHangs, provider: provider && mesh.provider, user: knowsUser ? id : undefined, region, encryption }
-    await this.take({ phone: name, do: 'create', ...options })
+    await this.take({ phone: name, do: 'create', ...options, deviceName: passkey && name })
+    if (!passkey) return
+    const { passkeys } = await (await fetch(`${mesh.regions[0].http}/v1/app`)).json()
+    this.phones[name].authenticator = new Authenticator(new URL(passkeys.url).origin)
+    if (passkey !== 'invited') return
+    const { url } = await this.#backend({ backend: 'POST', path: '/v1/invitations', body: person })
+    await this.take({ phone: name, do: 'register', link: url })
   }
 
   async #start(phone) {
@@ -83,6 +91,7 @@ export class Run {
     if (step.push) return this.until(() => this.mesh.pushes.find((payload) => matches(step.push, typeof payload === 'string' ? JSON.parse(payload) : (payload.meridian ?? payload))))
     if (step.backend) return this.#backend(step)
     if (step.joins) return this.#joins(step.joins)
+    if (step.sleep) return sleep(1000 * step.sleep)
     if (step.kill) return process.kill(this.mesh.region(step.kill).pid, 'SIGKILL')
     throw new Error('the runner knows no such step')
   }
@@ -97,10 +106,12 @@ export class Run {
     return answer.result
   }
 
-  async #backend({ backend: method, path, user }) {
+  async #backend({ backend: method, path, user, body }) {
     const headers = { Authorization: `Bearer ${tokenOf({ video: { roomCreate: true } })}` }
-    const res = await fetch(`${this.mesh.regions[0].http}${path}?user=${encodeURIComponent(user)}`, { method, headers })
-    assert.ok(res.ok, await res.text())
+    const res = await fetch(`${this.mesh.regions[0].http}${path}${user ? `?user=${encodeURIComponent(user)}` : ''}`, { method, headers, body: JSON.stringify(body) })
+    const text = await res.text()
+    assert.ok(res.ok, text)
+    return text && JSON.parse(text)
   }
 
   /** Asks the edge of a connection whether an SDK could join with it. */

@@ -12,6 +12,10 @@ typedef Fields = Map<String, Object?>;
 final phones = <Object?, Phone>{};
 final storages = <Object?, Storage>{};
 
+/// By phone: its sign-in with a passkey, the command that has created it, and who waits for a credential.
+final accounts = <Object?, ({PasskeySignIn signIn, Fields created})>{};
+final credentials = <Object?, Completer<String>>{};
+
 Future<void> main() async {
   await for (final line in stdin.transform(utf8.decoder).transform(const LineSplitter())) {
     unawaited(serve(jsonDecode(line) as Fields));
@@ -25,7 +29,7 @@ void write(Fields line) => stdout.add(utf8.encode('${jsonEncode(line)}\n'));
 Future<void> serve(Fields command) async {
   Fields answer;
   try {
-    answer = {'result': await (command['do'] == 'create' ? create(command) : run(phones[command['phone']]!, command))};
+    answer = {'result': await (command['do'] == 'create' ? create(command) : runSignIn(command))};
   } on Object catch (error) {
     answer = {
       'error': {'code': error is ApiException ? wire(error.code) : 'other', 'message': '$error'},
@@ -67,11 +71,20 @@ Future<Null> create(Fields c) async {
     );
     token = provider.token;
   }
+  if (c.text('deviceName') case final name?) {
+    accounts[c['phone']] = (signIn: PasskeySignIn(urls: urls, storage: storage, deviceName: name), created: c);
+  } else {
+    open(c, token: token);
+  }
+}
+
+void open(Fields c, {TokenSource? token, SignedIn? signedIn}) {
   final phone = phones[c['phone']] = Phone(
-    urls: urls,
+    urls: c.texts('urls')!.map(Uri.parse).toList(),
+    signedIn: signedIn,
     token: token,
     user: c.text('user'),
-    storage: storage,
+    storage: storages[c['storage']],
     region: c.text('region'),
     crypto: c['encryption'] == 'off' ? null : const OpenSsl(),
     requireEncryption: c['encryption'] == 'required',
@@ -88,6 +101,44 @@ Future<Null> create(Fields c) async {
       'message': {'type': type},
     });
   });
+}
+
+/// Runs the commands that need no phone, and passes the others on.
+Future<Object?> runSignIn(Fields c) async {
+  final name = c['phone'];
+  late final signIn = accounts[name]!.signIn;
+  late final code = readInvitation(c.text('link')!)!.code;
+  Future<String> ask(String options) {
+    write({'phone': name, 'options': jsonDecode(options)});
+    return (credentials[name] = Completer()).future;
+  }
+
+  Fields? enter(SignedIn? who) {
+    if (who == null) return null;
+    if (phones[name]?.state.status case != .online && != .offline) open(accounts[name]!.created, signedIn: who);
+    return {'user': who.user, 'device': who.deviceId};
+  }
+
+  switch (c['do']) {
+    case 'credential':
+      credentials[name]!.complete(jsonEncode(c['credential']));
+      return null;
+    case 'invitation':
+      final opened = await signIn.invitation(code);
+      return {'user': opened.user, 'name': opened.name, 'kind': wire(opened.kind)};
+    case 'register':
+      return enter(await signIn.register(code, ask));
+    case 'signIn':
+      return enter(await signIn.signIn(ask));
+    case 'restore':
+      return enter(await signIn.restore());
+    case 'renew':
+      return await signIn.current!.token(renew: true) != null;
+    case 'endSignIn':
+      return signIn.signOut();
+    default:
+      return run(phones[name]!, c);
+  }
 }
 
 Future<Object?> run(Phone phone, Fields c) async {
@@ -177,6 +228,34 @@ Future<Object?> run(Phone phone, Fields c) async {
     case 'checkLink':
       final meeting = await phone.api.checkLink(c.text('code')!);
       return {'title': meeting.title, 'host_name': meeting.hostName, 'running': meeting.running};
+    case 'account':
+      final Account(:devices, :passkeys) = await phone.api.account();
+      return {
+        'devices': [
+          for (final d in devices) {'id': d.id, 'name': d.name, 'passkey': d.passkey, 'current': d.current},
+        ],
+        'passkeys': [
+          for (final p in passkeys) {'id': p.id},
+        ],
+      };
+    case 'addDevice':
+      return {'url': (await phone.api.addDevice()).url};
+    case 'signOutDevice':
+      await phone.api.signOutDevice(c.text('device')!);
+    case 'removePasskey':
+      await phone.api.removePasskey(c.text('passkey')!);
+    case 'members':
+      return [
+        for (final m in (await phone.api.members()).users) {'user': m.user, 'name': m.name, 'photo': m.photo},
+      ];
+    case 'setUnlisted':
+      return (await phone.api.changeSettings(unlisted: c.flag('unlisted'))).unlisted;
+    case 'setPhoto':
+      return (await phone.api.setPhoto(base64Decode(c.text('image')!))).photo;
+    case 'photo':
+      return (await phone.api.photo(c.text('user')!))?.sublist(0, 3);
+    case 'removePhoto':
+      await phone.api.removePhoto();
     default:
       throw UnsupportedError('${c['do']}');
   }

@@ -4,8 +4,10 @@ package meridian.client.test
 import java.io.FileDescriptor
 import java.io.FileOutputStream
 import java.io.PrintStream
+import java.util.Base64
 import java.util.concurrent.Executors
 import kotlin.system.exitProcess
+import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.asCoroutineDispatcher
@@ -17,6 +19,25 @@ private val scope = CoroutineScope(Executors.newSingleThreadExecutor().asCorouti
 private val out = PrintStream(FileOutputStream(FileDescriptor.out), true, "UTF-8")
 private val phones = HashMap<String, Phone>()
 private val storages = HashMap<String, Storage>()
+private val accounts = HashMap<String, Account>()
+
+/** The sign-in of a phone with a passkey, and the command that has [created] it. */
+private class Account(val signIn: PasskeySignIn, val created: Fields) {
+    private val name = created.required("phone")
+    var credential = CompletableDeferred<String>()
+
+    suspend fun ask(options: String): String {
+        credential = CompletableDeferred()
+        write("phone" to name, "options" to parseJson(options))
+        return credential.await()
+    }
+
+    /** Makes a new phone, unless one runs. */
+    fun enter(who: SignedIn?) = who?.run {
+        if (phones[name]?.state?.value?.status !in setOf(PhoneState.Status.ONLINE, PhoneState.Status.OFFLINE)) open(created, who)
+        mapOf("user" to user, "device" to device)
+    }
+}
 
 fun main() {
     System.`in`.bufferedReader().forEachLine { line ->
@@ -37,6 +58,18 @@ private fun write(vararg fields: Pair<String, Any?>) = out.println(toJson(fields
 
 private suspend fun perform(c: Fields): Any? {
     if (c.text("do") == "create") return create(c)
+    accounts[c.required("phone")]?.run {
+        val code = InvitationCode.read(c.text("link").orEmpty())?.code.orEmpty()
+        when (c.text("do")) {
+            "credential" -> return credential.complete(toJson(c.all["credential"]))
+            "invitation" -> return signIn.invitation(code).let { mapOf("user" to it.user, "name" to it.name, "kind" to it.kind) }
+            "register" -> return enter(signIn.register(code, ::ask))
+            "signIn" -> return enter(signIn.signIn(::ask))
+            "restore" -> return enter(signIn.restore())
+            "renew" -> return signIn.current.value?.token(true) != null
+            "endSignIn" -> return signIn.signOut()
+        }
+    }
     val phone = phones.getValue(c.required("phone"))
     val users = c.texts("users").takeIf { c.all["users"] != null }
     val hosts = c.texts("hosts").takeIf { c.all["hosts"] != null }
@@ -78,12 +111,25 @@ private suspend fun perform(c: Fields): Any? {
         "changeLink" -> json(phone.api.changeLink(c.required("link"), hosts, c.choice<Link.Admission>("admission")))
         "withdrawLink" -> phone.api.withdrawLink(c.required("link"))
         "checkLink" -> phone.api.checkLink(c.required("code")).run { mapOf("title" to title, "host_name" to hostName, "running" to running) }
+        "account" -> phone.api.account().run {
+            mapOf(
+                "devices" to devices.map { mapOf("id" to it.id, "name" to it.name, "passkey" to it.passkey, "current" to it.current) },
+                "passkeys" to passkeys.map { mapOf("id" to it.id) },
+            )
+        }
+        "addDevice" -> mapOf("url" to phone.api.addDevice().url)
+        "signOutDevice" -> phone.api.signOutDevice(c.required("device"))
+        "removePasskey" -> phone.api.removePasskey(c.required("passkey"))
+        "members" -> phone.api.members().users.map { mapOf("user" to it.user, "name" to it.name, "photo" to it.photo) }
+        "setUnlisted" -> phone.api.changeSettings(Settings(unlisted = c.flag("unlisted"))).settings.unlisted
+        "setPhoto" -> phone.api.setPhoto(Base64.getDecoder().decode(c.required("image"))).photo
+        "photo" -> phone.api.photo(c.required("user"))?.take(3)?.map { it.toUByte().toInt() }
+        "removePhoto" -> phone.api.removePhoto()
         else -> error("unknown command $verb")
     }
 }
 
 private suspend fun create(c: Fields) {
-    val name = c.required("phone")
     val urls = c.texts("urls")
     val storage = storages.getOrPut(c.required("storage")) { MemoryStorage() }
     val tokens = ArrayDeque(c.texts("tokens"))
@@ -95,7 +141,13 @@ private suspend fun create(c: Fields) {
         if (renew) tokens.removeFirstOrNull()
         tokens.firstOrNull()
     }.takeIf { c.all["tokens"] != null }
-    val phone = Phone(urls, storage, source, c.text("user"), region = c.text("region"), encryption = c.choice<EncryptionPolicy>("encryption") ?: EncryptionPolicy.AUTO)
+    val deviceName = c.text("deviceName") ?: return open(c, source)
+    accounts[c.required("phone")] = Account(PasskeySignIn(urls, storage, deviceName = deviceName), c)
+}
+
+private fun open(c: Fields, source: TokenSource?) {
+    val (name, storage) = c.required("phone") to storages.getValue(c.required("storage"))
+    val phone = Phone(c.texts("urls"), storage, source, c.text("user"), region = c.text("region"), encryption = c.choice<EncryptionPolicy>("encryption") ?: EncryptionPolicy.AUTO)
     phones[name] = phone
     scope.launch(start = CoroutineStart.UNDISPATCHED) { phone.state.collect { write("phone" to name, "state" to json(it)) } }
     scope.launch(start = CoroutineStart.UNDISPATCHED) {

@@ -1,15 +1,17 @@
 // Lets the runner of clients/scenarios use the library. Its README has the protocol.
 import { createInterface } from 'node:readline'
-import { ApiError, Phone, ProviderTokens, readPush } from '@meridian/client'
+import { ApiError, PasskeySignIn, Phone, ProviderTokens, readInvitation, readPush } from '@meridian/client'
 import { WebSocket } from 'ws'
 
 const phones = new Map()
 const storages = new Map()
+/** By phone: its PasskeySignIn, the options of its Phone, and who waits for a credential. */
+const accounts = new Map()
 
 const problem = (err) => ({ code: err instanceof ApiError ? err.code : 'other', message: err.message })
 const write = (line) => console.log(JSON.stringify(line, (_, value) => (value instanceof Error ? problem(value) : value)))
 
-async function create({ phone: name, urls, storage: storageName, tokens, tokenHangs, provider, user, region, encryption }) {
+async function create({ phone: name, urls, storage: storageName, tokens, tokenHangs, provider, deviceName, user, region, encryption }) {
   const items = storages.get(storageName) ?? storages.set(storageName, new Map()).get(storageName)
   const storage = { getItem: async (key) => items.get(key), setItem: async (key, value) => items.set(key, value), removeItem: async (key) => items.delete(key) }
   let at = 0
@@ -20,7 +22,25 @@ async function create({ phone: name, urls, storage: storageName, tokens, tokenHa
     await source.signIn(provider)
     token = source.token
   }
-  const phone = new Phone({ urls, storage, token, user, region, encryption, WebSocket })
+  const options = { urls, storage, token, user, region, encryption, WebSocket }
+  if (!deviceName) return open(name, options)
+  const ask = (options) => new Promise((resolve) => {
+    accounts.get(name).answer = resolve
+    write({ phone: name, options })
+  })
+  accounts.set(name, { options, signIn: new PasskeySignIn({ urls, storage, deviceName, authenticator: { create: ask, get: ask } }) })
+}
+
+/** Makes a new phone for the sign-in that enter gives, unless one runs. */
+async function signedIn({ phone: name }, enter) {
+  const { options, signIn } = accounts.get(name)
+  const who = await enter(signIn)
+  if (who && !['online', 'offline'].includes(phones.get(name)?.state.status)) open(name, { ...options, ...who })
+  return who
+}
+
+function open(name, options) {
+  const phone = new Phone(options)
   phones.set(name, phone)
   phone.subscribe((state) => write({ phone: name, state }))
   phone.onMessage((message) => write({ phone: name, message }))
@@ -64,6 +84,22 @@ const commands = {
   changeLink: (p, c) => p.api.changeLink(c.link, { hosts: c.hosts, admission: c.admission }),
   withdrawLink: (p, c) => p.api.withdrawLink(c.link),
   checkLink: (p, c) => p.api.checkLink(c.code),
+  credential: (_, c) => accounts.get(c.phone).answer(c.credential),
+  invitation: (_, c) => accounts.get(c.phone).signIn.invitation(readInvitation(c.link).code),
+  register: (_, c) => signedIn(c, (s) => s.register(readInvitation(c.link).code)),
+  signIn: (_, c) => signedIn(c, (s) => s.signIn()),
+  restore: (_, c) => signedIn(c, (s) => s.restore()),
+  renew: async (_, c) => Boolean(await accounts.get(c.phone).signIn.current.token(true)),
+  endSignIn: (_, c) => accounts.get(c.phone).signIn.signOut(),
+  account: (p) => p.api.account(),
+  addDevice: (p) => p.api.addDevice(),
+  signOutDevice: (p, c) => p.api.signOutDevice(c.device),
+  removePasskey: (p, c) => p.api.removePasskey(c.passkey),
+  members: async (p) => (await p.api.members()).users,
+  setUnlisted: async (p, c) => (await p.api.changeSettings({ unlisted: c.unlisted })).unlisted,
+  setPhoto: async (p, c) => (await p.api.setPhoto(Buffer.from(c.image, 'base64'))).photo,
+  photo: (p, c) => p.api.photo(c.user).then(async (image) => image && [...new Uint8Array(await image.arrayBuffer(), 0, 3)]),
+  removePhoto: (p) => p.api.removePhoto(),
 }
 
 createInterface({ input: process.stdin }).on('close', () => process.exit()).on('line', async (line) => {
