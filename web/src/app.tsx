@@ -30,11 +30,14 @@ export function App() {
     const forGuest = params.guest || params.room || params.token || params.autojoin
     const onlyApp = project && !params.join // The lobby lets nobody into a project without a token.
     if (project && !params.token) params.autojoin = false
-    return { params, forUser: !forGuest && Boolean(params.app !== undefined || onlyApp || params.userToken || params.fromProvider || findAccount(undefined)) }
+    return { params, forUser: Boolean(params.invite) || !forGuest && Boolean(params.app !== undefined || onlyApp || params.userToken || params.fromProvider || findAccount(undefined)) }
   })
   useEffect(() => {
     // A browser does not load the page again for a link that differs only in its fragment.
-    const follow = () => parseParams('', location.hash).join && location.reload()
+    const follow = () => {
+      const { join, invite } = parseParams('', location.hash)
+      if (join || invite) location.reload()
+    }
     addEventListener('hashchange', follow)
     return () => removeEventListener('hashchange', follow)
   }, [])

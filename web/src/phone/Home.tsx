@@ -9,11 +9,13 @@ import { useBack } from '../ui/back'
 import { BellIcon, CameraIcon, ClockIcon, CloseIcon, DialIcon, Logo, PeopleIcon, PhoneIcon, SettingsIcon } from '../ui/icons'
 import { isMissed, othersOf, ringsOrIsIn, statusLabels, titleOf } from './describe'
 import { Dial } from './Dial'
+import { KeysChanged } from './KeysChanged'
 import { Meetings } from './Meetings'
 import { People } from './People'
 import type { Phone, PhoneState } from './phone'
 import { Recent } from './Recent'
 import { SettingsView } from './SettingsView'
+import { useStored } from './stored'
 
 const tabs = {
   people: [t('People'), PeopleIcon], recent: [t('Recent'), ClockIcon], meetings: [t('Meetings'), CameraIcon], dial: [t('Dial'), DialIcon], settings: [t('Settings'), SettingsIcon],
@@ -22,26 +24,6 @@ type Tab = keyof typeof tabs
 
 /** A call closes the pane, and with it its sheet and its player. */
 const panes = { people: People, recent: People, meetings: Meetings, dial: Dial, settings: SettingsView }
-
-/** A text that the browser keeps, if it may. */
-function useStored(key: string): [string, (value: string) => void] {
-  const [value, setValue] = useState(() => {
-    try {
-      return localStorage.getItem(key) ?? ''
-    } catch {
-      return ''
-    }
-  })
-  const store = (next: string) => {
-    setValue(next)
-    try {
-      localStorage.setItem(key, next)
-    } catch {
-      // full or blocked
-    }
-  }
-  return [value, store]
-}
 
 export function Home({ phone, state: s, hidden }: { phone: Phone; state: PhoneState; hidden: boolean }) {
   const { user } = phone.account
@@ -84,6 +66,7 @@ export function Home({ phone, state: s, hidden }: { phone: Phone; state: PhoneSt
               <button type="button" className="icon-button" aria-label={t('Not now')} onClick={() => setAskedForPush('yes')}><CloseIcon size={18} /></button>
             </div>
           )}
+          {(tab === 'people' || tab === 'recent') && <KeysChanged user={user} state={s} />}
           {!hidden && <Pane phone={phone} state={s} />}
         </div>
         <div className="pane pane-recent">{!hidden && <Recent phone={phone} state={s} />}</div>

@@ -1,14 +1,18 @@
 // The app: signing in, and then the screen that the phone's state calls for.
-import { lazy, Suspense, useEffect, useState, useSyncExternalStore } from 'react'
+import { lazy, Suspense, useEffect, useMemo, useState, useSyncExternalStore } from 'react'
 import { t } from '../i18n'
 import { Waiting } from '../meeting/Waiting'
 import type { Params } from '../params'
 import '../styles/phone.css'
+import { PhotoContext } from '../ui/Avatar'
 import { type Account, findAccount } from './accounts'
 import { messageOf } from './describe'
 import { Home } from './Home'
 import { Connecting, Incoming, SecondCall } from './Incoming'
+import { Invited } from './Invited'
 import { JoinSheet } from './JoinSheet'
+import { profileOf } from './members'
+import { forgetInvitation, takeInvitation } from './passkeys'
 import { Phone } from './phone'
 import { SignIn } from './SignIn'
 import { finishSignIn, signInWithToken } from './signin'
@@ -43,12 +47,22 @@ function resume(params: Params): Promise<Phone | undefined> {
 
 export default function PhoneApp({ params }: { params: Params }) {
   const [state, setState] = useState<{ phone?: Phone; problem?: string }>()
+  const [invite, setInvite] = useState(() => takeInvitation(params.invite))
+  const resumes = !invite && !state
   useEffect(() => {
-    resume(params).then((phone) => setState({ phone }), (err: unknown) => setState({ problem: messageOf(err) }))
-  }, [params])
+    if (resumes) resume(params).then((phone) => setState({ phone }), (err: unknown) => setState({ problem: messageOf(err) }))
+  }, [params, resumes])
+  if (invite) {
+    const done = (account?: Account) => {
+      forgetInvitation()
+      setInvite(undefined)
+      if (account) setState({ phone: open(account, params) })
+    }
+    return <Invited code={invite} onAccount={done} onLeave={() => done()} />
+  }
   if (!state) return <main className="splash" aria-busy="true" />
   const signIn = (notice?: string) => <SignIn notice={notice} onAccount={(account) => setState({ phone: open(account, params) })} />
-  return state.phone ? <Screens key={state.phone.account.device} phone={state.phone} link={params.join} signIn={signIn} /> : signIn(state.problem)
+  return state.phone ? <Screens key={`${state.phone.account.device} ${state.phone.account.passkey}`} phone={state.phone} link={params.join} signIn={signIn} /> : signIn(state.problem)
 }
 
 function Screens({ phone, link, signIn }: { phone: Phone; link?: string; signIn(notice: string): React.ReactNode }) {
@@ -60,6 +74,8 @@ function Screens({ phone, link, signIn }: { phone: Phone; link?: string; signIn(
     const timer = setTimeout(() => setExpired(s.notice), 4000)
     return () => clearTimeout(timer)
   }, [s.notice])
+  const { me, presence, members } = s
+  const photos = useMemo(() => ({ versionOf: (user: string) => profileOf({ me, presence, members }, user).photo, load: phone.photos.load }), [phone, me, presence, members])
   if (s.signedOut !== undefined) return signIn(s.signedOut)
   const notice = s.notice === expired ? undefined : s.notice?.text
   const { call, session } = s
@@ -70,7 +86,7 @@ function Screens({ phone, link, signIn }: { phone: Phone; link?: string; signIn(
     : <Connecting phone={phone} state={s} call={call} />
   )
   return (
-    <>
+    <PhotoContext value={photos}>
       <Home phone={phone} state={s} hidden={Boolean(over)} />
       {over}
       {code && !over && <JoinSheet phone={phone} name={s.me?.name || phone.account.user} code={code} onClose={() => setCode(undefined)} />}
@@ -79,6 +95,6 @@ function Screens({ phone, link, signIn }: { phone: Phone; link?: string; signIn(
         {notice}
         {notice && s.notice?.stays && <button type="button" className="button" onClick={() => setExpired(s.notice)}>{t('OK')}</button>}
       </div>
-    </>
+    </PhotoContext>
   )
 }

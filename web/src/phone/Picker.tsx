@@ -16,7 +16,10 @@ interface Props {
   onPick(users: string[], button: string): void
 }
 
-/** A form for choosing users among the contacts, or by their name. While nobody is ticked, the text counts as IDs with commas between them. */
+/** Further members are found by name. */
+const maxRows = 50
+
+/** A form for choosing users among the contacts and members, or by their name. While nobody is ticked, the text counts as IDs with commas between them. */
 export function Picker({ phone, state: s, except = [], children, onPick }: Props) {
   const [typed, setTyped] = useState('')
   const [ticked, setTicked] = useState<Person[]>([])
@@ -24,7 +27,8 @@ export function Picker({ phone, state: s, except = [], children, onPick }: Props
   const has = (list: Person[], user: string) => list.some((p) => p.user === user)
   const ids = [...new Set(typed.split(',').map((id) => id.trim()))].filter(Boolean)
   const users = ticked.length > 0 ? ticked.map((p) => p.user) : ids
-  const rows = [...people, ...ticked.filter((p) => !has(people, p.user))].filter((p) => !except.includes(p.user))
+  const offered = people.filter((p, n) => n < maxRows || s.me?.contacts.includes(p.user))
+  const rows = [...offered, ...ticked.filter((p) => !has(offered, p.user))].filter((p) => !except.includes(p.user))
   const unlisted = ids.filter((id) => !has(rows, id))
   const submit = (e: FormEvent) => {
     e.preventDefault()

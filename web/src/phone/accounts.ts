@@ -3,8 +3,10 @@ import { scoped } from '../project'
 
 export interface Account {
   user: string
-  /** Of the application, or of a demo user. Undefined if the identity provider gives tokens. */
+  /** Of the application, or of a demo user. Undefined if the identity provider or a passkey gives tokens. */
   token?: string
+  /** When a member of the project has signed in with a passkey. It tells one sign-in from the next. */
+  passkey?: number
   device: string
   region?: string
   /** A made-up account, which a new window does not sign in with by itself. */
@@ -41,9 +43,9 @@ export function findAccount(user: string | undefined): Account | undefined {
 }
 
 /** Keeps an account. A user who signs in again keeps the device. */
-export function saveAccount(fields: Omit<Account, 'device'>): Account {
+export function saveAccount(fields: Omit<Account, 'device'> & { device?: string }): Account {
   const random = [...crypto.getRandomValues(new Uint8Array(12))].map((b) => b.toString(16).padStart(2, '0')).join('')
-  const account = { ...fields, device: findAccount(fields.user)?.device ?? `web-${random}` }
+  const account = { ...fields, device: fields.device ?? findAccount(fields.user)?.device ?? `web-${random}` }
   store([account, ...load().filter((a) => a.user !== account.user)])
   return account
 }

@@ -101,6 +101,8 @@ const refusals: Partial<Record<ErrorCode, string>> = {
   suspended: t('This service is suspended. Ask whoever runs it.'),
   no_project: t('This service does not exist. Check the link.'),
   limit: t('There are too many people, links or requests right now. Try again in a minute.'),
+  no_passkey: t('This passkey is not known here. Choose another one, or ask for a new invitation.'),
+  last_passkey: t('Your only passkey cannot be removed. Add another device first.'),
   too_many: t('That was too much at once. Try again in a moment.'),
 }
 
@@ -124,4 +126,14 @@ export const statusLabels = { online: t('Online'), away: t('Away'), in_call: t('
 
 export function presenceText(p: Presence | undefined): string {
   return p?.status === 'offline' && p.last_seen ? t('Last seen {time}', { time: when(p.last_seen) }) : statusLabels[p?.status ?? 'unknown']
+}
+
+/** The first that matches counts, since browsers and systems also name those that they descend from. */
+const browsers = { Edge: /Edg\w*\//, Opera: /OPR\//, 'Samsung Internet': /SamsungBrowser/, Firefox: /Firefox|FxiOS/, Chrome: /Chrome|CriOS/, Safari: /Safari/ }
+const systems = { iPhone: /iPhone/, iPad: /iPad/, Android: /Android/, ChromeOS: /CrOS/, Windows: /Windows/, Mac: /Macintosh/, Linux: /Linux/ }
+
+/** Names this device in the user's list, in no language. */
+export function deviceName({ userAgent, maxTouchPoints }: Pick<Navigator, 'userAgent' | 'maxTouchPoints'>): string {
+  const [system, browser] = [systems, browsers].map((known) => Object.entries(known).find(([, pattern]) => pattern.test(userAgent))?.[0])
+  return [system === 'Mac' && maxTouchPoints > 1 ? 'iPad' : system, browser].filter(Boolean).join(' · ') // An iPad claims to be a Mac.
 }

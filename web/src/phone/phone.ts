@@ -1,10 +1,12 @@
 // The app of one signed-in user: people, history and what to tell the user, as immutable snapshots for the components. Calls are the library's.
-import { type Call, type InboxMessage, Phone as Client, type Presence, type Settings, type User } from '@meridian/client'
+import { type Call, type InboxMessage, type Member, Phone as Client, type Presence, type Settings, type User } from '@meridian/client'
 import { t } from '../i18n'
 import { download } from '../ui/download'
-import { type Account, forgetAccount } from './accounts'
+import { type Account, findAccount, forgetAccount } from './accounts'
 import { callerOf, endText, messageOf, nameOf } from './describe'
 import { Line, type LineState, type MediaOptions, phoneOptions, type Wanted } from './line'
+import { passkeys, passkeyTokens } from './passkeys'
+import { Photos, squareOf } from './photos'
 import { notify, pushState, shareToken, subscribe, wantsToAnswer } from './push'
 import { signOutAtProvider, tokenOf } from './signin'
 
@@ -12,6 +14,8 @@ export interface PhoneState extends Pick<LineState, 'call' | 'joinable' | 'sessi
   connected: boolean
   me?: User
   presence: Record<string, Presence>
+  /** The other members by their ID. Only a user with a passkey has them, once they are loaded. */
+  members?: Map<string, Member>
   /** Newest first; undefined until it is loaded. */
   history?: Call[]
   /** The parameter for older calls, if there are any. */
@@ -25,14 +29,17 @@ export interface PhoneState extends Pick<LineState, 'call' | 'joinable' | 'sessi
 }
 
 const maxKeptCalls = 1000
+/** The members beyond these are found by name. */
+const maxMemberPages = 10
 const firstRetryMs = 1000
 const lastRetryMs = 30_000
 
 /** What the phone loads from the mesh. */
-type Part = 'user' | 'presence' | 'history'
+type Part = 'user' | 'presence' | 'history' | 'members'
 
 export class Phone {
   readonly client: Client
+  readonly photos = new Photos((user) => this.client.api.photo(user))
   private readonly line: Line
   private state: PhoneState = { connected: false, presence: {}, waiting: [], joinable: [] }
   /** For each request for presence that is under way, what the inbox has reported since it began. */
@@ -51,11 +58,12 @@ export class Phone {
     media: MediaOptions,
   ) {
     const { user, device, region } = account
-    const token = async (renew: boolean) => {
-      const current = await tokenOf(account, renew)
-      if (!this.stopped.signal.aborted) void shareToken(user, current).catch(() => undefined)
+    let shared: string | undefined | null = null
+    const share = (current: string | undefined) => {
+      if (current !== shared && !this.stopped.signal.aborted) void shareToken(user, (shared = current)).catch(() => undefined)
       return current
     }
+    const token = account.passkey ? passkeyTokens(account, share) : (renew: boolean) => tokenOf(account, renew).then(share)
     this.client = new Client({ ...phoneOptions(media), user, device, region, token })
     this.line = new Line(this.client, media)
     this.line.subscribe(() => this.follow())
@@ -116,6 +124,19 @@ export class Phone {
     })
   }
 
+  /** Without a file it removes the photo. */
+  setPhoto(file: Blob | undefined): Promise<boolean> {
+    return this.attempt(async () => {
+      await (file ? this.client.api.setPhoto(await squareOf(file)) : this.client.api.removePhoto())
+      await this.loadUser()
+    })
+  }
+
+  /** The inbox does not tell of new members. A failure keeps the list as it is. */
+  refreshMembers(): void {
+    if (this.state.members && this.state.connected) this.loadMembers().catch(() => undefined)
+  }
+
   get pushState() {
     return pushState(Boolean(this.state.me?.devices.some((d) => d.id === this.account.device && d.service)))
   }
@@ -138,6 +159,7 @@ export class Phone {
     await this.attempt(async () => {
       const { receipt } = await this.client.api.erase()
       this.client.stop()
+      if (this.account.passkey) await passkeys().forget()
       this.end(t('Your data is erased. Receipt {receipt}.', { receipt }))
     })
     this.leaving = false
@@ -147,7 +169,8 @@ export class Phone {
   async signOut(): Promise<void> {
     this.leaving = true
     await this.client.signOut()
-    this.end('')
+    const told = !this.account.passkey || (await passkeys().signOut())
+    this.end(told ? '' : t('You are signed out here, but no server answered. Remove this device in the settings of another one.'))
   }
 
   /** Runs f, tells the user if it fails, and returns whether it succeeded. */
@@ -225,7 +248,7 @@ export class Phone {
   // ---- loading
 
   private async refresh(): Promise<void> {
-    await Promise.all([this.load('user'), this.load('presence'), this.load('history')])
+    await Promise.all([this.load('user'), this.load('presence'), this.load('history'), this.account.passkey && this.load('members')])
     if (this.pushState === 'on') await subscribe(this.client, 'app').catch(() => undefined) // browsers may change a subscription
   }
 
@@ -234,7 +257,7 @@ export class Phone {
     if (this.stopped.signal.aborted) return
     clearTimeout(this.retries.get(part))
     try {
-      await { user: () => this.loadUser(), presence: () => this.loadPresence(), history: () => this.loadHistory() }[part]()
+      await { user: () => this.loadUser(), presence: () => this.loadPresence(), history: () => this.loadHistory(), members: () => this.loadMembers() }[part]()
     } catch (err) {
       if (failures === 0) this.say(messageOf(err))
       clearTimeout(this.retries.get(part)) // of a request that ran at the same time
@@ -246,6 +269,17 @@ export class Phone {
     const page = await this.client.api.history()
     this.remember(...page.calls)
     this.set({ older: this.state.older ?? page.next })
+  }
+
+  private async loadMembers(): Promise<void> {
+    const members = new Map<string, Member>()
+    let after: string | undefined
+    for (let pages = 0; pages === 0 || (after && pages < maxMemberPages); pages++) {
+      const page = await this.client.api.members(after)
+      for (const member of page.users) members.set(member.user, member)
+      after = page.next
+    }
+    this.set({ members })
   }
 
   private async loadUser(): Promise<void> {
@@ -266,8 +300,12 @@ export class Phone {
   private end(reason: string): void {
     this.stopped.abort()
     this.line.stop()
-    forgetAccount(this.account.user)
-    void Promise.allSettled([shareToken(this.account.user, undefined), this.account.token ? undefined : signOutAtProvider()])
+    this.photos.clear()
+    const { user, token, passkey } = this.account
+    if (!passkey || findAccount(user)?.passkey === passkey) { // unless another tab has signed the user in anew
+      forgetAccount(user)
+      void Promise.allSettled([shareToken(user, undefined), token || passkey ? undefined : signOutAtProvider()])
+    }
     this.set({ signedOut: reason })
   }
 

@@ -1,7 +1,8 @@
 // Finds people while the user types.
-import { useEffect, useState } from 'react'
+import { useEffect, useMemo, useState } from 'react'
 import { language, t } from '../i18n'
 import { messageOf } from './describe'
+import { profileOf } from './members'
 import type { Phone, PhoneState } from './phone'
 
 export interface Person {
@@ -10,7 +11,7 @@ export interface Person {
 }
 
 interface Result {
-  /** The user's contacts that match, and then those whom the mesh has found. */
+  /** The user's contacts that match, then the other members that do, and then those whom the mesh has found. */
   people: Person[]
   /** Why there are none, or may be too few. */
   note?: string
@@ -22,7 +23,10 @@ const pauseMs = 250
 
 const plain = (text: string) => text.normalize('NFKD').replace(/\p{Mn}/gu, '').toLowerCase()
 
-export function useSearch(phone: Phone, { me, presence }: PhoneState, typed: string): Result {
+const { compare } = new Intl.Collator(language)
+const byName = (a: Person, b: Person) => compare(a.name, b.name)
+
+export function useSearch(phone: Phone, { me, presence, members }: PhoneState, typed: string): Result {
   const text = typed.trim()
   const [answer, setAnswer] = useState<{ text: string; people: Person[]; problem?: string }>()
   useEffect(() => {
@@ -37,10 +41,11 @@ export function useSearch(phone: Phone, { me, presence }: PhoneState, typed: str
     }
   }, [phone, text])
 
-  const contacts = (me?.contacts ?? []).map((user) => ({ user, name: presence[user]?.name || user }))
-    .filter((p) => p.user === text || ` ${plain(p.name)}`.includes(` ${plain(text)}`)).sort((a, b) => a.name.localeCompare(b.name, language))
+  const contacts = (me?.contacts ?? []).map((user) => profileOf({ me, presence, members }, user)).sort(byName)
+  const others = useMemo(() => [...(members?.values() ?? [])].filter((m) => !me?.contacts.includes(m.user) && !me?.blocked.includes(m.user)).sort(byName), [members, me])
+  const known = [...contacts, ...others].filter((p) => !text || p.user === text || ` ${plain(p.name)}`.includes(` ${plain(text)}`))
   const settled = answer?.text === text
   const found = answer && text.startsWith(answer.text) ? answer.people : [] // They stay while a longer text is asked for.
-  const people = [...contacts, ...found.filter((p) => !contacts.some((c) => c.user === p.user))]
+  const people = [...known, ...found.filter((p) => !known.some((c) => c.user === p.user))]
   return { people, settled, note: settled ? (answer.problem ?? (people.length === 0 ? t('Nobody with this name was found.') : undefined)) : undefined }
 }

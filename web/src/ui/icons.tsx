@@ -51,6 +51,8 @@ export const MoreIcon = icon(<path strokeWidth="3.400" d="M5.500 12h0M12 12h0M18
 export const HandIcon = icon(<path d="M8 13V6a1.500 1.500 0 0 1 3 0v5V4.500a1.500 1.500 0 0 1 3 0V11 5.500a1.500 1.500 0 0 1 3 0v6-3a1.500 1.500 0 0 1 3 0v6a6.500 6.500 0 0 1-11.700 3.900L4.300 13a1.500 1.500 0 0 1 2.300-1.800z" />)
 export const CaptionsIcon = icon(<><rect x="3" y="5" width="18" height="14" rx="2.500" /><path d="M7 11.500h2m3 0h5M7 15h6m3 0h1" /></>)
 export const LinkIcon = icon(<path d="M10 14a4 4 0 0 0 5.700 0l3.100-3.100a4 4 0 0 0-5.700-5.700L12 6.300M14 10a4 4 0 0 0-5.700 0l-3.100 3.100a4 4 0 0 0 5.700 5.700l1.100-1.100" />)
+export const KeyIcon = icon(<><circle cx="8" cy="15.500" r="4" /><path d="M11 12.500 19.500 4M16.500 7l3 3M14 9.500l2 2" /></>)
+export const DeviceIcon = icon(<><rect x="6.500" y="3" width="11" height="18" rx="2.500" /><path d="M11 17.500h2" /></>)
 
 /** The logo: a globe with two meridians and the sun. */
 export function Logo({ size = 32 }: { size?: number }) {

@@ -10,3 +10,14 @@ export async function shareLink(url: string): Promise<boolean> {
   }
   return false
 }
+
+/** Copies a link that is for the user alone. Resolves to false if the browser refuses, and shows the link then. */
+export async function copyLink(url: string): Promise<boolean> {
+  try {
+    await navigator.clipboard.writeText(url)
+    return true
+  } catch {
+    prompt(t('Copy link'), url)
+    return false
+  }
+}
