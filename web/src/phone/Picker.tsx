@@ -27,7 +27,7 @@ export function Picker({ phone, state: s, except = [], children, onPick }: Props
   const has = (list: Person[], user: string) => list.some((p) => p.user === user)
   const ids = [...new Set(typed.split(',').map((id) => id.trim()))].filter(Boolean)
   const users = ticked.length > 0 ? ticked.map((p) => p.user) : ids
-  const offered = people.filter((p, n) => n < maxRows || s.me?.contacts.includes(p.user))
+  const offered = people.filter((p, n) => n < maxRows || s.me?.contacts?.includes(p.user))
   const rows = [...offered, ...ticked.filter((p) => !has(offered, p.user))].filter((p) => !except.includes(p.user))
   const unlisted = ids.filter((id) => !has(rows, id))
   const submit = (e: FormEvent) => {

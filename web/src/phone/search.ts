@@ -42,7 +42,7 @@ export function useSearch(phone: Phone, { me, presence, members }: PhoneState, t
   }, [phone, text])
 
   const contacts = (me?.contacts ?? []).map((user) => profileOf({ me, presence, members }, user)).sort(byName)
-  const others = useMemo(() => [...(members?.values() ?? [])].filter((m) => !me?.contacts.includes(m.user) && !me?.blocked.includes(m.user)).sort(byName), [members, me])
+  const others = useMemo(() => [...(members?.values() ?? [])].filter((m) => !me?.contacts?.includes(m.user) && !me?.blocked?.includes(m.user)).sort(byName), [members, me])
   const known = [...contacts, ...others].filter((p) => !text || p.user === text || ` ${plain(p.name)}`.includes(` ${plain(text)}`))
   const settled = answer?.text === text
   const found = answer && text.startsWith(answer.text) ? answer.people : [] // They stay while a longer text is asked for.
