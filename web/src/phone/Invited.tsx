@@ -4,7 +4,7 @@ import { useCallback, useEffect, useState } from 'react'
 import { t } from '../i18n'
 import { AlertIcon, InfoIcon, KeyIcon, Logo } from '../ui/icons'
 import { copyLink } from '../ui/share'
-import { type Account, findAccount } from './accounts'
+import { type Account, findAccount, findMember } from './accounts'
 import { messageOf } from './describe'
 import { home } from './line'
 import { acceptInvitation, invitationLink, pageForPasskeys, passkeyProblem, passkeys, signInWithPasskey } from './passkeys'
@@ -12,6 +12,8 @@ import { appInfo } from './signin'
 
 interface Props {
   code: string
+  /** The user whom the tab's URL names. */
+  app?: string
   onAccount(account: Account): void
   /** The person goes on without the invitation. */
   onLeave(): void
@@ -21,12 +23,12 @@ type Found = { invitation: OpenedInvitation; elsewhere?: string } | { error: unk
 
 const isGone = (err: unknown): err is ApiError => err instanceof ApiError && (err.code === 'no_invitation' || err.code === 'expired')
 
-export function Invited({ code, onAccount, onLeave }: Props) {
+export function Invited({ code, app, onAccount, onLeave }: Props) {
   const [found, setFound] = useState<Found>()
   const [problem, setProblem] = useState<string>()
   const [busy, setBusy] = useState(false)
   const [copied, setCopied] = useState(false)
-  const [signedIn] = useState(() => findAccount(undefined))
+  const [[signedIn, member]] = useState(() => [findAccount(app), findMember()])
   const look = useCallback(() => {
     Promise.all([passkeys().invitation(code), appInfo()]).then(([invitation, info]) => setFound({ invitation, elsewhere: pageForPasskeys(info) }), (error: unknown) => setFound({ error }))
   }, [code])
@@ -75,7 +77,7 @@ export function Invited({ code, onAccount, onLeave }: Props) {
   return card(title, t('You sign in with a passkey: your fingerprint, face or screen lock. There is no password.'), (
     <>
       {kind === 'recovery' && <p className="note warning"><AlertIcon size={18} />{t('This signs all your other devices out and replaces your passkeys. Your people will see that your keys have changed.')}</p>}
-      {signedIn?.passkey && signedIn.user !== user && <p className="note"><InfoIcon size={18} />{t('{name} is signed in to this browser, and is signed out if you go on.', { name: signedIn.user })}</p>}
+      {member && member.user !== user && <p className="note"><InfoIcon size={18} />{t('{name} is signed in to this browser, and is signed out if you go on.', { name: member.user })}</p>}
       <button type="button" className="button primary" disabled={busy} onClick={() => attempt(acceptInvitation(code, invitation))}><KeyIcon size={20} />{t('Create a passkey')}</button>
       {problem && copy /* A browser inside another app may refuse every passkey. */}
     </>

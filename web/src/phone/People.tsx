@@ -71,7 +71,7 @@ export function People({ phone, state: s }: { phone: Phone; state: PhoneState })
       {s.me && people.length === 0 && !id && <p className="empty">{t('Nobody here yet. Find people by their name or ID. Those whom you add see when you are online.')}</p>}
       <ul className="rows" data-testid="people">{(id ? people.slice(0, shown) : people.filter(isContact)).map(row)}</ul>
       {members.length > 0 && <h3 id="members-title">{t('Members')}</h3>}
-      {members.length > 0 && <ul className="rows" aria-labelledby="members-title" data-testid="members">{members.slice(0, shown).map(row)}</ul>}
+      {members.length > 0 && <ul className="rows members" aria-labelledby="members-title" data-testid="members">{members.slice(0, shown).map(row)}</ul>}
       {(id ? people : members).length > shown && <button type="button" className="button" onClick={() => setShown(shown + step)}>{t('Show more')}</button>}
       <p className="search-note" role="status">{note}</p>
       {settled && s.me && !people.some((p) => p.user === id) && (

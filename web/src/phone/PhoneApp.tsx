@@ -58,7 +58,7 @@ export default function PhoneApp({ params }: { params: Params }) {
       setInvite(undefined)
       if (account) setState({ phone: open(account, params) })
     }
-    return <Invited code={invite} onAccount={done} onLeave={() => done()} />
+    return <Invited code={invite} app={params.app} onAccount={done} onLeave={() => done()} />
   }
   if (!state) return <main className="splash" aria-busy="true" />
   const signIn = (notice?: string) => <SignIn notice={notice} onAccount={(account) => setState({ phone: open(account, params) })} />

@@ -42,6 +42,9 @@ export function findAccount(user: string | undefined): Account | undefined {
   return load().find((a) => (user ? a.user === user : installed || !a.demo))
 }
 
+/** Returns the account that has signed in with a passkey. There is at most one. */
+export const findMember = () => load().find((a) => a.passkey)
+
 /** Keeps an account. A user who signs in again keeps the device. */
 export function saveAccount(fields: Omit<Account, 'device'> & { device?: string }): Account {
   const random = [...crypto.getRandomValues(new Uint8Array(12))].map((b) => b.toString(16).padStart(2, '0')).join('')

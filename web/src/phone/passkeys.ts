@@ -30,7 +30,7 @@ export function takeInvitation(code: string | undefined): string | undefined {
   tabStorage.setItem(inviteKey, code)
   const url = new URL(location.href)
   for (const name of ['guest', 'room', 'autojoin']) url.searchParams.delete(name) // of a tab into which the link was pasted
-  url.searchParams.set('app', '')
+  url.searchParams.set('app', url.searchParams.get('app') ?? '')
   url.hash = ''
   history.replaceState(history.state, '', url)
   return code
