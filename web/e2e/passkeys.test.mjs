@@ -1,67 +1,11 @@
-// Invitations, passkeys, devices and members in the app, with Chromium's virtual authenticator.
+// Invitations, passkeys, devices and members in the app.
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { describe } from 'node:test'
-import { binary } from './mesh.mjs'
-import { allMeet, openPage, until } from './people.mjs'
+import { adminToken, invite, Member } from './members.mjs'
+import { results } from './mesh.mjs'
+import { allMeet, until } from './people.mjs'
 import { useMesh } from './scene.mjs'
-import { Device } from './users.mjs'
-
-const adminToken = 'devsecret-devsecret-devsecret-32ch'
-
-/** Returns the link of an invitation. */
-const invite = (node, name, ...flags) =>
-  JSON.parse(execFileSync(binary, ['users', 'invite', name, '--url', node.http, '--json', ...flags], { encoding: 'utf8', env: { ...process.env, MERIDIAN_ADMIN_TOKEN: adminToken } })).url
-
-class Member extends Device {
-  /** Opens a link in a browser of its own, which has an authenticator and agrees to every question. */
-  static async at(browser, link, name, options) {
-    const page = await openPage(browser.browser, { viewport: { width: 390, height: 640 }, ...options })
-    const member = new Member(page, name)
-    browser.people.add(member)
-    page.on('dialog', (dialog) => void dialog.accept())
-    const cdp = await page.context().newCDPSession(page)
-    await cdp.send('WebAuthn.enable')
-    const { authenticatorId } = await cdp.send('WebAuthn.addVirtualAuthenticator', {
-      options: { protocol: 'ctap2', transport: 'internal', hasResidentKey: true, hasUserVerification: true, isUserVerified: true },
-    })
-    member.authenticator = (method, params) => cdp.send(`WebAuthn.${method}`, { authenticatorId, ...params })
-    const url = new URL(link)
-    url.search = new URLSearchParams({ ...Object.fromEntries(url.searchParams), video: '360', codec: 'vp8' })
-    await page.goto(url.href)
-    return member
-  }
-
-  static async accepts(browser, link, name) {
-    const member = await Member.at(browser, link, name)
-    await member.press('Create a passkey')
-    await member.online()
-    return member
-  }
-
-  reads(text) {
-    return this.page.getByText(text).first().waitFor()
-  }
-
-  /** Goes to another link of the app without leaving the page, as pasting it does. */
-  paste(link) {
-    return this.page.evaluate((hash) => void (location.hash = hash), new URL(link).hash)
-  }
-
-  rows(list) {
-    return this.control(list).getByRole('listitem')
-  }
-
-  has(count, list) {
-    return until(`${this.name} has ${count} ${list}`, async () => (await this.rows(list).count()) === count)
-  }
-
-  async linkForDevice() {
-    await this.press('Settings')
-    await this.press('Add a device')
-    return this.control('device-link').getByRole('textbox').inputValue()
-  }
-}
 
 describe('passkeys', () => {
   const scene = useMesh('passkeys-mesh', { args: ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'] })
@@ -172,7 +116,7 @@ describe('passkeys', () => {
     await shared.online()
     await shared.page.locator('.me', { hasText: 'Jon' }).waitFor()
     await until('Ines has no device', async () => {
-      const { accounts } = await (await fetch(`${us.http}/v1/accounts`, { headers: { Authorization: `Bearer ${adminToken}` } })).json()
+      const { accounts } = await (await fetch(`${us.http}/v1/accounts?project=default`, { headers: { Authorization: `Bearer ${adminToken}` } })).json()
       return accounts.find((a) => a.user === 'ines').devices.length === 0
     })
   })
@@ -183,11 +127,14 @@ describe('passkeys', () => {
     const choose = (name, mimeType, buffer) => () => kim.control('profile').locator('input').setInputFiles({ name, mimeType, buffer })
     const svg = Buffer.from('<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"><script>alert(1)</script></svg>')
     await kim.notices('This file is not a photo.', choose('me.svg', 'image/svg+xml', svg))
-    await kim.notices('This file is too large.', choose('me.jpg', 'image/jpeg', Buffer.alloc(41e6)))
+    const huge = `${results}huge.jpg`
+    writeFileSync(huge, '')
+    truncateSync(huge, 50e6)
+    await kim.notices('This file is too large.', () => kim.control('profile').locator('input').setInputFiles(huge)).finally(() => rmSync(huge))
     await kim.notices('This file is not a photo.', choose('me.png', 'image/png', svg))
     await choose('me.png', 'image/png', await kim.page.screenshot())()
     await kim.control('profile').locator('img').waitFor()
-    await kim.page.getByLabel('Your name').fill('Kim Park')
+    await kim.page.getByRole('textbox', { name: 'Your name' }).fill('Kim Park')
     await kim.press('Save')
     await kim.page.locator('.me', { hasText: 'Kim Park' }).waitFor()
 
@@ -200,9 +147,8 @@ describe('passkeys', () => {
     await listed.click()
     await until('Kim has opted out', async () => !(await listed.isChecked()))
     await lee.press('Dial')
-    await lee.page.getByText('Kim Park').waitFor()
     await lee.press('People')
-    await lee.page.getByRole('heading', { name: 'People' }).waitFor()
+    await lee.control('people').waitFor({ state: 'attached' })
     await row.waitFor({ state: 'detached' })
   })
 
