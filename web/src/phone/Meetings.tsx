@@ -2,6 +2,7 @@
 import type { Link, LinkRules as Rules } from '@meridian/client'
 import { type FormEvent, useEffect, useState } from 'react'
 import { t } from '../i18n'
+import { CalendarForm } from '../meeting/CalendarForm'
 import { meetingLink } from '../meeting/link'
 import { Avatar } from '../ui/Avatar'
 import { CameraIcon } from '../ui/icons'
@@ -81,6 +82,7 @@ function NewLink({ phone, onMade }: { phone: Phone; onMade(link: Link): void }) 
 /** onChanged gets no link once it is withdrawn. */
 function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; state: PhoneState; link: Link; onStart(): void; onChanged(link?: Link): void }) {
   const [picking, setPicking] = useState(false)
+  const [planning, setPlanning] = useState(false)
   const [confirming, setConfirming] = useState(false)
   const url = meetingLink(location.href, link.code)
   const copy = async () => {
@@ -97,6 +99,7 @@ function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; st
     phone.say(t('The link works no more.'))
   })
   const change = (rules: Rules) => phone.attempt(async () => onChanged(await phone.client.api.changeLink(link.id, rules)))
+  if (planning) return <CalendarForm link={link} title={titleOf(link)} url={url} onDone={() => setPlanning(false)} />
   if (picking) {
     const { hosts = [] } = link
     return (
@@ -117,6 +120,7 @@ function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; st
         <button type="button" className="button" onClick={() => void copy()} autoFocus>{t('Copy link')}</button>
         {'share' in navigator && <button type="button" className="button" onClick={() => void navigator.share({ title: titleOf(link), url }).catch((err: Error) => (err.name === 'AbortError' ? undefined : copy()))}>{t('Share')}</button>}
       </div>
+      {!link.call && <button type="button" className="button" onClick={() => setPlanning(true)}>{t('Add to calendar')}</button>}
       <LinkRules link={link} state={state} onChange={(rules) => void change(rules)} onAddHosts={() => setPicking(true)} />
       <button type="button" className="button primary" onClick={onStart}><CameraIcon size={20} />{t('Start the meeting')}</button>
       {confirming && <p className="panel-hint" role="alert">{t('Nobody can come in by this link any more, and those who wait are turned away. This cannot be undone.')}</p>}
