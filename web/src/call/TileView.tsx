@@ -25,7 +25,8 @@ export const TileView = memo(
           </div>
         )}
         {tile.direct && <DirectVideo stream={tile.direct} />}
-        {tile.paused && <span className="tile-paused">{t('Video returns when the connection allows')}</span>}
+        {/* A node does not say whether it pauses a video for the path or for a bitrate ceiling. */}
+        {tile.paused && <span className="tile-paused">{tile.local ? t('Video returns when the connection allows') : t('Video is paused by the connection or a data limit')}</span>}
         {toggle && <button type="button" className="tile-fit" aria-label={whole ? t('Fill the tile with {name}', { name }) : t('Show all of {name}’s video', { name })} onClick={toggle} />}
         {hand > 0 && <Hand place={hand} />}
         <footer className="tile-foot">
