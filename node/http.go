@@ -96,8 +96,8 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 			r.URL.Path = "/console.html"
 		}
 		h := w.Header()
-		h.Set("Content-Security-Policy", "default-src 'self'; connect-src *; img-src 'self' data: blob:; media-src * blob:; "+
-			"style-src 'self' 'unsafe-inline'; worker-src 'self' blob:; frame-ancestors 'self'")
+		h.Set("Content-Security-Policy", "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; connect-src * blob:; img-src 'self' data: blob:; "+
+			"media-src * blob:; style-src 'self' 'unsafe-inline'; worker-src 'self' blob:; frame-ancestors 'self'")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		if r.URL.Path == "/manifest.webmanifest" { // a type that Go does not know

@@ -20,10 +20,10 @@
 //
 // # Units and limits
 //
-// The page is about 300 kB after compression. It contains no inline script and loads nothing from
-// another host but recordings, which any node may serve, so it works under
+// The page is about 300 kB after compression, and background blur loads 3.6 MB more on request. It contains no inline script and loads
+// nothing from another host but recordings, which any node may serve, so it works under
 //
-//	default-src 'self'; connect-src *; media-src * blob: mediastream:; style-src 'self'
+//	default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; connect-src * blob:; media-src * blob: mediastream:; style-src 'self'
 //
 // So the console's map uses Natural Earth's coastlines (world-atlas, d3-geo) instead of tiles from another server.
 //

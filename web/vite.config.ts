@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url'
 import react from '@vitejs/plugin-react'
 import { defineConfig } from 'vite'
+import { mediapipe } from './src/call/mediapipe-plugin.js'
 
 /** The page is built from the source of the client library, with the page's own copy of what both depend on. */
 export const resolve = {
@@ -12,7 +13,7 @@ export const resolve = {
 // inlined, so that a Content-Security-Policy without 'unsafe-inline' is possible.
 export default defineConfig({
   base: './',
-  plugins: [react()],
+  plugins: [react(), mediapipe],
   resolve,
   build: {
     target: 'es2022',

@@ -7,6 +7,7 @@ export interface Prefs {
   cameraOn: boolean
   microphoneOn: boolean
   lowBandwidth?: boolean
+  blur?: boolean
 }
 
 const key = 'meridian.prefs'
@@ -21,6 +22,7 @@ export function loadPrefs(storage: Pick<Storage, 'getItem'> | undefined = safeSt
     if (typeof saved?.cameraOn === 'boolean') out.cameraOn = saved.cameraOn
     if (typeof saved?.microphoneOn === 'boolean') out.microphoneOn = saved.microphoneOn
     if (typeof saved?.lowBandwidth === 'boolean') out.lowBandwidth = saved.lowBandwidth
+    if (typeof saved?.blur === 'boolean') out.blur = saved.blur
   } catch {
     // invalid data
   }

@@ -23,6 +23,7 @@ export function SettingsPanel({ session, snapshot: s, devices, onFloat, onClose 
           <Choice key={kind} label={label} value={session.room.getActiveDevice(kind)} options={list.map((d, i) => [d.deviceId, d.label || t('Device {number}', { number: i + 1 })])}
             onChange={(id) => void session.adjust(kind === 'videoinput' ? 'camera' : 'microphone', (d) => d.choose(kind, id))} />
         ))}
+        <Switch label={t('Blur background')} hint={t('Done on this device. It uses more battery.')} on={s.blur} onChange={(on) => void session.setBlur(on)} />
         <Switch label={t('Low bandwidth')} hint={t('Small pictures. If the sound suffers, video pauses and returns by itself.')} on={s.lowBandwidth} onChange={(on) => void session.adjust('camera', (d) => d.setLowBandwidth(on))} />
       </div>
       {canFloat && <button type="button" className="button wide" onClick={onFloat}><FloatIcon size={20} />{t('Picture in picture')}</button>}

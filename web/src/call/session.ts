@@ -10,6 +10,7 @@ import type { Codec } from '../params'
 import type { Access } from '../access'
 import { type Device, deviceProblem, encryptionProblem, endProblem, joinProblem, type Problem, worthAnotherEdge } from '../problems'
 import type { ConsentView } from '../recording/consent'
+import { BlurError, blurProblem, wantsBlur } from './blur'
 import { isTrusted } from './data'
 import { DataMeter } from './datameter'
 import { Devices } from './devices'
@@ -74,6 +75,7 @@ export interface Snapshot {
   /** The other participant's media does not pass through the mesh. */
   direct: boolean
   lowBandwidth: boolean
+  blur: boolean
   /** Set while the room is recorded. */
   recording?: ConsentView
   mayRecord: boolean
@@ -155,7 +157,7 @@ export class Session {
       reconnectPolicy: { nextRetryDelayInMs: (c) => this.retryDelay(c) },
     })
     this.inspect = new Inspector(this.room, () => ({ url: this.edge?.url, region: this.edge?.region }))
-    this.devices = new Devices(this.room)
+    this.devices = new Devices(this.room, (err) => this.deviceFailed('camera', err))
     const { cipher, room } = this
     this.direct = new DirectPath(room, {
       keys: { get settled() { return cipher.settled }, get proof() { return cipher.proof }, accepts: (type) => isTrusted(room, type) },
@@ -225,6 +227,15 @@ export class Session {
   /** Changes devices or their use, and tells the user if that fails. */
   adjust(device: Device, change: (devices: Devices) => Promise<void>): Promise<void> {
     return this.guard(device, () => change(this.devices))
+  }
+
+  /** The switch moves only once no camera is on its way out, so that it never shows a blur that the picture lacks. */
+  async setBlur(on: boolean): Promise<void> {
+    const ready = () => this.phase === 'ended' || (this.phase === 'connected' && this.devices.settled)
+    while (!ready()) await this.until(ready, tickMs)
+    if (this.phase === 'ended' || on === wantsBlur()) return
+    this.changed()
+    await this.guard('camera', () => this.devices.setBlur(on))
   }
 
   leave(): void {
@@ -420,7 +431,8 @@ export class Session {
         const track = await tracks[i]
         if (this.phase === 'ended') return track?.stop()
         try {
-          if ((await this.standIns.replace(what, track)) || !track) return
+          // A stand-in cannot take over a processor.
+          if ((await this.standIns.replace(what, track?.getProcessor() ? undefined : track)) || !track) return
           await Promise.all(tracks)
           await this.room.localParticipant.publishTrack(track)
         } catch {
@@ -453,7 +465,7 @@ export class Session {
   private deviceFailed(device: Device, err: unknown): void {
     if (device === 'camera') this.wantCamera = false
     else this.wantMic = false
-    if (MediaDeviceFailure.getFailure(err) || err instanceof Error) this.notify(device, deviceProblem(device, err, true))
+    if (MediaDeviceFailure.getFailure(err) || err instanceof Error) this.notify(device, err instanceof BlurError ? blurProblem : deviceProblem(device, err, true))
   }
 
   // ---- events
@@ -586,6 +598,7 @@ export class Session {
       url: this.edge?.url,
       direct: this.direct.active,
       lowBandwidth: this.devices.lowBandwidth,
+      blur: wantsBlur(),
       recording: this.recording.consent.view,
       mayRecord: this.recording.mayRecord,
     }

@@ -3,6 +3,7 @@ import { t } from '../i18n'
 import { hue, initials } from '../names'
 import { ProblemNote } from '../ui/ProblemNote'
 import { CameraIcon, CameraOffIcon, ChevronIcon, MicIcon, MicOffIcon } from '../ui/icons'
+import { Switch } from '../ui/options'
 import { type Preview, useLevel } from './media'
 
 export interface DeviceState extends Preview {
@@ -15,7 +16,13 @@ export interface DeviceState extends Preview {
   choose(id: string): void
 }
 
-export function PreviewCard({ name, camera, microphone }: { name: string; camera: DeviceState; microphone: DeviceState }) {
+export interface CameraState extends DeviceState {
+  blurred: boolean
+  /** Undefined once the call has the camera. */
+  blur?(on: boolean): void
+}
+
+export function PreviewCard({ name, camera, microphone }: { name: string; camera: CameraState; microphone: DeviceState }) {
   const troubled = [camera, microphone].flatMap(({ problem, retry }) => (problem ? { problem, retry } : []))
   return (
     <section className="preview" aria-label={t('Camera preview')}>
@@ -45,6 +52,11 @@ export function PreviewCard({ name, camera, microphone }: { name: string; camera
         {microphone.allowed && <Picker label={t('Microphone')} none={t('No microphone')} icon={<MicIcon size={18} />} device={microphone} />}
         {camera.allowed && <Picker label={t('Camera')} none={t('No camera')} icon={<CameraIcon size={18} />} device={camera} />}
       </div>
+      {camera.allowed && (
+        <div className="options">
+          <Switch label={t('Blur background')} hint={t('Done on this device. It uses more battery.')} on={camera.blurred} disabled={!camera.blur} onChange={(on) => camera.blur?.(on)} />
+        </div>
+      )}
     </section>
   )
 }

@@ -1,5 +1,7 @@
 // Camera and microphone for the lobby's preview. They are closed before the call opens them.
+import type { Track } from 'livekit-client'
 import { useCallback, useEffect, useState } from 'react'
+import { BlurError, blurProblem, newBlur } from '../call/blur'
 import { type Device, deviceProblem, insecureProblem, type Problem } from '../problems'
 
 export interface Preview {
@@ -11,35 +13,42 @@ export interface Preview {
 }
 
 /** Opens a device while on is true. The device ID is only a preference, so another device replaces an unplugged one. */
-export function usePreview(device: Device, on: boolean, deviceId: string | undefined): Preview {
+export function usePreview(device: Device, on: boolean, deviceId: string | undefined, blur = false): Preview {
   const [state, setState] = useState<{ stream?: MediaStream; problem?: Problem; pending: boolean }>({ pending: on })
   const [attempt, setAttempt] = useState(0)
 
   useEffect(() => {
     if (!on) return
     let unmounted = false
-    let opened: MediaStream | undefined
+    const closers: (() => void)[] = []
+    const close = () => closers.splice(0).forEach((f) => f())
+    const fail = (problem: Problem) => {
+      close()
+      if (!unmounted) setState({ problem, pending: false })
+    }
     const open = async () => {
       if (!navigator.mediaDevices?.getUserMedia) throw insecureProblem
       const id = deviceId ? { deviceId: { ideal: deviceId } } : {}
-      return navigator.mediaDevices.getUserMedia(device === 'camera' ? { video: { ...id, width: { ideal: 1280 }, height: { ideal: 720 }, facingMode: 'user' } } : { audio: id })
+      const stream = await navigator.mediaDevices.getUserMedia(device === 'camera' ? { video: { ...id, width: { ideal: 1280 }, height: { ideal: 720 }, facingMode: 'user' } } : { audio: id })
+      closers.push(() => stop(stream))
+      if (!blur || unmounted) return stream
+      const processor = await newBlur(() => fail(blurProblem))
+      if (unmounted) return stream
+      const element = Object.assign(document.createElement('video'), { srcObject: stream, muted: true, playsInline: true, autoplay: true })
+      await processor.init({ kind: 'video' as Track.Kind, track: stream.getVideoTracks()[0]!, element })
+      closers.push(() => void processor.destroy())
+      return new MediaStream([processor.processedTrack!])
     }
     open().then(
-      (stream) => {
-        if (unmounted) return stop(stream)
-        opened = stream
-        setState({ stream, pending: false })
-      },
-      (err: unknown) => {
-        if (!unmounted) setState({ problem: err === insecureProblem ? insecureProblem : deviceProblem(device, err), pending: false })
-      },
+      (stream) => (unmounted ? close() : setState({ stream, pending: false })),
+      (err: unknown) => fail(err === insecureProblem ? insecureProblem : err instanceof BlurError ? blurProblem : deviceProblem(device, err)),
     )
     return () => {
       unmounted = true
-      if (opened) stop(opened)
+      close()
       setState({ pending: true })
     }
-  }, [device, on, deviceId, attempt])
+  }, [device, on, deviceId, blur, attempt])
 
   const retry = useCallback(() => setAttempt((n) => n + 1), [])
   return on ? { ...state, retry } : { pending: false, retry }

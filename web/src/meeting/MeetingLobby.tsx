@@ -20,7 +20,7 @@ export function MeetingLobby({ meeting, name: given, onAsk }: Props) {
   const { camera, microphone, chosen } = useSetup(prefs)
   const submit = (e: FormEvent) => {
     e.preventDefault()
-    savePrefs({ ...prefs, ...chosen, name: name.trim() })
+    savePrefs({ ...loadPrefs(), ...chosen, name: name.trim() })
     onAsk(chosen, name.trim())
   }
   return (
