@@ -19,7 +19,7 @@ import (
 func (n *Node) buildAgents(reg prometheus.Registerer) {
 	n.agents = agents.New(agents.Deps{
 		Cluster: n.cluster, Rooms: agentRooms{n.ownership, n.directory}, Keys: n.keys.current, Projects: n.projects,
-		Revoked: n.access.tokenRevoked, ClientAddr: n.cfg.clientAddr,
+		Revoked: n.keyUses.noting(n.access.tokenRevoked), ClientAddr: n.cfg.clientAddr,
 		Accepts:  func() bool { return !n.drain.active.Load() },
 		RoomInfo: api.DescribeRoom, ParticipantInfo: api.DescribeParticipant, Server: n.signal.Info(),
 	}, n.log, reg)

@@ -65,7 +65,7 @@ func (n *Node) callsAPI(reg prometheus.Registerer) *callsapi.API {
 	recent := &recentEdges{list: n.edges.candidates}
 	return callsapi.New(n.cfg.Auth, callsapi.Deps{
 		Calls: n.calls, Projects: n.projects, Admit: n.quotas.admitRequest, Keys: n.keys.current,
-		Operator: n.api.MayReadStatus, Admin: n.api.HasAdminToken, Audit: n.audit.Add, Metrics: reg,
+		Operator: n.api.MayReadStatus, Admin: n.api.HasAdminToken, Manager: n.api.ManagesUsers, KeyUsed: n.keyUses.note, Audit: n.audit.Add, Metrics: reg,
 		Allow:   func(r *http.Request) error { return signIns.Allow(n.cfg.clientAddr(r)) },
 		Network: func(r *http.Request) string { return limits.Network(n.cfg.clientAddr(r)) },
 		EdgesIn: func(r *http.Request, id mesh.Project) (func(string) string, error) {

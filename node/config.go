@@ -75,6 +75,7 @@ type Config struct {
 	Calls calls.Config
 	Auth  auth.Config
 
+	Console  ConsoleConfig
 	Limits   limits.Config
 	Sessions journal.Config
 	Projects ProjectsConfig
@@ -263,7 +264,7 @@ func (c *Config) Validate() error {
 		bad("keys: %w", err)
 	}
 	errs = append(errs, c.Mesh.validate(), c.HTTP.validate(), c.validateTLS(), c.Media.validate(), c.DNS.validate(), c.portConflicts(), c.Trace.Validate(), c.validateWebhooks())
-	errs = append(errs, c.TURN.validate(), c.Limits.Validate(), c.Calls.Validate(), c.Auth.Validate(), c.Media.Recording.Validate(), c.validateRoomRules())
+	errs = append(errs, c.TURN.validate(), c.Limits.Validate(), c.Calls.Validate(), c.Auth.Validate(), c.validateConsole(), c.Media.Recording.Validate(), c.validateRoomRules())
 	errs = append(errs, nearest.CheckRules(c.Networks), c.validatePublicAddress(), c.validateSessions(), c.Projects.validate(), c.Backup.Validate(c.Stores()))
 	if c.Rooms.EmptyTimeout <= 0 || c.Rooms.DepartureTimeout <= 0 {
 		bad("rooms: empty_timeout and departure_timeout must be positive")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -167,6 +168,8 @@ type Node struct {
 	reporter        statusReporter
 	diagnostics     diagnostics
 	sampler         usageSampler
+	keyUses         keyUses
+	activity        activityReporter
 }
 
 // New creates a node and binds all its ports, so that a port in use is reported here. Run starts the components. If reg is also a
@@ -206,6 +209,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	}
 	n.signer = webhookSigner{settings: &n.settings, log: n.log, keys: &n.keys}
 	n.reloader = keyReloader{settings: &n.settings, log: n.log, audit: n.audit, keys: &n.keys, signer: &n.signer}
+	n.keyUses = keyUses{file: filepath.Join(cfg.DataDir, "key-uses.json"), log: n.log, keys: &n.keys}
 	n.codecs = codecPolicy{cfg: &n.cfg, projects: n.projects}
 	for _, build := range []func(prometheus.Registerer) error{
 		n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia,
@@ -244,7 +248,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	sc.NodeID, sc.Region, sc.SoftwareVersion = n.cfg.ID, n.cfg.Region, n.cfg.Version
 	sc.ClientAddr = n.cfg.clientAddr
 	sc.CodecsOf = func(id mesh.Project) []signal.Codec { return publishCodecs(sc.PublishCodecs, n.codecs.enabled(id)) }
-	sc.Revoked = n.access.tokenRevoked
+	sc.Revoked = n.keyUses.noting(n.access.tokenRevoked)
 	sc.Admit = func(id mesh.Project) error { return joinRefusal(n.projects.Current().Admit(id)) }
 	sc.MessageRate, sc.MessageByteRate = n.cfg.Limits.Messages, n.cfg.Limits.MessageKB*1000
 	n.gate = overload.New(n.cfg.Limits.QueueDelay, reg)
@@ -253,6 +257,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		return err
 	}
 	n.buildAgents(reg)
+	n.buildActivity()
 	n.wireAdmission()
 	n.wireOperations()
 	n.wireSharedConfig()
@@ -268,12 +273,13 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	gatherer, _ := reg.(prometheus.Gatherer)
 	deps := api.Deps{
 		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: n.registry, Admit: n.quotas.admitRequest,
-		Revoked: n.access.tokenRevoked, Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
+		Revoked: n.keyUses.noting(n.access.tokenRevoked), Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
 		ProjectNow: n.quotas.projectNow, ProjectWarnings: n.diagnostics.projectWarnings, Edges: n.edges.rank,
 		Ready: n.NotReady, Rollout: n.cfg.rollout, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
 		Audit: n.audit.Add, Examine: n.prober.examine, Backup: n.backups.Write, Sessions: n.timelines.query,
 		SessionsNotStored: n.timelines.whyNotStored, AdminToken: n.settings.adminToken, Reload: n.configs.reload, ChangeShared: n.shared.change,
+		Operators: n.operators(), ReadAudit: n.activity.auditLines, Activity: n.activity.ofProject,
 		Drain: &api.Drainer{Start: n.drain.start, Stop: n.drain.cancel, Status: n.drain.status, Within: n.cfg.DrainDeadline},
 	}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -379,6 +385,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"overload", n.throttle.run},
 		{"signal", n.signal.Run},
 		{"keys", n.reloader.run},
+		{"key uses", n.keyUses.run},
 		{"handoff", n.handoff.run},
 		{"drain", n.drain.run},
 		{"moves", n.mover.run},

@@ -75,6 +75,9 @@ func (c *Config) checkSettings(s *project.Settings) error {
 	if own := c.Auth.OIDC; s.OIDC.Issuer != "" && s.OIDC.Issuer == own.Issuer && s.OIDC.ClientID == own.ClientID {
 		fail("oidc", errors.New("the default project has this issuer and client: register another client with the provider"))
 	}
+	if own := c.Console.OIDC; s.OIDC.Issuer != "" && s.OIDC.Issuer == own.Issuer && s.OIDC.ClientID == own.ClientID {
+		fail("oidc", errors.New("the console has this issuer and client: register another client with the provider"))
+	}
 	return errors.Join(errs...)
 }
 

@@ -70,6 +70,11 @@ type Deps struct {
 	Operator func(*http.Request) bool // whether the request may read the node's status
 	Admin    func(*http.Request) bool // whether it has the admin token; nil: none has
 	Audit    func(audit.Entry)
+	// Manager returns the actor of a request by a named operator who may manage a project's users, or an *httpapi.Error or *project.Refusal for one who
+	// may not. Both are empty for any other request. Nil: there are none.
+	Manager func(*http.Request, mesh.Project) (actor string, _ error)
+	// KeyUsed is told the API key of each valid token. It may be nil.
+	KeyUsed func(key string)
 	// Allow limits the requests without a token that go on to the identity provider or the database. Nil allows all.
 	Allow func(*http.Request) error
 	// Network returns the network of a request's sender, by which guesses of links are limited. Nil: all are in one.
@@ -97,8 +102,8 @@ const (
 	asUser               // a user, or a backend that names one
 	userOrNobody         // also somebody without a token
 	userOrBackend        // also a backend that names none
-	orAdmin              // as userOrBackend, or the admin token, also for a suspended project
-	managers             // a backend, or the admin token
+	orAdmin              // as userOrBackend, or the admin token, also for a suspended project, or a named administrator
+	managers             // a backend, the admin token, or a named administrator
 	operators            // a backend, or who may read the status
 )
 
@@ -116,7 +121,7 @@ type request struct {
 	w     http.ResponseWriter
 	id    auth.Identity
 	who   calls.Who
-	admin bool // the request has the admin token
+	admin string // the actor, if the request has the admin token or is a named operator's
 
 	project mesh.Project
 	calls   *calls.Service // the project's service; nil until the project is known
@@ -252,8 +257,12 @@ func (a *API) admit(r *request, needs access) (err error) {
 		}
 		return a.enter(r, id)
 	}
-	if (needs == orAdmin || needs == managers) && a.Admin != nil && a.Admin(r.Request) {
-		return a.enterAsAdmin(r)
+	if needs == orAdmin || needs == managers {
+		if r.admin, err = a.adminOf(r); err != nil {
+			return err
+		} else if r.admin != "" {
+			return a.enterAsAdmin(r)
+		}
 	}
 	raw, ok := bearer(r.Request)
 	if needs == userOrNobody && r.Header.Get("Authorization") == "" && !r.URL.Query().Has("user") {
@@ -268,6 +277,8 @@ func (a *API) admit(r *request, needs access) (err error) {
 		return providerAway(err)
 	case err != nil:
 		return unauthorized(err)
+	case a.KeyUsed != nil:
+		a.KeyUsed(r.id.Key)
 	}
 	if err := a.enter(r, r.id.Project); err != nil {
 		return err

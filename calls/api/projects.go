@@ -32,6 +32,18 @@ func (a *API) enterActive(r *request, id mesh.Project) error {
 	return a.enter(r, id)
 }
 
+// adminOf returns the actor of a request with the admin token, or of a named operator who manages the users of the project that it names.
+func (a *API) adminOf(r *request) (actor string, _ error) {
+	switch {
+	case a.Admin != nil && a.Admin(r.Request):
+		return "admin", nil
+	case a.Manager == nil:
+		return "", nil
+	}
+	id, _ := mesh.ParseProject(r.URL.Query().Get("project")) // enterAsAdmin refuses what is no ID.
+	return a.Manager(r.Request, id)
+}
+
 // enterAsAdmin lets the operator act as a backend of a project. That has to be named, because projects have users of the same ID.
 func (a *API) enterAsAdmin(r *request) error {
 	if r.URL.Query().Get("project") == "" {
@@ -41,7 +53,7 @@ func (a *API) enterAsAdmin(r *request) error {
 	if err != nil {
 		return err
 	}
-	r.admin, r.who = true, calls.Who{Backend: true}
+	r.who = calls.Who{Backend: true}
 	return a.enter(r, id)
 }
 

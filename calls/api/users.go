@@ -174,8 +174,8 @@ func (a *API) putPresence(r *request) (any, error) {
 // actor names the sender of a request for the audit log.
 func (r *request) actor() string {
 	switch {
-	case r.admin:
-		return "admin"
+	case r.admin != "":
+		return r.admin
 	case r.who.Backend:
 		return "key:" + r.id.Key
 	}

@@ -45,6 +45,9 @@ const (
 	SignOut              = "account.sign_out"
 	PasskeyAdd           = "passkey.add"
 	PasskeyRemove        = "passkey.remove"
+	OperatorInvite       = "operator.invite"
+	OperatorUpdate       = "operator.update"
+	OperatorRemove       = "operator.remove"
 	SessionRead          = "session.read"
 	LinkCreate           = "link.create"
 	LinkChange           = "link.change"
@@ -61,6 +64,8 @@ const (
 	RecordingUpdate      = "recording.update"
 	RecordingStop        = "recording.stop"
 	RecordingDelete      = "recording.delete"
+	RecordingRead        = "recording.read"
 	RecordingConsent     = "recording.consent" // a participant was told of a recording, or answered
+	Read                 = "audit.read"
 	Lost                 = "audit.lost"
 )

@@ -30,7 +30,7 @@ const (
 type Entry struct {
 	Project mesh.Project // whose names the entry has, or which it changes; the default one for what concerns the whole mesh
 
-	Actor    string // "key:" and an API key's ID, "admin", "project-admin", "node:" and an ID, "token:" and a join token's ID, "ca", "acme", "files", "user"; empty for an unauthenticated caller
+	Actor    string // "key:" and an API key's ID, "operator:" and an operator's ID, "admin", "project-admin", "node:" and an ID, "token:" and a join token's ID, "ca", "acme", "files", "user"; empty for an unauthenticated caller
 	Identity string // of the participant an API key's token was made for, if any
 	Address  string // the caller's address; empty for local actions
 	Action   string // one of the constants
@@ -54,8 +54,8 @@ type Value struct {
 // OK is the outcome of a successful action.
 const OK = "ok"
 
-// line is an Entry in the format in which it is written.
-type line struct {
+// Line is an Entry in the format in which it is written.
+type Line struct {
 	Time     string       `json:"time"`
 	Msg      string       `json:"msg"` // distinguishes these lines from others in a node's log
 	Node     mesh.NodeID  `json:"node"`
@@ -87,6 +87,7 @@ type Log struct {
 	queue           chan waiting
 	unauthenticated *ratelimit.Limiter // limits the lines of unauthenticated callers
 
+	recent  recent
 	logged  logonce.Latest
 	missing int // used by Run only: number of lost lines not reported yet
 
@@ -134,6 +135,11 @@ func (l *Log) loseLocked(reason string) {
 
 // Run writes entries until ctx ends, and then the queued ones. It returns nil.
 func (l *Log) Run(ctx context.Context) error {
+	if f, ok := l.to.(*logFile); ok {
+		if err := l.recent.load(f.name); err != nil {
+			l.log.Warn("earlier lines of the audit log cannot be read, so the console lacks them", "err", err)
+		}
+	}
 	for {
 		select {
 		case w := <-l.queue:
@@ -193,15 +199,17 @@ func Visible(b []byte) []byte {
 }
 
 func (l *Log) write(at time.Time, e Entry) bool {
-	b, err := json.Marshal(line{
+	line := Line{
 		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node, Project: e.Project,
 		Actor: short(e.Actor), Identity: short(e.Identity), Address: short(e.Address), Action: short(e.Action),
 		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request), Values: e.Values,
-	})
+	}
+	b, err := json.Marshal(line)
 	if err != nil {
 		panic("audit: " + err.Error()) // cannot happen: strings, and values that came from JSON, can always be encoded
 	}
 	b = append(Visible(b), '\n')
+	l.recent.add(line, len(b))
 	n, err := l.to.Write(b)
 	if l.logged.IsNew(err) {
 		l.log.Error("the audit log could not be written", "err", err)

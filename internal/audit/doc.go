@@ -12,7 +12,7 @@
 //
 // # Entry points
 //
-// [New], [Log.Run], [Log.Add], [Log.Erase]. Actions are the constants of this package; docs/operations/security.md explains each (verified by a test).
+// [New], [Log.Run], [Log.Add], [Log.Erase], [Log.Recent]. Actions are the constants of this package; docs/operations/security.md explains each (verified by a test).
 //
 // # Goroutines
 //
@@ -22,4 +22,5 @@
 //
 // A value has at most 256 bytes. At most 1024 lines are queued; more are dropped, as are lines of unauthenticated callers beyond
 // ten a second. Dropped lines are counted and reported in a line of their own (audit.lost).
+// The latest 4 MiB of lines are kept in memory, and after a start read from the end of the file.
 package audit

@@ -26,8 +26,8 @@ type erasure struct {
 	done     chan struct{}
 }
 
-// Erase replaces an identity of a project in the present file of the log, and with it the address of its own requests. The lines stay, as the record of what was done.
-// It returns the number of changed lines; 0 if the log is no file. Rotated files are not changed.
+// Erase replaces an identity of a project in the present file of the log and in its recent lines, and with it the address of its own requests. The lines stay, as the record of what was done.
+// It returns the number of lines changed in the file; 0 if the log is no file. Rotated files are not changed.
 func (l *Log) Erase(ctx context.Context, project mesh.Project, identity string) (int, error) {
 	e := &erasure{project: project, identity: identity, done: make(chan struct{})}
 	select {
@@ -45,6 +45,7 @@ func (l *Log) Erase(ctx context.Context, project mesh.Project, identity string) 
 
 func (l *Log) erase(e *erasure) {
 	defer close(e.done)
+	l.recent.erase(e.project, e.identity)
 	if f, ok := l.to.(*logFile); ok {
 		e.lines, e.err = eraseIn(f.name, e.project, e.identity)
 	}
@@ -84,13 +85,22 @@ func eraseIn(name string, project mesh.Project, identity string) (lines int, err
 	return lines, os.Rename(out.Name(), name)
 }
 
-// withoutIdentity returns a line without an identity; nil if it has none. A user's devices have the identity with a suffix after "#".
+// withoutIdentity returns a line without an identity; nil if it has none.
 func withoutIdentity(text []byte, project mesh.Project, identity string) []byte {
-	var l line
-	if !bytes.Contains(text, []byte(`"audit"`)) || json.Unmarshal(text, &l) != nil || l.Project != project {
+	var l Line
+	if !bytes.Contains(text, []byte(`"audit"`)) || json.Unmarshal(text, &l) != nil || l.Project != project || !l.erase(identity) {
 		return nil
 	}
-	before, device := l, mesh.DevicePrefix(identity)
+	b, err := json.Marshal(l)
+	if err != nil {
+		return nil
+	}
+	return append(Visible(b), '\n')
+}
+
+// erase takes an identity out of a line, and reports whether it had it. A user's devices have the identity with a suffix after "#".
+func (l *Line) erase(identity string) bool {
+	before, device := *l, mesh.DevicePrefix(identity)
 	if l.Identity == identity || strings.HasPrefix(l.Identity, identity+"#") || strings.HasPrefix(l.Identity, device) {
 		l.Identity, l.Address = erased, ""
 	}
@@ -107,9 +117,5 @@ func withoutIdentity(text []byte, project mesh.Project, identity string) []byte 
 	if own := User(identity); l.Object == own || len(l.Object) > maxValue-utf8.UTFMax && strings.HasPrefix(own, l.Object) {
 		l.Object = "user/" + erased
 	}
-	b, err := json.Marshal(l)
-	if l == before || err != nil {
-		return nil
-	}
-	return append(Visible(b), '\n')
+	return *l != before
 }

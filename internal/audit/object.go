@@ -21,6 +21,9 @@ func Source(room, identity, source string) string {
 // User returns the object name of a user's account.
 func User(id string) string { return "user/" + within.Replace(id) }
 
+// Operator returns the object name of a named operator.
+func Operator(id string) string { return "operator/" + within.Replace(id) }
+
 // Project returns the object name of a project.
 func Project(id string) string { return "project/" + within.Replace(id) }
 

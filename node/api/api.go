@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -35,7 +36,8 @@ type API struct {
 	sessionReads    *ratelimit.Keyed[sessionRead] // those that the audit log has got lately
 	sessionProblems logonce.Problems
 
-	adminRequests *ratelimit.Keyed[mesh.Project] // those of each project's administrators
+	adminRequests *ratelimit.Keyed[asker]
+	consoleKey    atomic.Pointer[consoleKey]
 }
 
 // New checks the configuration and creates the handlers. The error lists all problems of cfg, or says that reg already has the metrics of another
@@ -158,6 +160,8 @@ func (a *API) routes() http.Handler {
 		handle(projectUsageRoute, "projects", get, false, a.forProject(a.showProjectUsage))
 		handle(allUsageRoute, "projects", get, false, a.forOperator(a.showAllUsage))
 	}
+	a.activityRoutes(handle)
+	a.consoleRoutes(handle)
 	handle(recordingsPath, "recordings", []string{http.MethodGet, http.MethodPost}, true, a.limited(a.gated(a.recordings)))
 	handle(recordingsPath+"/consent", "recordings", []string{http.MethodPut}, true, a.limited(a.forParticipant("", token.Act, a.consent)))
 	handle(recordingsPath+"/{id}", "recordings", []string{http.MethodDelete}, true, a.limited(a.forParticipant(audit.RecordingDelete, token.Discard, a.deleteRecording)))
@@ -258,38 +262,43 @@ func (a *API) payer(r *http.Request) mesh.Project {
 	return mesh.DefaultProject
 }
 
-// requireStatusAccess restricts a handler to requests with the admin token, unless Config.OpenStatus is set.
+// requireStatusAccess restricts a handler to the admin token and named administrators, unless Config.OpenStatus is set.
 func (a *API) requireStatusAccess(h http.HandlerFunc) http.HandlerFunc {
 	if a.cfg.OpenStatus {
 		return h
 	}
-	return a.requireAdmin(h)
+	return func(w http.ResponseWriter, r *http.Request) {
+		if c, isNamed := a.namedCaller(r); !isNamed {
+			a.requireAdmin(h)(w, r)
+		} else if a.authorize(w, r, c, operator) {
+			h(w, r)
+		}
+	}
 }
 
-// requireAdmin restricts a handler to requests with the admin token.
+// requireAdmin restricts a handler to requests with the admin token. It guards what acts on a machine or gives out the mesh's secrets, which no role may.
 func (a *API) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !a.HasAdminToken(r) {
-			a.refuseStranger(w)
+			httpapi.JSON.Write(w, a.errStranger())
 			return
 		}
 		h(w, r)
 	}
 }
 
-// refuseStranger answers a request that lacks the admin token.
-func (a *API) refuseStranger(w http.ResponseWriter) {
+// errStranger is the answer to a request that lacks the admin token.
+func (a *API) errStranger() *httpapi.Error {
 	if a.deps.AdminToken() == "" {
-		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'"))
-		return
+		return httpapi.New(http.StatusUnauthorized, "this path is disabled on this node", "set the admin token in the node's configuration and send it as 'Authorization: Bearer …'")
 	}
-	httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "the admin token is missing or wrong", "send the admin token of the node's configuration as 'Authorization: Bearer …'"))
+	return httpapi.New(http.StatusUnauthorized, "the admin token is missing or wrong", "send the admin token of the node's configuration as 'Authorization: Bearer …'")
 }
 
 // MayReadStatus reports whether a request would get /v1/status.
-func (a *API) MayReadStatus(r *http.Request) bool { return a.cfg.OpenStatus || a.HasAdminToken(r) }
+func (a *API) MayReadStatus(r *http.Request) bool { return a.cfg.OpenStatus || a.isAdministrator(r) }
 
-// HasAdminToken reports whether a request is the operator's.
+// HasAdminToken reports whether a request has the admin token.
 func (a *API) HasAdminToken(r *http.Request) bool {
 	raw, ok := token.Bearer(r)
 	admin := a.deps.AdminToken()

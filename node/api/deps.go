@@ -82,6 +82,12 @@ type Deps struct {
 	Sessions func(ctx context.Context, r *session.Request) (*session.Response, error)
 	// Audit logs a requested change. It must not block. Nil: no audit log.
 	Audit func(audit.Entry)
+	// ReadAudit asks every node for the latest lines of its audit log. Nil: /v1/audit is not served.
+	ReadAudit func(context.Context, audit.Query) ([]audit.Line, []Missing)
+	// Activity asks every node what it has lately done for a project. Nil: that is not served.
+	Activity func(context.Context, mesh.Project) ([]Activity, []Missing)
+	// Operators lets named operators sign in. Nil: there are none.
+	Operators *Operators
 	// Gatherer provides the metrics for /metrics. Nil: /metrics is not served.
 	Gatherer prometheus.Gatherer
 }

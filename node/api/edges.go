@@ -152,7 +152,7 @@ func (a *API) EdgeQueryOf(r *http.Request) (q EdgeQuery, err error) {
 }
 
 func (a *API) mayNameAddress(r *http.Request) bool {
-	return a.cfg.AllowFakeAddress || a.HasAdminToken(r)
+	return a.cfg.AllowFakeAddress || a.isAdministrator(r)
 }
 
 func (a *API) rank(r *http.Request, q EdgeQuery) EdgeList {

@@ -33,8 +33,14 @@ const (
 	adminReadsSaved     = 30 * time.Second
 )
 
-func newAdminRequests() *ratelimit.Keyed[mesh.Project] {
-	return ratelimit.NewKeyed[mesh.Project](ratelimit.PerSecond(adminReadsPerSecond, adminReadsSaved), project.Max)
+// asker has a limit of its own: the token of a project, or a named operator.
+type asker struct {
+	project mesh.Project
+	actor   string
+}
+
+func newAdminRequests() *ratelimit.Keyed[asker] {
+	return ratelimit.NewKeyed[asker](ratelimit.PerSecond(adminReadsPerSecond, adminReadsSaved), 4*project.Max)
 }
 
 func newAdminToken(id mesh.Project) string {
@@ -44,8 +50,12 @@ func newAdminToken(id mesh.Project) string {
 // caller is the sender of a request about projects. The zero value is a stranger.
 type caller struct {
 	role    role
-	project mesh.Project // of an administrator
+	project mesh.Project // of a role in one project
 	actor   string       // for the audit log; empty without a token
+
+	person     *token.Claims  // of a named operator
+	everywhere bool           // That operator's role names no project.
+	refusal    *httpapi.Error // why an operator's token does not hold
 }
 
 // role is what a caller may do. Each role may do what those before it may.
@@ -53,17 +63,23 @@ type role int
 
 const (
 	stranger role = iota
-	administrator
-	operator
+	support
+	administrator // of one project
+	operator      // the admin token, or a named administrator
 )
 
+func (c caller) seesAll() bool { return c.role == operator || c.role == support && c.everywhere }
+
 func (c caller) sees(id mesh.Project) bool {
-	return c.role == operator || c.role == administrator && c.project == id
+	return c.seesAll() || c.role != stranger && c.project == id
 }
 
 func (a *API) callerOf(r *http.Request) caller {
 	if a.HasAdminToken(r) {
 		return caller{role: operator, actor: actorAdmin}
+	}
+	if c, isNamed := a.namedCaller(r); isNamed {
+		return c
 	}
 	if !hasProjectToken(r) {
 		if a.isDeveloper(r) {
@@ -104,24 +120,37 @@ func (a *API) isOpen() bool { return a.cfg.OpenStatus && a.cfg.TokenPolicy == To
 
 // authorize sends an error and returns false unless the caller has a role, and has not asked too often.
 func (a *API) authorize(w http.ResponseWriter, r *http.Request, c caller, needed role) bool {
+	refusal := a.refusalOf(r, c, needed)
+	if refusal != nil {
+		httpapi.JSON.Write(w, refusal)
+	}
+	return refusal == nil
+}
+
+// refusalOf counts a request, and returns why it is refused, or nil.
+func (a *API) refusalOf(r *http.Request, c caller, needed role) *httpapi.Error {
 	cost := adminReadsPerChange
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+	if reads(r) {
 		cost = 1
 	}
 	switch {
+	case c.refusal != nil:
+		return c.refusal
 	case c.role == stranger && hasProjectToken(r):
-		httpapi.JSON.Write(w, httpapi.New(http.StatusUnauthorized, "the token is not that of a project's administrators", "it may have been replaced: ask the operator of this mesh for a new one"))
+		return httpapi.New(http.StatusUnauthorized, "the token is not that of a project's administrators", "it may have been replaced: ask the operator of this mesh for a new one")
 	case c.role == stranger:
-		a.refuseStranger(w)
-	case c.role == administrator && !a.adminRequests.Allow(c.project, cost, time.Now()):
-		w.Header().Set("Retry-After", "1")
-		httpapi.JSON.Write(w, httpapi.New(http.StatusTooManyRequests, "the administrators of this project send too many requests", "try again in a second"))
+		return a.errStranger()
+	case c.role < needed && c.person != nil:
+		return errNotInRole
+	case c.role < operator && !a.adminRequests.Allow(asker{c.project, c.actor}, cost, time.Now()):
+		if c.person != nil {
+			return httpapi.Coded(http.StatusTooManyRequests, "too_many", "you send too many requests", "try again in a second")
+		}
+		return httpapi.New(http.StatusTooManyRequests, "the administrators of this project send too many requests", "try again in a second")
 	case c.role < needed:
-		httpapi.JSON.Write(w, httpapi.New(http.StatusForbidden, "only the operator of this mesh may do that", "ask the operator, who has the admin token of the nodes"))
-	default:
-		return true
+		return httpapi.New(http.StatusForbidden, "only the operator of this mesh may do that", "ask the operator, who has the admin token of the nodes")
 	}
-	return false
+	return nil
 }
 
 // findProject returns the project that has an ID, in any state. If there is none, or it is not the caller's, it sends the same error and returns false.

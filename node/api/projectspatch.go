@@ -64,8 +64,10 @@ func (e editable) withoutSecrets() editable {
 
 // decode reads the body into a struct, and also returns it as an object. No body is an empty object. An unknown field is an error, since it may be a
 // limit that the sender relies on. No error quotes a text of the body, which may be a secret.
-func (c *projectChange) decode(into any) (o jsonObject, err error) {
-	body, err := io.ReadAll(io.LimitReader(c.Body, maxProjectBody+1))
+func (c *projectChange) decode(into any) (jsonObject, error) { return decodeObject(c.Body, into) }
+
+func decodeObject(from io.Reader, into any) (o jsonObject, err error) {
+	body, err := io.ReadAll(io.LimitReader(from, maxProjectBody+1))
 	switch {
 	case err != nil:
 		return nil, httpapi.New(http.StatusBadRequest, "the request is incomplete", "send it again")

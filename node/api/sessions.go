@@ -24,14 +24,14 @@ const (
 	sessionRoute  = sessionsRoute + "/{id}"
 )
 
-// requireSessionAccess restricts a handler to the operator and to the administrators of the project, because timelines say who talked with whom. The
+// requireSessionAccess restricts a handler to those who have a role in the project, because timelines say who talked with whom. The
 // exception is the default project of a node for development, which shows anybody its rooms and also lets anybody into them.
 func (a *API) requireSessionAccess(h projectHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c, name := a.sessionReader(r)
 		if c.role == stranger && a.isOpen() && name == mesh.DefaultProject.String() && !hasProjectToken(r) {
 			h(w, r, mesh.DefaultProject)
-		} else if a.authorize(w, r, c, administrator) {
+		} else if a.authorize(w, r, c, support) {
 			if id, ok := a.findProject(w, c, name); ok {
 				h(w, r, id)
 			}
@@ -114,7 +114,7 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project
 // findSession serves one session. If the operator names no project, the request goes on as if it named the session's, also in the audit log.
 func (a *API) findSession(w http.ResponseWriter, r *http.Request) {
 	show, params, id := a.showSession, r.URL.Query(), r.PathValue("id")
-	if all := a.projectIDs(); len(all) > 1 && params.Get("project") == "" && isName(id) && a.callerOf(r).role == operator {
+	if all := a.projectIDs(); len(all) > 1 && params.Get("project") == "" && isName(id) && a.callerOf(r).seesAll() {
 		if in, err := a.sessions.Locate(r.Context(), all, mesh.ParticipantID(id)); err != nil {
 			show = func(w http.ResponseWriter, _ *http.Request, _ mesh.Project) { a.writeSessions(w, nil, err) }
 		} else {
@@ -159,7 +159,13 @@ const allProjects = "-"
 func (a *API) sessionOverview(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Get("project") != allProjects {
 		a.requireSessionAccess(func(w http.ResponseWriter, r *http.Request, in mesh.Project) { a.writeOverview(w, r, in.String(), in) })(w, r)
-	} else if a.authorize(w, r, a.callerOf(r), operator) {
+		return
+	}
+	c, needed := a.callerOf(r), operator
+	if c.seesAll() {
+		needed = support
+	}
+	if a.authorize(w, r, c, needed) {
 		a.writeOverview(w, r, allProjects, a.projectIDs()...)
 	}
 }

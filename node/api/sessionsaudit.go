@@ -24,6 +24,12 @@ func newSessionReads() *ratelimit.Keyed[sessionRead] {
 	return ratelimit.NewKeyed[sessionRead](ratelimit.Per(1, readsRepeatAfter), maxReadsKept)
 }
 
+// isNewRead reports whether the audit log has not lately got the same question with the same entry.
+func (a *API) isNewRead(e *audit.Entry, question ...string) bool {
+	key := sha256.Sum256(fmt.Appendf(nil, "%q %q", []string{e.Actor, e.Project.String(), e.Address, e.Action, e.Outcome}, question))
+	return a.sessionReads.Allow(key, 1, time.Now())
+}
+
 // auditedSessions guards a route that shows people's sessions, and logs its requests.
 func (a *API) auditedSessions(h projectHandler) http.HandlerFunc {
 	return a.auditedTo(func(r *http.Request, e audit.Entry) {
@@ -33,8 +39,7 @@ func (a *API) auditedSessions(h projectHandler) http.HandlerFunc {
 			e.Project = id
 		}
 		params := r.URL.Query()
-		key := sha256.Sum256(fmt.Appendf(nil, "%q", []string{e.Actor, e.Project.String(), name, e.Address, e.Outcome, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user"), params.Get("search")}))
-		if a.sessionReads.Allow(key, 1, time.Now()) {
+		if a.isNewRead(&e, name, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user"), params.Get("search")) {
 			a.deps.Audit(e)
 		}
 	}, auditSessions, a.requireSessionAccess(h))

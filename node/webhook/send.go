@@ -145,6 +145,9 @@ func (w *Webhooks) deliver(ctx context.Context, e *event, to Receiver, client *h
 	defer w.mu.Unlock()
 	q.busy = false
 	r.active--
+	if damaged == nil {
+		w.noteAttempt(e, to, err)
+	}
 	switch {
 	case damaged != nil:
 		if !e.removed {

@@ -91,6 +91,7 @@ type Webhooks struct {
 	number    uint64          // of the latest event
 	claims    claiming
 	copies    copying
+	attempts  map[mesh.Project][]Attempt // guarded by mu
 
 	journal  *journal
 	changes  changes          // guarded by mu

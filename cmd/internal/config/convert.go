@@ -100,6 +100,7 @@ func (f *File) NodeConfig() (node.Config, error) {
 	f.TURN.to(&cfg.TURN)
 	f.Calls.to(&cfg.Calls)
 	f.Auth.to(&cfg.Auth)
+	f.Console.to(&cfg.Console)
 	f.Backup.to(&cfg.Backup)
 	f.Recording.to(&cfg.Media.Recording)
 	for _, network := range f.Recording.WebhookNetworks {

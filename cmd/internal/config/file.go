@@ -196,6 +196,8 @@ type File struct {
 	Calls callsSection `yaml:"calls"`
 	// How users of the calls API sign in, besides with [access tokens](grants.md) of your backend.
 	Auth authSection `yaml:"auth"`
+	// How [named operators](../operations/operators.md) sign in to the console. These keys are the same on all nodes.
+	Console consoleSection `yaml:"console"`
 	// Where and how rooms are recorded, which [Recording](../apps/recording.md) describes. These keys are the same on all nodes.
 	Recording recordingSection `yaml:"recording"`
 	// How the secrets of [projects](../operations/projects.md) (tenants) are encrypted. These keys are the same on all nodes.

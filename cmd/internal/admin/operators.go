@@ -1,0 +1,204 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
+	"github.com/meridian-sfu/meridian/internal/account"
+	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node/api"
+)
+
+const (
+	operatorsPath = "/v1/operators"
+	oneOperator   = "the ID of one operator: 'meridian operators list' shows them"
+)
+
+// operatorsOptions are the flags that all commands about operators have.
+type operatorsOptions struct{ outputFlags }
+
+// ask sends a request about operators. Unless body is nil, it is sent as JSON.
+func (o *operatorsOptions) ask(ctx context.Context, method, path string, body, into any) error {
+	c, err := o.Client()
+	if err != nil {
+		return err
+	}
+	if c.API.Token == "" && c.API.Base == nodeapi.DefaultURL {
+		c.API.Token = token.DevLongSecret
+	}
+	if body != nil {
+		if c.Body, err = json.Marshal(body); err != nil {
+			return cli.UsageError("%w", err)
+		}
+	}
+	err = c.Do(ctx, method, path, reportTime, into)
+	switch refused, ok := errors.AsType[*nodeapi.ResponseError](err); {
+	case !ok || refused.Text == "no such path" || refused.Status >= http.StatusInternalServerError:
+		return err
+	case refused.Status == http.StatusUnauthorized:
+		return cli.UsageError("the admin token is missing or wrong: set MERIDIAN_ADMIN_TOKEN or --admin-token, or use --config on the node's machine")
+	case refused.Text == account.ErrExists.Text:
+		return cli.UsageError("%s: for a namesake choose another with --id; for the same person, who has lost all devices, add --replace", refused.Text)
+	default:
+		return cli.UsageError("%s", visibleLines(refused.Error()))
+	}
+}
+
+func newOperatorsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "operators",
+		SuggestFor: []string{"operator", "admins", "roles"},
+		Short:      "Invite the people who sign in to the console, and list, change or remove them",
+		Long: `An operator signs in with a passkey or at an identity provider, and the audit log names the person. The mesh needs console.url or
+auth.passkeys.url. Outside of dev a node requires its admin token: use --admin-token or MERIDIAN_ADMIN_TOKEN, or --config on its machine.`,
+		Example: "  meridian operators invite \"Olga Example\" --role administrator\n  meridian operators list",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	o := new(operatorsOptions)
+	cmd.AddCommand(operatorsInviteCommand(o), operatorsListCommand(o), operatorsSetCommand(o), operatorsRemoveCommand(o))
+	return cmd
+}
+
+func addRoleFlags(cmd *cobra.Command, r *api.Role) {
+	cmd.Flags().StringVar(&r.Role, "role", "", "administrator, project-administrator, or support, which only reads sessions")
+	cmd.Flags().StringVar(&r.Project, "project", "", "ID of the project of a project-administrator, or the only one that support sees")
+}
+
+func missingRole() error {
+	return cli.UsageError("--role is missing: choose administrator, project-administrator or support")
+}
+
+func roleText(r api.Role) string {
+	if r.Project == "" {
+		return r.Role
+	}
+	return r.Role + " of " + r.Project
+}
+
+func operatorsInviteCommand(o *operatorsOptions) *cobra.Command {
+	var who api.OperatorInvitee
+	cmd := &cobra.Command{
+		Use:        "invite NAME",
+		SuggestFor: []string{"add", "create", "new"},
+		Short:      "Give a person a role, and print the link with which they sign in for the first time",
+		Long: `The link is good for one use within seven days. Whoever opens it first gets the role, so send it privately. With --replace it is for
+somebody who has lost all devices. With --oidc there is no link: the person signs in at the provider of console.oidc.`,
+		Example: "  meridian operators invite \"Sam Example\" --role support --project shop\n  meridian operators invite Olga --role administrator --oidc --id olga@example.org",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if who.Name = args[0]; who.Role.Role == "" && !who.Replace {
+				return missingRole()
+			}
+			var out api.InvitedOperator
+			if err := o.ask(cmd.Context(), http.MethodPost, operatorsPath, who, &out); err != nil {
+				return err
+			}
+			if o.asJSON || out.Invitation == nil {
+				return o.print(cmd, out, func(t *terminalText) {
+					t.line("%s signs in to the console at the identity provider, as %s.", quoteName(out.Operator.User), roleText(out.Operator.Role))
+				})
+			}
+			cli.PrintInvitation(cmd.OutOrStdout(), out.Invitation)
+			return nil
+		},
+	}
+	o.add(cmd, takesOne(`one name, in quotes if it has spaces: "Olga Example"`))
+	addRoleFlags(cmd, &who.Role)
+	cmd.Flags().StringVar(&who.User, "id", "", "the operator's ID in the audit log (default: the name in lower case, with hyphens)")
+	cmd.Flags().BoolVar(&who.Replace, "replace", false, "replace the person's passkeys and sign their devices out, once the link is used")
+	cmd.Flags().BoolVar(&who.OIDC, "oidc", false, "the person signs in at the identity provider, which knows them by --id")
+	return cmd
+}
+
+func operatorsListCommand(o *operatorsOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the operators, with their roles and devices",
+		Example: "  meridian operators list",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var list api.OperatorList
+			if err := o.ask(cmd.Context(), http.MethodGet, operatorsPath, nil, &list); err != nil {
+				return err
+			}
+			return o.print(cmd, list, func(t *terminalText) { t.operators(list.Operators) })
+		},
+	}
+	o.add(cmd, cobra.NoArgs)
+	return cmd
+}
+
+func (t *terminalText) operators(all []api.Operator) {
+	if len(all) == 0 {
+		t.line("The mesh has no named operators. 'meridian operators invite NAME --role administrator' invites one.")
+		return
+	}
+	rows := [][]string{{"ID", "NAME", "ROLE", "PROJECT", "SIGNS IN WITH", "DEVICES"}}
+	for i := range all {
+		o, with := &all[i], "passkeys"
+		switch {
+		case o.OIDC:
+			with = "identity provider"
+		case len(o.Passkeys) > 0:
+		case time.Now().Before(o.InvitedUntil):
+			with = "invitation, until " + o.InvitedUntil.UTC().Format(time.DateOnly)
+		default:
+			with = "invitation, expired"
+		}
+		rows = append(rows, []string{nameCell(o.User), nameCell(o.Name), o.Role.Role, cmp.Or(o.Project, "all"), with, strconv.Itoa(len(o.Devices))})
+	}
+	t.table(rows)
+}
+
+func operatorsSetCommand(o *operatorsOptions) *cobra.Command {
+	var role api.Role
+	cmd := &cobra.Command{
+		Use:        "set ID",
+		SuggestFor: []string{"change", "update", "role"},
+		Short:      "Give an operator another role, which signs their devices out",
+		Example:    "  meridian operators set sam-example --role project-administrator --project shop",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if role.Role == "" {
+				return missingRole()
+			}
+			var out api.Operator
+			if err := o.ask(cmd.Context(), http.MethodPut, operatorsPath+"/"+url.PathEscape(args[0]), role, &out); err != nil {
+				return err
+			}
+			return o.print(cmd, out, func(t *terminalText) { t.line("%s has the role %s.", quoteName(out.User), roleText(out.Role)) })
+		},
+	}
+	o.add(cmd, takesOne(oneOperator))
+	addRoleFlags(cmd, &role)
+	return cmd
+}
+
+func operatorsRemoveCommand(o *operatorsOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "remove ID",
+		SuggestFor: []string{"delete", "rm", "revoke", "withdraw"},
+		Short:      "Sign an operator out everywhere, and delete their role, passkeys and invitation",
+		Long:       "API keys and tokens of projects that the person has made stay valid. The audit log shows them.",
+		Example:    "  meridian operators remove sam-example",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.ask(cmd.Context(), http.MethodDelete, operatorsPath+"/"+url.PathEscape(args[0]), nil, nil); err != nil {
+				return err
+			}
+			return o.print(cmd, map[string]any{"removed": args[0]}, func(t *terminalText) {
+				t.line("%s is signed out on all devices, and is no operator any more.", quoteName(args[0]))
+			})
+		},
+	}
+	o.add(cmd, takesOne(oneOperator))
+	return cmd
+}
