@@ -52,10 +52,14 @@ var tokenKinds = []tokenKind{
 	{"void", (*accessProbe).voidTokens},
 	{"admin", func(*accessProbe) []string { return []string{accessAdminToken} }},
 	{"project", func(p *accessProbe) []string { return []string{p.administrator} }},
+	operatorKind("named admin", "administrator", false),
+	operatorKind("named project", "project-administrator", true),
+	operatorKind("support", "support", false),
 	signedKind("backend", "", backendGrant),
 	signedKind("moderator", "", token.Grant{RoomAdmin: true, Room: "r", DestinationRoom: "other"}),
 	signedKind("worker", "", token.Grant{Agent: true}),
 	signedKind("user", "carol", token.Grant{}),
+	{"passkey", func(p *accessProbe) []string { return []string{p.signInUser(member)} }},
 	{"guest", func(p *accessProbe) []string { return []string{p.knock()} }},
 	signedKind("link", "", token.Grant{RoomJoin: true, Room: "r"}),
 	signedKind("participant", "carol", token.Grant{RoomJoin: true, Room: "r"}),
@@ -86,6 +90,7 @@ func newAccessProbe(t *testing.T, anyoneRecords bool) *accessProbe {
 		c.HTTP.AdminToken, c.Media.Recording.Anyone, c.Calls.RingFor = accessAdminToken, anyoneRecords, 5*time.Minute
 		c.Checks.Health = cli.Day // The call by which a node checks itself has a room.
 		c.Projects.SealKey, c.Calls.Directory = testSealKey, true
+		c.Auth.Passkeys.URL = passkeysOrigin
 		l := &c.Limits
 		l.Joins, l.JoinsPerAddress, l.JoinsPerRoom, l.JoinsPerParticipant, l.RequestsPerAddress = 0, 0, 0, 0, 0
 	})
@@ -113,7 +118,7 @@ func (p *accessProbe) voidTokens() []string {
 	response, text := p.sendWith(revoked, http.MethodPost, "/twirp/livekit.RoomService/RemoveParticipant", "application/json",
 		fmt.Sprintf(`{"room":"r","identity":"mallory","revoke_token_ts":%d}`, time.Now().Add(time.Hour).Unix()))
 	require.Equal(p.t, http.StatusOK, response.StatusCode, text)
-	return []string{expired, forged, revoked, p.sign(token.Claims{SHA256: "digest"})}
+	return append(p.signedOutTokens(), expired, forged, revoked, p.sign(token.Claims{SHA256: "digest"}))
 }
 
 func (p *accessProbe) asUser(user, method, path, body string) string {
@@ -170,6 +175,8 @@ func (p *accessProbe) accepts(route, jwt string) bool {
 	if c, err := token.Verify(token.Keys{devmesh.Key: devmesh.Secret}, jwt, time.Now()); err == nil {
 		if room = cmp.Or(c.Grant.Room, room); call.IsGuest(string(c.Identity)) {
 			query = url.Values{"live": {"true"}}
+		} else if c.Identity == member {
+			path, query = wildcard.ReplaceAllString(pattern, member), url.Values{"user": {member}}
 		}
 	}
 	switch endpoint, isSession := strings.CutSuffix(pattern, "/{session}"); {
@@ -193,6 +200,8 @@ func (p *accessProbe) accepts(route, jwt string) bool {
 		if strings.HasSuffix(pattern, "/keys") || strings.HasSuffix(pattern, "/admin-token") {
 			body = "[]"
 		}
+	case strings.HasSuffix(pattern, "/sign-in/refresh"): // It refuses a body without a refresh token.
+		body = "[]"
 	case pattern == "/v1/drain":
 		query.Set("within", "never")
 	case pattern == "/v1/recordings":
@@ -201,6 +210,9 @@ func (p *accessProbe) accepts(route, jwt string) bool {
 	response, text := p.sendWith(jwt, method, path+"?"+query.Encode(), contentType, body)
 	status := response.StatusCode
 	require.NotEqual(p.t, http.StatusTooManyRequests, status, "%s: %s", route, text)
+	if pattern == "/v1/inbox" && response.Header.Get("Content-Type") != "application/json" {
+		return false // Without a device, the node begins the handshake only to say by a close code that the token is signed out.
+	}
 	return status != http.StatusUnauthorized && status != http.StatusForbidden && !strings.Contains(text, "identity cannot be empty")
 }
 
@@ -237,6 +249,9 @@ func (p *accessProbe) table(routes []string) map[string][]bool {
 					accepted[route] = append(accepted[route], got)
 				} else {
 					assert.Equal(p.t, accepted[route][column], got, "%s: token %d of the kind %q differs from the first", route, n+1, kind.name)
+				}
+				if kind.name == "passkey" && route == "DELETE /v1/users/{id}" { // She has erased herself.
+					jwt = kind.tokens(p)[0]
 				}
 			}
 		}

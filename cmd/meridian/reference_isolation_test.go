@@ -37,7 +37,7 @@ func (p *accessProbe) of(id mesh.Project) *accessProbe {
 		Key        struct{ ID, Secret string }
 		AdminToken string `json:"admin_token"`
 	}
-	path, body := "/v1/projects", fmt.Sprintf(`{"id":%q}`, id)
+	path, body := "/v1/projects", fmt.Sprintf(`{"id":%q,"settings":{"passkeys":{"url":%q}}}`, id, passkeysOrigin)
 	if id == mesh.DefaultProject {
 		path, body = "/v1/projects/default/admin-token", "{}"
 	}
@@ -135,6 +135,7 @@ func (n *neighbour) namesFor(pattern string) (all []string) {
 	for prefix, names := range map[string][]string{
 		"/v1/calls/": {n.call}, "/v1/links/": {n.link}, "/v1/recordings/": {n.recording}, "/v1/sessions/": {n.session}, "/v1/projects/": {n.id.String()},
 		"/v1/users/": {"alice", "carol", n.id.Qualify("alice")}, "/debug/rooms/": {"r"},
+		"/v1/accounts/": {"alice"}, "/v1/console/": {"alice"}, "/v1/operators/": {"alice"},
 	} {
 		if strings.HasPrefix(pattern, prefix) {
 			return names
@@ -211,8 +212,8 @@ func (n *neighbour) twirpRequest(path, room string) string {
 	return string(text)
 }
 
-// varying matches what differs between two nodes by chance: IDs, tokens, times, ports and measurements.
-var varying = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|"load":[\d.e-]+|[\w.-]{12,}|\d{4,}|\d+\.\d+`)
+// varying matches what differs between two nodes by chance: IDs, tokens, QR codes, times, ports and measurements.
+var varying = regexp.MustCompile(`"qr":"[^"]*"|\d{4}-\d\d-\d\dT[\d:.]+Z|"load":[\d.e-]+|[\w.-]{12,}|\d{4,}|\d+\.\d+`)
 
 // answer returns the status and the body of a request's answer. It fails if they tell of a neighbour.
 func (p *accessProbe) answer(jwt, method string, a attempt) (status int, text string) {
@@ -243,7 +244,7 @@ func (p *accessProbe) roomOf(ws *websocket.Conn) string {
 // lasting returns a text without what varies by chance.
 func lasting(text string) string {
 	return varying.ReplaceAllStringFunc(text, func(word string) string {
-		if word == strings.ToLower(word) && !strings.ContainsAny(word, "0123456789") {
+		if word == strings.ToLower(word) && !strings.ContainsAny(word, "0123456789") && len(word) != 26 { // A random ID of that length may lack digits.
 			return word
 		}
 		return "*"
@@ -267,7 +268,10 @@ func TestProjectsDoNotSeeEachOther(t *testing.T) {
 			lonely = newAccessProbe(t, true) // The search for routes has left sessions behind.
 			slices.SortStableFunc(routes, func(a, b string) int { return strings.Compare(turnOf(a), turnOf(b)) })
 			var neighbours []*neighbour
-			kinds := slices.DeleteFunc(slices.Clone(tokenKinds), func(k tokenKind) bool { return k.name == "admin" || k.name == "void" || k.name == "none" })
+			kinds := slices.DeleteFunc(slices.Clone(tokenKinds), func(k tokenKind) bool {
+				return slices.Contains([]string{"none", "void", "admin", "named admin", "support"}, k.name) // They belong to no project.
+			})
+			kinds = append(kinds, operatorKind("support of the project", "support", true))
 			for _, other := range others {
 				n := newNeighbour(shared, other)
 				neighbours = append(neighbours, n)
@@ -286,7 +290,7 @@ func TestProjectsDoNotSeeEachOther(t *testing.T) {
 				for _, n := range neighbours {
 					attempts := n.attempts(method, pattern)
 					for k, jwt := range tokens {
-						if kinds[k].name == "project" && strings.HasSuffix(pattern, "/{session}") {
+						if strings.HasSuffix(kinds[k].name, "project") && strings.HasSuffix(pattern, "/{session}") {
 							continue // It is no access token, and without one a session's secret URL is all that counts.
 						}
 						for _, a := range attempts {

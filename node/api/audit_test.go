@@ -47,6 +47,10 @@ var audited = map[string]auditCase{
 		"/v1/projects/shop/admin-token", "", audit.Entry{Project: "shop", Actor: "admin", Action: audit.ProjectToken, Object: "project/shop"},
 	},
 
+	"DELETE /v1/projects/{id}/participants": {
+		"/v1/projects/shop/participants?room=r&identity=ada", "", audit.Entry{Project: "shop", Actor: "admin", Action: audit.ParticipantRemove, Object: "room/r/participant/ada"},
+	},
+
 	"livekit.RoomService/CreateRoom": {"", `{"name":"r","metadata":"private"}`, audit.Entry{Action: audit.RoomCreate, Object: "room/r"}},
 	"livekit.RoomService/DeleteRoom": {"", `{"room":"r"}`, audit.Entry{Action: audit.RoomDelete, Object: "room/r"}},
 	"livekit.RoomService/UpdateRoomMetadata": {
@@ -166,7 +170,7 @@ func TestEveryChangeIsAudited(t *testing.T) {
 				}
 				if want.Project != mesh.DefaultProject { // Only the path was read.
 					want.Project, want.Change, want.Values = mesh.DefaultProject, "", nil
-					want.Object = cmp.Or(map[string]string{audit.ProjectCreate: "mesh", audit.KeyAdd: "project/shop"}[want.Action], want.Object)
+					want.Object = cmp.Or(map[string]string{audit.ProjectCreate: "mesh", audit.ParticipantRemove: "mesh", audit.KeyAdd: "project/shop"}[want.Action], want.Object)
 				}
 			}
 			w := request(a, method, path, c.body, credentials)

@@ -60,7 +60,8 @@ func (a *API) checkRole(r Role) error {
 	case r.Project == "":
 		return nil
 	}
-	if id, err := mesh.ParseProject(r.Project); err != nil || a.deps.Projects.Current().Of(id).State.Gone() {
+	id, err := mesh.ParseProject(r.Project)
+	if p := a.deps.Projects.Current().Get(id); err != nil || p == nil || p.State.Gone() {
 		return errNoProject
 	}
 	return nil

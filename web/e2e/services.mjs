@@ -31,10 +31,10 @@ export async function pushService() {
 export async function identityProvider(secret, firstSeconds = -3600) {
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
   const grants = []
-  let challenge
+  let challenge, client
   const idToken = (seconds) => {
     const now = Math.floor(Date.now() / 1000)
-    const text = [{ alg: 'RS256', kid: '1' }, { iss: url, aud: 'meridian', sub: 'dora', name: 'Dora', iat: now, exp: now + seconds }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
+    const text = [{ alg: 'RS256', kid: '1' }, { iss: url, aud: client, sub: 'dora', name: 'Dora', iat: now, exp: now + seconds }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.')
     return `${text}.${sign('sha256', Buffer.from(text), privateKey).toString('base64url')}`
   }
   const url = await serve(({ pathname, searchParams: query }, body, res, headers) => {
@@ -42,6 +42,7 @@ export async function identityProvider(secret, firstSeconds = -3600) {
     if (pathname === '/keys') return json({ keys: [{ ...publicKey.export({ format: 'jwk' }), kid: '1', alg: 'RS256' }] })
     if (pathname === '/authorize') {
       challenge = query.get('code_challenge')
+      client = query.get('client_id')
       return res.writeHead(302, { location: `${query.get('redirect_uri')}?code=1&state=${query.get('state')}` }).end()
     }
     if (pathname !== '/token') return json({ issuer: url, authorization_endpoint: `${url}/authorize`, token_endpoint: `${url}/token`, jwks_uri: `${url}/keys` })

@@ -6,56 +6,41 @@ import { Attribution, ClientPlaces } from './ClientPlaces'
 import { EdgeForm } from './EdgeForm'
 import { asText, count, ms } from './format'
 import { Frame, ProjectChoice } from './Frame'
-import { Gate, Pending, useAccess, useGated, type Access } from './gate'
-import { Login } from './Login'
+import { Gate, Pending, useAccess, useGated } from './gate'
+import { Invitation, Login } from './Login'
 import { meshOf, type Mesh } from './model'
+import { isNamed, type Me } from './operator'
 import { clientPicture } from './origins'
 import { roomPicture } from './paths'
 import { isOfProject, type List } from './projects/answers'
-import { KnownProjects, type Known } from './projects/known'
+import { KnownProjects, viewsOf, type Known } from './projects/known'
 import { Reveal, Secrets, type Made } from './projects/Secrets'
 import { RoomDetail } from './RoomDetail'
 import { go, useRoute, viewOf, type Route } from './route'
 import { LinkTable, NodeTable, RoomTable } from './tables'
+import { useLogin } from './useLogin'
 import { usePoll, type Load } from './usePoll'
 
 // The map is two thirds of the console's code, so the tables appear before it.
 const WorldMap = lazy(() => import('./WorldMap'))
 const Sessions = lazy(() => import('./sessions/Sessions'))
 const Projects = lazy(() => import('./projects/Projects'))
+const People = lazy(() => import('./people/People'))
 
 const meshEveryMs = 2000
-const tokenKey = 'meridian.console'
-
-/** Stores the token for the lifetime of the tab, if the browser allows it. */
-function storedToken(set?: string): string {
-  try {
-    if (set === '') sessionStorage.removeItem(tokenKey)
-    else if (set) sessionStorage.setItem(tokenKey, set)
-    return sessionStorage.getItem(tokenKey) ?? ''
-  } catch {
-    return set ?? ''
-  }
-}
 
 export function Console() {
-  // attempt counts the tokens that were typed. Nothing that one of them has loaded is shown for the next.
-  const [login, setLogin] = useState(() => ({ token: storedToken(), attempt: 0 }))
-  const [refusal, setRefusal] = useState<{ of: typeof login; message: string }>()
+  const { login, access, enter } = useLogin()
+  const { invite } = useRoute()
   const [made, setMade] = useState<Made>()
-  const access = useMemo<Access>(() => ({
-    token: login.token,
-    keep: () => void (login.token && storedToken(login.token)),
-    refused: (message) => setRefusal({ of: login, message }),
-    replace: (token) => setLogin({ ...login, token: storedToken(token) }),
-    lock: () => setLogin({ token: storedToken(''), attempt: login.attempt + 1 }),
-  }), [login])
+  if (!login) return null
+  if (invite !== undefined) return <Invitation key={invite} onToken={enter} />
   return (
     <Gate value={access}>
       <Reveal value={setMade}>
-        {refusal?.of === login
-          ? <Login refused={login.token ? refusal.message : ''} onToken={(token) => setLogin({ token, attempt: login.attempt + 1 })} />
-          : <Views key={login.attempt} />}
+        {login.refusal === undefined
+          ? <Views key={login.attempt} />
+          : <Login refused={login.refusal} typed={Boolean(login.token) && !isNamed(login.token)} onToken={enter} />}
         {made && <Secrets made={made} onClose={() => setMade(undefined)} />}
       </Reveal>
     </Gate>
@@ -65,26 +50,33 @@ export function Console() {
 function Views() {
   const route = useRoute()
   const { token } = useAccess()
-  // A node may show its status to anybody, and still ask for a token here. Only the view of projects cannot do without the list.
-  const optional = !token && route.projects === undefined
-  const list = useGated(useCallback(async (token: string, signal: AbortSignal) => {
+  // A node may show its status to anybody, and still ask for a token here. Only the mesh and the sessions can do without the list.
+  const optional = !token && ['mesh', 'sessions'].includes(viewOf(route, true))
+  const list = useGated(useCallback(async (token: string, signal: AbortSignal): Promise<{ me?: Me; list?: List } | undefined> => {
     try {
-      return await fetchJSON<List>('v1/projects', token, signal, fetch)
+      const me = isNamed(token) ? await fetchJSON<Me>('v1/console/me', token, signal, fetch) : undefined
+      return { me, list: me?.role === 'support' ? undefined : await fetchJSON<List>('v1/projects', token, signal, fetch) }
     } catch (err) {
       if (!optional || !(err instanceof FetchError && err.kind === 'token')) throw err
     }
   }, [optional]), Boolean)
   const { value, reload } = list
-  const known = useMemo<Known>(() => ({ projects: value?.projects ?? [], own: value?.operator === false ? value.projects[0]?.id : undefined, reload }), [value, reload])
-  if (isOfProject(token) && !value) return <main className="splash"><Pending answer={list} waiting="Loading the project…" /></main>
+  const known = useMemo<Known>(() => {
+    const { me, list } = value ?? {}
+    const projects = list?.projects ?? []
+    return { projects, choices: me?.projects ?? projects, own: me?.project ?? (list?.operator === false ? projects[0]?.id : undefined), me, administers: list?.operator, reload }
+  }, [value, reload])
+  if ((isOfProject(token) || isNamed(token)) && !value) return <main className="splash"><Pending answer={list} waiting="Loading the console…" /></main>
 
-  const view = viewOf(route, !known.own)
+  const allowed = viewsOf(known, token)
+  const asked = viewOf(route, !known.own)
+  const view = allowed.includes(asked) || (!value && !known.own) ? asked : allowed[0]
   const shown = known.own ? { ...route, project: undefined } : route
   return (
     <KnownProjects value={known}>
       {view === 'mesh' ? <MeshView route={route} /> : (
         <Frame view={view} route={shown}>
-          <Suspense>{view === 'sessions' ? <Sessions route={shown} /> : <Projects route={shown} list={list} />}</Suspense>
+          <Suspense>{view === 'sessions' ? <Sessions route={shown} /> : view === 'projects' ? <Projects route={shown} list={list} /> : <People view={view} route={shown} />}</Suspense>
         </Frame>
       )}
     </KnownProjects>

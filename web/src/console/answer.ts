@@ -139,7 +139,7 @@ export function fetchMesh(token: string, { room, project }: { room?: string; pro
 
 /** What a request has besides a GET of JSON. */
 export interface Sending {
-  method?: 'POST' | 'PATCH' | 'DELETE'
+  method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE'
   body?: object
   /** The answer is returned as a FileAnswer. */
   asFile?: boolean

@@ -42,3 +42,8 @@ const sources: Record<string, string> = { camera: 'camera', microphone: 'microph
 export function sourceLabel(type: string, kind: string): string {
   return sources[type] ?? kind
 }
+
+/** Returns a time of the API in the reader's zone. */
+export function timeText(time: string, timeStyle: 'short' | 'medium' = 'short'): string {
+  return new Date(time).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle })
+}

@@ -3,6 +3,9 @@ import { useMemo, useSyncExternalStore } from 'react'
 
 const keys = [
   'projects', // the page of this project; empty for the list
+  'users', 'operators', 'account', // these views
+  'audit', // the audit log, searched for this text
+  'invite', // the code of an operator's invitation
   'month', // the month of usage, such as 2026-12
   'project', // the project whose rooms and sessions the operator sees; without it the default one
   'room', // the mesh, with this live room open
@@ -21,11 +24,13 @@ const keys = [
 
 export type Route = Partial<Record<(typeof keys)[number], string>>
 
-export type View = 'mesh' | 'sessions' | 'projects'
+export type View = 'mesh' | 'sessions' | 'projects' | 'users' | 'operators' | 'audit' | 'account'
 
 /** A project's administrator has no view of the mesh. */
 export function viewOf(route: Route, isOperator: boolean): View {
   if (route.sessions !== undefined || route.meeting !== undefined) return 'sessions'
+  const named = (['users', 'operators', 'audit', 'account'] as const).find((view) => route[view] !== undefined)
+  if (named) return named
   return isOperator && route.projects === undefined ? 'mesh' : 'projects'
 }
 

@@ -1,9 +1,9 @@
 // A project's API keys, and the token of its administrator.
 import { useRef, type FormEvent } from 'react'
-import { asText } from '../format'
+import { asText, timeText } from '../format'
 import { useAccess } from '../gate'
 import { Table } from '../tables'
-import { pathOf, type Key, type Project } from './answers'
+import { pathOf, type Activity, type Key, type Project } from './answers'
 import { useKnown } from './known'
 import { Card, Confirm, dayText } from './parts'
 import { useReveal } from './Secrets'
@@ -14,7 +14,11 @@ interface Props {
   onChanged(): void
 }
 
-export function Keys({ project: { id, keys }, readOnly, onChanged }: Props & { readOnly: boolean }) {
+export function Keys({ project: { id, keys }, readOnly, activity, onChanged }: Props & { readOnly: boolean; activity?: Activity }) {
+  const lastUse = (key: Key) => {
+    const at = activity?.keys_used[key.id]
+    return at ? timeText(at) : activity && !activity.missing ? 'No use seen' : '–'
+  }
   const reveal = useReveal()
   const name = useRef<HTMLInputElement>(null)
   const adding = useChange('No key was added.')
@@ -37,11 +41,11 @@ export function Keys({ project: { id, keys }, readOnly, onChanged }: Props & { r
   return (
     <Card title="API keys">
       <Table
-        label="API keys" empty="The project has no key." head={['Key', 'Name', 'Created', 'Action']}
+        label="API keys" empty="The project has no key." head={['Key', 'Name', 'Created', 'Last used', 'Action']}
         rows={keys.map((k) => ({
           key: k.id,
           cells: [
-            k.id, <bdi key="n">{k.name ? asText(k.name) : '–'}</bdi>, dayText(k.created),
+            k.id, <bdi key="n">{k.name ? asText(k.name) : '–'}</bdi>, dayText(k.created), lastUse(k),
             k.configured ? 'In the configuration files' : readOnly ? '–' : <Confirm key="w" label="Revoke" name={`Revoke ${k.id}`} warning="Tokens that this key has signed stop working." onConfirm={() => withdraw(k)} />,
           ],
         }))}
@@ -63,7 +67,8 @@ export function Keys({ project: { id, keys }, readOnly, onChanged }: Props & { r
 
 export function AdminToken({ project, onChanged }: Props) {
   const access = useAccess()
-  const { own } = useKnown()
+  const known = useKnown()
+  const own = known.own && !known.me // This tab has the token that is replaced.
   const reveal = useReveal()
   const { run, problem } = useChange('No token was created.')
   const make = () => run(async (send) => {

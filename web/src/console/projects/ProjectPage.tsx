@@ -2,11 +2,12 @@
 import { useCallback, useEffect, useRef, useState } from 'react'
 import { AlertIcon } from '../../ui/icons'
 import { fetchJSON } from '../answer'
-import { asText } from '../format'
+import { asText, timeText } from '../format'
 import { Pending, useGated } from '../gate'
 import { hashOf, type Route } from '../route'
 import { Table } from '../tables'
-import { defaultId, isGone, pathOf, titleOf, type Detail, type Project, type Room } from './answers'
+import { Deliveries, Participants, Recordings } from './Activity'
+import { defaultId, isGone, pathOf, titleOf, type Activity, type Detail, type Project, type Room } from './answers'
 import { limitGroups, settingGroups } from './fields'
 import { FieldsForm, FieldsList } from './FieldsForm'
 import { AdminToken, Keys } from './Keys'
@@ -22,6 +23,7 @@ const always = () => true
 export function ProjectPage({ id, route }: { id: string; route: Route }) {
   const { own, reload: reloadList } = useKnown()
   const answer = useGated(useCallback((token: string, signal: AbortSignal) => fetchJSON<Detail>(pathOf(id), token, signal, fetch, patienceMs), [id]), always)
+  const activity = useGated(useCallback((token: string, signal: AbortSignal) => fetchJSON<Activity>(pathOf(id, 'activity'), token, signal, fetch), [id]), always)
   const [saved, setSaved] = useState<Project>()
   const changed = (project?: Project) => {
     if (project) setSaved(project)
@@ -59,7 +61,9 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
       {(project || answer.problem?.status === 404) && <Usage id={id} route={route} />}
       {exists && (
         <>
-          <Keys project={project} readOnly={readOnly} onChanged={changed} />
+          <Keys project={project} readOnly={readOnly} activity={activity.value} onChanged={changed} />
+          <Recordings id={id} />
+          <Deliveries answer={activity} />
           {!own && <Card title="Limits"><FieldsForm what="limits" groups={limitGroups} project={project} onSaved={changed} /></Card>}
           <Card title="Settings">
             {project.warnings?.map((warning) => <div key={warning} className="problem mild" role="note"><AlertIcon /><div>{warning}</div></div>)}
@@ -86,25 +90,30 @@ const firstRooms = 20
 function Rooms({ id, inRoutes }: { id: string; inRoutes?: string }) {
   const answer = useGated(useCallback((token: string, signal: AbortSignal) => fetchJSON<{ rooms: Room[] }>(pathOf(id, 'rooms'), token, signal, fetch, patienceMs), [id]), always)
   const [all, setAll] = useState(false)
+  const [open, setOpen] = useState<string>()
   const rooms = answer.value?.rooms.toSorted((a, b) => b.participants - a.participants)
   return (
-    <Card title="Open rooms">
-      <Pending answer={{ ...answer, current: Boolean(rooms) }} waiting="Querying the mesh…" />
-      {rooms && (
-        <Table
-          label="Open rooms" empty="No room is open." head={['Room', 'Participants', 'Publishers', 'Pinned to', 'Opened']}
-          rows={rooms.slice(0, all ? undefined : firstRooms).map((r) => ({
-            key: r.name,
-            cells: [
-              <><a className="console-link" href={hashOf({ project: inRoutes, meeting: r.name })}><bdi>{asText(r.name)}</bdi></a>{r.recording && <em className="tag warn">recording</em>}</>,
-              r.participants, r.publishers, r.regions.join(', ') || '–', new Date(r.created).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' }),
-            ],
-          }))}
-        />
-      )}
-      {rooms && rooms.length > firstRooms && (
-        <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${rooms.length}`}</button>
-      )}
-    </Card>
+    <>
+      <Card title="Open rooms">
+        <Pending answer={{ ...answer, current: Boolean(rooms) }} waiting="Querying the mesh…" />
+        {rooms && (
+          <Table
+            label="Open rooms" empty="No room is open." head={['Room', 'Participants', 'Publishers', 'Pinned to', 'Opened', 'Action']}
+            rows={rooms.slice(0, all ? undefined : firstRooms).map((r) => ({
+              key: r.name,
+              cells: [
+                <><a className="console-link" href={hashOf({ project: inRoutes, meeting: r.name })}><bdi>{asText(r.name)}</bdi></a>{r.recording && <em className="tag warn">recording</em>}</>,
+                r.participants, r.publishers, r.regions.join(', ') || '–', timeText(r.created),
+                <button key="p" type="button" className="button small" aria-label={`Show participants of ${r.name}`} aria-expanded={open === r.name} onClick={() => setOpen(open === r.name ? undefined : r.name)}>Show participants</button>,
+              ],
+            }))}
+          />
+        )}
+        {rooms && rooms.length > firstRooms && (
+          <button type="button" className="button small console-more" aria-expanded={all} onClick={() => setAll(!all)}>{all ? 'Show fewer' : `Show all ${rooms.length}`}</button>
+        )}
+      </Card>
+      {open !== undefined && <Participants key={open} id={id} room={open} />}
+    </>
   )
 }

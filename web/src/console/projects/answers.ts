@@ -1,5 +1,6 @@
 // /v1/projects and the routes below it. The types have those fields of internal/project and node/api that the console uses.
 import { asText } from '../format'
+import type { Missing } from '../people/answers'
 
 export const defaultId = 'default'
 /** Stands for all projects in the route of usage. */
@@ -78,6 +79,25 @@ export interface Used {
   /** Every node has flushed its counters. */
   complete: boolean
   usage: UsageRow[]
+}
+
+export interface Activity {
+  /** When each key was last used. */
+  keys_used: Record<string, string | undefined>
+  deliveries: { time: string; id: string; event: string; receiver: string; attempts: number; problem?: string }[]
+  waiting: number
+  missing?: Missing[]
+}
+
+export interface Recording {
+  id: string
+  room: string
+  state: string
+  started_at: string
+  duration_ms: number
+  error?: string
+  url?: string
+  files?: { path: string; url: string }[]
 }
 
 export const pathOf = (id: string, ...below: string[]) => `v1/projects/${[id, ...below].map(encodeURIComponent).join('/')}`

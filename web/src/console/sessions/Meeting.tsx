@@ -20,7 +20,7 @@ const changes = (r: Loaded) => r.live || r.sessions.length === 0
 
 export function Meeting({ route }: { route: Route }) {
   const { project, meeting: room = '', at, from, to } = route
-  const { own } = useKnown()
+  const { own, me } = useKnown()
   const answer = useAnswer(useCallback(async (ask: Ask): Promise<Loaded> => {
     const report = await ask<Report>('/report', from || to ? { room, from, to } : { room, at })
     return { ...report, live: !to && report.sessions.some((s) => goesOn(s, Date.now())) }
@@ -40,7 +40,7 @@ export function Meeting({ route }: { route: Route }) {
       <section className="console-card" aria-labelledby="meeting-title">
         <div className="console-title meeting-title">
           <h2 id="meeting-title" ref={title} tabIndex={-1}><bdi>{asText(room)}</bdi></h2>
-          {report?.live && (own ? <p className="console-live">In progress</p> : <a className="console-live" href={hashOf({ project, room })}>In progress: view paths</a>)}
+          {report?.live && (own || me?.role === 'support' ? <p className="console-live">In progress</p> : <a className="console-live" href={hashOf({ project, room })}>In progress: view paths</a>)}
           <a className="button small" href={hashOf({ project, sessions: room })}>All sessions of this room</a>
         </div>
         {whole && <p className="meeting-sum">{dayText(whole.from)}, {stretchText(whole)} {zoneText(whole.from)} · {lengthText(whole.to - whole.from)} · {count(lanes.length, 'participant')}</p>}

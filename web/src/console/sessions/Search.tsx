@@ -55,7 +55,7 @@ const changes = ({ sessions, more }: Found) => (sessions.length === 0 && !more) 
 
 export function Results({ route }: { route: Route }) {
   const { sessions: text, near, day, bad } = route
-  const { projects } = useKnown()
+  const { choices: projects } = useKnown()
   const answer = useAnswer(useCallback(async (ask: Ask) => ({ ...(await search(ask, { sessions: text, near, day, bad })), now: Date.now() }), [text, near, day, bad]), changes)
   const [all, setAll] = useState(false)
   const found = answer.current ? answer.value : undefined

@@ -15,7 +15,7 @@ const groups = [['regions', 'Region'], ['networks', 'Network'], ['sdks', 'SDK'],
 
 export function Trends({ route }: { route: Route }) {
   const { project, alone, hours = '24' } = route
-  const several = useKnown().projects.length > 1
+  const several = useKnown().choices.length > 1
   const all = several && !project && !alone
   const answer = useAnswer(useCallback((ask: Ask) => ask<Overview>('/overview', { hours, ...(all && { project: allId }) }), [hours, all]))
   return (
