@@ -6,13 +6,15 @@
 //	POST /v1/edge                  LiveKit TokenSource: edge and token      Config.TokenPolicy
 //	GET  /settings/regions         regions, nearest first                   access token
 //	POST /twirp/livekit.RoomService/{method}                                access token with the method's grant
-//	GET  /v1/status /v1/mesh /v1/usage /debug/rooms/{name}                  Config.OpenStatus or AdminToken
+//	GET  /v1/status /v1/mesh /v1/usage /debug/rooms/{name}                  Config.OpenStatus, AdminToken or an administrator
 //	GET  /debug/pprof/{profile}    Go's profiles                            AdminToken
 //	GET  /v1/examine               what 'meridian doctor' asks              AdminToken
 //	POST /v1/reload                reads the configuration again            AdminToken
 //	POST /v1/config                changes the shared configuration         AdminToken, and the key that seals it
-//	GET  /v1/sessions /v1/sessions/{report,overview,ID}                     as /v1/projects, or Config.OpenStatus with TokensOpen
-//	*    /v1/projects …            projects, their keys and their rooms     AdminToken, or the token of a project's administrators
+//	GET  /v1/sessions /v1/sessions/{report,overview,ID}                     as /v1/projects, support, or Config.OpenStatus with TokensOpen
+//	*    /v1/projects …            projects, their keys and their rooms     AdminToken, the token of a project's administrators, or such a role
+//	*    /v1/operators /v1/audit   named operators, the audit logs          AdminToken or an administrator
+//	*    /v1/console/…             an operator's sign-in and devices        anyone; that operator
 //	GET  /metrics                  Prometheus                               Config.ServeMetrics
 //
 // # Entry points
@@ -27,8 +29,9 @@
 //
 // # Units and limits
 //
-// Bodies: 64 KiB for /v1/edge and /v1/projects, 2 MiB for the server API. X-Forwarded-For: the last 32 hops are read. JSON contains milliseconds (`_ms`), kilometres (`_km`)
-// and shares from 0 to 1. Errors are {"error","hint"}, those of the server API {"code","msg"}.
+// Bodies: 64 KiB for /v1/edge, /v1/projects and the console, 2 MiB for the server API. X-Forwarded-For: the last 32 hops are read. JSON contains milliseconds (`_ms`), kilometres (`_km`)
+// and shares from 0 to 1. Errors are {"error","hint"}, those of the server API {"code","msg"}. The routes of
+// console.go add "status" and "code", as the calls API does.
 //
 // # References
 //
