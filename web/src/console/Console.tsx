@@ -70,7 +70,7 @@ function Views() {
 
   const allowed = viewsOf(known, token)
   const asked = viewOf(route, !known.own)
-  const view = allowed.includes(asked) || (!value && !known.own) ? asked : allowed[0]
+  const view = allowed.includes(asked) || (!value && !known.own) ? asked : allowed[0]!
   const shown = known.own ? { ...route, project: undefined } : route
   return (
     <KnownProjects value={known}>

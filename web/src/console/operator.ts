@@ -33,7 +33,7 @@ export const fetchWays = (signal?: AbortSignal) => fetchJSON<Ways>('v1/console/s
 
 function claimsOf(token: string): { iss?: string; meridianDevice?: string } {
   try {
-    return (JSON.parse(atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))) as object | null) ?? {}
+    return (JSON.parse(atob((token.split('.')[1] ?? '').replaceAll('-', '+').replaceAll('_', '/'))) as object | null) ?? {}
   } catch {
     return {}
   }
