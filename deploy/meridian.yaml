@@ -130,7 +130,18 @@ auth:                        # how users of calls prove themselves, besides by a
     client_id: ""            # the audience of its ID tokens; the page signs in as this client, and returns to its own URL
     client_secret: ""        # only if the provider wants one, as Google does; it stays on the nodes
     user_claim: sub          # the claim that is the user's ID
+  passkeys:                  # docs/apps/accounts.md
+    url: ""                  # the page at which invited people sign in, such as https://call.example.org; empty: nobody does
+    origins: []              # further origins that may use those passkeys
   demo_users: {}             # anybody may sign in as these, such as {alice: us-east}; for development
+
+console:                     # docs/operations/operators.md; the same on all nodes
+  url: ""                    # the page at which named operators sign in; empty: /console below auth.passkeys.url
+  oidc:
+    issuer: ""               # URL of an OpenID Connect provider for operators, which gives nobody a role; empty: none
+    client_id: ""            # a client for the console alone
+    client_secret: ""        # only if the provider wants one; it stays on the nodes
+    user_claim: sub          # the claim that is the operator's ID
 
 recording:                   # docs/apps/recording.md; the same on all nodes
   storage:                   # one that all nodes reach; without one, each node keeps its recordings in data_dir/recordings
