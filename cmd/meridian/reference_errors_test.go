@@ -77,6 +77,8 @@ var refusalForms = map[string]map[string]refusalForm{
 	},
 	"node/api": {
 		"httpapi.New":    {part: "operators", columns: []int{1, 2}},
+		"httpapi.Coded":  {part: "operators", columns: []int{2, 3}},
+		"invalidRequest": {part: "operators", status: http.StatusBadRequest, columns: []int{0, 1}},
 		"forbid":         {part: "edges", status: http.StatusForbidden, columns: []int{0, 1}},
 		"map[string]int": {}, // see twirpCodes
 	},
