@@ -1,0 +1,1 @@
+var e=class extends Error{status;name=`MeshError`;constructor(e,t=0){super(e),this.status=t}},t=class extends e{code;hint;name=`ApiError`;constructor(e,t,n=``,r=0){super(t,r),this.code=e,this.hint=n}},n=(e,...n)=>e instanceof t&&n.includes(e.code),r=e=>n(e,`unreachable`,`unavailable`,`database_away`,`in_progress`,`too_many`,`limit`);export{n,r,t};

@@ -1,0 +1,1 @@
+var e=(e,t)=>e.invitations.find(e=>e.user===t),t=e=>e?.state===`accepted`&&!e.left_at;export{t as n,e as t};
