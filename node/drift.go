@@ -48,6 +48,7 @@ func (c *Config) sharedDigests(keys token.Keys) sharedDigests {
 		"calls.keep_users":       c.Calls.KeepUsers,
 		"calls.push":             []any{push.WebPushKey, push.Hosts, push.APNs.KeyID, push.APNs.TeamID, push.APNs.Topic, push.FCM.CredentialsFile != ""},
 		"auth.oidc":              []string{oidc.Issuer, oidc.ClientID, oidc.UserClaim, oidc.ClientSecret},
+		"auth.passkeys":          c.Auth.Passkeys,
 		"console":                c.Console,
 		"recording.storage.key":  rec.Storage.Key,
 		"recording.max_duration": rec.MaxDuration,

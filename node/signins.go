@@ -3,20 +3,15 @@ package node
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/account"
-	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/revocation"
 )
 
 // signInRoom stands for the room in the revocation of a sign-in, whose ID stands for the participant.
 const signInRoom = "\x00sign-in"
-
-var errManyRevocations = httpapi.Coded(http.StatusInsufficientStorage, "limit", "the device cannot be signed out, because the mesh's list of revoked tokens is full",
-	"the operator withdraws the project's API key, which ends all its access tokens")
 
 // signInRevocations keeps the ended sign-ins among the revoked tokens.
 type signInRevocations struct{ store *revocation.Store }
@@ -30,7 +25,7 @@ func (r signInRevocations) Revoke(ctx context.Context, p mesh.Project, id string
 	case err == nil || committed:
 		return nil
 	case errors.Is(err, revocation.ErrFull):
-		return errManyRevocations
+		return account.ErrListFull
 	}
 	return account.ErrUnconfirmed
 }

@@ -163,9 +163,9 @@ func (s *socket) close(why error) {
 	_ = s.conn.Close(code, reason) // the device may be gone
 }
 
-// withdrawn reports whether the key of the device's token is gone, or has another secret.
+// withdrawn reports whether the key of the device's token is gone, or has another secret. A sign-in also ends with its project's passkeys.
 func (s *socket) withdrawn() bool {
-	return s.key != "" && (s.secret == "" || s.api.Keys()[s.key] != s.secret)
+	return s.signer.signIn != "" && s.api.siteOf(s.signer.project).URL == "" || s.key != "" && (s.secret == "" || s.api.Keys()[s.key] != s.secret)
 }
 
 // ping checks that the device is still there, and its token still valid.

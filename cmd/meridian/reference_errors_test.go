@@ -86,7 +86,8 @@ var refusalForms = map[string]map[string]refusalForm{
 		"Refusal": {part: "calls", columns: []int{1}},
 		"":        {part: "calls", columns: []int{2}}, // the table in refusalOf
 	},
-	"calls/api": {"httpapi.Coded": {part: "calls", columns: []int{1}}},
+	"calls/api":        {"httpapi.Coded": {part: "calls", columns: []int{1}}},
+	"internal/account": {"httpapi.Coded": {part: "calls", columns: []int{1}}},
 }
 
 // partOfFile overrides the part of a form, for the files that serve a group of routes.
