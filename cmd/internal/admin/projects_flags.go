@@ -71,7 +71,7 @@ func (s *settingFlags) add(cmd *cobra.Command) {
 
 func (s *settingFlags) addRemovals(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&s.removedWebhooks, "remove-webhook", nil, "remove the receiver with this URL")
-	cmd.Flags().StringSliceVar(&s.removed, "remove", nil, "remove these settings as a whole: passkeys, oidc, apns, fcm, webhooks")
+	cmd.Flags().StringSliceVar(&s.removed, "remove", nil, "remove these settings as a whole: oidc, apns, fcm, webhooks, passkeys")
 }
 
 // plainField defines a flag whose value is sent as it is.
@@ -135,7 +135,7 @@ func (s *settingFlags) patch(hooks []project.Webhook) (map[string]any, error) {
 	for _, name := range s.removed {
 		path, ok := removable[strings.ToLower(name)]
 		if !ok {
-			return nil, cli.UsageError(`--remove: %q is none of passkeys, oidc, apns, fcm and webhooks; a value of 0 or "" removes any other setting`, name)
+			return nil, cli.UsageError(`--remove: %q is none of oidc, apns, fcm, webhooks and passkeys; a value of 0 or "" removes any other setting`, name)
 		}
 		for other, value := range values {
 			if value != nil && strings.HasPrefix(other, path) {
