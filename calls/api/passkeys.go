@@ -142,6 +142,7 @@ func (a *API) auditSignIn(r *request, action string, tokens *account.Tokens, err
 		a.Audit(audit.Entry{Project: r.project, Action: action, Object: "user", Outcome: httpError(err).Code})
 		return
 	}
+	r.who.User = tokens.User
 	a.auditAccount(r, action, tokens.User, nil)
 }
 

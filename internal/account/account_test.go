@@ -158,6 +158,12 @@ func TestInvitationIsGoodForOneUse(t *testing.T) {
 	})
 }
 
+func TestNameHasOneSpelling(t *testing.T) {
+	who := Invitee{Name: " Jose\u0301   Mu\u0308ller\n"}
+	require.NoError(t, who.Complete())
+	require.Equal(t, Invitee{Name: "José Müller", User: "josé-müller"}, who)
+}
+
 func TestFirstInvitation(t *testing.T) {
 	inWorld(t, func(t *testing.T, w world) {
 		l, err := FirstInvitation(w.Realm, "Zoë Ng")

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/text/unicode/norm"
 	"rsc.io/qr"
 )
 
@@ -47,9 +48,12 @@ type Invitee struct {
 	Attributes map[string]string `json:"-"` // of an account without passkeys
 }
 
-// Complete trims the name, and fills in the user. It fails unless both are valid.
+// Complete gives the name one spelling, however its accents and spaces were typed, and fills in the user. It fails unless both are valid.
 func (i *Invitee) Complete() error {
-	i.Name = strings.TrimSpace(i.Name)
+	if err := checkText("name", strings.TrimSpace(i.Name), maxNameBytes); err != nil {
+		return err
+	}
+	i.Name = norm.NFC.String(strings.Join(strings.Fields(i.Name), " "))
 	if i.User = cmp.Or(i.User, UserOf(i.Name)); i.User == "" {
 		return invalid("name has no letter or digit: give the name that others will see")
 	}
@@ -92,6 +96,9 @@ func (e *edit) invite(kind Kind, by string, ttl time.Duration) (invitation, stri
 func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 	if err := who.Complete(); err != nil {
 		return nil, err
+	}
+	if _, secret := r.Keys.SignerFor(r.Project, ""); secret == "" {
+		return nil, errNoKey
 	}
 	var i invitation
 	var code string

@@ -37,7 +37,7 @@ func (o *usersOptions) ask(ctx context.Context, method, path string, query url.V
 	if err != nil {
 		return err
 	}
-	if c.API.Token == "" && c.API.Base == nodeapi.DefaultURL {
+	if u, err := url.Parse(c.API.Base); err == nil && c.API.Token == "" && slices.Contains([]string{"127.0.0.1", "localhost"}, u.Hostname()) { // as 'meridian dev'
 		c.API.Token = token.DevLongSecret
 	}
 	if body != nil {
@@ -54,6 +54,8 @@ func (o *usersOptions) ask(ctx context.Context, method, path string, query url.V
 		return cli.UsageError("the admin token is missing or wrong: set MERIDIAN_ADMIN_TOKEN or --admin-token, or use --config on the node's machine")
 	case refused.Text == account.ErrExists.Text:
 		return cli.UsageError("%s: for a namesake choose another with --id; for the same person, who has lost all devices, add --replace", refused.Text)
+	case refused.Text == account.ErrNoAccount.Text:
+		return cli.UsageError("project %s has no account with that ID: 'meridian users list' shows the IDs", o.project)
 	default:
 		return cli.UsageError("%s", visibleLines(strings.Replace(refused.Error(), "name the user:", "add --id:", 1)))
 	}

@@ -87,6 +87,8 @@ export function Invitation({ onToken }: { onToken: OnToken }) {
     location.replace('#') // The used code leaves the history.
   })
   const opened = value?.opened
+  const { url } = usePoll(loadWays).value ?? {}
+  const elsewhere = url && new URL(url).origin !== location.origin ? url : undefined
   return (
     <main className="ended">
       <div className="ended-card login">
@@ -96,7 +98,8 @@ export function Invitation({ onToken }: { onToken: OnToken }) {
         {value?.problem && <Problem title="The invitation cannot be used.">{sentence(value.problem)}</Problem>}
         {opened && <p>{purposes[opened.kind]}</p>}
         {failure && <Problem title="No passkey was added.">{sentence(failure)}</Problem>}
-        {opened && <button type="button" className="button primary" aria-disabled={busy} onClick={() => run(() => passkeys().register(code))}>Create a passkey</button>}
+        {opened && elsewhere && <p>Passkeys work only at <a className="console-link" href={elsewhere + location.hash}>{new URL(elsewhere).host}</a>.</p>}
+        {opened && !elsewhere && <button type="button" className="button primary" aria-disabled={busy} onClick={() => run(() => passkeys().register(code))}>Create a passkey</button>}
         {(value?.problem || failure) && <button type="button" className="button" onClick={() => go({})}>Go to the console</button>}
       </div>
     </main>

@@ -17,7 +17,7 @@ function nextHalfHour(): Date {
   return time
 }
 
-/** Asks when a meeting is, and saves it as a calendar file. It cannot start after its link has expired. */
+/** Asks when a meeting is, and saves it as a calendar file. It starts while its link works. */
 export function CalendarForm({ link, title, url, onDone }: { link: Link; title: string; url: string; onDone(): void }) {
   const [start, setStart] = useState(() => local(nextHalfHour()))
   const [minutes, setMinutes] = useState('60')
@@ -31,7 +31,7 @@ export function CalendarForm({ link, title, url, onDone }: { link: Link; title: 
     <form className="sheet-stack" onSubmit={submit}>
       <label className="field">
         <span>{t('Starts at')}</span>
-        <input type="datetime-local" required autoFocus max={local(new Date(link.expires_at))} value={start} onChange={(e) => setStart(e.target.value)} />
+        <input type="datetime-local" required autoFocus min={local(new Date(link.created_at))} max={local(new Date(link.expires_at))} value={start} onChange={(e) => setStart(e.target.value)} />
       </label>
       <div className="options"><Choice label={t('Length of the meeting')} value={minutes} options={lengths.map((n) => [String(n), inMinutes.format(n)])} onChange={setMinutes} /></div>
       <div className="picker-actions">

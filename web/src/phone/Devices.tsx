@@ -10,6 +10,8 @@ import type { Phone } from './phone'
 
 /** How often the list is loaded while a link waits for its device. */
 const pollMs = 3000
+/** How often it is loaded otherwise. A device that was removed may sign in again with its passkey. */
+const watchMs = 10_000
 
 const titleOf = (of: { name?: string }) => of.name || t('Unnamed device')
 
@@ -21,6 +23,10 @@ export function Devices({ phone, connected }: { phone: Phone; connected: boolean
   const [busy, setBusy] = useState(false)
   const load = useCallback(() => api.account().then((loaded) => (setAccount(loaded), setProblem(undefined), loaded), (err: unknown) => void setProblem(messageOf(err))), [api])
   useEffect(() => void load(), [load, connected])
+  useEffect(() => {
+    const timer = setInterval(() => void (document.hidden || load()), watchMs)
+    return () => clearInterval(timer)
+  }, [load])
   useEffect(() => {
     if (!link) return
     let open = true

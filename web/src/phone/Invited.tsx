@@ -7,7 +7,7 @@ import { copyLink } from '../ui/share'
 import { type Account, findAccount, findMember } from './accounts'
 import { messageOf } from './describe'
 import { home } from './line'
-import { acceptInvitation, invitationLink, pageForPasskeys, passkeyProblem, passkeys, signInWithPasskey } from './passkeys'
+import { acceptInvitation, forgetInvitation, invitationLink, pageForPasskeys, passkeyProblem, passkeys, signInWithPasskey } from './passkeys'
 import { appInfo } from './signin'
 
 interface Props {
@@ -36,6 +36,9 @@ export function Invited({ code, app, onAccount, onLeave }: Props) {
     document.title = `${t('Invitation')} · Meridian`
     look()
   }, [look])
+  useEffect(() => {
+    if (found && 'error' in found && isGone(found.error)) forgetInvitation() // It is shown once.
+  }, [found])
   if (!found) return <main className="splash" aria-busy="true" />
 
   const attempt = (how: Promise<Account>) => {
