@@ -33,6 +33,9 @@ type server struct {
 	gone     time.Duration // how long it has been missing or unable to keep up; 0 if healthy
 }
 
+// ends reports whether a server is about to be deleted with its disk.
+func (s server) ends() bool { return s.draining && s.ephemeral }
+
 // choice is the input for choosing voters.
 type choice struct {
 	self         mesh.NodeID // the leader
@@ -129,10 +132,11 @@ func (c choice) move(voters []server, promotable, target []mesh.NodeID) step {
 	if len(promotable) == 0 && len(target)%2 == 0 && len(surplus) == 1 && goneSurplus == 1 {
 		return step{} // no node can take the seat, and removing it would not let the group survive more failures
 	}
-	// Missing voters are removed first, the leader last.
+	// Missing voters are removed first, then those that end, whose vote a smaller group could wait for for ever, and the leader last.
 	slices.SortStableFunc(surplus, func(a, b server) int {
 		return cmp.Or(
 			cmp.Compare(b.gone, a.gone),
+			compareBool(b.ends(), a.ends()),
 			compareBool(a.id == c.self, b.id == c.self),
 			cmp.Compare(a.id, b.id))
 	})
@@ -226,11 +230,10 @@ func (c choice) seats() []server {
 		seats[i].region = cmp.Or(s.region, mesh.Region("?"+s.id)) // never seen: treated as a region of its own
 	}
 	seats = slices.DeleteFunc(seats, func(s server) bool { return c.forfeits(s) || s.draining && !s.voter })
-	ends := func(s server) bool { return s.draining && s.ephemeral }
-	if count(seats, ends) == len(seats) {
+	if count(seats, server.ends) == len(seats) {
 		return seats
 	}
-	return slices.DeleteFunc(seats, ends)
+	return slices.DeleteFunc(seats, server.ends)
 }
 
 func count(servers []server, is func(server) bool) (n int) {

@@ -71,6 +71,8 @@ func TestChooseVoters(t *testing.T) {
 		{"a missing staged server is removed", "a@1:v b@2:sg c@3:r", "remove b"},
 		{"an unwanted staged server is removed", "a@1:v b@2:v c@3:v d@4:r", "remove d"},
 		{"a draining node is not chosen", "a@1:v b@2:d c@3 d@3", "stage c"},
+		{"of three, one that ends goes before one that stays", "a@1:v b@2:ve c@3:vde", "remove c"},
+		{"also if it leads", "a@1:vde b@2:v c@3:ve", "transfer b"},
 		{"a draining voter is replaced", "a@1:v b@2:vd c@3:v d@2", "stage d"},
 		{"a draining voter without successor stays", "a@1:v b@2:vd c@3:v", "none "},
 		{"a draining leader transfers leadership", "a@1:vd b@2:v c@3:v d@1:v", "transfer b"},

@@ -257,7 +257,7 @@ variable "settings" {
 
   validation {
     condition     = alltrue([for s in keys(var.settings) : contains(["node", "mesh", "http", "dns", "media", "turn", "geo", "rooms", "webhooks", "calls", "auth", "console", "recording", "projects", "sessions", "backup", "limits", "log", "audit", "trace"], s)])
-    error_message = "settings: sections are node, mesh, http, dns, media, turn, geo, rooms, webhooks, calls, auth, recording, projects, sessions, backup, limits, log, audit and trace (deploy/meridian.yaml explains them)."
+    error_message = "settings: sections are node, mesh, http, dns, media, turn, geo, rooms, webhooks, calls, auth, console, recording, projects, sessions, backup, limits, log, audit and trace (deploy/meridian.yaml explains them)."
   }
 }
 
