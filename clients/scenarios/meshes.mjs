@@ -35,7 +35,7 @@ export const meshes = {
     const issuer = await identityProvider(undefined, lifetimes.expired)
     const provider = { code: '1', redirectUri: 'org.example.phone:/signed-in', codeVerifier: randomBytes(32).toString('base64url') }
     const challenge = createHash('sha256').update(provider.codeVerifier).digest('base64url')
-    await fetch(`${issuer.url}/authorize?${new URLSearchParams({ code_challenge: challenge, redirect_uri: provider.redirectUri })}`, { redirect: 'manual' })
+    await fetch(`${issuer.url}/authorize?${new URLSearchParams({ client_id: 'meridian', code_challenge: challenge, redirect_uri: provider.redirectUri })}`, { redirect: 'manual' })
     return { ...(await startMesh('clients-shared', ['--oidc', issuer.url])), provider }
   }),
 

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/account"
@@ -107,7 +110,7 @@ var (
 // namedCaller returns the sender of a request with an operator's token. With one that does not hold, it is a stranger with a refusal.
 func (a *API) namedCaller(r *http.Request) (_ caller, isNamed bool) {
 	raw, ok := token.Bearer(r)
-	if !ok || a.deps.Operators == nil {
+	if !ok || a.deps.Operators == nil || !namesConsoleKey(raw) {
 		return caller{}, false
 	}
 	claims, err := token.Verify(a.consoleKeys(), raw, time.Now())
@@ -129,6 +132,16 @@ func (a *API) namedCaller(r *http.Request) (_ caller, isNamed bool) {
 		return caller{refusal: errRoleIsGone}, true
 	}
 	return c, true
+}
+
+// namesConsoleKey reports whether a token claims to be an operator's. Others, such as those of a project's identity provider, are not judged here.
+func namesConsoleKey(raw string) bool {
+	var claims struct{ Iss string }
+	if parts := strings.SplitN(raw, ".", 3); len(parts) == 3 {
+		payload, _ := base64.RawURLEncoding.DecodeString(parts[1])
+		_ = json.Unmarshal(payload, &claims) // A malformed token names no key.
+	}
+	return claims.Iss == consoleKeyID
 }
 
 var roles = map[string]role{RoleAdministrator: operator, RoleProjectAdministrator: administrator, RoleSupport: support}

@@ -2,11 +2,13 @@ package api
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -220,6 +222,16 @@ func TestOnlyTheAdminTokenGivesOperatorsTheirKey(t *testing.T) {
 	c.admin = ""
 	c.want(http.StatusUnauthorized, unquoted(renewed["token"]), "GET /v1/operators")
 	c.want(http.StatusConflict, "", "POST /v1/console/sign-in/challenge")
+}
+
+// A user of an identity provider erases their own data by a route that operators use too.
+func TestAnIDTokenIsNotTakenForAnOperators(t *testing.T) {
+	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
+	r := httptest.NewRequestWithContext(t.Context(), "DELETE", "/v1/users/me", nil)
+	r.Header.Set("Authorization", "Bearer "+encode(`{"alg":"RS256"}`)+"."+encode(`{"iss":"https://id.example.org"}`)+".AAAA")
+	actor, err := newConsoleAPI(t).ManagesUsers(r, mesh.DefaultProject)
+	require.NoError(t, err)
+	require.Empty(t, actor)
 }
 
 func TestAWrongRoleIsRefused(t *testing.T) {
