@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"image"
 	"image/png"
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -220,14 +221,17 @@ func TestMembersOfAProject(t *testing.T) {
 		var picture bytes.Buffer
 		require.NoError(t, png.Encode(&picture, image.NewGray(image.Rect(0, 0, 300, 200))))
 		require.Empty(t, us.refusalCode(t, alice.Token, "PUT", "/v1/users/me/photo", picture.Bytes()))
-		for body, want := range map[string]int{`<svg onload="alert(1)"/>`: 415, strings.Repeat("x", 50<<20): 413} {
-			req, _ := http.NewRequestWithContext(t.Context(), "PUT", us.http()+"/v1/users/me/photo", strings.NewReader(body))
-			req.Header = http.Header{"Authorization": {"Bearer " + alice.Token}, "Expect": {"100-continue"}}
-			res, err := http.DefaultClient.Do(req)
-			require.NoError(t, err)
-			require.NoError(t, res.Body.Close())
-			require.Equal(t, want, res.StatusCode)
-		}
+		status, _ := us.ask(t, alice.Token, "PUT", "/v1/users/me/photo", `<svg onload="alert(1)"/>`)
+		require.Equal(t, http.StatusUnsupportedMediaType, status)
+		unsent, sender := io.Pipe() // A photo of 50 MB is refused before any of it is sent.
+		defer sender.Close()
+		req, _ := http.NewRequestWithContext(t.Context(), "PUT", us.http()+"/v1/users/me/photo", unsent)
+		req.Header.Set("Authorization", "Bearer "+alice.Token)
+		req.ContentLength = 50 << 20
+		res, err := http.DefaultClient.Do(req)
+		require.NoError(t, err)
+		require.NoError(t, res.Body.Close())
+		require.Equal(t, http.StatusRequestEntityTooLarge, res.StatusCode)
 		sees := func(jwt string) string {
 			var members store.Members
 			_ = eu.apiClient(jwt).Get(t.Context(), "/v1/members", &members)
