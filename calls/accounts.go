@@ -3,7 +3,9 @@ package calls
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/meridian-sfu/meridian/calls/call"
 	"github.com/meridian-sfu/meridian/calls/store"
@@ -37,7 +39,21 @@ func (s *Service) Accounts(ctx context.Context, p mesh.Project, r *account.Reque
 
 // Realm returns the accounts of the project's users. To invite or to sign in, the caller adds the site and the keys.
 func (s *Service) Realm() *account.Realm {
-	return &account.Realm{Project: s.project, People: account.Users, Store: s, Revocations: s.revocations, Prepare: s.prepareAccount}
+	return &account.Realm{Project: s.project, People: account.Users, Store: s, Revocations: s.revocations, Prepare: s.prepareAccount, Rename: s.renameAccounts}
+}
+
+// renameAccounts gives accounts the names of their users' profiles. If those cannot be read, they keep the names of their invitations.
+func (s *Service) renameAccounts(ctx context.Context, accounts ...*account.Account) {
+	byUser := map[string]*account.Account{}
+	for _, a := range accounts {
+		byUser[a.User] = a
+	}
+	out, err := s.db.do(ctx, &store.Request{Users: slices.Collect(maps.Keys(byUser))})
+	for i := 0; err == nil && i < len(out.Users); i++ {
+		if u := &out.Users[i]; byUser[u.ID] != nil && u.Name != "" {
+			byUser[u.ID].Name = u.Name
+		}
+	}
 }
 
 // Account returns a user's account, or nil if there is none.

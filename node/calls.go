@@ -68,6 +68,7 @@ func (n *Node) callsAPI(reg prometheus.Registerer) *callsapi.API {
 		Operator: n.api.MayReadStatus, Admin: n.api.HasAdminToken, Manager: n.api.ManagesUsers, KeyUsed: n.keyUses.note, Audit: n.audit.Add, Metrics: reg,
 		Allow:   func(r *http.Request) error { return signIns.Allow(n.cfg.clientAddr(r)) },
 		Network: func(r *http.Request) string { return limits.Network(n.cfg.clientAddr(r)) },
+		Address: n.cfg.clientAddr,
 		EdgesIn: func(r *http.Request, id mesh.Project) (func(string) string, error) {
 			q, err := n.api.EdgeQueryOf(r)
 			return func(room string) string { return n.edges.nearestURL(q, id.Room(room), recent.get()) }, err

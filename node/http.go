@@ -88,7 +88,7 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 	mux.Handle(certificate.Path, n.servers.challenges) // challenges also arrive here when port 80 is forwarded to this port
 	page := http.FileServerFS(web.FS())
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		if answeredAsServer(w, r) {
+		if answeredAsServer(w, r) || n.redirectedToSignIn(w, r) {
 			return
 		}
 		if r.URL.Path == "/console" { // a separate page

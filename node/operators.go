@@ -36,7 +36,7 @@ func (c *Config) consoleURL() string {
 
 func (c *Config) validateConsole() error {
 	own, users := &c.Console.OIDC, &c.Auth.OIDC
-	errs := []error{account.CheckSite("console", project.Passkeys{URL: c.Console.URL})}
+	errs := []error{account.CheckSite("console", account.Operators, project.Passkeys{URL: c.Console.URL})}
 	if err := (&auth.Config{OIDC: *own}).Validate(); err != nil {
 		errs = append(errs, errors.New(ofConsole(err)))
 	}

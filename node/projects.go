@@ -54,7 +54,7 @@ func (n *Node) buildRegistry(reg prometheus.Registerer) (err error) {
 
 // checkSettings asks the parts that will use a project's settings for their problems.
 func (c *Config) checkSettings(s *project.Settings) error {
-	errs := []error{push.Check(s.Push), auth.CheckOIDC(s.OIDC), account.CheckSite("settings.passkeys", s.Passkeys)}
+	errs := []error{push.Check(s.Push), auth.CheckOIDC(s.OIDC), account.CheckSite("settings.passkeys", account.Users, s.Passkeys)}
 	fail := func(field string, err error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("settings.%s: %w", field, err))

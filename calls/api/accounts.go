@@ -165,12 +165,3 @@ func exportAccount(r *request, parts map[string]any) error {
 	}
 	return nil
 }
-
-// auditAccount records what was done to a user's account. An erasure takes the user out of the line.
-func (a *API) auditAccount(r *request, action, id string, err error) {
-	e := audit.Entry{Project: r.project, Actor: r.actor(), Identity: r.who.User, Action: action, Object: audit.User(id), Outcome: audit.OK}
-	if err != nil {
-		e.Outcome = httpError(err).Code
-	}
-	a.Audit(e)
-}

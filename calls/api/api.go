@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -70,8 +71,8 @@ type Deps struct {
 	Operator func(*http.Request) bool // whether the request may read the node's status
 	Admin    func(*http.Request) bool // whether it has the admin token; nil: none has
 	Audit    func(audit.Entry)
-	// Manager returns the actor of a request by a named operator who may manage a project's users, or an *httpapi.Error or *project.Refusal for one who
-	// may not. Both are empty for any other request. Nil: there are none.
+	// Manager returns the actor of a request by a named operator, and an *httpapi.Error or *project.Refusal unless that one may manage a project's
+	// users. Both are empty for any other request. Nil: there are none.
 	Manager func(*http.Request, mesh.Project) (actor string, _ error)
 	// KeyUsed is told the API key of each valid token. It may be nil.
 	KeyUsed func(key string)
@@ -79,6 +80,8 @@ type Deps struct {
 	Allow func(*http.Request) error
 	// Network returns the network of a request's sender, by which guesses of links are limited. Nil: all are in one.
 	Network func(*http.Request) string
+	// Address returns the address of a request's sender, for the audit log. It may be nil.
+	Address func(*http.Request) netip.Addr
 	Metrics prometheus.Registerer // may be nil
 }
 
@@ -219,7 +222,9 @@ func (a *API) serve(w http.ResponseWriter, hr *http.Request, rt route) {
 	var body any
 	err := r.checkQuery(rt)
 	if err == nil {
-		err = a.admit(r, rt.access)
+		if err = a.admit(r, rt.access); err != nil && r.admin != "" {
+			a.auditRefusal(r, rt, err)
+		}
 	}
 	if err == nil {
 		err = r.checkGuest()

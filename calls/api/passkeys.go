@@ -137,15 +137,6 @@ func (a *API) refresh(r *request) (any, error) {
 	return tokens, err
 }
 
-func (a *API) auditSignIn(r *request, action string, tokens *account.Tokens, err error) {
-	if err != nil {
-		a.Audit(audit.Entry{Project: r.project, Action: action, Object: "user", Outcome: httpError(err).Code})
-		return
-	}
-	r.who.User = tokens.User
-	a.auditAccount(r, action, tokens.User, nil)
-}
-
 // checkSignIn refuses the token of a sign-in that has ended.
 func (a *API) checkSignIn(r *request) error {
 	if r.id.SignIn == "" {

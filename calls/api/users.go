@@ -171,26 +171,6 @@ func (a *API) putPresence(r *request) (any, error) {
 	return own, err
 }
 
-// actor names the sender of a request for the audit log.
-func (r *request) actor() string {
-	switch {
-	case r.admin != "":
-		return r.admin
-	case r.who.Backend:
-		return "key:" + r.id.Key
-	}
-	return "user"
-}
-
-// audit records what was done to a user's data. It names neither the user nor an address, so that the line can stay when the user is erased.
-func (a *API) audit(r *request, action, receipt string, err error) {
-	e := audit.Entry{Project: r.project, Actor: r.actor(), Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
-	if refusal := new(calls.Refusal); errors.As(err, &refusal) {
-		e.Outcome = refusal.Code
-	}
-	a.Audit(e)
-}
-
 func (a *API) erase(r *request) (any, error) {
 	if err := r.subject(); err != nil {
 		return nil, err

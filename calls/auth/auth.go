@@ -38,7 +38,7 @@ type Config struct {
 
 // Validate returns all problems, each with its key.
 func (c *Config) Validate() error {
-	errs := []error{c.OIDC.validate("auth.oidc"), account.CheckSite("auth.passkeys", c.Passkeys)}
+	errs := []error{c.OIDC.validate("auth.oidc"), account.CheckSite("auth.passkeys", account.Users, c.Passkeys)}
 	for id := range c.DemoUsers {
 		errs = append(errs, user.CheckID("auth.demo_users: a user", id))
 	}

@@ -29,7 +29,6 @@ type Account struct {
 	Name       string            `json:"name"`
 	Attributes map[string]string `json:"attributes,omitempty"` // go into its access tokens
 	CreatedAt  time.Time         `json:"created_at"`
-	First      bool              `json:"first,omitempty"` // It was made by the code of FirstInvitation.
 
 	Passkeys    []Passkey    `json:"passkeys,omitempty"`
 	SignIns     []SignIn     `json:"sign_ins,omitempty"`

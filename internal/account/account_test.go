@@ -178,6 +178,14 @@ func TestFirstInvitation(t *testing.T) {
 		require.NoError(t, w.Delete(t.Context(), tokens.User))
 		require.Equal(t, "no_invitation", code(w.Open(t.Context(), c)), "after its account was deleted")
 		require.True(t, w.isOut(tokens))
+
+		l, err = FirstInvitation(w.Realm, "Kim")
+		require.NoError(t, err)
+		_, err = w.Open(t.Context(), codeOf(l))
+		require.NoError(t, err)
+		w.invite(Invitee{Name: "Kim"})
+		require.NoError(t, w.Delete(t.Context(), "kim"))
+		require.Equal(t, "no_invitation", code(w.Open(t.Context(), codeOf(l))), "after a later invitation has withdrawn it")
 	})
 }
 
@@ -315,19 +323,22 @@ func TestCheckSite(t *testing.T) {
 	for url, problem := range map[string]string{
 		"https://Call.Example.org:443/app": "", "http://localhost:7880": "", "call.example.org": "not the URL", "http://call.example.org": "only with https",
 		"https://203.0.113.7": "IP address", "https://bücher.example": "Punycode", "https://call.example.org/#x": "not the URL",
+		"https://call.example.org/console/": "write https://call.example.org",
 	} {
-		if err := CheckSite("auth.passkeys", project.Passkeys{URL: url}); problem == "" {
+		if err := CheckSite("auth.passkeys", Users, project.Passkeys{URL: url}); problem == "" {
 			require.NoError(t, err, url)
 		} else {
 			require.ErrorContains(t, err, problem, url)
 		}
 	}
+	require.NoError(t, CheckSite("console", Operators, project.Passkeys{URL: origin + "/calls/console"}))
+	require.ErrorContains(t, CheckSite("console", Operators, project.Passkeys{URL: origin}), "write "+origin+"/console")
 	site := project.Passkeys{URL: origin, Origins: []string{"https://eu.call.example.org", androidOrigin + "abc"}}
-	require.NoError(t, CheckSite("s", site))
+	require.NoError(t, CheckSite("s", Users, site))
 	_, err := (&Realm{Site: site}).party()
 	require.NoError(t, err)
 	site.Origins[1] = "https://notcall.example.org"
-	require.ErrorContains(t, CheckSite("s", site), "s.origins[1]")
+	require.ErrorContains(t, CheckSite("s", Users, site), "s.origins[1]")
 }
 
 func FuzzStrangers(f *testing.F) {

@@ -120,6 +120,7 @@ func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.rename(ctx, a)
 	return r.link(a, i, code)
 }
 
@@ -154,6 +155,9 @@ func FirstInvitation(r *Realm, name string) (*Link, error) {
 	text := random() + "." + strconv.FormatInt(i.ExpiresAt.Unix(), 36) + "." + base64.RawURLEncoding.EncodeToString([]byte(who.Name))
 	return r.link(&Account{User: who.User, Name: who.Name}, i, text+"."+mac(secret, r.purpose("invitation"), text))
 }
+
+// firstInvitationOf returns the ID under which a user's FirstInvitation is revoked. It outlasts an erasure, so it is too short to identify anybody.
+func firstInvitationOf(user string) string { return "first-" + hash(user)[:3] }
 
 // accountOf returns the ID of the account that a code names, or nothing if it is malformed.
 func accountOf(code string) string {
@@ -199,12 +203,12 @@ func (r *Realm) redeemFirst(ctx context.Context, e *edit, parts []string) (invit
 	if !r.signed("invitation", strings.Join(parts[:3], "."), parts[3]) {
 		return i, errNoInvitation
 	}
-	if err := r.Revocations.Check(ctx, r.Project, parts[0]); errors.Is(err, ErrSignedOut) { // Its account was deleted.
+	if err := r.Revocations.Check(ctx, r.Project, firstInvitationOf(UserOf(string(name)))); errors.Is(err, ErrSignedOut) { // Its account was deleted.
 		return i, errNoInvitation
 	} else if err != nil {
 		return i, err
 	}
-	e.Account = &Account{ID: parts[0], User: UserOf(string(name)), Name: string(name), CreatedAt: time.Now().UTC(), First: true}
+	e.Account = &Account{ID: parts[0], User: UserOf(string(name)), Name: string(name), CreatedAt: time.Now().UTC()}
 	switch _, err := r.Get(ctx, e.User); {
 	case err == nil:
 		return i, errNoInvitation

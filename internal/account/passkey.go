@@ -104,6 +104,7 @@ func (r *Realm) Open(ctx context.Context, code string) (*Opened, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.rename(ctx, e.Account)
 	who, exclude := person{e.Account, r.Title}, []protocol.CredentialDescriptor(nil)
 	if i.Kind == KindDevice { // A device that has one of them by syncing would overwrite it for the others.
 		exclude = webauthn.Credentials(who.WebAuthnCredentials()).CredentialDescriptors()

@@ -37,6 +37,8 @@ type Realm struct {
 	// Prepare is told of a change before it is stored, and after its sign-ins were revoked. An error stops the change. It may be called again for
 	// the same change, and may be nil.
 	Prepare func(context.Context, *Change) error
+	// Rename gives accounts that are about to be shown the names that their people have chosen since. It may be nil.
+	Rename func(context.Context, ...*Account)
 }
 
 // Change is what happens to an account.
@@ -160,7 +162,16 @@ func (r *Realm) List(ctx context.Context, after string) (page []*Account, next s
 	if len(rows) == PageRows {
 		next = rows[PageRows-1].ID
 	}
+	if err == nil {
+		r.rename(ctx, page...)
+	}
 	return page, next, err
+}
+
+func (r *Realm) rename(ctx context.Context, accounts ...*Account) {
+	if r.Rename != nil && len(accounts) > 0 {
+		r.Rename(ctx, accounts...)
+	}
 }
 
 // Change stores what f makes of a user's account, and revokes the sign-ins that it has ended. f may be called several times. Errors: ErrNoAccount,
@@ -180,8 +191,8 @@ func (r *Realm) Delete(ctx context.Context, user string) error {
 		if e.deletes, e.confirm = true, true; e.Account == nil {
 			return ErrNoAccount
 		}
-		if e.SignOutEverywhere(); e.First { // Its code would make it again.
-			return r.Revocations.Revoke(ctx, r.Project, e.ID)
+		if e.SignOutEverywhere(); r.People == Users && time.Since(e.CreatedAt) < invitationTTL { // The code of FirstInvitation would make it again.
+			return r.Revocations.Revoke(ctx, r.Project, firstInvitationOf(user))
 		}
 		return nil
 	})

@@ -24,14 +24,20 @@ const (
 	androidOrigin = "android:apk-key-hash:"
 )
 
-// CheckSite returns all problems of a site. Each begins with its key below section.
-func CheckSite(section string, s project.Passkeys) error {
+// CheckSite returns all problems of the site at which some people sign in. Each begins with its key below section.
+func CheckSite(section string, people People, s project.Passkeys) error {
 	if s.URL == "" && len(s.Origins) == 0 {
 		return nil
 	}
 	page, err := parsePage(s.URL)
 	if err != nil {
 		return fmt.Errorf("%s.url: %w", section, err)
+	}
+	switch origin := page.Scheme + "://" + page.Host; {
+	case people == Operators && !strings.HasSuffix(page.Path, "/console"):
+		return fmt.Errorf("%s.url: the console's page ends in /console: write %s/console", section, origin)
+	case people == Users && strings.HasSuffix(strings.TrimSuffix(page.Path, "/"), "/console"):
+		return fmt.Errorf("%s.url: this is the operators' console, where users cannot sign in: write %s", section, origin)
 	}
 	if len(s.Origins) > MaxOrigins {
 		return fmt.Errorf("%s.origins: at most %d are possible", section, MaxOrigins)

@@ -52,22 +52,30 @@ func (r Role) attributes(issuer string) map[string]string {
 	return map[string]string{roleAttribute: r.Role, projectAttribute: r.Project, issuerAttribute: issuer}
 }
 
+// ErrNoRole refuses a request about an operator that names no role.
+var ErrNoRole = httpapi.Coded(http.StatusBadRequest, "invalid", "the role is missing", "choose administrator, project-administrator or support")
+
 func (a *API) checkRole(r Role) error {
 	switch {
+	case r.Role == "":
+		return ErrNoRole
 	case r.Role != RoleAdministrator && r.Role != RoleProjectAdministrator && r.Role != RoleSupport:
 		return invalidRequest(fmt.Sprintf("%.40q is no role", r.Role), "choose administrator, project-administrator or support")
 	case r.Role == RoleAdministrator && r.Project != "":
 		return invalidRequest("an administrator has all projects", "leave the project out, or choose project-administrator")
 	case r.Role == RoleProjectAdministrator && r.Project == "":
 		return invalidRequest("a project's administrator needs a project", "name one; 'meridian projects list' shows them")
-	case r.Project == "":
-		return nil
-	}
-	id, err := mesh.ParseProject(r.Project)
-	if p := a.deps.Projects.Current().Get(id); err != nil || p == nil || p.State.Gone() {
+	case a.lacksProject(r):
 		return errNoProject
 	}
 	return nil
+}
+
+// lacksProject reports whether a role names a project that does not exist.
+func (a *API) lacksProject(r Role) bool {
+	id, err := mesh.ParseProject(r.Project)
+	p := a.deps.Projects.Current().Get(id)
+	return r.Project != "" && (err != nil || p == nil || p.State.Gone())
 }
 
 // consoleKeyID is the issuer of operators' tokens. Its secret is no API key's, so only callerOf accepts them, and nobody else can sign them.
@@ -155,7 +163,7 @@ func (a *API) isAdministrator(r *http.Request) bool {
 	return c.role == operator
 }
 
-// ManagesUsers returns the actor of a request by a named operator who may manage the users of a project, or else why that operator may not. Both are
+// ManagesUsers returns the actor of a request by a named operator, and an error unless that operator may manage the users of a project. Both are
 // empty if the request has no operator's token.
 func (a *API) ManagesUsers(r *http.Request, id mesh.Project) (actor string, _ error) {
 	c, isNamed := a.namedCaller(r)
@@ -163,10 +171,10 @@ func (a *API) ManagesUsers(r *http.Request, id mesh.Project) (actor string, _ er
 		return "", nil
 	}
 	if e := a.refusalOf(r, c, administrator); e != nil {
-		return "", e
+		return c.actor, e
 	}
 	if !c.sees(id) {
-		return "", errNotInRole
+		return c.actor, errNotInRole
 	}
 	if c.role == administrator && r.Method != http.MethodGet {
 		return c.actor, a.deps.Projects.Current().Admit(id)

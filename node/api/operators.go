@@ -30,7 +30,8 @@ type Operators struct {
 type Operator struct {
 	account.View
 	Role
-	OIDC bool `json:"oidc,omitempty"` // The operator signs in at the identity provider, and has no passkeys.
+	OIDC           bool `json:"oidc,omitempty"`            // The operator signs in at the identity provider, and has no passkeys.
+	ProjectDeleted bool `json:"project_deleted,omitempty"` // The operator needs another role to sign in.
 }
 
 // OperatorList is the answer of GET /v1/operators.
@@ -41,7 +42,7 @@ type OperatorList struct {
 // OperatorInvitee is the body of POST /v1/operators.
 type OperatorInvitee struct {
 	account.Invitee
-	Role      // may be empty with Replace
+	Role      // may be empty for an operator who exists
 	OIDC bool `json:"oidc"` // User is the ID that the identity provider has for the person.
 }
 
@@ -78,7 +79,7 @@ func (a *API) openOperators() (*account.Realm, error) {
 }
 
 func describeOperator(of *account.Account, asking string) Operator {
-	o := Operator{of.View(asking), roleOf(of.Attributes), of.Attributes[issuerAttribute] != ""}
+	o := Operator{View: of.View(asking), Role: roleOf(of.Attributes), OIDC: of.Attributes[issuerAttribute] != ""}
 	if o.OIDC {
 		o.InvitedUntil = time.Time{}
 		o.Devices = slices.DeleteFunc(o.Devices, func(d account.DeviceView) bool { return time.Since(d.SignedInAt) > providerTTL })
@@ -101,7 +102,9 @@ func (a *API) listOperators(c *consoleRequest) (any, error) {
 	all, err := a.allOperators(c.Context())
 	list := OperatorList{[]Operator{}}
 	for _, one := range all {
-		list.Operators = append(list.Operators, describeOperator(one, ""))
+		o := describeOperator(one, "")
+		o.ProjectDeleted = a.lacksProject(o.Role)
+		list.Operators = append(list.Operators, o)
 	}
 	slices.SortFunc(list.Operators, func(a, b Operator) int { return cmp.Compare(a.User, b.User) })
 	return list, err
@@ -165,7 +168,7 @@ func (a *API) completeInvitee(c *consoleRequest, who *OperatorInvitee) error {
 		return errOtherKind
 	case who.OIDC:
 		return httpapi.Coded(http.StatusConflict, "exists", "this person is an operator already", "change the role, or remove the operator first")
-	case who.Replace && who.Role == Role{}:
+	case who.Role == Role{}:
 		who.Role = roleOf(has.Attributes)
 	case who.Replace && who.Role != roleOf(has.Attributes):
 		return errOtherRole

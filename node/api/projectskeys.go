@@ -59,6 +59,10 @@ func (a *API) withdrawKey(c *projectChange) error {
 			return httpapi.New(http.StatusConflict, "a webhook of the project is signed with this key",
 				"the operator first gives that webhook another key: 'meridian projects set ID --webhook URL --webhook-key KEY'")
 		}
+		if p.Settings.Passkeys.URL != "" && len(p.Keys)+len(a.configuredKeys(c.id)) == 1 {
+			return httpapi.New(http.StatusConflict, "this is the project's last key, without which people with passkeys cannot connect",
+				"add another first: 'meridian projects keys add ID'")
+		}
 		p.Keys = slices.Delete(p.Keys, i, i+1)
 		return nil
 	})

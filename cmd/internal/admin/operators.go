@@ -2,20 +2,13 @@ package admin
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
-	"github.com/meridian-sfu/meridian/internal/account"
-	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 )
 
@@ -23,36 +16,6 @@ const (
 	operatorsPath = "/v1/operators"
 	oneOperator   = "the ID of one operator: 'meridian operators list' shows them"
 )
-
-// operatorsOptions are the flags that all commands about operators have.
-type operatorsOptions struct{ outputFlags }
-
-// ask sends a request about operators. Unless body is nil, it is sent as JSON.
-func (o *operatorsOptions) ask(ctx context.Context, method, path string, body, into any) error {
-	c, err := o.Client()
-	if err != nil {
-		return err
-	}
-	if c.API.Token == "" && c.API.Base == nodeapi.DefaultURL {
-		c.API.Token = token.DevLongSecret
-	}
-	if body != nil {
-		if c.Body, err = json.Marshal(body); err != nil {
-			return cli.UsageError("%w", err)
-		}
-	}
-	err = c.Do(ctx, method, path, reportTime, into)
-	switch refused, ok := errors.AsType[*nodeapi.ResponseError](err); {
-	case !ok || refused.Text == "no such path" || refused.Status >= http.StatusInternalServerError:
-		return err
-	case refused.Status == http.StatusUnauthorized:
-		return cli.UsageError("the admin token is missing or wrong: set MERIDIAN_ADMIN_TOKEN or --admin-token, or use --config on the node's machine")
-	case refused.Text == account.ErrExists.Text:
-		return cli.UsageError("%s: for a namesake choose another with --id; for the same person, who has lost all devices, add --replace", refused.Text)
-	default:
-		return cli.UsageError("%s", visibleLines(refused.Error()))
-	}
-}
 
 func newOperatorsCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -65,7 +28,7 @@ auth.passkeys.url. Outside of dev a node requires its admin token: use --admin-t
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	o := new(operatorsOptions)
+	o := new(outputFlags)
 	cmd.AddCommand(operatorsInviteCommand(o), operatorsListCommand(o), operatorsSetCommand(o), operatorsRemoveCommand(o))
 	return cmd
 }
@@ -75,10 +38,6 @@ func addRoleFlags(cmd *cobra.Command, r *api.Role) {
 	cmd.Flags().StringVar(&r.Project, "project", "", "ID of the project of a project-administrator, or the only one that support sees")
 }
 
-func missingRole() error {
-	return cli.UsageError("--role is missing: choose administrator, project-administrator or support")
-}
-
 func roleText(r api.Role) string {
 	if r.Project == "" {
 		return r.Role
@@ -86,7 +45,7 @@ func roleText(r api.Role) string {
 	return r.Role + " of " + r.Project
 }
 
-func operatorsInviteCommand(o *operatorsOptions) *cobra.Command {
+func operatorsInviteCommand(o *outputFlags) *cobra.Command {
 	var who api.OperatorInvitee
 	cmd := &cobra.Command{
 		Use:        "invite NAME",
@@ -96,11 +55,9 @@ func operatorsInviteCommand(o *operatorsOptions) *cobra.Command {
 somebody who has lost all devices. With --oidc there is no link: the person signs in at the provider of console.oidc.`,
 		Example: "  meridian operators invite \"Sam Example\" --role support --project shop\n  meridian operators invite Olga --role administrator --oidc --id olga@example.org",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if who.Name = args[0]; who.Role.Role == "" && !who.Replace {
-				return missingRole()
-			}
+			who.Name = args[0]
 			var out api.InvitedOperator
-			if err := o.ask(cmd.Context(), http.MethodPost, operatorsPath, who, &out); err != nil {
+			if err := o.askAccounts(cmd.Context(), http.MethodPost, operatorsPath, who, &out); err != nil {
 				return err
 			}
 			if o.asJSON || out.Invitation == nil {
@@ -120,7 +77,7 @@ somebody who has lost all devices. With --oidc there is no link: the person sign
 	return cmd
 }
 
-func operatorsListCommand(o *operatorsOptions) *cobra.Command {
+func operatorsListCommand(o *outputFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -128,7 +85,7 @@ func operatorsListCommand(o *operatorsOptions) *cobra.Command {
 		Example: "  meridian operators list",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var list api.OperatorList
-			if err := o.ask(cmd.Context(), http.MethodGet, operatorsPath, nil, &list); err != nil {
+			if err := o.askAccounts(cmd.Context(), http.MethodGet, operatorsPath, nil, &list); err != nil {
 				return err
 			}
 			return o.print(cmd, list, func(t *terminalText) { t.operators(list.Operators) })
@@ -149,18 +106,19 @@ func (t *terminalText) operators(all []api.Operator) {
 		switch {
 		case o.OIDC:
 			with = "identity provider"
-		case len(o.Passkeys) > 0:
-		case time.Now().Before(o.InvitedUntil):
-			with = "invitation, until " + o.InvitedUntil.UTC().Format(time.DateOnly)
-		default:
-			with = "invitation, expired"
+		case len(o.Passkeys) == 0:
+			with = "invitation, " + cmp.Or(invitationCell(&o.View), "expired")
 		}
-		rows = append(rows, []string{nameCell(o.User), nameCell(o.Name), o.Role.Role, cmp.Or(o.Project, "all"), with, strconv.Itoa(len(o.Devices))})
+		project := cmp.Or(o.Project, "all")
+		if o.ProjectDeleted {
+			project += " (deleted)"
+		}
+		rows = append(rows, []string{nameCell(o.User), personCell(o.Name), o.Role.Role, project, with, strconv.Itoa(len(o.Devices))})
 	}
 	t.table(rows)
 }
 
-func operatorsSetCommand(o *operatorsOptions) *cobra.Command {
+func operatorsSetCommand(o *outputFlags) *cobra.Command {
 	var role api.Role
 	cmd := &cobra.Command{
 		Use:        "set ID",
@@ -168,11 +126,8 @@ func operatorsSetCommand(o *operatorsOptions) *cobra.Command {
 		Short:      "Give an operator another role, which signs their devices out",
 		Example:    "  meridian operators set sam-example --role project-administrator --project shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if role.Role == "" {
-				return missingRole()
-			}
 			var out api.Operator
-			if err := o.ask(cmd.Context(), http.MethodPut, operatorsPath+"/"+url.PathEscape(args[0]), role, &out); err != nil {
+			if err := o.askAccounts(cmd.Context(), http.MethodPut, operatorsPath+"/"+url.PathEscape(args[0]), role, &out); err != nil {
 				return err
 			}
 			return o.print(cmd, out, func(t *terminalText) { t.line("%s has the role %s.", quoteName(out.User), roleText(out.Role)) })
@@ -183,7 +138,7 @@ func operatorsSetCommand(o *operatorsOptions) *cobra.Command {
 	return cmd
 }
 
-func operatorsRemoveCommand(o *operatorsOptions) *cobra.Command {
+func operatorsRemoveCommand(o *outputFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "remove ID",
 		SuggestFor: []string{"delete", "rm", "revoke", "withdraw"},
@@ -191,7 +146,7 @@ func operatorsRemoveCommand(o *operatorsOptions) *cobra.Command {
 		Long:       "API keys and tokens of projects that the person has made stay valid. The audit log shows them.",
 		Example:    "  meridian operators remove sam-example",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.ask(cmd.Context(), http.MethodDelete, operatorsPath+"/"+url.PathEscape(args[0]), nil, nil); err != nil {
+			if err := o.askAccounts(cmd.Context(), http.MethodDelete, operatorsPath+"/"+url.PathEscape(args[0]), nil, nil); err != nil {
 				return err
 			}
 			return o.print(cmd, map[string]any{"removed": args[0]}, func(t *terminalText) {

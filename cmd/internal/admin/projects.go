@@ -3,7 +3,6 @@ package admin
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -25,14 +24,9 @@ type projectsOptions struct{ outputFlags }
 
 // ask sends a request to a route at or below /v1/projects. Unless body is nil, it is sent as JSON.
 func (o *projectsOptions) ask(ctx context.Context, method, path string, body, into any) error {
-	c, err := o.Client()
+	c, err := o.clientWith(body)
 	if err != nil {
 		return err
-	}
-	if body != nil {
-		if c.Body, err = json.Marshal(body); err != nil {
-			return cli.UsageError("%w", err)
-		}
 	}
 	err = c.Do(ctx, method, "/v1/projects"+path, reportTime, into)
 	if answer, ok := into.(*api.ProjectAnswer); ok && err == nil && *answer == (api.ProjectAnswer{}) {

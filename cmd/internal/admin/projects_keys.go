@@ -55,7 +55,8 @@ func projectKeysWithdrawCommand(o *projectsOptions) *cobra.Command {
 		Aliases:    []string{"revoke"},
 		SuggestFor: []string{"remove", "rm", "delete"},
 		Short:      "Revoke an API key, and with it the tokens that it has signed",
-		Long: `The key names its project. A key that a webhook names cannot be withdrawn, and a key of the configuration files is removed there.
+		Long: `The key names its project. A key that a webhook names cannot be withdrawn, nor the last one of a project with passkeys. A key of the
+configuration files is removed there.
 Webhooks that name no key are signed with the project's first: let their receivers accept the next one before you withdraw it.`,
 		Example: "  meridian projects keys withdraw mpk_shop_7hQk2mXw9TzB",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
@@ -33,6 +34,18 @@ func (f *outputFlags) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 	f.AddAdminToken(cmd)
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	cmd.Args = args
+}
+
+// clientWith returns a client for one request. Unless body is nil, it is sent as JSON.
+func (f *outputFlags) clientWith(body any) (*nodeapi.Client, error) {
+	c, err := f.Client()
+	if err != nil || body == nil {
+		return c, err
+	}
+	if c.Body, err = json.Marshal(body); err != nil {
+		return nil, cli.UsageError("%w", err)
+	}
+	return c, nil
 }
 
 // print writes an answer as JSON, or else with the function text.

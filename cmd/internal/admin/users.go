@@ -3,21 +3,15 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
-	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
 	"github.com/meridian-sfu/meridian/internal/account"
-	"github.com/meridian-sfu/meridian/internal/token"
 )
 
 // usersOptions are the flags that all commands about users have.
@@ -33,32 +27,8 @@ func (o *usersOptions) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 
 // ask sends a request about the project's users. Unless body is nil, it is sent as JSON.
 func (o *usersOptions) ask(ctx context.Context, method, path string, query url.Values, body, into any) error {
-	c, err := o.Client()
-	if err != nil {
-		return err
-	}
-	if u, err := url.Parse(c.API.Base); err == nil && c.API.Token == "" && slices.Contains([]string{"127.0.0.1", "localhost"}, u.Hostname()) { // as 'meridian dev'
-		c.API.Token = token.DevLongSecret
-	}
-	if body != nil {
-		if c.Body, err = json.Marshal(body); err != nil {
-			return cli.UsageError("%w", err)
-		}
-	}
 	query.Set("project", o.project)
-	err = c.Do(ctx, method, path+"?"+query.Encode(), reportTime, into)
-	switch refused, ok := errors.AsType[*nodeapi.ResponseError](err); {
-	case !ok || refused.Text == "no such path" || refused.Status >= http.StatusInternalServerError:
-		return err
-	case refused.Status == http.StatusUnauthorized:
-		return cli.UsageError("the admin token is missing or wrong: set MERIDIAN_ADMIN_TOKEN or --admin-token, or use --config on the node's machine")
-	case refused.Text == account.ErrExists.Text:
-		return cli.UsageError("%s: for a namesake choose another with --id; for the same person, who has lost all devices, add --replace", refused.Text)
-	case refused.Text == account.ErrNoAccount.Text:
-		return cli.UsageError("project %s has no account with that ID: 'meridian users list' shows the IDs", o.project)
-	default:
-		return cli.UsageError("%s", visibleLines(strings.Replace(refused.Error(), "name the user:", "add --id:", 1)))
-	}
+	return o.askAccounts(ctx, method, path+"?"+query.Encode(), body, into)
 }
 
 func newUsersCommand() *cobra.Command {
@@ -75,15 +45,6 @@ func newUsersCommand() *cobra.Command {
 	o := new(usersOptions)
 	cmd.AddCommand(usersInviteCommand(o), usersListCommand(o), usersRemoveCommand(o))
 	return cmd
-}
-
-func takesOne(what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != 1 || slices.Contains([]string{"", ".", ".."}, args[0]) { // These would name other routes.
-			return cli.UsageError("%s takes %s", cmd.CommandPath(), what)
-		}
-		return nil
-	}
 }
 
 func usersInviteCommand(o *usersOptions) *cobra.Command {
@@ -145,15 +106,9 @@ func (t *terminalText) accounts(all []account.View) {
 		t.line("The project has no accounts. 'meridian users invite NAME' invites somebody.")
 		return
 	}
-	rows := [][]string{{"ID", "INVITED AS", "DEVICES", "PASSKEYS", "INVITATION"}}
+	rows := [][]string{{"ID", "NAME", "DEVICES", "PASSKEYS", "INVITATION"}}
 	for _, a := range all {
-		invitation := "-"
-		if time.Now().Before(a.InvitedUntil) {
-			invitation = "until " + a.InvitedUntil.UTC().Format(time.DateOnly)
-		} else if !a.InvitedUntil.IsZero() {
-			invitation = "expired"
-		}
-		rows = append(rows, []string{nameCell(a.User), nameCell(a.Name), strconv.Itoa(len(a.Devices)), strconv.Itoa(len(a.Passkeys)), invitation})
+		rows = append(rows, []string{nameCell(a.User), personCell(a.Name), strconv.Itoa(len(a.Devices)), strconv.Itoa(len(a.Passkeys)), cmp.Or(invitationCell(&a), "-")})
 	}
 	t.table(rows)
 }

@@ -127,6 +127,7 @@ func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]me
 	if err != nil {
 		return "", err
 	}
+	text = append([]byte("# 'meridian dev' writes this file anew at each start. To keep changes, copy it and run 'meridian serve --config FILE'.\n"), text...)
 	for name, data := range map[string][]byte{f.Mesh.Cert: certPEM, f.Mesh.Key: keyPEM, filepath.Join(home, "meridian.yaml"): text} {
 		if err := os.WriteFile(name, data, 0o600); err != nil {
 			return "", err

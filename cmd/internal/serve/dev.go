@@ -53,7 +53,7 @@ API key "` + devmesh.Key + `", secret "` + token.DevSecret + `", as LiveKit's ex
 	f := cmd.Flags()
 	f.StringVar(&regions, "regions", "us-east,eu-west,ap-south", "comma-separated regions; us-east*2 starts two nodes there. An unknown name gets a made-up location")
 	f.StringVar(&delays, "delay", "", "emulated one-way delays between regions: us-east:eu-west=40ms,…")
-	f.StringVar(&dir, "dir", "", "directory for CA, data and configuration (default: a temporary one, removed at the end)")
+	f.StringVar(&dir, "dir", "", "directory that keeps the CA and the data; each start writes its configuration files anew (default: a temporary one, removed at the end)")
 	f.StringVar(&logLevel, "log", "info", "log level of the nodes: debug, info, warn, error")
 	f.IntVar(&basePort, "port", devmesh.BasePort, "HTTP port of the first node")
 	f.StringSliceVar(&options.Hooks, "webhook", nil, "URL that gets the events of all rooms, such as http://127.0.0.1:3000/hooks")

@@ -1,0 +1,75 @@
+package api
+
+import (
+	"errors"
+
+	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/internal/account"
+	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+// This file writes what is done to users and their accounts to the audit log.
+
+// operatorActions has the action of each route by which operators change users.
+var operatorActions = map[string]string{
+	"POST /v1/invitations": audit.AccountInvite, "DELETE /v1/accounts/{id}": audit.AccountDelete, "DELETE /v1/users/{id}": audit.UserErase,
+}
+
+// actor names the sender of a request.
+func (r *request) actor() string {
+	switch {
+	case r.admin != "":
+		return r.admin
+	case r.who.Backend:
+		return "key:" + r.id.Key
+	}
+	return "user"
+}
+
+func (a *API) addressOf(r *request) string {
+	if a.Address != nil {
+		if addr := a.Address(r.Request); addr.IsValid() {
+			return addr.String()
+		}
+	}
+	return ""
+}
+
+// audit records what was done to a user's data. It has neither the user's ID nor address, so that the line can stay when the user is erased.
+func (a *API) audit(r *request, action, receipt string, err error) {
+	e := audit.Entry{Project: r.project, Actor: r.actor(), Action: action, Object: "user", Outcome: audit.OK, Request: receipt}
+	if e.Actor != "user" {
+		e.Address = a.addressOf(r)
+	}
+	if refusal := new(calls.Refusal); errors.As(err, &refusal) {
+		e.Outcome = refusal.Code
+	}
+	a.Audit(e)
+}
+
+// auditAccount records what was done to a user's account. An erasure takes the user and their address out of the line.
+func (a *API) auditAccount(r *request, action, id string, err error) {
+	e := audit.Entry{Project: r.project, Actor: r.actor(), Identity: r.who.User, Address: a.addressOf(r), Action: action, Object: audit.User(id), Outcome: audit.OK}
+	if err != nil {
+		e.Outcome = httpError(err).Code
+	}
+	a.Audit(e)
+}
+
+func (a *API) auditSignIn(r *request, action string, tokens *account.Tokens, err error) {
+	if err != nil {
+		a.Audit(audit.Entry{Project: r.project, Address: a.addressOf(r), Action: action, Object: "user", Outcome: httpError(err).Code})
+		return
+	}
+	r.who.User = tokens.User
+	a.auditAccount(r, action, tokens.User, nil)
+}
+
+// auditRefusal records a change that an operator was not let in for.
+func (a *API) auditRefusal(r *request, rt route, err error) {
+	if action := operatorActions[rt.pattern]; action != "" {
+		id, _ := mesh.ParseProject(r.URL.Query().Get("project")) // What is no ID counts as the default project.
+		a.Audit(audit.Entry{Project: id, Actor: r.admin, Address: a.addressOf(r), Action: action, Object: "user", Outcome: httpError(err).Code})
+	}
+}
