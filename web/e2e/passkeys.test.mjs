@@ -66,7 +66,9 @@ describe('passkeys', () => {
   scene('a device that has the passkey by syncing signs in with it, and signs out at the mesh', async ({ us, browser }) => {
     const first = await Member.accepts(browser, invite(us, 'Mei'), 'first')
     const second = await Member.at(browser, await first.linkForDevice(), 'second')
-    await second.authenticator('addCredential', { credential: (await first.authenticator('getCredentials')).credentials[0] })
+    const [synced] = (await first.authenticator('getCredentials')).credentials
+    const stale = (n) => ({ ...synced, credentialId: btoa(`${n} stale passkey`), userHandle: btoa(`${n} former account`) })
+    for (const credential of [stale('\0'), synced, stale('\xff')]) await second.authenticator('addCredential', { credential })
     await second.press('Create a passkey')
     await second.online()
     await first.has(2, 'devices')

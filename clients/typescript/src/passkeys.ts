@@ -112,10 +112,13 @@ export class PasskeySignIn {
     return this.enter('register', { code, credential: await this.authenticator.create(options) })
   }
 
-  /** Signs in with a passkey that the user chooses. Throws ApiError, or what the authenticator throws. */
-  async signIn(): Promise<SignedIn> {
+  /**
+   * Signs in with a passkey that the user chooses. among limits the choice, as to the excludeCredentials of an invitation's options.
+   * Throws ApiError, or what the authenticator throws.
+   */
+  async signIn(among?: object[]): Promise<SignedIn> {
     const { options } = await this.post<{ options: object }>('challenge', {})
-    return this.enter('passkey', { credential: await this.authenticator.get(options) })
+    return this.enter('passkey', { credential: await this.authenticator.get(among?.length ? { ...options, allowCredentials: among } : options) })
   }
 
   /**

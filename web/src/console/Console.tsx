@@ -68,7 +68,7 @@ function Views() {
   }, [value, reload])
   if ((isOfProject(token) || isNamed(token)) && !value) return <main className="splash"><Pending answer={list} waiting="Loading the console…" /></main>
 
-  const allowed = viewsOf(known, token)
+  const allowed = viewsOf(known)
   const asked = viewOf(route, !known.own)
   const view = allowed.includes(asked) || (!value && !known.own) ? asked : allowed[0]!
   const shown = known.own ? { ...route, project: undefined } : route

@@ -20,7 +20,7 @@ export function Frame({ view, route: { project }, live, children }: { view: View
     audit: ['Audit log', { audit: '' }],
     account: [asText(me?.name ?? ''), { account: '' }],
   }
-  const tabs = viewsOf(known, access.token).map((name) => [name, ...all[name]] as const)
+  const tabs = viewsOf(known).map((name) => [name, ...all[name]] as const)
   return (
     <div className="console">
       <header className="console-head" data-crowded={tabs.length > 3 || Boolean(me)}>

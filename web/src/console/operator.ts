@@ -1,5 +1,6 @@
 // How a named operator signs in: with a passkey, which the client library keeps renewed, or at the identity provider.
 import { PasskeySignIn } from '@meridian/client/passkeys'
+import { deviceName } from '../devicename'
 import { fetchJSON } from './answer'
 
 export type RoleName = 'administrator' | 'project-administrator' | 'support'
@@ -41,19 +42,12 @@ function claimsOf(token: string): { iss?: string; meridianDevice?: string } {
 
 export const isNamed = (token: string) => claimsOf(token).iss === 'meridian-console'
 
-function deviceName(): string {
-  const find = (names: [string, string][]) => names.find(([mark]) => navigator.userAgent.includes(mark))?.[1]
-  const browser = find([['Edg', 'Edge'], ['Firefox', 'Firefox'], ['Chrome', 'Chrome'], ['Safari', 'Safari']]) ?? 'Browser'
-  const system = find([['Android', 'Android'], ['iPhone', 'iPhone'], ['iPad', 'iPad'], ['Windows', 'Windows'], ['Mac', 'macOS'], ['Linux', 'Linux']])
-  return system ? `${browser} on ${system}` : browser
-}
-
 let made: PasskeySignIn | undefined
 
 /** Its items have a prefix, because the app at the same origin has its own device ID and nodes. */
 export function passkeys(): PasskeySignIn {
   return (made ??= new PasskeySignIn({
-    urls: home(), path: '/v1/console/sign-in', deviceName: deviceName(),
+    urls: home(), path: '/v1/console/sign-in', deviceName: deviceName(navigator),
     storage: {
       getItem: (key) => localStorage.getItem(`console.${key}`),
       setItem: (key, value) => localStorage.setItem(`console.${key}`, value),
@@ -91,7 +85,7 @@ export async function finishAtProvider(): Promise<string> {
   history.replaceState(null, '', location.pathname)
   const { id_token, state } = await (await provider()).signinRedirectCallback(url)
   if (typeof state === 'string') history.replaceState(null, '', location.pathname + state)
-  const body = { id_token, device_name: deviceName() }
+  const body = { id_token, device_name: deviceName(navigator) }
   return (await fetchJSON<{ token: string }>('v1/console/sign-in/oidc', '', undefined, fetch, undefined, { method: 'POST', body })).token
 }
 

@@ -1,7 +1,9 @@
 import type { Link } from '@meridian/client'
 import { type FormEvent, useState } from 'react'
 import { language, t } from '../i18n'
+import { dateAndTime } from '../phone/describe'
 import { download } from '../ui/download'
+import { InfoIcon } from '../ui/icons'
 import { Choice } from '../ui/options'
 import { calendarFile } from './calendar'
 
@@ -33,6 +35,7 @@ export function CalendarForm({ link, title, url, onDone }: { link: Link; title: 
         <span>{t('Starts at')}</span>
         <input type="datetime-local" required autoFocus min={local(new Date(link.created_at))} max={local(new Date(link.expires_at))} value={start} onChange={(e) => setStart(e.target.value)} />
       </label>
+      <p className="note"><InfoIcon size={18} />{t('Works until {time}', { time: dateAndTime(link.expires_at) })}</p>
       <div className="options"><Choice label={t('Length of the meeting')} value={minutes} options={lengths.map((n) => [String(n), inMinutes.format(n)])} onChange={setMinutes} /></div>
       <div className="picker-actions">
         <button type="button" className="button" onClick={onDone}>{t('Cancel')}</button>

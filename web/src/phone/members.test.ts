@@ -1,6 +1,6 @@
 import type { Call, Member, Presence, User } from '@meridian/client'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { deviceName } from './describe'
+import { deviceName } from '../devicename'
 import { keyChanges, profileOf } from './members'
 import { pageForPasskeys } from './passkeys'
 import { Photos } from './photos'

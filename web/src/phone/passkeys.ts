@@ -1,9 +1,10 @@
 // Signing in with a passkey. The library keeps and renews the tokens, of one person for each project in a browser.
 import { Api, ApiError, type AppInfo, type OpenedInvitation, PasskeySignIn, type RenewingSource, type SignedIn } from '@meridian/client'
+import { deviceName } from '../devicename'
 import { t } from '../i18n'
 import { libraryStorage, project, withProject } from '../project'
 import { type Account, forgetAccount, saveAccount } from './accounts'
-import { deviceName, messageOf } from './describe'
+import { messageOf } from './describe'
 import { home } from './line'
 import { shareToken } from './push'
 import { tabStorage } from './tab'
@@ -40,9 +41,9 @@ export const forgetInvitation = () => void tabStorage.removeItem(inviteKey)
 
 export const signInWithPasskey = () => enter(() => passkeys().signIn())
 
-export function acceptInvitation(code: string, { kind }: OpenedInvitation): Promise<Account> {
+export function acceptInvitation(code: string, { kind, options }: OpenedInvitation): Promise<Account> {
   return enter(() => passkeys().register(code).catch((err: unknown) => {
-    if (kind === 'device' && (err as Error).name === 'InvalidStateError') return passkeys().signIn() // The passkey has come here by syncing.
+    if (kind === 'device' && (err as Error).name === 'InvalidStateError') return passkeys().signIn((options as PublicKeyCredentialCreationOptionsJSON).excludeCredentials) // The passkey has come here by syncing.
     throw err
   }))
 }

@@ -40,7 +40,7 @@ export function AuditLog({ search }: { search: string }) {
       {missing && <Incomplete hint={missingText(missing)} />}
       {lines && (
         <Table
-          label="Audit log" empty="No line matches." head={['Time', 'Who', 'Action', 'Object', 'Outcome']}
+          label="Audit log" empty={search ? 'No line matches.' : 'Nothing has been logged yet.'} head={['Time', 'Who', 'Action', 'Object', 'Outcome']}
           rows={lines.map((l, i) => ({
             key: `${l.time} ${l.node} ${i}`,
             cells: [

@@ -56,7 +56,7 @@ export function Operators() {
             rows={operators.map((o) => ({
               key: o.user,
               cells: [
-                <Name key="n" of={o} />, roleText(o), o.oidc ? 'the identity provider' : <SignIns key="s" of={o} />,
+                <Name key="n" of={o} />, `${roleText(o)}${o.project_deleted ? ' (deleted)' : ''}`, o.oidc ? 'the identity provider' : <SignIns key="s" of={o} />,
                 <span key="a" className="row-actions">
                   <button type="button" className="button small" aria-label={`Change role of ${o.name}`} onClick={() => setEditing(o)}>Change role</button>
                   {!o.oidc && <Confirm label="Invite again" name={`Invite again: ${o.name}`} warning="Once the link is used, the earlier passkeys stop working." onConfirm={() => inviteAgain(o)} />}

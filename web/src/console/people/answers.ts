@@ -13,6 +13,7 @@ export interface Account {
 export interface Operator extends Account, Role {
   /** The operator signs in at the identity provider. */
   oidc?: boolean
+  project_deleted?: boolean
 }
 
 export interface Link {

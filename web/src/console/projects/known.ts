@@ -23,10 +23,9 @@ export const KnownProjects = createContext<Known | undefined>(undefined)
 export const useKnown = () => useContext(KnownProjects)!
 
 /** Returns the views that a token opens. The first is shown in place of any other. */
-export function viewsOf({ own, me, administers }: Known, token: string): View[] {
+export function viewsOf({ own, me, administers }: Known): View[] {
   const account: View[] = me ? ['account'] : []
   if (me?.role === 'support') return ['sessions', ...account]
   if (own) return me ? ['projects', 'sessions', 'users', ...account] : ['projects', 'sessions']
-  const users: View[] = token ? ['users'] : [] // A node for development needs a token only for them.
-  return administers ? ['mesh', 'sessions', 'projects', ...users, 'operators', 'audit', ...account] : ['mesh', 'sessions', 'projects']
+  return administers ? ['mesh', 'sessions', 'projects', 'users', 'operators', 'audit', ...account] : ['mesh', 'sessions', 'projects']
 }
