@@ -142,10 +142,21 @@ describe('the app', () => {
     await notified('Alice: Call ended')
     assert.ok(await worker.evaluate(async () => (await self.registration.getNotifications()).some((n) => n.body === 'Call ended')), 'every push leaves a notification')
 
+    const noted = (part) => worker.evaluate(async (part) => (await (await caches.open('meridian')).keys()).find((r) => r.url.includes(part))?.url, part)
+    await worker.evaluate(async (url) => (await caches.open('meridian')).put(url, new Response('expired')), await noted('/token/'))
+    await alice.press('Call Bob')
+    await notified('Alice: Incoming call')
+    await choose('decline')
+    await until('the worker has left declining to the app', () => noted('/decline/'))
+    await alice.notices('Declined', () => bob.page.goto(app))
+    await bob.page.goto(`${eu.http}/healthz`)
+    await alice.contact(bob).getByText(/Last seen/).waitFor()
+
     await alice.press('Video call Bob')
+    push.messages.splice(0, (await until('the ring is pushed', () => push.messages.findIndex((m) => JSON.parse(m).type === 'ring') + 1)) - 1)
     await notified('Alice: Incoming video call')
     await choose('answer')
-    await until('the worker has noted the answer', () => worker.evaluate(async () => (await (await caches.open('meridian')).keys()).some((r) => r.url.includes('/answer/'))))
+    await until('the worker has noted the answer', () => noted('/answer/'))
     await bob.page.goto(app) // as the worker would, after a real click
     await allMeet([alice, bob])
 

@@ -13,7 +13,7 @@ describe('params', () => {
   })
   it('has defaults and limits', () => {
     expect(parseParams('')).toEqual({ room: undefined, name: undefined, region: undefined, clientIp: undefined, token: undefined, key: undefined, autojoin: false, guest: false, fromProvider: false, singlePeerConnection: undefined, video: 720, codec: undefined })
-    expect(parseParams('?codec=vp9').codec).toBe('vp9')
+    expect(parseParams('?codec=VP9').codec).toBe('vp9')
     expect(parseParams('?codec=theora').codec).toBeUndefined()
     expect(parseParams(`?name=${'x'.repeat(10_000)}`).name).toHaveLength(64)
   })

@@ -57,7 +57,7 @@ export function parseParams(search: string, hash = ''): Params {
     autojoin: q.get('autojoin') === '1',
     singlePeerConnection: pc === 'single' ? true : pc === 'dual' ? false : undefined,
     video: video === 360 || video === 540 ? video : 720,
-    codec: codecs.find((c) => c === q.get('codec')),
+    codec: codecs.find((c) => c === q.get('codec')?.toLowerCase()),
   }
 }
 

@@ -7,7 +7,7 @@ import { callerOf, endText, messageOf, nameOf } from './describe'
 import { Line, type LineState, type MediaOptions, phoneOptions, type Wanted } from './line'
 import { passkeys, passkeyTokens } from './passkeys'
 import { Photos, squareOf } from './photos'
-import { notify, pushState, shareToken, subscribe, wantsToAnswer } from './push'
+import { hasChosen, notify, pushState, shareToken, subscribe } from './push'
 import { signOutAtProvider, tokenOf } from './signin'
 
 export interface PhoneState extends Pick<LineState, 'call' | 'joinable' | 'session'> {
@@ -78,7 +78,7 @@ export class Phone {
   getSnapshot = () => this.state
 
   start(): Promise<void> {
-    navigator.serviceWorker?.addEventListener('message', () => this.ringing.forEach((call) => void this.answerIfWanted(call)), { signal: this.stopped.signal })
+    navigator.serviceWorker?.addEventListener('message', () => this.ringing.forEach((call) => void this.doAsChosen(call)), { signal: this.stopped.signal })
     return this.client.start()
   }
 
@@ -224,7 +224,7 @@ export class Phone {
     for (const call of before) if (!now.some((c) => c.id === call.id)) this.notify('ended', call)
     for (const call of now.filter((c) => !before.some(({ id }) => id === c.id))) {
       if (document.hidden) this.notify('ring', call)
-      void this.answerIfWanted(call)
+      void this.doAsChosen(call)
     }
   }
 
@@ -237,8 +237,9 @@ export class Phone {
     if (type === 'missed' && document.hidden) this.notify('missed', call)
   }
 
-  private async answerIfWanted({ id, video }: Call): Promise<void> {
-    if (await wantsToAnswer(id).catch(() => false)) await this.answer(video, id)
+  private async doAsChosen({ id, video }: Call): Promise<void> {
+    if (await hasChosen('answer', id).catch(() => false)) await this.answer(video, id)
+    else if (await hasChosen('decline', id).catch(() => false)) this.hangUp(id)
   }
 
   private notify(type: Parameters<typeof notify>[0], call: Call): void {

@@ -47,9 +47,9 @@ export async function shareToken(user: string, token: string | undefined): Promi
   await (await shared()).put('catalog', new Response(JSON.stringify(catalog ?? {})))
 }
 
-/** Whether the user has chosen Answer in the notification of a call. It is true once. */
-export async function wantsToAnswer(call: string): Promise<boolean> {
-  return available() && (await shared()).delete(`answer/${call}`)
+/** Whether the user has made a choice in the notification of a call. It is true once. */
+export async function hasChosen(choice: 'answer' | 'decline', call: string): Promise<boolean> {
+  return available() && (await shared()).delete(`${choice}/${call}`)
 }
 
 /** Shows or withdraws the notification of a call. The mesh pushes nothing to a page that has acknowledged an event, even if it is hidden. */

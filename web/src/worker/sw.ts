@@ -109,12 +109,12 @@ async function showPush(data: PushMessageData | null): Promise<void> {
 
 async function decline(m: Message): Promise<void> {
   const res = await ask(m, '/decline', { method: 'POST' })
-  if (res.status === 401) await open(m, false) // the app can sign in again
+  if (res.status === 401) await open(m, 'decline') // The app can renew the token.
 }
 
-/** The wish to answer goes through the cache and not the URL, because no link may answer a call. */
-async function open(m: Message, answer: boolean): Promise<void> {
-  if (answer) await (await shared()).put(`answer/${m.call_id}`, new Response(''))
+/** The user's choice goes through the cache and not the URL, because no link may answer a call. */
+async function open(m: Message, choice?: 'answer' | 'decline'): Promise<void> {
+  if (choice) await (await shared()).put(`${choice}/${m.call_id}`, new Response(''))
   const windows = await self.clients.matchAll({ type: 'window', includeUncontrolled: true })
   const app = windows.find((w) => {
     const params = new URL(w.url).searchParams
@@ -136,5 +136,5 @@ self.addEventListener('notificationclick', (e) => {
   const m = e.notification.data as Message | null
   e.notification.close()
   if (!m) return e.waitUntil(self.clients.openWindow(appURL('')))
-  e.waitUntil(e.action === 'decline' ? decline(m) : open(m, e.action === 'answer'))
+  e.waitUntil(e.action === 'decline' ? decline(m) : open(m, e.action === 'answer' ? 'answer' : undefined))
 })
