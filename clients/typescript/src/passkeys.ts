@@ -113,10 +113,11 @@ export class PasskeySignIn {
   }
 
   /**
-   * Signs in with a passkey that the user chooses. among limits the choice, as to the excludeCredentials of an invitation's options.
+   * Signs in with a passkey that the user chooses. With the link for another device, only passkeys of its account are offered.
    * Throws ApiError, or what the authenticator throws.
    */
-  async signIn(among?: object[]): Promise<SignedIn> {
+  async signIn(link?: OpenedInvitation): Promise<SignedIn> {
+    const among = (link?.options as { excludeCredentials?: object[] } | undefined)?.excludeCredentials
     const { options } = await this.post<{ options: object }>('challenge', {})
     return this.enter('passkey', { credential: await this.authenticator.get(among?.length ? { ...options, allowCredentials: among } : options) })
   }

@@ -41,9 +41,9 @@ export const forgetInvitation = () => void tabStorage.removeItem(inviteKey)
 
 export const signInWithPasskey = () => enter(() => passkeys().signIn())
 
-export function acceptInvitation(code: string, { kind, options }: OpenedInvitation): Promise<Account> {
+export function acceptInvitation(code: string, invitation: OpenedInvitation): Promise<Account> {
   return enter(() => passkeys().register(code).catch((err: unknown) => {
-    if (kind === 'device' && (err as Error).name === 'InvalidStateError') return passkeys().signIn((options as PublicKeyCredentialCreationOptionsJSON).excludeCredentials) // The passkey has come here by syncing.
+    if (invitation.kind === 'device' && (err as Error).name === 'InvalidStateError') return passkeys().signIn(invitation) // The passkey has come here by syncing.
     throw err
   }))
 }
