@@ -58,6 +58,7 @@ describe('passkeys', () => {
 
     await first.rows('passkeys').filter({ hasNotText: 'Used by this device' }).getByRole('button').click()
     await second.reads('This device was signed out.')
+    await first.has(1, 'passkeys') // Devices are signed out before the passkey is deleted.
     await second.press('Sign in with a passkey')
     await second.reads('This passkey is not known here.')
     await first.reads('Your only passkey cannot be removed.')

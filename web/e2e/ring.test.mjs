@@ -123,6 +123,7 @@ describe('the app', () => {
     })
     const notified = async (text) => {
       const data = await until('a push arrives', () => push.messages.shift())
+      await worker.evaluate(() => delete self.shown)
       await devTools.send('ServiceWorker.deliverPushMessage', { origin: eu.http, registrationId, data })
       await until(`the notification says "${text}"`, async () => (await worker.evaluate(() => self.shown)) === text)
     }
@@ -136,12 +137,6 @@ describe('the app', () => {
     await alice.press('Hang up')
     await notified('Alice: Missed call')
 
-    await alice.press('Call Bob')
-    await notified('Alice: Incoming call')
-    await alice.notices('Declined', () => choose('decline'))
-    await notified('Alice: Call ended')
-    assert.ok(await worker.evaluate(async () => (await self.registration.getNotifications()).some((n) => n.body === 'Call ended')), 'every push leaves a notification')
-
     const noted = (part) => worker.evaluate(async (part) => (await (await caches.open('meridian')).keys()).find((r) => r.url.includes(part))?.url, part)
     await worker.evaluate(async (url) => (await caches.open('meridian')).put(url, new Response('expired')), await noted('/token/'))
     await alice.press('Call Bob')
@@ -152,8 +147,14 @@ describe('the app', () => {
     await bob.page.goto(`${eu.http}/healthz`)
     await alice.contact(bob).getByText(/Last seen/).waitFor()
 
-    await alice.press('Video call Bob')
+    await alice.press('Call Bob')
     push.messages.splice(0, (await until('the ring is pushed', () => push.messages.findIndex((m) => JSON.parse(m).type === 'ring') + 1)) - 1)
+    await notified('Alice: Incoming call')
+    await alice.notices('Declined', () => choose('decline'))
+    await notified('Alice: Call ended')
+    assert.ok(await worker.evaluate(async () => (await self.registration.getNotifications()).some((n) => n.body === 'Call ended')), 'every push leaves a notification')
+
+    await alice.press('Video call Bob')
     await notified('Alice: Incoming video call')
     await choose('answer')
     await until('the worker has noted the answer', () => noted('/answer/'))
