@@ -154,7 +154,7 @@ func TestARoleInOneProjectSeesNoOther(t *testing.T) {
 		actor, err := c.ManagesUsers((&http.Request{Method: http.MethodPost, Header: http.Header{"Authorization": {"Bearer " + bearer}}}).WithContext(t.Context()), id)
 		return fmt.Sprint(actor, " ", err == nil)
 	}
-	require.Equal(t, []string{"operator:pat true", " false", " false", " true"}, []string{manages(pat, "shop"), manages(pat, ""), manages(sam, "shop"), manages("other", "shop")})
+	require.Equal(t, []string{"operator:pat true", "operator:pat false", "operator:sam false", " true"}, []string{manages(pat, "shop"), manages(pat, ""), manages(sam, "shop"), manages("other", "shop")})
 	c.want(http.StatusAccepted, c.admin, "DELETE /v1/projects/shop")
 	c.want(http.StatusUnauthorized, pat, "GET /v1/console/me")
 }
