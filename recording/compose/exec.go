@@ -9,12 +9,11 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/ffmpeg"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
-	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
 )
 
 const (
-	niceness    = 10
 	stopTimeout = 10 * time.Second // from the end of the context until a child is killed
 	maxJobBytes = 1 << 20
 )
@@ -82,8 +81,8 @@ func Exec(ctx context.Context, command []string, job Job, progress func(Progress
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start the composer: %w", err)
 	}
-	_ = osprocess.SetPriority(cmd.Process.Pid, niceness) // it works at any priority
-	_ = json.NewEncoder(stdin).Encode(job)               // a child that does not read is reported below
+	_ = osprocess.SetPriority(cmd.Process.Pid, ffmpeg.Niceness) // it works at any priority
+	_ = json.NewEncoder(stdin).Encode(job)                      // a child that does not read is reported below
 
 	var last report
 	for lines := json.NewDecoder(stdout); !last.Ended; {

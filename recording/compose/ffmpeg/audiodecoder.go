@@ -8,6 +8,7 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
 
+	"github.com/meridian-sfu/meridian/internal/ffmpeg"
 	"github.com/meridian-sfu/meridian/recording/track"
 )
 
@@ -28,7 +29,7 @@ type AudioDecoder struct {
 
 // NewAudioDecoder starts a decoder. Unless it is prompt, it holds samples back until more come or its input is closed. Close it.
 func NewAudioDecoder(ctx context.Context, codec string, prompt bool) (*AudioDecoder, error) {
-	info, options := track.Info{Codec: codec, Channels: 1}, words("-threads 1 -probesize 32 -analyzeduration 1")
+	info, options := track.Info{Codec: codec, Channels: 1}, ffmpeg.Words("-threads 1 -probesize 32 -analyzeduration 1")
 	if codec == track.Opus { // ffmpeg's own decoder conceals no losses, and delays SILK by some samples
 		info.Channels, options = 2, append(options, "-nofind_stream_info", "-c:a", "libopus")
 	}
@@ -36,16 +37,16 @@ func NewAudioDecoder(ctx context.Context, codec string, prompt bool) (*AudioDeco
 	if prompt {
 		flush = 1
 	}
-	p, err := start(ctx, unused, options, input("matroska", 0), words("-ar %d -ac 2 -flush_packets %d -f s16le pipe:1", SampleRate, flush))
+	p, err := start(ctx, ffmpeg.Unused, options, ffmpeg.Input("matroska", 0), ffmpeg.Words("-ar %d -ac 2 -flush_packets %d -f s16le pipe:1", SampleRate, flush))
 	if err != nil {
 		return nil, err
 	}
-	packets, err := track.NewWriter(p.in, info)
+	packets, err := track.NewWriter(p.run.In, info)
 	if err != nil {
 		p.Close()
 		return nil, err
 	}
-	return &AudioDecoder{process: p, codec: codec, packets: packets, samples: bufio.NewReaderSize(p.out, 64<<10)}, nil
+	return &AudioDecoder{process: p, codec: codec, packets: packets, samples: bufio.NewReaderSize(p.run.Out, 64<<10)}, nil
 }
 
 // Write queues a packet for Flush.
@@ -61,7 +62,7 @@ func (d *AudioDecoder) Flush() error { return d.packets.Flush() }
 // Read fills buf with the next samples. The error is io.EOF after CloseInput and the last samples.
 func (d *AudioDecoder) Read(buf []byte) error {
 	_, err := io.ReadFull(d.samples, buf)
-	return d.explain(err)
+	return d.run.Explain(err)
 }
 
 // Samples returns the length of a packet in samples at SampleRate, or 0 if a decoder would refuse it.

@@ -11,6 +11,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/meridian-sfu/meridian/internal/ffmpeg"
 )
 
 // Codec is what an Encoder makes.
@@ -83,18 +85,18 @@ type Encoder struct {
 
 // NewVideoEncoder starts an encoder of H264 or VP8.
 func NewVideoEncoder(ctx context.Context, codec Codec, s VideoSettings) (*Encoder, error) {
-	options := words("-c:v libx264 -preset ultrafast -crf %d -x264-params aud=1:scenecut=0:deblock=0,0%s -f h264", cmp.Or(s.Quality, 24), profileTools[s.Profile])
+	options := ffmpeg.Words("-c:v libx264 -preset ultrafast -crf %d -x264-params aud=1:scenecut=0:deblock=0,0%s -f h264", cmp.Or(s.Quality, 24), profileTools[s.Profile])
 	if codec == VP8 {
-		options = words("-c:v libvpx -deadline realtime -cpu-used -12 -lag-in-frames 0 -auto-alt-ref 0 -crf %d -b:v %dk -f ivf", max(4, cmp.Or(s.Quality, 10)), s.Kbps)
+		options = ffmpeg.Words("-c:v libvpx -deadline realtime -cpu-used -12 -lag-in-frames 0 -auto-alt-ref 0 -crf %d -b:v %dk -f ivf", max(4, cmp.Or(s.Quality, 10)), s.Kbps)
 		if s.Quality > 10 { // libvpx takes the factor for a wish, and the least quantizer for a rule
-			options = append(options, words("-qmin %d", s.Quality)...)
+			options = append(options, ffmpeg.Words("-qmin %d", s.Quality)...)
 		}
 	}
-	e, err := newEncoder(ctx, codec, words("-threads 1 -pixel_format yuv420p -video_size %dx%d -framerate %d", s.Size.X, s.Size.Y, s.Framerate),
-		input("rawvideo", 0), options, words("-threads 2 -maxrate %dk -bufsize %dk -g %d -keyint_min %[3]d", s.Kbps, s.Kbps, s.KeyframeFrames),
-		words("-color_range tv -colorspace smpte170m -color_primaries bt709 -color_trc bt709 -fps_mode passthrough"))
+	e, err := newEncoder(ctx, codec, ffmpeg.Words("-threads 1 -pixel_format yuv420p -video_size %dx%d -framerate %d", s.Size.X, s.Size.Y, s.Framerate),
+		ffmpeg.Input("rawvideo", 0), options, ffmpeg.Words("-threads 2 -maxrate %dk -bufsize %dk -g %d -keyint_min %[3]d", s.Kbps, s.Kbps, s.KeyframeFrames),
+		ffmpeg.Words("-color_range tv -colorspace smpte170m -color_primaries bt709 -color_trc bt709 -fps_mode passthrough"))
 	if err == nil {
-		widen(e.in, 1<<20)
+		ffmpeg.Widen(e.run.In, 1<<20)
 	}
 	return e, err
 }
@@ -112,7 +114,7 @@ func NewAudioEncoderAt(ctx context.Context, codec Codec, kbps, rate int) (*Encod
 		MP3:  "-c:a libmp3lame -reservoir 0 -write_xing 0 -id3v2_version 0 -f mp3",
 		PCM:  "-f s16le",
 	}[codec])
-	e, err := newEncoder(ctx, codec, words("-ar %d -ac 2", SampleRate), input("s16le", 0), options, words("-ar %d -b:a %dk", rate, kbps))
+	e, err := newEncoder(ctx, codec, ffmpeg.Words("-ar %d -ac 2", SampleRate), ffmpeg.Input("s16le", 0), options, ffmpeg.Words("-ar %d -b:a %dk", rate, kbps))
 	if err == nil {
 		e.rate = rate
 	}
@@ -120,16 +122,16 @@ func NewAudioEncoderAt(ctx context.Context, codec Codec, kbps, rate int) (*Encod
 }
 
 func newEncoder(ctx context.Context, codec Codec, args ...[]string) (*Encoder, error) {
-	p, err := start(ctx, unused, words("-probesize 32 -analyzeduration 1"), slices.Concat(args...), words("-flush_packets 1 pipe:1"))
+	p, err := start(ctx, ffmpeg.Unused, ffmpeg.Words("-probesize 32 -analyzeduration 1"), slices.Concat(args...), ffmpeg.Words("-flush_packets 1 pipe:1"))
 	if err != nil {
 		return nil, err
 	}
-	return &Encoder{process: p, codec: codec, packets: bufio.NewReaderSize(p.out, 64<<10)}, nil
+	return &Encoder{process: p, codec: codec, packets: bufio.NewReaderSize(p.run.Out, 64<<10)}, nil
 }
 
 // Write encodes a picture or samples. If it fails, Read tells why.
 func (e *Encoder) Write(b []byte) error {
-	_, err := e.in.Write(b)
+	_, err := e.run.In.Write(b)
 	return err
 }
 
@@ -152,7 +154,7 @@ func (e *Encoder) Read() (packet []byte, err error) {
 			e.began = bytes.HasPrefix(packet, []byte("OpusTags")) // the last header (RFC 7845 §3)
 		}
 	}
-	return packet, e.explain(err)
+	return packet, e.run.Explain(err)
 }
 
 func (e *Encoder) take(n int) ([]byte, error) {
@@ -172,9 +174,9 @@ func (e *Encoder) accessUnit() ([]byte, error) {
 		}
 		searched = max(1, len(e.pending)-len(delimiter))
 		e.pending = slices.Grow(e.pending, 64<<10)
-		n, err := e.out.Read(e.pending[len(e.pending):cap(e.pending)])
+		n, err := e.run.Out.Read(e.pending[len(e.pending):cap(e.pending)])
 		e.pending = e.pending[:len(e.pending)+n]
-		if errors.Is(err, io.EOF) && len(e.pending) > 0 && e.wait() == nil {
+		if errors.Is(err, io.EOF) && len(e.pending) > 0 && e.run.Wait() == nil {
 			unit := e.pending
 			e.pending = nil
 			return unit, nil

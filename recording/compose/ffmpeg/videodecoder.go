@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/ffmpeg"
 	"github.com/meridian-sfu/meridian/recording/track"
 )
 
@@ -56,23 +57,23 @@ func NewVideoDecoder(ctx context.Context, info track.Info, sizes []image.Point) 
 		fmt.Sprintf("setpts='mod(PTS,%d)'", int64(eraSeconds*1000)),
 		"showinfo=checksum=0", // logs the time and the size of each picture before the picture is written
 	}, ",")
-	options := words("-loglevel level+info -copyts -dts_error_threshold 1e9 -nofind_stream_info -threads 1 -flags low_delay -max_pixels %d", maxPixels)
+	options := ffmpeg.Words("-loglevel level+info -copyts -dts_error_threshold 1e9 -nofind_stream_info -threads 1 -flags low_delay -max_pixels %d", maxPixels)
 	if info.Codec == track.VP9 { // ffmpeg's own decoder puts out every spatial layer
 		options = append(options, "-c:v", "libvpx-vp9")
 	}
-	p, err := start(ctx, logOutput, options, input("matroska", 0), []string{"-vf", filters},
-		words("-noautoscale -fps_mode passthrough -threads 1 -flush_packets 1 -avioflags direct -f rawvideo pipe:1"))
+	p, err := start(ctx, ffmpeg.LogOutput, options, ffmpeg.Input("matroska", 0), []string{"-vf", filters},
+		ffmpeg.Words("-noautoscale -fps_mode passthrough -threads 1 -flush_packets 1 -avioflags direct -f rawvideo pipe:1"))
 	if err != nil {
 		return nil, err
 	}
-	widen(p.out, 256<<10)
+	ffmpeg.Widen(p.run.Out, 256<<10)
 	info.Encrypted, info.Duration = false, 0
-	frames, err := track.NewWriter(p.in, info)
+	frames, err := track.NewWriter(p.run.In, info)
 	if err != nil {
 		p.Close()
 		return nil, err
 	}
-	return &VideoDecoder{process: p, sizes: sizes, frames: frames, reorders: info.Reorder() > 0, last: -1, log: bufio.NewReader(p.third)}, nil
+	return &VideoDecoder{process: p, sizes: sizes, frames: frames, reorders: info.Reorder() > 0, last: -1, log: bufio.NewReader(p.run.Third)}, nil
 }
 
 // Write decodes a frame. Read returns its picture, fitted into size, unless size is zero or the frame is damaged. Frames are
@@ -102,11 +103,11 @@ func (d *VideoDecoder) Read(buf []byte) (Decoded, error) {
 	for {
 		line, err := d.log.ReadSlice('\n')
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-			return Decoded{}, d.explain(err)
+			return Decoded{}, d.run.Explain(err)
 		}
 		if !bytes.Contains(line, []byte(" pts:")) {
 			if bytes.Contains(line, []byte("[error]")) || bytes.Contains(line, []byte("[fatal]")) {
-				_, _ = d.stderr.Write(line)
+				_, _ = d.run.Stderr.Write(line)
 			}
 			continue
 		}
@@ -124,7 +125,7 @@ func (d *VideoDecoder) Read(buf []byte) (Decoded, error) {
 		p := Decoded{At: time.Duration(n[0]/wishes) * time.Millisecond, Size: image.Pt(int(n[1]), int(n[2]))}
 		size := p.Size.X * p.Size.Y * 3 / 2
 		p.Pix = slices.Grow(buf[:0], size)[:size]
-		_, err = io.ReadFull(d.out, p.Pix)
-		return p, d.explain(err)
+		_, err = io.ReadFull(d.run.Out, p.Pix)
+		return p, d.run.Explain(err)
 	}
 }

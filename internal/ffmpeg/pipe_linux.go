@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// widen lets a pipe hold about a picture, which saves many switches between the two processes. The kernel may refuse.
-func widen(pipe *os.File, bytes int) {
+// Widen lets a pipe hold about a picture, which saves many switches between the two processes. The kernel may refuse.
+func Widen(pipe *os.File, bytes int) {
 	if raw, err := pipe.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, bytes) })
 	}

@@ -1,7 +1,0 @@
-//go:build !linux
-
-package ffmpeg
-
-import "os"
-
-func widen(*os.File, int) {}
