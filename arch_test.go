@@ -125,6 +125,8 @@ var allowed = map[string][]string{
 	"gossip":           {"internal/meshnet", "internal/meshpb/gossippb"},
 	"gossip/ownership": {"internal/meshnet", "internal/meshpb/ownershippb"},
 
+	"ingress": {"ingress/internal/*", "internal/cluster", "internal/participant"},
+
 	"internal/account":                    {},
 	"internal/apiclient":                  {},
 	"internal/audit":                      {},
@@ -195,7 +197,7 @@ var allowed = map[string][]string{
 	"internal/userinput":                  {},
 	"internal/wait":                       {},
 
-	"node":                      {"admission", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "geo", "geo/nameserver", "geo/nearest", "gossip", "gossip/ownership", "internal/cluster", "internal/db", "internal/meshnet", "internal/participant", "internal/testkit/testnet", "internal/usage", "node/*", "recording", "web"},
+	"node":                      {"admission", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "geo", "geo/nameserver", "geo/nearest", "gossip", "gossip/ownership", "ingress", "internal/cluster", "internal/db", "internal/meshnet", "internal/participant", "internal/testkit/testnet", "internal/usage", "node/*", "recording", "web"},
 	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb", "node/internal/dispatch"},
 	"node/api":                  {"internal/session/report", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
 	"node/backup":               {"calls/call", "internal/cluster", "internal/db", "internal/db/sqldb", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "node/internal/registry"},

@@ -166,6 +166,14 @@ recording:                   # docs/apps/recording.md; the same on all nodes
   keep: 0                    # a recording's files after its end, such as 30d; 0: for ever
   webhook_networks: []       # private networks in which the webhooks of an egress request, and the streams and buckets of further projects, may be
 
+ingress:                     # encoders and cameras (docs/apps/ingress.md); a listener without an address is off
+  rtmp: ""                   # such as 0.0.0.0:1935
+  rtmps: ""                  # such as 0.0.0.0:1936, with the certificate of http.tls
+  srt: ""                    # such as 0.0.0.0:9000 (UDP)
+  host: ""                   # in the URLs for encoders; default: dns.zone, else the host of http.url
+  networks: []               # private networks from which further projects may pull URLs
+  max_mbit: 50               # an input that sends more is disconnected
+
 limits:                      # a second; 0: no limit. Joins above a limit wait up to 4 s, then they are refused. Ten seconds' worth may come at once
   joins:                     # of new participants at this node, so that running calls do not suffer; default: 100 for each processor
   joins_per_address: 200     # many phones share the address of their carrier

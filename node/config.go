@@ -14,6 +14,7 @@ import (
 	"github.com/meridian-sfu/meridian/calls"
 	"github.com/meridian-sfu/meridian/calls/auth"
 	"github.com/meridian-sfu/meridian/geo/nearest"
+	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -75,6 +76,7 @@ type Config struct {
 	Calls calls.Config
 	Auth  auth.Config
 
+	Ingress  ingress.Config
 	Console  ConsoleConfig
 	Limits   limits.Config
 	Sessions journal.Config
@@ -227,6 +229,7 @@ func DefaultConfig() Config {
 		TURN:  TURNConfig{MaxMbit: 20},
 		Calls: calls.DefaultConfig(),
 
+		Ingress:  ingress.DefaultConfig(),
 		Limits:   limits.DefaultConfig(),
 		Backup:   backup.DefaultSchedule(),
 		Sessions: journal.DefaultConfig(),
@@ -266,6 +269,10 @@ func (c *Config) Validate() error {
 	errs = append(errs, c.Mesh.validate(), c.HTTP.validate(), c.validateTLS(), c.Media.validate(), c.DNS.validate(), c.portConflicts(), c.Trace.Validate(), c.validateWebhooks())
 	errs = append(errs, c.TURN.validate(), c.Limits.Validate(), c.Calls.Validate(), c.Auth.Validate(), c.validateConsole(), c.Media.Recording.Validate(), c.validateRoomRules())
 	errs = append(errs, nearest.CheckRules(c.Networks), c.validatePublicAddress(), c.validateSessions(), c.Projects.validate(), c.Backup.Validate(c.Stores()))
+	errs = append(errs, c.Ingress.Validate())
+	if c.Ingress.RTMPS.IsValid() && !c.HTTP.TLS.On() {
+		bad("ingress.rtmps: needs the node's certificate: set http.tls.mode to acme or files, or let a proxy pass TLS on to ingress.rtmp")
+	}
 	if c.Rooms.EmptyTimeout <= 0 || c.Rooms.DepartureTimeout <= 0 {
 		bad("rooms: empty_timeout and departure_timeout must be positive")
 	}

@@ -37,6 +37,14 @@ func (c *Config) listenPorts() []listenPort {
 	if c.TURN.UDPPort != 0 && c.relays() {
 		list = append(list, listenPort{"turn.udp_port", "UDP", c.HTTP.Listen.Addr(), uint16(c.TURN.UDPPort), false})
 	}
+	for _, p := range []struct {
+		key, protocol string
+		at            netip.AddrPort
+	}{{"ingress.rtmp", "TCP", c.Ingress.RTMP}, {"ingress.rtmps", "TCP", c.Ingress.RTMPS}, {"ingress.srt", "UDP", c.Ingress.SRT}} {
+		if p.at.IsValid() {
+			list = append(list, listenPort{p.key, p.protocol, p.at.Addr(), p.at.Port(), false})
+		}
+	}
 	return list
 }
 

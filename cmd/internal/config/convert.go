@@ -108,6 +108,7 @@ func (f *File) NodeConfig() (node.Config, error) {
 		fail("recording.webhook_networks", err)
 		cfg.Media.Recording.WebhookNetworks = append(cfg.Media.Recording.WebhookNetworks, prefix)
 	}
+	f.Ingress.to(&cfg, fail)
 	set(&cfg.Limits.Participants, f.Limits.Participants)
 	set(&cfg.Limits.Joins, f.Limits.Joins)
 	set(&cfg.Limits.JoinsPerAddress, f.Limits.JoinsPerAddress)

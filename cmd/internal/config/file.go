@@ -200,6 +200,8 @@ type File struct {
 	Console consoleSection `yaml:"console"`
 	// Where and how rooms are recorded, which [Recording](../apps/recording.md) describes. These keys are the same on all nodes.
 	Recording recordingSection `yaml:"recording"`
+	// Where encoders connect, and which URLs may be pulled, as [Ingress](../apps/ingress.md) describes. Give all nodes the same ports.
+	Ingress ingressSection `yaml:"ingress"`
 	// How the secrets of [projects](../operations/projects.md) (tenants) are encrypted. These keys are the same on all nodes.
 	Projects struct {
 		// The key that encrypts projects at rest, in Raft, on disk and in backups, with at least 32 characters. `openssl rand -hex 32` makes one. Without it

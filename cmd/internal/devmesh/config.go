@@ -120,6 +120,9 @@ func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]me
 	}
 	f.Recording.WebhookNetworks = []string{"127.0.0.0/8", "::1"} // the developer's backend is on this machine
 	f.Recording.Rooms = map[string]string{"asked-*": "asked", "required-*": "required"}
+	if n.Ingress {
+		f.Ingress.RTMP, f.Ingress.SRT = n.listen(n.Port+4), n.listen(n.Port+5)
+	}
 	if n.Adjust != nil {
 		n.Adjust(&f)
 	}

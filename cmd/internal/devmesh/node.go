@@ -22,7 +22,7 @@ const (
 	Secret = token.DevLongSecret
 )
 
-// Each dev node has ten ports: HTTP first, then mesh UDP, media UDP and ICE-TCP.
+// Each dev node has ten ports: HTTP first, then mesh UDP, media UDP, ICE-TCP, RTMP and SRT.
 const (
 	BasePort     = 7880
 	portsPerNode = 10
@@ -51,6 +51,7 @@ type Node struct {
 	Address  string // default: loopback address
 	Port     int
 	Passkeys bool // Its users can sign in with them. Release 0.3 refuses such a configuration.
+	Ingress  bool // It listens for encoders. Earlier releases refuse such a configuration.
 	Options
 	child *osprocess.Child // nil until Run starts it
 }

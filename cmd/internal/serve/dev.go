@@ -36,7 +36,7 @@ API key "` + devmesh.Key + `", secret "` + token.DevSecret + `", as LiveKit's ex
 				return cli.UsageError("--delay: %w", err)
 			}
 			for _, n := range nodes {
-				n.Options = options
+				n.Options, n.Ingress = options, true
 			}
 			if err := devmesh.CheckPorts(cmd.Context(), nodes); err != nil {
 				return err

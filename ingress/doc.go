@@ -1,0 +1,2 @@
+// Package ingress brings encoders, cameras and URLs into rooms.
+package ingress
