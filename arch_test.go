@@ -18,7 +18,7 @@ const module = "github.com/meridian-sfu/meridian/"
 // leaves import only other leaves of this module. Every package may import them.
 var leaves = []string{
 	"internal/account", "internal/audit", "internal/disk", "internal/ffmpeg", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
-	"internal/media/prefetch", "internal/media/rtpstream", "internal/media/srtp", "internal/media/udpbatch", "internal/media/videoheader", "internal/mesh",
+	"internal/media/prefetch", "internal/media/rtpframe", "internal/media/rtpstream", "internal/media/srtp", "internal/media/udpbatch", "internal/media/videoheader", "internal/mesh",
 	"internal/metric", "internal/osprocess", "internal/overload", "internal/project", "internal/ratelimit", "internal/seal", "internal/session", "internal/sharedconfig",
 	"internal/stats", "internal/token", "internal/trace", "internal/userinput", "internal/wait",
 }
@@ -141,6 +141,7 @@ var allowed = map[string][]string{
 	"internal/logonce":                    {},
 	"internal/media/congestion":           {},
 	"internal/media/prefetch":             {},
+	"internal/media/rtpframe":             {},
 	"internal/media/rtpstream":            {},
 	"internal/media/srtp":                 {},
 	"internal/media/udpbatch":             {},

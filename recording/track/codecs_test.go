@@ -14,6 +14,8 @@ import (
 	pion "github.com/pion/rtp/codecs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/media/rtpframe"
 )
 
 // clipNames are files that ffmpeg made: see testdata/make.sh.
@@ -26,7 +28,7 @@ func readClip(t testing.TB, name string) (Info, []Frame) {
 }
 
 func annexB(frame []byte) (b []byte) {
-	for unit, rest := nextUnit(frame); unit != nil; unit, rest = nextUnit(rest) {
+	for unit, rest := rtpframe.NextUnit(frame); unit != nil; unit, rest = rtpframe.NextUnit(rest) {
 		b = append(append(b, startCode...), unit...)
 	}
 	return b
@@ -226,7 +228,7 @@ func TestSpatialLayersBecomeASuperframe(t *testing.T) {
 					if !test.upper {
 						want, width = want[:1], 100
 					}
-					assert.Equal(t, want, splitSuperframe(frames[i].Data))
+					assert.Equal(t, want, rtpframe.SplitSuperframe(frames[i].Data))
 					assert.Equal(t, width, info.Width)
 				}
 			})
@@ -261,11 +263,11 @@ func TestEncryptedUnitsCanBeDecrypted(t *testing.T) {
 		var sealed []Frame
 		for _, f := range clip {
 			clearBytes := 0 // up to the second byte of the first slice
-			for unit, rest := nextUnit(f.Data); !unitSyntaxOf(want.Codec).hasSlice(unit); unit, rest = nextUnit(rest) {
+			for unit, rest := rtpframe.NextUnit(f.Data); !isSlice(want.Codec, unit); unit, rest = rtpframe.NextUnit(rest) {
 				clearBytes += 4 + len(unit)
 			}
 			slice := seal(annexB(f.Data), clearBytes+4+2)[clearBytes+4:]
-			sealed = append(sealed, Frame{Data: appendUnit(slices.Clone(f.Data[:clearBytes]), slice)})
+			sealed = append(sealed, Frame{Data: rtpframe.AppendUnit(slices.Clone(f.Data[:clearBytes]), slice)})
 		}
 		simulate(t, func(r *rig) {
 			k := r.play(Config{Encrypted: true}, want.Codec, sealed, 200, losing(0))
@@ -302,8 +304,16 @@ func TestEncryptedLayersCanBeDecrypted(t *testing.T) {
 				}
 				data, err := info.Decrypt(f.Data, unseal)
 				require.NoError(t, err)
-				assert.Equal(t, want, splitSuperframe(data))
+				assert.Equal(t, want, rtpframe.SplitSuperframe(data))
 			}
 		})
 	}
+}
+
+// isSlice reports whether a NAL unit has data of a picture (H.264 table 7-1, H.265 table 7-1).
+func isSlice(mime string, unit []byte) bool {
+	if mime == H264 {
+		return unit[0]&0x1f <= 5
+	}
+	return unit[0]>>1 < 32
 }

@@ -2,8 +2,9 @@ package track
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
+
+	"github.com/meridian-sfu/meridian/internal/media/rtpframe"
 )
 
 var startCode = []byte{0, 0, 0, 1}
@@ -26,14 +27,14 @@ func (i Info) Decrypt(data []byte, decrypt func(frame []byte) ([]byte, error)) (
 
 func decryptLayers(data []byte, decrypt func([]byte) ([]byte, error)) (out []byte, err error) {
 	var sizes []int
-	for _, layer := range splitSuperframe(data) {
+	for _, layer := range rtpframe.SplitSuperframe(data) {
 		if layer, err = decrypt(layer); err != nil {
 			return nil, err
 		}
 		out, sizes = append(out, layer...), append(sizes, len(layer))
 	}
 	if len(sizes) > 1 {
-		out = appendSuperframeIndex(out, sizes)
+		out = rtpframe.AppendSuperframeIndex(out, sizes)
 	}
 	return out, nil
 }
@@ -42,7 +43,7 @@ func decryptUnits(data []byte, decrypt func([]byte) ([]byte, error)) (out []byte
 	var stream []byte
 	for len(data) > 0 {
 		var unit []byte
-		if unit, data = nextUnit(data); unit == nil {
+		if unit, data = rtpframe.NextUnit(data); unit == nil {
 			return nil, formatError("a NAL unit is longer than its frame")
 		}
 		stream = append(append(stream, startCode...), unit...)
@@ -52,24 +53,8 @@ func decryptUnits(data []byte, decrypt func([]byte) ([]byte, error)) (out []byte
 	}
 	for unit := range bytes.SplitSeq(stream, startCode[1:]) {
 		if unit = bytes.TrimRight(unit, "\x00"); len(unit) > 0 {
-			out = appendUnit(out, unit)
+			out = rtpframe.AppendUnit(out, unit)
 		}
 	}
 	return out, nil
-}
-
-// nextUnit splits the first NAL unit off a frame. Both results are nil if it is malformed.
-func nextUnit(b []byte) (unit, rest []byte) {
-	if len(b) < 4 {
-		return nil, nil
-	}
-	n := binary.BigEndian.Uint32(b)
-	if b = b[4:]; n == 0 || uint64(n) > uint64(len(b)) {
-		return nil, nil
-	}
-	return b[:n], b[n:]
-}
-
-func appendUnit(b, unit []byte) []byte {
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(unit))), unit...)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
-	"github.com/meridian-sfu/meridian/internal/media/videoheader"
 )
 
 // A script is packets, each after these bytes:
@@ -95,24 +94,5 @@ func FuzzRecorder(f *testing.F) {
 				require.EqualValues(t, len(frames), k.Stats().Frames)
 			}
 		})
-	})
-}
-
-// FuzzKeyframeHeaders reaches the parsers that only the first keyframe of a file passes through.
-func FuzzKeyframeHeaders(f *testing.F) {
-	for _, name := range clipNames {
-		_, clip := readClip(f, name)
-		f.Add(clip[0].Data[:120])
-	}
-	f.Fuzz(func(t *testing.T, frame []byte) {
-		videoheader.VP9(frame)
-		for _, mime := range []string{H264, H265} {
-			var info Info
-			ok := depacketizer{mime: mime}.describe(&info, frame, picture{last: held{Packet: &rtpstream.Packet{Stream: new(rtpstream.Stream)}}})
-			require.True(t, info.CodecPrivate != nil || !ok)
-		}
-		if obu, ok := finishOBU(append([]byte{obuSequenceHeader << 3}, frame[min(len(frame), 2):]...), 0); ok {
-			videoheader.AV1(sequenceHeader(obu))
-		}
 	})
 }

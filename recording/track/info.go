@@ -6,21 +6,23 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/media/rtpframe"
 )
 
 // MaxFrameBytes is the size of the largest frame that is recorded, written or read.
-const MaxFrameBytes = 8 << 20
+const MaxFrameBytes = rtpframe.MaxFrameBytes
 
 // The media types of the codecs that a file can hold.
 const (
-	Opus = "audio/opus"
-	PCMU = "audio/PCMU"
-	PCMA = "audio/PCMA"
-	VP8  = "video/VP8"
-	VP9  = "video/VP9"
-	AV1  = "video/AV1"
-	H264 = "video/H264"
-	H265 = "video/H265"
+	Opus = rtpframe.Opus
+	PCMU = rtpframe.PCMU
+	PCMA = rtpframe.PCMA
+	VP8  = rtpframe.VP8
+	VP9  = rtpframe.VP9
+	AV1  = rtpframe.AV1
+	H264 = rtpframe.H264
+	H265 = rtpframe.H265
 )
 
 // ErrCodec reports a codec that a file cannot hold.
@@ -53,8 +55,8 @@ func (i Info) Audio() bool {
 // Reorder returns how far the time of a frame may lie before that of an earlier frame. Frames are in the order of decoding, and the
 // B-frames of H.264 and H.265 are shown before frames that precede them. For other codecs it is 0.
 func (i Info) Reorder() time.Duration {
-	if c := codecOf(i.Codec); c != nil && unitSyntaxOf(c.mime) != nil {
-		return maxReorder
+	if c := codecOf(i.Codec); c != nil && (c.mime == H264 || c.mime == H265) {
+		return rtpframe.MaxReorder
 	}
 	return 0
 }

@@ -26,14 +26,14 @@ const (
 	packetsPerRound = 6 * (25 + 15*packetsPerFrame) // of one call
 )
 
-func newLoad(t testing.TB, create func(FileInfo) (io.WriteCloser, error), calls int) *load {
+func newLoad(t testing.TB, create func(FileInfo) (io.WriteCloser, error), calls int, now func() time.Time) *load {
 	l := &load{start: time.Now(), payload: make([]byte, 1150)}
 	for range 6 * calls {
 		clock := NewClock()
 		for _, info := range []rtpstream.SourceInfo{{MIMEType: Opus, Audio: true, ClockRate: 48000}, {MIMEType: VP8, ClockRate: 90000}} {
 			s := rtpstream.NewSource(info, noFeedback{})
 			s.Stream(0).SetClock(rtpstream.SenderClock{NTP: 1 << 62})
-			k, err := New(Config{Source: s, Clock: clock, Create: create})
+			k, err := newRecorder(Config{Source: s, Clock: clock, Create: create}, now)
 			require.NoError(t, err)
 			l.sources, l.recorders = append(l.sources, s), append(l.recorders, k)
 		}
@@ -81,16 +81,16 @@ func BenchmarkFlush(b *testing.B) {
 		{"20 calls to files", 20, func(FileInfo) (io.WriteCloser, error) { return os.CreateTemp(dir, "") }},
 	} {
 		b.Run(test.name, func(b *testing.B) {
-			l := newLoad(b, test.create, test.calls)
-			least := forever
+			now := time.Now()
+			l := newLoad(b, test.create, test.calls, func() time.Time { return now })
+			least := time.Hour
 			for b.Loop() {
 				b.StopTimer()
 				l.produce()
+				now = now.Add(flushEvery) // as if the round had taken its time
 				b.StartTimer()
 				began := time.Now()
 				for _, k := range l.recorders {
-					k.inbox.firstAt = began.Add(-flushEvery) // as if the round had taken its time
-					k.created, k.origin = began.Add(-time.Duration(l.round)*flushEvery), time.Time{}
 					k.Flush(time.Duration(l.round) * flushEvery)
 				}
 				least = min(least, time.Since(began))
@@ -102,15 +102,5 @@ func BenchmarkFlush(b *testing.B) {
 				require.NoError(b, k.Close(time.Duration(l.round)*flushEvery))
 			}
 		})
-	}
-}
-
-func BenchmarkWritePacket(b *testing.B) {
-	var pool rtpstream.Pool
-	in, p := inbox{batch: batch{packets: make([]*rtpstream.Packet, 0, videoInboxPackets)}}, pool.Get()
-	for b.Loop() {
-		if in.WritePacket(p); len(in.packets) == 50 {
-			in.take(in.packets[:0])
-		}
 	}
 }

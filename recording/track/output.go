@@ -4,19 +4,21 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/meridian-sfu/meridian/internal/media/rtpframe"
 )
 
-// output is the file of a Recorder. It begins with the first frame, and keeps the times of frames ascending, except those of B-frames.
+// output is the file of a Recorder. It begins with the first frame.
 type output struct {
 	info   Info // of video: completed by the first keyframe
 	create func(FileInfo) (io.WriteCloser, error)
-	begin  time.Duration // when the Recorder was made; no frame is earlier
 	start  time.Duration // FileInfo.At
 	file   io.WriteCloser
 	writer *Writer
-	stats  Stats
 	err    error
 }
+
+var _ rtpframe.Sink = (*output)(nil)
 
 func newOutput(c Config, codec *codec) output {
 	info := Info{Codec: codec.mime, Encrypted: c.Encrypted}
@@ -35,36 +37,12 @@ func newOutput(c Config, codec *codec) output {
 
 func (o *output) begun() bool { return o.writer != nil }
 
-// write writes a frame whose At counts from the start of the recording, at least a millisecond after the previous one. It
-// refuses a frame that this would move too far beyond its arrival: the publisher sends more than a thousand a second.
-func (o *output) write(f Frame, arrival time.Duration) bool {
-	at := max(f.At, o.begin).Round(time.Millisecond)
-	if o.begun() {
-		at = max(at, o.stats.End+time.Millisecond)
-	}
-	if at > max(arrival, o.begin)+maxSkew+maxSkew/10 || !o.begun() && !o.open(at) {
-		return false
-	}
-	f.At = at
-	return o.put(f)
-}
-
-// put writes a frame at its time, into a file that has begun.
-func (o *output) put(f Frame) bool {
-	at := f.At.Round(time.Millisecond)
-	f.At = at - o.start
-	if o.err = o.writer.Write(f); o.err != nil {
-		return false
-	}
-	o.stats.Frames++
-	o.stats.End = max(o.stats.End, at)
-	return true
-}
-
-func (o *output) open(at time.Duration) bool {
+// Begin implements rtpframe.Sink.
+func (o *output) Begin(at time.Duration, h rtpframe.Header) bool {
 	if o.err != nil {
 		return false
 	}
+	o.info.CodecPrivate, o.info.Width, o.info.Height = h.CodecPrivate, h.Width, h.Height
 	file, err := o.create(FileInfo{At: at, Ext: o.info.Ext(), Codec: o.info.Codec})
 	if err != nil {
 		o.err = fmt.Errorf("track: create the file: %w", err)
@@ -75,10 +53,20 @@ func (o *output) open(at time.Duration) bool {
 	return o.err == nil
 }
 
+// Write implements rtpframe.Sink.
+func (o *output) Write(f rtpframe.Frame) bool {
+	if o.err != nil {
+		return false
+	}
+	f.At -= o.start
+	err := o.writer.Write(Frame(f))
+	o.err = o.writer.err
+	return err == nil
+}
+
 func (o *output) flush() {
-	if o.begun() {
+	if o.begun() && o.err == nil {
 		o.err = o.writer.Flush()
-		o.stats.Bytes = uint64(o.writer.written)
 	}
 }
 

@@ -7,11 +7,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpframe"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 // patience is how long a missing packet is waited for, from the arrival of a later one.
 const patience = 700 * time.Millisecond
+
+// Clock maps the wall clock of one publisher, which its sender reports tell (RFC 3550 §6.4.1), to the time of the recording, so that its
+// sources stay in step whatever their delays are. It is safe for concurrent use.
+type Clock struct{ clock rtpframe.Clock }
+
+// NewClock returns the clock for a publisher's sources in one recording.
+func NewClock() *Clock { return new(Clock) }
 
 // Config says what a Recorder records, and where to.
 type Config struct {
@@ -52,33 +60,19 @@ type Stats struct {
 
 // Recorder writes one source into one file. Its methods are safe for concurrent use; Config.Create must not call Flush or Close.
 type Recorder struct {
-	inbox   inbox
-	sub     *rtpstream.Subscription
-	created time.Time
-
 	mu     sync.Mutex
-	media  media               // guarded by mu
+	frames *rtpframe.Assembler // guarded by mu
 	out    output              // guarded by mu
-	spare  []*rtpstream.Packet // guarded by mu; takes turns with the inbox's
-	origin time.Time           // guarded by mu; the start of the recording on this process's clock
 	closed bool                // guarded by mu
 
 	statsMu sync.Mutex
 	stats   Stats // guarded by statsMu
 }
 
-// media turns packets into frames: audio or video. All times count from the start of the recording.
-type media interface {
-	// add takes over a packet.
-	add(p held)
-	// drain writes the frames that are ready. Packets that have been missing since giveUp are not waited for.
-	drain(now, giveUp time.Duration)
-	// release releases all packets.
-	release()
-}
-
 // New subscribes to a source. It returns ErrCodec for a source that cannot be recorded.
-func New(c Config) (*Recorder, error) {
+func New(c Config) (*Recorder, error) { return newRecorder(c, time.Now) }
+
+func newRecorder(c Config, now func() time.Time) (r *Recorder, err error) {
 	if c.Source == nil || c.Create == nil {
 		return nil, errors.New("track: Config needs Source and Create")
 	}
@@ -92,17 +86,13 @@ func New(c Config) (*Recorder, error) {
 	case c.Clock == nil:
 		c.Clock = NewClock()
 	}
-	size := videoInboxPackets
-	if info.Audio {
-		size = audioInboxPackets
-	}
-	r := &Recorder{created: time.Now(), spare: make([]*rtpstream.Packet, 0, size), out: newOutput(c, codec)}
-	r.inbox.packets = make([]*rtpstream.Packet, 0, size)
-	r.sub = c.Source.Subscribe(&r.inbox)
-	if info.Audio {
-		r.media = newAudio(c, codec, r.sub, &r.out)
-	} else {
-		r.media = newVideo(c, codec, r.sub, &r.out)
+	r = &Recorder{out: newOutput(c, codec)}
+	r.frames, err = rtpframe.New(rtpframe.Config{
+		Source: c.Source, Sink: &r.out, Clock: &c.Clock.clock, Patience: patience, Replay: !c.NoReplay,
+		Encrypted: c.Encrypted, Width: r.out.info.Width, Height: r.out.info.Height, Now: now,
+	})
+	if err != nil {
+		return nil, err
 	}
 	return r, nil
 }
@@ -114,7 +104,8 @@ func (r *Recorder) Flush(now time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.closed {
-		r.flushLocked(now, now-patience)
+		r.frames.Flush(now)
+		r.writeLocked(now)
 	}
 	return r.out.err
 }
@@ -125,10 +116,8 @@ func (r *Recorder) Close(now time.Duration) error {
 	defer r.mu.Unlock()
 	if !r.closed {
 		r.closed = true
-		r.sub.Close()
-		r.inbox.close()
-		r.flushLocked(now, forever)
-		r.media.release()
+		r.frames.Close(now)
+		r.writeLocked(now)
 		r.out.close()
 	}
 	return r.out.err
@@ -141,31 +130,21 @@ func (r *Recorder) Stats() Stats {
 	return r.stats
 }
 
-func (r *Recorder) flushLocked(now, giveUp time.Duration) {
-	// now was read a moment ago, so the earliest origin is the true one. A much later one means that the caller's clock was set.
-	if origin := time.Now().Add(-now); r.origin.IsZero() || origin.Before(r.origin) || origin.Sub(r.origin) > maxSkew {
-		r.origin = origin
-	}
-	r.out.begin = max(r.created.Sub(r.origin), 0)
-	b := r.inbox.take(r.spare)
-	if len(b.packets) > 0 {
-		first, latest := b.firstAt.Sub(r.origin), time.Since(r.origin)
-		shift := first - b.packets[0].Arrival
-		for _, p := range b.packets {
-			r.media.add(held{p, min(max(p.Arrival+shift, first), latest)})
-		}
-	}
-	clear(b.packets)
-	r.spare = b.packets[:0]
-	r.out.stats.Dropped += b.dropped
-	if r.out.err != nil {
-		r.sub.Close()
-		r.media.release()
-		return
-	}
-	r.media.drain(now, giveUp)
+// writeLocked writes the new frames. After an error it unsubscribes.
+func (r *Recorder) writeLocked(now time.Duration) {
 	r.out.flush()
+	s := r.frames.Stats()
+	stats := Stats{
+		Frames: s.Frames, Missing: s.Missing, Malformed: s.Malformed, Recovered: s.Recovered, Dropped: s.Dropped,
+		Switches: s.Switches, Jumps: s.Jumps, Encoding: s.Encoding, End: s.End,
+	}
+	if r.out.begun() {
+		stats.Bytes = uint64(r.out.writer.written)
+	}
 	r.statsMu.Lock()
-	r.stats = r.out.stats
+	r.stats = stats
 	r.statsMu.Unlock()
+	if r.out.err != nil {
+		r.frames.Close(now)
+	}
 }

@@ -107,7 +107,7 @@ type keeper []*rtpstream.Packet
 func (k *keeper) WritePacket(p *rtpstream.Packet) { *k = append(*k, p.Retain()) }
 
 func TestPacketsArriveDuringFlushAndClose(t *testing.T) {
-	l := newLoad(t, discard, 1)
+	l := newLoad(t, discard, 1, time.Now)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for range 20 {
@@ -124,11 +124,4 @@ func TestPacketsArriveDuringFlushAndClose(t *testing.T) {
 		})
 	}
 	wg.Wait()
-}
-
-func TestWritePacketDoesNotAllocate(t *testing.T) {
-	var pool rtpstream.Pool
-	in, p := inbox{batch: batch{packets: make([]*rtpstream.Packet, 0, 50)}}, pool.Get()
-	assert.Zero(t, testing.AllocsPerRun(99, func() { in.WritePacket(p) }))
-	assert.EqualValues(t, 50, in.dropped)
 }

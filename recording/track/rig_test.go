@@ -25,6 +25,16 @@ const (
 	never      = time.Duration(-1)
 )
 
+// Limits that package rtpframe states, and numbers of the specifications.
+const (
+	maxSkew           = time.Second
+	videoInboxPackets = 2048
+
+	payloadTypePCMU, payloadTypePCMA = 0, 8
+	obuTemporalDelimiter, obuHasSize = 2, 0x02
+	superframeMarker                 = 0xc0
+)
+
 // rig is a recording in simulated time: events in their order, and a Flush of every recorder twice a second.
 type rig struct {
 	t      *testing.T

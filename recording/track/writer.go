@@ -16,7 +16,7 @@ import (
 // flushBytes is how much a Writer collects before it flushes by itself.
 const flushBytes = 4 << 20
 
-// buffers holds the memory in which frames and clusters are put together. Recorders that are flushed in turn share a few buffers,
+// buffers holds the memory in which clusters are put together. Recorders that are flushed in turn share a few buffers,
 // which stay in the processor's cache.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 

@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"encoding/binary"
@@ -55,7 +55,7 @@ func appendAV1(b []byte, packets []held) (_ []byte, ok bool) {
 	return b[:start], !open || packets[len(packets)-1].Spatial > 0
 }
 
-// finishOBU gives the OBU from start on its size, or removes it if Matroska does not store its type.
+// finishOBU gives the OBU from start on its size, or removes it if a frame does not keep its type.
 func finishOBU(b []byte, start int) ([]byte, bool) {
 	if start == len(b) {
 		return b, true
@@ -76,16 +76,23 @@ func finishOBU(b []byte, start int) ([]byte, bool) {
 	return slices.Insert(b, body, binary.AppendUvarint(length[:0], uint64(len(b)-body))...), true
 }
 
+// nextOBU splits the first OBU off a frame from appendAV1. Both results are nil at its end.
+func nextOBU(frame []byte) (obu, rest []byte) {
+	if len(frame) == 0 {
+		return nil, nil
+	}
+	head := obuHeaderBytes(frame[0])
+	length, used := binary.Uvarint(frame[head:])
+	end := head + used + int(length)
+	return frame[:end], frame[end:]
+}
+
 // sequenceHeader returns that OBU of a frame from appendAV1, or nil.
 func sequenceHeader(frame []byte) []byte {
-	for len(frame) > 0 {
-		head := obuHeaderBytes(frame[0])
-		length, used := binary.Uvarint(frame[head:])
-		end := head + used + int(length)
-		if obuType(frame[0]) == obuSequenceHeader {
-			return frame[:end]
+	for obu, rest := nextOBU(frame); obu != nil; obu, rest = nextOBU(rest) {
+		if obuType(obu[0]) == obuSequenceHeader {
+			return obu
 		}
-		frame = frame[end:]
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"time"
@@ -14,7 +14,7 @@ const (
 	retarget   = 200 * time.Millisecond
 )
 
-// timing maps the RTP timestamps of one stream to the time of the recording:
+// timing maps the RTP timestamps of one stream to the local time:
 //
 //	time = timestamp in seconds + offset
 //

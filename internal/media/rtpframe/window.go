@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"math"
@@ -18,7 +18,7 @@ const (
 // held is a retained packet.
 type held struct {
 	*rtpstream.Packet
-	at time.Duration // arrival, since the start of the recording; in a window, that of a later packet if it came earlier
+	at time.Duration // arrival, since the start; in a window, that of a later packet if it came earlier
 }
 
 // lostAfter returns how many packets are missing between next and this one. Those withheld on purpose are not missing.

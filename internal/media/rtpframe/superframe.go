@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 // A superframe is the frames of one VP9 picture, followed by an index (VP9 bitstream specification, annex B):
 //
@@ -9,8 +9,8 @@ const (
 	maxLayers        = 8
 )
 
-// appendSuperframeIndex appends the index for 1 to maxLayers frames.
-func appendSuperframeIndex(b []byte, sizes []int) []byte {
+// AppendSuperframeIndex appends the index for 1 to maxLayers frames.
+func AppendSuperframeIndex(b []byte, sizes []int) []byte {
 	marker := superframeMarker | 2<<3 | byte(len(sizes)-1)
 	b = append(b, marker)
 	for _, n := range sizes {
@@ -19,8 +19,8 @@ func appendSuperframeIndex(b []byte, sizes []int) []byte {
 	return append(b, marker)
 }
 
-// splitSuperframe returns the frames of a superframe, or b itself if it has no valid index.
-func splitSuperframe(b []byte) (frames [][]byte) {
+// SplitSuperframe returns the frames of a superframe, or b itself if it has no valid index.
+func SplitSuperframe(b []byte) (frames [][]byte) {
 	if len(b) == 0 || b[len(b)-1]&superframeMask != superframeMarker {
 		return [][]byte{b}
 	}

@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"sync"
@@ -18,20 +18,18 @@ const (
 	floorSpan = 5 * time.Second
 )
 
-// Clock maps the wall clock of one publisher, which its sender reports tell (RFC 3550 §6.4.1), to the time of the recording. All
+// Clock maps the wall clock of one publisher, which its sender reports tell (RFC 3550 §6.4.1), to the local time. All
 // its sources use the same offset, so they stay in step whatever their delays are. The offset follows the stream with the least
-// delay, since the publisher's clock drifts against the node's. A Clock is safe for concurrent use.
+// delay, since the publisher's clock drifts against the node's. A Clock is safe for concurrent use,
+// and its zero value is ready.
 type Clock struct {
 	mu       sync.Mutex
 	set      bool          // guarded by mu, like all below
-	offset   time.Duration // time of the recording − the publisher's
+	offset   time.Duration // local time − the publisher's
 	least    floor         // of the offsets that streams proposed
 	setAt    time.Duration
 	agreedAt time.Duration // of the latest proposal near offset
 }
-
-// NewClock returns the clock for a publisher's sources in one recording.
-func NewClock() *Clock { return new(Clock) }
 
 // agree takes the offset that one stream would have by itself, and returns the one to use. A stream that disagrees keeps its own.
 // When all have disagreed for some time, the publisher's clock was set, and the Clock starts over.

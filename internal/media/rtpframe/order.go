@@ -1,10 +1,10 @@
-package track
+package rtpframe
 
 import "time"
 
 const (
-	// maxReorder is how far the time of a picture may lie before that of a picture that is decoded earlier.
-	maxReorder = 2 * time.Second
+	// MaxReorder is how far the time of a picture may lie before that of a picture that is decoded earlier.
+	MaxReorder = 2 * time.Second
 	// maxBFrames is the longest run of such pictures: a decoder keeps no more (H.264 §A.3.1).
 	maxBFrames = 16
 	// maxSqueeze is how much closer than their timestamps two pictures may be written, so that B-frames fit between them.
@@ -36,11 +36,11 @@ func (o *order) between(timestamp uint64) (at time.Duration, ok bool) {
 	if from.timestamp == 0 || timestamp <= from.timestamp || timestamp >= to.timestamp || o.run == maxBFrames {
 		return 0, false
 	}
-	if to.timestamp-timestamp > videoTicks(maxReorder) {
+	if to.timestamp-timestamp > videoTicks(MaxReorder) {
 		return 0, false
 	}
 	share := float64(to.timestamp-timestamp) / float64(to.timestamp-from.timestamp)
-	return to.at - min(time.Duration(share*float64(to.at-from.at)), maxReorder), true
+	return to.at - min(time.Duration(share*float64(to.at-from.at)), MaxReorder), true
 }
 
 // earliest returns the earliest time for the next anchor.
@@ -48,7 +48,7 @@ func (o *order) earliest(timestamp uint64) time.Duration {
 	if o.later.timestamp == 0 || timestamp <= o.later.timestamp {
 		return -forever
 	}
-	return o.later.at + time.Duration(min(timestamp-o.later.timestamp, videoTicks(maxReorder)))*time.Millisecond/(90*maxSqueeze)
+	return o.later.at + time.Duration(min(timestamp-o.later.timestamp, videoTicks(MaxReorder)))*time.Millisecond/(90*maxSqueeze)
 }
 
 // addAnchor notes an anchor that was written.

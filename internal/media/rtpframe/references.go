@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"encoding/binary"
@@ -20,7 +20,7 @@ const stuckAfter = 2 * time.Second
 type references struct {
 	mime     string
 	broken   uint8    // bit t: a picture of temporal layer t is missing that later ones may refer to
-	absent   uint64   // bit n: the picture n before the previous one is not in the file; in flexible mode
+	absent   uint64   // bit n: the picture n before the previous one was not written; in flexible mode
 	lossy    bool     // something was lost since the keyframe
 	stuck    bool     // pictures are still left out long after the loss
 	previous position // of the previous packet
@@ -119,7 +119,7 @@ func (r *references) canDecode(pic picture, here position) bool {
 
 func layersUpTo(temporal uint8) uint8 { return 1<<(min(temporal, 7)+1) - 1 }
 
-// hasListed reports whether the pictures that a VP9 picture lists as its references are in the file (RFC 9628 §4.2).
+// hasListed reports whether the pictures that a VP9 picture lists as its references were written (RFC 9628 §4.2).
 func (r *references) hasListed(pic picture) bool {
 	for _, h := range pic.packets {
 		if !h.FrameStart {

@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import "encoding/binary"
 
@@ -110,10 +110,10 @@ func (s *unitSyntax) appendUnits(b []byte, packets []held) ([]byte, bool) {
 				if unit, rest = nextAggregated(rest); unit == nil {
 					return b, false
 				}
-				b = appendUnit(b, unit)
+				b = AppendUnit(b, unit)
 			}
 		default:
-			b = appendUnit(b, payload)
+			b = AppendUnit(b, payload)
 		}
 	}
 	return b, open == 0
@@ -122,7 +122,7 @@ func (s *unitSyntax) appendUnits(b []byte, packets []held) ([]byte, bool) {
 // isKeyframe reports whether a frame has all that a decoder needs to start.
 func (s *unitSyntax) isKeyframe(frame []byte) bool {
 	var types uint64
-	for unit, rest := nextUnit(frame); unit != nil; unit, rest = nextUnit(rest) {
+	for unit, rest := NextUnit(frame); unit != nil; unit, rest = NextUnit(rest) {
 		types |= 1 << s.typeOf(unit)
 	}
 	return types&s.keySlices != 0 && types&s.parameterSets == s.parameterSets
@@ -130,10 +130,27 @@ func (s *unitSyntax) isKeyframe(frame []byte) bool {
 
 // find returns the first unit of a type in a frame, or nil.
 func (s *unitSyntax) find(frame []byte, kind byte) []byte {
-	for unit, rest := nextUnit(frame); unit != nil; unit, rest = nextUnit(rest) {
+	for unit, rest := NextUnit(frame); unit != nil; unit, rest = NextUnit(rest) {
 		if s.typeOf(unit) == kind {
 			return unit
 		}
 	}
 	return nil
+}
+
+// NextUnit splits the first NAL unit off a frame. Both results are nil if it is malformed.
+func NextUnit(b []byte) (unit, rest []byte) {
+	if len(b) < 4 {
+		return nil, nil
+	}
+	n := binary.BigEndian.Uint32(b)
+	if b = b[4:]; n == 0 || uint64(n) > uint64(len(b)) {
+		return nil, nil
+	}
+	return b[:n], b[n:]
+}
+
+// AppendUnit appends a NAL unit after its length.
+func AppendUnit(b, unit []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(unit))), unit...)
 }

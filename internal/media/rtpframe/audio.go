@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"encoding/binary"
@@ -25,7 +25,7 @@ type audio struct {
 	previous uint64 // ExtTimestamp of the previous frame; 0 before the first
 }
 
-func newAudio(c Config, codec *codec, sub *rtpstream.Subscription, out *output) *audio {
+func newAudio(c Config, codec codec, sub *rtpstream.Subscription, out *output) *audio {
 	sub.SetDemand(rtpstream.Everything(1))
 	return &audio{
 		out: out, mime: codec.mime, red: c.Source.Info.RED,

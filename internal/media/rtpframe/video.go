@@ -1,13 +1,14 @@
-package track
+package rtpframe
 
 import (
+	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 )
 
 const (
-	// silentAfter is the silence of the recorded encoding after which the smaller ones are demanded too. They stay so for
+	// silentAfter is the silence of the current encoding after which the smaller ones are demanded too. They stay so for
 	// standbyFor, so that a still screen does not start and stop encoders.
 	silentAfter = 700 * time.Millisecond
 	standbyFor  = 10 * time.Second
@@ -23,6 +24,9 @@ const (
 	keyframeAgain = 10 * time.Second
 )
 
+// buffers holds the memory in which frames are put together. Assemblers that are flushed in turn share a few, which stay in the cache.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // video writes the pictures of the best encoding that arrives. It changes to another at a keyframe of that one.
 type video struct {
 	sub          *rtpstream.Subscription
@@ -30,13 +34,13 @@ type video struct {
 	depacketizer depacketizer
 	lanes        []*lane // by encoding
 	current      *lane   // nil until a keyframe has come
-	replay       bool    // the file may begin with pictures from the past
+	replay       bool    // the output may begin with pictures from the past
 	keyframeDue  time.Duration
 	standbyUntil time.Duration
 }
 
-func newVideo(c Config, codec *codec, sub *rtpstream.Subscription, out *output) *video {
-	v := &video{sub: sub, out: out, replay: !c.NoReplay, depacketizer: depacketizer{mime: codec.mime, encrypted: c.Encrypted}}
+func newVideo(c Config, codec codec, sub *rtpstream.Subscription, out *output) *video {
+	v := &video{sub: sub, out: out, replay: c.Replay, depacketizer: depacketizer{mime: codec.mime, encrypted: c.Encrypted}}
 	sub.SetDemand(rtpstream.Everything(rtpstream.AllEncodings))
 	canReplay := false
 	for e := range uint8(c.Source.Info.Encodings) {
@@ -52,7 +56,7 @@ func newVideo(c Config, codec *codec, sub *rtpstream.Subscription, out *output) 
 
 func (v *video) add(h held) {
 	l := v.lanes[h.Stream.Encoding]
-	if h.Past && l != v.current && (v.current != nil || !v.replay) { // these pictures are older than those in the file
+	if h.Past && l != v.current && (v.current != nil || !v.replay) { // these pictures are older than those that were written
 		h.Release()
 		return
 	}
@@ -167,7 +171,7 @@ func (v *video) write(buf *[]byte, l *lane, pic picture, at time.Duration) bool 
 		return false
 	case !keyframe && (l.references.needKeyframe() || pic.first.PayloadType != l.payloadType):
 		return false
-	case !v.out.begun() && !v.depacketizer.describe(&v.out.info, data, pic):
+	case !v.out.begun && !v.depacketizer.describe(&v.out.header, data, pic):
 		return false
 	}
 	*buf = data
@@ -211,7 +215,7 @@ func (v *video) demand(now time.Duration) {
 }
 
 // request asks for the keyframes that are needed. The producer merges and throttles requests. One for repair is sent sooner, and
-// is used whenever the file has no picture meanwhile.
+// is used whenever the output has no picture meanwhile.
 func (v *video) request(now time.Duration) {
 	if v.sub.Source().Muted() {
 		return

@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"slices"
@@ -27,7 +27,7 @@ type picture struct {
 	keyframe    bool   // by the packets' marks
 }
 
-func newLane(c *codec, t timing) *lane {
+func newLane(c codec, t timing) *lane {
 	l := &lane{timing: t, units: unitSyntaxOf(c.mime), references: references{mime: c.mime}}
 	l.references.breakAll()
 	return l
@@ -126,7 +126,7 @@ func (l *lane) stamp(pic picture) time.Duration {
 	return max(l.timing.stamp(timestamp, pic.first.at), l.order.earliest(timestamp))
 }
 
-// bFrame returns the time of a picture if it is shown before one that is in the file.
+// bFrame returns the time of a picture if it is shown before one that was written.
 func (l *lane) bFrame(pic picture) (at time.Duration, ok bool) {
 	at, ok = l.order.between(pic.last.ExtTimestamp)
 	return at, ok && !pic.keyframe

@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"sync"
@@ -13,11 +13,14 @@ const (
 	audioInboxPackets = 512
 )
 
-// inbox is the sink of a Recorder. When it is full it drops new packets, not old ones: what it holds stays decodable.
+// inbox is the sink of an Assembler. When it is full it drops new packets, not old ones: what it holds stays decodable.
 type inbox struct {
 	mu     sync.Mutex
 	batch       // guarded by mu
 	closed bool // guarded by mu
+
+	arrived chan<- struct{} // Config.Arrived
+	now     func() time.Time
 }
 
 // batch is the packets between two flushes, each retained.
@@ -41,7 +44,11 @@ func (in *inbox) WritePacket(p *rtpstream.Packet) {
 		in.dropped++
 	default:
 		if n == 0 {
-			in.firstAt = time.Now()
+			in.firstAt = in.now()
+			select {
+			case in.arrived <- struct{}{}:
+			default:
+			}
 		}
 		in.packets = append(in.packets, p.Retain())
 	}

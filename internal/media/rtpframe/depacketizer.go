@@ -1,4 +1,4 @@
-package track
+package rtpframe
 
 import (
 	"bytes"
@@ -32,8 +32,8 @@ func (d depacketizer) appendFrame(b []byte, pic picture) (frame []byte, keyframe
 	return b, ok && pic.keyframe && syntax.isKeyframe(b), ok
 }
 
-// describe completes the description of a track from its first keyframe, and reports whether that has a readable header.
-func (d depacketizer) describe(i *Info, keyframe []byte, pic picture) (ok bool) {
+// describe completes the header of a track from its first keyframe, and reports whether that has a readable header.
+func (d depacketizer) describe(i *Header, keyframe []byte, pic picture) (ok bool) {
 	var s videoheader.Size
 	switch d.mime {
 	case VP8:
@@ -100,7 +100,7 @@ func appendVP9(b []byte, packets []held, encrypted bool) ([]byte, bool) {
 	}
 	b = b[:end]
 	if len(sizes) > 1 || encrypted && end > 0 && b[end-1]&superframeMask == superframeMarker { // or it could pass for an index
-		b = appendSuperframeIndex(b, sizes)
+		b = AppendSuperframeIndex(b, sizes)
 	}
 	return b, true
 }
