@@ -29,7 +29,7 @@ const (
 )
 
 // create handles an offer for a new session.
-func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role) error {
+func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role, base string) error {
 	guest, err := s.deps.Admit(r, role)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role) error
 			h.Add("Link", link)
 		}
 	}
-	h.Set("Location", paths[role]+"/"+x.id)
+	h.Set("Location", base+"/"+x.id)
 	h.Set("ETag", x.etag)
 	h.Set("Accept-Patch", typeFragment)
 	h.Set("Content-Type", typeSDP)

@@ -8,6 +8,9 @@
 // A publisher is a participant like any other. So is a viewer: the sources of the room go to its m-lines in the order in which the node
 // learns of them, and a source that finds no free m-line waits for one. With ?participant=IDENTITY a viewer gets the sources of one participant.
 //
+// A publisher may send the stream key of an ingress in place of an access token: as the bearer token, as the whole Authorization header, or
+// in the path, /whip/v1/{key}. Then its session is at /whip/v1/{key}/{session}.
+//
 // A session is served by the node that made it. Its URL names that node, so that any other node can forward requests to it.
 //
 // # Entry points

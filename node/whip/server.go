@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -125,7 +126,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		role = Viewer
 		id, _ = strings.CutPrefix(r.URL.Path, paths[Viewer])
 	}
-	id = strings.Trim(id, "/")
+	id, base := strings.Trim(id, "/"), paths[role]
+	if role == Publisher {
+		var key string
+		if key, id = splitKey(r.Method, id); key != "" {
+			base += "/" + url.PathEscape(key)
+		}
+		r = withBearer(r, key)
+	}
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
@@ -141,15 +149,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	serve := func() error { return s.serveSession(w, r, role, id) }
 	if id == "" {
-		serve = func() error { return s.serveEndpoint(w, r, role) }
+		serve = func() error { return s.serveEndpoint(w, r, role, base) }
 	}
 	if err := serve(); err != nil {
 		s.refuse(w, role, err)
 	}
 }
 
-// serveEndpoint serves the URL at which sessions are created.
-func (s *Server) serveEndpoint(w http.ResponseWriter, r *http.Request, role Role) error {
+// serveEndpoint serves the URL at which sessions are created. Their URLs are below base.
+func (s *Server) serveEndpoint(w http.ResponseWriter, r *http.Request, role Role, base string) error {
 	switch r.Method {
 	case http.MethodPost:
 		known := []string{"access_token"}
@@ -159,7 +167,7 @@ func (s *Server) serveEndpoint(w http.ResponseWriter, r *http.Request, role Role
 		if err := userinput.CheckQuery(w.Header(), r.URL.Query(), known...); err != nil {
 			return httpapi.Coded(http.StatusBadRequest, "malformed", err.Error(), "correct the URL")
 		}
-		return s.create(w, r, role)
+		return s.create(w, r, role, base)
 	case http.MethodGet, http.MethodHead: // players recognise an endpoint by the type (draft-ietf-wish-whep-03 §4.2)
 		w.Header().Set("Content-Type", typeSDP)
 		w.WriteHeader(http.StatusOK)

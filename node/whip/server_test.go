@@ -160,6 +160,25 @@ func TestSession(t *testing.T) {
 	require.InDelta(t, 1, testutil.ToFloat64(f.metrics.requests.WithLabelValues("whip", "forbidden")), 0)
 }
 
+func TestKeyInThePathOrWithoutAScheme(t *testing.T) {
+	f := newFixture()
+	w := f.do("POST", "/whip/v1/alice", "", typeSDP, offerOfTest)
+	require.Equal(t, http.StatusCreated, w.Code, w.Body.String())
+	at := w.Header().Get("Location")
+	require.Regexp(t, "^/whip/v1/alice/[A-Z2-7]{26}-n1$", at)
+	short := strings.Replace(at, "alice/", "", 1)
+	require.Equal(t, http.StatusNoContent, f.do("PATCH", at, "", typeFragment, "a=candidate:2 x\r\n", "If-Match", "*").Code)
+	require.Equal(t, http.StatusMethodNotAllowed, f.do("POST", short, "alice", typeSDP, offerOfTest).Code, "a session is no key")
+	require.Equal(t, http.StatusUnauthorized, f.do("DELETE", short, "", "", "").Code)
+	require.Equal(t, http.StatusForbidden, f.do("DELETE", strings.Replace(at, "alice", "bob", 1), "", "", "").Code)
+	require.Equal(t, http.StatusOK, f.do("DELETE", at, "", "", "").Code)
+
+	w = f.do("POST", "/whip/v1", "", typeSDP, offerOfTest, "Authorization", "carol")
+	require.Equal(t, http.StatusCreated, w.Code, w.Body.String())
+	require.Equal(t, http.StatusOK, f.do("DELETE", w.Header().Get("Location"), "carol", "", "").Code)
+	require.Equal(t, http.StatusNotFound, f.do("POST", "/whep/v1/alice", "", typeSDP, offerOfTest).Code, "a key does not let anybody watch")
+}
+
 func TestRefusedOffers(t *testing.T) {
 	f := newFixture()
 	line := "m=audio 9 X 0\r\na=sendonly\r\n"
