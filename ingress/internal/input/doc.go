@@ -1,0 +1,2 @@
+// Package input turns a protocol into a frame.Input.
+package input

@@ -1,0 +1,115 @@
+package input
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	srt "github.com/datarhei/gosrt"
+)
+
+// srtLatency is the least time that a packet waits for retransmissions. The higher of both sides' values holds, so the sender decides.
+const srtLatency = 20 * time.Millisecond
+
+// SRTServer is a UDP port for encoders that send MPEG-TS by SRT.
+type SRTServer struct{ listener srt.Listener }
+
+// ListenSRT opens a port. The host of the address is an IP address, or empty.
+func ListenSRT(address string) (*SRTServer, error) {
+	config := srt.DefaultConfig()
+	config.ReceiverLatency, config.PeerLatency, config.PeerIdleTimeout = srtLatency, srtLatency, silenceTimeout+time.Second
+	listener, err := srt.Listen("srt", address, config)
+	if err != nil {
+		return nil, fmt.Errorf("input: SRT: %w", err)
+	}
+	return &SRTServer{listener}, nil
+}
+
+// Addr returns the address of the port.
+func (l *SRTServer) Addr() net.Addr { return l.listener.Addr() }
+
+// Close closes the port of a server that will not Serve.
+func (l *SRTServer) Close() { l.listener.Close() }
+
+// Serve serves encoders until ctx ends. It closes the port, and returns after the last handler.
+func (l *SRTServer) Serve(ctx context.Context, handle Handler) error {
+	var handlers sync.WaitGroup
+	defer handlers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, l.Close)
+	var pending lobby
+	for {
+		var request srt.ConnRequest
+		var failure error
+		if contain(func() error { request, failure = l.listener.Accept2(); return nil }) != nil {
+			continue
+		}
+		if failure != nil && ctx.Err() == nil {
+			return fmt.Errorf("input: accept SRT: %w", failure)
+		} else if request == nil {
+			return nil
+		}
+		e := &Encoder{Protocol: SRT, Key: srtKey(request.StreamId()), Remote: addrPort(request.RemoteAddr())}
+		if e.settled = pending.enter(e.Remote.Addr()); e.settled == nil {
+			request.Reject(srt.REJ_BACKLOG)
+			continue
+		}
+		handlers.Go(func() {
+			defer e.settled()
+			serveSRT(ctx, request, e, handle)
+		})
+	}
+}
+
+// srtKey returns the stream key of a stream ID, which is the key or has it as the resource of SRT's access control: #!::r=KEY,m=publish.
+func srtKey(id string) string {
+	pairs, structured := strings.CutPrefix(id, "#!::")
+	if !structured {
+		return id
+	}
+	for pair := range strings.SplitSeq(pairs, ",") {
+		if key, ok := strings.CutPrefix(pair, "r="); ok {
+			return key
+		}
+	}
+	return ""
+}
+
+func serveSRT(ctx context.Context, request srt.ConnRequest, e *Encoder, handle Handler) {
+	var answer sync.Once
+	e.demux = func(s *stream) error {
+		var conn srt.Conn
+		err := errClosed
+		answer.Do(func() {
+			if request.IsEncrypted() && contain(func() error { return request.SetPassphrase(e.Key) }) != nil {
+				request.Reject(srt.REJ_BADSECRET)
+				err = errors.New("the SRT passphrase is wrong: set it to the stream key, or leave it out")
+				return
+			}
+			conn, err = request.Accept()
+		})
+		if err != nil {
+			return err
+		}
+		s.closeWith(conn)
+		return demuxSRT(s, conn)
+	}
+	err := e.serve(ctx, handle)
+	var reason srt.RejectionReason
+	// The library's REJX_CONFLICT is 1407, where SRT's access control has 1409.
+	for refusal, code := range map[error]srt.RejectionReason{ErrKey: 1401, ErrOverload: 1402, ErrForbidden: 1403, ErrConflict: 1409} {
+		if errors.Is(err, refusal) {
+			reason = code
+		}
+	}
+	answer.Do(func() { request.Reject(cmp.Or(reason, srt.REJX_ISE)) })
+}
+
+func demuxSRT(s *stream, conn io.Reader) error { return errors.New("MPEG-TS is not read yet") }
