@@ -38,6 +38,7 @@ var allowed = map[string][]string{
 	"bench/churn":              {"bench/internal/problems", "bench/load", "internal/apiclient"},
 	"bench/failover":           {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testkit/testnet"},
 	"bench/fairness":           {"bench/internal/child", "bench/internal/problems", "bench/trunk", "bench/wan", "internal/testkit/testnet"},
+	"bench/ingest":             {"bench/internal/browser", "bench/load", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/testnet"},
 	"bench/internal/browser":   {"bench/stage"},
 	"bench/internal/child":     {},
 	"bench/internal/label":     {},
@@ -92,7 +93,7 @@ var allowed = map[string][]string{
 	"cascade/upstream":          {"cascade", "cascade/route"},
 
 	"cmd/internal/admin":                {"admission", "calls/store", "calls/user", "cmd/internal/cli", "cmd/internal/config", "cmd/internal/devmesh", "cmd/internal/nodeapi", "internal/meshnet", "internal/session/report", "internal/session/verdict", "node", "node/api", "node/backup", "recording/compose", "recording/storage", "recording/timeline"},
-	"cmd/internal/bench":                {"internal/testkit/cellular", "bench/bill", "bench/calibrate", "bench/call", "bench/floor", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/plan/siting", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
+	"cmd/internal/bench":                {"internal/testkit/cellular", "bench/bill", "bench/calibrate", "bench/call", "bench/floor", "bench/chaos", "bench/churn", "bench/failover", "bench/fairness", "bench/ingest", "bench/join", "bench/load", "bench/plan", "bench/probe", "bench/record", "bench/rehearsal", "bench/rings", "bench/rooms", "bench/scenes", "bench/soak", "bench/stage", "bench/trunk", "cmd/internal/bench/audience", "cmd/internal/bench/replay", "cmd/internal/bench/servicecost", "cmd/internal/bench/surge", "cmd/internal/cli", "cmd/internal/plan/siting", "cmd/internal/config", "cmd/internal/devmesh", "geo", "internal/apiclient", "node", "node/api"},
 	"cmd/internal/bench/audience":       {"bench/load"},
 	"cmd/internal/bench/replay":         {"cmd/internal/world", "geo", "geo/nearest"},
 	"cmd/internal/bench/servicecost":    {"bench/calibrate", "bench/load", "bench/plan", "bench/record", "bench/rings", "cmd/internal/bench/audience"},

@@ -2,8 +2,11 @@ package load
 
 import (
 	"bytes"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -24,6 +27,21 @@ type Usage struct {
 func ReadUsage(pids []int) Usage {
 	p := readProcesses(pids)
 	return Usage{p.cpu, p.rss}
+}
+
+// Family returns a process and its children (proc_tid_children(5)).
+func Family(pid int) []int {
+	pids := []int{pid}
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // The pattern is valid.
+	for _, list := range lists {
+		text, _ := os.ReadFile(list) // A thread may have ended.
+		for field := range strings.FieldsSeq(string(text)) {
+			if child, err := strconv.Atoi(field); err == nil {
+				pids = append(pids, child)
+			}
+		}
+	}
+	return pids
 }
 
 // readProcesses returns the sum over processes of this machine.

@@ -24,7 +24,7 @@ func newBenchCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newTrunkCommand(), newFailoverCommand(), newLoadCommand(), newFloorCommand(), newSoakCommand(), newFairnessCommand(), newScenesCommand(), newVoiceCommand(), newCallCommand(), newBillCommand(), newJoinCommand(), newProbeCommand(), newChurnCommand(), newRoomsCommand(), newRingsCommand(), newAudienceCommand(), newOverloadCommand(), newRecordCommand(), newCalibrateCommand(), newRehearseCommand(), newEdgesCommand(), newVerdictsCommand(), &cobra.Command{
+	cmd.AddCommand(newTrunkCommand(), newFailoverCommand(), newLoadCommand(), newFloorCommand(), newSoakCommand(), newFairnessCommand(), newScenesCommand(), newVoiceCommand(), newCallCommand(), newBillCommand(), newIngressCommand(), newJoinCommand(), newProbeCommand(), newChurnCommand(), newRoomsCommand(), newRingsCommand(), newAudienceCommand(), newOverloadCommand(), newRecordCommand(), newCalibrateCommand(), newRehearseCommand(), newEdgesCommand(), newVerdictsCommand(), &cobra.Command{
 		Use:    fairnessNode,
 		Hidden: true,
 		Args:   cobra.NoArgs,

@@ -20,6 +20,7 @@ type contestFlags struct {
 	peer, only, web, out string
 	rounds               int
 	json, show           bool
+	encoders             bool // the node at home listens for them
 }
 
 func (f *contestFlags) add(fl *pflag.FlagSet) {
@@ -61,7 +62,7 @@ type service struct {
 // services writes the configurations for one round into dir. With regions, Meridian has a node at each place.
 func (f *contestFlags) services(dir string, regions bool) (all []service, err error) {
 	if f.only != "peer" {
-		nodes := []*devmesh.Node{{ID: "home-1", Region: "us-east", Address: call.HomeAddr, Port: devmesh.BasePort}}
+		nodes := []*devmesh.Node{{ID: "home-1", Region: "us-east", Address: call.HomeAddr, Port: devmesh.BasePort, Ingress: f.encoders}}
 		if regions {
 			nodes = append(nodes, &devmesh.Node{ID: "away-1", Region: "eu-west", Address: call.AwayAddr, Port: devmesh.BasePort})
 		}

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -164,7 +163,7 @@ func (t *trials) compose(ctx context.Context, folder, output string, seconds flo
 	for {
 		select {
 		case <-time.After(200 * time.Millisecond):
-			memory = max(memory, float64(load.ReadUsage(family(child.PID())).Memory))
+			memory = max(memory, float64(load.ReadUsage(load.Family(child.PID())).Memory))
 		case <-child.Done():
 			if err := child.Wait(); err != nil {
 				return 0, 0, fmt.Errorf("composing, which needs ffmpeg: %w\n%s", err, said.String())
@@ -174,19 +173,4 @@ func (t *trials) compose(ctx context.Context, folder, output string, seconds flo
 			return cores, memory / cores, nil
 		}
 	}
-}
-
-// family returns a process and its children (proc_tid_children(5)).
-func family(pid int) []int {
-	pids := []int{pid}
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // The pattern is valid.
-	for _, list := range lists {
-		text, _ := os.ReadFile(list) // A thread may have ended.
-		for field := range strings.FieldsSeq(string(text)) {
-			if child, err := strconv.Atoi(field); err == nil {
-				pids = append(pids, child)
-			}
-		}
-	}
-	return pids
 }
