@@ -85,6 +85,7 @@ func TestArgumentErrors(t *testing.T) {
 		"edge --project shop":                 "--project needs --room",
 		"dev port":                            "did you mean --port?",
 		"dev --port many":                     `--port: "many" is not a number`,
+		"dev --port 99999999999999999999":     "is out of range",
 		"status --json=maybe":                 "not true or false",
 		"token --ttl 3600":                    "needs a unit",
 		"ca token":                            "--region is missing",

@@ -129,6 +129,14 @@ func (n *projectsNode) answer(line string) (a api.ProjectAnswer) {
 	return a
 }
 
+func TestProjectsListBitrateCeilings(t *testing.T) {
+	n := serveProjects(t)
+	n.run("projects create shop --max-subscriber-kbit 1500 --max-publisher-kbit 800")
+	require.Regexp(t, `SUBSCRIBER KBIT/S +PUBLISHER KBIT/S\ndefault .* - +-\nshop .* 1500 +800\n`, n.run("projects list"))
+	n.fails("projects set shop --max-subscriber-kbit 1.5", `"1.5" is not a whole number: write it with digits only`)
+	n.fails("projects set shop --max-publisher-kbit 1.5", "1500 is 1.5 Mbit/s")
+}
+
 func TestProjectsFromCreationToAToken(t *testing.T) {
 	const name = "=Shop\n\x1b[2J\u009b\u202e"
 	n := serveProjects(t)

@@ -14,12 +14,13 @@ import (
 // This file prints projects as text.
 
 func (t *terminalText) projects(all []api.ProjectInfo) {
-	rows := [][]string{{"PROJECT", "NAME", "STATE", "KEYS", "PARTICIPANTS", "ROOMS", "RECORDINGS", "REQUESTS/S", "MBIT/S"}}
+	rows := [][]string{{"PROJECT", "NAME", "STATE", "KEYS", "PARTICIPANTS", "ROOMS", "RECORDINGS", "REQUESTS/S", "MBIT/S", "SUBSCRIBER KBIT/S", "PUBLISHER KBIT/S"}}
 	for i := range all {
 		p, l := &all[i], all[i].Limits
 		rows = append(rows, []string{
 			p.ID.String(), optionalCell(p.Name), string(p.State), strconv.Itoa(len(p.Keys)),
 			limitCell(l.Participants), limitCell(l.Rooms), limitCell(l.Recordings), limitCell(l.Requests), limitCell(l.Mbit),
+			limitCell(l.SubscriberKbit), limitCell(l.PublisherKbit),
 		})
 	}
 	t.table(rows)

@@ -140,15 +140,25 @@ func flagError(cmd *cobra.Command, err error) error {
 			err = fmt.Errorf("%w: did you mean --%s?", err, near)
 		}
 	case errors.As(err, &invalid) && errors.As(err, &number):
-		wanted := "a number"
-		if invalid.GetFlag().Value.Type() == "bool" {
-			wanted = "true or false"
-		}
-		err = fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), wanted)
+		err = numberError(invalid.GetFlag(), invalid.GetValue(), number)
 	case errors.As(err, &invalid):
 		err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, invalid.Unwrap())
 	}
 	return UsageError("%w\nsee '%s --help'", err, cmd.CommandPath())
+}
+
+// numberError explains why the text of a numeric or boolean flag was refused. The flag's usage has its unit and range.
+func numberError(flag *pflag.Flag, text string, cause *strconv.NumError) error {
+	_, notDecimal := strconv.ParseFloat(text, 64)
+	switch {
+	case flag.Value.Type() == "bool":
+		return fmt.Errorf("--%s: %q is not true or false", flag.Name, text)
+	case errors.Is(cause, strconv.ErrRange):
+		return fmt.Errorf("--%s: %s is out of range (%s)", flag.Name, text, flag.Usage)
+	case notDecimal == nil:
+		return fmt.Errorf("--%s: %q is not a whole number: write it with digits only (%s)", flag.Name, text, flag.Usage)
+	}
+	return fmt.Errorf("--%s: %q is not a number", flag.Name, text)
 }
 
 // mistypedCommand reports whether the first argument parsed so far can only have been meant as a subcommand.
