@@ -27,6 +27,10 @@ type Audience struct {
 	JoinMinutes float64 `yaml:"join_minutes" unit:"minute"`
 	// Recorded means that all events are recorded.
 	Recorded bool `yaml:"recorded"`
+	// WebRTC is the most viewers of one event that get WebRTC, from all regions in proportion. The others get HLS by a CDN. Nil means all.
+	WebRTC *float64 `yaml:"webrtc_viewers"`
+	// Encoder is nil if the stage sends by WebRTC.
+	Encoder *Encoder `yaml:"encoder"`
 }
 
 const (
@@ -41,6 +45,17 @@ const (
 
 func (a Audience) atOnce() float64 { return max(1, a.AtOnce) }
 
+func (a Audience) viewers() float64 { return sum(slices.Sorted(maps.Values(a.Viewers))) }
+
+func (a Audience) webRTCShare() float64 {
+	if a.WebRTC == nil || *a.WebRTC >= a.viewers() {
+		return 1
+	}
+	return *a.WebRTC / a.viewers()
+}
+
+func (a Audience) hlsViewers() float64 { return a.viewers() * (1 - a.webRTCShare()) }
+
 func (a Audience) validate(number int, regions map[string]Region) error {
 	check := problems.List{Prefix: fmt.Sprintf("audiences, number %d: ", number)}
 	_, known := regions[a.From]
@@ -53,6 +68,10 @@ func (a Audience) validate(number int, regions map[string]Region) error {
 		total += a.Viewers[name]
 	}
 	check.Require(total > 0 && total <= maxViewers, "viewers must add up to more than 0 and at most %.0f, not %g", float64(maxViewers), total)
+	check.Require(a.WebRTC == nil || valid(*a.WebRTC), "webrtc_viewers must be 0 or more: leave it out if all viewers get WebRTC")
+	if a.Encoder != nil {
+		a.Encoder.check(&check)
+	}
 	check.Require(a.Microphones >= 0 && a.Cameras >= 0 && a.Microphones+a.Cameras > 0 && a.Microphones+a.Cameras <= maxSources,
 		"microphones and cameras must add up to more than 0 and at most %d", maxSources)
 	check.Require(amount(a.Minutes) && a.Minutes > 0, "minutes must be positive, not %g", a.Minutes)
@@ -64,11 +83,11 @@ func (a Audience) validate(number int, regions map[string]Region) error {
 	return check.Err()
 }
 
-// call returns an event as a call.
+// call returns an event as a call, with the viewers that get WebRTC.
 func (a Audience) call(names []string) Call {
 	c := Call{Microphones: make([]float64, len(names)), Cameras: make([]float64, len(names)), Watchers: make([]float64, len(names)), Apart: true}
 	for i, name := range names {
-		if c.Watchers[i] = a.Viewers[name]; name == a.From {
+		if c.Watchers[i] = a.Viewers[name] * a.webRTCShare(); name == a.From {
 			c.Microphones[i], c.Cameras[i] = a.Microphones, a.Cameras
 		}
 	}

@@ -15,6 +15,7 @@ func (in Input) price(p *Plan, month flows, prices Prices) {
 	home := in.Regions[p.Stores.Region]
 	homeCloud := prices.Clouds[home.Cloud]
 	between := in.withBucketTraffic(p, month)
+	_, cdn, _ := prices.cdn(in.HLS.CDN)
 	for i := range p.Regions {
 		r := &p.Regions[i]
 		at := in.Regions[r.Name]
@@ -24,6 +25,9 @@ func (in Input) price(p *Plan, month flows, prices Prices) {
 
 		// Traffic included with machines is first used for clients.
 		out, free := monthly(month.loads[i].BytesOut), place.included*r.Fleet.Hours/hoursPerMonth
+		if at.Cloud != cdn.FreeOrigin {
+			out += monthly(month.loads[i].OriginBytes)
+		}
 		r.Egress, free = place.egress.cost(max(0, out-free)), max(0, free-out)
 		for j, other := range p.Regions {
 			price, gb := place.abroad, monthly(between[i][j])
@@ -44,10 +48,12 @@ func (in Input) price(p *Plan, month flows, prices Prices) {
 		server := offer.Sizes[s.Size].PerHour*hoursPerMonth + offer.Disk*float64(s.DiskGB)
 		p.Postgres = 2*server + offer.Endpoint*hoursPerMonth*float64(len(p.Regions)) // with its standby
 	}
-	if !p.Stores.Managed {
-		p.NotInTerraform = p.Storage
+	p.CDN = in.cdnBill(prices)
+	p.CDNCost = p.CDN.TrafficCost + p.CDN.RequestCost
+	if p.NotInTerraform = p.CDNCost; !p.Stores.Managed {
+		p.NotInTerraform += p.Storage
 	}
-	p.Total = p.Nodes + p.Attached + p.Egress + p.Ocean + p.Storage + p.Postgres
+	p.Total = p.Nodes + p.Attached + p.Egress + p.Ocean + p.Storage + p.Postgres + p.CDNCost
 }
 
 // withBucketTraffic returns the bytes per second between regions, with those to and from the bucket. Tracks are uploaded twice, as they
@@ -109,7 +115,10 @@ func (p Plan) writeCosts(b *bytes.Buffer) {
 	if slices.ContainsFunc(p.Regions, func(r RegionPlan) bool { return r.StoredGB > 0 && r.Name != p.Stores.Region }) {
 		fmt.Fprintf(b, "- The inter-region costs include recordings to and from the bucket in %s. `storage_region` moves it.\n", p.Stores.Region)
 	}
-	if p.NotInTerraform > 0 {
+	if p.CDN.Name != "" {
+		fmt.Fprintf(b, "- CDN: %s %s at %s. It is in the price, but not in the Terraform.\n", Money(p.CDNCost), p.Currency, p.CDN.Name)
+	}
+	if p.NotInTerraform > p.CDNCost {
 		fmt.Fprintf(b, "- The bucket for recordings is in the price, but not in the Terraform: bring one near %s. The rest costs %s %s.\n",
 			p.Stores.Region, Money(p.Total-p.NotInTerraform), p.Currency)
 	}

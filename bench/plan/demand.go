@@ -13,10 +13,12 @@ const (
 	useRelay
 	useRecording
 	useRings
+	useHLS
+	useTranscoding
 	uses
 )
 
-var useNames = [uses]string{"calls", "audiences", "turn", "recording", "rings"}
+var useNames = [uses]string{"calls", "audiences", "turn", "recording", "rings", "hls", "transcoding"}
 
 // RelayOverhead is the most that TURN over TLS adds to a packet on the wire, if the packet travels alone: a ChannelData header and its
 // mean padding (RFC 8656 §12.4, §12.5), a TLS 1.3 record (RFC 8446 §5.2), and TCP with timestamps in place of UDP.
@@ -112,11 +114,13 @@ func (in Input) demand(names []string, count []int, c Calibration) demand {
 		d.hourly[useRings].loads[i], d.steady[i] = Load{Rings: rings, Pushes: rings * in.Rings.Pushes}, Load{Devices: part * in.Rings.Devices}
 	}
 	for _, a := range in.Audiences {
-		event, relay, recording := a.flows(in.Media, names, count, c.TrunkOverhead), newFlows(len(names)), newFlows(len(names))
+		media, transcoding := a.media(in.Media), newFlows(len(names))
+		event, relay, recording := a.flows(media, names, count, c.TrunkOverhead), newFlows(len(names)), newFlows(len(names))
 		if relay.relay(event, in.Relayed); a.Recorded {
-			in.Recording.add(&recording, in.Media, a.call(names), 1, c)
+			in.Recording.add(&recording, media, a.call(names), 1, c)
 		}
-		for use, f := range map[int]flows{useAudiences: event, useRelay: relay, useRecording: recording} {
+		transcoding.loads[slices.Index(names, a.From)].TranscodeCores = a.transcodeCores(c.Services)
+		for use, f := range map[int]flows{useAudiences: event, useRelay: relay, useRecording: recording, useHLS: in.HLS.flows(a, media, names, c), useTranscoding: transcoding} {
 			d.events[use].add(f, a.atOnce())
 			d.monthly[use].add(f, a.PerMonth*a.Minutes/60/hoursPerMonth)
 		}
@@ -159,5 +163,5 @@ func (in Input) hasServices() bool {
 
 // records reports whether anything is recorded.
 func (in Input) records() bool {
-	return in.Recording.Share > 0 || slices.ContainsFunc(in.Audiences, func(a Audience) bool { return a.Recorded })
+	return in.Recording.Share > 0 || in.UsesCDN() || slices.ContainsFunc(in.Audiences, func(a Audience) bool { return a.Recorded })
 }

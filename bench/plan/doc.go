@@ -6,7 +6,8 @@
 //	Calibration: µs a packet, bytes a client ────┴─▶ Need ─▶ nodes ─▶ Fleet, Stores ─▶ Prices ─▶ Plan ─▶ table, JSON, SVG
 //
 // Audiences, TURN, recording and rings add loads of their own (demand.go), which ServiceCosts prices. Calls, rings and their recordings
-// follow the time of day, connected devices do not, and audiences come on top of the busiest hour.
+// follow the time of day, connected devices do not, and audiences come on top of the busiest hour. Viewers beyond an
+// audience's limit for WebRTC get HLS, which a node composes (hls.go) and a CDN serves (cdn.go).
 //
 // The price is that of what the Terraform modules run: a Fleet in each region, and the Stores that they share.
 //
@@ -14,6 +15,7 @@
 //
 //   - Make: creates a Plan from an Input, a Calibration and Prices; their Validate methods return what is wrong with them.
 //   - Savings: the changes of an Input that would lower its price most.
+//   - CompareDelivery: the price of an Input's audiences by WebRTC alone, by a CDN alone, and as planned.
 //   - Media.Loads and Calibration.Need: the load of a single call, for comparing the model with a measured mesh.
 //   - Calibration.Fit: fits the costs to measured Points (`meridian bench calibrate`).
 //

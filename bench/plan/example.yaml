@@ -47,6 +47,15 @@ recording:
   composed_share: 1          # recordings of which the nodes compose a video, which costs far more than recording
   keep_days: 30              # as recording.keep
   disk_mb_per_second: 125    # what a node's disk can write for hours
+hls:                         # for the viewers of an audience beyond its webrtc_viewers
+  cdn: ""                    # of the price table; empty: its first
+  renditions:                # the smallest first; viewers get the largest
+    - {height: 180, bits_per_second: 375000}
+    - {height: 360, bits_per_second: 1060000}
+    - {height: 720, bits_per_second: 3000000}
+  audio_bits_per_second: 128000
+  segment_seconds: 1         # longer segments mean fewer requests, and more latency
+  origin_fetches: 10         # caches of the CDN that fetch each segment from the nodes; an assumption
 # audiences:                 # events at which few send and many watch, beside the calls
 #   - from: us-east          # where the people on the stage are
 #     microphones: 3
@@ -57,3 +66,8 @@ recording:
 #     at_once: 1             # events at the same time, at most
 #     join_minutes: 5        # within which all viewers arrive
 #     recorded: true
+#     webrtc_viewers: 2000   # of one event; the others get HLS by a CDN. Without it all get WebRTC
+#     encoder:               # only if the stage sends by RTMP, SRT or from a URL
+#       passthrough: true    # browsers can play its video; false: it is transcoded to media.encodings
+#       bits_per_second: 6000000               # of video that passes through
+#       cores: 0             # that one encoder takes on a node; 0: an assumed figure

@@ -52,7 +52,8 @@ func (s scaler) running(f Fleet, l Load) int {
 // fleet returns the machines of a sized region, without their hours. calm is its load at peak without audiences.
 func (in Input) fleet(r RegionPlan, calm Load, s scaler) Fleet {
 	f := Fleet{Fixed: max(1, r.Trough-1), TargetCPU: min(mostTargetCPU, nodeOf(r, s.machine, s.costs).targetCPU(in.Utilisation))}
-	r.Load.ComposeCores = 0 // Composing can wait, so it is a reason to add edges but not to turn clients away.
+	r.Load.ComposeCores = 0                          // Composing can wait, so it is a reason to add edges but not to turn clients away.
+	r.Load.TranscodeCores, r.Load.OriginBytes = 0, 0 // These do not grow with the clients.
 	f.Edges, f.Capacity = r.Peak-f.Fixed, nodeOf(r, s.machine, s.costs).capacity()
 	if s.running(f, calm) < r.Calm { // An autoscaler keeps spare nodes only with a lower target.
 		f.TargetCPU = int(s.cpu(calm, r.Calm))

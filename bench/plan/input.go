@@ -46,6 +46,8 @@ type Input struct {
 	Recording Recording `yaml:"recording"`
 	// Audiences are events with many viewers, beside the Calls.
 	Audiences []Audience `yaml:"audiences"`
+	// HLS describes what the viewers get who get no WebRTC.
+	HLS HLS `yaml:"hls"`
 	// StorageRegion is the region of the bucket and the database. Default: the one with most clients.
 	StorageRegion string `yaml:"storage_region"`
 	// Quorum adds nodes to a mesh of fewer than three, so that Raft survives the loss of one.
@@ -71,7 +73,7 @@ func DefaultInput() Input {
 	return Input{
 		Sizes: map[int]float64{2: 0.7, 3: 0.12, 5: 0.12, 8: 0.06}, Minutes: 15, VideoShare: 0.7,
 		Peak: 2.5, Trough: 0.2, Redundancy: "region", Utilisation: 0.6, Media: DefaultMedia(),
-		Rings: defaultRings, Recording: defaultRecording,
+		Rings: defaultRings, Recording: defaultRecording, HLS: defaultHLS(),
 	}
 }
 
@@ -113,7 +115,7 @@ func (in Input) Validate(prices Prices) error {
 	check.Require(in.LinkLoss >= 0 && in.LinkLoss <= maxLinkLoss, "link_loss must be 0 to %g, such as 2%%, not %g", maxLinkLoss, in.LinkLoss)
 	_, known := in.Regions[in.StorageRegion]
 	check.Require(known || in.StorageRegion == "", "storage_region: %q is not among the regions (%s)", in.StorageRegion, names(in.Regions))
-	errs := []error{check.Err(), in.Media.Validate(), in.Rings.validate(), in.Recording.validate(in.records())}
+	errs := []error{check.Err(), in.Media.Validate(), in.Rings.validate(), in.Recording.validate(in.records()), in.HLS.validate(in.UsesCDN(), prices)}
 	for i, a := range in.Audiences {
 		errs = append(errs, a.validate(i+1, in.Regions))
 	}

@@ -27,6 +27,9 @@ type Load struct {
 	DiskBytes    float64 `json:"disk_bytes_per_s,omitempty"`
 	ComposeCores float64 `json:"compose_cores,omitempty"`
 
+	TranscodeCores float64 `json:"transcode_cores,omitempty"`    // for encoders
+	OriginBytes    float64 `json:"origin_bytes_per_s,omitempty"` // of HLS, to a CDN
+
 	Devices float64 `json:"devices,omitempty"` // connected to be rung
 	Rings   float64 `json:"rings_per_s,omitempty"`
 	Pushes  float64 `json:"pushes_per_s,omitempty"`
@@ -36,11 +39,12 @@ type Load struct {
 }
 
 // vector returns pointers to all fields, for element-wise operations.
-func (l *Load) vector() [23]*float64 {
+func (l *Load) vector() [25]*float64 {
 	return [...]*float64{
 		&l.Clients, &l.Joins, &l.AudioIn, &l.VideoIn, &l.AudioOut, &l.VideoOut, &l.Pictures, &l.TrunkIn, &l.TrunkOut,
 		&l.BytesIn, &l.BytesOut, &l.TrunkBytesIn, &l.TrunkBytesOut,
 		&l.Relayed, &l.Recorded, &l.StoredBytes, &l.DiskBytes, &l.ComposeCores, &l.Devices, &l.Rings, &l.Pushes, &l.ViewerJoins, &l.JoinsHeard,
+		&l.TranscodeCores, &l.OriginBytes,
 	}
 }
 
@@ -65,7 +69,7 @@ func (l Load) Times(f float64) Load {
 type Need struct {
 	Cores  float64 `json:"cores"`
 	Memory float64 `json:"memory_bytes"`
-	Egress float64 `json:"egress_bps"` // to clients, other nodes and the storage
+	Egress float64 `json:"egress_bps"` // to clients, other nodes, the storage and a CDN
 
 	Disk        float64 `json:"disk_bytes_per_s,omitempty"`
 	ViewerJoins float64 `json:"viewer_joins_per_s,omitempty"`
@@ -115,7 +119,7 @@ func (c Calibration) Need(l Load, nodes float64) Need {
 		Cores: cores + nodes*c.Base + micro*(c.Client*l.Clients+c.Join*l.Joins+c.AudioIn*l.AudioIn+c.VideoIn*l.VideoIn+
 			c.AudioOut*l.AudioOut+c.VideoOut*l.VideoOut+c.Picture*l.Pictures+c.Trunk*(l.TrunkIn+l.TrunkOut)),
 		Memory: memory + nodes*c.BaseMemory + c.ClientMemory*l.Clients + c.InMemory*(l.AudioIn+l.VideoIn+l.TrunkIn),
-		Egress: 8 * (l.BytesOut + l.TrunkBytesOut + l.StoredBytes),
+		Egress: 8 * (l.BytesOut + l.TrunkBytesOut + l.StoredBytes + l.OriginBytes),
 		Disk:   l.DiskBytes, ViewerJoins: l.ViewerJoins,
 	}
 }

@@ -19,6 +19,7 @@ type Plan struct {
 	// The following are empty if the input has nothing but calls.
 	Uses       []Use      `json:"uses,omitempty"`
 	Database   Database   `json:"database,omitzero"`
+	CDN        CDNBill    `json:"cdn,omitzero"`
 	FirstLimit FirstLimit `json:"first_limit,omitzero"`
 	Caveats    []string   `json:"caveats,omitempty"` // what the plan lacks, with the way out
 
@@ -49,7 +50,8 @@ type Cost struct {
 	// These are parts of Total too.
 	Attached       float64 `json:"disks_and_addresses,omitempty"`
 	Postgres       float64 `json:"database,omitempty"`
-	NotInTerraform float64 `json:"not_in_terraform,omitempty"` // Storage, if the operator brings the bucket
+	CDNCost        float64 `json:"cdn,omitempty"`
+	NotInTerraform float64 `json:"not_in_terraform,omitempty"` // CDNCost, and Storage if the operator brings the bucket
 }
 
 // Limit is the utilization of a region's nodes at peak.
@@ -195,6 +197,7 @@ func (in Input) plan(count []int, alone Calibration, prices Prices) Plan {
 	}
 	p.Stores = in.stores(p, month, prices)
 	in.price(&p, month, prices)
+	p.ParticipantMinutes = p.CDN.ViewerMinutes
 	for _, l := range month.loads {
 		p.ParticipantMinutes += l.Clients * hoursPerMonth * 60
 	}

@@ -17,6 +17,7 @@ import (
 type Prices struct {
 	Currency string           `yaml:"currency"`
 	Clouds   map[string]Cloud `yaml:"clouds"`
+	CDNs     map[string]CDN   `yaml:"cdns"`
 }
 
 // Cloud is a provider.
@@ -100,6 +101,16 @@ func (t Tiers) cost(gb float64) float64 {
 	return total
 }
 
+func (t Tiers) check(at string, check *problems.List) {
+	last := 0.0
+	for i, tier := range t {
+		end := i == len(t)-1
+		check.Require(valid(tier.Price), "%s.egress: a price is negative", at)
+		check.Require(end && tier.UpTo == 0 || !end && tier.UpTo > last, "%s.egress: up_to_gb must grow, and only the last tier has none", at)
+		last = tier.UpTo
+	}
+}
+
 // first returns the lowest tier's price that is not zero.
 func (t Tiers) first() float64 {
 	for _, tier := range t {
@@ -137,16 +148,13 @@ func (p Prices) Validate() error {
 					"%s.machines.%s needs positive cores, gib and gbit_per_second", at, kind)
 				check.Require(valid(m.PerHour), "%s.machines.%s.per_hour must not be negative", at, kind)
 			}
-			last := 0.0
-			for i, tier := range where.Egress {
-				end := i == len(where.Egress)-1
-				check.Require(valid(tier.Price), "%s.egress: a price is negative", at)
-				check.Require(end && tier.UpTo == 0 || !end && tier.UpTo > last, "%s.egress: up_to_gb must grow, and only the last tier has none", at)
-				last = tier.UpTo
-			}
+			where.Egress.check(at, &check)
 			check.Require(valid(where.Included), "%s.included_gb_per_machine must not be negative", at)
 			check.Require(where.ToRegions == nil || valid(*where.ToRegions), "%s.to_regions must not be negative", at)
 		}
+	}
+	for name, c := range p.CDNs {
+		c.check("cdns."+name, &check)
 	}
 	return check.Err()
 }
@@ -196,6 +204,9 @@ func (p Prices) dates(in Input) string {
 	for _, r := range in.Regions {
 		found[r.Cloud+" "+p.date(r)] = true
 	}
+	if name, c, _ := p.cdn(in.HLS.CDN); in.UsesCDN() {
+		found[name+" "+c.Date] = true
+	}
 	return names(found)
 }
 
@@ -211,12 +222,17 @@ const goodMonths = 6
 // month are checked.
 func (p Prices) Old(in Input, now time.Time) []string {
 	found := map[string]bool{}
-	for _, r := range in.Regions {
-		date := p.date(r)
+	add := func(what, date, source string) {
 		if month, err := time.Parse("2006-01", date[:min(len(date), len("2006-01"))]); err == nil && month.AddDate(0, goodMonths+1, 0).Before(now) {
-			c := p.Clouds[r.Cloud]
-			found[fmt.Sprintf("%s %s (%s, see %s)", r.Cloud, r.Place, date, cmp.Or(c.Places[r.Place].Source, c.Source))] = true
+			found[fmt.Sprintf("%s (%s, see %s)", what, date, source)] = true
 		}
+	}
+	for _, r := range in.Regions {
+		c := p.Clouds[r.Cloud]
+		add(r.Cloud+" "+r.Place, p.date(r), cmp.Or(c.Places[r.Place].Source, c.Source))
+	}
+	if name, c, _ := p.cdn(in.HLS.CDN); in.UsesCDN() {
+		add(name, c.Date, c.Source)
 	}
 	return slices.Sorted(maps.Keys(found))
 }

@@ -50,7 +50,7 @@ func (s ServiceCosts) validate() error {
 
 // need returns the processor time and the memory of a load's services.
 func (s ServiceCosts) need(l Load) (cores, memory float64) {
-	cores = l.ComposeCores + micro*(s.Relay*l.Relayed+s.Record*l.Recorded+s.Device*l.Devices+s.Ring*l.Rings+s.Push*l.Pushes+
+	cores = l.ComposeCores + l.TranscodeCores + micro*(s.Relay*l.Relayed+s.Record*l.Recorded+s.Device*l.Devices+s.Ring*l.Rings+s.Push*l.Pushes+
 		s.ViewerJoin*l.ViewerJoins+s.JoinHeard*l.JoinsHeard)
 	return cores, s.DeviceMemory*l.Devices + s.ComposeMemory*l.ComposeCores
 }

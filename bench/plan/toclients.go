@@ -11,8 +11,7 @@ type Rate struct{ Packets, Bytes float64 }
 // ToClients returns what all regions send to clients, on average over a month and without what TURN adds. The input must be valid.
 func (in Input) ToClients() (sound, picture Rate) {
 	names := slices.Sorted(maps.Keys(in.Regions))
-	add := func(loads []Load, microphones, times float64) {
-		voice := in.Media.voice(microphones)
+	add := func(loads []Load, voice stream, times float64) {
 		for _, l := range loads {
 			bytes := 0.0
 			if l.AudioOut > 0 {
@@ -29,10 +28,11 @@ func (in Input) ToClients() (sound, picture Rate) {
 	all.Calls = map[string]float64{"": sum(slices.Sorted(maps.Values(in.Calls)))}
 	all.eachCall([]string{""}, func(call Call, _, running float64) {
 		loads, _ := in.loads(call, 0)
-		add(loads, sum(call.Microphones), running)
+		add(loads, in.Media.voice(sum(call.Microphones)), running)
 	})
 	for _, a := range in.Audiences {
-		add(a.flows(in.Media, names, make([]int, len(names)), 0).loads, a.Microphones, a.PerMonth*a.Minutes/60/hoursPerMonth)
+		m := a.media(in.Media)
+		add(a.flows(m, names, make([]int, len(names)), 0).loads, m.voice(a.Microphones), a.PerMonth*a.Minutes/60/hoursPerMonth)
 	}
 	return sound, picture
 }

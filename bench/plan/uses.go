@@ -8,7 +8,8 @@ import (
 // Use is the part of a region's load at peak that has one cause.
 type Use struct {
 	Region string `json:"region"`
-	// Name is "calls", "audiences", "turn", "recording", "composing" or "rings". What the nodes need when idle counts for none.
+	// Name is "calls", "audiences", "turn", "recording", "composing", "rings", "hls" or "transcoding".
+	// What the nodes need when idle counts for none.
 	Name string `json:"use"`
 	Need Need   `json:"need_at_peak"`
 }
@@ -33,8 +34,10 @@ func (in Input) usesOf(d *demand, region int, name string, c Calibration) (list 
 		if use == useRings {
 			l = l.Plus(d.steady[region])
 		}
-		composing := Load{ComposeCores: l.ComposeCores}
-		l.ComposeCores = 0
+		var composing Load
+		if use == useRecording {
+			composing.ComposeCores, l.ComposeCores = l.ComposeCores, 0
+		}
 		add(useNames[use], l)
 		add("composing", composing)
 	}

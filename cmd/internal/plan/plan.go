@@ -38,7 +38,8 @@ func Command() *cobra.Command {
 		Use:   "plan FILE",
 		Short: "Choose the regions of a mesh, estimate its nodes and their cost, and write its Terraform configuration",
 		Long: `Estimates from the expected calls how many nodes each region needs at peak and trough, the traffic between regions, the monthly cost of
-traffic and nodes, which resource reaches its limit first, and whether the other regions can take over if one fails.
+traffic and nodes, which resource reaches its limit first, and whether the other regions can take over if one fails. It prices audiences by
+WebRTC and as HLS by a CDN.
 
 With --choose-regions it first picks the regions that give the scenario's users the lowest latency, and shows latency and cost for each number
 of regions. With --terraform it writes a configuration that creates the planned mesh, with its database and bucket.
@@ -114,6 +115,7 @@ func (f *planFlags) run(ctx context.Context, w io.Writer) error {
 	p := plan.Make(in, costs, prices)
 	p.OldPrices = prices.Old(in, time.Now())
 	result := Result{plan: p, Savings: plan.Savings(in, costs, prices), Forecast: f.from.foresee(asked, costs, prices), Choice: choice, Notes: siting.Notes(in, prices)}
+	result.Delivery = plan.CompareDelivery(in, costs, prices)
 	if result.Terraform, err = f.terraform.prepare(in, p, prices); err != nil {
 		return err
 	}
@@ -160,12 +162,15 @@ func (f *planFlags) readPrices() (plan.Prices, error) {
 	if err := errors.Join(userinput.DecodeYAML(b, &prices, "'meridian plan --print-prices'"), prices.Validate()); err != nil {
 		return prices, cli.UsageError("%s:\n%w", f.prices, err)
 	}
-	complete(prices, plan.DefaultPrices())
+	complete(&prices, plan.DefaultPrices())
 	return prices, nil
 }
 
-// complete fills in what a user's price table lacks: the sites of places and, in the same currency, disks, addresses and databases.
-func complete(prices, builtIn plan.Prices) {
+// complete fills in what a user's price table lacks: the sites of places and, in the same currency, disks, addresses, databases and CDNs.
+func complete(prices *plan.Prices, builtIn plan.Prices) {
+	if len(prices.CDNs) == 0 && prices.Currency == builtIn.Currency {
+		prices.CDNs = builtIn.CDNs
+	}
 	for cloud, c := range prices.Clouds {
 		known := builtIn.Clouds[cloud]
 		for name, place := range c.Places {

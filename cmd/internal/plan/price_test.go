@@ -190,6 +190,9 @@ func (a account) gigabytes() map[string]volume {
 		for _, r := range p.Regions {
 			v, l := all[r.Name], r.Load.Times(gb)
 			v.clients, v.stored, v.tracks = v.clients+l.BytesOut, v.stored+l.StoredBytes, v.tracks+2*l.StoredBytes-l.DiskBytes
+			if a.cloud != a.prices.CDNs["cloudfront"].FreeOrigin {
+				v.clients += l.OriginBytes
+			}
 			for _, link := range p.Links {
 				if link.From == r.Name {
 					v.regions += link.Bps / 8 * gb

@@ -16,6 +16,7 @@ import (
 type Result struct {
 	plan      plan.Plan
 	Savings   []plan.Saving      `json:"savings,omitempty"`
+	Delivery  *plan.Delivery     `json:"delivery,omitempty"`
 	Forecast  *observed.Forecast `json:"forecast,omitempty"`
 	Choice    *siting.Choice     `json:"choice,omitempty"`
 	Terraform *tfconfig.Config   `json:"terraform,omitempty"`
@@ -45,6 +46,7 @@ func writePlanText(w io.Writer, r Result) error {
 		_ = r.Choice.WriteTable(&b)
 	}
 	_ = r.plan.WriteTable(&b)
+	_ = r.plan.WriteDelivery(&b, r.Delivery)
 	_ = r.plan.WriteSavings(&b, r.Savings)
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "\n%s\n", note)

@@ -30,7 +30,8 @@ func planner(t *testing.T) func(t *testing.T, dir string, places ...string) []pl
 		t.Fatalf("build meridian: %v\n%s", err, out)
 	}
 	write(t, scenario, "calls_per_hour: {Germany: 2000, United States: 2000, India: 100, Germany/United States: 200}\nredundancy: none\n"+
-		"rings: {devices: 5000, per_hour: 250}\nrecording: {share: 0.01}\n")
+		"rings: {devices: 5000, per_hour: 250}\nrecording: {share: 0.01}\n"+
+		"audiences: [{from: Germany, cameras: 1, encoder: {}, viewers: {Germany: 500}, webrtc_viewers: 0, minutes: 60, per_month: 1}]\n")
 	return func(t *testing.T, dir string, places ...string) []plannedRegion {
 		t.Helper()
 		cmd := exec.Command(program, "plan", scenario, "--choose-regions", fmt.Sprint(len(places)), "--keep", strings.Join(places, ","),
@@ -90,6 +91,7 @@ func TestWhatThePlannerWrites(t *testing.T) {
 		c.Vars(map[string]any{"zone": "example.org", "binary": map[string]any{"amd64": map[string]string{"url": "https://example.org/m", "sha256": strings.Repeat("a", 64)}}})
 		c.Vars(map[string]any{
 			"database_url": "postgres://db.example.org/meridian", "recordings_bucket": map[string]string{"region": "eu-west-1", "bucket": "b"},
+			"cdn_url": "https://cdn.example.org", "encoder_networks": []string{"203.0.113.0/24"},
 			"recordings_key": map[string]string{"access_key": "a", "secret": "s"},
 			"backups":        map[string]any{"key": strings.Repeat("a", 64), "s3": map[string]any{"region": "eu-west-1", "bucket": "b", "path_style": true, "access_key": "a", "secret": "s"}},
 		})

@@ -50,7 +50,7 @@ func (m Mesh) hcl(modules source) (string, error) {
 	var b strings.Builder
 	err = t.Execute(&b, map[string]any{
 		"Clouds": used, "Providers": required, "Regions": regions, "Voters": m.Voters, "ZoneAt": providers[used[0]].title,
-		"Stores": m.stores, "Settings": settings,
+		"Stores": m.stores, "Settings": settings, "Encoders": m.encoders, "CDN": m.cdn,
 	})
 	return b.String(), err
 }

@@ -35,6 +35,8 @@ type Mesh struct {
 	Added   int      `json:"nodes_added_for_voters"` // beyond what the load needs
 
 	stores   stores
+	encoders bool        // The scenario has some.
+	cdn      bool        // The scenario has viewers of HLS.
 	settings [][2]string // sections of meridian.yaml, with their keys as HCL
 }
 
@@ -69,7 +71,7 @@ func Voters(regions, nodes int) int {
 // plan with one voter.
 func New(in plan.Input, p plan.Plan, prices plan.Prices, voters int) (Mesh, error) {
 	home := in.Regions[p.Stores.Region]
-	m := Mesh{stores: stores{p.Stores, home.Place}}
+	m := Mesh{stores: stores{p.Stores, home.Place}, encoders: in.HasEncoders(), cdn: in.UsesCDN()}
 	m.settings = m.stores.settings(in)
 	errs := []error{m.stores.check(prices.Clouds[home.Cloud].Postgres)}
 	regions := slices.SortedStableFunc(slices.Values(p.Regions), func(a, b plan.RegionPlan) int { return cmp.Compare(b.Load.Clients, a.Load.Clients) })

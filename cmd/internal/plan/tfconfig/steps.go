@@ -58,6 +58,12 @@ func (c *Config) NextSteps() string {
 	if slices.Contains(c.clouds(), "hetzner") {
 		steps = append(steps, "Set `operators` and `ssh_authorized_keys`. Without them, later releases, settings and keys do not reach running nodes at Hetzner.")
 	}
+	if c.encoders {
+		steps = append(steps, "Set `encoder_networks`. The firewall admits encoders only from these.")
+	}
+	if c.cdn {
+		steps = append(steps, "Create a CDN with call.example.org as its origin, and set `cdn_url`. Terraform creates none.")
+	}
 	steps = append(append(steps, c.storeSteps()...),
 		"In "+dir+", run `terraform init` and `terraform apply`. The state will contain the mesh's secrets: keep it in an encrypted backend.")
 	steps = append(steps, "`terraform output url` and `terraform output api_keys` print what your application needs.")

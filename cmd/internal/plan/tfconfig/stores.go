@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strings"
 
 	"github.com/meridian-sfu/meridian/bench/plan"
 )
@@ -38,12 +39,18 @@ func (s stores) settings(in plan.Input) (sections [][2]string) {
 	if s.Size != "" {
 		sections = append(sections, [2]string{"sessions", "database_region = " + quote(s.Region)})
 	}
+	var recording []string
 	if s.Recordings {
-		keys := "keep = " + days(in.Recording.KeepDays)
-		if s.OwnBucket() {
-			keys += ", storage = { s3 = var.recordings_bucket }"
-		}
-		sections = append(sections, [2]string{"recording", keys})
+		recording = append(recording, "keep = "+days(in.Recording.KeepDays))
+	}
+	if s.OwnBucket() {
+		recording = append(recording, "storage = { s3 = var.recordings_bucket }")
+	}
+	if in.UsesCDN() {
+		recording = append(recording, "hls = { url = var.cdn_url }")
+	}
+	if len(recording) > 0 {
+		sections = append(sections, [2]string{"recording", strings.Join(recording, ", ")})
 	}
 	if in.Relayed > 0 {
 		sections = append(sections, [2]string{"turn", "enabled = true"})
