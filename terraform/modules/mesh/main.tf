@@ -104,8 +104,9 @@ locals {
       addresses = [for a in [n.ipv4, n.ipv6] : a if a != null]
     }
     # The parent zone delegates to nodes with fixed names, so edges run no DNS server.
-    dns = !local.nameserver ? {} : merge({ zone = var.entry.name }, contains(keys(local.nodes), name) ? { listen = "[::]:53" } : {})
-    log = { format = "json" }
+    dns     = !local.nameserver ? {} : merge({ zone = var.entry.name }, contains(keys(local.nodes), name) ? { listen = "[::]:53" } : {})
+    ingress = local.ingress
+    log     = { format = "json" }
   } }
 
   # Settings are merged two levels deep.

@@ -41,24 +41,12 @@ output "voters" {
 
 output "firewall" {
   description = "Firewall rules: protocol, port, sources and purpose."
-  value = concat(
-    [
-      { name = "mesh", protocol = "udp", port = var.ports.mesh, from = local.anywhere, why = "other nodes: QUIC with mutual TLS" },
-      { name = "media-udp", protocol = "udp", port = var.ports.media_udp, from = local.anywhere, why = "media of clients" },
-      { name = "media-tcp", protocol = "tcp", port = var.ports.media_tcp, from = local.anywhere, why = "media of clients whose network blocks UDP" },
-      { name = "clients", protocol = "tcp", port = var.ports.https, from = local.anywhere, why = "signalling, page, API and readiness" },
-    ],
-    var.tls.mode == "acme" && var.tls.challenge == "http-01" ? [
-      { name = "acme", protocol = "tcp", port = 80, from = local.anywhere, why = "HTTP-01 challenges, and redirects to HTTPS" },
-    ] : [],
-    local.nameserver ? [
-      { name = "dns-udp", protocol = "udp", port = 53, from = local.anywhere, why = "DNS of the mesh" },
-      { name = "dns-tcp", protocol = "tcp", port = 53, from = local.anywhere, why = "DNS of the mesh, long answers" },
-    ] : [],
-    length(var.operators) == 0 ? [] : [
-      { name = "ssh", protocol = "tcp", port = 22, from = var.operators, why = "operators" },
-    ],
-  )
+  value       = concat(local.node_rules, local.encoder_listeners)
+
+  precondition {
+    condition     = length(local.taken_ports) == 0
+    error_message = "encoders: ${join("; ", local.taken_ports)}. Choose another port."
+  }
 }
 
 output "dns" {
@@ -131,4 +119,26 @@ output "files" {
 locals {
   anywhere    = ["0.0.0.0/0", "::/0"]
   nameservers = slice(local.seeds_by_index, 0, min(8, length(local.seeds_by_index)))
+
+  node_rules = concat(
+    [
+      { name = "mesh", protocol = "udp", port = var.ports.mesh, from = local.anywhere, why = "other nodes: QUIC with mutual TLS" },
+      { name = "media-udp", protocol = "udp", port = var.ports.media_udp, from = local.anywhere, why = "media of clients" },
+      { name = "media-tcp", protocol = "tcp", port = var.ports.media_tcp, from = local.anywhere, why = "media of clients whose network blocks UDP" },
+      { name = "clients", protocol = "tcp", port = var.ports.https, from = local.anywhere, why = "signalling, page, API and readiness" },
+    ],
+    var.tls.mode == "acme" && var.tls.challenge == "http-01" ? [
+      { name = "acme", protocol = "tcp", port = 80, from = local.anywhere, why = "HTTP-01 challenges, and redirects to HTTPS" },
+    ] : [],
+    local.nameserver ? [
+      { name = "dns-udp", protocol = "udp", port = 53, from = local.anywhere, why = "DNS of the mesh" },
+      { name = "dns-tcp", protocol = "tcp", port = 53, from = local.anywhere, why = "DNS of the mesh, long answers" },
+    ] : [],
+    length(var.operators) == 0 ? [] : [
+      { name = "ssh", protocol = "tcp", port = 22, from = var.operators, why = "operators" },
+    ],
+  )
+  taken_ports = flatten([for l in local.encoder_listeners : [for rule in concat(local.node_rules, local.encoder_listeners) :
+    "${l.name} has ${upper(l.protocol)} port ${l.port}, which is also that of the rule ${rule.name}" if rule.name != l.name && rule.protocol == l.protocol && rule.port == l.port
+  ]])
 }

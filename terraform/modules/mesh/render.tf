@@ -41,7 +41,7 @@ locals {
       LOCAL_URL    = "${local.plain ? "http" : "https"}://127.0.0.1:${var.ports.https}/readyz"
       SECRET_FILES = join(" ", local.secret_names[name])
     },
-    local.composes ? { FFMPEG = "true" } : {},
+    local.needs_ffmpeg ? { FFMPEG = "true" } : {},
     local.database_ca_url == null ? {} : { DATABASE_CA_URL = local.database_ca_url },
     var.binary[local.regions[n.region].arch].bucket_location == null ? {} : { BINARY_BUCKET = var.binary[local.regions[n.region].arch].bucket_location },
     !local.has_store[name] ? {} : {
@@ -102,11 +102,12 @@ locals {
     "/etc/meridian/${s}" => s == "issuer.pem" ? local.issuer : local.shared_secrets[n.region][s]
   } }
 
-  composes = contains(keys(var.settings), "recording") && try(var.settings.recording.compose, "node") == "node"
+  composes     = contains(keys(var.settings), "recording") && try(var.settings.recording.compose, "node") == "node"
+  needs_ffmpeg = local.composes || var.encoders != null || contains(keys(var.settings), "ingress")
 
   user_data = { for name, n in local.machines : name => "#cloud-config\n${yamlencode({
     package_update = true
-    packages       = concat(["ca-certificates", "curl"], local.composes ? ["ffmpeg"] : [])
+    packages       = concat(["ca-certificates", "curl"], local.needs_ffmpeg ? ["ffmpeg"] : [])
     write_files = [for path, text in merge(
       local.public_files[name],
       local.has_store[name] ? {} : local.secret_files[name],

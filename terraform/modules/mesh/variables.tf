@@ -251,13 +251,13 @@ variable "tls" {
 }
 
 variable "settings" {
-  description = "Further configuration of the nodes, by sections of deploy/meridian.yaml: `{ rooms = { max_participants = 50 } }`. It overrides this module's values, and is part of the machines' user data. With `recording` they install ffmpeg, unless workers compose."
+  description = "Further configuration of the nodes, by sections of deploy/meridian.yaml: `{ rooms = { max_participants = 50 } }`. It overrides this module's values, and is part of the machines' user data. They install ffmpeg with `ingress`, and with `recording` unless workers compose."
   type        = any
   default     = {}
 
   validation {
-    condition     = alltrue([for s in keys(var.settings) : contains(["node", "mesh", "http", "dns", "media", "turn", "geo", "rooms", "webhooks", "calls", "auth", "console", "recording", "projects", "sessions", "backup", "limits", "log", "audit", "trace"], s)])
-    error_message = "settings: sections are node, mesh, http, dns, media, turn, geo, rooms, webhooks, calls, auth, console, recording, projects, sessions, backup, limits, log, audit and trace (deploy/meridian.yaml explains them)."
+    condition     = alltrue([for s in keys(var.settings) : contains(["node", "mesh", "http", "dns", "media", "turn", "geo", "rooms", "webhooks", "calls", "auth", "console", "recording", "ingress", "projects", "sessions", "backup", "limits", "log", "audit", "trace"], s)])
+    error_message = "settings: sections are node, mesh, http, dns, media, turn, geo, rooms, webhooks, calls, auth, console, recording, ingress, projects, sessions, backup, limits, log, audit and trace (deploy/meridian.yaml explains them)."
   }
 }
 

@@ -130,6 +130,12 @@ variable "secret_settings" {
   sensitive   = true
 }
 
+variable "encoders" {
+  description = "Opens RTMP, RTMPS and SRT to encoders in some networks: `{ from = [\"203.0.113.0/24\"] }`. Further keys as in the module mesh. Default: closed."
+  type        = object({ from = list(string), rtmp = optional(number), rtmps = optional(number), srt = optional(number), host = optional(string) })
+  default     = null
+}
+
 variable "operators" {
   description = "Networks with access to SSH. Default: none."
   type        = list(string)
@@ -182,6 +188,7 @@ module "mesh" {
   tls_certificate = var.tls_certificate
   settings        = local.settings
   secret_settings = local.secret_settings
+  encoders        = var.encoders
   operators       = var.operators
 
   ssh_authorized_keys = var.ssh_authorized_keys

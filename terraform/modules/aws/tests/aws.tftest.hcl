@@ -166,3 +166,34 @@ run "long_names" {
     error_message = "user data has at most 16 kB"
   }
 }
+
+run "a_mesh_with_encoders" {
+  module {
+    source = "../mesh"
+  }
+  variables {
+    rollout_minutes = 0 # no machine runs
+
+    domain   = "mesh.example.org"
+    binary   = { amd64 = { url = "https://example.org/meridian", sha256 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" } }
+    api_keys = { app = "ssssssssssssssssssssssssssssssss" }
+    regions  = [{ name = "eu-west", cloud = "aws", location = "eu-west-1" }]
+    joined   = ["eu-west"]
+    encoders = { from = ["198.51.100.0/24"] }
+  }
+}
+
+run "encoders" {
+  command = plan
+  variables {
+    mesh   = run.a_mesh_with_encoders
+    region = "eu-west"
+  }
+
+  assert {
+    condition = toset([for r in aws_vpc_security_group_ingress_rule.node : "${r.ip_protocol}/${r.from_port} ${coalesce(r.cidr_ipv4, r.cidr_ipv6)}" if startswith(r.description, "encoders")]) == toset([
+      "tcp/1935 198.51.100.0/24", "tcp/1936 198.51.100.0/24", "udp/9000 198.51.100.0/24",
+    ])
+    error_message = "only the encoders' networks reach their ports"
+  }
+}

@@ -162,3 +162,34 @@ run "long_names" {
     error_message = "user data has at most 256 kB"
   }
 }
+
+run "a_mesh_with_encoders" {
+  module {
+    source = "../mesh"
+  }
+  variables {
+    rollout_minutes = 0 # no machine runs
+
+    domain   = "mesh.example.org"
+    binary   = { amd64 = { url = "https://example.org/meridian", sha256 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" } }
+    api_keys = { app = "ssssssssssssssssssssssssssssssss" }
+    regions  = [{ name = "us-east", cloud = "gcp", location = "us-east4" }]
+    joined   = ["us-east"]
+    encoders = { from = ["198.51.100.0/24"] }
+  }
+}
+
+run "encoders" {
+  command = plan
+  variables {
+    mesh   = run.a_mesh_with_encoders
+    region = "us-east"
+  }
+
+  assert {
+    condition = toset([for f in google_compute_firewall.node : "${one(f.allow).protocol}/${one(one(f.allow).ports)} ${join(" ", f.source_ranges)}" if startswith(f.description, "encoders")]) == toset([
+      "tcp/1935 198.51.100.0/24", "tcp/1936 198.51.100.0/24", "udp/9000 198.51.100.0/24",
+    ])
+    error_message = "only the encoders' networks reach their ports"
+  }
+}

@@ -115,3 +115,34 @@ run "location_that_hetzner_does_not_have" {
   }
   expect_failures = [var.region]
 }
+
+run "a_mesh_with_encoders" {
+  module {
+    source = "../mesh"
+  }
+  variables {
+    rollout_minutes = 0 # no machine runs
+
+    domain   = "mesh.example.org"
+    binary   = { amd64 = { url = "https://example.org/meridian", sha256 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" } }
+    api_keys = { app = "ssssssssssssssssssssssssssssssss" }
+    regions  = [{ name = "eu-central", cloud = "hetzner", location = "fsn1" }]
+    joined   = ["eu-central"]
+    encoders = { from = ["198.51.100.0/24"] }
+  }
+}
+
+run "encoders" {
+  command = plan
+  variables {
+    mesh   = run.a_mesh_with_encoders
+    region = "eu-central"
+  }
+
+  assert {
+    condition = toset([for r in hcloud_firewall.node.rule : "${r.protocol}/${r.port} ${join(" ", r.source_ips)}" if startswith(r.description, "encoders")]) == toset([
+      "tcp/1935 198.51.100.0/24", "tcp/1936 198.51.100.0/24", "udp/9000 198.51.100.0/24",
+    ])
+    error_message = "only the encoders' networks reach their ports"
+  }
+}

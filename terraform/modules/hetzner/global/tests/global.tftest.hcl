@@ -21,6 +21,7 @@ variables {
   binary   = { amd64 = { url = "https://example.org/meridian", sha256 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" } }
   regions  = [{ name = "eu-central", location = "fsn1", nodes = 2 }, { name = "us-east", location = "ash" }]
   database = { url = "postgres://db.example.org/meridian" }
+  encoders = { from = ["198.51.100.0/24"], srt = 0 }
 }
 
 run "three_nodes" {
@@ -37,5 +38,14 @@ run "secrets" {
   assert {
     condition     = alltrue([for text in ["mjt2.", "postgres://db.example.org/meridian"] : strcontains(nonsensitive(module.mesh.user_data["eu-central-2"]), text)])
     error_message = "without a store for secrets, the token and the database are in the user data"
+  }
+}
+
+run "encoders" {
+  command = plan
+
+  assert {
+    condition     = [for f in module.mesh.firewall : f.port if join(" ", f.from) == "198.51.100.0/24"] == [1935, 1936]
+    error_message = "the module mesh gets the encoders, and has the defaults of their ports"
   }
 }
