@@ -64,6 +64,7 @@ func TestChart(t *testing.T) {
 		"baseline refuses hostNetwork":  baselineRefusesHostNetwork,
 		"node ports":                    nodePorts,
 		"load balancers":                loadBalancers,
+		"encoders":                      encoders,
 		"secrets of the platform":       secretsOfThePlatform,
 		"examples of the manual":        examplesOfTheManual,
 		"a broken release":              brokenRelease,
@@ -107,6 +108,7 @@ func upgradeFromLastRelease(t *testing.T, c *cluster) {
 	c.helm(ns, "{network: NodePort, firstNodePort: 30060, edges: {enabled: false}, mediaAddresses: []}", "upgrade", "calls", chart, "--reuse-values")
 	assert.NotEqual(t, revision, c.revision(ns))
 	c.helm(ns, threeBalancers, "upgrade", "calls", chart, "--reuse-values")
+	assert.Contains(t, c.helm(ns, "encoders: {enabled: true, host: live.example.org, from: [0.0.0.0/0]}", "upgrade", "calls", chart, "--reuse-values"), "RTMP at TCP 1935")
 	c.helm(ns, "", "rollback", "calls", "1")
 	assert.Equal(t, revision, c.revision(ns))
 	out, err := c.tryHelm(ns, "nodes: {storage: 3Gi}", "upgrade", "calls", chart, "--reuse-values")
@@ -191,6 +193,49 @@ loadBalancers:
 	c.uninstall(ns, "persistentvolumeclaims/data-calls-0", "persistentvolumeclaims/data-calls-1", "secrets/tls")
 }
 
+func encoders(t *testing.T, c *cluster) {
+	ns := c.namespace("encoders", "restricted")
+	c.secret(ns, "tls", newCertificate(t, "call.example.org", "live.example.org"))
+	config := func() string { return get[configMap](c, at(ns, "configmaps/calls")).Data["calls-0.yaml"] }
+	const base = firstRegion + "network: NodePort\nfirstNodePort: 30090\nnodes: {replicas: 1}\n"
+	c.helm(ns, base, "install", "calls", chart)
+	assert.NotContains(t, config(), "ingress", "a release without ingresses rejects that section")
+	assert.NotContains(t, c.contents(ns), "services/calls-encoders")
+	revision := c.revision(ns)
+
+	notes := c.helm(ns, base+"encoders: {enabled: true, host: live.example.org, from: [203.0.113.0/24]}", "upgrade", "calls", chart)
+	assert.Contains(t, notes, "live.example.org: RTMP at TCP 1935, SRT at UDP 9000.", "without a certificate there is no RTMPS")
+	assert.NotContains(t, notes, "warning")
+	assert.Contains(t, config(), "ingress:\n  host: live.example.org\n  rtmp: 0.0.0.0:1935\n  srt: 0.0.0.0:9000\n")
+	shared := get[service](c, at(ns, "services/calls-encoders")).Spec
+	assert.Equal(t, []servicePort{{"rtmp", "TCP", 1935}, {"srt", "UDP", 9000}}, shared.Ports)
+	assert.Equal(t, []string{"203.0.113.0/24"}, shared.LoadBalancerSourceRanges)
+	assert.Equal(t, "Local", shared.ExternalTrafficPolicy)
+	require.NotEqual(t, revision, c.revision(ns))
+	revision = c.revision(ns)
+	c.helm(ns, "encoders: {from: [198.51.100.0/24]}", "upgrade", "calls", chart, "--reuse-values")
+	assert.Equal(t, revision, c.revision(ns), "other networks restart no pod")
+
+	c.helm(ns, base+"encoders: {enabled: true, host: live.example.org, ports: {rtmp: 30095, srt: 0}, service: {type: NodePort}}", "upgrade", "calls", chart)
+	assert.Equal(t, []servicePort{{"rtmp", "TCP", 30095}}, get[service](c, at(ns, "services/calls-encoders")).Spec.Ports)
+	c.uninstall(ns, "persistentvolumeclaims/data-calls-0", "secrets/tls")
+
+	c.helm(ns, base+`
+tlsSecret: tls
+encoders:
+  enabled: true
+  host: live.example.org
+  from: [0.0.0.0/0]
+  ports: {rtmps: 443}
+  service: {splitProtocols: true, address: 192.0.2.20, class: example.org/balancer}
+`, "install", "calls", chart)
+	c.checkConfigs(c.pods(ns, 1))
+	tcp, udp := get[service](c, at(ns, "services/calls-encoders-tcp")).Spec, get[service](c, at(ns, "services/calls-encoders-udp")).Spec
+	assert.Equal(t, []servicePort{{"rtmp", "TCP", 1935}, {"rtmps", "TCP", 443}}, tcp.Ports)
+	assert.Equal(t, []servicePort{{"srt", "UDP", 9000}}, udp.Ports)
+	assert.Equal(t, []string{"192.0.2.20", "192.0.2.20", "example.org/balancer"}, []string{tcp.LoadBalancerIP, udp.LoadBalancerIP, udp.LoadBalancerClass})
+}
+
 func secretsOfThePlatform(t *testing.T, c *cluster) {
 	ns := c.namespace("platform", "restricted")
 	c.secret(ns, "postgres", map[string]string{"uri": "postgres://meridian:password@127.0.0.1:1/meridian"})
@@ -269,6 +314,8 @@ func examplesOfTheManual(t *testing.T, c *cluster) {
 func refusals(t *testing.T, c *cluster) {
 	ns := c.namespace("refusals", "privileged")
 	const nodePort = firstRegion + "network: NodePort\n"
+	const push = firstRegion + "encoders:\n  enabled: true\n  host: live.example.org\n"
+	const pushFromAll = push + "  from: [0.0.0.0/0]\n"
 	for values, want := range map[string]string{
 		"region: us-east":                   "url: set the URL",
 		"url: wss://call.example.org":       "region: set the region",
@@ -298,6 +345,16 @@ func refusals(t *testing.T, c *cluster) {
 		firstRegion + threeBalancers + "tlsSecret: tls\nports: {mediaTCP: 443}":          "carries HTTPS and TURN",
 		firstRegion + strings.Replace(threeBalancers, ".11", ".10", 1):                   "listed twice",
 		firstRegion + strings.Replace(threeBalancers, "192.0.2.11", "lb.example.org", 1): "not valid ipv4",
+
+		firstRegion + "encoders: {enabled: true}": "encoders.host: set the name",
+		push: "name the networks of your encoders",
+		push + "  service: {type: ClusterIP, class: a}":           "remove class and address",
+		pushFromAll + "  service: {type: NodePort}":               "only a load balancer enforces it",
+		pushFromAll + "  ports: {rtmp: 0, srt: 0}":                "RTMPS needs tlsSecret",
+		pushFromAll + "  ports: {srt: 7882}":                      "UDP 7882 is the port of media",
+		pushFromAll + "  ports: {rtmp: 30005}\nnetwork: NodePort": "TCP 30005 is the port of media",
+		pushFromAll + "  ports: {rtmp: 1936}\ntlsSecret: tls":     "TCP 1936 is the port of rtmp",
+		pushFromAll + "config: {ingress: {srt: '0.0.0.0:9001'}}":  "use encoders.ports.srt",
 	} {
 		out, err := c.tryHelm(ns, values, "install", "calls", chart)
 		require.Error(t, err, values)

@@ -72,6 +72,7 @@ type service struct {
 	Metadata metadata
 	Spec     struct {
 		Type, ClusterIP, LoadBalancerIP, LoadBalancerClass, ExternalTrafficPolicy string
+		LoadBalancerSourceRanges                                                  []string
 		HealthCheckNodePort                                                       int
 		Ports                                                                     []servicePort
 	}

@@ -83,6 +83,19 @@ service:
   type: ClusterIP          # for the HTTP port, behind an Ingress with TLS; LoadBalancer works as well
   annotations: {}
 
+# Listeners for encoders such as OBS, behind one Service for all pods. Transcoding needs the image with ffmpeg.
+encoders:
+  enabled: false
+  host: ""                 # Required: the name in the encoders' URLs, such as live.example.org. Point it at the Service.
+  from: []                 # Required with LoadBalancer: the networks that it admits, such as [203.0.113.0/24], or [0.0.0.0/0] for all
+  ports: {rtmp: 1935, rtmps: 1936, srt: 9000} # 0 closes one. RTMPS is open only if the nodes do TLS themselves, as with tlsSecret.
+  service:
+    type: LoadBalancer     # NodePort uses the ports as node ports. ClusterIP is for a gateway of yours, or for the machines' ports with network: host.
+    annotations: {}
+    class: ""              # its loadBalancerClass
+    splitProtocols: false  # true: one Service for TCP and one for UDP, which have to share an address
+    address: ""            # its loadBalancerIP
+
 resources:
   requests: {cpu: "2", memory: 1Gi}
 nodeSelector: {}

@@ -19,6 +19,10 @@
 {{- /* A node relays only to itself, so TURN needs a name that leads to one pod. */ -}}
 {{- $_ := set $own "turn" (dict "enabled" (not (empty .Values.podURL))) -}}
 {{- end -}}
+{{- if (.Values.encoders).enabled -}}
+{{- $_ := set $own "ingress" (dict "host" .Values.encoders.host) -}}
+{{- range include "meridian.encoderPorts" . | fromYamlArray }}{{ $_ := set $own.ingress .name (printf "0.0.0.0:%v" .port) }}{{ end -}}
+{{- end -}}
 {{- toYaml (mustMergeOverwrite $own (deepCopy .Values.config)) }}
 {{- end }}
 

@@ -34,6 +34,23 @@ inside and outside the pod. A node port belongs to one Service in the whole clus
 {{- end -}}
 {{- end }}
 
+{{/* The open listeners for encoders, as a YAML list of name, protocol and port. */}}
+{{- define "meridian.encoderPorts" -}}
+{{- if (.Values.encoders).enabled -}}
+{{- $tls := or .Values.tlsSecret (has (lower (toString (((.Values.config).http).tls).mode)) (list "files" "acme")) -}}
+{{- range list (list "rtmp" "TCP" 1935) (list "rtmps" "TCP" 1936) (list "srt" "UDP" 9000) -}}
+{{- $port := dig "ports" (first .) (last .) $.Values.encoders | int -}}
+{{- if and $port (or $tls (ne (first .) "rtmps")) }}
+- {name: {{ first . }}, protocol: {{ index . 1 }}, port: {{ $port }}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "meridian.encoderServiceType" -}}
+{{ ((.Values.encoders).service).type | default "LoadBalancer" }}
+{{- end }}
+
 {{/* The drain deadline (90s or 2m) in seconds, plus 30 seconds for shutting down. */}}
 {{- define "meridian.grace" -}}
 {{- $d := .Values.drainDeadline -}}

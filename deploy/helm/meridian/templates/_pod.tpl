@@ -5,6 +5,7 @@
 {{- $network := include "meridian.network" .root -}}
 {{- $host := eq $network "host" -}}
 {{- $finds := (.root.Values.publicAddress).find -}}
+{{- $encoders := include "meridian.encoderPorts" .root | fromYamlArray -}}
 {{- $tls := has (lower (toString ((include "meridian.config" .root | fromYaml).http.tls).mode)) (list "files" "acme") -}}
 {{- if gt $name 63 }}{{ fail (printf "with region %s and release %s, node names have %d characters; at most 63 are allowed: shorten one" .root.Values.region .root.Release.Name $name) }}{{ end -}}
 metadata:
@@ -34,6 +35,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
     {{- $ports := merge (include "meridian.podPorts" (dict "root" .root "index" 0) | fromYaml) (pick .root.Values.ports "http") }}
     {{- $lowest := min $ports.http $ports.mesh $ports.mediaUDP $ports.mediaTCP }}
+    {{- range $encoders }}{{ $lowest = min $lowest .port }}{{ end }}
     {{- if and (not $host) (lt $lowest 1024) }}
     sysctls: # Every level of Pod Security allows this one.
       - {name: net.ipv4.ip_unprivileged_port_start, value: {{ quote $lowest }}}
@@ -96,6 +98,9 @@ spec:
         - {name: mesh, containerPort: {{ .root.Values.ports.mesh }}, protocol: UDP}
         - {name: media, containerPort: {{ .root.Values.ports.mediaUDP }}, protocol: UDP}
         - {name: media-tcp, containerPort: {{ .root.Values.ports.mediaTCP }}, protocol: TCP}
+        {{- end }}
+        {{- range $encoders }}
+        - {name: {{ .name }}, containerPort: {{ .port }}, protocol: {{ .protocol }}}
         {{- end }}
       readinessProbe:
         httpGet: {path: /readyz, port: http{{ if $tls }}, scheme: HTTPS{{ end }}}

@@ -22,6 +22,36 @@
 {{- fail "url, podURL: with tlsSecret they begin with wss://" -}}
 {{- end -}}
 
+{{- if ($v.encoders).enabled -}}
+{{- $e := $v.encoders -}}
+{{- $balanced := eq (include "meridian.encoderServiceType" .) "LoadBalancer" -}}
+{{- $listeners := include "meridian.encoderPorts" . | fromYamlArray -}}
+{{- if not (regexMatch "^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$" ($e.host | default "")) -}}
+{{- fail "encoders.host: set the name by which encoders reach this region, such as live.example.org, without a scheme or a port" -}}
+{{- else if not $listeners -}}
+{{- fail "encoders.ports: none is open, and RTMPS needs tlsSecret: open one, or turn encoders off" -}}
+{{- else if and $balanced (not $e.from) -}}
+{{- fail "encoders.from: name the networks of your encoders, such as [203.0.113.0/24], or [0.0.0.0/0] for all" -}}
+{{- else if and (not $balanced) $e.from -}}
+{{- fail "encoders.from: only a load balancer enforces it: set encoders.service.type to LoadBalancer, or remove it and use the machines' firewall" -}}
+{{- else if and (not $balanced) (or ($e.service).class ($e.service).address) -}}
+{{- fail "encoders.service: set its type to LoadBalancer, or remove class and address" -}}
+{{- end -}}
+{{- range $key := list "rtmp" "rtmps" "srt" -}}
+{{- if hasKey ($config.ingress | default dict) $key }}{{ fail (printf "config.ingress.%s: the Service for encoders would not match it: use encoders.ports.%s" $key $key) }}{{ end -}}
+{{- end -}}
+{{- $taken := dict (printf "TCP %v" $v.ports.http) "HTTP" -}}
+{{- range until $replicas -}}
+{{- $own := include "meridian.podPorts" (dict "root" $ "index" .) | fromYaml -}}
+{{- $_ := merge $taken (dict (printf "UDP %v" $own.mesh) "the mesh" (printf "UDP %v" $own.mediaUDP) "media" (printf "TCP %v" $own.mediaTCP) "media") -}}
+{{- end -}}
+{{- range $listeners -}}
+{{- $port := printf "%s %v" .protocol .port -}}
+{{- if hasKey $taken $port }}{{ fail (printf "encoders.ports.%s: %s is the port of %s too: choose another" .name $port (get $taken $port)) }}{{ end -}}
+{{- $_ := set $taken $port .name -}}
+{{- end -}}
+{{- end -}}
+
 {{- if eq $network "host" -}}
 {{- if $v.podURL }}{{ fail "podURL: with network: host no Service leads to a single pod: set network to NodePort or LoadBalancer, or remove podURL" }}{{ end -}}
 {{- else -}}
