@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,4 +28,19 @@ func TestUnit(t *testing.T) {
 	require.NotContains(t, string(out), "meridian.service:", "systemd only warns about an unknown or malformed key")
 	out, err = exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=20", unit).CombinedOutput() // 2.0 of 10
 	require.NoError(t, err, "%s", out)
+}
+
+// Under the unit's MemoryDenyWriteExecute, ffmpeg fails to enlarge a frame with fast_bilinear, which no test outside the unit would notice.
+func TestFFmpegUsesNoScalerThatTheUnitForbids(t *testing.T) {
+	root := os.DirFS("..")
+	for _, dir := range []string{"ingress", "recording", "internal/ffmpeg"} {
+		require.NoError(t, fs.WalkDir(root, dir, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+				return err
+			}
+			text, err := fs.ReadFile(root, path)
+			require.False(t, strings.Contains(string(text), "fast_bilinear"), "%s: use bilinear", path)
+			return err
+		}))
+	}
 }

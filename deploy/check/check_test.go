@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,8 +61,7 @@ func checkConfig(t *testing.T, config string, env map[string]string) {
 	run("check-config", "--config", file)
 }
 
-// dockerfile is the last stage of the image.
-func dockerfile(t *testing.T) instructions.Stage {
+func stages(t *testing.T) []instructions.Stage {
 	t.Helper()
 	tree, err := parser.Parse(bytes.NewReader(read(t, "../docker/Dockerfile")))
 	if err != nil {
@@ -70,7 +71,24 @@ func dockerfile(t *testing.T) instructions.Stage {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return stages[len(stages)-1]
+	return stages
+}
+
+// dockerfile is the last stage of the image.
+func dockerfile(t *testing.T) instructions.Stage {
+	t.Helper()
+	all := stages(t)
+	return all[len(all)-1]
+}
+
+func TestImageWithFFmpegDiffersOnlyInIt(t *testing.T) {
+	with := stages(t)[0]
+	if with.Name != "ffmpeg" || !strings.Contains(fmt.Sprint(with.Commands[0]), " ffmpeg ") {
+		t.Fatalf("the stage %q begins with %v", with.Name, with.Commands[0])
+	}
+	if got, want := fmt.Sprint(with.Commands[1:]), fmt.Sprint(dockerfile(t).Commands); got != want {
+		t.Errorf("the image with ffmpeg has\n%s\nand the other\n%s", got, want)
+	}
 }
 
 func TestDockerfile(t *testing.T) {
@@ -149,11 +167,34 @@ func TestImageRuns(t *testing.T) {
 	}
 }
 
-func TestCompose(t *testing.T) {
-	text := read(t, "../docker/compose.yaml")
+func TestCompose(t *testing.T) { checkCompose(t, "compose.yaml") }
+
+func TestComposeWithEncoders(t *testing.T) {
+	for _, s := range checkCompose(t, "compose.yaml", "compose.encoders.yaml").Services {
+		if s.Build.Target != stages(t)[0].Name || s.Build.Dockerfile != "deploy/docker/Dockerfile" {
+			t.Errorf("%s is built from %+v", s.Name, s.Build)
+		}
+		// An encoder's URL has the port that the node listens on.
+		for key, protocol := range map[string]string{"MERIDIAN_INGRESS_RTMP": "tcp", "MERIDIAN_INGRESS_SRT": "udp"} {
+			_, port, _ := strings.Cut(*s.Environment[key], ":")
+			if !slices.ContainsFunc(s.Ports, func(p types.ServicePortConfig) bool {
+				return p.Protocol == protocol && p.Published == port && fmt.Sprint(p.Target) == port
+			}) {
+				t.Errorf("%s does not publish the port of %s", s.Name, key)
+			}
+		}
+	}
+}
+
+// checkCompose merges Compose files, and checks the configuration of each node.
+func checkCompose(t *testing.T, names ...string) *types.Project {
+	var files []types.ConfigFile
+	for _, name := range names {
+		files = append(files, types.ConfigFile{Filename: name, Content: read(t, "../docker/"+name)})
+	}
 	project, err := loader.LoadWithContext(context.Background(), types.ConfigDetails{
 		WorkingDir:  "../docker",
-		ConfigFiles: []types.ConfigFile{{Filename: "compose.yaml", Content: text}},
+		ConfigFiles: files,
 		Environment: types.Mapping{"MERIDIAN_KEYS": "app=" + strings.Repeat("s", 32)},
 	})
 	if err != nil {
@@ -175,4 +216,5 @@ func TestCompose(t *testing.T) {
 			checkConfig(t, config, env)
 		})
 	}
+	return project
 }

@@ -5,6 +5,7 @@
 #   MERIDIAN_KEYS="app=$(openssl rand -hex 32)" docker compose up --build
 #
 # The nodes are at http://127.0.0.1:7880, 7890 and 7900. For clients on other machines set MERIDIAN_MEDIA_ADDRESSES to this machine's address.
+# compose.encoders.yaml adds RTMP, SRT and ffmpeg.
 name: meridian
 
 x-node: &node

@@ -9,7 +9,7 @@ description: A node of an edge-distributed SFU mesh for audio and video calls
 homepage: https://github.com/meridian-sfu/meridian
 license: Apache-2.0
 depends: [systemd]
-suggests: [ffmpeg]
+recommends: [ffmpeg]
 rpm: {buildhost: meridian}
 contents:
   - {src: meridian, dst: /usr/bin/meridian}
