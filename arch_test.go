@@ -126,9 +126,10 @@ var allowed = map[string][]string{
 	"gossip":           {"internal/meshnet", "internal/meshpb/gossippb"},
 	"gossip/ownership": {"internal/meshnet", "internal/meshpb/ownershippb"},
 
-	"ingress":                {"ingress/internal/*", "internal/cluster", "internal/participant"},
-	"ingress/internal/frame": {},
-	"ingress/internal/input": {"ingress/internal/frame"},
+	"ingress":                   {"ingress/internal/*", "internal/cluster", "internal/participant"},
+	"ingress/internal/frame":    {},
+	"ingress/internal/input":    {"ingress/internal/frame"},
+	"ingress/internal/pipeline": {"ingress/internal/frame", "internal/participant"},
 
 	"internal/account":                    {},
 	"internal/apiclient":                  {},
@@ -262,7 +263,7 @@ var allowed = map[string][]string{
 // go.mod.
 var exclusive = map[string][]string{
 	// the only complete WebRTC in Go; test clients need it, too
-	"github.com/pion/": {"bench/chaos/internal/sim", "bench/load", "ingress/internal/input", "internal/media/videoheader", "internal/testkit/testbubble/pionnet", "node/internal/publicaddr", "node/media", "node/sfm", "node/sfm/description", "node/sfm/handover", "node/transport", "node/turn", "recording/compose/broadcast"},
+	"github.com/pion/": {"bench/chaos/internal/sim", "bench/load", "ingress/internal/input", "ingress/internal/pipeline", "internal/media/videoheader", "internal/testkit/testbubble/pionnet", "node/internal/publicaddr", "node/media", "node/sfm", "node/sfm/description", "node/sfm/handover", "node/transport", "node/turn", "recording/compose/broadcast"},
 	// negotiates; media does not pass through it
 	"github.com/pion/webrtc/": {"bench/chaos/internal/sim", "bench/load", "internal/testkit/testbubble/pionnet", "node/sfm", "recording/compose/broadcast"},
 	// the TURN server of the same family, with a replaceable relay
@@ -322,7 +323,7 @@ var exclusive = map[string][]string{
 	// writes the headers of Matroska
 	"github.com/at-wat/": {"recording/track"},
 	// MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
-	"github.com/bluenviron/": {"ingress/internal/input", "recording/compose/broadcast", "recording/compose/ffmpeg"},
+	"github.com/bluenviron/": {"ingress/internal/input", "ingress/internal/pipeline", "recording/compose/broadcast", "recording/compose/ffmpeg"},
 	// the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
 	"github.com/datarhei/gosrt": {"ingress/internal/input", "recording/compose/broadcast"},
 	// draws names without installed fonts; scales photos, and decodes WebP

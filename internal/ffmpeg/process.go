@@ -19,6 +19,8 @@ import (
 // the pipes close and ffmpeg ends.
 type Process struct {
 	In, Out, Third *os.File
+	Outputs        []*os.File // Out, and the further ones of StartWithOutputs
+	pipes          []*os.File // our ends
 	cmd            *exec.Cmd
 	Stderr         LastLines // unless Third is the log
 
@@ -37,6 +39,23 @@ const (
 
 // Start starts ffmpeg, which is killed when ctx ends. Close it.
 func Start(ctx context.Context, third Use, args ...[]string) (*Process, error) {
+	return start(ctx, third, 1, args)
+}
+
+// StartWithOutputs is Start for an ffmpeg that writes several pipes, which Output names. Windows has only one.
+func StartWithOutputs(ctx context.Context, outputs int, args ...[]string) (*Process, error) {
+	return start(ctx, Unused, outputs, args)
+}
+
+// Output returns ffmpeg's name for one of Process.Outputs.
+func Output(i int) string {
+	if i == 0 {
+		return "pipe:1"
+	}
+	return fmt.Sprintf("pipe:%d", i+2)
+}
+
+func start(ctx context.Context, third Use, outputs int, args [][]string) (*Process, error) {
 	common := []string{"-hide_banner", "-nostdin", "-nostats", "-loglevel", "error", "-filter_threads", "1"}
 	p := &Process{cmd: exec.CommandContext(ctx, program, append(common, slices.Concat(args...)...)...)}
 	// Ctrl-C must not reach ffmpeg, and the secrets in the environment are not for a program that parses foreign bytes.
@@ -46,19 +65,24 @@ func Start(ctx context.Context, third Use, args ...[]string) (*Process, error) {
 	})
 	var theirs []*os.File
 	defer func() { closeAll(theirs...) }()
-	for i, ours := range []**os.File{&p.In, &p.Out, &p.Third} {
-		if i == 2 && third == Unused {
-			break
-		}
+	pipes := 1 + outputs
+	if third != Unused {
+		pipes++
+	}
+	for i := range pipes {
 		r, w, err := os.Pipe()
 		if err != nil {
-			closeAll(p.In, p.Out)
+			closeAll(p.pipes...)
 			return nil, err
 		}
 		if i == 0 || i == 2 && third == SecondInput {
 			r, w = w, r
 		}
-		*ours, theirs = r, append(theirs, w)
+		p.pipes, theirs = append(p.pipes, r), append(theirs, w)
+	}
+	p.In, p.Out, p.Outputs = p.pipes[0], p.pipes[1], p.pipes[1:1+outputs]
+	if third != Unused {
+		p.Third = p.pipes[2]
 	}
 	p.cmd.Stdin, p.cmd.Stdout = theirs[0], theirs[1]
 	if third == LogOutput {
@@ -67,7 +91,7 @@ func Start(ctx context.Context, third Use, args ...[]string) (*Process, error) {
 		p.cmd.ExtraFiles = theirs[2:]
 	}
 	if err := p.cmd.Start(); err != nil {
-		closeAll(p.In, p.Out, p.Third)
+		closeAll(p.pipes...)
 		return nil, fmt.Errorf("start ffmpeg: %w", err)
 	}
 	p.wait = sync.OnceValue(func() error {
@@ -94,7 +118,7 @@ func (p *Process) CloseInput() { closeAll(p.In) }
 // Close ends ffmpeg at once, and waits for that.
 func (p *Process) Close() {
 	_ = p.cmd.Process.Kill()
-	closeAll(p.In, p.Out, p.Third)
+	closeAll(p.pipes...)
 	_ = p.wait()
 }
 
@@ -111,7 +135,7 @@ func (p *Process) Explain(err error) error {
 
 func closeAll(files ...*os.File) {
 	for _, f := range files {
-		_ = f.Close() // also of nil
+		_ = f.Close()
 	}
 }
 
