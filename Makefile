@@ -23,7 +23,6 @@ GOTESTSUM := gotestsum-v1.13.0
 NFPM      := nfpm-v2.48.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
-MEDIAMTX  := $(TOOLS)/mediamtx-1.17.1/bin/mediamtx
 
 .PHONY: help check build run web page-check platforms test test-all test-scenes test-tutorial test-long test-skew reference test-go test-race test-race-slow test-sims test-allocs chaos simulate verdicts test-web test-browser test-clients test-model test-sdks conformance lint fmt proto geodb clips terraform whole-way terraform-docs bench-peers bench-audience bench-bill bench-ingress bench-scenes bench-call bench-mobile bench-join bench-edges fuzz soak tools clean check-env deploy-check dashboards release chart-check
 
@@ -195,10 +194,10 @@ bench-bill: build web/node_modules/.package-lock.json $(TOOLS)/$(PEER) ## compar
 	bin/meridian bench bill --release $(TOOLS)/meridian-release --peer $(TOOLS)/$(PEER) --out bench/results/bill.json >bench/results/bill.md
 	scripts/put-table bench-bill bench/results/bill.md docs/planning/performance.md
 
-bench-ingress: build web/node_modules/.package-lock.json $(MEDIAMTX) ## compare an encoder's delay and CPU with those of MediaMTX; about 13 minutes, needs micromamba
+bench-ingress: build web/node_modules/.package-lock.json ## compare an encoder's delay and CPU with those of MediaMTX; about 13 minutes, needs micromamba
 	@scripts/need chromium ffmpeg footage netns
 	mkdir -p bench/results
-	bin/meridian bench ingress --peer $(MEDIAMTX) --out bench/results/ingress.json >bench/results/ingress.md
+	env=$$(scripts/need-conda mediamtx mediamtx=1.17.1) && bin/meridian bench ingress --peer $$env/bin/mediamtx --out bench/results/ingress.json >bench/results/ingress.md
 	scripts/put-table bench-ingress bench/results/ingress.md docs/planning/performance.md
 
 bench-scenes: build $(TOOLS)/$(PEER) ## compare Meridian and another server for browsers with little bandwidth; about 6 minutes
@@ -250,8 +249,6 @@ tools: $(TOOLS)/$(GOLANGCI) $(TOOLS)/$(GOFUMPT) $(TOOLS)/$(BUF) $(TOOLS)/$(PROTO
 
 $(TOOLS)/$(PEER):
 	scripts/install-tool $@ github.com/livekit/livekit-server/cmd/server@v1.13.3
-$(MEDIAMTX):
-	micromamba create -y -q -p $(TOOLS)/mediamtx-1.17.1 -c conda-forge mediamtx=1.17.1
 $(TOOLS)/$(GOLANGCI):
 	scripts/install-lint $@ 2.12.2
 $(TOOLS)/$(GOFUMPT):
