@@ -204,7 +204,7 @@ var allowed = map[string][]string{
 
 	"node":                      {"admission", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "geo", "geo/nameserver", "geo/nearest", "gossip", "gossip/ownership", "ingress", "internal/cluster", "internal/db", "internal/meshnet", "internal/participant", "internal/testkit/testnet", "internal/usage", "node/*", "recording", "web"},
 	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb", "node/internal/dispatch"},
-	"node/api":                  {"internal/session/report", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
+	"node/api":                  {"ingress", "internal/session/report", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
 	"node/backup":               {"calls/call", "internal/cluster", "internal/db", "internal/db/sqldb", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "node/internal/registry"},
 	"node/certificate":          {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
 	"node/directory":            {"internal/cluster", "internal/meshnet", "internal/meshpb/directorypb", "node/directory/*"},
@@ -273,7 +273,7 @@ var exclusive = map[string][]string{
 	// has DATAGRAM frames, and several ALPNs on one socket; x/net/quic has no DATAGRAMs
 	"github.com/quic-go/": {"internal/meshnet"},
 	// LiveKit's own client messages: copies would become outdated; 18 MB of the program
-	"github.com/livekit/": {"bench/chaos/internal/sim", "bench/load", "node/agents", "node/api", "node/internal/dispatch", "node/signal"},
+	"github.com/livekit/": {"bench/chaos/internal/sim", "bench/load", "ingress", "node/agents", "node/api", "node/internal/dispatch", "node/signal"},
 	// SWIM with a replaceable transport
 	"github.com/hashicorp/memberlist": {"gossip"},
 	// Vivaldi coordinates as a small pure package

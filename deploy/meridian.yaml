@@ -172,7 +172,6 @@ ingress:                     # encoders and cameras (docs/apps/ingress.md); a li
   srt: ""                    # such as 0.0.0.0:9000 (UDP)
   host: ""                   # in the URLs for encoders; default: dns.zone, else the host of http.url
   networks: []               # private networks from which further projects may pull URLs
-  max_mbit: 50               # an input that sends more is disconnected
 
 limits:                      # a second; 0: no limit. Joins above a limit wait up to 4 s, then they are refused. Ten seconds' worth may come at once
   joins:                     # of new participants at this node, so that running calls do not suffer; default: 100 for each processor

@@ -229,7 +229,6 @@ func DefaultConfig() Config {
 		TURN:  TURNConfig{MaxMbit: 20},
 		Calls: calls.DefaultConfig(),
 
-		Ingress:  ingress.DefaultConfig(),
 		Limits:   limits.DefaultConfig(),
 		Backup:   backup.DefaultSchedule(),
 		Sessions: journal.DefaultConfig(),

@@ -20,6 +20,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo/nearest"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/db"
@@ -94,6 +95,7 @@ type Node struct {
 	sfm        *sfm.SFM
 	turn       *turn.Server
 	recordings *recording.Service
+	ingresses  *ingress.Service
 
 	// These components serve clients, applications and operators.
 	gate     *overload.Gate
@@ -213,7 +215,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	n.codecs = codecPolicy{cfg: &n.cfg, projects: n.projects}
 	for _, build := range []func(prometheus.Registerer) error{
 		n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia,
-		n.buildWebhooks, n.buildRecordings, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers,
+		n.buildWebhooks, n.buildRecordings, n.buildIngress, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers,
 	} {
 		if err := build(reg); err != nil {
 			n.unbind()
@@ -239,6 +241,9 @@ func (n *Node) unbind() {
 	}
 	if n.ownership != nil {
 		_ = n.ownership.Close()
+	}
+	if n.ingresses != nil {
+		n.ingresses.Close()
 	}
 	n.servers.unbind()
 }
@@ -272,7 +277,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	}
 	gatherer, _ := reg.(prometheus.Gatherer)
 	deps := api.Deps{
-		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: n.registry, Admit: n.quotas.admitRequest,
+		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: resealingManager{n.registry, n.ingresses}, Admit: n.quotas.admitRequest,
 		Revoked: n.keyUses.noting(n.access.tokenRevoked), Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
 		ProjectNow: n.quotas.projectNow, ProjectWarnings: n.diagnostics.projectWarnings, Edges: n.edges.rank,
 		Ready: n.NotReady, Rollout: n.cfg.rollout, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
@@ -310,6 +315,7 @@ func (n *Node) wireAdmission() {
 	n.roomsAPI = roomsAPI{
 		cfg: &n.cfg, quota: n.quota, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, revocations: n.revocations,
 		directory: n.directory, recordings: n.recordings, agents: n.agents, pins: &n.pins, quotas: &n.quotas, callBridge: &n.callBridge,
+		ingresses: n.ingresses,
 	}
 }
 
@@ -335,7 +341,7 @@ func (n *Node) wireOperations() {
 	n.diagnostics = diagnostics{
 		cfg: &n.cfg, registry: n.registry, gossip: n.gossip, ownership: n.ownership, admission: n.admission, calls: n.calls,
 		sessions: n.sessions, geo: n.geo, servers: &n.servers, finder: n.finder, health: n.health, proxies: &n.proxies, regions: &n.regions,
-		reloader: &n.reloader, configs: &n.configs, backups: n.schedule, timelines: &n.timelines,
+		reloader: &n.reloader, configs: &n.configs, backups: n.schedule, timelines: &n.timelines, ingresses: n.ingresses,
 	}
 }
 
@@ -384,6 +390,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"usage", n.usage.Run},
 		{"overload", n.throttle.run},
 		{"signal", n.signal.Run},
+		{"ingress", n.ingresses.Run},
 		{"keys", n.reloader.run},
 		{"key uses", n.keyUses.run},
 		{"handoff", n.handoff.run},

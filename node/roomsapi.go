@@ -10,6 +10,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/agents"
@@ -30,6 +31,7 @@ type roomsAPI struct {
 	ownership   *ownership.Ownership
 	revocations *revocation.Store
 	directory   *directory.Directory
+	ingresses   *ingress.Service
 	recordings  *recording.Service
 	agents      *agents.Agents
 	pins        *regionPins

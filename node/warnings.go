@@ -10,6 +10,7 @@ import (
 	"github.com/meridian-sfu/meridian/geo"
 	"github.com/meridian-sfu/meridian/gossip"
 	"github.com/meridian-sfu/meridian/gossip/ownership"
+	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/node/backup"
 	"github.com/meridian-sfu/meridian/node/health"
@@ -38,6 +39,7 @@ type diagnostics struct {
 	configs   *configReloader
 	backups   *backup.Scheduler
 	timelines *timelineStore
+	ingresses *ingress.Service
 }
 
 // findWarnings returns the current problems that need an operator.
@@ -102,6 +104,9 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	}
 	for _, p := range dg.registry.Problems() {
 		list = append(list, warnings.Warning{About: warnings.Projects, Text: p.Text, Urgent: p.Urgent})
+	}
+	if text := dg.ingresses.Problem(); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Projects, Text: text})
 	}
 	return list
 }

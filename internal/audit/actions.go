@@ -66,6 +66,9 @@ const (
 	RecordingDelete      = "recording.delete"
 	RecordingRead        = "recording.read"
 	RecordingConsent     = "recording.consent" // a participant was told of a recording, or answered
+	IngressCreate        = "ingress.create"
+	IngressUpdate        = "ingress.update"
+	IngressDelete        = "ingress.delete"
 	Read                 = "audit.read"
 	Lost                 = "audit.lost"
 )

@@ -39,6 +39,9 @@ func Call(id string) string { return "call/" + within.Replace(id) }
 // Link returns the object name of a link to a meeting. The ID does not reveal its code.
 func Link(id string) string { return "link/" + within.Replace(id) }
 
+// Ingress returns the object name of an ingress.
+func Ingress(id string) string { return "ingress/" + within.Replace(id) }
+
 // Recording returns the object name of a recording. room is empty if the request names the recording alone.
 func Recording(room, id string) string {
 	if room == "" {

@@ -90,6 +90,12 @@ type Member interface {
 	Look(want func(*mesh.Participant, *mesh.Source) bool) Scene
 }
 
+// Limited is a Member that has to keep to a bitrate ceiling by itself. The node enforces those of WebRTC clients.
+type Limited interface {
+	// Ceiling returns the lowest publisher ceiling of its project, its room and its attributes in kbit/s, or 0 without one.
+	Ceiling() uint32
+}
+
 // Passive is a Participant that ignores all events, and so is never recorded.
 type Passive struct{}
 

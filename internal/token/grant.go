@@ -36,7 +36,7 @@ type Grant struct {
 	// Accepted for LiveKit's SDKs, and without effect.
 	CanManageAgentSession *bool `json:"canManageAgentSession,omitempty"`
 
-	// Allows nothing, because Meridian has no Ingress service. Encoders publish by WHIP with `roomJoin`.
+	// Allows creating, changing, listing and deleting the [ingresses](../apps/ingress.md) of all rooms, and reading their stream keys.
 	IngressAdmin bool `json:"ingressAdmin,omitempty"`
 	// Hides the participant and its tracks from the others.
 	Hidden bool `json:"hidden,omitempty"`

@@ -15,7 +15,7 @@ import (
 // neverShed has the methods of the server API that moderate a room or end something.
 var neverShed = map[string]bool{
 	"DeleteRoom": true, "RemoveParticipant": true, "MutePublishedTrack": true, "UpdateParticipant": true, "UpdateSubscriptions": true,
-	"StopEgress": true, "DeleteDispatch": true,
+	"StopEgress": true, "DeleteDispatch": true, "UpdateIngress": true, "DeleteIngress": true,
 }
 
 // passGate waits until the node has time for a method of the server API, or refuses it.

@@ -84,7 +84,7 @@ func rpc[T any, In interface {
 var services = map[string]map[string]method{
 	"livekit.RoomService":          roomService,
 	"livekit.Egress":               egressService,
-	"livekit.Ingress":              nil,
+	"livekit.Ingress":              ingressService,
 	"livekit.SIP":                  nil,
 	"livekit.AgentDispatchService": agentDispatchService,
 	"livekit.Connector":            nil,

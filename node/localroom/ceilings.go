@@ -7,7 +7,7 @@ import (
 )
 
 // ceilings returns the lowest bitrate ceilings of the project, the room and the participant.
-func (s *Session) ceilings() mesh.Ceilings {
+func (s *seat) ceilings() mesh.Ceilings {
 	own, _ := mesh.CeilingsOfAttributes(s.record.Attributes) // Only a node of an older release accepts an invalid one.
 	c := own.Within(s.room.state.Meta().Ceilings)
 	if ofProject := s.room.rooms.deps.Ceilings; ofProject != nil {

@@ -117,6 +117,12 @@ func (m *member) Meter(in, out uint64) {
 	m.bytesOut.Add(out)
 }
 
+// Ceiling implements participant.Limited.
+func (m *member) Ceiling() (kbit uint32) {
+	_ = m.call(func(s *seat) error { kbit = s.ceilings().Publisher; return nil })
+	return kbit
+}
+
 // Traffic implements trafficCounter.
 func (m *member) Traffic() sfm.Traffic {
 	return sfm.Traffic{BytesIn: m.bytesIn.Load(), BytesOut: m.bytesOut.Load()}

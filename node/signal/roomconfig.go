@@ -16,7 +16,7 @@ import (
 // features that this server does not have, so that applications do not rely on them. Of the tags only the pin and the ceilings count: no method of
 // the server API searches by them. The Joiner reads egress.
 //
-// The grants need no such check. Those for services that this server does not have (ingressAdmin, canManageAgentSession, and the claims
+// The grants need no such check. Those for services that this server does not have (canManageAgentSession, and the claims
 // sip, agent, inference and observability) only permit calls that are answered with "unimplemented".
 func readRoomConfig(raw []byte, room mesh.RoomName) (mesh.Room, error) {
 	var c livekit.RoomConfiguration

@@ -19,6 +19,7 @@ func Commands() []*cobra.Command {
 		newSessionsCommand(),
 		newProjectsCommand(),
 		newUsersCommand(),
+		newIngressCommand(),
 		newOperatorsCommand(),
 		newWebhooksCommand(),
 		newTokenCommand(),

@@ -340,13 +340,15 @@ former key. It changes nothing else, and may be repeated.`,
 			}
 			sealed := []mesh.Project{}
 			for _, p := range list.Projects {
-				if p.Version == 0 || p.State.Gone() { // Neither has a secret that anybody needs.
+				if p.State.Gone() {
 					continue
 				}
 				if err := o.ask(cmd.Context(), http.MethodPatch, "/"+p.ID.String(), struct{}{}, nil); err != nil {
 					return fmt.Errorf("project %s is not sealed again, so keep the former key: %w", p.ID, err)
 				}
-				sealed = append(sealed, p.ID)
+				if p.Version > 0 { // Until it is changed, the default project has no secrets but those of its ingresses.
+					sealed = append(sealed, p.ID)
+				}
 			}
 			return o.print(cmd, map[string]any{"resealed": sealed}, func(t *terminalText) { t.line("Projects sealed with the present key: %d", len(sealed)) })
 		},

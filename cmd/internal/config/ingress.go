@@ -18,8 +18,6 @@ type ingressSection struct {
 	Host string `yaml:"host"`
 	// Private networks from which other projects than `default` may pull URLs, such as `10.20.0.0/16`. Public addresses always may be pulled.
 	Networks []string `yaml:"networks"`
-	// The bitrate above which an input is disconnected, in Mbit/s.
-	MaxMbit *int `yaml:"max_mbit"`
 }
 
 func (s *ingressSection) to(cfg *node.Config, fail func(key string, err error)) {
@@ -33,5 +31,4 @@ func (s *ingressSection) to(cfg *node.Config, fail func(key string, err error)) 
 		fail("ingress.networks", err)
 		c.Networks = append(c.Networks, prefix)
 	}
-	set(&c.MaxMbit, s.MaxMbit)
 }

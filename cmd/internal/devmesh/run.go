@@ -87,7 +87,12 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 	if err := json.NewEncoder(stdout).Encode(ready); err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(out, "\nThe mesh is up. Open %s/?app in three windows, sign in as Alice, Bob and Chandra, and call.\nGuests meet in a room at %[1]s. The whole mesh is at %[1]s/console. Ctrl-C stops it.\n\n", nodes[0].http())
+	encoders := "meridian ingress create --room stage"
+	if nodes[0].Port != BasePort {
+		encoders += " --url " + nodes[0].http()
+	}
+	_, _ = fmt.Fprintf(out, "\nThe mesh is up. Open %s/?app in three windows, sign in as Alice, Bob and Chandra, and call.\nGuests meet in a room at %[1]s. The whole mesh is at %[1]s/console. Ctrl-C stops it.\n"+
+		"To stream from OBS or ffmpeg, '%[2]s' prints the server and a stream key.\n\n", nodes[0].http(), encoders)
 	return supervise(ctx, nodes, out)
 }
 

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,11 +40,11 @@ type ResponseError struct {
 }
 
 func newResponseError(res apiclient.Response) *ResponseError {
-	var said struct{ Error, Hint string }
-	if json.Unmarshal(res.Body, &said) != nil || said.Error == "" {
+	var said struct{ Error, Hint, Msg string } // Twirp has only Msg.
+	if json.Unmarshal(res.Body, &said) != nil || said.Error+said.Msg == "" {
 		return &ResponseError{Status: res.Status, Text: fmt.Sprintf("it answered %d %s", res.Status, http.StatusText(res.Status))}
 	}
-	return &ResponseError{res.Status, said.Error, said.Hint}
+	return &ResponseError{res.Status, cmp.Or(said.Error, said.Msg), said.Hint}
 }
 
 func (e *ResponseError) Error() string {

@@ -21,6 +21,8 @@ type Options struct {
 	Audio AudioOptions
 	// Codecs are the MIME types that the room allows, in any case. Empty: all.
 	Codecs []string
+	// MaxBitrate is a ceiling under which transcoded video leaves room for audio and headers. 0: none.
+	MaxBitrate uint32
 	// Place reserves the CPU for transcoding video, or says why it cannot. It must not block. Nil: there is no limit.
 	Place func() (release func(), err error)
 	// OnState gets each change of the state, and new measurements every few seconds. Run's goroutine calls it, so it must not block.
@@ -99,6 +101,21 @@ func (o *Options) SetAudioPreset(preset int32) error {
 
 func (o *Options) allows(codec frame.Codec) bool {
 	return len(o.Codecs) == 0 || slices.ContainsFunc(o.Codecs, func(c string) bool { return strings.EqualFold(c, string(codec)) })
+}
+
+// withinCeiling lowers the bitrates of all layers alike, if that is needed for MaxBitrate.
+func (o *Options) withinCeiling(layers []Layer) []Layer {
+	const headers, audio = 0.1, 120e3
+	total := 0.0
+	for _, l := range layers {
+		total += float64(l.Bitrate)
+	}
+	if room := (1-headers)*float64(o.MaxBitrate) - max(audio, 1.2*float64(o.Audio.Bitrate)); o.MaxBitrate > 0 && total > room {
+		for i := range layers {
+			layers[i].Bitrate = uint32(max(float64(layers[i].Bitrate)*room/total, 20e3))
+		}
+	}
+	return layers
 }
 
 func presetLayers(preset int32) (layers []Layer) {

@@ -149,7 +149,7 @@ func (v *video) beginTranscoding(p picture) error {
 	if !first {
 		count = len(v.track.streams) // A new resolution is no new track.
 	}
-	to := encoding{codec: choices[i], layers: ladder(o.Layers, p.shown, count), frameRate: defaultFrameRate}
+	to := encoding{codec: choices[i], layers: v.options.withinCeiling(ladder(o.Layers, p.shown, count)), frameRate: defaultFrameRate}
 	if o.FrameRate > 0 {
 		to.frameRate = min(max(o.FrameRate, 1), 120)
 	}

@@ -87,7 +87,8 @@ var keys = slices.Concat(
 	group(Unhonoured, "the node's congestion control, choice of layers and detection of speakers have no settings", `rtc.congestion_control* audio* video*`),
 	group(Unhonoured, "the node counts its load in participants: set MERIDIAN_LIMITS_PARTICIPANTS", `limit.num_tracks limit.bytes_per_sec`),
 	group(Unhonoured, "the node has no presets, and refuses tokens and requests that name one: put the settings into roomConfig or CreateRoom", `room.room_configurations*`),
-	group(Unhonoured, "the node has no SIP and no RTMP ingress; encoders publish by WHIP at /whip/v1", `ingress* sip*`),
+	group(Unhonoured, "the node takes encoders itself, at a port of its own: set MERIDIAN_INGRESS_RTMP and MERIDIAN_PROJECTS_SEAL_KEY", `ingress*`),
+	group(Unhonoured, "the node has no SIP", `sip*`),
 	group(Unhonoured, "the node sends traces by OTLP: set MERIDIAN_TRACE_OTLP", `trace.jaeger_url`),
 	group(Unhonoured, "the node has no such setting", `agents* enable_participant_data_blob? room.enable_full_room_in_webhooks?
 		limit.max_data_track_custom_encoding_length`),

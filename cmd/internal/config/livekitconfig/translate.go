@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"net/netip"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -72,6 +73,7 @@ func Translate(in Input) (Translation, error) {
 	t.rooms()
 	t.limits()
 	t.webhooks()
+	t.ingress()
 	t.log(dev)
 	notes, refused := t.notes()
 	if err := errors.Join(append(t.errs, refused)...); err != nil {
@@ -103,6 +105,22 @@ func (t *translator) node() {
 			t.judge(Taken, "", "node_selector.regions")
 			return
 		}
+	}
+}
+
+// ingress takes the host of the URLs for encoders. It opens no port, which LiveKit's ingress service may still have on this machine.
+func (t *translator) ingress() {
+	if !t.has("ingress") {
+		return
+	}
+	entries, _ := entriesOf(t.byPath["ingress"].value)
+	if u, err := url.Parse(cmp.Or(entries["rtmp_base_url"], new(yaml.Node)).Value); err == nil && u.Hostname() != "" {
+		t.out.set("ingress.host", u.Hostname(), "encoders can connect once ingress.rtmp and projects.seal_key are set")
+		if env := variables(t.in.Environ); env["MERIDIAN_INGRESS_RTMP"]+env["MERIDIAN_INGRESS_RTMPS"] != "" {
+			t.judge(Taken, "", "ingress")
+		}
+	} else if entries["whip_base_url"] != nil {
+		t.judge(Unneeded, "WHIP ingresses are at /whip/v1 of the node's own URL, once MERIDIAN_PROJECTS_SEAL_KEY is set", "ingress")
 	}
 }
 

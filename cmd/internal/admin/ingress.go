@@ -1,0 +1,283 @@
+package admin
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/meridian-sfu/meridian/cmd/internal/cli"
+	"github.com/meridian-sfu/meridian/cmd/internal/config"
+	"github.com/meridian-sfu/meridian/cmd/internal/devmesh"
+	"github.com/meridian-sfu/meridian/cmd/internal/nodeapi"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/token"
+)
+
+// ingressTimeout is above the time for which a node waits for a quorum.
+const ingressTimeout = 20 * time.Second
+
+// ingressOptions are the flags that all commands about ingresses have.
+type ingressOptions struct{ outputFlags }
+
+func (o *ingressOptions) add(cmd *cobra.Command, args cobra.PositionalArgs) {
+	o.Add(cmd, "URL of any node of the mesh")
+	cmd.Flags().BoolVar(&o.asJSON, "json", false, "print JSON")
+	cmd.Args = args
+}
+
+// ask calls a method of livekit.Ingress.
+func (o *ingressOptions) ask(ctx context.Context, method string, request map[string]any, into any) error {
+	key, secret := os.Getenv("MERIDIAN_API_KEY"), os.Getenv("MERIDIAN_API_SECRET")
+	if (key == "") != (secret == "") {
+		return cli.UsageError("set both MERIDIAN_API_KEY and MERIDIAN_API_SECRET")
+	} else if key == "" && o.Config != "" {
+		loaded, err := config.Source{File: o.Config, AsClient: true}.Read()
+		if err != nil {
+			return err
+		}
+		key, secret = loaded.Node.Keys.SignerFor(mesh.DefaultProject, "")
+	} else if key == "" {
+		key, secret = devmesh.Key, devmesh.Secret
+	}
+	c, err := o.clientWith(request)
+	if err != nil {
+		return err
+	}
+	claims := token.Claims{Project: token.ProjectOf(key), Grant: token.Grant{IngressAdmin: true}}
+	if c.API.Token, err = token.Mint(key, secret, claims, time.Minute, time.Now()); err != nil {
+		return err
+	}
+	err = c.Do(ctx, http.MethodPost, "/twirp/livekit.Ingress/"+method, ingressTimeout, into)
+	if refused, ok := errors.AsType[*nodeapi.ResponseError](err); ok && refused.Status == http.StatusUnauthorized {
+		return fmt.Errorf("%s does not take the API key %q: set MERIDIAN_API_KEY and MERIDIAN_API_SECRET, or use --config on its machine (%w)", c.API.Base, key, refused)
+	} else if ok {
+		return refused
+	}
+	return err
+}
+
+// change calls a method that returns an ingress, and prints that.
+func (o *ingressOptions) change(cmd *cobra.Command, method string, request map[string]any, text func(*terminalText, *ingressInfo)) error {
+	var info ingressInfo
+	if err := o.ask(cmd.Context(), method, request, &info); err != nil {
+		return err
+	}
+	return o.print(cmd, info.whole, func(t *terminalText) { text(t, &info) })
+}
+
+// ingressInfo is what the commands read of a livekit.IngressInfo.
+type ingressInfo struct {
+	ID        string `json:"ingress_id"`
+	Name, URL string
+	Key       string `json:"stream_key"`
+	Input     string `json:"input_type"`
+	Room      string `json:"room_name"`
+	Identity  string `json:"participant_identity"`
+	Enabled   *bool
+	State     struct {
+		Status, Error string
+		Video         struct {
+			Width, Height int
+			Bitrate       int `json:"average_bitrate"`
+		}
+	}
+
+	whole json.RawMessage
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (i *ingressInfo) UnmarshalJSON(b []byte) error {
+	type fields ingressInfo
+	i.whole = append(json.RawMessage(nil), b...)
+	return json.Unmarshal(b, (*fields)(i))
+}
+
+func newIngressCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "ingress",
+		SuggestFor: []string{"ingresses", "rtmp", "srt", "obs", "stream"},
+		Short:      "Create stream keys for encoders such as OBS, pull cameras and URLs, and show their state",
+		Long: `The commands use LiveKit's Ingress API, for the project of an API key. That is the key of MERIDIAN_API_KEY and MERIDIAN_API_SECRET, else the
+first one in --config, else that of 'meridian dev'.`,
+		Example: "  meridian ingress create --room stage\n  meridian ingress list",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	o := new(ingressOptions)
+	cmd.AddCommand(ingressCreateCommand(o), ingressListCommand(o), ingressUpdateCommand(o), ingressDeleteCommand(o))
+	return cmd
+}
+
+// addIngressFields defines the flags that create and update share, and returns a function that makes a request of those that are set.
+func addIngressFields(f *pflag.FlagSet, identity string) (request func() map[string]any) {
+	texts := map[string]*string{
+		"room_name":            f.String("room", "", "the room to publish in"),
+		"participant_identity": f.String("identity", identity, "the participant's identity"),
+		"participant_name":     f.String("participant-name", "", "the participant's display name"),
+		"name":                 f.String("name", "", "a name for the list"),
+	}
+	preset := f.String("preset", "", "transcode into the layers of a video preset, such as H264_720P_30FPS_3_LAYERS")
+	transcode := f.Bool("transcode", false, "true transcodes WHIP; false refuses video that needs transcoding (default: decided from the stream)")
+	return func() map[string]any {
+		q := map[string]any{}
+		for field, text := range texts {
+			q[field] = *text
+		}
+		if *preset != "" {
+			q["video"], q["enable_transcoding"] = map[string]any{"preset": strings.ToUpper(*preset)}, true
+		}
+		if f.Changed("transcode") {
+			q["enable_transcoding"] = *transcode
+		}
+		return q
+	}
+}
+
+func ingressCreateCommand(o *ingressOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "create --room ROOM",
+		SuggestFor: []string{"add", "new"},
+		Short:      "Create a stream key and print the encoder's settings, or pull a URL",
+		Long:       "A key works for RTMP, RTMPS and SRT, or with --whip for WHIP. With --pull - the URL is read from standard input, which keeps its password out of the process list.",
+		Example:    "  meridian ingress create --room stage\n  meridian ingress create --room lobby --identity camera --pull rtsp://192.168.1.20/stream1",
+	}
+	o.add(cmd, cobra.NoArgs)
+	request := addIngressFields(cmd.Flags(), "encoder")
+	whip := cmd.Flags().Bool("whip", false, "the encoder uses WHIP")
+	pull := cmd.Flags().String("pull", "", "URL of a camera, a stream or a file")
+	cmd.MarkFlagsMutuallyExclusive("whip", "pull")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		q := request()
+		if q["room_name"] == "" {
+			return cli.UsageError("name the room with --room")
+		}
+		if *pull == "-" {
+			*pull, _ = bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // The node refuses an empty one.
+		}
+		if cmd.Flags().Changed("pull") {
+			q["input_type"], q["url"] = "URL_INPUT", strings.TrimSpace(*pull)
+		} else if *whip {
+			q["input_type"] = "WHIP_INPUT"
+		}
+		return o.change(cmd, "CreateIngress", q, (*terminalText).ingressSettings)
+	}
+	return cmd
+}
+
+func ingressListCommand(o *ingressOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list [ID]",
+		Aliases: []string{"ls", "show"},
+		Short:   "List the ingresses with their state, or show one with its stream key",
+		Example: "  meridian ingress list --room stage\n  meridian ingress list IN_7hQk2mXw9TzB",
+	}
+	o.add(cmd, cobra.MaximumNArgs(1))
+	room := cmd.Flags().String("room", "", "only those of this room")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var all []ingressInfo
+		items := []json.RawMessage{}
+		for after, more := "", true; more; more = after != "" {
+			var page struct {
+				Items []ingressInfo
+				Next  struct{ Token string } `json:"next_page_token"`
+			}
+			q := map[string]any{"room_name": *room, "ingress_id": strings.Join(args, ""), "page_token": map[string]string{"token": after}}
+			if err := o.ask(cmd.Context(), "ListIngress", q, &page); err != nil {
+				return err
+			}
+			all, after = append(all, page.Items...), page.Next.Token
+		}
+		for i := range all {
+			items = append(items, all[i].whole)
+		}
+		return o.print(cmd, map[string]any{"items": items}, func(t *terminalText) {
+			if t.ingresses(all); len(args) == 1 && len(all) == 1 && all[0].Key != "" {
+				t.line("")
+				t.ingressSettings(&all[0])
+			}
+		})
+	}
+	return cmd
+}
+
+func ingressUpdateCommand(o *ingressOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "update ID",
+		SuggestFor: []string{"set", "enable", "disable"},
+		Short:      "Change, disable or enable an ingress",
+		Long:       "Any change but that of --name disconnects a running encoder. The stream key stays.",
+		Example:    "  meridian ingress update IN_7hQk2mXw9TzB --room finals\n  meridian ingress update IN_7hQk2mXw9TzB --enabled=false",
+	}
+	o.add(cmd, takesOne("the ID of one ingress, as 'meridian ingress list' shows it"))
+	request := addIngressFields(cmd.Flags(), "")
+	enabled := cmd.Flags().Bool("enabled", false, "false ends the stream and refuses the key; true takes it again")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		q := request()
+		if q["ingress_id"] = args[0]; cmd.Flags().Changed("enabled") {
+			q["enabled"] = *enabled
+		}
+		return o.change(cmd, "UpdateIngress", q, func(t *terminalText, i *ingressInfo) { t.ingresses([]ingressInfo{*i}) })
+	}
+	return cmd
+}
+
+func ingressDeleteCommand(o *ingressOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "delete ID",
+		Aliases: []string{"remove", "rm"},
+		Short:   "Delete an ingress, and end its stream",
+		Example: "  meridian ingress delete IN_7hQk2mXw9TzB",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return o.change(cmd, "DeleteIngress", map[string]any{"ingress_id": args[0]}, func(t *terminalText, i *ingressInfo) { t.line("Ingress %s is deleted.", i.ID) })
+		},
+	}
+	o.add(cmd, takesOne("the ID of one ingress, as 'meridian ingress list' shows it"))
+	return cmd
+}
+
+func (t *terminalText) ingressSettings(i *ingressInfo) {
+	t.line("Ingress %s publishes in room %s as %s.", i.ID, quoteName(i.Room), quoteName(i.Identity))
+	if i.Key == "" {
+		t.line("The URL is being pulled. 'meridian ingress list' shows its state.")
+		return
+	}
+	rows := [][]string{{"  Service", "Custom..."}, {"  Server", i.URL}, {"  Stream Key", i.Key}}
+	if i.Input == "WHIP_INPUT" {
+		rows[0][1], rows[2][0] = "WHIP", "  Bearer Token"
+	} else if strings.HasPrefix(i.URL, "srt:") {
+		rows = [][]string{rows[0], {"  Server", i.URL + "?streamid=" + i.Key}}
+	}
+	t.line("In OBS, under Settings > Stream:")
+	t.table(rows)
+	t.line("Keep the key secret: whoever has it can publish.")
+}
+
+func (t *terminalText) ingresses(all []ingressInfo) {
+	if len(all) == 0 {
+		t.line("There are no ingresses. 'meridian ingress create --room ROOM' makes a stream key.")
+		return
+	}
+	rows := [][]string{{"ID", "NAME", "INPUT", "ROOM", "IDENTITY", "STATE", "DETAILS"}}
+	for _, i := range all {
+		state, details := strings.ToLower(strings.TrimPrefix(i.State.Status, "ENDPOINT_")), i.State.Error
+		if v := i.State.Video; state == "publishing" && v.Width > 0 {
+			details = strings.TrimSuffix(fmt.Sprintf("%dx%d, %d kbit/s; %s", v.Width, v.Height, v.Bitrate/1000, details), "; ")
+		}
+		if i.Enabled != nil && !*i.Enabled {
+			state = "disabled"
+		}
+		input := strings.TrimSuffix(i.Input, "_INPUT")
+		rows = append(rows, []string{i.ID, nameCell(i.Name), input, nameCell(i.Room), nameCell(i.Identity), state, cmp.Or(details, "-")})
+	}
+	t.table(rows)
+}
