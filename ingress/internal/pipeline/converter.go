@@ -27,7 +27,7 @@ const (
 	hungFrames = 100
 
 	maxCrashes  = 5 // of one track, within crashWindow
-	crashWindow = time.Minute
+	crashWindow = 2 * time.Minute // longer than that many hangs
 )
 
 // maxOutputs is the number of pipes that ffmpeg can write.
@@ -197,7 +197,7 @@ func (c *crashes) add(now time.Duration, err error) error {
 		return err
 	}
 	if *c = append(slices.DeleteFunc(*c, func(at time.Duration) bool { return now-at > crashWindow }), now); len(*c) >= maxCrashes {
-		return fmt.Errorf("ffmpeg ended %d times within a minute: %w", len(*c), err)
+		return fmt.Errorf("ffmpeg ended %d times within two minutes: %w", len(*c), err)
 	}
 	return nil
 }

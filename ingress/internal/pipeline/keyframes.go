@@ -126,7 +126,7 @@ func (v *video) beginBridge(p picture) {
 	}
 	layer := Layer{}.resized(max(2, p.size.Width&^1), max(2, p.size.Height&^1))
 	layer.Bitrate = min(max(v.meter.bitrate, layer.Bitrate/2), 50e6)
-	v.start(encoding{codec: p.codec, layers: []Layer{layer}, frameRate: max(1, cmp.Or(v.meter.frameRate, defaultFrameRate)), bridge: true})
+	v.start(encoding{codec: p.codec, layers: v.options.withinCeiling([]Layer{layer}), frameRate: max(1, cmp.Or(v.meter.frameRate, defaultFrameRate)), bridge: true})
 	v.bridge = &bridge{probing: true, probedAt: v.now}
 	for i, past := range v.gop {
 		v.feed(past, i == len(v.gop)-1)

@@ -49,17 +49,8 @@ func (p *pipeline) publish(source mesh.Source) (*track, error) {
 	source.StreamName = streamName
 	for i := range source.Encodings {
 		s := stream{zero: rand.Uint32(), header: rtp.Header{Version: 2, PayloadType: 96, SSRC: rand.Uint32() | 1, SequenceNumber: uint16(rand.Uint32())}}
-		switch frame.Codec(source.MIMEType) {
-		case frame.H264:
-			s.payloader = &codecs.H264Payloader{DisableStapA: true} // Its aggregate has room for one PPS only.
-		case frame.VP8:
-			s.payloader = &codecs.VP8Payloader{EnablePictureID: true}
-		case frame.VP9:
-			s.payloader = &codecs.VP9Payloader{}
-		case frame.AV1:
-			s.payloader = &codecs.AV1Payloader{}
-		default:
-			s.payloader, s.header.PayloadType = &codecs.OpusPayloader{}, 111
+		if s.payloader = payloader(frame.Codec(source.MIMEType)); source.Kind == mesh.Audio {
+			s.header.PayloadType = 111
 		}
 		source.Encodings[i].SSRC, t.streams = s.header.SSRC, append(t.streams, s)
 	}
@@ -70,6 +61,20 @@ func (p *pipeline) publish(source mesh.Source) (*track, error) {
 	t.source = source
 	t.source.ID = mesh.SourceID(t.to.Media.Info.ID)
 	return t, nil
+}
+
+func payloader(codec frame.Codec) rtp.Payloader {
+	switch codec {
+	case frame.H264:
+		return &codecs.H264Payloader{DisableStapA: true} // Its aggregate has room for one PPS only.
+	case frame.VP8:
+		return &codecs.VP8Payloader{EnablePictureID: true}
+	case frame.VP9:
+		return &codecs.VP9Payloader{}
+	case frame.AV1:
+		return &codecs.AV1Payloader{}
+	}
+	return &codecs.OpusPayloader{}
 }
 
 func (p *pipeline) unpublish(t *track) {
