@@ -228,3 +228,33 @@ func TestMemberHasATimelineUnlessItRecords(t *testing.T) {
 		require.Equal(t, []string{"joined ", "published camera", "muted camera", "unpublished camera", "ended left"}, eventTexts(timeline))
 	})
 }
+
+// Browsers synchronize only the tracks of one stream (RFC 8830 §1.3). Other publishers' are grouped only if the room asks for it.
+func TestIngressTracksShareAStream(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startMesh(t, "us-east", "eu-west")
+		obs := enterIngress(t, nodes[0], "obs", ingressPermission)
+		join(t, nodes[0], "r", "bob", personOptions{})
+		alice := join(t, nodes[1], "r", "alice", personOptions{silent: true})
+		camera, err := participant.PublishTrack(obs, mesh.Source{
+			Kind: mesh.Video, Type: mesh.SourceCamera, MIMEType: "video/H264", FMTP: "packetization-mode=1", ClockRate: 90000, StreamName: "camera",
+		}, obs)
+		require.NoError(t, err)
+		microphone, err := participant.PublishTrack(obs, mesh.Source{
+			Kind: mesh.Audio, Type: mesh.SourceMicrophone, MIMEType: "audio/opus", ClockRate: 48000, StreamName: "camera",
+		}, obs)
+		require.NoError(t, err)
+		for i := range uint16(150) {
+			raw, err := rtp.Packet{Header: rtp.Header{Version: 2, SSRC: 2, SequenceNumber: i, Timestamp: 960 * uint32(i)}, Payload: opusFrame(0)}.Marshal()
+			require.NoError(t, err)
+			require.NoError(t, microphone.WriteRTP(0, raw))
+			require.NoError(t, camera.WriteRTP(0, h264Packet(t, i, i%10 == 0)))
+			time.Sleep(20 * time.Millisecond)
+		}
+		alice.mu.Lock()
+		defer alice.mu.Unlock()
+		require.Len(t, alice.streams, 4)
+		require.Equal(t, alice.streams["obs/audio"], alice.streams["obs/video"])
+		require.NotEqual(t, alice.streams["bob/audio"], alice.streams["bob/video"])
+	})
+}
