@@ -130,6 +130,7 @@ var allowed = map[string][]string{
 	"ingress/internal/frame":    {},
 	"ingress/internal/input":    {"ingress/internal/frame"},
 	"ingress/internal/pipeline": {"ingress/internal/frame", "internal/participant"},
+	"ingress/internal/rtpinput": {"ingress/internal/frame"},
 
 	"internal/account":                    {},
 	"internal/apiclient":                  {},

@@ -47,6 +47,13 @@ func (s *Session) Publish(ctx context.Context, open func(context.Context) (frame
 		seat.Leave()
 	}()
 	s.Begin()
+	return p.publish(ctx, open)
+}
+
+// publish is Session.Publish for a participant that is in its room.
+func (p *publisher) publish(ctx context.Context, open func(context.Context) (frame.Input, error)) error {
+	s := p.session
+	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer func() { cancel(nil); watching.Wait() }()
 	watching.Go(func() { cancel(p.watch(ctx)) })

@@ -170,6 +170,8 @@ func leftFor(reason int32) error {
 		return endRoom
 	case livekit.DisconnectReason_SERVER_SHUTDOWN, livekit.DisconnectReason_MIGRATION:
 		return endDraining
+	case livekit.DisconnectReason_CONNECTION_TIMEOUT, livekit.DisconnectReason_MEDIA_FAILURE:
+		return errors.New("the connection was lost")
 	default:
 		return errors.New("the participant has lost its place in the room: " + r.String())
 	}

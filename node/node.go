@@ -311,7 +311,7 @@ func (n *Node) wireAdmission() {
 		callBridge: &n.callBridge, recordingBridge: &n.recordingBridge, timelines: &n.timelines,
 	}
 	n.signalling = signalHandler{trace: n.trace, signal: n.signal}
-	n.whipBridge = whipBridge{keys: &n.keys, signal: n.signal, codecs: &n.codecs, admitter: &n.admitter}
+	n.whipBridge = whipBridge{keys: &n.keys, signal: n.signal, codecs: &n.codecs, admitter: &n.admitter, ingresses: n.ingresses, clientAddr: n.cfg.clientAddr}
 	n.roomsAPI = roomsAPI{
 		cfg: &n.cfg, quota: n.quota, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, revocations: n.revocations,
 		directory: n.directory, recordings: n.recordings, agents: n.agents, pins: &n.pins, quotas: &n.quotas, callBridge: &n.callBridge,

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/participant"
@@ -18,13 +19,7 @@ func (a *admitter) Enter(ctx context.Context, r participant.Request, p participa
 	if err := cmp.Or(r.Room.Check(), badIdentity); err != nil {
 		return nil, err
 	}
-	j := &joinAttempt{admitter: a, kind: joinInProcess, req: signal.JoinRequest{
-		Room: r.Room, Identity: r.Identity, Metadata: r.Metadata, Attributes: r.Attributes, Permission: r.Permission, AutoSubscribe: r.AutoSubscribe,
-		RemoteAddr: r.RemoteAddr, Client: signal.ClientInfo{SDK: r.Protocol},
-		Claims: &token.Claims{
-			Project: r.Room.Project(), Identity: r.Identity, Name: r.Name, Kind: r.Kind, Grant: token.Grant{RoomJoin: true, Room: r.Room.Local()},
-		},
-	}}
+	j := &joinAttempt{admitter: a, kind: joinInProcess, req: joinRequestOf(r)}
 	if _, records := p.(*participant.Recorder); records {
 		j.kind = joinRecorder
 	}
@@ -34,4 +29,19 @@ func (a *admitter) Enter(ctx context.Context, r participant.Request, p participa
 		return err
 	})
 	return seat, err
+}
+
+// joinRequestOf returns the request that an access token for the participant would give.
+func joinRequestOf(r participant.Request) signal.JoinRequest {
+	req := signal.JoinRequest{
+		Room: r.Room, Identity: r.Identity, Metadata: r.Metadata, Attributes: r.Attributes, Permission: r.Permission, AutoSubscribe: r.AutoSubscribe,
+		RemoteAddr: r.RemoteAddr, Client: signal.ClientInfo{SDK: r.Protocol},
+		Claims: &token.Claims{
+			Project: r.Room.Project(), Identity: r.Identity, Name: r.Name, Kind: r.Kind, Grant: token.Grant{RoomJoin: true, Room: r.Room.Local()},
+		},
+	}
+	if r.Kind == "ingress" { // Each connection is like a new token, which an earlier revocation does not cover.
+		req.Claims.NotBefore = time.Now()
+	}
+	return req
 }

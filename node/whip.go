@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -29,10 +30,17 @@ type whipBridge struct {
 	signal   *signal.Server
 	codecs   *codecPolicy
 	admitter *admitter
+
+	ingresses  *ingress.Service
+	clientAddr func(*http.Request) netip.Addr
 }
 
 // projectOf is whip.Deps.Project.
 func (wb *whipBridge) projectOf(r *http.Request) (mesh.Project, bool) {
+	if enc, ok := wb.encoderOf(r); ok {
+		who, err := wb.ingresses.Check(r.Context(), enc)
+		return who.Room.Project(), err == nil
+	}
 	raw, _ := token.FromRequest(r)
 	claims, err := token.Verify(wb.keys.current(), raw, time.Now())
 	if err != nil {
@@ -55,20 +63,19 @@ var (
 )
 
 func (wb *whipBridge) admit(r *http.Request, role whip.Role) (whip.Guest, error) {
+	if enc, ok := wb.encoderOf(r); ok && role == whip.Publisher {
+		return wb.admitEncoder(r, enc)
+	}
 	req, err := wb.signal.Admit(r)
 	if err != nil {
 		return nil, whipRefusal(err)
 	}
-	g := whipGuest{joinAttempt: &joinAttempt{admitter: wb.admitter, kind: joinWHIP, req: req}, codecs: wb.codecs}
-	if r.Method != http.MethodPost {
-		g.kind = joinWHIPSession
-	}
-	err = g.advance(r.Context(), stepToken)
-	if g.inside = handoffOf(err); g.inside != nil {
-		return g, nil
-	}
+	g, err := wb.newGuest(r, req)
 	if err != nil {
-		return nil, whipRefusal(err)
+		return nil, err
+	}
+	if g.inside != nil {
+		return g, nil
 	}
 	g.req.Client.SDK = role.String()
 	may, verb := &g.req.Permission.CanPublish, "publish"
@@ -82,6 +89,19 @@ func (wb *whipBridge) admit(r *http.Request, role whip.Role) (whip.Guest, error)
 	}
 	g.req.Permission.CanPublish, g.req.Permission.CanSubscribe = role == whip.Publisher, role == whip.Viewer
 	return g, nil
+}
+
+// newGuest runs the steps of admission that need no offer.
+func (wb *whipBridge) newGuest(r *http.Request, req signal.JoinRequest) (whipGuest, error) {
+	g := whipGuest{joinAttempt: &joinAttempt{admitter: wb.admitter, kind: joinWHIP, req: req}, codecs: wb.codecs}
+	if r.Method != http.MethodPost {
+		g.kind = joinWHIPSession
+	}
+	err := g.advance(r.Context(), stepToken)
+	if g.inside = handoffOf(err); g.inside != nil {
+		return g, nil
+	}
+	return g, whipRefusal(err)
 }
 
 // whipRefusal converts the refusals of packages signal and localroom.
@@ -143,19 +163,22 @@ func (p whipParticipant) ICEServers() (out []whip.ICEServer) {
 
 // Join implements whip.Guest.
 func (g whipGuest) Join(ctx context.Context, media []whip.Media, c whip.Client) (whip.Participant, error) {
-	terms := localroom.PeerTerms{Watch: g.watch}
+	p, err := g.join(ctx, media, localroom.PeerTerms{Watch: g.watch}, c)
+	if err != nil {
+		return nil, err // not p: a nil pointer in the interface would not be nil
+	}
+	return whipParticipant{p}, nil
+}
+
+func (g whipGuest) join(ctx context.Context, media []whip.Media, terms localroom.PeerTerms, c whip.Client) (p *localroom.PeerSession, err error) {
 	for _, m := range media {
 		if g.req.Permission.CanPublish {
 			terms.Publish = append(terms.Publish, sfm.OfferedMedia(m))
 		}
 	}
-	var p *localroom.PeerSession
-	err := g.enter(ctx, func(req signal.JoinRequest) (err error) {
+	err = g.enter(ctx, func(req signal.JoinRequest) (err error) {
 		p, err = g.admitter.rooms.JoinPeer(ctx, req, terms, c)
 		return err
 	})
-	if err != nil {
-		return nil, whipRefusal(err) // not p: a nil pointer in the interface would not be nil
-	}
-	return whipParticipant{p}, nil
+	return p, whipRefusal(err)
 }

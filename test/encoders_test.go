@@ -36,7 +36,11 @@ type encoder struct {
 }
 
 func newEncoder(t *testing.T, n *testNode, mime string, rids ...string) *encoder {
-	e := &encoder{httpPeer: newHTTPPeer(t, "stage", "encoder"), numbers: make([]uint16, len(rids))}
+	return openEncoder(t, n, newHTTPPeer(t, "stage", "encoder"), mime, rids...)
+}
+
+func openEncoder(t *testing.T, n *testNode, p *httpPeer, mime string, rids ...string) *encoder {
+	e := &encoder{httpPeer: p, numbers: make([]uint16, len(rids))}
 	for _, rid := range rids {
 		layer, err := webrtc.NewTrackLocalStaticRTP(webrtc.RTPCodecCapability{MimeType: mime}, "video", "stream", webrtc.WithRTPStreamID(rid))
 		require.NoError(t, err)
@@ -134,6 +138,14 @@ func readFrames(t *testing.T, name string) (frames []track.Frame) {
 	}
 }
 
+// withStartCodes returns a frame of H.264 in the format of its annex B.
+func withStartCodes(f track.Frame) (out []byte) {
+	for b := f.Data; len(b) > 0; b = b[4+binary.BigEndian.Uint32(b):] {
+		out = append(append(out, 0, 0, 0, 1), b[4:4+binary.BigEndian.Uint32(b)]...)
+	}
+	return out
+}
+
 func startRecordingMesh(t *testing.T) (us, eu *testNode) {
 	folder := t.TempDir()
 	nodes := startMeshWith(t, func(c *node.Config) { c.Media.Recording.Storage.Folder = folder }, "us-east", "eu-west")
@@ -174,12 +186,8 @@ func TestWHIPWithBFrames(t *testing.T) {
 				})
 			}
 			f := clip[i%len(clip)]
-			var annexB []byte
-			for b := f.Data; len(b) > 0; b = b[4+binary.BigEndian.Uint32(b):] {
-				annexB = append(append(annexB, 0, 0, 0, 1), b[4:4+binary.BigEndian.Uint32(b)]...)
-			}
 			sent = append(sent, int32(i/len(clip)*len(clip)*3000)+int32(f.At.Milliseconds())*90)
-			e.sendPicture(t, 0, uint32(sent[i]), new(codecs.H264Payloader).Payload(1200, annexB))
+			e.sendPicture(t, 0, uint32(sent[i]), new(codecs.H264Payloader).Payload(1200, withStartCodes(f)))
 			time.Sleep(time.Second / 30)
 		}
 		time.Sleep(time.Second)

@@ -29,6 +29,9 @@ func (p *httpPeer) offer(t *testing.T, n *testNode, path string) (int, string) {
 	t.Helper()
 	offer, err := p.CreateOffer(nil)
 	require.NoError(t, err)
+	if p.rewrite != nil {
+		offer.SDP = p.rewrite.Replace(offer.SDP)
+	}
 	res, body := p.request(t, http.MethodPost, n.http()+path, "application/sdp", offer.SDP)
 	return res.StatusCode, body
 }

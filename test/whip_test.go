@@ -32,7 +32,9 @@ func (p *httpPeer) request(t *testing.T, method, url, contentType, body string, 
 	t.Helper()
 	r, err := http.NewRequest(method, url, strings.NewReader(body))
 	require.NoError(t, err)
-	r.Header.Set("Authorization", "Bearer "+p.jwt)
+	if p.jwt != "" {
+		r.Header.Set("Authorization", "Bearer "+p.jwt)
+	}
 	if contentType != "" {
 		r.Header.Set("Content-Type", contentType)
 	}

@@ -19,7 +19,11 @@ func (s *seat) ceilings() mesh.Ceilings {
 // applyCeilings gives the endpoint its ceilings. It runs every second.
 func (s *Session) applyCeilings() {
 	if s.endpoint != nil {
-		s.endpoint.SetOwnCeilings(s.ceilings())
+		c := s.ceilings()
+		if s.withheld != nil { // The ceiling is for what the room gets.
+			c.Publisher = 0
+		}
+		s.endpoint.SetOwnCeilings(c)
 	}
 }
 

@@ -26,6 +26,9 @@ func (s *Session) EncodingsMeasured(id mesh.SourceID, measured []mesh.Encoding) 
 		if best := measured[len(measured)-1]; best.Width > 0 {
 			source.Width, source.Height = best.Width, best.Height
 		}
+		if s.observer != nil {
+			s.observer.Received(*source, s.room.rooms.media.find(id))
+		}
 		s.publish()
 	})
 }

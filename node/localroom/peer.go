@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/participant"
 	"github.com/meridian-sfu/meridian/node/sfm"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
@@ -28,6 +30,26 @@ type Peer interface {
 type PeerTerms struct {
 	Publish []sfm.OfferedMedia // m-lines of its offer that it publishes
 	Watch   mesh.Identity      // it receives the sources of this participant only; empty: everybody's
+
+	Audio, Video PeerTrack
+	Observer     PeerObserver // may be nil
+	// Withhold keeps the media from the room. The Observer publishes what it makes of it, through PeerSession.Member.
+	Withhold bool
+}
+
+// PeerTrack describes a source that a Peer publishes.
+type PeerTrack struct {
+	Name   string
+	Stereo bool
+	Type   mesh.SourceType // default: a camera or microphone, or a shared screen if the participant may publish only that
+}
+
+// PeerObserver follows a Peer that publishes. The room's goroutine calls it, so it must not block.
+type PeerObserver interface {
+	// Received passes a source when it is negotiated, and again when its encodings are measured.
+	Received(mesh.Source, *rtpstream.Source)
+	// Left reports the participant's end, with a number of LiveKit's DisconnectReason.
+	Left(reason int32)
 }
 
 // PeerSession is the participant of a Peer. Its methods are safe for concurrent use.
@@ -57,6 +79,9 @@ func (p peerClient) StateChanged(state sfm.State) {
 }
 
 func (p peerClient) Left(reason int32) {
+	if p.observer != nil { // before the media ends
+		p.observer.Left(reason)
+	}
 	p.client.Left(reason)
 	p.peer.Ended()
 }
@@ -67,7 +92,11 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	tracks := make([]signal.AddTrack, len(terms.Publish))
 	for i, m := range terms.Publish {
 		var ok bool
-		if tracks[i], ok = announcementOf(m, req.Permission); !ok {
+		track := terms.Video
+		if m.Kind == mesh.Audio {
+			track = terms.Audio
+		}
+		if tracks[i], ok = announcementOf(m, track, req.Permission); !ok {
 			return nil, &signal.RefusedError{Status: http.StatusForbidden, Text: "the token does not allow to publish this kind of media"}
 		}
 	}
@@ -78,6 +107,9 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	defer s.endTurn()
 	who := peerClient{client{s}, peer}
 	s.who, s.offerOnly, s.watches = who, true, terms.Watch
+	if s.observer = terms.Observer; terms.Withhold {
+		s.withheld = map[mesh.SourceID]mesh.Source{}
+	}
 	s.room.call(func() { s.join(nil) }) // the queue is open for as long as the room is acquired
 	if err := s.connectMedia(who, nil); err != nil {
 		if errors.Is(err, sfm.ErrFull) || errors.Is(err, sfm.ErrClosed) {
@@ -91,22 +123,33 @@ func (g *Registry) JoinPeer(ctx context.Context, req signal.JoinRequest, terms P
 	return &PeerSession{peer, s}, nil
 }
 
-// announcementOf returns the announcement of a source that a client offers without one: a camera or microphone, or a shared screen if the
-// participant may publish only that.
-func announcementOf(m sfm.OfferedMedia, p mesh.Permission) (a signal.AddTrack, ok bool) {
+// announcementOf returns the announcement of a source that a client offers without one.
+func announcementOf(m sfm.OfferedMedia, track PeerTrack, p mesh.Permission) (a signal.AddTrack, ok bool) {
 	types := []mesh.SourceType{mesh.SourceCamera, mesh.SourceScreenShare}
 	if m.Kind == mesh.Audio {
 		types = []mesh.SourceType{mesh.SourceMicrophone, mesh.SourceScreenShareAudio}
+	}
+	if track.Type != mesh.SourceUnknown {
+		types = []mesh.SourceType{track.Type}
 	}
 	_, codec, _ := strings.Cut(strings.ToLower(m.Codec), "/")
 	for _, t := range types {
 		if p.MayPublish(t) {
 			return signal.AddTrack{
-				ClientID: m.Track, Kind: m.Kind, Type: t, StreamName: "camera", Codecs: []signal.AddTrackCodec{{Codec: codec, ClientID: m.Track}},
+				ClientID: m.Track, Kind: m.Kind, Type: t, Name: track.Name, Stereo: track.Stereo, StreamName: "camera",
+				Codecs: []signal.AddTrackCodec{{Codec: codec, ClientID: m.Track}},
 			}, true
 		}
 	}
 	return a, false
+}
+
+// findSource returns a source of the room, or one that the client sends and the room does not get.
+func (s *Session) findSource(id mesh.SourceID) (mesh.Source, bool) {
+	if source, ok := s.withheld[id]; ok {
+		return source, true
+	}
+	return s.room.state.Source(id)
 }
 
 // Offer handles the client's offer, or the same offer with new ICE credentials. The result goes to the Peer.
@@ -121,6 +164,9 @@ func (p *PeerSession) Candidate(json string) {
 
 // ICEServers returns the TURN servers for the client, with new credentials.
 func (p *PeerSession) ICEServers() []signal.ICEServer { return p.session.iceServers() }
+
+// Member returns the participant's seat, to publish other sources than the client's. Only the client's bytes are metered.
+func (p *PeerSession) Member() participant.Member { return &member{seat: p.session.seat} }
 
 // Leave removes the participant from the room.
 func (p *PeerSession) Leave() { p.session.Leave(signal.LeaveClientInitiated) }

@@ -44,7 +44,7 @@ func (s *Session) takeSample() {
 		return
 	}
 	t.reading = s.read()
-	x := span{before: before, now: t.reading, rtt: cmp.Or(s.endpoint.Path().Latest, s.stats.RTT), find: s.room.state.Source, mutes: s.room.mutes, frames: s.quality.frames}
+	x := span{before: before, now: t.reading, rtt: cmp.Or(s.endpoint.Path().Latest, s.stats.RTT), find: s.findSource, mutes: s.room.mutes, frames: s.quality.frames}
 	x.heldBack = s.endpoint.HeldBack(x.length() + heldBackFor)
 	sample := x.sample()
 	sample.Path, sample.Node = s.pathSince(before.node, x.now.node, sample.Down.FrozenMs), x.now.node.loadSince(before.node)

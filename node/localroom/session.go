@@ -24,10 +24,12 @@ const (
 type Session struct {
 	*seat
 
-	// These three fields are set before the session enters the room.
-	endTurn   func()   // lets the next client join; see awaitTurn
-	offerOnly bool     // no signalling, as with WHIP
-	protocol  protocol // required of the client's media
+	// These five fields are set before the session enters the room.
+	endTurn   func()                        // lets the next client join; see awaitTurn
+	offerOnly bool                          // no signalling, as with WHIP
+	protocol  protocol                      // required of the client's media
+	observer  PeerObserver                  // nil unless a Peer has one
+	withheld  map[mesh.SourceID]mesh.Source // nil unless PeerTerms.Withhold
 
 	conn       *signal.Conn // nil while signalling is lost, and for a Peer
 	signalling signalling

@@ -58,6 +58,13 @@ func (s *Session) Published(source mesh.Source, media *rtpstream.Source) {
 		}
 		source.Muted = p.Muted
 		delete(s.announced.pending, source.ClientID)
+		if s.observer != nil {
+			s.observer.Received(source, media)
+		}
+		if s.withheld != nil {
+			s.withheld[source.ID] = source
+			return
+		}
 		if of, ok := s.backups.primary[source.ID]; ok {
 			s.room.rooms.media.add(source.ID, s.room.name, media)
 			s.record.Backups = append(slices.Clone(s.record.Backups), mesh.Backup{Of: of, ForAll: s.shouldRegress(of), Source: source})

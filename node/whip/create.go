@@ -29,7 +29,7 @@ const (
 )
 
 // create handles an offer for a new session.
-func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role, base string) error {
+func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role, base string) (err error) {
 	guest, err := s.deps.Admit(r, role)
 	if err != nil {
 		return err
@@ -38,6 +38,15 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role, base 
 		other.ServeHTTP(w, r)
 		return nil
 	}
+	x := newSession(s, role, guest)
+	defer func() {
+		if observer, ok := guest.(RefusalObserver); ok && err != nil {
+			observer.Refused(err)
+		}
+		if err != nil {
+			x.leave()
+		}
+	}()
 	offer, err := readBody(w, r, typeSDP, maxOfferBytes)
 	if err != nil {
 		return err
@@ -55,7 +64,6 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role, base 
 	if err := check(media, role); err != nil {
 		return err
 	}
-	x := newSession(s, role, guest)
 	raw, _ := token.FromRequest(r)
 	x.token = sha256.Sum256([]byte(raw))
 	x.offer = setDirections(offer, role)
@@ -64,7 +72,6 @@ func (s *Server) create(w http.ResponseWriter, r *http.Request, role Role, base 
 	}
 	answer, err := x.begin(r.Context(), guest, media)
 	if err != nil {
-		x.leave()
 		return err
 	}
 	h := w.Header()

@@ -49,6 +49,12 @@ type OfferChecker interface {
 	CheckOffer(sdp string) error
 }
 
+// RefusalObserver is a Guest that learns why its offer was refused.
+type RefusalObserver interface {
+	// Refused is called before a participant that has joined leaves again.
+	Refused(err error)
+}
+
 // Client receives the events of a participant. Its methods do not block.
 type Client interface {
 	Answered(sdp string) // with the node's candidates

@@ -24,6 +24,14 @@ const (
 	PCMU Codec = "audio/PCMU"
 )
 
+// Limits of every input.
+const (
+	// MaxBitrate is in bits per second.
+	MaxBitrate = 50_000_000
+	// SilenceTimeout is how long a stream may go without media, also before its first.
+	SilenceTimeout = 10 * time.Second
+)
+
 // Errors of a stream that its sender can correct. They are wrapped with the details and the way out.
 var (
 	ErrCodec   = errors.New("unsupported codec")

@@ -16,11 +16,11 @@ import (
 
 const (
 	// silenceTimeout is how long a stream may go without a frame, also before its first.
-	silenceTimeout = 10 * time.Second
+	silenceTimeout = frame.SilenceTimeout
 	// probeTime is how long the first frames wait for a second track that may exist.
 	probeTime = 2 * time.Second
 
-	maxBitrate    = 50_000_000 // bits per second
+	maxBitrate    = frame.MaxBitrate
 	bitrateBurst  = 3 * time.Second
 	maxFrameBytes = 10 << 20
 	// frameCost is added to the bytes of each frame, so that the bitrate limit bounds their number too.
