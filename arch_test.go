@@ -242,13 +242,14 @@ var allowed = map[string][]string{
 	"node/webhook":              {"internal/cluster", "internal/meshnet", "internal/meshpb/webhookpb"},
 	"node/whip":                 {},
 
-	"recording":                   {"internal/cluster", "recording/compose", "recording/storage", "recording/timeline", "recording/track"},
-	"recording/compose":           {"recording/compose/*", "recording/storage", "recording/timeline", "recording/track"},
+	"recording":                   {"internal/cluster", "recording/compose", "recording/internal/hls", "recording/storage", "recording/timeline", "recording/track"},
+	"recording/compose":           {"recording/compose/*", "recording/internal/hls", "recording/storage", "recording/timeline", "recording/track"},
 	"recording/compose/broadcast": {},
 	"recording/compose/canvas":    {"recording/compose/scene", "recording/timeline"},
 	"recording/compose/ffmpeg":    {"recording/track"},
 	"recording/compose/framekey":  {"recording/track"},
 	"recording/compose/scene":     {"recording/timeline"},
+	"recording/internal/hls":      {"recording/storage"},
 	"recording/storage":           {},
 	"recording/timeline":          {},
 	"recording/track":             {},
@@ -324,7 +325,7 @@ var exclusive = map[string][]string{
 	// writes the headers of Matroska
 	"github.com/at-wat/": {"recording/track"},
 	// MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
-	"github.com/bluenviron/": {"ingress/internal/input", "ingress/internal/pipeline", "recording/compose/broadcast", "recording/compose/ffmpeg"},
+	"github.com/bluenviron/": {"ingress/internal/input", "ingress/internal/pipeline", "recording/compose/broadcast", "recording/compose/ffmpeg", "recording/internal/hls"},
 	// the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
 	"github.com/datarhei/gosrt": {"ingress/internal/input", "recording/compose/broadcast"},
 	// draws names without installed fonts; scales photos, and decodes WebP

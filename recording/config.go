@@ -49,6 +49,8 @@ type Config struct {
 	// WebhookNetworks are those beside the public ones in which the webhooks of requests may be, and the streams and buckets of
 	// other projects than the default one. Default: none.
 	WebhookNetworks []netip.Prefix
+	// HLS configures HLS for a CDN.
+	HLS HLSConfig
 }
 
 // DefaultConfig returns the defaults.
@@ -92,6 +94,7 @@ func (c *Config) Validate() error {
 	if c.Keep != 0 && c.Keep < time.Hour {
 		bad("keep: must be at least 1h, or 0 for ever, not %s", c.Keep)
 	}
+	c.validateHLS(bad)
 	return errors.Join(errs...)
 }
 

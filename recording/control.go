@@ -33,6 +33,9 @@ func (s *Service) CanServe(q *Request) error {
 	if err == nil && (q.Kind != OfSource && q.Kind != EachSource || q.live()) {
 		err = s.canCompose(&q.Job)
 	}
+	if err == nil && q.Job.Fragmented() {
+		err = s.canFragment()
+	}
 	return err
 }
 
@@ -90,6 +93,7 @@ func (s *Service) start(ctx context.Context, q Request, automatic bool) (Recordi
 	}
 	if !q.Kind.rule() {
 		r.expand(people, q.Kind == OfSource && s.CanCompose() == nil)
+		s.publishAt(&r)
 		for _, o := range r.Request.Job.Outputs {
 			if err := r.checkNames(o); err != nil {
 				return Recording{}, fail(ErrInvalid, "%v", err)

@@ -29,7 +29,7 @@ func fileSets(o *compose.Output) (sets []fileSet) {
 		sets = append(sets, fileSet{cmp.Or(o.SegmentPrefix, strings.TrimSuffix(o.Path, path.Ext(o.Path))) + "_", ".ts"})
 	}
 	for _, name := range []string{o.Path, o.LivePlaylist} {
-		if name != "" {
+		if name != "" && path.Dir(name) != o.Directory {
 			sets = append(sets, fileSet{prefix: name})
 		}
 	}

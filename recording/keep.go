@@ -98,6 +98,11 @@ func (s *Service) purge(ctx context.Context, p *purge) error {
 			return err
 		}
 	}
+	if r.Request.Job.Fragmented() {
+		if err := s.storeOf(r).Delete(ctx, path.Join(hlsFolder, r.ID)); err != nil {
+			return err
+		}
+	}
 	return s.storeOf(r).Delete(ctx, r.ID)
 }
 

@@ -31,6 +31,7 @@ type leg struct {
 	file    io.WriteCloser // the timeline
 	pending []byte         // its lines since the last flush
 	written time.Duration  // when lines were last written
+	eager   bool           // each flush writes a line, because the composer follows the timeline closely
 
 	layout   string
 	speakers []string
@@ -59,6 +60,7 @@ func (j *job) beginLeg(ctx context.Context, r *Recording) error {
 	l := &leg{
 		s: j.s, id: r.ID, zero: time.Now().Add(-max(0, time.Since(r.StartedAt))), upload: upload, gap: make(chan timeline.Event, 1), layout: r.Request.Job.Layout,
 		people: map[mesh.Identity]*person{}, sources: map[mesh.SourceID]*source{}, users: map[mesh.Identity]string{},
+		eager: r.Request.Job.Fragmented(),
 	}
 	if l.file, err = upload.Create(timeline.FileName); err != nil {
 		upload.Close()
@@ -185,7 +187,7 @@ func (l *leg) flush() (err error) {
 		}
 	default:
 	}
-	if len(l.pending) == 0 && l.now()-l.written > time.Second-flushInterval/2 {
+	if len(l.pending) == 0 && (l.eager || l.now()-l.written > time.Second-flushInterval/2) {
 		l.add(timeline.Event{Type: timeline.Alive})
 	}
 	if len(l.pending) > 0 {

@@ -31,6 +31,7 @@ type methods struct {
 	delete   *cluster.Method[target, outcome]
 	purge    *cluster.Method[purge, outcome]
 	read     *cluster.Method[readRequest, piece]
+	hls      *cluster.Method[readRequest, piece]
 }
 
 type (
@@ -64,6 +65,7 @@ func (s *Service) newMethods(service *cluster.Service) methods {
 		delete:   newAction(service, "delete", filesTimeout, func(ctx context.Context, q *target) (*Recording, *failure) { return nil, s.delete(ctx, q.ID) }),
 		purge:    newAction(service, "purge", filesTimeout, s.purgeForPeer),
 		read:     newQuestion(service, "read", filesTimeout, s.read),
+		hls:      newQuestion(service, "hls", askTimeout, s.readHLS),
 		capacity: newQuestion(service, "capacity", briefTimeout, s.capacity),
 		recorded: newQuestion(service, "recorded", briefTimeout, s.recordedHere),
 		list:     newQuestion(service, "list", askTimeout, func(_ context.Context, q *Query) *listing { return s.known(q) }),

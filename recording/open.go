@@ -51,9 +51,9 @@ func (r *Recording) Stored(output int) []string {
 	return names
 }
 
-// serves reports whether links may lead to an output. Whose the segments of an older release are takes too long to find out for each request.
+// serves reports whether links may lead to an output. HLS for a CDN has its own URLs. Whose the segments of an older release are takes too long to find out for each request.
 func (r *Recording) serves(o *compose.Output) bool {
-	return o.Store == nil && (r.Claims || o.Format != compose.HLS || len(r.claimable(o)) == 0)
+	return o.Store == nil && o.Format != compose.FragmentedHLS && (r.Claims || o.Format != compose.HLS || len(r.claimable(o)) == 0)
 }
 
 func (s *Service) openOf(ctx context.Context, r *Recording, name string) (storage.File, error) {

@@ -43,7 +43,9 @@ func reserved(name string) bool {
 	return strings.HasPrefix(name, idPrefix) || strings.HasPrefix(name, ".") || strings.HasPrefix(name, compose.QueueFolder)
 }
 
-var extensions = map[compose.Format]string{compose.MP4: ".mp4", compose.WebM: ".webm", compose.OGG: ".ogg", compose.MP3: ".mp3", compose.HLS: ".m3u8"}
+var extensions = map[compose.Format]string{
+	compose.MP4: ".mp4", compose.WebM: ".webm", compose.OGG: ".ogg", compose.MP3: ".mp3", compose.HLS: ".m3u8", compose.FragmentedHLS: ".m3u8",
+}
 
 // knownExtensions give way to the extension of an output's format, as in LiveKit's egress (pkg/types/types.go). Others are part of the name.
 var knownExtensions = []string{".raw", ".ogg", ".mp3", ".ivf", ".mp4", ".ts", ".webm", ".m3u8", ".jpeg"}
@@ -92,7 +94,10 @@ func (r *Recording) expand(people []mesh.Participant, remux bool) {
 				break
 			}
 			o := r.placed(asked[i], r.placeholders(publisher.Identity, &source, limit))
-			if q.Job.Outputs[i] = withExtension(o, &source, remux); r.checkNames(renamed(q.Job.Outputs[i], r.ID)) == nil {
+			if o = withExtension(o, &source, remux); o.Format == compose.FragmentedHLS {
+				o = r.withDirectory(o, asked[i])
+			}
+			if q.Job.Outputs[i] = o; r.checkNames(renamed(q.Job.Outputs[i], r.ID)) == nil {
 				break
 			}
 		}
@@ -187,7 +192,7 @@ func renamed(o compose.Output, id string) compose.Output {
 		if o.Format == compose.JPEG { // its path is a prefix
 			ext = ""
 		}
-		if *name != "" {
+		if *name != "" && path.Dir(*name) != o.Directory {
 			*name = strings.TrimSuffix(*name, ext) + "-" + id + ext
 		}
 	}
@@ -206,7 +211,7 @@ func (r *Recording) checkNames(o compose.Output) error {
 	} else if folder != "" {
 		folder += "/"
 	}
-	for _, name := range []string{o.Path, o.LivePlaylist, o.SegmentPrefix} {
+	for _, name := range []string{o.Path, o.LivePlaylist, o.SegmentPrefix, o.Directory} {
 		if err := storage.CheckName(folder + name + longestSuffix); name != "" && err != nil {
 			return err
 		}

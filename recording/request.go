@@ -73,7 +73,7 @@ func (r *Request) concerns(p *mesh.Participant) bool {
 // live reports whether an output is made while the call runs.
 func (r *Request) live() bool {
 	return r.Job.AwaitsStreams || slices.ContainsFunc(r.Job.Outputs, func(o compose.Output) bool {
-		return o.Format == compose.HLS || o.Format == compose.JPEG || o.Format.Stream()
+		return o.Format == compose.HLS || o.Format == compose.FragmentedHLS || o.Format == compose.JPEG || o.Format.Stream()
 	})
 }
 

@@ -43,6 +43,7 @@ type Service struct {
 	dirtied   chan struct{}         // has an element when dirty has grown
 	composers chan struct{}         // has an element for each recording that is composed after its end
 	reads     chan struct{}         // has an element for each piece of a file that another node is asked for
+	origin    origin
 	wg        sync.WaitGroup
 
 	mu       sync.Mutex
@@ -69,7 +70,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s := &Service{
 		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, members: members, wake: make(chan struct{}, 1), storage: cfg.storageIn(deps.Folder),
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
-		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads),
+		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads), origin: newOrigin(cfg.HLS),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
 		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},
 		copies: listFiles{dir: filepath.Join(deps.Dir, "copies")}, dirtied: make(chan struct{}, 1), dirty: map[string]bool{}, announced: map[string]time.Time{},
@@ -115,6 +116,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-tick.C:
 			s.resume(ctx, time.Since(began))
 			s.handOver(ctx)
+			s.origin.files.Sweep()
 		case <-s.wake:
 			s.takeOver(ctx, began)
 		case <-ctx.Done():

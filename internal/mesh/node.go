@@ -3,7 +3,8 @@ package mesh
 import "net/netip"
 
 // Protocol is what nodes of this release announce. It grows when others have to know what a node can do. Release 0.3 has 0.
-const Protocol = 1
+// From 2, a node knows ingresses and HLS in fragmented MP4.
+const Protocol = 2
 
 // NodeInfo is what a node announces about itself through gossip. Encoded, it has at most 512 bytes.
 type NodeInfo struct {

@@ -38,6 +38,7 @@ type API struct {
 
 	adminRequests *ratelimit.Keyed[asker]
 	consoleKey    atomic.Pointer[consoleKey]
+	hlsRequests   atomic.Int32 // being served
 }
 
 // New checks the configuration and creates the handlers. The error lists all problems of cfg, or says that reg already has the metrics of another
@@ -168,6 +169,7 @@ func (a *API) routes() http.Handler {
 	handle(recordingsPath+"/{id}/stop", "recordings", post, true, a.limited(a.forParticipant(audit.RecordingStop, token.Record, a.stopRecording)))
 	handle(videoRoute, "recording_file", get, true, a.limited(a.gated(a.recordingFile)))
 	handle(filesRoute, "recording_file", get, true, a.limited(a.gated(a.recordingFile)))
+	handle(hlsRoute, "hls", get, true, a.hlsFile)
 	handle("/debug/rooms/{name...}", "room", get, false, a.requireStatusAccess(a.room))
 	handle(pprofRoute, "pprof", []string{http.MethodGet}, false, a.requireAdmin(serveProfile))
 	handle("/twirp/{service}/{method}", "twirp", nil, true, a.twirp)
@@ -226,6 +228,9 @@ func (a *API) timeoutFor(r *http.Request) time.Duration {
 	}
 	if r.Pattern == videoRoute || r.Pattern == filesRoute {
 		return fileTimeout
+	}
+	if r.Pattern == hlsRoute {
+		return hlsTimeout
 	}
 	if r.Pattern == backupRoute {
 		return backupTimeout

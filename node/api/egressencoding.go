@@ -74,6 +74,7 @@ func readEncoding(job *compose.Job, request encoded) error {
 var audioCodecs = map[compose.Format]livekit.AudioCodec{
 	compose.MP4: livekit.AudioCodec_AAC, compose.HLS: livekit.AudioCodec_AAC, compose.RTMP: livekit.AudioCodec_AAC, compose.SRT: livekit.AudioCodec_AAC,
 	compose.WebM: livekit.AudioCodec_OPUS, compose.OGG: livekit.AudioCodec_OPUS, compose.WHIP: livekit.AudioCodec_OPUS, compose.MP3: livekit.AudioCodec_AC_MP3,
+	compose.FragmentedHLS: livekit.AudioCodec_AAC,
 }
 
 // applyCodecs gives the outputs the codecs that are asked for, and refuses one that an output cannot have.

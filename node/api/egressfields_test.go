@@ -28,7 +28,7 @@ import (
 const refusedEgressFields = `
 	RoomCompositeEgressRequest.custom_base_url TemplateSource.custom_base_url StartEgressRequest.web
 	MediaSource.videos MediaSource.data EncodedFileOutput.file_type=MCAP FileOutput.file_type=MCAP
-	SegmentedFileOutput.protocol=HLS_FMP4_PROTOCOL EncodingOptions.depth EncodingOptions.audio_quality
+	EncodingOptions.depth EncodingOptions.audio_quality
 	RoomCompositeEgressRequest.preset=PASSTHROUGH ParticipantEgressRequest.preset=PASSTHROUGH TrackCompositeEgressRequest.preset=PASSTHROUGH
 	AutoParticipantEgress.preset=PASSTHROUGH
 	S3Upload.assume_role_arn S3Upload.assume_role_external_id S3Upload.proxy .gcp .azure .aliOSS`
@@ -36,7 +36,7 @@ const refusedEgressFields = `
 // impliedEgressFields may change nothing, because the request is served so without them.
 var impliedEgressFields = map[string]string{
 	".disable_manifest":                         "no manifest is ever written",
-	"SegmentedFileOutput.protocol=HLS_PROTOCOL": "the only protocol",
+	"SegmentedFileOutput.protocol=HLS_PROTOCOL": "the default protocol",
 	"ImageOutput.image_codec=IC_JPEG":           "the only codec",
 	"EncodingOptions.video_codec=H264_BASELINE": "the default profile",
 	"EncodingOptions.audio_codec=AAC":           "the default of MP4",

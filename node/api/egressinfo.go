@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
@@ -89,12 +90,18 @@ func addResult(out *livekit.EgressInfo, r *recording.Recording, o *compose.Outpu
 		out.StreamResults = append(out.StreamResults, s)
 	case compose.JPEG:
 		out.ImageResults = append(out.ImageResults, &livekit.ImagesInfo{FilenamePrefix: o.Path, ImageCount: int64(result.Segments), StartedAt: began, EndedAt: ended})
-	case compose.HLS:
+	case compose.HLS, compose.FragmentedHLS:
 		s := &livekit.SegmentsInfo{
 			PlaylistName: o.Path, LivePlaylistName: o.LivePlaylist, PlaylistLocation: result.Location, SegmentCount: int64(result.Segments),
 			StartedAt: began, EndedAt: ended, Duration: duration, Size: result.Size,
 		}
-		if n := len(result.Location) - len(path.Base(o.Path)); o.LivePlaylist != "" && n > 0 && path.Dir(o.Path) == path.Dir(o.LivePlaylist) {
+		n := len(result.Location) - len(path.Base(o.Path))
+		switch live, whole := o.PublicPlaylists(); {
+		case live != "":
+			s.LivePlaylistLocation, s.PlaylistLocation = live, whole
+		case o.Format == compose.FragmentedHLS && strings.HasSuffix(result.Location, o.Path):
+			s.LivePlaylistLocation = strings.TrimSuffix(result.Location, o.Path) + o.LivePlaylist
+		case o.LivePlaylist != "" && n > 0 && path.Dir(o.Path) == path.Dir(o.LivePlaylist):
 			s.LivePlaylistLocation = result.Location[:n] + path.Base(o.LivePlaylist)
 		}
 		out.SegmentResults = append(out.SegmentResults, s)

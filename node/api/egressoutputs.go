@@ -41,6 +41,10 @@ func readFile(job *compose.Job, m *livekit.EncodedFileOutput, at string, options
 }
 
 var (
+	segmentFormats = map[livekit.SegmentedFileProtocol]compose.Format{
+		livekit.SegmentedFileProtocol_DEFAULT_SEGMENTED_FILE_PROTOCOL: compose.HLS, livekit.SegmentedFileProtocol_HLS_PROTOCOL: compose.HLS,
+		livekit.SegmentedFileProtocol_HLS_FMP4_PROTOCOL: compose.FragmentedHLS,
+	}
 	segmentSuffixes = map[livekit.SegmentedFileSuffix]compose.Suffix{livekit.SegmentedFileSuffix_INDEX: "", livekit.SegmentedFileSuffix_TIMESTAMP: compose.TimeSuffix}
 	imageSuffixes   = map[livekit.ImageFileSuffix]compose.Suffix{
 		livekit.ImageFileSuffix_IMAGE_SUFFIX_INDEX: "", livekit.ImageFileSuffix_IMAGE_SUFFIX_TIMESTAMP: compose.TimeSuffix,
@@ -54,8 +58,12 @@ func readSegments(job *compose.Job, m *livekit.SegmentedFileOutput, at string) e
 	if !known {
 		return unsupportedField(at+"filename_suffix", "this server does not know it")
 	}
-	if p := m.GetProtocol(); p != livekit.SegmentedFileProtocol_DEFAULT_SEGMENTED_FILE_PROTOCOL && p != livekit.SegmentedFileProtocol_HLS_PROTOCOL {
-		return unsupportedField(at+"protocol", "segments are MPEG-TS")
+	format, known := segmentFormats[m.GetProtocol()]
+	if !known {
+		return unsupportedField(at+"protocol", "segments are MPEG-TS or fragmented MP4")
+	}
+	if format == compose.FragmentedHLS && suffix != "" {
+		return unsupportedField(at+"filename_suffix", "segments of fragmented MP4 are numbered")
 	}
 	folder, _ := path.Split(m.GetPlaylistName())
 	if folder == "" {
@@ -68,7 +76,7 @@ func readSegments(job *compose.Job, m *livekit.SegmentedFileOutput, at string) e
 		return folder + name
 	}
 	o := compose.Output{
-		Format: compose.HLS, Path: within(cmp.Or(m.GetPlaylistName(), m.GetFilenamePrefix())), SegmentSeconds: int(min(m.GetSegmentDuration(), 1<<16)),
+		Format: format, Path: within(cmp.Or(m.GetPlaylistName(), m.GetFilenamePrefix())), SegmentSeconds: int(min(m.GetSegmentDuration(), 1<<16)),
 		SegmentPrefix: within(m.GetFilenamePrefix()), LivePlaylist: within(m.GetLivePlaylistName()), Suffix: suffix,
 	}
 	if strings.HasSuffix(o.SegmentPrefix, "/") {

@@ -282,6 +282,13 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 	if r.Playable() != "" {
 		out.URL = l.to(r, r.Playable())
 	}
+	for _, o := range r.Request.Job.Outputs {
+		if live, whole := o.PublicPlaylists(); live != "" && !r.Ended() {
+			out.Files = append(out.Files, fileJSON{o.LivePlaylist, live})
+		} else if live != "" && !r.StartedAt.IsZero() {
+			out.Files = append(out.Files, fileJSON{o.Path, whole})
+		}
+	}
 	for i := range r.Results {
 		for _, name := range r.Stored(i) {
 			if link := l.to(r, name); link != "" {

@@ -39,7 +39,7 @@ func newAudioSource(ctx context.Context, r *run, file scene.File, from time.Dura
 }
 
 // fill overwrites a block with the sound from a position on, and reports whether there is any.
-func (s *audioSource) fill(block []float32, position int64, deadline time.Time) (heard bool) {
+func (s *audioSource) fill(block []float32, position int64, limit patience) (heard bool) {
 	clear(block)
 	end := position + int64(len(block)/2)
 	for {
@@ -51,7 +51,7 @@ func (s *audioSource) fill(block []float32, position int64, deadline time.Time) 
 		if restEnd >= end {
 			return heard
 		}
-		item, ok := s.next(fromSamples(end), deadline)
+		item, ok := s.next(fromSamples(end), limit)
 		if !ok {
 			return heard
 		}

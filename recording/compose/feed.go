@@ -97,9 +97,21 @@ func (f *feed[T]) send(ctx context.Context, at time.Duration, value T) error {
 	return nil
 }
 
-// next returns the next item if it lies before a time. It waits until that is known, the source has nothing more for now, or a
-// deadline has passed; the zero deadline is none.
-func (f *feed[T]) next(before time.Duration, deadline time.Time) (item timed[T], ok bool) {
+// patience limits the wait for a source.
+type patience struct {
+	deadline time.Time // zero: none
+	eager    bool      // a file that lacks a moment which the timeline has passed by eagerGrace is not waited for
+}
+
+// overdue reports whether the file was read to its end, and decoded, after the timeline had passed a time by eagerGrace.
+func (f *feed[T]) overdue(t time.Duration) bool {
+	return f.run.plan.Load().Horizon >= t+eagerGrace && f.starvedSince.Load() != 0 && f.polled.Load() > f.run.plannedAt.Load() &&
+		(!f.owes.Load() || f.since(&f.active) > eagerDecoder) && len(f.items) == 0
+}
+
+// next returns the next item if it lies before a time. It waits until that is known, the source has nothing more for now, or the
+// patience is over.
+func (f *feed[T]) next(before time.Duration, limit patience) (item timed[T], ok bool) {
 	for began := time.Now(); !f.held && !f.closed; {
 		select {
 		case f.head, f.held = <-f.items:
@@ -110,7 +122,7 @@ func (f *feed[T]) next(before time.Duration, deadline time.Time) (item timed[T],
 		idle := f.since(&f.active)
 		still := f.starvedSince.Load() != 0 && f.since(&f.starvedSince) > settleTime && f.since(&f.polled) < 2*followPoll
 		settled := still && (!f.owes.Load() || idle > decoderPatience)
-		if settled || !deadline.IsZero() && time.Now().After(deadline) {
+		if settled || limit.eager && f.overdue(before) || !limit.deadline.IsZero() && time.Now().After(limit.deadline) {
 			return item, false
 		}
 		if min(idle, time.Since(began)) > hangTimeout {

@@ -65,7 +65,7 @@ func (f *follower) first(ctx context.Context) error {
 // follow publishes plans until the last. A storage that is away delays them.
 func (f *follower) follow(ctx context.Context) error {
 	for !f.plan.Load().Ended {
-		if err := wait.Sleep(ctx, followPoll); err != nil {
+		if err := wait.Sleep(ctx, f.poll()); err != nil {
 			return err
 		}
 		if err := patiently(ctx, func() error { return f.update(ctx) }); err != nil {
@@ -116,6 +116,7 @@ func (f *follower) update(ctx context.Context) error {
 	}
 	f.planned = events
 	f.noteMutes(legs)
+	f.plannedAt.Store(int64(time.Since(f.began)))
 	f.plan.Store(plan)
 	return nil
 }

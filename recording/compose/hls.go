@@ -2,7 +2,6 @@ package compose
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -29,10 +28,6 @@ type segmenter struct {
 	count  int          // of complete segments
 	stored int          // so many were stored before an interruption
 	note   string       // the file in the work folder that holds this number
-}
-
-func (o Output) segmentLength() time.Duration {
-	return time.Duration(cmp.Or(o.SegmentSeconds, DefaultSegmentSeconds)) * time.Second
 }
 
 func (o *output) hls(ctx context.Context) error {

@@ -37,6 +37,8 @@ const (
 	defaultImageSeconds = 10
 	imageFramerate      = 5   // of a job that makes only JPEG: a picture is then within 100 ms of its time
 	maxListedOutputs    = 100 // with the streams that were removed
+	maxFragmentSeconds  = 10
+	maxRenditions       = 5
 )
 
 // sampleRates are those that both AAC and MP3 have.
@@ -89,6 +91,12 @@ type Job struct {
 
 	Outputs []Output `json:"outputs"`
 
+	// Renditions are the heights of FragmentedHLS's smaller renditions. Those above three quarters of the picture's are left out.
+	Renditions []int `json:"renditions,omitempty"`
+	// Leg and Node are those of the recording. Of two composers of FragmentedHLS, that of the later leg publishes.
+	Leg  int    `json:"leg,omitempty"`
+	Node string `json:"node,omitempty"`
+
 	// OnlyPublic keeps the TCP connections of streams to public addresses and to those in Networks.
 	OnlyPublic bool           `json:"only_public,omitempty"`
 	Networks   []netip.Prefix `json:"networks,omitempty"`
@@ -116,6 +124,8 @@ const (
 	JPEG      Format = "jpeg"      // a picture at intervals
 	SRT       Format = "srt"       // H.264 and AAC in MPEG-TS
 	WebSocket Format = "websocket" // samples of 16 bits, little-endian, stereo
+
+	FragmentedHLS Format = "hls-fmp4" // H.264 in several renditions and AAC, in segments of fragmented MP4, for a CDN
 )
 
 // Suffix is how the segments of HLS, or the pictures of JPEG, are told apart.
@@ -148,9 +158,13 @@ type Output struct {
 	ImageWidth   int `json:"image_width,omitempty"`   // JPEG: pixels, 16 to 3840; 0: in proportion to ImageHeight, or else the job's
 	ImageHeight  int `json:"image_height,omitempty"`  // JPEG: likewise
 
-	SegmentSeconds int    `json:"segment_seconds,omitempty"` // HLS: 1 to 60; 0: DefaultSegmentSeconds
+	SegmentSeconds int    `json:"segment_seconds,omitempty"` // HLS: 1 to 60; 0: DefaultSegmentSeconds. FragmentedHLS: 1 to 10; 0: 1
 	SegmentPrefix  string `json:"segment_prefix,omitempty"`  // HLS: segments are PREFIX_00000.ts in Store; "": Path without its extension
 	LivePlaylist   string `json:"live_playlist,omitempty"`   // HLS: the path of a second playlist, of the newest segments only
+
+	// Directory has the files of FragmentedHLS, and no others. Path and LivePlaylist get copies of its multivariant playlists.
+	Directory string `json:"directory,omitempty"`
+	PublicURL string `json:"public_url,omitempty"` // of Directory, for the caller
 
 	Source string `json:"source,omitempty"` // Original: the ID of the source; "": the first that was recorded
 }
@@ -194,9 +208,22 @@ func CheckLayout(name string) error {
 	return err
 }
 
+// CheckRenditions returns the problem of a Job's Renditions.
+func CheckRenditions(heights []int) error {
+	if len(heights) > maxRenditions || slices.ContainsFunc(heights, func(h int) bool { return h < 90 || h > 2160 || h%2 != 0 }) {
+		return fmt.Errorf("renditions: name up to %d even heights from 90 to 2160, such as [720, 360, 180]", maxRenditions)
+	}
+	return nil
+}
+
+// Fragmented reports whether an output is FragmentedHLS.
+func (j *Job) Fragmented() bool {
+	return slices.ContainsFunc(j.Outputs, func(o Output) bool { return o.Format == FragmentedHLS })
+}
+
 // Validate returns all problems of the job. They name no secrets.
 func (j Job) Validate() error {
-	problems := []error{CheckLayout(j.Layout), j.Store.Validate()}
+	problems := []error{CheckLayout(j.Layout), j.Store.Validate(), CheckRenditions(j.Renditions)}
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
 			problems = append(problems, fmt.Errorf(format, args...))
@@ -233,6 +260,7 @@ func (j Job) Validate() error {
 		check(o.Format != JPEG || !j.AudioOnly, "output %d: JPEG holds only pictures, and the job is audio_only", i+1)
 		for _, earlier := range j.Outputs[:i] {
 			same := o.Path != "" && o.Path == earlier.Path && *cmp.Or(o.Store, &j.Store) == *cmp.Or(earlier.Store, &j.Store)
+			check(o.Format != FragmentedHLS || earlier.Format != FragmentedHLS, "output %d: a recording has one output of HLS in fragmented MP4", i+1)
 			check(!same, "output %d: %q is the path of another output", i+1, o.Path)
 		}
 	}
@@ -263,8 +291,17 @@ func (o Output) validate() error {
 	case RTMP, WHIP, SRT, WebSocket:
 		return o.validateURL()
 	case MP4, WebM, OGG, MP3, HLS, JPEG, Original:
+	case FragmentedHLS:
+		switch {
+		case !validPath(o.Directory):
+			return errors.New("directory: it is not a path within the storage")
+		case o.SegmentSeconds < 0 || o.SegmentSeconds > maxFragmentSeconds:
+			return fmt.Errorf("segment_seconds: %d is not between 1 and %d, as fragmented MP4 needs", o.SegmentSeconds, maxFragmentSeconds)
+		case o.Suffix != "":
+			return errors.New("suffix: segments of fragmented MP4 are numbered")
+		}
 	default:
-		return fmt.Errorf("no format %q: the formats are mp4, webm, ogg, mp3, hls, jpeg, rtmp, srt, whip, websocket and original", o.Format)
+		return fmt.Errorf("no format %q: the formats are mp4, webm, ogg, mp3, hls, hls-fmp4, jpeg, rtmp, srt, whip, websocket and original", o.Format)
 	}
 	for i, name := range []string{o.Path, o.SegmentPrefix, o.LivePlaylist} {
 		if (i == 0 || name != "") && !validPath(name) {

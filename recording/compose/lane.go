@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/recording/compose/broadcast"
 	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
+	"github.com/meridian-sfu/meridian/recording/internal/hls"
 )
 
 const (
@@ -39,7 +40,9 @@ func (r *run) frameIndex(t time.Duration) int64 {
 // keyframeFrames is the interval of keyframes: the longest up to the job's that begins each segment of HLS with one.
 func (r *run) keyframeFrames() int64 {
 	frames := max(1, int64(math.Round(cmp.Or(r.job.KeyframeSeconds, stretch.Seconds())*float64(r.job.Framerate))))
-	for slices.ContainsFunc(r.job.Outputs, func(o Output) bool { return o.Format == HLS && r.frameIndex(o.segmentLength())%frames != 0 }) {
+	for slices.ContainsFunc(r.job.Outputs, func(o Output) bool {
+		return (o.Format == HLS || o.Format == FragmentedHLS) && r.frameIndex(o.segmentLength())%frames != 0
+	}) {
 		frames--
 	}
 	return frames
@@ -123,12 +126,13 @@ func merge(sources []broadcast.Source) broadcast.Source {
 
 // lane is an encoder, and those who take its packets.
 type lane struct {
-	codec   ffmpeg.Codec
-	encoder *ffmpeg.Encoder
-	first   int64      // the index of the first packet that is kept
-	begin   int64      // the index of the encoder's first packet
-	log     *packetLog // nil if no file needs the codec
-	stamp   func(index int64, data []byte) broadcast.Packet
+	codec     ffmpeg.Codec
+	encoder   *ffmpeg.Encoder
+	first     int64          // the index of the first packet that is kept
+	begin     int64          // the index of the encoder's first packet
+	log       *packetLog     // nil if no file needs the codec
+	rendition *hls.Rendition // nil: the job's size and bit rate
+	stamp     func(index int64, data []byte) broadcast.Packet
 
 	mu     sync.Mutex
 	queues []*streamQueue // guarded by mu
@@ -178,10 +182,14 @@ func (l *lane) start(ctx context.Context, r *run) (err error) {
 		l.encoder, err = ffmpeg.NewAudioEncoderAt(ctx, l.codec, r.job.AudioKbps, r.sampleRate(l.codec))
 		return err
 	}
-	l.encoder, err = ffmpeg.NewVideoEncoder(ctx, l.codec, ffmpeg.VideoSettings{
+	settings := ffmpeg.VideoSettings{
 		Size: image.Pt(r.job.Width, r.job.Height), Framerate: r.job.Framerate, Kbps: r.job.VideoKbps, KeyframeFrames: int(r.keyframeFrames()),
 		Profile: r.job.Profile, Quality: r.job.VideoQuality,
-	})
+	}
+	if l.rendition != nil {
+		settings.Scaled, settings.Kbps, settings.Buffer = l.rendition.Size, l.rendition.VideoKbps, hls.Buffer
+	}
+	l.encoder, err = ffmpeg.NewVideoEncoder(ctx, l.codec, settings)
 	return err
 }
 

@@ -73,7 +73,7 @@ func (s *storedFile) Read(b []byte) (n int, err error) {
 			return 0, err
 		}
 		s.starved(true)
-		if err := wait.Sleep(s.ctx, followPoll); err != nil {
+		if err := wait.Sleep(s.ctx, s.run.poll()); err != nil {
 			return 0, err
 		}
 		if s.file != nil && s.file.Refresh() != nil {

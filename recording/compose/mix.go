@@ -43,7 +43,7 @@ func (p *pass) mix(ctx context.Context, lanes []*lane) error {
 			p.work.marks.append(data)
 		}
 		for _, file := range plan.At(t).Sounds {
-			if s := sources[file.Name]; s == nil || !s.fill(block, position, p.deadline(t)) {
+			if s := sources[file.Name]; s == nil || !s.fill(block, position, p.patience(t)) {
 				continue
 			}
 			if file.Kind == timeline.Microphone && !p.job.Verbatim {

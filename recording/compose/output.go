@@ -39,6 +39,8 @@ func (o *output) produce(ctx context.Context) {
 		err = o.stream(ctx)
 	case o.Format == HLS:
 		err = o.hls(ctx)
+	case o.Format == FragmentedHLS:
+		err = o.fragmented(ctx)
 	case o.Format == JPEG:
 		err = o.images(ctx)
 	case o.Format == Original:

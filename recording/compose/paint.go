@@ -41,7 +41,7 @@ func (p *pass) paint(ctx context.Context, lanes []*lane) error {
 		for _, tile := range s.Tiles {
 			var picture canvas.Picture
 			if source := sources[tile.File.Name]; source != nil {
-				picture = source.picture(t, p.deadline(t))
+				picture = source.picture(t, p.patience(t))
 			}
 			pictures = append(pictures, picture)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,12 +25,18 @@ const (
 	lateGrace = 500 * time.Millisecond
 	// startTime lets the first sources of a live stream start.
 	startTime = time.Second
+	// eagerGrace is how far the timeline may be ahead of a source's media, whose recorder waits 700 ms for a lost packet.
+	eagerGrace = 1200 * time.Millisecond
+	// eagerDecoder is decoderPatience for an eager pass.
+	eagerDecoder = 2 * time.Second
+	// eagerLead is how far an eager pass gets ahead of its output. It is below streamBacklog.
+	eagerLead = 30 * time.Second
 )
 
 // pass composes the recording once, from a time to its end, for some of the outputs.
 type pass struct {
 	*run
-	from   time.Duration // a multiple of stretch
+	from   time.Duration // whole seconds; with work, a multiple of stretch
 	work   *workDir      // nil if the outputs are streams only
 	lanes  map[ffmpeg.Codec]*lane
 	stills map[int]stills // those of work
@@ -41,14 +48,23 @@ type pass struct {
 	paced  bool      // a stream is among the outputs, so the pass keeps to the clock
 	origin time.Time // when from is due, if paced
 
+	// An eager pass composes each moment as soon as its events and its media have arrived.
+	eager      bool
+	renditions []*lane      // beside lanes
+	taken      atomic.Int64 // the time up to which its output is stored
+
 	painted, mixed atomic.Int64 // times
 }
 
 func (r *run) newPass(from time.Duration) *pass {
 	p := &pass{run: r, from: from, lanes: map[ffmpeg.Codec]*lane{}}
-	p.painted.Store(int64(from))
-	p.mixed.Store(int64(from))
+	p.moveTo(from)
 	return p
+}
+
+func (p *pass) moveTo(t time.Duration) {
+	p.painted.Store(int64(t))
+	p.mixed.Store(int64(t))
 }
 
 // carries reports whether a stream of these codecs can join the pass.
@@ -70,7 +86,8 @@ func (p *pass) lane(codec ffmpeg.Codec) *lane {
 func (p *pass) compose(ctx context.Context) {
 	g, ctx := errgroup.WithContext(ctx)
 	var video, audio []*lane
-	for _, l := range p.lanes {
+	lanes := slices.AppendSeq(slices.Clone(p.renditions), maps.Values(p.lanes))
+	for _, l := range lanes {
 		if err := l.start(ctx, p.run); err != nil {
 			g.Go(func() error { return err })
 			continue
@@ -94,7 +111,7 @@ func (p *pass) compose(ctx context.Context) {
 	}
 	g.Go(func() error { return p.mix(ctx, audio) })
 	err := cmp.Or(g.Wait(), io.EOF)
-	for _, l := range p.lanes {
+	for _, l := range lanes {
 		l.end(err)
 	}
 	for _, s := range p.stills {
@@ -112,6 +129,10 @@ func (p *pass) reach(ctx context.Context, t time.Duration) (*scene.Plan, error) 
 			return nil, ctx.Err()
 		case p.paced:
 			pause = time.Until(p.origin.Add(t - p.from))
+		case p.eager:
+			if !plan.Ended && t >= plan.Horizon || t > time.Duration(p.taken.Load())+eagerLead {
+				pause = waitPoll / 2
+			}
 		case !plan.Ended && t > plan.Horizon-liveDelay:
 			pause = waitPoll
 		}
@@ -124,12 +145,12 @@ func (p *pass) reach(ctx context.Context, t time.Duration) (*scene.Plan, error) 
 	}
 }
 
-// deadline returns until when the sources are waited for, or zero for as long as they take.
-func (p *pass) deadline(t time.Duration) time.Time {
+// patience returns how long the sources are waited for at a time.
+func (p *pass) patience(t time.Duration) patience {
 	if !p.paced || !p.job.Live {
-		return time.Time{}
+		return patience{eager: p.eager}
 	}
-	return p.origin.Add(max(t-p.from, 0) + lateGrace)
+	return patience{deadline: p.origin.Add(max(t-p.from, 0) + lateGrace)}
 }
 
 // encode hands data to an encoder. If that has failed, its lane ends the pass with the reason.

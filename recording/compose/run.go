@@ -35,6 +35,8 @@ type run struct {
 	fail  context.CancelCauseFunc // ends the job
 	plan  atomic.Pointer[scene.Plan]
 
+	plannedAt atomic.Int64 // when plan was stored, in nanoseconds since began
+
 	mutes atomic.Pointer[[]timeline.Event] // of a Verbatim job
 
 	mu       sync.Mutex
@@ -119,6 +121,11 @@ func (r *run) arrange(work *workDir, add []Output) (outputs []*output) {
 	for _, o := range add {
 		out := &output{Output: o, run: r, index: len(r.results) + len(outputs), work: work}
 		if outputs = append(outputs, out); o.Format.Stream() || o.Format == Original {
+			continue
+		}
+		if o.Format == FragmentedHLS { // The output runs the pass, once it knows where to begin.
+			out.pass = r.newPass(0)
+			out.pass.eager, out.pass.stop, passes = true, func() {}, append(passes, out.pass)
 			continue
 		}
 		if files == nil {

@@ -43,9 +43,9 @@ func newVideoSource(ctx context.Context, r *run, file scene.File, from time.Dura
 }
 
 // picture returns the picture that is nearest in time to a frame of the output, or else the latest before it.
-func (s *videoSource) picture(t time.Duration, deadline time.Time) canvas.Picture {
+func (s *videoSource) picture(t time.Duration, limit patience) canvas.Picture {
 	for {
-		item, ok := s.next(t+s.run.frameTime(1)/2, deadline)
+		item, ok := s.next(t+s.run.frameTime(1)/2, limit)
 		if !ok {
 			break
 		}

@@ -73,8 +73,8 @@ func (b *bucket) list(ctx context.Context, prefix string) ([]Entry, error) {
 	return []Entry{{Name: prefix, Size: size, Growing: growing}}, nil
 }
 
-func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64) error {
-	return (&destination{s3: b.s3, name: name, sealed: b.keys.master != nil}).stream(ctx, r, size)
+func (b *bucket) put(ctx context.Context, name string, r io.Reader, size int64, cacheControl string) error {
+	return (&destination{s3: b.s3, name: name, sealed: b.keys.master != nil, cacheControl: cacheControl}).stream(ctx, r, size)
 }
 
 func (b *bucket) create(ctx context.Context, name string, content []byte) error {

@@ -70,7 +70,7 @@ func (d *folder) list(ctx context.Context, prefix string) ([]Entry, error) {
 	return entries, nil
 }
 
-func (d *folder) put(ctx context.Context, name string, r io.Reader, _ int64) error {
+func (d *folder) put(ctx context.Context, name string, r io.Reader, _ int64, _ string) error {
 	// The goroutine that may be left behind reads from a pipe, so that r is not used after the return.
 	out, in := io.Pipe()
 	defer context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) })()

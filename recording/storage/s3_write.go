@@ -40,9 +40,10 @@ type content func() io.Reader
 
 // destination is an object that is being written.
 type destination struct {
-	s3     *s3
-	name   string
-	sealed bool
+	s3           *s3
+	name         string
+	sealed       bool
+	cacheControl string
 	// replaces, if set, is the only version that may be overwritten; another one is errChanged.
 	replaces *object
 
@@ -171,6 +172,7 @@ func (d *destination) options(conditional bool) minio.PutObjectOptions {
 // described adds what the configuration says about new objects.
 func (d *destination) described(options minio.PutObjectOptions) minio.PutObjectOptions {
 	options.UserMetadata, options.UserTags, options.ContentDisposition = d.s3.metadata, d.s3.tags, d.s3.config.ContentDisposition
+	options.CacheControl = d.cacheControl
 	return options
 }
 

@@ -38,7 +38,7 @@ type backend interface {
 	list(ctx context.Context, prefix string) ([]Entry, error)
 	open(ctx context.Context, name string) (source, error)
 	// put is told about how many bytes r has, or 0.
-	put(ctx context.Context, name string, r io.Reader, size int64) error
+	put(ctx context.Context, name string, r io.Reader, size int64, cacheControl string) error
 	create(ctx context.Context, name string, content []byte) error
 	beginningWith(ctx context.Context, prefix string) ([]string, error)
 	remove(ctx context.Context, names []string) error
@@ -90,7 +90,7 @@ func (s *Store) Check(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	name := temporaryPrefix + rand.Text()
-	err := s.backend.put(limited, name, strings.NewReader("Meridian checks that it can write here.\n"), 0)
+	err := s.backend.put(limited, name, strings.NewReader("Meridian checks that it can write here.\n"), 0, "")
 	if err == nil {
 		var src source
 		if src, err = s.backend.open(limited, name); err == nil {
@@ -154,6 +154,11 @@ func (s *Store) Follow(ctx context.Context, name string) (io.ReadCloser, error) 
 // Put stores a whole file. Readers see the former file or the new one, never a mixture. If r fails, nothing is stored. A bucket takes
 // more than 48 GiB only from a reader that tells its size, by a method Size or Stat.
 func (s *Store) Put(ctx context.Context, name string, r io.Reader) error {
+	return s.PutCached(ctx, name, r, "")
+}
+
+// PutCached is Put for a file that a bucket serves with a Cache-Control header.
+func (s *Store) PutCached(ctx context.Context, name string, r io.Reader, cacheControl string) error {
 	if err := CheckName(name); err != nil {
 		return err
 	}
@@ -161,7 +166,7 @@ func (s *Store) Put(ctx context.Context, name string, r io.Reader) error {
 	if s.keys.master != nil {
 		r = newSealingReader(s.keys, r)
 	}
-	return s.backend.put(ctx, name, r, size)
+	return s.backend.put(ctx, name, r, size, cacheControl)
 }
 
 func sizeOf(r io.Reader) int64 {

@@ -28,5 +28,5 @@ func (s *Store) PutStored(ctx context.Context, name string, r io.Reader, size in
 	if err := CheckName(name); err != nil {
 		return err
 	}
-	return s.backend.put(ctx, name, r, size)
+	return s.backend.put(ctx, name, r, size, "")
 }

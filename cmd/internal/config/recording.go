@@ -36,6 +36,16 @@ type recordingSection struct {
 	// Networks in which the `webhooks` of an egress request may be, such as `10.0.0.0/8`. Public addresses and the servers in `webhooks` always may.
 	// The streams and buckets of other projects than `default` must be public, or in these networks.
 	WebhookNetworks []string `yaml:"webhook_networks"`
+	HLS             struct {
+		// The base URL of the CDN in front of live HLS, such as `https://cdn.example.org`. Default: the URL of the node that takes the request.
+		URL string `yaml:"url"`
+		// What the CDN fetches from: `node` for any node, or `bucket` for the bucket of `recording.storage`. Default: `node`.
+		Origin string `yaml:"origin"`
+		// The heights of the renditions below the size that a request asks for. Those above three quarters of it are left out. Default: `[720, 360, 180]`.
+		Renditions []int `yaml:"renditions"`
+		// How much live HLS a node serves, in Mbit/s. Further requests get status 503. Default: 500.
+		MaxMbps int `yaml:"max_mbps"`
+	} `yaml:"hls"`
 }
 
 func (s *recordingSection) to(c *recording.Config) {
@@ -55,7 +65,7 @@ func (s *recordingSection) to(c *recording.Config) {
 	if s.Compose != "" {
 		c.Compose = s.Compose
 	}
-	c.Anyone = s.Anyone
+	c.Anyone, c.HLS = s.Anyone, recording.HLSConfig(s.HLS)
 	set(&c.Composers, s.Composers)
 	set((*Duration)(&c.MaxDuration), s.MaxDuration)
 	set((*Duration)(&c.Keep), s.Keep)

@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/ffmpeg"
 )
@@ -68,6 +69,9 @@ type VideoSettings struct {
 	KeyframeFrames int    // each picture whose number is a multiple of this is a keyframe
 	Profile        string // of H.264: "main" or "high"; otherwise Constrained Baseline
 	Quality        int    // the constant rate factor, 1 (best) to 51; 0: the codec's usual one
+
+	Scaled image.Point   // the size that is encoded; zero: Size
+	Buffer time.Duration // of the rate control, at Kbps; 0: a second
 }
 
 // profileTools has what each profile adds to the fastest preset. x264 names the lowest profile that has the tools in use.
@@ -92,8 +96,12 @@ func NewVideoEncoder(ctx context.Context, codec Codec, s VideoSettings) (*Encode
 			options = append(options, ffmpeg.Words("-qmin %d", s.Quality)...)
 		}
 	}
+	if s.Scaled != (image.Point{}) && s.Scaled != s.Size {
+		options = append(options, ffmpeg.Words("-vf scale=%d:%d:flags=area,setsar=1", s.Scaled.X, s.Scaled.Y)...)
+	}
+	buffer := int(float64(s.Kbps) * cmp.Or(s.Buffer, time.Second).Seconds())
 	e, err := newEncoder(ctx, codec, ffmpeg.Words("-threads 1 -pixel_format yuv420p -video_size %dx%d -framerate %d", s.Size.X, s.Size.Y, s.Framerate),
-		ffmpeg.Input("rawvideo", 0), options, ffmpeg.Words("-threads 2 -maxrate %dk -bufsize %dk -g %d -keyint_min %[3]d", s.Kbps, s.Kbps, s.KeyframeFrames),
+		ffmpeg.Input("rawvideo", 0), options, ffmpeg.Words("-threads 2 -maxrate %dk -bufsize %dk -g %d -keyint_min %[3]d", s.Kbps, buffer, s.KeyframeFrames),
 		ffmpeg.Words("-color_range tv -colorspace smpte170m -color_primaries bt709 -color_trc bt709 -fps_mode passthrough"))
 	if err == nil {
 		ffmpeg.Widen(e.run.In, 1<<20)

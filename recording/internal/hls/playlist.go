@@ -1,0 +1,93 @@
+package hls
+
+import (
+	"bytes"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// window is the number of segments in a sliding playlist.
+const window = 12
+
+const (
+	header  = "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-INDEPENDENT-SEGMENTS\n"
+	endList = "#EXT-X-ENDLIST\n"
+)
+
+// multivariant lists the renditions, whose playlists are in a directory relative to this one. The whole broadcast has its measured bit rates.
+func (s *state) multivariant(stream *Stream, directory string, whole bool) []byte {
+	b := []byte(header)
+	for _, r := range stream.Renditions {
+		m, name := s.Stats[r.Name], r.Name+playlistExt
+		if whole {
+			average := int(float64(8*m.Bytes) / s.totals(stream.Segment).Duration.Seconds())
+			b, name = fmt.Appendf(b, "#EXT-X-STREAM-INF:BANDWIDTH=%d,AVERAGE-BANDWIDTH=%d", max(m.Peak, average), average), r.Name+wholeSuffix
+		} else {
+			b = fmt.Appendf(b, "#EXT-X-STREAM-INF:BANDWIDTH=%d", stream.ceiling(r))
+		}
+		if b = fmt.Appendf(b, ",CODECS=%q", m.Codecs); r.Size.X > 0 {
+			b = fmt.Appendf(b, ",RESOLUTION=%dx%d,FRAME-RATE=%d.000", r.Size.X, r.Size.Y, stream.Framerate)
+		}
+		b = fmt.Appendf(b, "\n%s\n", &url.URL{Path: strings.TrimPrefix(directory+"/"+name, "./")})
+	}
+	return b
+}
+
+// sliding lists the newest segments, as far back as their numbers follow each other.
+func (s *state) sliding(stream *Stream, rendition string) []byte {
+	var runs []run
+	room := window
+	for _, r := range slices.Backward(s.Runs) {
+		if room == 0 || len(runs) > 0 && (r.Sequence+r.Count != runs[0].Sequence || r.Discontinuity+1 != runs[0].Discontinuity) {
+			break
+		}
+		old := max(0, r.Count-room)
+		r.First, r.Sequence, r.Count = r.First+old, r.Sequence+old, r.Count-old
+		runs, room = slices.Insert(runs, 0, r), room-r.Count
+	}
+	return s.media(stream, rendition, runs, fmt.Sprintf("#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n", runs[0].Sequence, runs[0].Discontinuity))
+}
+
+// whole lists all segments.
+func (s *state) whole(stream *Stream, rendition string) []byte {
+	return s.media(stream, rendition, s.Runs, "#EXT-X-PLAYLIST-TYPE:VOD\n")
+}
+
+func (s *state) media(stream *Stream, rendition string, runs []run, tags string) []byte {
+	b := fmt.Appendf(nil, "%s#EXT-X-TARGETDURATION:%d\n%s", header, stream.Segment/time.Second, tags)
+	for i, r := range runs {
+		if i > 0 {
+			b = append(b, "#EXT-X-DISCONTINUITY\n"...)
+		}
+		at := stream.Start.Add(time.Duration(r.First) * stream.Segment).UTC()
+		b = fmt.Appendf(b, "#EXT-X-MAP:URI=%q\n#EXT-X-PROGRAM-DATE-TIME:%s\n", initName(rendition, r.ID), at.Format("2006-01-02T15:04:05.000Z"))
+		for k := range r.Count {
+			duration := stream.Segment
+			if k == r.Count-1 {
+				duration = r.Last
+			}
+			b = fmt.Appendf(b, "#EXTINF:%.3f,\n%s\n", duration.Seconds(), segmentName(rendition, r.ID, r.First+k))
+		}
+	}
+	if s.Ended {
+		return WithEnd(b)
+	}
+	return b
+}
+
+// WithEnd returns a media playlist that says that no segment follows.
+func WithEnd(playlist []byte) []byte {
+	if bytes.HasSuffix(playlist, []byte(endList)) {
+		return playlist
+	}
+	return slices.Concat(playlist, []byte(endList))
+}
+
+// Newest returns the names of the last n segments of a media playlist.
+func Newest(playlist []byte, n int) []string {
+	names := slices.DeleteFunc(strings.Fields(string(playlist)), func(line string) bool { return !Served(line) || Playlist(line) })
+	return names[max(0, len(names)-n):]
+}

@@ -1,0 +1,226 @@
+package recording
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/ratelimit"
+	"github.com/meridian-sfu/meridian/internal/wait"
+	"github.com/meridian-sfu/meridian/recording/internal/hls"
+)
+
+// This file makes any node the origin of HLS for a CDN. It reads each file once, from the storage or from the recording's node, and keeps it briefly.
+
+const (
+	recordingKeep = time.Second // so a deletion ends the access within this time
+	playlistKeep  = 100 * time.Millisecond
+	segmentKeep   = 30 * time.Second
+	// spareFor is how long the last playlist is served while its recording moves to another node.
+	spareFor = time.Minute
+	// firstPlaylistWait is how long a request waits for the first segment of a recording.
+	firstPlaylistWait = 8 * time.Second
+
+	cachedFileBytes      = 128 << 20
+	cachedRecordingBytes = 16 << 20
+	hlsPieceBytes        = 4 << 20
+	// leastCharge is what a request counts for HLSConfig.MaxMbps at least, in bytes. It so limits the rate of requests too.
+	leastCharge = 16 << 10
+	// lookupsPerSecond limits the questions to other nodes about recordings that this one does not know, and searchesPerSecond those of them that go to all.
+	lookupsPerSecond  = 200
+	searchesPerSecond = 5
+)
+
+type origin struct {
+	recordings        *hls.Cache[hlsKey, *Recording]
+	files             *hls.Cache[hlsKey, []byte]
+	budget            *ratelimit.Limiter // of bytes
+	lookups, searches *ratelimit.Limiter
+}
+
+// hlsKey names a recording, or with a path one of its files.
+type hlsKey struct {
+	project  mesh.Project
+	id, path string
+}
+
+func newOrigin(c HLSConfig) origin {
+	return origin{
+		recordings: hls.NewCache[hlsKey, *Recording](cachedRecordingBytes), files: hls.NewCache[hlsKey, []byte](cachedFileBytes),
+		budget:  ratelimit.New(ratelimit.PerSecond(c.withDefaults().MaxMbps*125_000, 2*time.Second)),
+		lookups: ratelimit.New(ratelimit.Per(lookupsPerSecond, time.Second)), searches: ratelimit.New(ratelimit.Per(searchesPerSecond, time.Second)),
+	}
+}
+
+// HLSFile is a playlist or a segment. Its Data must not be changed.
+type HLSFile struct {
+	Data         []byte
+	CacheControl string
+	Sliding      bool // it is a playlist that changes with each segment
+}
+
+var errNoHLS = fail(ErrNotFound, "there is no such playlist or segment: its recording may have been deleted")
+
+// ReadHLS returns a file of a recording's HLS for a CDN to whoever knows the secret in its path. Errors: ErrNotFound, ErrUnavailable, ErrLimit,
+// a *project.Refusal.
+func (in Scope) ReadHLS(ctx context.Context, id, secret, name string) (HLSFile, error) {
+	s, f := in.s, HLSFile{CacheControl: hls.CacheControl(name), Sliding: hls.Sliding(name)}
+	if !hls.Served(name) || !strings.HasPrefix(id, idPrefix) || len(id) > 40 {
+		return f, errNoHLS
+	}
+	file := hlsFolder + "/" + id + "/" + secret + "/" + name
+	for began := time.Now(); ; {
+		r, err := s.origin.recordings.Get(ctx, hlsKey{in.project, id, ""}, func(ctx context.Context) hls.Loaded[*Recording] { return in.lookUp(ctx, id) })
+		switch {
+		case err != nil:
+			return f, asFailure(err)
+		case !r.publishes(file):
+			return f, errNoHLS
+		case s.origin.budget.Delay(leastCharge, time.Now()) > 0:
+			return f, fail(ErrLimit, "node %s serves as much HLS as recording.hls.max_mbps allows: put a CDN in front of it, or raise that", s.self)
+		}
+		if err := s.deps.Projects.Current().Admit(in.project); err != nil {
+			return f, err
+		}
+		f.Data, err = s.hlsFile(ctx, r, file)
+		if errors.Is(err, ErrUnavailable) && hls.Playlist(name) && time.Since(began) < firstPlaylistWait && wait.For(ctx, playlistKeep) {
+			continue
+		}
+		if s.origin.budget.Take(max(len(f.Data), leastCharge), time.Now()); err == nil && f.Sliding && r.Ended() {
+			f.Data = hls.WithEnd(f.Data) // A composer that has failed has not written it.
+		}
+		return f, err
+	}
+}
+
+// asFailure gives the errors of a cache their kind.
+func asFailure(err error) error {
+	if _, ok := errors.AsType[*failure](err); ok || err == nil {
+		return err
+	}
+	return unreachable(err)
+}
+
+// publishes reports whether a file is in the directory of the recording's HLS for a CDN.
+func (r *Recording) publishes(file string) bool {
+	directory, name := path.Split(file)
+	for i := range r.Request.Job.Outputs {
+		if o := &r.Request.Job.Outputs[i]; servedByNodes(o) && subtle.ConstantTimeCompare([]byte(o.Directory+"/"), []byte(directory)) == 1 {
+			return hls.Served(name)
+		}
+	}
+	return false
+}
+
+// lookUp is findNear for requests that anybody can send, and so limits what they cost other nodes.
+func (in Scope) lookUp(ctx context.Context, id string) hls.Loaded[*Recording] {
+	s, q := in.s, &Query{Project: in.project, ID: id}
+	known := s.known(q)
+	list, deleted := known.List, len(known.Deleted) > 0
+	if len(list) == 0 && !deleted {
+		ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+		defer cancel()
+		var nodes []mesh.NodeID
+		if s.origin.lookups.Allow(1, time.Now()) {
+			nodes, _ = s.index.Find(ctx, id)
+		}
+		if len(nodes) == 0 && s.origin.searches.Allow(1, time.Now()) { // Its node may be lost.
+			nodes = s.cluster.Live()
+		}
+		if len(nodes) == 0 {
+			return hls.Loaded[*Recording]{Err: fail(ErrUnavailable, "node %s is asked for too many unknown recordings", s.self), Passing: true, Keep: playlistKeep}
+		}
+		var tombstones map[string]bool
+		list, tombstones = s.collect(ctx, nodes, q)
+		deleted = tombstones[id]
+	}
+	if len(list) == 0 {
+		return hls.Loaded[*Recording]{Err: errNoHLS, Passing: !deleted, Keep: recordingKeep}
+	}
+	r := list[0]
+	r.Users = nil
+	return hls.Loaded[*Recording]{Value: &r, Bytes: 4 << 10, Keep: recordingKeep, Spare: spareFor}
+}
+
+// hlsFile returns a file that a recording publishes. A playlist that it has yet to write is ErrUnavailable, for which players ask again.
+func (s *Service) hlsFile(ctx context.Context, r *Recording, file string) ([]byte, error) {
+	directory, name := path.Split(file)
+	data, err := s.origin.files.Get(ctx, hlsKey{r.project(), r.ID, file}, func(ctx context.Context) (l hls.Loaded[[]byte]) {
+		l.Value, l.Err = s.loadHLS(ctx, r, file)
+		if errors.Is(l.Err, ErrNotFound) && !r.Ended() && (name == hls.Live || hls.Sliding(name)) {
+			l.Err = fail(ErrUnavailable, "the broadcast has no segment yet: try again in a few seconds")
+		}
+		switch l.Bytes, l.Keep, l.Passing = len(l.Value), playlistKeep, errors.Is(l.Err, ErrUnavailable); {
+		case l.Err != nil:
+		case hls.Playlist(name):
+			l.Spare = spareFor
+		default:
+			l.Keep = segmentKeep
+		}
+		if l.Err == nil && hls.Sliding(name) {
+			// All players ask for a new segment at once, and a cache passes their requests on until it has the first answer.
+			var wg sync.WaitGroup
+			for _, segment := range hls.Newest(l.Value, 2) {
+				wg.Go(func() { _, _ = s.hlsFile(ctx, r, directory+segment) })
+			}
+			wg.Wait()
+		}
+		return l
+	})
+	return data, asFailure(err)
+}
+
+func (s *Service) loadHLS(ctx context.Context, r *Recording, file string) (data []byte, _ error) {
+	if r.Node != s.self && !s.cfg.shared() {
+		for {
+			a, err := s.methods.hls.Call(ctx, r.Node, &readRequest{r.project(), r.ID, position{file, int64(len(data))}})
+			switch {
+			case err != nil:
+				return nil, unreachable(err)
+			case a.Problem != nil:
+				return nil, a.Problem
+			}
+			if data = append(data, a.Data...); int64(len(data)) >= a.Size || len(a.Data) == 0 {
+				return data, nil
+			}
+		}
+	}
+	return s.readStored(ctx, r, file)
+}
+
+func (s *Service) readStored(ctx context.Context, r *Recording, file string) (data []byte, _ error) {
+	f, err := s.storeOf(r).Open(ctx, file)
+	if err == nil {
+		data = make([]byte, f.Size())
+		_, err = io.ReadFull(f, data)
+		_ = f.Close()
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, errNoHLS
+	case err != nil: // Its text would have the secret.
+		return nil, fail(ErrUnavailable, "node %s: %s", s.self, causeOf(err))
+	}
+	return data, nil
+}
+
+// readHLS answers another node's loadHLS.
+func (s *Service) readHLS(ctx context.Context, q *readRequest) *piece {
+	known := s.listKnown(&Query{Project: q.Project, ID: q.ID})
+	if q.ID == "" || len(known) == 0 || !known[0].publishes(q.Read.Name) {
+		return &piece{Problem: errNoHLS}
+	}
+	data, err := s.readStored(ctx, &known[0], q.Read.Name)
+	if problem, failed := errors.AsType[*failure](err); failed {
+		return &piece{Problem: problem}
+	}
+	rest := data[min(max(q.Read.Offset, 0), int64(len(data))):]
+	return &piece{Data: rest[:min(len(rest), hlsPieceBytes)], Size: int64(len(data))}
+}
