@@ -17,10 +17,10 @@ const module = "github.com/meridian-sfu/meridian/"
 
 // leaves import only other leaves of this module. Every package may import them.
 var leaves = []string{
-	"internal/account", "internal/audit", "internal/disk", "internal/ffmpeg", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
+	"internal/account", "internal/audit", "internal/dialguard", "internal/disk", "internal/ffmpeg", "internal/gctuning", "internal/httpapi", "internal/logonce", "internal/media/congestion",
 	"internal/media/prefetch", "internal/media/rtpframe", "internal/media/rtpstream", "internal/media/srtp", "internal/media/udpbatch", "internal/media/videoheader", "internal/mesh",
 	"internal/metric", "internal/osprocess", "internal/overload", "internal/project", "internal/ratelimit", "internal/seal", "internal/session", "internal/sharedconfig",
-	"internal/stats", "internal/token", "internal/trace", "internal/userinput", "internal/wait",
+	"internal/stats", "internal/streamurl", "internal/token", "internal/trace", "internal/userinput", "internal/wait",
 }
 
 // allowed lists the packages of this module that each package may import besides the leaves. A new package needs an entry here, and
@@ -139,6 +139,7 @@ var allowed = map[string][]string{
 	"internal/db":                         {"internal/cluster", "internal/db/sqldb"},
 	"internal/db/sqldb":                   {},
 	"internal/db/writebehind":             {},
+	"internal/dialguard":                  {},
 	"internal/disk":                       {},
 	"internal/ffmpeg":                     {},
 	"internal/gctuning":                   {},
@@ -178,6 +179,7 @@ var allowed = map[string][]string{
 	"internal/session/verdict":            {},
 	"internal/sharedconfig":               {},
 	"internal/stats":                      {},
+	"internal/streamurl":                  {},
 	"internal/testkit/cellular":           {"internal/testkit/testnet"},
 	"internal/testkit/clustertest":        {"internal/cluster", "internal/meshnet", "internal/testkit/testbubble", "internal/testkit/testnet"},
 	"internal/testkit/goapi":              {},
@@ -324,10 +326,10 @@ var exclusive = map[string][]string{
 	"github.com/minio/": {"recording/storage"},
 	// writes the headers of Matroska
 	"github.com/at-wat/": {"recording/track"},
-	// MPEG-TS and RTMP of MediaMTX; ffmpeg would show stream keys in its arguments
+	// MPEG-TS, RTMP, RTSP and HLS playlists of MediaMTX; ffmpeg would show stream keys in its arguments
 	"github.com/bluenviron/": {"ingress/internal/input", "ingress/internal/pipeline", "recording/compose/broadcast", "recording/compose/ffmpeg", "recording/internal/hls"},
 	// the only SRT in Go, which MediaMTX uses too; ffmpeg would show the passphrase in its arguments
-	"github.com/datarhei/gosrt": {"ingress/internal/input", "recording/compose/broadcast"},
+	"github.com/datarhei/gosrt": {"ingress/internal/input", "internal/streamurl", "recording/compose/broadcast"},
 	// draws names without installed fonts; scales photos, and decodes WebP
 	"golang.org/x/image": {"recording/compose/canvas", "calls/internal/photo"},
 	// the usual relying party of WebAuthn in Go

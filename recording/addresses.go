@@ -14,7 +14,7 @@ import (
 )
 
 // This file refuses the streams and buckets of a project that are in the operator's networks. The default project is the operator's own.
-// A name may lead elsewhere later, which only the streams over TCP notice (compose.Job.OnlyPublic).
+// A name may lead elsewhere later, which only the streams notice (compose.Job.OnlyPublic).
 
 // checkAddresses returns a problem of the kind ErrInvalid, or ErrUnavailable if a name cannot be looked up now.
 func (s *Service) checkAddresses(ctx context.Context, p mesh.Project, outputs []compose.Output) *failure {

@@ -8,13 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"syscall"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/dialguard"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
 )
@@ -37,21 +36,20 @@ var errSelf = errors.New("the URL is that of a node of the mesh: set the one of 
 func (w *Webhooks) newClient(guarded bool) *http.Client {
 	transport := w.deps.Transport
 	if transport == nil {
-		dialer := &net.Dialer{Timeout: w.cfg.Timeout, Control: func(_, address string, _ syscall.RawConn) error {
-			switch to, err := netip.ParseAddrPort(address); {
-			case err == nil && w.deps.Own != nil && w.deps.Own(to):
+		t := dialguard.Guard{Check: func(to netip.AddrPort) error {
+			switch {
+			case w.deps.Own != nil && w.deps.Own(to):
 				return errSelf
-			case guarded && (err != nil || !mesh.PublicOrIn(w.cfg.Networks, to.Addr())):
+			case guarded && !mesh.PublicOrIn(w.cfg.Networks, to.Addr()):
 				return errPrivate
 			}
 			return nil
-		}}
-		t := &http.Transport{
-			Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: w.cfg.Timeout,
-			MaxIdleConnsPerHost: w.cfg.Parallel, IdleConnTimeout: 90 * time.Second,
-		}
+		}}.Transport(w.cfg.Timeout)
+		t.ForceAttemptHTTP2, t.MaxIdleConnsPerHost, t.IdleConnTimeout = true, w.cfg.Parallel, 90*time.Second
 		if guarded {
-			t.Proxy, t.MaxIdleConns = nil, 4*w.cfg.Parallel
+			t.MaxIdleConns = 4 * w.cfg.Parallel
+		} else {
+			t.Proxy = http.ProxyFromEnvironment
 		}
 		transport = t
 	}

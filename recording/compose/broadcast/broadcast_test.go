@@ -15,6 +15,8 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/streamurl"
 )
 
 // frames returns ten pictures a second with a keyframe each second, as long as more says so.
@@ -70,9 +72,9 @@ func TestURLs(t *testing.T) {
 	} {
 		u, err := url.Parse(raw)
 		require.NoError(t, err)
-		app, key := splitKey(u)
+		app, key := streamurl.SplitRTMP(u)
 		require.Equal(t, want, [2]string{Redact(raw), app + " " + key})
-		require.NotContains(t, scrub(errors.New("no stream "+raw), u), "s3cret")
+		require.NotContains(t, streamurl.Scrub(errors.New("no stream "+raw), u), "s3cret")
 	}
 }
 

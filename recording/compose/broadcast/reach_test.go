@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/dialguard"
 )
 
 func TestStreamConnectsOnlyWhereItMay(t *testing.T) {
@@ -28,9 +30,12 @@ func TestStreamConnectsOnlyWhereItMay(t *testing.T) {
 		}
 	}
 	for scheme, send := range map[string]func(context.Context, Stream) error{"rtmp": RTMP, "rtmps": RTMP, "ws": WebSocket, "wss": WebSocket, "http": WHIP} {
-		require.ErrorContains(t, send(t.Context(), to(scheme, 0)), errPrivate.Error(), scheme)
+		require.ErrorContains(t, send(t.Context(), to(scheme, 0)), dialguard.ErrPrivate.Error(), scheme)
 	}
+	srt := to("srt", 0)
+	srt.URL = "srt://" + server.Listener.Addr().String()
+	require.ErrorContains(t, SRT(t.Context(), srt), dialguard.ErrPrivate.Error())
 	require.Zero(t, requests.Load())
-	require.ErrorContains(t, WHIP(t.Context(), to("http", 1)), errPrivate.Error(), "a redirect")
+	require.ErrorContains(t, WHIP(t.Context(), to("http", 1)), dialguard.ErrPrivate.Error(), "a redirect")
 	require.EqualValues(t, 1, requests.Load())
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/streamurl"
 )
 
 // sendThrough sends 100 seconds to a service that is away when away says so. It returns how late the latest packet was.
@@ -92,10 +94,10 @@ func FuzzSRTURL(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if config, err := srtConfig(u); err == nil {
+		if config, err := streamurl.SRTConfig(u); err == nil {
 			require.NoError(t, config.Validate())
 			if config.Passphrase != "" {
-				require.Equal(t, "{redacted}", scrub(errors.New(config.Passphrase), u))
+				require.Equal(t, "{redacted}", streamurl.Scrub(errors.New(config.Passphrase), u))
 			}
 		}
 	})

@@ -54,7 +54,7 @@ func dialRTMP(ctx context.Context, u *url.URL, s Stream, first Packet) (connecti
 		c.writer.Tracks = append(c.writer.Tracks, c.audio)
 	}
 	var err error
-	if c.rtmpLink, err = dialLink(ctx, s.tcpDialer(), u); err != nil {
+	if c.rtmpLink, err = dialLink(ctx, s.guard().Dialer(0), u); err != nil {
 		return nil, err
 	}
 	c.writer.Conn = c.rtmpLink

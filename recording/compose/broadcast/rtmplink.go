@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +16,8 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/bytecounter"
 	"github.com/bluenviron/gortmplib/pkg/handshake"
 	"github.com/bluenviron/gortmplib/pkg/message"
+
+	"github.com/meridian-sfu/meridian/internal/streamurl"
 )
 
 const (
@@ -38,21 +39,6 @@ type rtmpLink struct {
 
 	mu     sync.Mutex
 	writer *message.Writer // guarded by mu
-}
-
-// splitKey returns the application and the stream key, which is the last element of the path with the query.
-func splitKey(u *url.URL) (app, key string) {
-	app = strings.Trim(u.EscapedPath(), "/")
-	if u.Fragment != "" {
-		return strings.TrimPrefix(u.RequestURI(), "/"), u.Fragment
-	}
-	if i := strings.LastIndex(app, "/"); i > 0 {
-		app, key = app[:i], app[i+1:]
-	}
-	if u.RawQuery != "" {
-		key += "?" + u.RawQuery
-	}
-	return app, key
 }
 
 func dialLink(ctx context.Context, tcp *net.Dialer, u *url.URL) (*rtmpLink, error) {
@@ -90,7 +76,7 @@ func (l *rtmpLink) publish(u *url.URL) error {
 	}
 	l.writer = message.NewWriter(l.counted, l.counted.Writer, false)
 	l.reader = message.NewReader(l.counted, l.counted.Reader, func(n uint32) error { return l.Write(&message.Acknowledge{Value: n}) })
-	app, key := splitKey(u)
+	app, key := streamurl.SplitRTMP(u)
 	target := amf0.Object{
 		{Key: "app", Value: app},
 		{Key: "type", Value: "nonprivate"},

@@ -5,15 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
-	"strings"
-	"syscall"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/dialguard"
+	"github.com/meridian-sfu/meridian/internal/streamurl"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
@@ -49,30 +47,19 @@ type Stream struct {
 	SampleRate   int                               // of AAC, in Hz; 0: that of AACConfig
 	Redialed     func()                            // if set, is called before each attempt to connect again
 
-	// MayReach, if set, is asked before each TCP connection, which then takes no proxy. SRT and the media of WHIP do not heed it.
+	// MayReach, if set, is asked before each connection, which then takes no proxy. The media of WHIP do not heed it.
 	MayReach func(netip.Addr) bool
 }
 
-var errPrivate = errors.New("it leads to an address that is not public")
-
-func (s *Stream) tcpDialer() *net.Dialer {
-	if s.MayReach == nil {
-		return &net.Dialer{}
-	}
-	return &net.Dialer{Control: func(_, address string, _ syscall.RawConn) error {
-		if at, err := netip.ParseAddrPort(address); err != nil || !s.MayReach(at.Addr()) {
-			return errPrivate
-		}
-		return nil
-	}}
-}
+func (s *Stream) guard() dialguard.Guard { return dialguard.Only(s.MayReach) }
 
 func (s *Stream) httpTransport() http.RoundTripper {
 	if s.MayReach == nil {
 		return http.DefaultTransport
 	}
-	// A connection that a refused request leaves behind is closed after IdleConnTimeout.
-	return &http.Transport{DialContext: s.tcpDialer().DialContext, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: time.Second}
+	t := s.guard().Transport(connectTimeout)
+	t.IdleConnTimeout = time.Second // closes a connection that a refused request leaves behind
+	return t
 }
 
 // connection is a session with a service.
@@ -111,7 +98,7 @@ func send(ctx context.Context, s Stream, dial dialer) error {
 			lost = time.Now()
 		}
 		if out.origin.IsZero() || time.Since(lost) >= redialTime {
-			return fmt.Errorf("%s: %s", Redact(s.URL), scrub(err, u))
+			return fmt.Errorf("%s: %s", Redact(s.URL), streamurl.Scrub(err, u))
 		}
 		if err := wait.Sleep(ctx, redialPause); err != nil {
 			return err
@@ -165,41 +152,4 @@ func (s *sender) session(ctx context.Context, u *url.URL, dial dialer) error {
 }
 
 // Redact returns a URL without what may be secret. Of the path, only the application of an RTMP URL stays.
-func Redact(raw string) string {
-	u, err := url.Parse(raw)
-	if err != nil || u.Host == "" {
-		return "{redacted}"
-	}
-	app, _, hasKey := strings.Cut(strings.Trim(u.EscapedPath(), "/"), "/")
-	if hasKey && strings.HasPrefix(u.Scheme, "rtmp") {
-		return u.Scheme + "://" + u.Host + "/" + app + "/{redacted}"
-	}
-	return u.Scheme + "://" + u.Host + "/{redacted}"
-}
-
-// scrub returns the text of an error without the parts of a URL, which servers quote in their refusals.
-func scrub(err error, u *url.URL) string {
-	if wrapper := (*url.Error)(nil); errors.As(err, &wrapper) {
-		err = wrapper.Err
-	}
-	password, _ := u.User.Password()
-	secrets := []string{password, u.Fragment, u.EscapedFragment(), u.RawQuery}
-	for _, values := range u.Query() {
-		secrets = append(secrets, values...)
-	}
-	for _, option := range srtOptions(u) {
-		secrets = append(secrets, option.value)
-	}
-	for _, path := range []string{u.Path, u.EscapedPath()} {
-		elements := strings.Split(strings.Trim(path, "/"), "/")
-		secrets = append(secrets, elements[min(1, len(elements)-1):]...)
-	}
-	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
-	var pairs []string
-	for _, secret := range secrets {
-		if len(secret) > 3 {
-			pairs = append(pairs, secret, "{redacted}")
-		}
-	}
-	return fmt.Sprintf("%.300s", strings.Join(strings.Fields(strings.NewReplacer(pairs...).Replace(err.Error())), " "))
-}
+func Redact(raw string) string { return streamurl.Redact(raw) }
