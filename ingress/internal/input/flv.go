@@ -2,7 +2,10 @@ package input
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
@@ -29,6 +32,32 @@ type flv struct {
 
 func newFLV(s *stream) *flv { return &flv{s: s, video: video{s: s, mayBeSplit: true}} }
 
+// readFLV reads a file.
+func readFLV(s *stream, r io.Reader) error {
+	const fileHeader, tagHeader, tagTrailer = 9, 11, 4
+	header, err := readBytes(r, fileHeader+tagTrailer)
+	if err != nil {
+		return err
+	}
+	s.expect(header[4]&1 != 0, header[4]&4 != 0)
+	for d := newFLV(s); ; {
+		if header, err = readBytes(r, tagHeader); errors.Is(err, io.EOF) {
+			return d.video.flush()
+		} else if err != nil {
+			return err
+		}
+		fields := cursor{rest: header[1:]}
+		size, low, high := fields.int64(3), fields.int64(3), fields.int64(1)
+		body, err := readBytes(r, size+tagTrailer)
+		if err != nil {
+			return err
+		}
+		if err := d.tag(header[0], high<<24|low, body[:size]); err != nil {
+			return err
+		}
+	}
+}
+
 func (d *flv) tag(kind byte, milliseconds int64, body []byte) error {
 	at := func() time.Duration { return ticks(d.clock.unwrap(milliseconds, 32), 1000) }
 	switch {
@@ -50,15 +79,17 @@ func parseAMF(body []byte) (values amf0.Data) {
 	return values
 }
 
-// metadata reads which tracks exist from onMetaData. Many encoders leave fields out, so any field of a track counts.
+// metadata reads which tracks exist from onMetaData. Many encoders leave fields out, so any field of a track counts, and metadata
+// that names no codec says nothing.
 func (d *flv) metadata(body []byte) {
-	var hasVideo, hasAudio bool
+	var hasVideo, hasAudio, hasCodec bool
 	for _, value := range parseAMF(body) {
 		fields, _ := value.(amf0.Object)
 		if array, ok := value.(amf0.ECMAArray); ok {
 			fields = amf0.Object(array)
 		}
 		for _, field := range fields {
+			hasCodec = hasCodec || strings.HasSuffix(field.Key, "codecid")
 			switch field.Key {
 			case "videocodecid", "videodatarate", "width":
 				hasVideo = true
@@ -67,7 +98,7 @@ func (d *flv) metadata(body []byte) {
 			}
 		}
 	}
-	if hasVideo || hasAudio {
+	if hasCodec {
 		d.s.expect(hasVideo, hasAudio)
 	}
 }

@@ -42,12 +42,12 @@ func ServeRTMP(ctx context.Context, l net.Listener, config *tls.Config, handle H
 			continue
 		}
 		e := &Encoder{Protocol: RTMP, Remote: addrPort(conn.RemoteAddr())}
-		if e.settled = pending.enter(e.Remote.Addr()); e.settled == nil {
+		if e.place = pending.enter(e.Remote.Addr(), conn); e.place == nil {
 			_ = conn.Close()
 			continue
 		}
 		handlers.Go(func() {
-			defer e.settled()
+			defer e.place.leave()
 			defer func() { _ = conn.Close() }()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 			if config == nil {
@@ -66,6 +66,7 @@ func serveRTMP(ctx context.Context, conn net.Conn, e *Encoder, handle Handler) {
 	if contain(func() (err error) { e.Key, err = c.awaitPublish(); return err }) != nil {
 		return
 	}
+	e.place.keep()
 	_ = conn.SetDeadline(time.Time{})
 	e.demux = func(s *stream) error {
 		context.AfterFunc(s.ctx, func() { _ = conn.SetReadDeadline(time.Now()) })

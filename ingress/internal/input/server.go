@@ -3,8 +3,10 @@ package input
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -48,15 +50,15 @@ type Encoder struct {
 	Key      string // a secret
 	Remote   netip.AddrPort
 
-	demux   func(*stream) error // begins with the protocol's consent
-	settled func()              // frees the place among the pending connections
-	input   frame.Input
+	demux func(*stream) error // begins with the protocol's consent
+	place *place              // until Accept
+	input frame.Input
 }
 
 // Accept lets the encoder publish, and waits for its first frames. ctx bounds only that wait. The error says why the stream never began,
 // and may wrap frame.ErrSilent, frame.ErrCodec or frame.ErrBitrate. Only the Handler may call it, and once.
 func (e *Encoder) Accept(ctx context.Context) (_ frame.Input, err error) {
-	e.settled()
+	e.place.leave()
 	e.input, err = open(ctx, e.demux)
 	return e.input, err
 }
@@ -69,34 +71,61 @@ func (e *Encoder) serve(ctx context.Context, handle Handler) error {
 	return err
 }
 
-// lobby counts the connections that have not been accepted yet. A /64 of IPv6 counts as one address.
+// lobby has the connections that have not been accepted yet. A /64 of IPv6 counts as one address.
 type lobby struct {
-	mu        sync.Mutex
-	total     int                  // guarded by mu
-	byAddress map[netip.Prefix]int // guarded by mu
+	mu     sync.Mutex
+	places []*place // guarded by mu; the oldest first
 }
 
-// enter returns nil if there is no place, and else a function that frees it, which may be called many times.
-func (l *lobby) enter(a netip.Addr) (leave func()) {
-	from, _ := a.Prefix(min(a.BitLen(), 64))
+type place struct {
+	lobby *lobby
+	from  netip.Prefix
+	evict io.Closer // guarded by lobby.mu; nil: it stays
+}
+
+// enter makes room by closing the oldest connection that has named no key, so that silent ones lock no encoder out. It returns nil if
+// there is none.
+func (l *lobby) enter(a netip.Addr, evict io.Closer) *place {
+	p := &place{lobby: l, evict: evict}
+	p.from, _ = a.Prefix(min(a.BitLen(), 64))
+	var oldest io.Closer
+	defer func() {
+		if oldest != nil {
+			_ = oldest.Close()
+		}
+	}()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.total >= maxPending || l.byAddress[from] >= maxPendingPerAddress {
-		return nil
-	}
-	if l.byAddress == nil {
-		l.byAddress = map[netip.Prefix]int{}
-	}
-	l.total++
-	l.byAddress[from]++
-	return sync.OnceFunc(func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.total--
-		if l.byAddress[from]--; l.byAddress[from] == 0 {
-			delete(l.byAddress, from)
+	same := 0
+	for _, other := range l.places {
+		if other.from == p.from {
+			same++
 		}
-	})
+	}
+	if crowded := same >= maxPendingPerAddress; crowded || len(l.places) >= maxPending {
+		i := slices.IndexFunc(l.places, func(other *place) bool { return other.evict != nil && (!crowded || other.from == p.from) })
+		if i < 0 {
+			return nil
+		}
+		oldest = l.places[i].evict
+		l.places = slices.Delete(l.places, i, i+1)
+	}
+	l.places = append(l.places, p)
+	return p
+}
+
+// keep is called when the connection has named its key.
+func (p *place) keep() {
+	p.lobby.mu.Lock()
+	defer p.lobby.mu.Unlock()
+	p.evict = nil
+}
+
+// leave may be called many times.
+func (p *place) leave() {
+	p.lobby.mu.Lock()
+	defer p.lobby.mu.Unlock()
+	p.lobby.places = slices.DeleteFunc(p.lobby.places, func(other *place) bool { return other == p })
 }
 
 func addrPort(a net.Addr) netip.AddrPort {

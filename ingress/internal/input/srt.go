@@ -12,6 +12,8 @@ import (
 	"time"
 
 	srt "github.com/datarhei/gosrt"
+
+	"github.com/meridian-sfu/meridian/internal/streamurl"
 )
 
 // srtLatency is the least time that a packet waits for retransmissions. The higher of both sides' values holds, so the sender decides.
@@ -20,10 +22,13 @@ const srtLatency = 20 * time.Millisecond
 // SRTServer is a UDP port for encoders that send MPEG-TS by SRT.
 type SRTServer struct{ listener srt.Listener }
 
-// ListenSRT opens a port. The host of the address is an IP address, or empty.
+// ListenSRT opens a port.
 func ListenSRT(address string) (*SRTServer, error) {
 	config := srt.DefaultConfig()
 	config.ReceiverLatency, config.PeerLatency, config.PeerIdleTimeout = srtLatency, srtLatency, silenceTimeout+time.Second
+	if at, err := net.ResolveUDPAddr("udp", address); err == nil { // The library takes no name.
+		address = at.String()
+	}
 	listener, err := srt.Listen("srt", address, config)
 	if err != nil {
 		return nil, fmt.Errorf("input: SRT: %w", err)
@@ -57,12 +62,12 @@ func (l *SRTServer) Serve(ctx context.Context, handle Handler) error {
 			return nil
 		}
 		e := &Encoder{Protocol: SRT, Key: srtKey(request.StreamId()), Remote: addrPort(request.RemoteAddr())}
-		if e.settled = pending.enter(e.Remote.Addr()); e.settled == nil {
+		if e.place = pending.enter(e.Remote.Addr(), nil); e.place == nil {
 			request.Reject(srt.REJ_BACKLOG)
 			continue
 		}
 		handlers.Go(func() {
-			defer e.settled()
+			defer e.place.leave()
 			serveSRT(ctx, request, e, handle)
 		})
 	}
@@ -112,4 +117,38 @@ func serveSRT(ctx context.Context, request srt.ConnRequest, e *Encoder, handle H
 	answer.Do(func() { request.Reject(cmp.Or(reason, srt.REJX_ISE)) })
 }
 
-func demuxSRT(s *stream, conn io.Reader) error { return errors.New("MPEG-TS is not read yet") }
+func (p *puller) srt(s *stream) error {
+	config, err := streamurl.SRTConfig(p.url)
+	if err != nil {
+		return err
+	}
+	config.PeerIdleTimeout = silenceTimeout + time.Second
+	if !strings.Contains(p.url.RawQuery+p.url.Fragment, "latency=") {
+		config.ReceiverLatency, config.PeerLatency = srtLatency, srtLatency
+	}
+	conn, err := streamurl.DialSRT(s.ctx, p.guard, p.url, config)
+	if err != nil {
+		return p.explain(err)
+	}
+	defer streamurl.CloseSRT(conn)
+	s.closeWith(conn)
+	return demuxSRT(s, conn)
+}
+
+// demuxSRT takes every end of the connection for orderly: its own timeout is longer than that of the stream.
+func demuxSRT(s *stream, conn io.Reader) error {
+	ts := newTS(s, &unwrapper{})
+	ts.eager = true
+	for buffer := make([]byte, srt.MAX_MSS_SIZE); ; {
+		n, err := conn.Read(buffer)
+		if err != nil {
+			return ts.flush()
+		}
+		if err := s.count(n); err != nil {
+			return err
+		}
+		if _, err := ts.Write(buffer[:n]); err != nil {
+			return err
+		}
+	}
+}

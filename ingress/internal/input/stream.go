@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meridian-sfu/meridian/ingress/internal/frame"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
-	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -24,14 +27,15 @@ const (
 	bitrateBurst  = 3 * time.Second
 	maxFrameBytes = 10 << 20
 	// frameCost is added to the bytes of each frame, so that the bitrate limit bounds their number too.
-	frameCost   = 1000
-	queueFrames = 512
-	// maxPause is the longest gap in the times of a file that is waited for. A longer one, in either direction, is a jump.
-	maxPause = 5 * time.Second
+	frameCost = 1000
+	// The queue is what a file reads ahead. A live stream uses it only while its reader is busy.
+	queueFrames = 2048
+	queueBytes  = 32 << 20
 )
 
 var (
 	errClosed        = errors.New("the input was closed")
+	errLost          = errors.New("the connection was lost")
 	errMalformed     = errors.New("the stream is malformed")
 	errFrameTooLarge = fmt.Errorf("%w: a frame has more than %d MiB: lower the bitrate", frame.ErrBitrate, maxFrameBytes>>20)
 )
@@ -46,48 +50,72 @@ func unsupportedAudio(name string) error {
 	return fmt.Errorf("%w: the audio is %s: send AAC, Opus, MP3 or G.711", frame.ErrCodec, name)
 }
 
-// stream is the frame.Input of every protocol. A demuxer declares its tracks and emits their frames, and stream applies the limits.
-// Video and audio may each come from a goroutine of their own.
+// stream is the frame.Input of every protocol. One goroutine demuxes: it declares the tracks and emits their frames into a queue.
+// The reader takes them from there, and applies the pace and the timeout.
 type stream struct {
 	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	frames  chan frame.Frame // closed when the demuxer has returned
-	ready   chan struct{}    // closed when the format is final
+	cancel  context.CancelCauseFunc // ends the demuxer
+	closed  chan struct{}
+	close   func()
+	frames  chan frame.Frame    // closed when the demuxer has returned
+	room    *semaphore.Weighted // the bytes that frames may still take
+	ready   chan struct{}       // closed when the format is final
 	bitrate *ratelimit.Limiter
+
+	// paced is set before the first frame of a file, whose frames then wait for their time.
+	paced bool
+	pacer pacer // the reader's
+	// divert, if set, takes the frames in place of the queue.
+	divert func(frame.Frame) error
+	// patience is added to silenceTimeout after the first frame.
+	patience atomic.Int64
 
 	mu                   sync.Mutex
 	format               frame.Format // guarded by mu, like all below
 	wantVideo, wantAudio bool         // the tracks that may exist
-	began, final         bool         // a frame was emitted; ready is closed
-	patience             time.Duration
-	silence, probe       *time.Timer
-	paced                bool
-	origin               time.Time     // when DTS 0 is due, if paced
-	latest               time.Duration // the highest DTS since origin was set
+	final                bool         // ready is closed
+	probe                *time.Timer
 }
 
 var _ frame.Input = (*stream)(nil)
 
+func newStream(ctx context.Context) *stream {
+	s := &stream{
+		frames: make(chan frame.Frame, queueFrames), room: semaphore.NewWeighted(queueBytes), ready: make(chan struct{}), closed: make(chan struct{}),
+		bitrate: ratelimit.New(ratelimit.PerSecond(maxBitrate/8, bitrateBurst)), wantVideo: true, wantAudio: true,
+	}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	s.close = sync.OnceFunc(func() {
+		s.cancel(errClosed)
+		close(s.closed)
+	})
+	return s
+}
+
 // open runs a demuxer until its format is known. ctx bounds only that wait. The demuxer must return when the stream's own context ends.
 func open(ctx context.Context, demux func(*stream) error) (frame.Input, error) {
-	s := &stream{
-		frames: make(chan frame.Frame, queueFrames), ready: make(chan struct{}), wantVideo: true, wantAudio: true, patience: silenceTimeout,
-		bitrate: ratelimit.New(ratelimit.PerSecond(maxBitrate/8, bitrateBurst)),
-	}
-	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	s.silence = time.AfterFunc(silenceTimeout, s.silent)
+	s := newStream(context.WithoutCancel(ctx))
 	go s.run(demux)
 	select {
 	case <-s.ready:
 		return s, nil
+	case <-s.ctx.Done():
 	case <-ctx.Done():
 		s.Close()
 		return nil, context.Cause(ctx)
-	case <-s.ctx.Done():
+	case <-time.After(silenceTimeout):
+		if len(s.frames) > 0 {
+			s.finish()
+			return s, nil
+		}
+		s.cancel(fmt.Errorf("%w: no audio or video arrived within %v: check that the sender has a source", frame.ErrSilent, silenceTimeout))
 	}
-	err := context.Cause(s.ctx)
-	if !errors.Is(err, io.EOF) {
-		return nil, err
+	select {
+	case <-s.ready: // Read tells of the end after the frames.
+	default:
+		if err := context.Cause(s.ctx); !errors.Is(err, io.EOF) {
+			return nil, err
+		}
 	}
 	if len(s.frames) == 0 {
 		return nil, fmt.Errorf("%w: the stream ended before its first frame", frame.ErrSilent)
@@ -102,82 +130,75 @@ func (s *stream) Format() frame.Format {
 	return s.format
 }
 
-// Read implements frame.Input. Only an orderly end waits for the frames in the queue.
-func (s *stream) Read() (frame.Frame, error) {
-	if s.ctx.Err() == nil {
+// Read implements frame.Input. The frames that came before the demuxer's end or error are read first.
+func (s *stream) Read() (f frame.Frame, err error) {
+	patience, ok := silenceTimeout+time.Duration(s.patience.Load()), false
+	select {
+	case f, ok = <-s.frames:
+	case <-s.closed:
+	case <-time.After(patience):
+		s.cancel(fmt.Errorf("%w: the stream stalled for %v: check the sender and its network", frame.ErrSilent, patience))
+	}
+	if !ok {
+		s.Close()
+		return frame.Frame{}, context.Cause(s.ctx)
+	}
+	s.room.Release(int64(sizeOf(f)))
+	if s.paced {
 		select {
-		case f, ok := <-s.frames:
-			if ok {
-				return f, nil
-			}
-		case <-s.ctx.Done():
+		case <-time.After(s.pacer.until(f, time.Now())):
+		case <-s.closed:
+		}
+		if err := s.count(sizeOf(f) + frameCost); err != nil {
+			s.Close()
+			return frame.Frame{}, err
 		}
 	}
-	err := context.Cause(s.ctx)
-	if errors.Is(err, io.EOF) {
-		if f, ok := <-s.frames; ok {
-			return f, nil
-		}
+	select {
+	case <-s.closed:
+		return frame.Frame{}, errClosed
+	default:
+		return f, nil
 	}
-	return frame.Frame{}, err
 }
 
 // Close implements frame.Input.
-func (s *stream) Close() { s.cancel(errClosed) }
+func (s *stream) Close() { s.close() }
 
 func (s *stream) run(demux func(*stream) error) {
 	err := contain(func() error { return demux(s) })
 	s.mu.Lock()
-	s.silence.Stop()
 	if s.probe != nil {
 		s.probe.Stop()
 	}
 	s.mu.Unlock()
+	s.cancel(ending(err))
+	close(s.frames)
+}
+
+// ending returns what Read says after a demuxer has returned err. Only nil is an orderly end.
+func ending(err error) error {
 	switch {
 	case err == nil:
-		err = io.EOF
-	case errors.Is(err, io.EOF): // Only the demuxer knows whether an end is orderly.
-		err = errors.New("the connection was lost")
+		return io.EOF
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.As(err, new(*net.OpError)):
+		return errLost
 	}
-	s.cancel(err)
-	close(s.frames)
+	return err
 }
 
 // contain keeps a parser that panics at a stranger's bytes from ending the node.
 func contain(parse func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = panicError{p}
+			err = malformed(fmt.Sprint(p))
 		}
 	}()
 	return parse()
 }
 
-type panicError struct{ value any }
-
-func (e panicError) Error() string { return fmt.Sprintf("%v: %v", errMalformed, e.value) }
-
-func (s *stream) silent() {
-	s.mu.Lock()
-	began, patience := s.began, s.patience
-	s.mu.Unlock()
-	if began {
-		s.cancel(fmt.Errorf("%w: the stream stalled for %v: check the sender and its network", frame.ErrSilent, patience))
-	} else {
-		s.cancel(fmt.Errorf("%w: no audio or video arrived within %v: check that the sender has a source", frame.ErrSilent, patience))
-	}
-}
-
 // closeWith closes a connection when the stream ends.
 func (s *stream) closeWith(c io.Closer) { context.AfterFunc(s.ctx, func() { _ = c.Close() }) }
-
-// pace makes emit wait for the time of each frame, and allows longer silences.
-func (s *stream) pace(extra time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.paced, s.patience = true, max(s.patience, silenceTimeout+extra)
-	s.silence.Reset(s.patience)
-}
 
 // expect says which tracks exist, so that the first frame need not wait for the other.
 func (s *stream) expect(video, audio bool) {
@@ -213,70 +234,56 @@ func (s *stream) count(n int) error {
 	return nil
 }
 
-// emit queues a frame of a declared track. A live protocol counts its bytes as they arrive, and a paced one's are counted here.
+// emit queues a frame of a declared track, and waits if the queue is full.
 func (s *stream) emit(f frame.Frame) error {
-	size := 0
-	for _, unit := range f.Units {
-		size += len(unit)
-	}
-	if size > maxFrameBytes {
+	size, format := sizeOf(f), s.Format()
+	switch {
+	case size > maxFrameBytes:
 		return errFrameTooLarge
+	case size == 0, f.Audio && format.Audio == "", !f.Audio && format.Video == "":
+		return context.Cause(s.ctx)
+	case s.divert != nil:
+		return s.divert(f)
+	case !s.paced: // Its protocol has counted the bytes.
+		if err := s.count(frameCost); err != nil {
+			return err
+		}
 	}
-	s.mu.Lock()
-	known, paced := f.Audio && s.format.Audio != "" || !f.Audio && s.format.Video != "", s.paced
-	var pause time.Duration
-	if known && paced {
-		pause = s.untilDueLocked(f.DTS, time.Now())
+	if !s.room.TryAcquire(int64(size)) {
+		s.finish()
+		if err := s.room.Acquire(s.ctx, int64(size)); err != nil {
+			return err
+		}
 	}
-	s.mu.Unlock()
-	if !known || size == 0 {
-		return nil
-	}
-	if !paced {
-		size = 0
-	} else if err := wait.Sleep(s.ctx, pause); err != nil {
-		return err
-	}
-	if err := s.count(size + frameCost); err != nil {
-		return err
-	}
-	s.arrived()
 	select {
 	case s.frames <- f:
-		return nil
 	case <-s.ctx.Done():
 		return context.Cause(s.ctx)
 	}
-}
-
-func (s *stream) untilDueLocked(dts time.Duration, now time.Time) time.Duration {
-	switch due := s.origin.Add(dts); {
-	case s.origin.IsZero(), (dts - s.latest).Abs() > maxPause:
-		s.origin, s.latest = now.Add(-dts), dts
-	case dts > s.latest && now.Sub(due) > time.Second: // After a stall the stream goes on from here, and does not catch up in a burst.
-		s.origin = now.Add(-dts)
-	}
-	s.latest = max(s.latest, dts)
-	return min(s.origin.Add(dts).Sub(now), maxPause)
-}
-
-// arrived notes a frame, and makes the format final when no other track is to be expected.
-func (s *stream) arrived() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.began = true
-	s.silence.Reset(s.patience)
 	switch {
 	case s.final:
-	case (!s.wantVideo || s.format.Video != "") && (!s.wantAudio || s.format.Audio != ""), len(s.frames) >= queueFrames-1:
+	case (!s.wantVideo || s.format.Video != "") && (!s.wantAudio || s.format.Audio != ""), len(s.frames) == queueFrames:
 		s.finishLocked()
 	case s.probe == nil:
-		s.probe = time.AfterFunc(probeTime, func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.finishLocked()
-		})
+		s.probe = time.AfterFunc(probeTime, s.finish)
 	}
+	return nil
+}
+
+func sizeOf(f frame.Frame) (size int) {
+	for _, unit := range f.Units {
+		size += len(unit)
+	}
+	return size
+}
+
+// finish makes the format final.
+func (s *stream) finish() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.finishLocked()
 }
 
 func (s *stream) finishLocked() {
@@ -284,23 +291,4 @@ func (s *stream) finishLocked() {
 		s.final = true
 		close(s.ready)
 	}
-}
-
-// ticks converts a time in units of 1/rate seconds.
-func ticks(n, rate int64) time.Duration {
-	return time.Duration(n/rate)*time.Second + time.Duration(n%rate)*time.Second/time.Duration(rate)
-}
-
-// unwrapper extends a counter that wraps, by taking the value that is nearest to the one before.
-type unwrapper struct {
-	last  int64
-	began bool
-}
-
-func (u *unwrapper) unwrap(value int64, bits int) int64 {
-	if u.began {
-		value = u.last + (value-u.last)<<(64-bits)>>(64-bits)
-	}
-	u.last, u.began = value, true
-	return value
 }

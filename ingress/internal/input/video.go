@@ -30,6 +30,7 @@ type video struct {
 	next       frame.Frame // the units that wait for their picture, or for its end
 	nextBytes  int
 	hasSlice   bool // in next
+	ended      bool // no slice has come since end
 }
 
 // configure declares the track. record is the codec's configuration record as in MP4 (ISO/IEC 14496-15 §5.3.3, §8.3.3), if any.
@@ -63,7 +64,7 @@ func (v *video) configure(codec frame.Codec, record []byte) error {
 	case codec == frame.AV1 && len(record) > 4:
 		var obus av1.Bitstream
 		r.short = obus.Unmarshal(bytes.Clone(record[4:])) != nil
-		v.params = obus
+		v.params = slices.DeleteFunc(obus, func(obu []byte) bool { return len(obu) == 0 })
 	}
 	if r.short {
 		return malformed("the configuration of the video is cut short")
@@ -92,10 +93,10 @@ func (v *video) sample(pts, dts time.Duration, data []byte) error {
 	default:
 		units = v.splitByLength(dts, data)
 	}
-	if len(v.partial) > maxFrameBytes {
-		return errFrameTooLarge
+	if err := v.add(pts, dts, units); err != nil {
+		return err
 	}
-	return v.units(pts, dts, units)
+	return v.end()
 }
 
 func (v *video) splitByLength(dts time.Duration, data []byte) (units [][]byte) {
@@ -116,33 +117,44 @@ func (v *video) splitByLength(dts time.Duration, data []byte) (units [][]byte) {
 	return units
 }
 
-// units takes the units of a picture, or of a part of one. A picture leaves at once, unless its sender is known to split pictures.
-func (v *video) units(pts, dts time.Duration, units [][]byte) error {
+// add takes units of a picture. Those before its first slice may come with an earlier time.
+func (v *video) add(pts, dts time.Duration, units [][]byte) error {
+	if dts != v.next.DTS {
+		if err := v.flush(); err != nil {
+			return err
+		}
+	}
 	for _, unit := range units {
 		kind := v.kindOf(unit)
+		slice := kind == unitFirstSlice || kind == unitSlice
 		switch {
 		case kind == unitFiller:
 			continue
-		case v.hasSlice && (dts != v.next.DTS || kind == unitFirstSlice && v.mayBeSplit && len(v.partial) == 0 && &unit[0] == &units[0][0]):
+		case !v.ended || !slice:
+		case kind == unitSlice:
+			v.splits = v.splits || v.mayBeSplit && dts == v.next.DTS
+		default:
 			if err := v.flush(); err != nil {
 				return err
 			}
-		case kind == unitSlice && v.mayBeSplit && &unit[0] == &units[0][0] && dts == v.next.DTS:
-			v.splits = true
 		}
 		v.next.Units, v.nextBytes = append(v.next.Units, unit), v.nextBytes+len(unit)
-		v.next.PTS, v.next.DTS = pts, dts
-		v.hasSlice = v.hasSlice || kind == unitFirstSlice || kind == unitSlice
+		v.hasSlice, v.ended = v.hasSlice || slice, v.ended && !slice
 	}
-	if !v.hasSlice {
-		v.next.PTS, v.next.DTS = pts, dts
-	}
+	v.next.PTS, v.next.DTS = pts, dts
 	switch {
-	case v.nextBytes > maxFrameBytes:
+	case v.nextBytes+len(v.partial) > maxFrameBytes:
 		return errFrameTooLarge
 	case len(v.next.Units) > maxUnits:
 		return malformed("a frame has too many units")
-	case v.mayBeSplit && v.lengthSize > 0 && (v.splits || v.partial != nil || v.pictures < heldPictures):
+	}
+	return nil
+}
+
+// end is told where the protocol says that a picture ends. The picture leaves at once, unless its sender may continue it.
+func (v *video) end() error {
+	v.ended = true
+	if v.mayBeSplit && (v.codec == frame.H264 || v.codec == frame.H265) && (v.splits || v.partial != nil || v.pictures < heldPictures) {
 		return nil
 	}
 	return v.flush()
@@ -190,6 +202,8 @@ func (v *video) kindOf(unit []byte) unitKind {
 	}
 	avc, hevc := v.codec == frame.H264, v.codec == frame.H265
 	switch a, h := unit[0]&0x1f, unit[0]>>1&0x3f; {
+	case v.codec == frame.AV1 && unit[0]>>3&0xf == 15:
+		return unitFiller
 	case !avc && !hevc:
 		return unitFirstSlice
 	case len(unit) < 2, hevc && len(unit) < 3, avc && (a == 9 || a == 12), hevc && (h == 35 || h == 38):
