@@ -46,10 +46,11 @@ func validate(in mesh.Project, info *livekit.IngressInfo) error {
 	return cmp.Or(validateVideo(info.GetVideo()), validateAudio(info.GetAudio()))
 }
 
-// setTranscoding fills in both fields as LiveKit's server does: only WHIP is not transcoded by default.
+// setTranscoding fills in both fields as LiveKit's server does: only WHIP is not transcoded by default. Unlike there, a request
+// for layers turns that on.
 func setTranscoding(info *livekit.IngressInfo, enable *bool, bypass bool) {
 	if enable == nil {
-		enable = new(!bypass && info.GetInputType() != livekit.IngressInput_WHIP_INPUT)
+		enable = new(!bypass && (info.GetInputType() != livekit.IngressInput_WHIP_INPUT || info.GetVideo().GetEncodingOptions() != nil))
 	}
 	info.EnableTranscoding, info.BypassTranscoding = new(*enable), !*enable //nolint:staticcheck // Older SDKs read it.
 }

@@ -86,16 +86,10 @@ func (g *encoderGuest) Refused(err error) {
 	}
 }
 
-// encoderRefusal gives the errors of package ingress the codes of package whip.
+// encoderRefusal converts the refusal of a project that is not active. The other errors of package ingress are responses already.
 func encoderRefusal(err error) error {
-	refusal, ok := errors.AsType[*httpapi.Error](err)
-	switch {
-	case !ok: // The project is not active.
-		return httpapi.Coded(http.StatusForbidden, "forbidden", "not admitted: "+err.Error(), "ask the operator")
-	case refusal.Status == http.StatusConflict:
-		return httpapi.Coded(refusal.Status, "forbidden", refusal.Text, refusal.Hint)
-	case refusal.Code == "unavailable":
-		return httpapi.Coded(refusal.Status, "failed", refusal.Text, "try again")
+	if _, ok := errors.AsType[*httpapi.Error](err); ok {
+		return err
 	}
-	return err
+	return httpapi.Coded(http.StatusForbidden, "forbidden", "not admitted: "+err.Error(), "ask the operator")
 }

@@ -395,13 +395,12 @@ func TestWHIPIngressSwitchesSimulcastLayers(t *testing.T) {
 	})
 }
 
-// The encoder sends one layer of H.264, and the room gets two of VP8.
+// The encoder sends one layer of H.264, and the room gets the two of VP8 that the ingress asks for.
 func TestWHIPIngressTranscodes(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
 	t.Parallel()
 	clip := readFrames(t, "../recording/track/testdata/h264.mkv")
 	s := newWHIPStudio(t, &livekit.CreateIngressRequest{
-		EnableTranscoding: ptr(true),
 		Video: &livekit.IngressVideoOptions{Name: "program", EncodingOptions: &livekit.IngressVideoOptions_Options{Options: &livekit.IngressVideoEncodingOptions{
 			VideoCodec: livekit.VideoCodec_VP8,
 			Layers:     []*livekit.VideoLayer{{Quality: livekit.VideoQuality_LOW, Width: 50, Height: 50}, {Quality: livekit.VideoQuality_HIGH, Width: 100, Height: 100}},

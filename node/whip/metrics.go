@@ -6,6 +6,7 @@ import "github.com/prometheus/client_golang/prometheus"
 var reasons = []string{
 	"created", "candidates", "restarted", "deleted",
 	"unauthorized", "forbidden", "method", "media_type", "too_large", "malformed", "unsupported", "unknown", "no_etag", "wrong_etag", "busy", "full", "failed",
+	"conflict", "unavailable", // of ingresses
 }
 
 type metrics struct {

@@ -1,5 +1,5 @@
 // A mesh of three nodes, and its server API as livekit-server-sdk presents it.
-import { AccessToken, RoomServiceClient } from 'livekit-server-sdk'
+import { AccessToken, IngressClient, RoomServiceClient } from 'livekit-server-sdk'
 import { startMesh } from '../../web/e2e/mesh.mjs'
 
 const key = 'devkey'
@@ -20,6 +20,8 @@ export async function openMesh(name) {
       token.addGrant({ roomJoin: true, room, canUpdateOwnMetadata: true, ...grant })
       return token.toJwt()
     },
+    /** Returns the Ingress API of a node. */
+    ingresses: (node) => new IngressClient(mesh.regions[node].http, key, secret),
     /** Calls a method of RoomServiceClient at a node. Texts to send become bytes. */
     async api(node, method, ...args) {
       if (method === 'sendData') args[1] = new TextEncoder().encode(args[1])
