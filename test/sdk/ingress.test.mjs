@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { after, before, test } from 'node:test'
 import * as lk from '@livekit/rtc-node'
-import { IngressInput, IngressState_Status as Status, TrackSource } from 'livekit-server-sdk'
+import { IngressInput, TrackSource } from 'livekit-server-sdk'
 import { stopperOf } from '../../web/e2e/mesh.mjs'
 import { openBrowser, until } from '../../web/e2e/people.mjs'
 import { openMesh } from './server.mjs'
@@ -29,7 +29,7 @@ async function watch(t, roomName) {
   return { room, got }
 }
 
-const stateOf = async ({ ingressId }) => (await backend.listIngress({ ingressId }))[0].state
+const stateOf = async ({ ingressId }) => (await backend.listIngress({ ingressId }))[0].state.toJson({ emitDefaultValues: true })
 
 async function sendByRTMP(t, { url, streamKey }) {
   const args = '-v error -re -f lavfi -i testsrc=s=160x90:r=15 -f lavfi -i sine=r=48000 -pix_fmt yuv420p -c:v libx264 -g 15 -c:a aac -f flv'.split(' ')
@@ -37,10 +37,10 @@ async function sendByRTMP(t, { url, streamKey }) {
 }
 
 async function sendByWHIP(t, { url, streamKey }) {
-  const browser = await openBrowser()
+  const { browser } = await openBrowser()
   t.after(() => browser.close())
   const page = await browser.newPage()
-  await page.goto(new URL('/healthz', url).href)
+  await page.goto(new URL('/', url).href)
   const status = await page.evaluate(async ([url, streamKey]) => {
     const canvas = Object.assign(document.createElement('canvas'), { width: 160, height: 90 })
     setInterval(() => Object.assign(canvas.getContext('2d'), { fillStyle: `hsl(${Date.now() % 360} 90% 50%)` }).fillRect(0, 0, 160, 90), 60)
@@ -69,7 +69,7 @@ for (const [name, input, options, send, codec] of [
     const made = await backend.createIngress(input, {
       name, roomName, participantIdentity: 'studio', video: { name: 'slides', source: TrackSource.SCREEN_SHARE }, audio: { name: 'desk' }, ...options,
     })
-    assert.equal((await stateOf(made)).status, Status.ENDPOINT_INACTIVE)
+    assert.equal((await stateOf(made)).status, 'ENDPOINT_INACTIVE')
     const ingress = await mesh.ingresses(1).updateIngress(made.ingressId, { participantName: 'Studio' })
     assert.deepEqual([ingress.name, ingress.streamKey], [name, made.streamKey])
     assert.deepEqual((await mesh.ingresses(2).listIngress({ roomName })).map((i) => i.participantName), ['Studio'])
@@ -82,7 +82,7 @@ for (const [name, input, options, send, codec] of [
     assert.equal([...studio.trackPublications.values()].find((p) => p.name === 'slides').mimeType, codec)
     await until('the state has the size', async () => {
       const { status, video } = await stateOf(made)
-      return status === Status.ENDPOINT_PUBLISHING && video?.width === 160
+      return status === 'ENDPOINT_PUBLISHING' && video?.width === 160
     })
 
     await backend.deleteIngress(made.ingressId)
