@@ -23,7 +23,11 @@ var ErrPrivate = errors.New("it leads to an address that is not public")
 type Guard struct {
 	Check    func(netip.AddrPort) error // returns why an address may not be dialed
 	Resolver *net.Resolver              // nil: the system's
+	Emulated DialFunc                   // takes the place of the system's network in Dial and Transport; for tests
 }
+
+// DialFunc is net.Dialer.DialContext.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Only returns a guard that refuses what mayReach does not allow. With nil it refuses nothing.
 func Only(mayReach func(netip.Addr) bool) Guard {
@@ -53,9 +57,25 @@ func (g Guard) Dialer(timeout time.Duration) *net.Dialer {
 	return d
 }
 
+// Dial returns the function of that dialer.
+func (g Guard) Dial(timeout time.Duration) DialFunc {
+	d := g.Dialer(timeout)
+	if g.Emulated == nil {
+		return d.DialContext
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if d.Control != nil {
+			if err := d.Control(network, address, nil); err != nil {
+				return nil, err
+			}
+		}
+		return g.Emulated(ctx, network, address)
+	}
+}
+
 // Transport returns an HTTP transport with that dialer. It uses no proxy, which would connect for it.
 func (g Guard) Transport(timeout time.Duration) *http.Transport {
-	return &http.Transport{DialContext: g.Dialer(timeout).DialContext, TLSHandshakeTimeout: timeout}
+	return &http.Transport{DialContext: g.Dial(timeout), TLSHandshakeTimeout: timeout}
 }
 
 // Resolve returns an allowed address for host:port, for a library that takes no dialer and must be given that instead of the name.

@@ -79,6 +79,7 @@ func (p *puller) file(s *stream) error {
 	if err := r.request(0); err != nil {
 		return err
 	}
+	s.endless.Store(r.size < 0)
 	head, err := io.ReadAll(io.LimitReader(r, sniffBytes))
 	if err != nil {
 		return err

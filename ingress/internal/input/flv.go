@@ -90,6 +90,9 @@ func (d *flv) metadata(body []byte) {
 		}
 		for _, field := range fields {
 			hasCodec = hasCodec || strings.HasSuffix(field.Key, "codecid")
+			if field.Value == 0.0 { // gortmplib and ffmpeg write 0 for what they lack.
+				continue
+			}
 			switch field.Key {
 			case "videocodecid", "videodatarate", "width":
 				hasVideo = true

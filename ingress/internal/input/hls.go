@@ -179,6 +179,7 @@ func (r *rendition) parse(at *url.URL, text []byte) error {
 		r.next = after - liveSegments
 	}
 	r.base, r.list, r.maps, r.loaded, r.next = at, list, maps, time.Now(), max(r.next, list.MediaSequence)
+	r.s.endless.Store(!list.Endlist)
 	r.s.patience.Store(int64(2 * time.Duration(list.TargetDuration) * time.Second))
 	return nil
 }

@@ -38,8 +38,9 @@ var ErrAddress = errors.New("the host is unknown or not public")
 type Options struct {
 	// MayReach is asked before each connection, with the address that is dialed. nil allows only public addresses.
 	MayReach func(netip.Addr) bool
-	Resolver *net.Resolver  // nil: the system's
-	RootCAs  *x509.CertPool // nil: the system's
+	Resolver *net.Resolver      // nil: the system's
+	Dial     dialguard.DialFunc // of an emulated host; may be nil
+	RootCAs  *x509.CertPool     // nil: the system's
 }
 
 func (o Options) mayReach(a netip.Addr) bool {
@@ -66,7 +67,7 @@ func Pull(ctx context.Context, rawURL string, o Options) (frame.Input, error) {
 		return nil, err
 	}
 	p := &puller{url: u, guard: dialguard.Only(o.mayReach), tls: &tls.Config{RootCAs: o.RootCAs}}
-	p.guard.Resolver = o.Resolver
+	p.guard.Resolver, p.guard.Emulated = o.Resolver, o.Dial
 	switch u.Scheme {
 	case "srt":
 		return open(ctx, p.srt)

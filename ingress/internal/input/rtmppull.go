@@ -17,10 +17,9 @@ import (
 
 // rtmp plays a stream of a server (RTMP §7.2.2.1).
 func (p *puller) rtmp(s *stream) error {
-	tcp := p.guard.Dialer(connectTimeout)
-	dial, port := tcp.DialContext, "1935"
+	dial, port := p.guard.Dial(connectTimeout), "1935"
 	if p.url.Scheme == "rtmps" {
-		dial, port = (&tls.Dialer{NetDialer: tcp, Config: p.tls}).DialContext, "443"
+		dial, port = (&tls.Dialer{NetDialer: p.guard.Dialer(connectTimeout), Config: p.tls}).DialContext, "443"
 	}
 	conn, err := dial(s.ctx, "tcp", net.JoinHostPort(p.url.Hostname(), cmp.Or(p.url.Port(), port)))
 	if err != nil {

@@ -44,7 +44,7 @@ func (p *puller) rtsp(s *stream) error {
 			if dials++; dials > maxRedirects+1 {
 				return nil, errors.New("too many redirects")
 			}
-			conn, err := p.guard.Dialer(connectTimeout).DialContext(ctx, network, address)
+			conn, err := p.guard.Dial(connectTimeout)(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}

@@ -65,6 +65,8 @@ type stream struct {
 	// paced is set before the first frame of a file, whose frames then wait for their time.
 	paced bool
 	pacer pacer // the reader's
+	// endless is set if what is paced is live nevertheless.
+	endless atomic.Bool
 	// divert, if set, takes the frames in place of the queue.
 	divert func(frame.Frame) error
 	// patience is added to silenceTimeout after the first frame.
@@ -122,6 +124,9 @@ func open(ctx context.Context, demux func(*stream) error) (frame.Input, error) {
 	}
 	return s, nil
 }
+
+// Live reports whether the source goes on without its reader, unlike a file.
+func (s *stream) Live() bool { return !s.paced || s.endless.Load() }
 
 // Format implements frame.Input.
 func (s *stream) Format() frame.Format {

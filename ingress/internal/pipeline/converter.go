@@ -26,7 +26,7 @@ const (
 	hungAfter  = 15 * time.Second
 	hungFrames = 100
 
-	maxCrashes  = 5 // of one track, within crashWindow
+	maxCrashes  = 5               // of one track, within crashWindow
 	crashWindow = 2 * time.Minute // longer than that many hangs
 )
 

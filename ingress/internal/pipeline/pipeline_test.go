@@ -24,7 +24,9 @@ import (
 	"github.com/meridian-sfu/meridian/internal/osprocess"
 )
 
-func size(width, height uint32) videoheader.Size { return videoheader.Size{Width: width, Height: height} }
+func size(width, height uint32) videoheader.Size {
+	return videoheader.Size{Width: width, Height: height}
+}
 
 // all runs subtests at once, however few cores there are: they mostly wait for their media.
 func all[C any](t *testing.T, cases map[string]C, run func(*testing.T, C)) {
@@ -403,7 +405,9 @@ func TestSlowFFmpegCostsFramesNotDelay(t *testing.T) {
 	heavy.Store(false)
 	resumed := r.Now()
 	require.NoError(t, osprocess.Pause(id, false))
-	r.await("the present", func() bool { return slices.ContainsFunc(r.tracks[0].layers[0], func(f seen) bool { return f.wall > resumed }) })
+	r.await("the present", func() bool {
+		return slices.ContainsFunc(r.tracks[0].layers[0], func(f seen) bool { return f.wall > resumed })
+	})
 	require.NoError(t, r.end(in))
 	w := r.tracks[0]
 	late := slices.DeleteFunc(slices.Clone(w.layers[0]), func(f seen) bool { return f.wall < paused || f.wall > resumed })
