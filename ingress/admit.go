@@ -17,6 +17,8 @@ const (
 	contestTimeout = 700 * time.Millisecond
 	// sendingWithin is how fresh the media of a connection is that still has its encoder.
 	sendingWithin = time.Second
+	// startsWithin is how long a new connection counts as sending before its first media.
+	startsWithin = 4 * time.Second
 )
 
 // WHIP is the Protocol of an encoder that needs the key of a WHIP ingress. All others need that of an RTMP ingress.

@@ -35,7 +35,7 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Deps holds what the node provides. All but TLS are required. Only functions with a context may block, and none may use the Service.
+// Deps holds what the node provides. All but Dial are required. Only functions with a context may block, and none may use the Service.
 type Deps struct {
 	Cluster  *cluster.Cluster
 	Table    Table
@@ -55,6 +55,8 @@ type Deps struct {
 	// Listen opens a TCP port. TLS returns the configuration of RTMPS when Run begins.
 	Listen func(netip.AddrPort) (net.Listener, error)
 	TLS    func() *tls.Config
+	// Dial connects from an emulated host. Nil: the system does.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// Transcoders limits the sessions whose video is transcoded at once. Busy reports whether the node has no CPU for another.
 	Transcoders int

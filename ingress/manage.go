@@ -72,6 +72,9 @@ func (s *Service) Create(ctx context.Context, in mesh.Project, q *livekit.Create
 
 // Update changes the fields that a request sets. An encoder is disconnected if they concern it.
 func (s *Service) Update(ctx context.Context, in mesh.Project, q *livekit.UpdateIngressRequest) (*livekit.IngressInfo, error) {
+	s.mu.Lock()
+	before := s.states.Get(q.GetIngressId())
+	s.mu.Unlock()
 	var updated *entry
 	err := s.replace(ctx, in, q.GetIngressId(), func(e *entry) (_ *entry, err error) {
 		if e.info == nil {
@@ -91,7 +94,7 @@ func (s *Service) Update(ctx context.Context, in mesh.Project, q *livekit.Update
 	if err != nil {
 		return nil, err
 	}
-	s.clearError(updated)
+	s.clearError(updated, before)
 	return s.describe(updated), nil
 }
 
@@ -132,7 +135,7 @@ func (s *Service) Delete(ctx context.Context, in mesh.Project, q *livekit.Delete
 
 // DeleteProject removes the ingresses of a project that is gone.
 func (s *Service) DeleteProject(ctx context.Context, in mesh.Project) error {
-	if s.store.refresh(); !s.store.current() {
+	if s.store.refresh(); !s.store.current() && s.store.hasCopy() {
 		return errBehind
 	}
 	return s.store.rewrite(ctx, func(e *entry) bool { return e.Project == in }, remove)
@@ -160,7 +163,7 @@ func (s *Service) checkInput(ctx context.Context, in mesh.Project, info *livekit
 	switch info.GetInputType() {
 	case livekit.IngressInput_URL_INPUT:
 		if err := input.CheckURL(ctx, info.GetUrl(), s.reach(in)); err != nil {
-			return invalid("invalid ingress: %v", err)
+			return invalid("invalid ingress: %v", withAdvice(in, err))
 		}
 	case livekit.IngressInput_RTMP_INPUT:
 		if s.listeners.url("") == "" {

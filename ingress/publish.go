@@ -61,7 +61,7 @@ func (p *publisher) publish(ctx context.Context, open func(context.Context) (fra
 	if err != nil {
 		return err
 	}
-	p.file.Store(s.entry.isPull() && !s.isLive(in))
+	p.file.Store(s.entry.isPull() && !isLive(in))
 	s.awaitPredecessors(ctx)
 	err = pipeline.Run(ctx, in, p, p.options())
 	if errors.Is(err, pipeline.ErrUnpublished) {

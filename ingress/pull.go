@@ -40,7 +40,17 @@ const (
 
 // reach returns the addresses from which a project may pull. The default project is the operator's own.
 func (s *Service) reach(in mesh.Project) input.Options {
-	return input.Options{MayReach: func(a netip.Addr) bool { return in == mesh.DefaultProject || mesh.PublicOrIn(s.cfg.Networks, a) }}
+	return input.Options{
+		MayReach: func(a netip.Addr) bool { return in == mesh.DefaultProject || mesh.PublicOrIn(s.cfg.Networks, a) }, Dial: s.deps.Dial,
+	}
+}
+
+// withAdvice adds the way out to the refusal of an address.
+func withAdvice(in mesh.Project, err error) error {
+	if errors.Is(err, input.ErrAddress) && in != mesh.DefaultProject {
+		return fmt.Errorf("%w: name another, or ask the operator to add its network to ingress.networks", err)
+	}
+	return err
 }
 
 // pullers returns the nodes that may pull a URL, in the order of their turns.
@@ -115,16 +125,18 @@ func (s *Session) pull() error {
 	live, delivered := s.entry.Live, time.Now()
 	for {
 		in, err := input.Pull(s.ctx, s.entry.info.GetUrl(), service.reach(s.entry.Project))
-		if err == nil {
+		if err = withAdvice(s.entry.Project, err); err == nil {
 			began := time.Now()
-			if s.isLive(in) && !live {
+			if isLive(in) && !live {
 				live = true
 				service.pulls.Go(s.storeLive)
 			}
 			err = s.Publish(s.ctx, func(context.Context) (frame.Input, error) { return in, nil })
 			if in.Close(); time.Since(began) > maxPause {
-				delivered = time.Now()
 				pause.Reset()
+			}
+			if s.heard.Load() > began.UnixNano() {
+				delivered = time.Now()
 			}
 		}
 		ends := errors.Is(err, io.EOF) && !strings.HasPrefix(s.protocol, "rtsp") // A camera that hangs up is restarting.
@@ -147,12 +159,10 @@ func (s *Session) pull() error {
 	}
 }
 
-// isLive reports whether a pulled input is a stream that goes on without this node, as opposed to a file.
-func (s *Session) isLive(in frame.Input) bool {
-	if known, ok := in.(interface{ Live() bool }); ok {
-		return known.Live()
-	}
-	return !strings.HasPrefix(s.protocol, "http")
+// isLive reports whether a pulled input goes on without this node, unlike a file.
+func isLive(in frame.Input) bool {
+	source, ok := in.(interface{ Live() bool })
+	return ok && source.Live()
 }
 
 // interrupted shows why a pull waits for its next attempt.
@@ -207,7 +217,7 @@ func (s *Service) storeEnds(ctx context.Context) (stored bool) {
 
 // expiredPulls returns the IDs of the pulls that are over and no longer kept.
 func expiredPulls(all []*entry, now time.Time) map[string]bool {
-	all = slices.DeleteFunc(all, func(e *entry) bool { return e.Ended == 0 })
+	all = slices.DeleteFunc(slices.Clone(all), func(e *entry) bool { return e.Ended == 0 })
 	slices.SortFunc(all, func(a, b *entry) int { return cmp.Or(cmp.Compare(b.Ended, a.Ended), cmp.Compare(a.ID, b.ID)) })
 	expired, kept, bytes := map[string]bool{}, map[mesh.Project]int{}, 0
 	for _, e := range all {

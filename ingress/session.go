@@ -114,7 +114,7 @@ func (s *Session) beginLocked() {
 		ID: s.entry.ID, Running: true, Successor: s.service.runningLocked(s.entry.ID) != nil,
 		Shown: &livekit.IngressState{Status: statusBuffering, ResourceId: s.id, StartedAt: time.Now().UnixNano()},
 	}
-	s.Heard()
+	s.heard.Store(time.Now().Add(startsWithin).UnixNano())
 	s.putLocked()
 	s.service.log.Info("ingress connected", "ingress", s.entry.ID, "room", s.entry.room(), "protocol", s.protocol)
 }

@@ -77,6 +77,8 @@ func (s *Service) shownState(e *entry) *livekit.IngressState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch v := s.states.Get(e.ID); {
+	case v == nil && e.isPull() && len(s.pullers(e)) == 0:
+		return &livekit.IngressState{Status: statusBuffering, Error: "the URL waits for a node: all that may have its room are down or draining"}
 	case v == nil && e.isPull():
 		return &livekit.IngressState{Status: statusBuffering}
 	case v == nil:
@@ -129,10 +131,10 @@ func (s *Service) announce(e *entry, name, about string, epoch uint64, shown *li
 	s.deps.Announce(Event{ID: "EV_" + hex.EncodeToString(sum[:8]), Name: name, Room: e.room(), Epoch: epoch, Info: info})
 }
 
-// stateChangedLocked ends the session of this node that another has replaced.
+// stateChangedLocked ends the session of this node that another has replaced. Any other state of another node is a mistake, which review corrects.
 func (s *Service) stateChangedLocked(_ mesh.NodeID, v, _ *state) {
 	for session := range s.sessions {
-		if v != nil && session.entry.ID == v.ID && session.state != nil && v.Shown.GetResourceId() != session.id {
+		if v != nil && v.Running && session.entry.ID == v.ID && session.state != nil && v.Shown.GetResourceId() != session.id {
 			session.yieldLocked()
 		}
 	}
@@ -182,16 +184,16 @@ func (s *Service) noteRefusal(e *entry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text := describe(err)
-	if v := s.states.Get(e.ID); s.runningLocked(e.ID) == nil && (v == nil || v.Shown.GetError() != text) {
+	if v := s.states.Get(e.ID); v == nil || !v.Running && v.Shown.GetError() != text {
 		s.putLocked(e, (&state{ID: e.ID, Shown: new(livekit.IngressState)}).stop(statusError, text))
 	}
 }
 
-// clearError forgets the last session's error after an update, as LiveKit's server does.
-func (s *Service) clearError(e *entry) {
+// clearError forgets the error that a state had before an update, as LiveKit's server does.
+func (s *Service) clearError(e *entry, before *state) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v := s.states.Get(e.ID); v != nil && !v.Running && v.Shown.GetError() != "" {
+	if v := s.states.Get(e.ID); v != nil && v == before && !v.Running && v.Shown.GetError() != "" {
 		next := v.clone()
 		next.Shown.Status, next.Shown.Error = statusInactive, ""
 		s.putLocked(e, next)

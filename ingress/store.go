@@ -279,6 +279,12 @@ func (st *store) current() bool {
 	return st.caughtUp
 }
 
+func (st *store) hasCopy() bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.onDisk != [shards]string{}
+}
+
 func (st *store) get(id string) *entry {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -34,7 +34,7 @@ func (n *Node) buildIngress(reg prometheus.Registerer) (err error) {
 	n.ingresses, err = ingress.New(n.cfg.Ingress, ingress.Deps{
 		Cluster: n.cluster, Table: syncedRecords{records{n.ownership}, n.ownership}, Dir: filepath.Join(n.cfg.DataDir, "ingresses"),
 		SealKeys: []string{n.cfg.Projects.SealKey, n.cfg.Projects.OldSealKey}, Projects: n.projects, CaughtUp: n.readiness.knowsKeys,
-		Entrance: &n.admitter, Room: bridge.room, BaseURL: bridge.baseURL, Listen: n.cfg.listenTCP, TLS: bridge.tlsConfig,
+		Entrance: &n.admitter, Room: bridge.room, BaseURL: bridge.baseURL, Listen: n.cfg.listenTCP, TLS: bridge.tlsConfig, Dial: n.cfg.dialer(),
 		Transcoders: n.cfg.Media.Recording.Composers, Busy: bridge.busy, Announce: bridge.announce,
 	}, n.log, reg)
 	if err != nil {

@@ -35,6 +35,7 @@ const (
 	interimFile      = "calls/interim.db"
 	interimKeeper    = "calls/interim.json"
 	projectsFile     = "projects.json"
+	ingressesFolder  = "ingresses"
 	roomsFile        = "restored-rooms.json"
 	// markerFile is in a data folder, and in a storage, from the first change of a restore until its end.
 	markerFile = ".restoring"
@@ -43,7 +44,7 @@ const (
 // dataFolder has all that a node writes into its data folder. The tests of whole meshes fail if a backup meets anything else.
 var dataFolder = map[string]treatment{
 	"revoked": copied, "revocations": copied, "networks": copied, "usage.json": copied, "meter.json": copied, "key-uses.json": copied,
-	projectsFile: copied, "ingresses": copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
+	projectsFile: copied, ingressesFolder: copied, sharedconfig.FileName: copied, // encrypted at rest; the node puts their records into Raft again
 	"webhooks": parent, "webhooks/queue.jsonl": copied, // A node drops a last line that is not whole.
 	"calls": parent, keeperFile: copied, hadFile: copied,
 	"recorder": parent, listFolder: copied, recordingsFolder: recordings,

@@ -372,5 +372,8 @@ func (r *restore) endData() error {
 	if text, err := os.ReadFile(n.path(projectsFile)); err == nil && (!n.Seals || n.SealKey != "" && !registry.Opens(text, n.SealKey, n.OldSealKey)) {
 		r.say("warning: the backup has projects, which are encrypted with a key that this node lacks. Set projects.seal_key as it was, or the node refuses their API keys")
 	}
+	if hasFiles(n.path(ingressesFolder)) && !n.Seals {
+		r.say("warning: the backup has ingresses, which are encrypted. Set projects.seal_key as it was, or the node refuses their stream keys")
+	}
 	return os.Remove(n.path(markerFile))
 }
