@@ -59,6 +59,7 @@ func TestTranslate(t *testing.T) {
 			"http.listen": "0.0.0.0:7880", "http.url": "ws://10.0.0.5:7880", "http.metrics": "false", "mesh.listen": "127.0.0.1:7880", "data_dir": "data-7880",
 			"media.udp_port": "50000", "media.tcp_port": "7881", "media.addresses": "", "turn.enabled": "", "rooms": "", "keys": "map[app:hunter2]",
 		}},
+		"the host of encoders":   {input(withKeys + "ingress: {rtmp_base_url: 'rtmp://live.example.org/x'}"), want{"ingress": "map[host:live.example.org]"}},
 		"a range before a port":  {input(withKeys + "rtc: {udp_port: 7882, port_range_start: 50_100, port_range_end: 50200}"), want{"media.udp_port": "50100"}},
 		"several ports":          {input(withKeys + "rtc: {udp_port: 7882-7892, tcp_port: 0}"), want{"media.udp_port": "7882", "media.tcp_port": "0"}},
 		"one number for both":    {input(withKeys + "port: 443\nrtc: {udp_port: 443}"), want{"media.udp_port": "443", "mesh.listen": "127.0.0.1:7946"}},
