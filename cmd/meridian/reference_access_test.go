@@ -109,7 +109,7 @@ func (p *accessProbe) sign(c token.Claims) string {
 }
 
 func (p *accessProbe) voidTokens() []string {
-	all := token.Claims{Identity: "mallory", Grant: token.Grant{RoomJoin: true, RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, Agent: true, Room: "r"}}
+	all := token.Claims{Identity: "mallory", Grant: token.Grant{RoomJoin: true, RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, IngressAdmin: true, Agent: true, Room: "r"}}
 	expired, err := token.Mint(devmesh.Key, devmesh.Secret, all, time.Hour, time.Now().Add(-2*time.Hour))
 	require.NoError(p.t, err)
 	forged, err := token.Mint(devmesh.Key, "another secret", all, time.Hour, time.Now())

@@ -29,7 +29,7 @@ import (
 // private is in all that a neighbour has stored.
 const private = "the neighbour's own"
 
-var backendGrant = token.Grant{RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, Room: "r"}
+var backendGrant = token.Grant{RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, IngressAdmin: true, Room: "r"}
 
 // of returns a probe of the same node whose tokens are those of a project, which it creates.
 func (p *accessProbe) of(id mesh.Project) *accessProbe {
@@ -60,13 +60,16 @@ func (p *accessProbe) asBackend(method, body string) string {
 // neighbour is a project with one of everything, under the names that the tokens of tokenKinds use too.
 type neighbour struct {
 	*accessProbe
-	id                                                         mesh.Project
-	call, callRoom, link, code, recording, session, dispatched string
+	id                                                                  mesh.Project
+	call, callRoom, link, code, recording, session, dispatched, ingress string
 }
 
 func newNeighbour(node *accessProbe, id mesh.Project) *neighbour {
 	n, t := &neighbour{accessProbe: node.of(id), id: id}, node.t
-	var made struct{ ID, Room, Code string }
+	var made struct {
+		ID, Room, Code string
+		Ingress        string `json:"ingress_id"`
+	}
 	read := func(text string) { require.NoError(t, json.Unmarshal([]byte(text), &made)) }
 	for _, user := range []string{"alice", "carol"} {
 		n.asUser(user, http.MethodPut, "/v1/users/me", fmt.Sprintf(`{"name":%q}`, private))
@@ -80,6 +83,8 @@ func newNeighbour(node *accessProbe, id mesh.Project) *neighbour {
 	n.dispatched, n.session = made.ID, n.stayInRoom()
 	read(n.must(n.sign(token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, Room: "r", RoomRecord: true}}), http.MethodPost, "/v1/recordings", "{}"))
 	n.recording = made.ID
+	read(n.asBackend("Ingress/CreateIngress", fmt.Sprintf(`{"input_type":"WHIP_INPUT","room_name":"r","participant_identity":"obs","name":%q}`, private)))
+	n.ingress = made.Ingress
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		_, text := n.sendWith(n.administrator, http.MethodGet, "/v1/sessions?user=alice", "", "")
 		assert.Contains(c, text, n.session)
@@ -122,6 +127,7 @@ func (n *neighbour) checkUntouched() {
 	assert.Contains(n.t, n.asBackend("RoomService/ListRooms", "{}"), private)
 	assert.Contains(n.t, n.asBackend("AgentDispatchService/ListDispatch", `{"room":"r"}`), n.dispatched)
 	assert.Contains(n.t, n.asBackend("Egress/ListEgress", `{"active":true}`), n.recording)
+	assert.Contains(n.t, n.asBackend("Ingress/ListIngress", "{}"), private)
 	assert.Contains(n.t, n.asUser("alice", http.MethodGet, "/v1/calls/"+n.call, ""), private)
 	assert.Contains(n.t, n.asUser("carol", http.MethodGet, "/v1/links", ""), n.link)
 	for _, user := range []string{"alice", "carol"} {
@@ -201,7 +207,7 @@ func (n *neighbour) twirpRequest(path, room string) string {
 	body := map[protoreflect.Name]any{}
 	for name, value := range map[protoreflect.Name]any{
 		"room": room, "room_name": room, "name": room, "names": []string{room}, "destination_room": "other", "identity": "alice", "destination_identity": "alice",
-		"egress_id": n.recording, "dispatch_id": n.dispatched, "metadata": "changed", "method": "greet", "track_sid": "TR_x",
+		"egress_id": n.recording, "dispatch_id": n.dispatched, "ingress_id": n.ingress, "metadata": "changed", "method": "greet", "track_sid": "TR_x",
 	} {
 		if d.(protoreflect.MethodDescriptor).Input().Fields().ByName(name) != nil {
 			body[name] = value
