@@ -59,6 +59,31 @@ func repeat(c clip, every, length time.Duration) clip {
 	return out
 }
 
+// BenchmarkLiveHLS gives the CPU time of HLS for a CDN as a ratio to that of one rendition in MPEG-TS, for one camera at 720p:
+//
+//	go test ./recording/compose -run '^$' -bench LiveHLS -benchtime 1x
+func BenchmarkLiveHLS(b *testing.B) {
+	f := newFixture(b)
+	f.events("001-a", began(0))
+	f.source("001-a", 0, "ada", timeline.Camera, "v.webm", repeat(camera(b, 1280, 720, 1700, 1), loop, *callLength))
+	f.source("001-a", 0, "ada", timeline.Microphone, "a.webm", repeat(clipOf(b, "tone"), loop, *callLength))
+	f.events("001-a", ended(callLength.Milliseconds()))
+	cost := func(o Output) time.Duration {
+		require.NoError(b, os.RemoveAll(f.path("out")))
+		before := cpuTime()
+		_, err := Run(b.Context(), Job{ID: testID, Store: storage.Config{Folder: f.root}, Renditions: []int{360, 180}, Outputs: []Output{o}}, nil)
+		require.NoError(b, err)
+		return cpuTime() - before
+	}
+	var single, ladder time.Duration
+	for b.Loop() {
+		single += cost(Output{Format: HLS, Path: "out/index.m3u8"})
+		ladder += cost(Output{Format: FragmentedHLS, Path: "out/index.m3u8", Directory: "out"})
+	}
+	b.ReportMetric(float64(ladder)/float64(b.N)/float64(*callLength), "cpu-s/s")
+	b.ReportMetric(float64(ladder)/float64(single), "x-mpegts")
+}
+
 // BenchmarkCallOfSix composes six cameras and six voices, which never pause, to an MP4 at 720p. The speaker changes every five
 // seconds. A browser's simulcast has three temporal layers (L1T3); without them (L1T1) every frame must be decoded.
 //

@@ -1,0 +1,206 @@
+package test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/livekit/protocol/livekit"
+	lksdk "github.com/livekit/server-sdk-go/v2"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node"
+)
+
+// startLiveHLS starts small HLS for a CDN of the room "r", and returns the egress with the URL of its directory.
+func startLiveHLS(t *testing.T, api string, height int32) (id, directory string) {
+	var info *livekit.EgressInfo
+	require.Eventually(t, func() bool { // The node has to learn of the room.
+		info, _ = lksdk.NewEgressClient(api, testKey, testSecret).StartRoomCompositeEgress(t.Context(), &livekit.RoomCompositeEgressRequest{
+			RoomName:       "r",
+			Options:        &livekit.RoomCompositeEgressRequest_Advanced{Advanced: &livekit.EncodingOptions{Width: height * 16 / 9, Height: height, Framerate: 10}},
+			SegmentOutputs: []*livekit.SegmentedFileOutput{{Protocol: livekit.SegmentedFileProtocol_HLS_FMP4_PROTOCOL}},
+		})
+		return info != nil
+	}, patience(t), 50*time.Millisecond)
+	directory, ok := strings.CutSuffix(info.SegmentResults[0].LivePlaylistLocation, "live.m3u8")
+	require.True(t, ok, info.SegmentResults[0].LivePlaylistLocation)
+	return info.EgressId, directory
+}
+
+func fetchHLS(ctx context.Context, client *http.Client, url string) (*http.Response, string, error) {
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	res, err := client.Do(req)
+	if err != nil {
+		return nil, "", err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	return res, string(body), err
+}
+
+var (
+	hlsSegments = regexp.MustCompile(`(?m)^.*\.m4s$`)
+	hlsSequence = regexp.MustCompile(`MEDIA-SEQUENCE:(\d+)`)
+)
+
+// hlsViewer reloads a media playlist, which must not fail once it has begun, nor go back.
+type hlsViewer struct {
+	url   string
+	text  string
+	names map[int]string // by media sequence number
+	next  int
+}
+
+// until reloads until a condition holds.
+func (v *hlsViewer) until(t *testing.T, done func() bool) {
+	t.Helper()
+	for began := time.Now(); !done(); time.Sleep(50 * time.Millisecond) {
+		require.Less(t, time.Since(began), patience(t), v.text)
+		require.NotContains(t, v.text, "ENDLIST")
+		res, text, err := fetchHLS(t.Context(), http.DefaultClient, v.url)
+		require.NoError(t, err)
+		if v.text == "" && res.StatusCode == http.StatusServiceUnavailable {
+			continue
+		}
+		require.Equal(t, http.StatusOK, res.StatusCode, text)
+		sequence, _ := strconv.Atoi(hlsSequence.FindStringSubmatch(text)[1])
+		for _, name := range hlsSegments.FindAllString(text, -1) {
+			if known, ok := v.names[sequence]; ok {
+				require.Equal(t, known, name)
+			}
+			v.names[sequence], sequence = name, sequence+1
+		}
+		require.GreaterOrEqual(t, sequence, v.next)
+		v.text, v.next = text, sequence
+	}
+}
+
+// run returns the composer's part in the name of the newest segment.
+func (v *hlsViewer) run() string { return strings.Split(v.names[v.next-1], "_")[1] }
+
+func (v *hlsViewer) more(t *testing.T, segments int) {
+	t.Helper()
+	want := len(v.names) + segments
+	v.until(t, func() bool { return len(v.names) >= want })
+}
+
+// ffmpegPlays plays a playlist to its end, and returns a function that waits for the number of frames.
+func ffmpegPlays(t *testing.T, url string) (frames func() int) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience(t))
+	var out, problems bytes.Buffer
+	cmd := exec.CommandContext(ctx, "ffmpeg", "-v", "error", "-nostdin", "-live_start_index", "0", "-i", url, "-map", "0:v:0", "-fps_mode", "passthrough", "-f", "framecrc", "-")
+	cmd.Stdout, cmd.Stderr = &out, &problems
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
+	return func() int {
+		require.NoError(t, cmd.Wait(), "%s", &problems)
+		return strings.Count(out.String(), "\n0, ")
+	}
+}
+
+// A viewer at a third node plays on while the publisher is away and while the recording's node is lost, until the recording is deleted.
+func TestLiveHLSOutlastsItsNode(t *testing.T) {
+	testneed.Programs(t, "ffmpeg")
+	t.Parallel()
+	for _, shared := range []bool{true, false} {
+		t.Run(fmt.Sprint("shared storage ", shared), func(t *testing.T) {
+			t.Parallel()
+			folder := t.TempDir()
+			nodes := startMeshWith(t, func(c *node.Config) {
+				r := &c.Media.Recording
+				if r.Regions, r.HLS.Renditions, r.Storage.Key = []mesh.Region{"us-east"}, []int{90}, strings.Repeat("ab", 32); shared {
+					r.Storage.Folder, r.Storage.Key = folder, ""
+				}
+			}, "eu-west", "us-east", "us-east")
+			eu := nodes[0]
+			require.Eventually(t, func() bool { return len(eu.status(t).Ownership.Voters) == 3 }, patience(t), 50*time.Millisecond)
+			join(t, eu, "r", "viewer", personOptions{listen: true, silent: true, manual: true})
+			alice := join(t, eu, "r", "alice", personOptions{manual: true})
+			id, directory := startLiveHLS(t, eu.http(), 180)
+			v := &hlsViewer{url: directory + "90p.m3u8", names: map[int]string{}}
+			v.more(t, 2)
+			for name, want := range map[string]string{"live.m3u8": "max-age=10,", "90p.m3u8": "s-maxage=1,", v.names[0]: "immutable"} {
+				res, _, err := fetchHLS(t.Context(), http.DefaultClient, directory+name)
+				require.NoError(t, err)
+				require.Contains(t, res.Header.Get("Cache-Control"), want)
+				require.Equal(t, map[string]string{".m3u8": "application/vnd.apple.mpegurl", ".m4s": "video/iso.segment"}[path.Ext(name)], res.Header.Get("Content-Type"))
+				require.Equal(t, "*", res.Header.Get("Access-Control-Allow-Origin"))
+				require.Empty(t, res.Header.Get("Vary")+res.Header.Get("Set-Cookie"))
+			}
+			missing := func(url string) bool {
+				res, _, err := fetchHLS(t.Context(), http.DefaultClient, url)
+				return err == nil && res.StatusCode == http.StatusNotFound && res.Header.Get("Cache-Control") == "no-store"
+			}
+			for _, url := range []string{
+				directory + "state.json", directory + "90p_x_00001.m4s", directory + "index.m3u8", directory + "..%2F..%2Flive.m3u8",
+				strings.TrimSuffix(directory, "/") + "x/live.m3u8", strings.Replace(v.url, "/default/", "/shop/", 1), strings.Replace(v.url, id, "EG_other", 1),
+			} {
+				require.True(t, missing(url), url)
+			}
+			live := ffmpegPlays(t, v.url)
+
+			alice.Disconnect()
+			v.more(t, 3)
+			join(t, eu, "r", "alice", personOptions{manual: true})
+			require.NotContains(t, v.text, "DISCONTINUITY\n")
+
+			people, err := eu.directory.Participants(t.Context(), "r")
+			require.NoError(t, err)
+			recorder, first := people[slices.IndexFunc(people, func(p mesh.Participant) bool { return string(p.Identity) == id })], v.run()
+			nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorder.Node })].stop()
+			v.until(t, func() bool { return v.run() != first })
+			require.Contains(t, v.text, map[bool]string{true: "DISCONTINUITY\n", false: "DISCONTINUITY-SEQUENCE:1\n"}[shared])
+			v.more(t, 2)
+
+			egress := lksdk.NewEgressClient(eu.http(), testKey, testSecret)
+			_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
+			require.NoError(t, err)
+			v.until(t, func() bool { return strings.HasSuffix(v.text, "#EXT-X-ENDLIST\n") })
+			var info *livekit.EgressInfo
+			require.Eventually(t, func() bool {
+				list, err := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{EgressId: id})
+				if err == nil {
+					info = list.Items[0]
+				}
+				return info.GetEndedAt() > 0
+			}, patience(t), 50*time.Millisecond)
+			require.Equal(t, livekit.EgressStatus_EGRESS_COMPLETE, info.Status, info.Error)
+			result := info.SegmentResults[0]
+			require.Equal(t, directory+"live.m3u8", result.LivePlaylistLocation)
+			frames := int(time.Duration(result.Duration) / (100 * time.Millisecond))
+			require.Equal(t, frames, ffmpegPlays(t, result.PlaylistLocation)())
+			if played := live(); shared {
+				require.EqualValues(t, len(v.names), result.SegmentCount)
+				require.Equal(t, frames, played, "ffmpeg plays on after the discontinuity")
+			}
+			if !shared {
+				return // The deletion would wait for the lost node.
+			}
+
+			backend, err := token.Mint(testKey, testSecret, token.Claims{Grant: token.Grant{RoomRecord: true}}, time.Hour, time.Now())
+			require.NoError(t, err)
+			status, text := eu.ask(t, backend, http.MethodGet, "/v1/recordings", "")
+			require.Contains(t, text, result.PlaylistLocation, status)
+			status, text = eu.ask(t, backend, http.MethodDelete, "/v1/recordings/"+id, "")
+			require.Equal(t, http.StatusNoContent, status, text)
+			require.Eventually(t, func() bool { return missing(v.url) && missing(directory+v.names[v.next-1]) }, patience(t), 50*time.Millisecond)
+			left, _ := filepath.Glob(filepath.Join(folder, ".hls", "*"))
+			require.Empty(t, left)
+		})
+	}
+}
