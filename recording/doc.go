@@ -24,6 +24,8 @@
 //
 // An output claims its path in the operator's storage before it is written (claim.go). Only the holder of the claim serves or deletes the files there.
 //
+// HLS for a CDN has a directory with a secret name (hls.go), which every node serves from a short-lived cache (origin.go).
+//
 // # Entry points
 //
 // [New], [Service.Run]; [Service.In] gives the [Scope] that serves a project's requests, on any node; [Service.EraseIn],

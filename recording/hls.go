@@ -50,7 +50,7 @@ type HLSConfig struct {
 }
 
 func (c HLSConfig) withDefaults() HLSConfig {
-	if c.Renditions == nil {
+	if len(c.Renditions) == 0 {
 		c.Renditions = []int{720, 360, 180}
 	}
 	c.URL, c.Origin, c.MaxMbps = strings.TrimSuffix(c.URL, "/"), cmp.Or(c.Origin, OriginNode), cmp.Or(c.MaxMbps, 500)

@@ -114,13 +114,17 @@ func TestHLSComesFromTheDiskOfItsNode(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "variants", text)
 
+		_, err = read(m.b, "720p.m3u8")
+		require.ErrorIs(t, err, ErrNotFound, "it is none of the variants")
+
 		large := strings.Repeat("0123456", hlsPieceBytes/6)
 		put("90p_r_00001.m4s", large)
 		text, err = read(m.b, "90p_r_00001.m4s")
 		require.NoError(t, err)
 		require.True(t, text == large)
 
-		put("90p.m3u8", "#EXTM3U\n")
+		const playlist = "#EXT-X-MEDIA-SEQUENCE:7\n#EXTINF:1,\n90p_r_00007.m4s\n"
+		put("90p.m3u8", playlist)
 		everywhere := func(want string, wantErr error) {
 			time.Sleep(2 * time.Second)
 			for id, n := range m.nodes {
@@ -129,7 +133,9 @@ func TestHLSComesFromTheDiskOfItsNode(t *testing.T) {
 				require.Equal(t, want, text, id)
 			}
 		}
-		everywhere("#EXTM3U\n", nil)
+		everywhere(playlist, nil)
+		put("90p.m3u8", strings.ReplaceAll(playlist, "7", "6"))
+		everywhere(playlist, nil)
 		_, err = m.b.In(mesh.DefaultProject).ReadHLS(t.Context(), r.ID, strings.Repeat("a", 26), "90p.m3u8")
 		require.ErrorIs(t, err, ErrNotFound)
 
@@ -139,7 +145,7 @@ func TestHLSComesFromTheDiskOfItsNode(t *testing.T) {
 		j.stop(now(), errors.New("the disk is full"))
 		j.composer.cancel()
 		require.Equal(t, Failed, m.a.end(r.ID).State)
-		everywhere("#EXTM3U\n#EXT-X-ENDLIST\n", nil)
+		everywhere(playlist+"#EXT-X-ENDLIST\n", nil)
 		require.NoError(t, m.b.In(mesh.DefaultProject).Delete(t.Context(), r.ID))
 		everywhere("", ErrNotFound)
 		left, err := m.a.root.List(t.Context(), hlsFolder)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -77,7 +78,9 @@ func (in Scope) ReadHLS(ctx context.Context, id, secret, name string) (HLSFile, 
 	}
 	file := hlsFolder + "/" + id + "/" + secret + "/" + name
 	for began := time.Now(); ; {
-		r, err := s.origin.recordings.Get(ctx, hlsKey{in.project, id, ""}, func(ctx context.Context) hls.Loaded[*Recording] { return in.lookUp(ctx, id) })
+		r, err := s.origin.recordings.Get(ctx, hlsKey{in.project, id, ""}, func(ctx context.Context, _ *Recording) hls.Loaded[*Recording] {
+			return in.lookUp(ctx, id)
+		})
 		switch {
 		case err != nil:
 			return f, asFailure(err)
@@ -152,10 +155,13 @@ func (in Scope) lookUp(ctx context.Context, id string) hls.Loaded[*Recording] {
 // hlsFile returns a file that a recording publishes. A playlist that it has yet to write is ErrUnavailable, for which players ask again.
 func (s *Service) hlsFile(ctx context.Context, r *Recording, file string) ([]byte, error) {
 	directory, name := path.Split(file)
-	data, err := s.origin.files.Get(ctx, hlsKey{r.project(), r.ID, file}, func(ctx context.Context) (l hls.Loaded[[]byte]) {
+	data, err := s.origin.files.Get(ctx, hlsKey{r.project(), r.ID, file}, func(ctx context.Context, former []byte) (l hls.Loaded[[]byte]) {
 		l.Value, l.Err = s.loadHLS(ctx, r, file)
-		if errors.Is(l.Err, ErrNotFound) && !r.Ended() && (name == hls.Live || hls.Sliding(name)) {
+		if errors.Is(l.Err, ErrNotFound) && s.awaitsHLS(ctx, r, directory, name) {
 			l.Err = fail(ErrUnavailable, "the broadcast has no segment yet: try again in a few seconds")
+		}
+		if l.Err == nil && hls.Sliding(name) && hls.NextSequence(l.Value) < hls.NextSequence(former) {
+			l.Value = former // The recording has returned to a disk that has the playlist of an earlier leg.
 		}
 		switch l.Bytes, l.Keep, l.Passing = len(l.Value), playlistKeep, errors.Is(l.Err, ErrUnavailable); {
 		case l.Err != nil:
@@ -175,6 +181,15 @@ func (s *Service) hlsFile(ctx context.Context, r *Recording, file string) ([]byt
 		return l
 	})
 	return data, asFailure(err)
+}
+
+// awaitsHLS reports whether a file that is missing is a live playlist which the recording is still to write.
+func (s *Service) awaitsHLS(ctx context.Context, r *Recording, directory, name string) bool {
+	if r.Ended() || !hls.Sliding(name) {
+		return !r.Ended() && name == hls.Live
+	}
+	variants, err := s.hlsFile(ctx, r, directory+hls.Live)
+	return err != nil || slices.Contains(strings.Fields(string(variants)), name)
 }
 
 func (s *Service) loadHLS(ctx context.Context, r *Recording, file string) (data []byte, _ error) {

@@ -11,7 +11,7 @@ import (
 )
 
 // routes holds the values of the label route.
-var routes = []string{"healthz", "readyz", "edges", "edge", "regions", "status", "mesh", "room", "metrics", "twirp", "recordings", "recording_file", "sessions", "other"}
+var routes = []string{"healthz", "readyz", "edges", "edge", "regions", "status", "mesh", "room", "metrics", "twirp", "recordings", "recording_file", "hls", "sessions", "other"}
 
 var statusClasses = []string{"2xx", "3xx", "4xx", "5xx"}
 

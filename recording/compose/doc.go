@@ -9,6 +9,7 @@
 // clock, so sound and picture cannot drift apart. Each codec is encoded once for all outputs. The packets are kept on disk, where each
 // file output reads them at its own pace, and from where an interrupted job goes on. A stream that cannot begin where the files do gets
 // a pass of its own. A stream that is added later joins a pass that sends its codecs, or gets one at the newest part of the recording.
+// FragmentedHLS has its own pass too, with an encoder for each rendition. It goes on from what is in the storage, not in WorkDir.
 //
 // # Entry points
 //
@@ -22,7 +23,8 @@
 // # Units and limits
 //
 //   - Times count from the start of the recording, which may last maxLength. Positions of sound are samples at 48 kHz.
-//   - A live job stays liveDelay behind the timeline. An interruption costs what followed the last stretch that begins with a keyframe.
+//   - A live job stays liveDelay behind the timeline, and FragmentedHLS at most eagerGrace.
+//   - An interruption costs what followed the last stretch that begins with a keyframe.
 //   - At most maxVideoSources decoders of video run, and scene.MaxSounds of audio. A hidden source keeps up to maxBacklogBytes undecoded.
 //   - A storage may be away for storagePatience. A stream may fall behind by streamBacklog.
 //   - WorkDir needs twice the size of the outputs, and is not encrypted.

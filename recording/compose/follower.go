@@ -32,7 +32,7 @@ type follower struct {
 	*run
 	legs    map[string]*legReader // by folder
 	listed  time.Time
-	planned int // the number of events in the latest plan
+	planned int64 // the bytes of the timelines in the latest plan
 	key     keyCheck
 }
 
@@ -92,14 +92,15 @@ func (f *follower) update(ctx context.Context) error {
 		}
 	}
 	var legs [][]timeline.Event
-	events := 0
+	var events, read int64
 	for _, name := range slices.Sorted(maps.Keys(f.legs)) {
 		if err := f.read(ctx, name, f.legs[name]); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		legs, events = append(legs, f.legs[name].events), events+len(f.legs[name].events)
+		l := f.legs[name]
+		legs, events, read = append(legs, l.events), events+int64(len(l.events)), read+l.offset
 	}
-	if events == 0 || events == f.planned && !last {
+	if events == 0 || read == f.planned && !last {
 		return nil
 	}
 	plan := scene.Direct(legs, scene.Options{
@@ -114,7 +115,7 @@ func (f *follower) update(ctx context.Context) error {
 	if err := f.key.check(ctx, f.run, plan); err != nil {
 		return err
 	}
-	f.planned = events
+	f.planned = read
 	f.noteMutes(legs)
 	f.plannedAt.Store(int64(time.Since(f.began)))
 	f.plan.Store(plan)
@@ -170,12 +171,23 @@ func (f *follower) read(ctx context.Context, leg string, l *legReader) (err erro
 		case e.Format > timeline.Format:
 			return err
 		case err == nil:
-			l.events = append(l.events, e)
+			l.add(e)
 		case len(bytes.TrimSpace(line)) > 0:
 			f.warn(path.Join(leg, timeline.FileName), fmt.Errorf("a line is left out: %w", err))
 		}
 	}
 	return nil
+}
+
+// add keeps only the first and the latest of a row of Alive events, so that a quiet hour does not make each plan dearer. The first ones may
+// still change the speaker.
+func (l *legReader) add(e timeline.Event) {
+	const kept = 8 // twice a second at most
+	n := len(l.events)
+	if e.Type == timeline.Alive && n >= kept && !slices.ContainsFunc(l.events[n-kept:], func(o timeline.Event) bool { return o.Type != timeline.Alive || o.At > e.At }) {
+		l.events = l.events[:n-1]
+	}
+	l.events = append(l.events, e)
 }
 
 func (l *legReader) close() {

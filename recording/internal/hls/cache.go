@@ -52,8 +52,9 @@ func NewCache[K comparable, V any](bytes int) *Cache[K, V] {
 	return &Cache[K, V]{most: bytes, entries: map[K]*entry[K, V]{}}
 }
 
-// Get returns the value of a key. A load outlasts the caller that began it, because others may wait for it.
-func (c *Cache[K, V]) Get(ctx context.Context, key K, load func(context.Context) Loaded[V]) (value V, _ error) {
+// Get returns the value of a key. A load gets the value that it replaces, if that is still kept. It outlasts the caller that began it, because
+// others may wait for it.
+func (c *Cache[K, V]) Get(ctx context.Context, key K, load func(ctx context.Context, former V) Loaded[V]) (value V, _ error) {
 	c.mu.Lock()
 	e := c.entries[key]
 	if e == nil || e.element != nil && !time.Now().Before(e.fresh) {
@@ -61,9 +62,10 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, load func(context.Context)
 			c.mu.Unlock()
 			return value, ErrBusy
 		}
-		former := e
-		if former != nil {
-			c.dropLocked(former)
+		former := new(entry[K, V])
+		if e != nil {
+			former = e
+			c.dropLocked(e)
 		}
 		e = &entry[K, V]{key: key, done: make(chan struct{})}
 		c.entries[key] = e
@@ -71,7 +73,7 @@ func (c *Cache[K, V]) Get(ctx context.Context, key K, load func(context.Context)
 		go func() { // ends by its timeout
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
 			defer cancel()
-			c.settle(e, former, load(ctx))
+			c.settle(e, former, load(ctx, former.Value))
 		}()
 	}
 	c.mu.Unlock()
@@ -88,7 +90,7 @@ func (c *Cache[K, V]) settle(e, former *entry[K, V], l Loaded[V]) {
 	defer c.mu.Unlock()
 	now := time.Now()
 	e.Loaded, e.fresh, e.spare = l, now.Add(l.Keep), now.Add(l.Keep+l.Spare)
-	if l.Passing && former != nil && former.Err == nil && now.Before(former.spare) {
+	if l.Passing && former.Err == nil && now.Before(former.spare) {
 		e.Loaded, e.spare = former.Loaded, former.spare
 	}
 	e.element = c.order.PushBack(e)

@@ -18,7 +18,7 @@ func TestCacheLoadsOnceAndOutlastsAFailure(t *testing.T) {
 		c, outcome := NewCache[string, int](1<<20), Loaded[int]{Value: 1, Keep: time.Second, Spare: time.Minute}
 		var loads atomic.Int32
 		get := func(ctx context.Context) (int, error) {
-			return c.Get(ctx, "a", func(ctx context.Context) Loaded[int] {
+			return c.Get(ctx, "a", func(ctx context.Context, _ int) Loaded[int] {
 				loads.Add(1)
 				time.Sleep(time.Second)
 				assert.NoError(t, ctx.Err())
@@ -57,7 +57,7 @@ func TestCacheIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCache[int, int](10 * 2 * entryBytes)
 		var wg sync.WaitGroup
-		slow := func(context.Context) Loaded[int] {
+		slow := func(context.Context, int) Loaded[int] {
 			time.Sleep(time.Second)
 			return Loaded[int]{Bytes: entryBytes, Keep: time.Minute}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -84,6 +85,14 @@ func WithEnd(playlist []byte) []byte {
 		return playlist
 	}
 	return slices.Concat(playlist, []byte(endList))
+}
+
+// NextSequence returns the media sequence number that follows a media playlist's last segment.
+func NextSequence(playlist []byte) int {
+	_, rest, _ := bytes.Cut(playlist, []byte("#EXT-X-MEDIA-SEQUENCE:"))
+	number, _, _ := bytes.Cut(rest, []byte("\n"))
+	first, _ := strconv.Atoi(string(number)) // 0 without the tag
+	return first + bytes.Count(playlist, []byte("#EXTINF:"))
 }
 
 // Newest returns the names of the last n segments of a media playlist.
