@@ -18,14 +18,14 @@
 //
 // # Entry points
 //
-// [New], [Service.Run]; [Service.Create], [Service.Update], [Service.List], [Service.Delete]; [Service.Check] and [Service.Open] for a protocol
-// whose port is not this package's.
+// [New], [Service.Run]; [Service.Create], [Service.Update], [Service.List], [Service.Delete]; [Service.Check], [Service.Open] and
+// [NewReceiver] for WHIP, whose ports are not this package's.
 //
 // # Goroutines
 //
 // Run reviews the sessions and the pulls every second, and at each change of an ingress or a project. It has one goroutine that follows Raft, one
 // that stores the ends of pulls, one for each port, and one for each pull. A session that publishes has one that watches it, beside those of
-// packages input and pipeline. Other nodes are answered in goroutines of the cluster.
+// packages input and pipeline. A Receiver has two, until its session ends. Other nodes are answered in goroutines of the cluster.
 //
 // # Units and limits
 //

@@ -30,12 +30,12 @@ const (
 	lastMoment = 2 * time.Second
 )
 
-// Publish enters the room, opens the input, and publishes it until it, ctx or the session ends. It calls Begin and Report, but not End.
+// enterAndPublish enters the room, opens the input, and publishes it until it, ctx or the session ends. It calls begin and report, but not End.
 // The error is io.EOF after the input's orderly end.
-func (s *Session) Publish(ctx context.Context, open func(context.Context) (frame.Input, error)) error {
+func (s *Session) enterAndPublish(ctx context.Context, open func(context.Context) (frame.Input, error)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(s.ctx, func() { cancel(s.Err()) })()
+	defer context.AfterFunc(s.ctx, func() { cancel(s.cause()) })()
 	p := &publisher{session: s}
 	seat, err := s.service.deps.Entrance.Enter(ctx, s.Request(), p)
 	if err != nil {
@@ -46,11 +46,11 @@ func (s *Session) Publish(ctx context.Context, open func(context.Context) (frame
 		p.leaving.Store(true)
 		seat.Leave()
 	}()
-	s.Begin()
+	s.begin()
 	return p.publish(ctx, open)
 }
 
-// publish is Session.Publish for a participant that is in its room.
+// publish is Session.enterAndPublish for a participant that is in its room.
 func (p *publisher) publish(ctx context.Context, open func(context.Context) (frame.Input, error)) error {
 	s := p.session
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -67,7 +67,7 @@ func (p *publisher) publish(ctx context.Context, open func(context.Context) (fra
 	if errors.Is(err, pipeline.ErrUnpublished) {
 		p.Ceiling() // The room's goroutine calls Left before it answers.
 	}
-	return cmp.Or(s.Err(), err, io.EOF)
+	return cmp.Or(s.cause(), err, io.EOF)
 }
 
 // awaitPredecessors lets the sessions that this one has replaced on this node free their place for transcoding.
@@ -75,7 +75,7 @@ func (s *Session) awaitPredecessors(ctx context.Context) {
 	var earlier []*Session
 	s.service.mu.Lock()
 	for other := range s.service.sessions {
-		if other.entry.ID == s.entry.ID && other.Err() != nil && other != s {
+		if other.entry.ID == s.entry.ID && other.cause() != nil && other != s {
 			earlier = append(earlier, other)
 		}
 	}
@@ -97,7 +97,7 @@ type publisher struct {
 	session *Session
 
 	bytes   atomic.Uint64 // published since watch last looked
-	media   atomic.Pointer[Media]
+	media   atomic.Pointer[mediaState]
 	leaveAt atomic.Int64 // Unix nanoseconds; 0 unless the node drains
 	drained atomic.Int64 // Unix nanoseconds of the last call of Draining
 	file    atomic.Bool  // Another node would begin it again.
@@ -136,7 +136,7 @@ func (p *publisher) draining(now time.Time) bool {
 // Left implements participant.Participant.
 func (p *publisher) Left(reason int32) {
 	if !p.leaving.Load() {
-		p.session.Left(reason)
+		p.session.left(reason)
 	}
 }
 
@@ -152,15 +152,15 @@ func (p *publisher) Ceiling() uint32 {
 func (p *publisher) watch(ctx context.Context) error {
 	var kbit uint32
 	var budget *ratelimit.Limiter
-	var reported *Media
+	var reported *mediaState
 	for tick := 0; wait.For(ctx, watchInterval); tick++ {
 		now, bytes, second := time.Now(), p.bytes.Swap(0), tick%int(time.Second/watchInterval) == 0
 		if bytes > 0 {
-			p.session.Heard()
+			p.session.noteMedia()
 		}
 		if m := p.media.Load(); m != nil && (second || m != reported) {
 			reported = m
-			p.session.Report(*m)
+			p.session.report(*m)
 		}
 		if second {
 			if ceiling := p.Ceiling(); ceiling != kbit {
@@ -183,13 +183,13 @@ func (p *publisher) options() pipeline.Options {
 	o.Codecs, o.Place, o.MaxBitrate = s.service.deps.Room(s.entry.room()).Codecs, s.takeTranscoder, 1000*p.Ceiling()
 	o.OnState = func(st pipeline.State) {
 		v, a := st.Video, st.Audio
-		m := &Media{
+		m := &mediaState{
 			Tracks: st.Tracks, Warning: st.Notice,
-			Video: Stream{MIMEType: string(v.Codec), Bitrate: v.Bitrate, Width: v.Width, Height: v.Height, FrameRate: v.FrameRate},
-			Audio: Stream{MIMEType: string(a.Codec), Bitrate: a.Bitrate, Channels: uint32(a.Channels), SampleRate: uint32(a.SampleRate)}, // #nosec G115 -- small
+			Video: streamState{MIMEType: string(v.Codec), Bitrate: v.Bitrate, Width: v.Width, Height: v.Height, FrameRate: v.FrameRate},
+			Audio: streamState{MIMEType: string(a.Codec), Bitrate: a.Bitrate, Channels: uint32(a.Channels), SampleRate: uint32(a.SampleRate)}, // #nosec G115 -- small
 		}
 		if before := p.media.Swap(m); st.Publishing && (before == nil || len(before.Tracks) == 0) { // Even the shortest file has its start.
-			s.Report(*m)
+			s.report(*m)
 		}
 	}
 	return o

@@ -131,7 +131,7 @@ func (s *Session) pull() error {
 				live = true
 				service.pulls.Go(s.storeLive)
 			}
-			err = s.Publish(s.ctx, func(context.Context) (frame.Input, error) { return in, nil })
+			err = s.enterAndPublish(s.ctx, func(context.Context) (frame.Input, error) { return in, nil })
 			if in.Close(); time.Since(began) > maxPause {
 				pause.Reset()
 			}
@@ -142,7 +142,7 @@ func (s *Session) pull() error {
 		ends := errors.Is(err, io.EOF) && !strings.HasPrefix(s.protocol, "rtsp") // A camera that hangs up is restarting.
 		switch {
 		case s.ctx.Err() != nil:
-			return s.Err()
+			return s.cause()
 		case !slices.Contains(service.pullers(s.entry), service.self) && !ends:
 			return endDraining
 		case !live || ends || errors.Is(err, frame.ErrCodec):
@@ -154,7 +154,7 @@ func (s *Session) pull() error {
 			err = errors.New("the source has ended the stream")
 		}
 		if s.interrupted(err); !pause.Wait(s.ctx) {
-			return s.Err()
+			return s.cause()
 		}
 	}
 }

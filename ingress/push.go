@@ -86,10 +86,10 @@ func (s *Service) serveEncoder(ctx context.Context, enc *input.Encoder) error {
 		return refusal{err}
 	}
 	if err = s.checkPin(session.entry); err == nil {
-		err = session.Publish(ctx, enc.Accept)
+		err = session.enterAndPublish(ctx, enc.Accept)
 	}
 	session.End(err)
-	return refusal{session.Err()}
+	return refusal{session.cause()}
 }
 
 // refusal is an error as an encoder gets it.

@@ -27,8 +27,8 @@ const (
 
 var errIdentityTaken = errors.New("another participant has joined the room with this identity: give the ingress an identity of its own")
 
-// Session is one connection of an encoder, or one node's pull of a URL. After [Service.Open], the caller either calls [Session.Publish], or
-// brings [Session.Request] into its room and calls [Session.Begin] and [Session.Report]. It must call [Session.End].
+// Session is one connection of an encoder, or one node's pull of a URL. After [Service.Open], the caller brings
+// [Session.Request] into its room and starts a [Receiver], or calls [Session.End].
 type Session struct {
 	service  *Service
 	entry    *entry
@@ -47,15 +47,15 @@ type Session struct {
 	contested time.Time // guarded by Service.mu; when a second encoder was last refused
 }
 
-// Media is what a session receives and publishes.
-type Media struct {
-	Video, Audio Stream
+// mediaState is what a session receives and publishes.
+type mediaState struct {
+	Video, Audio streamState
 	Tracks       []mesh.Source // The session is publishing once it has one.
 	Warning      string        // a problem that does not end the session
 }
 
-// Stream describes the video or the audio of an input. MIMEType is empty if there is none.
-type Stream struct {
+// streamState describes the video or the audio of an input. MIMEType is empty if there is none.
+type streamState struct {
 	MIMEType             string
 	Bitrate              uint32 // bits per second
 	Width, Height        uint32
@@ -92,15 +92,12 @@ func (e *entry) request(protocol string, addr netip.Addr) participant.Request {
 // Transcodes reports whether the ingress allows transcoding. That of WHIP does only on request.
 func (s *Session) Transcodes() bool { return !forbidsTranscoding(s.entry.info) }
 
-// Done is closed when the session has to end, as when its ingress is deleted, disabled or replaced. Err then says why.
-func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
+// cause returns why the session has to end, or nil.
+func (s *Session) cause() error { return context.Cause(s.ctx) }
 
-// Err returns why the session has to end, or nil.
-func (s *Session) Err() error { return context.Cause(s.ctx) }
-
-// Begin makes the ingress this session's, and ends an earlier one on any node. Call it when the participant is in its room, so that an encoder
+// begin makes the ingress this session's, and ends an earlier one on any node. Call it when the participant is in its room, so that an encoder
 // which is refused there displaces nobody.
-func (s *Session) Begin() {
+func (s *Session) begin() {
 	s.service.mu.Lock()
 	defer s.service.mu.Unlock()
 	s.beginLocked()
@@ -119,11 +116,11 @@ func (s *Session) beginLocked() {
 	s.service.log.Info("ingress connected", "ingress", s.entry.ID, "room", s.entry.room(), "protocol", s.protocol)
 }
 
-// Heard notes that media has arrived. Call it at least twice a second while it does. It takes no lock.
-func (s *Session) Heard() { s.heard.Store(time.Now().UnixNano()) }
+// noteMedia notes that media has arrived. Call it at least twice a second while it does. It takes no lock.
+func (s *Session) noteMedia() { s.heard.Store(time.Now().UnixNano()) }
 
-// Report shows the media in the state. Call it about every second.
-func (s *Session) Report(m Media) {
+// report shows the media in the state. Call it about every second.
+func (s *Session) report(m mediaState) {
 	room := s.service.deps.Room(s.entry.room())
 	s.service.mu.Lock()
 	defer s.service.mu.Unlock()
@@ -155,8 +152,8 @@ func (s *Session) Report(m Media) {
 	}
 }
 
-// Left ends the session because its participant has left the room, for a number of LiveKit's DisconnectReason. It does not block.
-func (s *Session) Left(reason int32) { s.cancel(leftFor(reason)) }
+// left ends the session because its participant has left the room, for a number of LiveKit's DisconnectReason. It does not block.
+func (s *Session) left(reason int32) { s.cancel(leftFor(reason)) }
 
 func leftFor(reason int32) error {
 	switch r := livekit.DisconnectReason(reason); r {
@@ -177,7 +174,7 @@ func leftFor(reason int32) error {
 	}
 }
 
-// End ends the session, and shows the cause in the state. That is Err if it has one, and else err, which is nil or io.EOF after an orderly
+// End ends the session, and shows the cause in the state. That is its own if it has one, and else err, which is nil or io.EOF after an orderly
 // end. It may wait a second. Later calls do nothing.
 func (s *Session) End(err error) {
 	s.end.Do(func() {
@@ -185,7 +182,7 @@ func (s *Session) End(err error) {
 			err = io.EOF
 		}
 		s.cancel(err)
-		s.finish(s.Err())
+		s.finish(s.cause())
 	})
 }
 

@@ -77,13 +77,13 @@ func (r *Receiver) Received(source mesh.Source, media *rtpstream.Source) {
 	}
 }
 
-// Left is [Session.Left].
-func (r *Receiver) Left(reason int32) { r.session.Left(reason) }
+// Left ends the session, because its participant has left for a number of LiveKit's DisconnectReason. It does not block.
+func (r *Receiver) Left(reason int32) { r.session.left(reason) }
 
 // Start begins the session of a participant that is in its room. When the session ends, the participant leaves.
 func (r *Receiver) Start(m participant.Member) {
 	s := r.session
-	s.Begin()
+	s.begin()
 	go func() {
 		var watching sync.WaitGroup
 		watching.Go(func() { s.cancel(r.watch()) })
@@ -109,25 +109,25 @@ func (r *Receiver) watch() error {
 			return err
 		}
 		if got.Heard {
-			s.Heard()
+			s.noteMedia()
 		}
 		if r.input == nil && (got.Video.Arrives || got.Audio.Arrives) && !now.Before(reportAt) {
 			reportAt = now.Add(time.Second)
-			s.Report(r.media(got))
+			s.report(r.media(got))
 		}
 	}
-	return s.Err()
+	return s.cause()
 }
 
-func (r *Receiver) media(got rtpinput.Measurement) (m Media) {
+func (r *Receiver) media(got rtpinput.Measurement) (m mediaState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, source := range r.sources {
 		switch v, a := got.Video, got.Audio; {
 		case source.Kind == mesh.Audio && a.Arrives:
-			m.Audio = Stream{MIMEType: source.MIMEType, Bitrate: a.Bitrate, Channels: channelsOf(&source), SampleRate: source.ClockRate}
+			m.Audio = streamState{MIMEType: source.MIMEType, Bitrate: a.Bitrate, Channels: channelsOf(&source), SampleRate: source.ClockRate}
 		case source.Kind == mesh.Video && v.Arrives:
-			m.Video = Stream{MIMEType: source.MIMEType, Bitrate: v.Bitrate, Width: v.Size.Width, Height: v.Size.Height, FrameRate: v.FrameRate}
+			m.Video = streamState{MIMEType: source.MIMEType, Bitrate: v.Bitrate, Width: v.Size.Width, Height: v.Size.Height, FrameRate: v.FrameRate}
 			if source.Width, source.Height = v.Size.Width, v.Size.Height; len(source.Encodings) == 1 {
 				source.Encodings = []mesh.Encoding{{Width: source.Width, Height: source.Height}}
 			}

@@ -313,6 +313,8 @@ func TestWHIPIngressOfAProject(t *testing.T) {
 		guest.gets(t, &person{name: "encoder"})
 		res, _ := peerWithKey(t, foreign).request(t, http.MethodDelete, s.us.http()+strings.Replace(camera.session, s.info.StreamKey+"/", "", 1), "", "")
 		require.Equal(t, http.StatusNotFound, res.StatusCode, "another project has no such session")
+		s.us.asOperator(t, http.MethodPatch, "/v1/projects/shop", `{"limits":{"publisher_kbit":150}}`)
+		s.awaitState(t, livekit.IngressState_ENDPOINT_PUBLISHING, "publisher ceiling")
 		res, _ = camera.request(t, http.MethodDelete, s.eu.http()+camera.session, "", "")
 		require.Equal(t, http.StatusOK, res.StatusCode)
 		awaitNoEncoder(t, guest)
