@@ -168,3 +168,40 @@ func TestTranscodingIsRefusedWithItsCause(t *testing.T) {
 	_, err = s.takeTranscoder()
 	require.NoError(t, err)
 }
+
+func serviceWith(entries int, in mesh.Project) *Service {
+	st := &store{caughtUp: true, byID: map[string]*entry{}}
+	for range entries {
+		e := &entry{ID: mesh.NewID("IN_"), Project: in, Sealed: make([]byte, 150)}
+		st.byID[e.ID] = e
+	}
+	return &Service{store: st, deps: Deps{CaughtUp: func() bool { return true }}}
+}
+
+func TestListOfIngressesHasEachOnOnePage(t *testing.T) {
+	for _, total := range []int{0, pageSize, 2*pageSize + 1} {
+		s, seen, pages := serviceWith(total, mesh.DefaultProject), map[string]bool{}, 0
+		for q := new(livekit.ListIngressRequest); pages == 0 || q.PageToken != nil; pages++ {
+			page, err := s.List(t.Context(), mesh.DefaultProject, q)
+			require.NoError(t, err)
+			for _, info := range page.Items {
+				require.False(t, seen[info.IngressId])
+				seen[info.IngressId] = true
+			}
+			q.PageToken = page.NextPageToken
+		}
+		require.Len(t, seen, total)
+		require.Equal(t, max(1, (total+pageSize-1)/pageSize), pages)
+	}
+}
+
+func TestProjectHasAShareOfTheIngresses(t *testing.T) {
+	s := serviceWith(maxPerProject-1, "shop")
+	require.NoError(t, s.checkQuota(&entry{Project: "shop"}))
+	require.ErrorContains(t, s.checkQuota(&entry{Project: "shop", Sealed: make([]byte, maxBytesPerProject/2)}), "resource_exhausted")
+	s.store.byID["last"] = &entry{ID: "last", Project: "shop"}
+	require.ErrorContains(t, s.checkQuota(&entry{Project: "shop"}), "resource_exhausted")
+	require.NoError(t, s.checkQuota(&entry{Project: "bank"}))
+	s.store.byID["last"].Ended = 1
+	require.NoError(t, s.checkQuota(&entry{Project: "shop"}), "a pull that is over does not count")
+}

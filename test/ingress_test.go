@@ -496,3 +496,57 @@ func TestProjectPullsOnlyWhatTheOperatorAllows(t *testing.T) {
 		require.Equal(t, 1, dead.connections())
 	})
 }
+
+func TestPullOutlastsItsNode(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		app, camera := defaultApplication, newRTMPCamera(t)
+		nodes := startVotingRTMPMesh(t, nil)
+		info, err := app.ingressClient(nodes[1]).CreateIngress(t.Context(), &livekit.CreateIngressRequest{
+			InputType: livekit.IngressInput_URL_INPUT, Url: camera.url, RoomName: "lobby", ParticipantIdentity: "camera", EnableTranscoding: new(false),
+		})
+		require.NoError(t, err)
+		key := app.newStreamKey(t, nodes[1], "stage")
+		pushRTMP(t, nodes[1], key.StreamKey)
+		time.Sleep(2 * time.Second)
+		packets := app.join(t, nodes[0], "lobby", "guard", personOptions{silent: true}).counter("camera", "video")
+		require.True(t, grows(packets.Load))
+
+		t.Log("that restarts before anybody has missed it")
+		kill(t, nodes[1])
+		nodes[1] = runNode(t, nodes[1].cfg)
+		time.Sleep(5 * time.Second)
+		require.True(t, grows(packets.Load))
+		require.Equal(t, 2, camera.connections())
+		for _, n := range nodes {
+			app.awaitIngress(t, n, key.IngressId, ingressError, "eu-west has failed")
+		}
+
+		t.Log("and a restart of the whole mesh")
+		kill(t, nodes...)
+		for i, n := range nodes {
+			nodes[i] = runNode(t, n.cfg)
+		}
+		app.awaitIngress(t, nodes[0], info.IngressId, ingressPublishing, "")
+		time.Sleep(20 * time.Second)
+		nodeWithIngress(t, nodes...)
+		require.Equal(t, 3, camera.connections())
+	})
+}
+
+func TestEndedPullsLeaveTheStore(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		api, dead := defaultApplication.ingressClient(startRTMPMesh(t, nil, "us-east")[0]), newRTMPCamera(t)
+		dead.switchOff()
+		for range 110 {
+			_, err := api.CreateIngress(t.Context(), &livekit.CreateIngressRequest{InputType: livekit.IngressInput_URL_INPUT, Url: dead.url, RoomName: "r", ParticipantIdentity: "a"})
+			require.NoError(t, err)
+		}
+		time.Sleep(10 * time.Second)
+		list, err := api.ListIngress(t.Context(), new(livekit.ListIngressRequest))
+		require.NoError(t, err)
+		require.Len(t, list.Items, 100)
+		require.Equal(t, 110, dead.connections())
+	})
+}
