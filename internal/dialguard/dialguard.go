@@ -7,7 +7,6 @@
 package dialguard
 
 import (
-	"context"
 	"errors"
 	"net"
 	"net/http"
@@ -76,13 +75,4 @@ func (g Guard) Dial(timeout time.Duration) DialFunc {
 // Transport returns an HTTP transport with that dialer. It uses no proxy, which would connect for it.
 func (g Guard) Transport(timeout time.Duration) *http.Transport {
 	return &http.Transport{DialContext: g.Dial(timeout), TLSHandshakeTimeout: timeout}
-}
-
-// Resolve returns an allowed address for host:port, for a library that takes no dialer and must be given that instead of the name.
-func (g Guard) Resolve(ctx context.Context, address string) (string, error) {
-	conn, err := g.Dialer(0).DialContext(ctx, "udp", address) // sends nothing
-	if err != nil {
-		return "", err
-	}
-	return conn.RemoteAddr().String(), conn.Close()
 }

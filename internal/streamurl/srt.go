@@ -1,7 +1,6 @@
 package streamurl
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -11,8 +10,6 @@ import (
 	"time"
 
 	srt "github.com/datarhei/gosrt"
-
-	"github.com/meridian-sfu/meridian/internal/dialguard"
 )
 
 // MaxSRTLatency is the highest latency that a URL may ask for.
@@ -84,25 +81,4 @@ func SRTConfig(u *url.URL) (srt.Config, error) {
 		}
 	}
 	return c, nil
-}
-
-// DialSRT calls the listener of a URL. End the connection with CloseSRT.
-func DialSRT(ctx context.Context, guard dialguard.Guard, u *url.URL, config srt.Config) (srt.Conn, error) {
-	address, err := guard.Resolve(ctx, u.Host)
-	if err != nil {
-		return nil, err
-	}
-	return srt.Dial("srt", address, config)
-}
-
-// CloseSRT also ends the library's goroutine that reads the socket. That one holds on to the connection's buffers until a call takes its
-// last error, which Close does only if the error is there already.
-func CloseSRT(conn srt.Conn) {
-	_ = conn.Close()
-	for range 50 {
-		time.Sleep(10 * time.Millisecond)
-		if _, err := conn.Write(nil); errors.Is(err, srt.ErrClientClosed) {
-			return
-		}
-	}
 }

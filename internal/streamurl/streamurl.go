@@ -6,7 +6,7 @@
 //
 // # Goroutines
 //
-// Those of datarhei/gosrt, from DialSRT until CloseSRT.
+// Those of datarhei/gosrt, and two that relay its packets, from DialSRT until CloseSRT.
 package streamurl
 
 import (
