@@ -21,8 +21,23 @@ import (
 	"github.com/meridian-sfu/meridian/ingress/internal/frame"
 )
 
+// hurried reads a stream without its pace.
+type hurried struct{ *stream }
+
+func (h hurried) Read() (frame.Frame, error) {
+	if f, ok := <-h.frames; ok {
+		return f, nil
+	}
+	return h.stream.Read()
+}
+
 func pullFile(t *testing.T, path string) played {
-	return drain(Pull(t.Context(), serveHTTP(t, http.FileServer(http.Dir(filepath.Dir(path))))+"/"+filepath.Base(path), loopback))
+	in, err := Pull(t.Context(), serveHTTP(t, http.FileServer(http.Dir(filepath.Dir(path))))+"/"+filepath.Base(path), loopback)
+	if err == nil {
+		require.True(t, in.(*stream).paced)
+		in = hurried{in.(*stream)}
+	}
+	return drain(in, err)
 }
 
 func TestPulledFilesHaveTheFramesThatFfmpegFinds(t *testing.T) {

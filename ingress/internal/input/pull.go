@@ -120,7 +120,7 @@ func parseURL(raw string) (*url.URL, error) {
 			err = errors.New("only an RTSPS URL may have a #, followed by sha256= and the fingerprint of the certificate: write any other as %23")
 		}
 	case "rtmp", "rtmps":
-		if _, name := streamurl.SplitRTMP(u); name == "" || u.User != nil {
+		if app, _ := streamurl.SplitRTMP(u); app == "" || u.User != nil {
 			err = errors.New("the URL is not of the form rtmp://host/application/name")
 		}
 	}

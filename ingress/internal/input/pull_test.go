@@ -226,7 +226,7 @@ func TestBadURLIsRefusedWithoutItsSecrets(t *testing.T) {
 		"http://outside.test:70000/s3cret":   "port",
 		"rtsp://admin:s3cret#@outside.test/": "percent-encode",
 		"rtsps://outside.test/#s3cret":       "sha256=",
-		"rtmp://outside.test/s3cret":         "application/name",
+		"rtmp://u:s3cret@outside.test/a":     "application/name",
 		"srt://outside.test:1?mode=listener": "be caller",
 		"http://outside.test/" + strings.Repeat("s3cret", 1000): "longer than",
 	} {

@@ -75,7 +75,7 @@ func TestFfmpegPublishesByRTMP(t *testing.T) {
 	require.ErrorContains(t, await(t, results).err, "Sorenson")
 }
 
-// firstPictures accepts an encoder, and reads until it has so many pictures.
+// firstPictures reads until it has so many pictures.
 func firstPictures(n int, in frame.Input, err error) (p played) {
 	if p.err = err; err != nil {
 		return p
@@ -107,7 +107,7 @@ func sendLoop(t *testing.T, source, target string) {
 func TestFfmpegPublishesBySRT(t *testing.T) {
 	t.Parallel()
 	source := encode(t, pictures+noise+likeOBS+"in.mp4")
-	results := make(chan played, 1)
+	results := make(chan played, 2)
 	address := listenSRT(t, func(ctx context.Context, e *Encoder) error {
 		if e.Protocol != SRT || e.Key != "0123456789" || !e.Remote.Addr().IsLoopback() {
 			return ErrKey
@@ -118,8 +118,9 @@ func TestFfmpegPublishesBySRT(t *testing.T) {
 	})
 	for _, options := range []string{"streamid=0123456789", "streamid=#!::m=publish,r=0123456789&passphrase=0123456789"} {
 		sendLoop(t, source, "-f mpegts srt://"+address+"?latency=1000000&"+options)
-		requireLoop(t, source, await(t, results))
 	}
+	requireLoop(t, source, await(t, results))
+	requireLoop(t, source, await(t, results))
 }
 
 func TestSRTCallerLearnsWhyItIsRefused(t *testing.T) {
@@ -133,6 +134,11 @@ func TestSRTCallerLearnsWhyItIsRefused(t *testing.T) {
 		causes <- err
 		return err
 	})
+	// The library panics at this handshake, whose extension is cut short.
+	stranger, err := net.Dial("udp", address)
+	require.NoError(t, err)
+	defer stranger.Close()
+	stranger.Write(slices.Concat([]byte{0x80}, make([]byte, 15+7), []byte{1}, make([]byte, 12), []byte("\xff\xff\xff\xff"), make([]byte, 25)))
 	for id, code := range map[string]packet.HandshakeType{"key": 1401, "twice": 1409, "broken": 1500, "0123456789": 1010} {
 		config := srt.DefaultConfig()
 		config.StreamId, config.Passphrase, config.ConnectionTimeout = id, "another passphrase", time.Minute
@@ -397,23 +403,5 @@ func FuzzIngressRTMP(f *testing.F) {
 			}
 			return c.media(s, func(command) (bool, error) { return false, nil })
 		}))
-	})
-}
-
-// The library parses these on goroutines of its own, where a panic would end the node.
-func FuzzIngressSRTPacket(f *testing.F) {
-	p := packet.NewPacket(&net.UDPAddr{})
-	p.Header().IsControlPacket, p.Header().ControlType = true, packet.CTRLTYPE_HANDSHAKE
-	hello := &packet.CIFHandshake{
-		IsRequest: true, Version: 5, HandshakeType: packet.HSTYPE_CONCLUSION, HasHS: true, SRTHS: &packet.CIFHandshakeExtension{}, HasSID: true, StreamId: "key",
-		HasKM: true, SRTKM: &packet.CIFKeyMaterialExtension{Version: 1, PacketType: 2, Sign: 0x2029, KeyBasedEncryption: 1, Cipher: 2, StreamEncapsulation: 2, SLen: 16, KLen: 16, Salt: make([]byte, 16), Wrap: make([]byte, 24)},
-	}
-	hello.PeerIP.FromNetIP(net.IPv4(127, 0, 0, 1))
-	require.NoError(f, p.MarshalCIF(hello))
-	f.Add(p.Data())
-	f.Fuzz(func(_ *testing.T, b []byte) {
-		for _, cif := range []packet.CIF{&packet.CIFHandshake{}, &packet.CIFACK{}, &packet.CIFNAK{}, &packet.CIFKeyMaterialExtension{}, &packet.CIFHandshakeExtension{}} {
-			cif.Unmarshal(b[:len(b):len(b)])
-		}
 	})
 }

@@ -75,31 +75,32 @@ func (r *relay) OnPlay(*gortsplib.ServerHandlerOnPlayCtx) (*base.Response, error
 }
 
 func (r *relay) OnRecord(ctx *gortsplib.ServerHandlerOnRecordCtx) (*base.Response, error) {
+	heard := sync.OnceFunc(func() { close(r.recording) })
 	ctx.Session.OnPacketRTPAny(func(m *description.Media, _ format.Format, p *rtp.Packet) {
 		if at, ok := ctx.Session.PacketNTP(m, p); ok {
 			r.current().WritePacketRTPWithNTP(m, p, at)
+			if m.Type == description.MediaTypeAudio {
+				heard()
+			}
 		}
 	})
-	close(r.recording)
 	return new(rtspOK), nil
 }
 
-// skews returns, for each packet of audio, how much later it is against the video than in the MP4 file that was sent.
-func skews(t *testing.T, source string, p played) (all []time.Duration) {
+// skewAgainst returns a function that tells how much later the latest audio is against the latest video than in the file that is sent.
+func skewAgainst(t *testing.T, source string) func(played) time.Duration {
 	file, times := readContainer(contentOf(t, source)), map[string]time.Duration{}
 	name := func(f frame.Frame) string { return string(f.Units[len(f.Units)-1]) }
 	for _, f := range slices.Concat(file.video, file.audio) {
 		times[name(f)] = f.PTS
 	}
-	offset := func(f frame.Frame) time.Duration {
+	offset := func(frames []frame.Frame) time.Duration {
+		f := frames[len(frames)-1]
 		at, known := times[name(f)]
 		require.True(t, known, "a frame that was not sent")
 		return f.PTS - at
 	}
-	for _, f := range p.audio {
-		all = append(all, offset(f)-offset(p.video[len(p.video)-1]))
-	}
-	return all
+	return func(p played) time.Duration { return offset(p.audio) - offset(p.video) }
 }
 
 func TestCameraIsPulledThroughAnRTSPServer(t *testing.T) {
@@ -110,7 +111,7 @@ func TestCameraIsPulledThroughAnRTSPServer(t *testing.T) {
 	for scheme, config := range map[string]*tls.Config{"rtsp": nil, "rtsps": config} {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
-			r := newRelay(t, config)
+			r, skew := newRelay(t, config), skewAgainst(t, source)
 			sendLoop(t, source, "-rtsp_transport tcp -pkt_size 1200 -f rtsp "+scheme+"://"+r.address+"/camera")
 			await(t, r.recording)
 			url, fragment := scheme+"://admin:s3cret%40%23@"+r.address+"/camera", ""
@@ -124,10 +125,17 @@ func TestCameraIsPulledThroughAnRTSPServer(t *testing.T) {
 			require.NotContains(t, err.Error(), "wr0ng")
 
 			in, err := Pull(t.Context(), url+fragment, loopback)
-			p := firstPictures(60, in, err)
-			require.NoError(t, p.err)
+			require.NoError(t, err)
+			defer in.Close()
+			p := played{Format: in.Format()}
 			require.Equal(t, frame.Format{Video: frame.H264, Audio: frame.AAC, SampleRate: 8000, Channels: 1, AudioConfig: p.AudioConfig}, p.Format)
-			require.NotEmpty(t, skews(t, source, p), "each frame is one of the file")
+			// A packet of this audio lasts 128 ms, so its arrival alone does not place it that well.
+			for len(p.video) < 12 || len(p.audio) == 0 || skew(p).Abs() > 20*time.Millisecond {
+				f, err := in.Read()
+				require.NoError(t, err)
+				require.Less(t, len(p.video), 25*25, "audio and video never met")
+				p.add(f)
+			}
 			require.True(t, slices.ContainsFunc(p.video, func(f frame.Frame) bool { return f.Units[0][0]&0x1f == 7 }), "the SPS of the SDP")
 		})
 	}

@@ -53,7 +53,7 @@ func (l *SRTServer) Serve(ctx context.Context, handle Handler) error {
 	for {
 		var request srt.ConnRequest
 		var failure error
-		if contain(func() error { request, failure = l.listener.Accept2(); return nil }) != nil {
+		if contain(func() error { request, failure = l.listener.Accept2(); return nil }) != nil { // at a handshake that is cut short
 			continue
 		}
 		if failure != nil && ctx.Err() == nil {
