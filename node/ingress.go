@@ -45,7 +45,7 @@ func (n *Node) buildIngress(reg prometheus.Registerer) (err error) {
 }
 
 // Ingresses returns the service, for package api.
-func (ra *roomsAPI) Ingresses() *ingress.Service { return ra.ingresses }
+func (ra *roomsAPI) Ingresses() api.Ingresses { return ra.ingresses }
 
 // syncedRecords is an ingress.Table.
 type syncedRecords struct {

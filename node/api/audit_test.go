@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/livekit/protocol/livekit"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
@@ -84,6 +86,33 @@ var audited = map[string]auditCase{
 		"", `{"room":"r","agent_name":"private","metadata":"private"}`, audit.Entry{Action: audit.AgentSend, Object: "room/r"},
 	},
 	"livekit.AgentDispatchService/DeleteDispatch": {"", `{"room":"r","dispatch_id":"AD_1"}`, audit.Entry{Action: audit.AgentWithdraw, Object: "room/r"}},
+
+	"livekit.Ingress/CreateIngress": {
+		"", `{"input_type":"URL_INPUT","url":"rtsp://private","room_name":"r","participant_identity":"ada"}`,
+		audit.Entry{Action: audit.IngressCreate, Object: "room/r/participant/ada", Change: "URL_INPUT"},
+	},
+	"livekit.Ingress/UpdateIngress": {
+		"", `{"ingress_id":"IN_1","participant_metadata":"private","enabled":false}`,
+		audit.Entry{Action: audit.IngressUpdate, Object: "ingress/IN_1", Change: "participant_metadata enabled=false"},
+	},
+	"livekit.Ingress/DeleteIngress": {"", `{"ingress_id":"IN_1"}`, audit.Entry{Action: audit.IngressDelete, Object: "ingress/IN_1"}},
+}
+
+// fakeIngresses accepts every change.
+type fakeIngresses struct{ Ingresses }
+
+func (*fakeRooms) Ingresses() Ingresses { return fakeIngresses{} }
+
+func (fakeIngresses) Create(context.Context, mesh.Project, *livekit.CreateIngressRequest) (*livekit.IngressInfo, error) {
+	return new(livekit.IngressInfo), nil
+}
+
+func (fakeIngresses) Update(context.Context, mesh.Project, *livekit.UpdateIngressRequest) (*livekit.IngressInfo, error) {
+	return new(livekit.IngressInfo), nil
+}
+
+func (fakeIngresses) Delete(context.Context, mesh.Project, *livekit.DeleteIngressRequest) (*livekit.IngressInfo, error) {
+	return new(livekit.IngressInfo), nil
 }
 
 // notAudited lists all other routes with methods besides GET, and the reasons.
@@ -99,6 +128,7 @@ var notAudited = map[string]string{
 	"livekit.RoomService/SendData":         "forwards a message, perhaps many per second",
 
 	"livekit.AgentDispatchService/ListDispatch": "reads",
+	"livekit.Ingress/ListIngress":               "reads",
 	"livekit.Egress/ListEgress":                 "reads",
 	"PUT /v1/recordings/consent":                "the recorder logs each answer, however it was given",
 	"livekit.RoomService/PerformRpc":            "calls a client, perhaps often",
@@ -134,7 +164,9 @@ func TestEveryChangeIsAudited(t *testing.T) {
 			routes = append(routes, service+"/"+name)
 		}
 	}
-	jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: "host", Grant: adminGrant}, time.Minute, time.Now())
+	grant := adminGrant
+	grant.IngressAdmin = true
+	jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: "host", Grant: grant}, time.Minute, time.Now())
 	require.NoError(t, err)
 	known := map[string]bool{}
 	for _, route := range routes {

@@ -9,7 +9,6 @@ import (
 	"github.com/livekit/protocol/livekit"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/meridian-sfu/meridian/ingress"
 	"github.com/meridian-sfu/meridian/internal/audit"
@@ -19,20 +18,28 @@ import (
 
 // ingressRooms is an optional part of Rooms: without it, the methods for ingresses are unimplemented.
 type ingressRooms interface {
-	Ingresses() *ingress.Service
+	Ingresses() Ingresses
+}
+
+// Ingresses has the methods of an ingress.Service that requests use.
+type Ingresses interface {
+	Create(context.Context, mesh.Project, *livekit.CreateIngressRequest) (*livekit.IngressInfo, error)
+	Update(context.Context, mesh.Project, *livekit.UpdateIngressRequest) (*livekit.IngressInfo, error)
+	Delete(context.Context, mesh.Project, *livekit.DeleteIngressRequest) (*livekit.IngressInfo, error)
+	List(context.Context, mesh.Project, *livekit.ListIngressRequest) (*livekit.ListIngressResponse, error)
 }
 
 // ingressService holds the methods of livekit.Ingress.
 var ingressService = map[string]method{
-	"CreateIngress": auditedRPC(audit.IngressCreate, auditNewIngress, isIngressAdmin, withIngresses((*ingress.Service).Create)),
-	"UpdateIngress": auditedRPC(audit.IngressUpdate, auditIngressUpdate, isIngressAdmin, withIngresses((*ingress.Service).Update)),
-	"DeleteIngress": auditedRPC(audit.IngressDelete, auditIngress, isIngressAdmin, withIngresses((*ingress.Service).Delete)),
-	"ListIngress":   rpc(isIngressAdmin[*livekit.ListIngressRequest], withIngresses((*ingress.Service).List)),
+	"CreateIngress": auditedRPC(audit.IngressCreate, auditNewIngress, isIngressAdmin, withIngresses(Ingresses.Create)),
+	"UpdateIngress": auditedRPC(audit.IngressUpdate, auditIngressUpdate, isIngressAdmin, withIngresses(Ingresses.Update)),
+	"DeleteIngress": auditedRPC(audit.IngressDelete, auditIngress, isIngressAdmin, withIngresses(Ingresses.Delete)),
+	"ListIngress":   rpc(isIngressAdmin[*livekit.ListIngressRequest], withIngresses(Ingresses.List)),
 }
 
 func isIngressAdmin[M proto.Message](g *token.Grant, _ M) bool { return g.IngressAdmin }
 
-func withIngresses[In, Out proto.Message](do func(*ingress.Service, context.Context, mesh.Project, In) (Out, error)) procedure[In, Out] {
+func withIngresses[In, Out proto.Message](do func(Ingresses, context.Context, mesh.Project, In) (Out, error)) procedure[In, Out] {
 	return func(ctx context.Context, rooms Rooms, in mesh.Project, m In) (out Out, _ error) {
 		if r, ok := rooms.(ingressRooms); ok {
 			return do(r.Ingresses(), ctx, in, m)
@@ -55,7 +62,7 @@ func auditIngressUpdate(m *livekit.UpdateIngressRequest) (object, change string)
 	message := m.ProtoReflect()
 	for i, fields := 0, message.Descriptor().Fields(); i < fields.Len(); i++ {
 		switch f := fields.Get(i); {
-		case !message.Has(f) || f.Name() == protoreflect.Name("ingress_id"):
+		case !message.Has(f) || f.Name() == "ingress_id":
 		case f.Name() == "enabled":
 			parts = append(parts, fmt.Sprint("enabled=", m.GetEnabled()))
 		default:
