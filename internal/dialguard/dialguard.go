@@ -7,6 +7,7 @@
 package dialguard
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/http"
