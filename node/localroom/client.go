@@ -19,8 +19,9 @@ func (s client) Subscribed(publisher mesh.ParticipantID, source mesh.Source, med
 	sub := sfm.Subscribe{Publisher: publisher, Source: source, Media: media, Playout: sfm.PlayoutDelay{Min: meta.MinPlayoutDelay, Max: meta.MaxPlayoutDelay}}
 	// An encoder's audio and video take different times, and are in sync only if the browser aligns them.
 	from, _ := s.room.state.Participant(publisher)
-	// Clients before protocol 10 match a source by its stream name; Firefox keeps only one source of a kind in a stream.
-	if (meta.SyncStreams || from.Kind == "ingress") && s.req.Client.Protocol > 9 && !strings.EqualFold(s.req.Client.Browser, "firefox") {
+	// Clients before protocol 10 match a source by its stream name. Firefox keeps only one source of a kind in a stream, which is all that an
+	// ingress has.
+	if s.req.Client.Protocol > 9 && (from.Kind == "ingress" || meta.SyncStreams && !strings.EqualFold(s.req.Client.Browser, "firefox")) {
 		sub.Stream = source.StreamName
 	}
 	s.room.whenReady(s.record.ID, func(s *Session) { s.endpoint.Subscribe(sub) })
