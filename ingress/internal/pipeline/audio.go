@@ -187,7 +187,7 @@ func (a *audio) converted(o output) error {
 
 func (a *audio) job() job {
 	const samples = "-ar 48000 -ac 1 -flush_packets 1 -f s16le %s"
-	j := job{header: audioHeader(a.format), args: ffmpeg.Input("matroska", 0), outputs: 1}
+	j := job{header: audioHeader(a.format), args: append(ffmpeg.Words("-threads 1"), ffmpeg.Input("matroska", 0)...), outputs: 1}
 	if a.format.Audio == frame.Opus {
 		j.args = append(j.args, ffmpeg.Words(samples, ffmpeg.Output(0))...)
 		j.read = func(outputs []*bufio.Reader, _ int, emit func(output)) error {

@@ -91,8 +91,7 @@ func (p *pipeline) convert(j job) *converter {
 	}
 	p.wg.Go(func() {
 		defer stop(nil)
-		err := c.run(ctx, j, emit)
-		emit(output{err: cmp.Or(context.Cause(ctx), err, io.EOF)})
+		emit(output{err: cmp.Or(c.run(ctx, j, emit), io.EOF)})
 	})
 	return c
 }
@@ -102,7 +101,7 @@ func (c *converter) run(ctx context.Context, j job, emit func(output)) error {
 		return err
 	}
 	// Damaged frames are no reason to fail, and the header says all about the input.
-	process, err := ffmpeg.StartWithOutputs(ctx, j.outputs, ffmpeg.Words("-copyts -max_error_rate 1 -dts_error_threshold 1e9 -nofind_stream_info -threads 1"), j.args)
+	process, err := ffmpeg.StartWithOutputs(ctx, j.outputs, ffmpeg.Words("-copyts -max_error_rate 1 -dts_error_threshold 1e9 -nofind_stream_info"), j.args)
 	if err != nil {
 		return err
 	}
@@ -135,7 +134,9 @@ func (c *converter) run(ctx context.Context, j job, emit func(output)) error {
 		})
 	}
 	readers.Wait()
-	err = process.Wait()
+	if err = process.Wait(); ctx.Err() != nil {
+		err = fmt.Errorf("%w: %s", context.Cause(ctx), process.Stderr.String())
+	}
 	cancel()
 	process.Close()
 	writer.Wait()

@@ -13,7 +13,8 @@
 // Transcoded video has a keyframe every second. For video that passes through, an input with the method RequestKeyframe() is asked.
 // Other inputs cannot be, and a node replays only short groups of pictures (rtpstream.Stream.Replay). So if a viewer needs a keyframe and
 // the next is more than a second away, ffmpeg bridges the wait: it decodes the frames since the last keyframe, and once it has caught up,
-// its output replaces the input's frames until their next keyframe. The other viewers' video never stops.
+// its output replaces the input's frames until their next keyframe. The other viewers get these frames too, so a bridge takes over only
+// if ffmpeg has CPU to spare.
 //
 // # Entry points
 //

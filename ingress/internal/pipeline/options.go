@@ -15,6 +15,8 @@ import (
 // MaxLayers is the number of simulcast layers that video may have. Of more, the largest are used.
 const MaxLayers = 3
 
+const minLayerBitrate, maxLayerBitrate = 20e3, 50e6
+
 // Options say how a stream is published. The zero value transcodes only what needs it.
 type Options struct {
 	Video VideoOptions
@@ -112,7 +114,7 @@ func (o *Options) withinCeiling(layers []Layer) []Layer {
 	}
 	if room := (1-headers)*float64(o.MaxBitrate) - max(audio, 1.2*float64(o.Audio.Bitrate)); o.MaxBitrate > 0 && total > room {
 		for i := range layers {
-			layers[i].Bitrate = uint32(max(float64(layers[i].Bitrate)*room/total, 20e3))
+			layers[i].Bitrate = uint32(max(float64(layers[i].Bitrate)*room/total, minLayerBitrate))
 		}
 	}
 	return layers
@@ -134,7 +136,7 @@ func (l Layer) resized(width, height uint32) Layer {
 		l = videoPresets[1].top
 	}
 	to := Layer{Width: width, Height: height}
-	to.Bitrate = uint32(min(max(float64(l.Bitrate)*math.Pow(to.pixels()/l.pixels(), 0.75), 20e3), 50e6))
+	to.Bitrate = uint32(min(max(float64(l.Bitrate)*math.Pow(to.pixels()/l.pixels(), 0.75), minLayerBitrate), maxLayerBitrate))
 	return to
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/ingress/internal/frame"
 	"github.com/meridian-sfu/meridian/internal/ffmpeg"
+	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/media/videoheader"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/osprocess"
@@ -30,7 +31,7 @@ func size(width, height uint32) videoheader.Size {
 
 // all runs subtests at once, however few cores there are: they mostly wait for their media.
 func all[C any](t *testing.T, cases map[string]C, run func(*testing.T, C)) {
-	done, limit := make(chan struct{}), make(chan struct{}, 4)
+	done, limit := make(chan struct{}), make(chan struct{}, 5)
 	for name, c := range cases {
 		go func() {
 			limit <- struct{}{}
@@ -125,9 +126,8 @@ func TestPassedFramesWaitForNothing(t *testing.T) {
 		in.frames <- f
 		r.await("the frame", func() bool { return len(r.latest(mesh.Video).layers[0]) == i+1 })
 	}
-	r.requestKeyframe()
 	r.await("the viewer's request", func() bool {
-		r.tracks[0].subscription.RequestKeyframe(0, 0)
+		r.tracks[0].subscription.RequestKeyframe(0, rtpstream.KeyframeForJoin)
 		return in.asked.Load() >= 2
 	})
 	require.Zero(t, r.places.Load(), "an input that can be asked needs no bridge")
@@ -165,7 +165,7 @@ func TestLayersFollowTheResolution(t *testing.T) {
 
 func TestBFramesInMidStream(t *testing.T) {
 	t.Parallel()
-	// The first SPS stays in force, and so only the slices tell.
+	// Without an SPS that announces them, the slices tell.
 	late := videoClip(t, frame.H264, "160x90", 2, obsH264)
 	var reader pictureReader
 	for _, f := range late.frames[:4] {
@@ -197,7 +197,7 @@ func TestBridgeMakesAKeyframe(t *testing.T) {
 		made := -1
 		r.await("a keyframe between the input's", func() bool {
 			w := r.tracks[0]
-			w.subscription.RequestKeyframe(0, 0)
+			w.subscription.RequestKeyframe(0, rtpstream.KeyframeForJoin)
 			made = slices.IndexFunc(w.layers[0], func(f seen) bool {
 				since := f.wall - w.layers[0][0].wall
 				return f.key && (since-since.Round(c.length)).Abs() > 10*time.Millisecond
@@ -260,14 +260,15 @@ func TestTracksStayInStep(t *testing.T) {
 		in.change = c.change
 		r := start(t, in, Options{})
 		r.awaitNotice(c.notice)
-		const settled = period + settleTime + 200*time.Millisecond
+		settled := func(f seen) bool { return f.wall > 3*period }
+		r.await("video after the mishap", func() bool { return slices.ContainsFunc(r.latest(mesh.Video).layers[0], settled) })
 		r.await("a beep after the mishap", func() bool {
 			return slices.ContainsFunc(r.latest(mesh.Audio).layers[0], func(p seen) bool { return p.wall > 3*period+beepAt && p.level < 15 })
 		})
 		require.NoError(t, r.end(in))
 		video := r.latest(mesh.Video)
 		pictures, beeps := video.videoOrigins(t, video.layers[0]), r.latest(mesh.Audio).audioOrigins(t)
-		requireInStep(t, pictures[slices.IndexFunc(video.layers[0], func(f seen) bool { return f.wall > settled }):], beeps[len(beeps)-1:])
+		requireInStep(t, pictures[slices.IndexFunc(video.layers[0], settled):], beeps[len(beeps)-1:])
 		require.Less(t, video.layers[0][len(video.layers[0])-1].wall, r.Now()+maxStep)
 	})
 }
@@ -373,7 +374,7 @@ func TestCrashedFFmpegStartsAgain(t *testing.T) {
 	r.awaitNotice("ffmpeg ended while it transcoded the video, and was started again (ffmpeg: signal: killed")
 	r.awaitNotice("ffmpeg ended while it decoded the audio")
 	r.awaitMore(mesh.Video, 20)
-	r.awaitMore(mesh.Audio, 90)
+	r.awaitMore(mesh.Audio, 120)
 	for number := 2; number <= maxCrashes; number++ {
 		kill("libopus", number)
 	}

@@ -394,7 +394,7 @@ func (w *watched) audioOrigins(t *testing.T) (origins []time.Duration) {
 	quiet := 0
 	for i, s := range samples {
 		if quiet++; int8(s) > 16 {
-			if quiet > opusRate/2 {
+			if quiet > opusRate/2 && packets[i/960].wall-packets[i/960-3].wall < 4*packetTime { // a gap may have cut its start
 				origins = append(origins, packets[i/960].wall+time.Duration(i%960)*time.Second/opusRate-beepAt)
 			}
 			quiet = 0

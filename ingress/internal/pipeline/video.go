@@ -14,6 +14,7 @@ import (
 
 const (
 	defaultFrameRate = 30
+	maxFrameRate     = 120
 	// stampLead is the stamp of ffmpeg's first frame. Frames that are shown before it need stamps too.
 	stampLead = 10 * time.Second
 
@@ -41,6 +42,7 @@ type video struct {
 	converter *converter
 	from      videoFormat   // that it decodes
 	base      time.Duration // on the timeline, of its stamp 0
+	period    time.Duration // between the frames that it puts out
 	owed      []owedFrame
 	release   func() // its place
 	crashes   crashes
@@ -105,8 +107,8 @@ func (v *video) pass(p picture) error {
 			return err
 		}
 	}
-	if v.bridges(p) {
-		return nil
+	if taken, err := v.bridges(p); taken || err != nil {
+		return err
 	}
 	return v.track.write(0, p.pts, p.data, rtpstream.NoAudioLevel)
 }
@@ -151,7 +153,7 @@ func (v *video) beginTranscoding(p picture) error {
 	}
 	to := encoding{codec: choices[i], layers: v.options.withinCeiling(ladder(o.Layers, p.shown, count)), frameRate: defaultFrameRate}
 	if o.FrameRate > 0 {
-		to.frameRate = min(max(o.FrameRate, 1), 120)
+		to.frameRate = min(max(o.FrameRate, 1), maxFrameRate)
 	}
 	sent := v.gop[0].pts - stampLead
 	if v.track != nil && v.track.streams[0].begun {
@@ -183,7 +185,7 @@ func (v *video) reserve() (err error) {
 
 func (v *video) start(to encoding) {
 	v.from, v.base, v.owed = v.gop[0].videoFormat, v.gop[0].pts-stampLead, nil
-	v.converter = v.convert(videoJob(v.from, to))
+	v.period, v.converter = time.Duration(float64(time.Second)/to.frameRate), v.convert(videoJob(v.from, to))
 }
 
 // stop ends ffmpeg, if it runs, and gives up its place.
@@ -199,7 +201,7 @@ func (v *video) stop() {
 func (v *video) feed(p picture, shown bool) {
 	at := p.pts - v.base
 	v.owed = slices.DeleteFunc(v.owed, func(f owedFrame) bool { return v.now-f.since > maxWait }) // damaged frames never come out
-	if shown && len(v.owed) > maxOwedFrames && at-v.owed[0].stamp > maxOwedTime+time.Duration(float64(time.Second)/max(1, cmp.Or(v.options.Video.FrameRate, defaultFrameRate))) {
+	if shown && len(v.owed) > maxOwedFrames && at-v.owed[0].stamp > maxOwedTime+v.period {
 		if shown = false; v.now-v.owed[0].since > maxOwedTime && v.converter.answered { // neither a burst of the input, nor ffmpeg's start
 			v.notice(noticeSlow)
 		}
@@ -215,7 +217,7 @@ func (v *video) feed(p picture, shown bool) {
 func (v *video) converted(o output) error {
 	switch {
 	case o.err != nil && v.bridge != nil:
-		v.endBridge(o.err)
+		return v.endBridge(o.err)
 	case o.err != nil:
 		if err := v.crashes.add(v.now, o.err); err != nil {
 			return fmt.Errorf("the video needs transcoding (%s): %w", v.reason, err)

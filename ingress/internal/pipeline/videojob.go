@@ -48,9 +48,14 @@ func videoJob(from videoFormat, to encoding) job {
 		outputs = slices.Concat(outputs, ffmpeg.Words("-map [out%d] -fps_mode passthrough -enc_time_base 1:1000 -color_range tv", i), to.encoder(l),
 			ffmpeg.Words("-g 1000 -force_key_frames expr:not(lt(t,prev_forced_t+%f))", keyframeInterval.Seconds()-0.01), framed(i))
 	}
+	// A second thread holds each frame back until the next. Up to 720p it is not worth that, and up to 1080p only to catch up.
+	threads, pixels := 1, from.size.Width*from.size.Height
+	if pixels > 1920*1088 || pixels > 1280*720 && (to.bridge || from.codec != frame.H264) {
+		threads = 2
+	}
 	return job{
 		header:  videoHeader(from),
-		args:    slices.Concat(ffmpeg.Words("-max_pixels %d", maxPixels), ffmpeg.Input("matroska", 0), []string{"-filter_complex_threads", "1", "-filter_complex", graph + scalers}, outputs),
+		args:    slices.Concat(ffmpeg.Words("-threads %d -max_pixels %d", threads, maxPixels), ffmpeg.Input("matroska", 0), []string{"-filter_complex_threads", "1", "-filter_complex", graph + scalers}, outputs),
 		outputs: len(to.layers),
 		read: func(outputs []*bufio.Reader, i int, emit func(output)) error {
 			return readFrames(outputs[i], 1000, func(o output) error {
