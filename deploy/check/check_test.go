@@ -195,7 +195,7 @@ func checkCompose(t *testing.T, names ...string) *types.Project {
 	project, err := loader.LoadWithContext(context.Background(), types.ConfigDetails{
 		WorkingDir:  "../docker",
 		ConfigFiles: files,
-		Environment: types.Mapping{"MERIDIAN_KEYS": "app=" + strings.Repeat("s", 32)},
+		Environment: types.Mapping{"MERIDIAN_KEYS": "app=" + strings.Repeat("s", 32), "MERIDIAN_PROJECTS_SEAL_KEY": strings.Repeat("k", 64)},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,6 @@
 # Adds ffmpeg and listeners for encoders to the mesh of compose.yaml. Prepare as that file says, and then:
 #
+#   echo "MERIDIAN_PROJECTS_SEAL_KEY=$(openssl rand -hex 32)" >> .env   # once: it encrypts the stream keys in the volumes
 #   MERIDIAN_KEYS="app=$(openssl rand -hex 32)" docker compose -f compose.yaml -f compose.encoders.yaml up --build
 #
 # As in 'meridian dev', a node takes RTMP at its HTTP port + 4, and SRT at + 5. For encoders on other machines set MERIDIAN_INGRESS_HOST to this
@@ -10,6 +11,7 @@ x-node: &node
 
 x-environment: &environment
   MERIDIAN_INGRESS_HOST: ${MERIDIAN_INGRESS_HOST:-127.0.0.1}
+  MERIDIAN_PROJECTS_SEAL_KEY: ${MERIDIAN_PROJECTS_SEAL_KEY:?a key from openssl rand -hex 32}
 
 services:
   us-east:

@@ -52,6 +52,9 @@ network: LoadBalancer
 loadBalancers: {pods: [{address: 192.0.2.10}, {address: 192.0.2.11}, {address: 192.0.2.12}]}
 `
 
+// sealKey gives the pods the key that ingresses need.
+const sealKey = "env: [{name: MERIDIAN_PROJECTS_SEAL_KEY, valueFrom: {secretKeyRef: {name: seal, key: key}}}]\n"
+
 // TestChart installs the chart in a cluster without machines: the controllers create the pods, and nothing runs them.
 func TestChart(t *testing.T) {
 	var on machine = thisMachine{}
@@ -108,7 +111,7 @@ func upgradeFromLastRelease(t *testing.T, c *cluster) {
 	c.helm(ns, "{network: NodePort, firstNodePort: 30060, edges: {enabled: false}, mediaAddresses: []}", "upgrade", "calls", chart, "--reuse-values")
 	assert.NotEqual(t, revision, c.revision(ns))
 	c.helm(ns, threeBalancers, "upgrade", "calls", chart, "--reuse-values")
-	assert.Contains(t, c.helm(ns, "encoders: {enabled: true, host: live.example.org, from: [0.0.0.0/0]}", "upgrade", "calls", chart, "--reuse-values"), "RTMP at TCP 1935")
+	assert.Contains(t, c.helm(ns, sealKey+"encoders: {enabled: true, host: live.example.org, from: [0.0.0.0/0]}", "upgrade", "calls", chart, "--reuse-values"), "RTMP at TCP 1935")
 	c.helm(ns, "", "rollback", "calls", "1")
 	assert.Equal(t, revision, c.revision(ns))
 	out, err := c.tryHelm(ns, "nodes: {storage: 3Gi}", "upgrade", "calls", chart, "--reuse-values")
@@ -197,7 +200,8 @@ func encoders(t *testing.T, c *cluster) {
 	ns := c.namespace("encoders", "restricted")
 	c.secret(ns, "tls", newCertificate(t, "call.example.org", "live.example.org"))
 	config := func() string { return get[configMap](c, at(ns, "configmaps/calls")).Data["calls-0.yaml"] }
-	const base = firstRegion + "network: NodePort\nfirstNodePort: 30090\nnodes: {replicas: 1}\n"
+	c.secret(ns, "seal", map[string]string{"key": strings.Repeat("k", 64)})
+	const base = firstRegion + sealKey + "network: NodePort\nfirstNodePort: 30090\nnodes: {replicas: 1}\n"
 	c.helm(ns, base, "install", "calls", chart)
 	assert.NotContains(t, config(), "ingress", "a release without ingresses rejects that section")
 	assert.NotContains(t, c.contents(ns), "services/calls-encoders")
@@ -218,7 +222,7 @@ func encoders(t *testing.T, c *cluster) {
 
 	c.helm(ns, base+"encoders: {enabled: true, host: live.example.org, ports: {rtmp: 30095, srt: 0}, service: {type: NodePort}}", "upgrade", "calls", chart)
 	assert.Equal(t, []servicePort{{"rtmp", "TCP", 30095}}, get[service](c, at(ns, "services/calls-encoders")).Spec.Ports)
-	c.uninstall(ns, "persistentvolumeclaims/data-calls-0", "secrets/tls")
+	c.uninstall(ns, "persistentvolumeclaims/data-calls-0", "secrets/seal", "secrets/tls")
 
 	c.helm(ns, base+`
 tlsSecret: tls
@@ -348,7 +352,8 @@ func refusals(t *testing.T, c *cluster) {
 
 		firstRegion + "encoders: {enabled: true}": "encoders.host: set the name",
 		push: "name the networks of your encoders",
-		push + "  service: {type: ClusterIP, class: a}":           "remove class and address",
+		push + "  service: {type: ClusterIP, class: a}": "remove class and address",
+		pushFromAll: "set MERIDIAN_PROJECTS_SEAL_KEY",
 		pushFromAll + "  service: {type: NodePort}":               "only a load balancer enforces it",
 		pushFromAll + "  ports: {rtmp: 0, srt: 0}":                "RTMPS needs tlsSecret",
 		pushFromAll + "  ports: {srt: 7882}":                      "UDP 7882 is the port of media",

@@ -83,7 +83,7 @@ service:
   type: ClusterIP          # for the HTTP port, behind an Ingress with TLS; LoadBalancer works as well
   annotations: {}
 
-# Listeners for encoders such as OBS, behind one Service for all pods. Transcoding needs the image with ffmpeg.
+# Listeners for encoders such as OBS, behind one Service for all pods. They need the image with ffmpeg, and MERIDIAN_PROJECTS_SEAL_KEY in env or envFrom.
 encoders:
   enabled: false
   host: ""                 # Required: the name in the encoders' URLs, such as live.example.org. Point it at the Service.

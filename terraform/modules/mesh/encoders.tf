@@ -38,6 +38,10 @@ variable "encoders" {
     condition     = var.encoders == null || !anytrue([for key in ["rtmp", "rtmps", "srt"] : can(var.settings.ingress[key])])
     error_message = "encoders: settings.ingress has a listener too, which the firewall would not match. Move its port here."
   }
+  validation {
+    condition     = var.encoders == null ? true : try(var.credentials.seal_key, null) != null || can(var.settings.projects.seal_key) || can(var.secret_settings["projects.seal_key"])
+    error_message = "encoders: the nodes need a key that encrypts stream keys. Set credentials, or secret_settings = { \"projects.seal_key\" = var.key } with a key from 'openssl rand -hex 32'."
+  }
 }
 
 locals {

@@ -50,6 +50,11 @@
 {{- if hasKey $taken $port }}{{ fail (printf "encoders.ports.%s: %s is the port of %s too: choose another" .name $port (get $taken $port)) }}{{ end -}}
 {{- $_ := set $taken $port .name -}}
 {{- end -}}
+{{- $sealed := or $v.envFrom ($config.projects).seal_key -}}
+{{- range $v.env }}{{ $sealed = or $sealed (eq .name "MERIDIAN_PROJECTS_SEAL_KEY") }}{{ end -}}
+{{- if not $sealed -}}
+{{- fail "encoders: the nodes need a key that encrypts stream keys: put 'openssl rand -hex 32' into a Secret, and set MERIDIAN_PROJECTS_SEAL_KEY from it by env or envFrom" -}}
+{{- end -}}
 {{- end -}}
 
 {{- if eq $network "host" -}}

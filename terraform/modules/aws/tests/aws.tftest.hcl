@@ -180,6 +180,8 @@ run "a_mesh_with_encoders" {
     regions  = [{ name = "eu-west", cloud = "aws", location = "eu-west-1" }]
     joined   = ["eu-west"]
     encoders = { from = ["198.51.100.0/24"] }
+
+    secret_settings = { "projects.seal_key" = "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk" }
   }
 }
 

@@ -176,6 +176,8 @@ run "a_mesh_with_encoders" {
     regions  = [{ name = "us-east", cloud = "gcp", location = "us-east4" }]
     joined   = ["us-east"]
     encoders = { from = ["198.51.100.0/24"] }
+
+    secret_settings = { "projects.seal_key" = "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk" }
   }
 }
 

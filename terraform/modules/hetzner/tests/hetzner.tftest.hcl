@@ -129,6 +129,8 @@ run "a_mesh_with_encoders" {
     regions  = [{ name = "eu-central", cloud = "hetzner", location = "fsn1" }]
     joined   = ["eu-central"]
     encoders = { from = ["198.51.100.0/24"] }
+
+    secret_settings = { "projects.seal_key" = "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk" }
   }
 }
 

@@ -7,6 +7,8 @@ variables {
   api_keys = { app = "ssssssssssssssssssssssssssssssss" }
   regions  = [{ name = "eu-west", cloud = "aws", location = "eu-west-1", edges = { max = 2 } }]
   joined   = ["eu-west"]
+
+  secret_settings = { "projects.seal_key" = "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk" }
 }
 
 run "closed_by_default" {
@@ -165,4 +167,13 @@ run "one_port_twice" {
     encoders = { from = ["203.0.113.0/24"], rtmp = 1936 }
   }
   expect_failures = [output.firewall]
+}
+
+run "no_seal_key" {
+  command = plan
+  variables {
+    encoders        = { from = ["203.0.113.0/24"] }
+    secret_settings = {}
+  }
+  expect_failures = [var.encoders]
 }
