@@ -207,7 +207,7 @@ var allowed = map[string][]string{
 
 	"node":                      {"admission", "calls", "calls/api", "calls/auth", "calls/call", "calls/push", "cascade", "cascade/route", "cascade/upstream", "geo", "geo/nameserver", "geo/nearest", "gossip", "gossip/ownership", "ingress", "internal/cluster", "internal/db", "internal/meshnet", "internal/participant", "internal/testkit/testnet", "internal/usage", "node/*", "recording", "web"},
 	"node/agents":               {"internal/cluster", "internal/meshnet", "internal/meshpb/agentspb", "node/internal/dispatch"},
-	"node/api":                  {"ingress", "internal/session/report", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
+	"node/api":                  {"ingress", "internal/session/report", "node/internal/broadcast", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "recording/timeline"},
 	"node/backup":               {"calls/call", "internal/cluster", "internal/db", "internal/db/sqldb", "node/internal/dispatch", "recording", "recording/compose", "recording/storage", "node/internal/registry"},
 	"node/certificate":          {"internal/cluster", "internal/meshnet", "internal/meshpb/challengepb"},
 	"node/directory":            {"internal/cluster", "internal/meshnet", "internal/meshpb/directorypb", "node/directory/*"},
@@ -215,6 +215,7 @@ var allowed = map[string][]string{
 	"node/directory/roster":     {},
 	"node/directory/wire":       {"internal/meshnet", "internal/meshpb/directorypb"},
 	"node/health":               {},
+	"node/internal/broadcast":   {"internal/cluster", "internal/db", "internal/db/sqldb"},
 	"node/internal/dispatch":    {},
 	"node/internal/gather":      {},
 	"node/internal/journal":     {"internal/db/writebehind"},

@@ -160,3 +160,19 @@ func (s *Service) Silences(c *token.Claims, identity mesh.Identity) (silenced, k
 	i := e.record.Of(bearerOf(c, identity).User)
 	return i != nil && i.KeptMuted, i != nil
 }
+
+// IsHost reports whether a token is that of a host of the call in its room. Allows says whether it still holds.
+func (s *Service) IsHost(ctx context.Context, c *token.Claims) (is bool) {
+	id, ok := callOf(c.Grant.Room)
+	host := bearerOf(c, c.Identity).User
+	if s = s.Of(c.Project); !ok || s == nil || host == "" {
+		return false
+	}
+	s.replicas.catchUp(ctx, id, true, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		is = s.board.calls[id] != nil && s.board.calls[id].record.IsHost(host)
+		return is
+	})
+	return is
+}

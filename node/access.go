@@ -8,18 +8,20 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
+	"github.com/meridian-sfu/meridian/node/internal/broadcast"
 	"github.com/meridian-sfu/meridian/node/revocation"
 	"github.com/meridian-sfu/meridian/node/signal"
 )
 
 // This file decides whether a token with a valid signature still holds. Every package that verifies a token asks tokenRevoked. Then every join,
 // resume and takeover, WHIP, WHEP and every request of a participant come to allows. That refuses a token if its project is not active, if
-// the state of its call forbids the use, or if its bearer has chosen the identity of somebody else.
+// the state of its call forbids the use, if it is a viewer's without a place, or if its bearer has chosen the identity of somebody else.
 
 // holderTimeout limits the wait for the participants of a room. After it a guest is let in, because rooms work without their owner.
 const holderTimeout = time.Second
@@ -29,6 +31,7 @@ const catchUpTimeout = 2 * time.Second
 
 var (
 	errIdentityTaken = errors.New("somebody else in the room has this identity: choose another one")
+	errOnlyWatches   = errors.New("the token is a viewer's, who may only watch")
 	errCatchingUp    = errors.New("this node has not reached a quorum since it started, so it cannot tell whether the token is revoked: try again, or use another node")
 )
 
@@ -53,6 +56,7 @@ type accessPolicy struct {
 	directory   *directory.Directory
 	calls       *calls.Service
 	pins        *regionPins
+	broadcasts  *broadcast.Service
 }
 
 // tokenRevoked reports whether a token is revoked. Tokens without a room or an identity, such as those of applications, cannot be.
@@ -90,6 +94,9 @@ func awaitRevocations(ctx context.Context, s *revocation.Store) bool {
 
 // undecided reports whether an error of allows may pass, so that the request should be repeated.
 func undecided(err error) bool {
+	if e, ok := errors.AsType[*httpapi.Error](err); ok && e.Code == "unavailable" {
+		return true
+	}
 	return errors.Is(err, calls.ErrUnknown) || errors.Is(err, errCatchingUp)
 }
 
@@ -101,6 +108,16 @@ func (ap *accessPolicy) allows(ctx context.Context, c *token.Claims, identity me
 	}
 	if err := ap.projects.Current().Admit(c.Project); err != nil {
 		return err
+	}
+	if broadcast.LinkOf(c) != "" {
+		if use != token.Join && use != token.Route {
+			return errOnlyWatches
+		}
+		if use == token.Join && (!resumes || ap.broadcasts.Ended(c)) {
+			if err := ap.broadcasts.Admit(ctx, c); err != nil {
+				return err
+			}
+		}
 	}
 	if err := ap.calls.Allows(ctx, c, identity, use); err != nil || c.Guest == "" || resumes {
 		return err
@@ -149,6 +166,9 @@ func (ap *accessPolicy) replaced(req *signal.JoinRequest) bool {
 func (ap *accessPolicy) expels(req *signal.JoinRequest) (signal.LeaveReason, bool) {
 	if ap.suspended(req.Room.Project()) {
 		return signal.LeaveRoomDeleted, true
+	}
+	if broadcast.LinkOf(req.Claims) != "" && ap.broadcasts.Ended(req.Claims) {
+		return signal.LeaveParticipantRemoved, true
 	}
 	out, ended := ap.calls.Expels(req.Claims, req.Identity)
 	if ended {

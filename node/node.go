@@ -96,6 +96,7 @@ type Node struct {
 	turn       *turn.Server
 	recordings *recording.Service
 	ingresses  *ingress.Service
+	broadcasts api.Broadcasts
 
 	// These components serve clients, applications and operators.
 	gate     *overload.Gate
@@ -215,7 +216,8 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Node, error)
 	n.codecs = codecPolicy{cfg: &n.cfg, projects: n.projects}
 	for _, build := range []func(prometheus.Registerer) error{
 		n.buildFinder, n.buildMesh, n.buildOwnership, n.buildRegistry, n.buildQuota, n.buildEdges, n.buildMoves, n.buildMedia,
-		n.buildWebhooks, n.buildRecordings, n.buildIngress, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers,
+		n.buildWebhooks, n.buildRecordings, n.buildIngress, n.buildDatabase, n.buildSessions, n.buildCalls, n.buildBroadcasts,
+		n.buildMeter, n.buildBackups, n.buildUsage, n.buildServers,
 	} {
 		if err := build(reg); err != nil {
 			n.unbind()
@@ -284,7 +286,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
 		Audit: n.audit.Add, Examine: n.prober.examine, Backup: n.backups.Write, Sessions: n.timelines.query,
 		SessionsNotStored: n.timelines.whyNotStored, AdminToken: n.settings.adminToken, Reload: n.configs.reload, ChangeShared: n.shared.change,
-		Operators: n.operators(), ReadAudit: n.activity.auditLines, Activity: n.activity.ofProject,
+		Operators: n.operators(), ReadAudit: n.activity.auditLines, Activity: n.activity.ofProject, Broadcasts: &n.broadcasts,
 		Drain: &api.Drainer{Start: n.drain.start, Stop: n.drain.cancel, Status: n.drain.status, Within: n.cfg.DrainDeadline},
 	}
 	if n.api, err = api.New(ac, deps, n.log, reg); err != nil {
@@ -300,6 +302,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 func (n *Node) wireAdmission() {
 	n.access = accessPolicy{
 		cfg: &n.cfg, projects: n.projects, revocations: n.revocations, directory: n.directory, calls: n.calls, pins: &n.pins,
+		broadcasts: n.broadcasts.Service,
 	}
 	n.throttle = joinThrottle{cfg: &n.cfg, gate: n.gate, joins: n.joins, calls: n.calls, emulatedProbe: func() {}}
 	n.redirector = redirector{
@@ -382,6 +385,7 @@ func (n *Node) Run(ctx context.Context) error {
 		{"database", n.db.Run}, // It stops after its users.
 		{"calls", n.calls.Run},
 		{"sessions", n.sessions.Run},
+		{"broadcasts", n.broadcasts.Service.Run},
 		{"projects", n.registry.Run}, // It stops before the parts whose data it purges.
 		{"meter", n.meter.Run},       // So does this.
 		{"backups", n.backups.Run},

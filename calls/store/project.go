@@ -36,6 +36,7 @@ func (sc scope) delete(ctx context.Context) (more bool, _ error) {
 		if !out.More {
 			s.expireLinks(sqldb.Forever)
 			s.Exec(`DELETE FROM accounts WHERE project = ?`, s.ProjectColumn())
+			s.Exec(`DELETE FROM broadcasts WHERE project = ?`, s.ProjectColumn())
 			s.Exec(`DELETE FROM secrets WHERE project = ?`, s.ProjectColumn())
 		}
 		return err

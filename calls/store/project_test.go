@@ -113,6 +113,10 @@ func (d db) fillEveryTable() {
 	for step := range fills {
 		d.live(step)
 	}
+	require.NoError(d.t, d.engine.Do(d.t.Context(), sqldb.KindSweep, "", func(s *sqldb.Session) error {
+		s.Exec(`INSERT INTO broadcasts VALUES (?, ?, ?, 'code', '', 1, FALSE, 1, 1, 1)`, "BC_"+string(d.project), string(d.project), []byte("stage"))
+		return nil
+	}))
 }
 
 func (d db) dumped() string {

@@ -69,6 +69,9 @@ const (
 	IngressCreate        = "ingress.create"
 	IngressUpdate        = "ingress.update"
 	IngressDelete        = "ingress.delete"
+	BroadcastCreate      = "broadcast.create"
+	BroadcastChange      = "broadcast.change"
+	BroadcastWithdraw    = "broadcast.withdraw"
 	Read                 = "audit.read"
 	Lost                 = "audit.lost"
 )

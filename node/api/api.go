@@ -163,6 +163,7 @@ func (a *API) routes() http.Handler {
 	}
 	a.activityRoutes(handle)
 	a.consoleRoutes(handle)
+	a.broadcastRoutes(handle)
 	handle(recordingsPath, "recordings", []string{http.MethodGet, http.MethodPost}, true, a.limited(a.gated(a.recordings)))
 	handle(recordingsPath+"/consent", "recordings", []string{http.MethodPut}, true, a.limited(a.forParticipant("", token.Act, a.consent)))
 	handle(recordingsPath+"/{id}", "recordings", []string{http.MethodDelete}, true, a.limited(a.forParticipant(audit.RecordingDelete, token.Discard, a.deleteRecording)))

@@ -86,6 +86,8 @@ type Deps struct {
 	ReadAudit func(context.Context, audit.Query) ([]audit.Line, []Missing)
 	// Activity asks every node what it has lately done for a project. Nil: that is not served.
 	Activity func(context.Context, mesh.Project) ([]Activity, []Missing)
+	// Broadcasts serves the links to watch rooms. Nil: there are none.
+	Broadcasts *Broadcasts
 	// Operators lets named operators sign in. Nil: there are none.
 	Operators *Operators
 	// Gatherer provides the metrics for /metrics. Nil: /metrics is not served.

@@ -6,6 +6,8 @@
 //	POST /v1/edge                  LiveKit TokenSource: edge and token      Config.TokenPolicy
 //	GET  /settings/regions         regions, nearest first                   access token
 //	POST /twirp/livekit.RoomService/{method}                                access token with the method's grant
+//	*    /v1/broadcasts …          the links to watch a room                roomAdmin, or a host of its call
+//	*    /v1/watch/{code} …        what a viewer asks                       the link
 //	GET  /v1/status /v1/mesh /v1/usage /debug/rooms/{name}                  Config.OpenStatus, AdminToken or an administrator
 //	GET  /debug/pprof/{profile}    Go's profiles                            AdminToken
 //	GET  /v1/examine               what 'meridian doctor' asks              AdminToken

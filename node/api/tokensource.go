@@ -68,7 +68,6 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 		a.metrics.tokens.WithLabelValues("invalid").Inc()
 		return
 	}
-	now := time.Now()
 	var claims *token.Claims
 	use := token.Route
 	if a.cfg.TokenPolicy == TokensOpen {
@@ -107,6 +106,12 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 		a.refuse(w, err)
 		return
 	}
+	a.grant(w, r, q, claims)
+}
+
+// grant answers with the edges for a query, and a token with the claims.
+func (a *API) grant(w http.ResponseWriter, r *http.Request, q EdgeQuery, claims *token.Claims) {
+	now := time.Now()
 	claims.Stays = claims.Stays || q.Region != ""
 	list := a.rank(r, q)
 	if list.Refusal != nil {

@@ -33,6 +33,7 @@ var parameters = map[string][]string{
 	projectRecordingsRoute:      {"room", "id", "after"},
 	auditRoute:                  {"project", "search", "before", "limit"},
 	recordingsPath:              {"room", "id", "after"},
+	watchRoute + "/webrtc":      {"region", fakeAddressQuery},
 	videoRoute:                  {"key", "expires", "signature"},
 	"/twirp/{service}/{method}": {"access_token"},
 }

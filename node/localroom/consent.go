@@ -2,6 +2,7 @@ package localroom
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -21,6 +22,8 @@ const (
 type recordingState struct {
 	active bool               // a participant on any node has the permission Recorder
 	policy mesh.ConsentPolicy // the strictest of theirs; empty if none of them is a node's own recorder
+
+	broadcast bool // one of them announces a link to watch
 }
 
 // consent is what a client was told of a recording.
@@ -42,9 +45,11 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 	for p := range r.state.Recorders() {
 		now.active = true
 		// Only a node's own recorder has a policy: noteRecording removes the attribute from clients that record.
-		if policy := mesh.ConsentPolicy(p.Attributes[mesh.RecordingAttribute]); policy.Strictness() > now.policy.Strictness() {
+		policy := mesh.ConsentPolicy(p.Attributes[mesh.RecordingAttribute])
+		if policy.Strictness() > now.policy.Strictness() {
 			now.policy = policy
 		}
+		now.broadcast = now.broadcast || policy != "" && strings.HasPrefix(string(p.Identity), mesh.BroadcastPrefix)
 	}
 	r.wakeRecordersFor(changed)
 	if now == r.recording {
@@ -64,21 +69,29 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 	}
 }
 
-// noteRecording sets mesh.RecordingAttribute in the participant's record, and reports whether that changed it.
+// noteRecording sets mesh.RecordingAttribute and mesh.BroadcastAttribute in the participant's record, and reports whether that changed it.
 func (s *seat) noteRecording() bool {
 	switch policy := s.room.recording.policy; {
 	case s.record.Permission.Recorder:
 		s.consent.policy = s.records
+	case s.record.Viewer(): // It is in no recording, and thousands of records need not change.
 	case policy == "" || policy == s.consent.policy || s.who.Recorded(policy):
 		s.consent.policy = policy
 	}
-	if s.record.Attributes[mesh.RecordingAttribute] == string(s.consent.policy) {
+	broadcast := ""
+	if s.room.recording.broadcast && s.consent.policy != "" {
+		broadcast = "true"
+	}
+	if s.record.Attributes[mesh.RecordingAttribute] == string(s.consent.policy) && s.record.Attributes[mesh.BroadcastAttribute] == broadcast {
 		return false
 	}
 	attributes := map[string]string{}
 	maps.Copy(attributes, s.record.Attributes)
 	if attributes[mesh.RecordingAttribute] = string(s.consent.policy); s.consent.policy == "" {
 		delete(attributes, mesh.RecordingAttribute)
+	}
+	if attributes[mesh.BroadcastAttribute] = broadcast; broadcast == "" {
+		delete(attributes, mesh.BroadcastAttribute)
 	}
 	s.record.Attributes = attributes
 	return true

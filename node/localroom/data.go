@@ -134,7 +134,7 @@ func (s *seat) sendData(reliable bool, payload []byte) (behind []*reader, err er
 
 // mayReceive reports whether the participant gets a message that is addressed to it.
 func (s *seat) mayReceive(m *mesh.DataMessage) bool {
-	return s.record.ID != m.Sender && !s.record.Ringing() && (!m.Metrics || s.record.Permission.CanSubscribeMetrics)
+	return s.record.ID != m.Sender && !s.record.Ringing() && !s.record.Viewer() && (!m.Metrics || s.record.Permission.CanSubscribeMetrics)
 }
 
 // deliverFrom delivers a message from another node. While a recipient on this node is behind, the sending node slows down its senders at

@@ -288,7 +288,7 @@ func (s *Session) reconcileData(tracks map[mesh.DataTrackID]publishedData) (chan
 		if !explicit {
 			preference.wanted = all && t.publisher.ID != s.record.ID
 		}
-		return preference.wanted && s.record.Permission.CanSubscribe
+		return preference.wanted && s.record.Permission.CanSubscribe && !s.record.Viewer()
 	})
 }
 

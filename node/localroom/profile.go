@@ -172,6 +172,7 @@ func (s *Session) nextClaims() token.Claims {
 		delete(attributes, regionAttribute) // the next connection may be to another region
 	}
 	delete(attributes, mesh.RecordingAttribute)
+	delete(attributes, mesh.BroadcastAttribute)
 	delete(attributes, mesh.GuestAttribute)
 	dropAgreement(attributes, s.req.Claims.Attributes)
 	claims := s.req.Claims.WithProfile(s.record.Name, s.record.Metadata, attributes)

@@ -80,7 +80,8 @@ func (r *Room) reconcile(c *changes, sub, pub *member) {
 // reconcileSource starts or ends the subscription to a source if necessary.
 func (r *Room) reconcileSource(c *changes, sub, pub *member, id mesh.SourceID) {
 	sub.served = sub.served || sub.record.Permission.CanSubscribe
-	wanted := sub.wants(id) && (sub.record.Permission.CanSubscribe || sub.record.Ringing() && !sub.served) && !pub.record.Permission.Hidden
+	wanted := sub.wants(id) && (sub.record.Permission.CanSubscribe || sub.record.Ringing() && !sub.served) && !pub.record.Permission.Hidden &&
+		(!sub.record.Viewer() || pub.record.Broadcast())
 	allowed := pub.allows(sub.record.Identity, id)
 	if sub.subscriptions[id] && (!wanted || !allowed) {
 		c.detach(sub, id)

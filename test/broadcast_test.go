@@ -1,0 +1,311 @@
+package test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/livekit/protocol/livekit"
+	lksdk "github.com/livekit/server-sdk-go/v2"
+	"github.com/pion/webrtc/v4"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/token"
+	"github.com/meridian-sfu/meridian/node"
+	"github.com/meridian-sfu/meridian/recording"
+)
+
+type watchLink struct {
+	ID, Code, URL, Title, State, Problem string
+	Watching                             struct{ WebRTC, HLS int }
+}
+
+func (a application) hostOf(t *testing.T, room string) string {
+	return a.sign(t, token.Claims{Grant: token.Grant{RoomAdmin: true, Room: room}})
+}
+
+func (n *testNode) makeWatchLink(t *testing.T, host, terms string) (l watchLink) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		return n.apiClient(host).Call(t.Context(), http.MethodPost, "/v1/broadcasts", terms, &l) == nil
+	}, patience(t), 100*time.Millisecond)
+	return l
+}
+
+// showsViewers waits until the answer to a viewer contains a text.
+func (n *testNode) showsViewers(t *testing.T, l watchLink, text string) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		_, body := n.ask(t, "", http.MethodGet, "/v1/watch/"+l.Code, "")
+		return strings.Contains(body, text)
+	}, patience(t), 100*time.Millisecond, "%s at %s", text, n.cfg.ID)
+}
+
+// place returns the token of a new viewer, or "".
+func (n *testNode) place(t *testing.T, l watchLink) string {
+	var grant struct {
+		Token string `json:"participant_token"`
+	}
+	_ = n.apiClient("").Call(t.Context(), http.MethodPost, "/v1/watch/"+l.Code+"/webrtc", "", &grant)
+	return grant.Token
+}
+
+func (n *testNode) watch(t *testing.T, l watchLink) (viewer *person, jwt string) {
+	t.Helper()
+	require.Eventually(t, func() bool { jwt = n.place(t, l); return jwt != "" }, patience(t), 100*time.Millisecond)
+	return joinWith(t, n, jwt, "viewer", personOptions{silent: true}), jwt
+}
+
+func (n *testNode) watchLinks(t *testing.T, host string) []watchLink {
+	t.Helper()
+	var out struct{ Broadcasts []watchLink }
+	require.NoError(t, n.apiClient(host).Call(t.Context(), http.MethodGet, "/v1/broadcasts", "", &out))
+	return out.Broadcasts
+}
+
+func (p *person) isRemoved(t *testing.T) {
+	t.Helper()
+	require.Eventually(t, func() bool { return len(p.left) > 0 }, patience(t), 50*time.Millisecond)
+}
+
+// startBroadcastMesh leaves composing to a worker that never comes, which keeps ffmpeg out of virtual time.
+func startBroadcastMesh(t *testing.T, policy mesh.ConsentPolicy, regions ...mesh.Region) []*testNode {
+	folder := t.TempDir()
+	return startProjectMesh(t, func(c *node.Config) {
+		c.Limits.RequestsPerAddress, c.Limits.JoinsPerParticipant = 0, 0
+		r := &c.Media.Recording
+		r.Compose, r.Storage.Folder, r.Consent, r.Anyone = recording.ComposeOnWorker, folder, policy, true
+	}, regions...)
+}
+
+func TestBroadcastHoldsItsNumberOverTheMesh(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startBroadcastMesh(t, mesh.ConsentTold, "us-east", "eu-west", "ap-south")
+		acme := nodes[0].newApplication(t, "acme")
+		host := acme.hostOf(t, "stage")
+		l := nodes[1].makeWatchLink(t, host, `{"title":"Keynote","webrtc_viewers":3}`)
+		require.Equal(t, nodes[1].http()+"/#watch="+l.Code, l.URL)
+		for _, n := range nodes {
+			n.showsViewers(t, l, `"title":"Keynote","state":"waiting"`)
+			require.Empty(t, n.place(t, l))
+			require.Empty(t, n.ownership.Entries(), "a viewer has opened the room")
+		}
+		stranger := defaultApplication.hostOf(t, "stage")
+		require.Empty(t, nodes[2].watchLinks(t, stranger))
+		status, _ := nodes[2].ask(t, stranger, http.MethodDelete, "/v1/broadcasts/"+l.ID, "")
+		require.Equal(t, http.StatusNotFound, status)
+
+		alice := acme.join(t, nodes[0], "stage", "alice", personOptions{})
+		for _, n := range nodes {
+			n.showsViewers(t, l, `"state":"live","webrtc":true`)
+		}
+		require.Eventually(t, func() bool { return alice.LocalParticipant.Attributes()[mesh.BroadcastAttribute] == "true" }, patience(t), 10*time.Millisecond)
+
+		tokens := make([]string, 90)
+		var rush sync.WaitGroup
+		for i := range tokens {
+			rush.Go(func() { tokens[i] = nodes[i%3].place(t, l) })
+		}
+		rush.Wait()
+		tokens = slices.DeleteFunc(tokens, func(jwt string) bool { return jwt == "" })
+		require.Len(t, tokens, 3)
+		var viewers []*person
+		for i, jwt := range tokens {
+			viewers = append(viewers, joinWith(t, nodes[i], jwt, "viewer", personOptions{silent: true}))
+			viewers[i].gets(t, alice)
+		}
+		require.Empty(t, alice.GetRemoteParticipants())
+
+		nodes[2].showsViewers(t, l, `"webrtc":false,"hls_url":"/v1/hls/acme/`)
+
+		viewers[0].Disconnect()
+		next, _ := nodes[1].watch(t, l)
+		require.Contains(t, nodes[0].mayJoin(t, tokens[0]), "all places for WebRTC are taken", "a token outlasts its place")
+		for n := range 7 {
+			status, _ = nodes[n%3].ask(t, "", http.MethodPost, "/v1/watch/"+l.Code+"/hls", fmt.Sprintf(`{"viewer":%d}`, n%5))
+			require.Equal(t, http.StatusNoContent, status)
+		}
+		require.Eventually(t, func() bool {
+			w := nodes[2].watchLinks(t, host)[0].Watching
+			return w.WebRTC == 3 && w.HLS == 5
+		}, patience(t), 100*time.Millisecond)
+
+		status, _ = nodes[2].ask(t, host, http.MethodPatch, "/v1/broadcasts/"+l.ID, `{"webrtc_viewers":2}`)
+		require.Equal(t, http.StatusOK, status)
+		next.isRemoved(t)
+		viewers[2].gets(t, alice)
+
+		status, _ = nodes[0].ask(t, host, http.MethodDelete, "/v1/broadcasts/"+l.ID, "")
+		require.Equal(t, http.StatusNoContent, status)
+		for i, n := range nodes {
+			viewers[max(i, 1)].isRemoved(t)
+			n.showsViewers(t, l, `"state":"ended"`)
+			require.Contains(t, n.mayJoin(t, tokens[1]), "withdrawn")
+		}
+		require.Empty(t, nodes[1].watchLinks(t, host))
+		require.Eventually(t, func() bool { return alice.LocalParticipant.Attributes()[mesh.RecordingAttribute] == "" }, patience(t), 10*time.Millisecond)
+	})
+}
+
+func TestViewerGetsOnlyThoseWhoAgree(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startBroadcastMesh(t, mesh.ConsentAsked, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		_, err := defaultApplication.roomService(us).CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: "talk", MaxParticipants: 2, DepartureTimeout: 1})
+		require.NoError(t, err)
+		alice, bob := join(t, us, "talk", "alice", personOptions{}), join(t, eu, "talk", "bob", personOptions{})
+		l := us.makeWatchLink(t, defaultApplication.hostOf(t, "talk"), "")
+		time.Sleep(3 * time.Second)
+		require.Empty(t, eu.place(t, l), "nobody has agreed")
+		answer := func(p *person, text string) {
+			p.LocalParticipant.SetAttributes(map[string]string{mesh.ConsentAttribute: text})
+		}
+		answer(alice, mesh.ConsentYes)
+		viewer, jwt := eu.watch(t, l) // It needs no seat.
+		viewer.gets(t, alice)
+
+		require.NoError(t, alice.LocalParticipant.PublishDataPacket(lksdk.UserData([]byte("between us")), lksdk.WithDataPublishReliable(true)))
+		_ = viewer.LocalParticipant.PublishDataPacket(lksdk.UserData([]byte("hello")), lksdk.WithDataPublishReliable(true))
+		require.Eventually(t, func() bool { return len(bob.messages()) > 0 }, patience(t), 10*time.Millisecond)
+		viewer.gets(t, alice)
+		require.Equal(t, []string{"alice: between us"}, bob.messages())
+		require.Empty(t, viewer.messages())
+		require.False(t, viewer.LocalParticipant.Permissions().GetCanPublish())
+		require.Zero(t, viewer.counter("bob", "audio").Load()+viewer.counter("bob", "video").Load())
+		for _, path := range []string{"/v1/recordings", "/v1/broadcasts"} {
+			status, _ := eu.ask(t, jwt, http.MethodGet, path, "")
+			require.Equal(t, http.StatusForbidden, status, path)
+		}
+
+		answer(bob, mesh.ConsentYes)
+		answer(alice, mesh.ConsentNo)
+		viewer.gets(t, bob)
+		before := viewer.counter("alice", "audio").Load()
+		viewer.gets(t, bob)
+		require.Equal(t, before, viewer.counter("alice", "audio").Load())
+
+		alice.Disconnect()
+		bob.Disconnect()
+		require.Eventually(t, func() bool {
+			_, _ = us.ask(t, "", http.MethodGet, "/v1/watch/"+l.Code, "")
+			return len(us.ownership.Entries()) == 0
+		}, patience(t), 100*time.Millisecond, "viewers keep the room open")
+		us.showsViewers(t, l, `"state":"waiting"`)
+	})
+}
+
+func TestBroadcastOutlastsTheLossOfANode(t *testing.T) {
+	testneed.SlowWithRace(t)
+	for victim, name := range []string{"the database's host", "the link's home"} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				nodes := startBroadcastMesh(t, mesh.ConsentTold, "us-east", "eu-west", "ap-south")
+				nodes = []*testNode{nodes[2], nodes[1], nodes[0]} // The first by name gets the database.
+				a, b := nodes[(victim+1)%3], nodes[(victim+2)%3]
+				var l watchLink
+				for made := 0; made == 0 || victim == 1 && homeOfLink(nodes, l) != nodes[victim].cfg.ID; made++ {
+					if made > 0 {
+						_, _ = a.ask(t, defaultApplication.hostOf(t, "stage"), http.MethodDelete, "/v1/broadcasts/"+l.ID, "")
+					}
+					l = a.makeWatchLink(t, defaultApplication.hostOf(t, "stage"), `{"webrtc_viewers":2}`)
+				}
+				alice := join(t, a, "stage", "alice", personOptions{})
+				first, _ := a.watch(t, l)
+				first.gets(t, alice)
+				require.FileExists(t, filepath.Join(nodes[0].cfg.DataDir, "calls", "calls.db"))
+				kill(t, nodes[victim])
+				second, _ := b.watch(t, l)
+				second.gets(t, alice)
+				time.Sleep(30 * time.Second)
+				first.gets(t, alice)
+				require.Empty(t, a.place(t, l)+b.place(t, l))
+			})
+		})
+	}
+}
+
+func homeOfLink(nodes []*testNode, l watchLink) mesh.NodeID {
+	var ids []mesh.NodeID
+	for _, n := range nodes {
+		ids = append(ids, n.cfg.ID)
+	}
+	return cluster.HomesAmong(ids, l.ID, 1)[0]
+}
+
+func TestLinkToWatchSurvivesARestart(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		for _, code := range []string{"short", strings.Repeat("A", 26)} {
+			require.Eventually(t, func() bool {
+				status, _ := n.ask(t, "", http.MethodGet, "/v1/watch/"+code, "")
+				return status == http.StatusNotFound
+			}, patience(t), 100*time.Millisecond)
+		}
+		host := defaultApplication.hostOf(t, "stage")
+		l, brief := n.makeWatchLink(t, host, `{"title":"Keynote"}`), n.makeWatchLink(t, host, `{"expires_in_s":5}`)
+		n.stop()
+		n = runNode(t, n.cfg)
+		n.showsViewers(t, l, `"title":"Keynote"`)
+		n.showsViewers(t, brief, `"state":"ended"`)
+		res, err := http.Get(n.http() + "/v1/watch/" + l.Code)
+		require.NoError(t, err)
+		defer res.Body.Close()
+		require.Equal(t, "public, max-age=1", res.Header.Get("Cache-Control"))
+		var shown map[string]any
+		require.NoError(t, json.NewDecoder(res.Body).Decode(&shown))
+		require.NotContains(t, fmt.Sprint(shown), "stage")
+
+		for body, want := range map[string]string{`{"webrtc_viewers":-1}`: "0 to 100000", `{"titel":"x"}`: "title", `[`: "JSON"} {
+			status, text := n.ask(t, host, http.MethodPost, "/v1/broadcasts", body)
+			require.Equal(t, http.StatusBadRequest, status, body)
+			require.Contains(t, text, want)
+		}
+		for jwt, want := range map[string]int{"": http.StatusUnauthorized, defaultApplication.tokenFor(t, "stage", "bob"): http.StatusForbidden} {
+			status, _ := n.ask(t, jwt, http.MethodPost, "/v1/broadcasts", "")
+			require.Equal(t, want, status)
+		}
+	})
+}
+
+func TestEncryptedRoomIsNotBroadcast(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n := startMesh(t, "us-east")[0]
+		host := defaultApplication.hostOf(t, "secret")
+		ahead := n.makeWatchLink(t, host, "")
+		alice := join(t, n, "secret", "alice", personOptions{silent: true})
+		track, err := lksdk.NewLocalTrack(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2})
+		require.NoError(t, err)
+		_, err = alice.LocalParticipant.PublishTrack(track, &lksdk.TrackPublicationOptions{Encryption: livekit.Encryption_GCM})
+		require.NoError(t, err)
+		alice.send(t, track, 20*time.Millisecond, &alice.level, opusFrame)
+		require.Eventually(t, func() bool { return strings.Contains(n.watchLinks(t, host)[0].Problem, "encrypted end to end") }, patience(t), 100*time.Millisecond)
+		require.Empty(t, n.place(t, ahead))
+		status, text := n.ask(t, host, http.MethodPost, "/v1/broadcasts", `{"end_encryption":true}`)
+		require.Equal(t, http.StatusConflict, status)
+		require.Contains(t, text, "encrypted end to end")
+	})
+}
+
+func TestViewersCountForTheirProject(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		n := startProjectMesh(t, nil, "us-east")[0]
+		acme := n.newApplication(t, "acme", `"limits":{"participants":2}`)
+		l := n.makeWatchLink(t, acme.hostOf(t, "stage"), "")
+		alice := acme.join(t, n, "stage", "alice", personOptions{})
+		viewer, _ := n.watch(t, l)
+		viewer.gets(t, alice)
+		require.Contains(t, n.mayJoin(t, n.place(t, l)), "participants")
+	})
+}
