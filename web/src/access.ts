@@ -10,6 +10,8 @@ export interface Access {
   mayRename: boolean
   /** It allows joining a room. */
   mayJoin: boolean
+  /** It has roomAdmin. */
+  mayBroadcast?: true
   camera: boolean
   microphone: boolean
 }
@@ -30,6 +32,7 @@ export function readAccess(token: string): Access | undefined {
     name,
     mayRename: video.canUpdateOwnMetadata === true || (!identity && !name),
     mayJoin: video.roomJoin === true,
+    mayBroadcast: video.roomAdmin === true || undefined,
     camera: may('camera'),
     microphone: may('microphone'),
   }

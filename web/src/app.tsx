@@ -20,6 +20,7 @@ const loadSession = () => import('./call/session')
 const Call = lazy(() => import('./call/Call'))
 const PhoneApp = lazy(() => import('./phone/PhoneApp'))
 const GuestMeeting = lazy(() => import('./meeting/GuestMeeting'))
+const Watch = lazy(() => import('./watch/Watch'))
 
 type View = { at: 'lobby' } | { at: 'call'; session: Session } | { at: 'ended'; session: Session; problem?: Problem; recorded?: Recorded }
 
@@ -35,12 +36,13 @@ export function App() {
   useEffect(() => {
     // A browser does not load the page again for a link that differs only in its fragment.
     const follow = () => {
-      const { join, invite } = parseParams('', location.hash)
-      if (join || invite) location.reload()
+      const { join, invite, watch } = parseParams('', location.hash)
+      if (join || invite || watch) location.reload()
     }
     addEventListener('hashchange', follow)
     return () => removeEventListener('hashchange', follow)
   }, [])
+  if (params.watch) return <Suspense><Watch params={params} code={params.watch} /></Suspense>
   if (forUser) return <Suspense><PhoneApp params={params} /></Suspense>
   return params.join ? <Suspense><GuestMeeting params={params} code={params.join} /></Suspense> : <Guest params={params} />
 }

@@ -13,6 +13,8 @@ export interface Params {
   key?: string
   /** From the fragment (#join=…): the code of a link to a meeting. */
   join?: string
+  /** From the fragment (#watch=…): the code of a link to watch a broadcast. */
+  watch?: string
   /** From the fragment (#invite=…): the code of an invitation, or of a link that adds a device. */
   invite?: string
   /** Shows the app, with the account of this user if it is not empty. */
@@ -49,6 +51,7 @@ export function parseParams(search: string, hash = ''): Params {
     token: secret.get('token')?.trim() || undefined,
     key: secret.get('key') || undefined,
     join: secret.get('join')?.trim() || undefined,
+    watch: secret.get('watch')?.trim() || undefined,
     invite: secret.get('invite')?.trim() || undefined,
     app: q.get('app') ?? undefined,
     guest: q.has('guest'),

@@ -10,14 +10,15 @@ import { LeavePanel } from '../meeting/LeavePanel'
 import { LinkPanel } from '../meeting/LinkPanel'
 import { inviteLink } from '../params'
 import type { Problem } from '../problems'
-import { Question, Sign } from '../recording/Question'
+import { broadcastText, Question, Sign } from '../recording/Question'
 import { RecordingPanel } from '../recording/RecordingPanel'
 import { useStay } from '../ui/back'
 import {
-  AlertIcon, CaptionsIcon, CloseIcon, FlipIcon, HandIcon, InfoIcon, InviteIcon, LinkIcon, Logo, RecordIcon, ScreenIcon, SettingsIcon, SpeakerIcon,
+  AlertIcon, BroadcastIcon, CaptionsIcon, CloseIcon, FlipIcon, HandIcon, InfoIcon, InviteIcon, LinkIcon, Logo, RecordIcon, ScreenIcon, SettingsIcon, SpeakerIcon,
 } from '../ui/icons'
 import { shareLink } from '../ui/share'
 import { Docked } from '../ui/Sheet'
+import { BroadcastPanel } from '../watch/BroadcastPanel'
 import { useCaptions } from './captions'
 import { ChatPanel } from './ChatPanel'
 import { Controls, type Panel } from './Controls'
@@ -80,11 +81,13 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
   }, [])
 
   const recorded = Boolean(s.recording)
-  const wasRecorded = useRef(false)
+  const broadcast = Boolean(s.recording?.broadcast)
+  const was = useRef({ recorded, broadcast })
   useEffect(() => {
-    if (wasRecorded.current && !recorded) say(t('The recording has stopped'))
-    wasRecorded.current = recorded
-  }, [recorded, say])
+    if (was.current.broadcast && !broadcast) say(t('The broadcast has ended'))
+    else if (was.current.recorded && !recorded) say(t('The recording has stopped'))
+    was.current = { recorded, broadcast }
+  }, [recorded, broadcast, say])
 
   const hasCaptions = captions !== undefined
   useEffect(() => {
@@ -113,6 +116,7 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
     phone?.invitePanel && { id: 'invite', label: t('Add people'), icon: <InviteIcon />, run: () => show('invite') },
     meeting?.isHost && meeting.record.state === 'active' && { id: 'link', label: t('Invite by link'), icon: <LinkIcon />, run: () => show('link') },
   ])
+  const mayBroadcast = meeting ? meeting.isHost && meeting.record.state === 'active' : session.req.access?.mayBroadcast
   const raised = Boolean(meeting?.own?.hand_raised_at)
   const actions = only([
     meeting && { id: 'hand', label: raised ? t('Lower hand') : t('Raise hand'), icon: <HandIcon />, on: raised, run: closing(() => meeting.act((c) => (raised ? c.lowerHand() : c.raiseHand()))) },
@@ -122,6 +126,7 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
     hasCaptions && { id: 'show-captions', label: captionsOn ? t('Hide captions') : t('Show captions'), icon: <CaptionsIcon />, on: captionsOn, run: closing(() => setCaptionsOn(!captionsOn)) },
     ...invites,
     s.mayRecord && { id: 'record', label: recorded ? t('Recording') : t('Record'), icon: <RecordIcon />, on: recorded, run: () => show('recording') },
+    mayBroadcast && { id: 'broadcast', label: t('Broadcast'), icon: <BroadcastIcon />, on: broadcast, run: () => show('broadcast') },
     { id: 'info', label: t('Call info'), icon: <InfoIcon />, run: () => show('info') },
     { id: 'settings', label: t('Settings'), icon: <SettingsIcon />, run: () => show('settings') },
   ])
@@ -193,6 +198,9 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
           {panel === 'recording' && (
             <RecordingPanel view={s.recording} consent={consent} recordings={s.mayRecord ? list : undefined} encrypted={s.lock?.passphrase ? 'passphrase' : s.lock && s.lock.status !== 'off' ? 'keys' : undefined} onRefuse={refuse} onClose={close} />
           )}
+          {panel === 'broadcast' && (
+            <BroadcastPanel pass={session.recording.currentPass} encrypted={s.lock?.passphrase ? 'passphrase' : meeting && s.lock ? 'keys' : undefined} say={say} onClose={close} />
+          )}
           {panel === 'invite' && phone?.invitePanel?.(close)}
           {panel === 'link' && meeting && <LinkPanel meeting={meeting} say={say} onClose={close} />}
           {panel === 'leave' && meeting && <LeavePanel meeting={meeting} onLeave={leave} onClose={close} />}
@@ -203,6 +211,7 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
         onMic={toggleMic} onCamera={() => void session.toggleCamera()} onPanel={toggle} onLeave={asksFirst ? () => show('leave') : leave} />
       <div className="visually-hidden" role="status" data-testid="recording-status">
         {s.recording && (s.recording.included ? t('This call is being recorded.') : t('This call is being recorded, without you.'))}
+        {broadcast && ` ${broadcastText}`}
       </div>
       <div className="toast" role="status" data-on={toast !== ''} data-testid="toast">{toast}</div>
     </main>

@@ -4,7 +4,7 @@ import { Count } from '../ui/Count'
 import { CameraIcon, CameraOffIcon, ChatIcon, LeaveIcon, LockIcon, MicIcon, MicOffIcon, MoreIcon, PeopleIcon } from '../ui/icons'
 import type { Snapshot } from './session'
 
-export type Panel = 'chat' | 'people' | 'more' | 'info' | 'settings' | 'invite' | 'link' | 'recording' | 'encryption' | 'leave'
+export type Panel = 'chat' | 'people' | 'more' | 'info' | 'settings' | 'invite' | 'link' | 'recording' | 'broadcast' | 'encryption' | 'leave'
 
 interface Props {
   snapshot: Snapshot

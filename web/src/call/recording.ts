@@ -70,7 +70,7 @@ export class RoomRecording {
    * The node renews the token, which may outlive the link's, and may send the client to another node. livekit-client keeps both in private
    * fields of its RTCEngine; the type check fails if they are renamed.
    */
-  private currentPass(): Pass | undefined {
+  readonly currentPass = (): Pass | undefined => {
     const engine = this.room.engine as Room['engine'] | undefined
     const [url, token] = [engine?.['url'], engine?.['token']] as (string | undefined)[]
     if (url && token) this.pass = { url, token }

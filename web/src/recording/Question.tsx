@@ -1,4 +1,4 @@
-// What everybody in a recorded call sees: the sign, and the notice or question of the room's policy.
+// What everybody in a recorded or broadcast call sees: the sign, and the notice or question of the room's policy.
 import { useEffect, useRef } from 'react'
 import { t } from '../i18n'
 import type { Consent, ConsentView } from './consent'
@@ -6,10 +6,13 @@ import type { Consent, ConsentView } from './consent'
 export function Sign({ view, onClick }: { view: ConsentView; onClick(): void }) {
   return (
     <button type="button" className="pill recording-sign" onClick={onClick} title={t("Show the recording's settings")} data-included={view.included} data-testid="recording-sign">
-      <i className="recording-dot" />{view.included ? t('Recording') : t('Recording others')}
+      <i className="recording-dot" />
+      {view.broadcast ? (view.included ? t('Live') : t('Others are live')) : view.included ? t('Recording') : t('Recording others')}
     </button>
   )
 }
+
+export const broadcastText = t('Anybody with its link can watch the recording live.')
 
 const wording = {
   told: { text: t('Your picture and sound are in the recording. You can stay in the call without being recorded.'), yes: t('OK'), no: t('Leave me out') },
@@ -18,7 +21,7 @@ const wording = {
 }
 
 /** It is not modal, so that the user can mute first. */
-export function Question({ view: { policy = 'told', problem }, consent, onRefuse }: { view: ConsentView; consent: Consent; onRefuse(): void }) {
+export function Question({ view: { policy = 'told', broadcast, problem }, consent, onRefuse }: { view: ConsentView; consent: Consent; onRefuse(): void }) {
   const card = useRef<HTMLDivElement>(null)
   // The card takes the focus and not a button, so that a key meant for something else gives no answer. A user who is typing keeps it.
   useEffect(() => {
@@ -32,8 +35,8 @@ export function Question({ view: { policy = 'told', problem }, consent, onRefuse
   return (
     <div className="banner question" ref={card} tabIndex={-1} role="alertdialog" aria-labelledby="question-title" aria-describedby="question-text" data-policy={policy} data-testid="recording-question">
       <div className="question-words">
-        <strong id="question-title"><i className="recording-dot" />{t('This call is being recorded')}</strong>
-        <p id="question-text">{text}</p>
+        <strong id="question-title"><i className="recording-dot" />{broadcast ? t('This call is being broadcast') : t('This call is being recorded')}</strong>
+        <p id="question-text">{broadcast && `${broadcastText} `}{text}</p>
         {problem && <p className="recording-error" role="alert">{t('Your answer did not arrive.')} {problem}</p>}
       </div>
       <div className="question-answers">

@@ -6,6 +6,7 @@ import { Choice, Switch } from '../ui/options'
 import { Sheet } from '../ui/Sheet'
 import type { Layout } from './api'
 import type { Consent, ConsentView } from './consent'
+import { broadcastText } from './Question'
 import { RecordingList, RecordingProblem } from './RecordingList'
 import { isRunning, type Recordings } from './recordings'
 
@@ -26,6 +27,7 @@ export function RecordingPanel({ view, consent, recordings, encrypted, onRefuse,
   return (
     <Sheet title={t('Recording')} onClose={onClose} testid="recording-panel">
       <div className="recording-panel">
+        {view?.broadcast && <p className="recording-note">{t('This call is being broadcast')}. {broadcastText}</p>}
         {view?.policy && <OwnPart view={view} consent={consent} onRefuse={onRefuse} />}
         {view && !view.policy && <p className="panel-hint">{t('An application is recording this call. To stay out of it, switch off your camera and microphone, or leave.')}</p>}
         {recordings ? <Recorder recordings={recordings} recorded={Boolean(view)} encrypted={encrypted} /> : !view && <p className="panel-hint">{t('This call is not being recorded.')}</p>}
@@ -66,7 +68,7 @@ function Recorder({ recordings, recorded, encrypted }: { recordings: Recordings;
   const [layout, setLayout] = useState<Layout>('grid')
   useEffect(() => void recordings.refresh(), [recordings, recorded])
   const { listing, busy } = state
-  const running = listing?.recordings.find(isRunning)
+  const running = listing?.recordings.find((r) => isRunning(r) && !r.files?.some((f) => f.path.endsWith('.m3u8'))) // HLS is a broadcast's, which would start it again.
   const mayStart = listing?.may_record && !running
   return (
     <>

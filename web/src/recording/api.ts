@@ -16,6 +16,7 @@ export interface Recording {
   error?: string
   /** Of the video. It is signed, and may differ in each answer. */
   url?: string
+  files?: { path: string }[]
 }
 
 export interface Listing {
@@ -76,25 +77,29 @@ export class RecordingApi {
   }
 
   private async request(method: string, path: string, body?: object): Promise<Response> {
-    const pass = this.pass()
-    if (!pass) throw new RecordingError(t('You are not connected yet.'))
-    const res = await this.fetcher(`${pass.url.replace(/^ws/, 'http').replace(/\/+$/, '')}/v1/recordings${path}`, {
-      method,
-      headers: { Authorization: `Bearer ${pass.token}`, ...(body && { 'Content-Type': 'application/json' }) },
-      body: body && JSON.stringify(body),
-      cache: 'no-store',
-      signal: AbortSignal.timeout(timeoutMs),
-    }).catch(() => {
-      throw new RecordingError(t('The server cannot be reached. Check your connection.'))
-    })
-    if (!res.ok) throw new RecordingError(await reason(res), res.status)
+    const res = await askNode(this.pass(), method, `/v1/recordings${path}`, body, this.fetcher)
+    if (!res.ok) throw new RecordingError(res.status === 409 ? t('This call is being recorded already.') : await reason(res), res.status)
     return res
   }
 }
 
-async function reason(res: Response): Promise<string> {
+/** Sends a participant's request to its node. Throws RecordingError if that does not answer. */
+export async function askNode(pass: Pass | undefined, method: string, path: string, body?: object, fetcher: typeof fetch = fetch): Promise<Response> {
+  if (!pass) throw new RecordingError(t('You are not connected yet.'))
+  return fetcher(`${pass.url.replace(/^ws/, 'http').replace(/\/+$/, '')}${path}`, {
+    method,
+    headers: { Authorization: `Bearer ${pass.token}`, ...(body && { 'Content-Type': 'application/json' }) },
+    body: body && JSON.stringify(body),
+    cache: 'no-store',
+    signal: AbortSignal.timeout(timeoutMs),
+  }).catch(() => {
+    throw new RecordingError(t('The server cannot be reached. Check your connection.'))
+  })
+}
+
+/** Returns why a node has refused a request, for the user. */
+export async function reason(res: Response): Promise<string> {
   if (res.status === 401) return t('Your pass for this room is no longer valid. Join the call again.')
-  if (res.status === 409) return t('This call is being recorded already.')
   const { error } = ((await res.json().catch(() => null)) ?? {}) as { error?: unknown } // its hint is for programmers
   return typeof error === 'string' && error ? sentence(error.slice(0, 400)) : t('The server answered with status {status}. Try again.', { status: res.status })
 }

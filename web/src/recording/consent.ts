@@ -7,6 +7,8 @@ export type Policy = (typeof policies)[number]
 export interface ConsentView {
   /** Undefined if the recorder is not a node, which leaves nothing to answer. */
   policy?: Policy
+  /** Set while viewers can watch the call. The same answer holds for them and for a recording. */
+  broadcast?: true
   /** The recording has this participant's picture and sound. */
   included: boolean
   /** The notice or the question is shown. */
@@ -21,6 +23,8 @@ export class Consent {
   /** The user has declined. It is kept when a new connection comes without the answer. */
   private refused = false
   private acknowledged = false
+  /** Somebody who has agreed to a recording is told again when a broadcast begins. */
+  private knowsOfBroadcast = false
   private problem?: string
 
   constructor(
@@ -32,16 +36,20 @@ export class Consent {
   update(recording: boolean, attributes: Readonly<Record<string, string>>): void {
     if (!recording) {
       this.view = this.problem = undefined
-      this.acknowledged = this.refused = false
+      this.acknowledged = this.refused = this.knowsOfBroadcast = false
       return
     }
     const policy = policies.find((p) => p === attributes['meridian.recording'])
     const answer = attributes['meridian.consent']
     if (answer) this.refused = answer === 'no'
+    const broadcast = attributes['meridian.broadcast'] ? true : undefined
+    if (!broadcast) this.knowsOfBroadcast = false
+    const pending = (answer !== 'yes' && !(policy === 'told' && this.acknowledged)) || (broadcast === true && !this.knowsOfBroadcast)
     this.view = {
       policy,
+      broadcast,
       included: answer === 'yes' || (answer !== 'no' && policy !== 'asked' && policy !== 'required'),
-      open: policy !== undefined && answer !== 'yes' && (answer !== 'no' || policy === 'required') && !(policy === 'told' && this.acknowledged),
+      open: policy !== undefined && pending && (answer !== 'no' || policy === 'required'),
       problem: this.problem,
     }
   }
@@ -49,12 +57,14 @@ export class Consent {
   /** Closes the notice of the policy 'told'. */
   acknowledge(): void {
     this.acknowledged = true
+    this.knowsOfBroadcast = Boolean(this.view?.broadcast)
     this.changed()
   }
 
   /** It never rejects. */
   async answer(consent: boolean): Promise<void> {
     this.refused = !consent
+    this.knowsOfBroadcast = Boolean(this.view?.broadcast)
     this.problem = await this.api.consent(consent).then(() => undefined, (err: RecordingError) => err.message)
     this.changed()
   }
