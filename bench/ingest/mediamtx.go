@@ -16,7 +16,8 @@ import (
 // The default ports of MediaMTX.
 const mediaMTXRTMP, mediaMTXRTSP, mediaMTXWHEP, mediaMTXSRT, mediaMTXAPI = 1935, 8554, 8889, 8890, 9997
 
-// mediaMTXConfig differs from the defaults in that it has no HLS, and lets everybody on the stage use the API.
+// mediaMTXConfig differs from the defaults in that it has no HLS, and lets everybody on the stage use the API. As a camera it passes on the
+// encoder's sender reports, which it would otherwise replace by the times of arrival.
 const mediaMTXConfig = `logLevel: error
 api: true
 hls: false
@@ -25,11 +26,12 @@ authInternalUsers:
     permissions: [{action: publish}, {action: read}, {action: api}]
 paths:
   all_others:
+    useAbsoluteTimestamp: %t
 `
 
 func (r *run) serveMediaMTX(host string) (*stage.Program, error) {
 	config := filepath.Join(r.dir, "mediamtx-"+host+".yml")
-	if err := os.WriteFile(config, []byte(mediaMTXConfig), 0o600); err != nil {
+	if err := os.WriteFile(config, fmt.Appendf(nil, mediaMTXConfig, host == people), 0o600); err != nil {
 		return nil, err
 	}
 	return r.serve(host, stage.Server{Name: "mediamtx", Command: []string{r.MediaMTX, config}, Port: mediaMTXAPI, Ready: "/v3/paths/list"})
