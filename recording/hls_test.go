@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"path"
 	"strings"
 	"sync"
@@ -46,7 +47,7 @@ func (m *testMesh) broadcast() (r Recording, put func(name, text string), read f
 		require.NoError(m.t, m.a.root.Put(m.t.Context(), directory+"/"+name, strings.NewReader(text)))
 	}
 	return r, put, func(n *node, name string) (string, error) {
-		f, err := n.In(mesh.DefaultProject).ReadHLS(m.t.Context(), r.ID, path.Base(directory), name)
+		f, err := n.In(mesh.DefaultProject).ReadHLS(m.t.Context(), netip.Addr{}, r.ID, path.Base(directory), name)
 		return string(f.Data), err
 	}
 }
@@ -136,7 +137,7 @@ func TestHLSComesFromTheDiskOfItsNode(t *testing.T) {
 		everywhere(playlist, nil)
 		put("90p.m3u8", strings.ReplaceAll(playlist, "7", "6"))
 		everywhere(playlist, nil)
-		_, err = m.b.In(mesh.DefaultProject).ReadHLS(t.Context(), r.ID, strings.Repeat("a", 26), "90p.m3u8")
+		_, err = m.b.In(mesh.DefaultProject).ReadHLS(t.Context(), netip.Addr{}, r.ID, strings.Repeat("a", 26), "90p.m3u8")
 		require.ErrorIs(t, err, ErrNotFound)
 
 		m.a.mu.Lock()
@@ -160,7 +161,7 @@ func TestHLSHasItsOwnLimits(t *testing.T) {
 		put("90p_r_00001.m4s", strings.Repeat("x", 100_000))
 		served, refused := 0, 0
 		for i := range 1000 {
-			_, err := m.b.In(mesh.DefaultProject).ReadHLS(t.Context(), fmt.Sprint("EG_", i), "x", "live.m3u8")
+			_, err := m.b.In(mesh.DefaultProject).ReadHLS(t.Context(), netip.Addr{}, fmt.Sprint("EG_", i), "x", "live.m3u8")
 			if errors.Is(err, ErrUnavailable) {
 				refused++
 			}

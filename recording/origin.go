@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -42,6 +43,7 @@ const (
 type origin struct {
 	recordings        *hls.Cache[hlsKey, *Recording]
 	files             *hls.Cache[hlsKey, []byte]
+	warmer            *hls.Warmer
 	budget            *ratelimit.Limiter // of bytes
 	lookups, searches *ratelimit.Limiter
 }
@@ -55,7 +57,7 @@ type hlsKey struct {
 func newOrigin(c HLSConfig) origin {
 	return origin{
 		recordings: hls.NewCache[hlsKey, *Recording](cachedRecordingBytes), files: hls.NewCache[hlsKey, []byte](cachedFileBytes),
-		budget:  ratelimit.New(ratelimit.PerSecond(c.withDefaults().MaxMbps*125_000, 2*time.Second)),
+		warmer: new(hls.Warmer), budget: ratelimit.New(ratelimit.PerSecond(c.withDefaults().MaxMbps*125_000, 2*time.Second)),
 		lookups: ratelimit.New(ratelimit.Per(lookupsPerSecond, time.Second)), searches: ratelimit.New(ratelimit.Per(searchesPerSecond, time.Second)),
 	}
 }
@@ -64,19 +66,22 @@ func newOrigin(c HLSConfig) origin {
 type HLSFile struct {
 	Data         []byte
 	CacheControl string
-	Sliding      bool // it is a playlist that changes with each segment
+	Sliding      bool   // it is a playlist that changes with each segment
+	Warming      bool   // it is such a playlist, and a cache without a lock should pass it to one player and ask again
+	Sent         func() // is to be called when Data has been sent
 }
 
 var errNoHLS = fail(ErrNotFound, "there is no such playlist or segment: its recording may have been deleted")
 
-// ReadHLS returns a file of a recording's HLS for a CDN to whoever knows the secret in its path. Errors: ErrNotFound, ErrUnavailable, ErrLimit,
-// a *project.Refusal.
-func (in Scope) ReadHLS(ctx context.Context, id, secret, name string) (HLSFile, error) {
+// ReadHLS returns a file of a recording's HLS for a CDN to whoever knows the secret in its path. from is the other end of the connection.
+// Errors: ErrNotFound, ErrUnavailable, ErrLimit, a *project.Refusal.
+func (in Scope) ReadHLS(ctx context.Context, from netip.Addr, id, secret, name string) (HLSFile, error) {
 	s, f := in.s, HLSFile{CacheControl: hls.CacheControl(name), Sliding: hls.Sliding(name)}
 	if !hls.Served(name) || !strings.HasPrefix(id, idPrefix) || len(id) > 40 {
 		return f, errNoHLS
 	}
 	file := hlsFolder + "/" + id + "/" + secret + "/" + name
+	f.Sent = func() { s.origin.warmer.Sent(from, file) }
 	for began := time.Now(); ; {
 		r, err := s.origin.recordings.Get(ctx, hlsKey{in.project, id, ""}, func(ctx context.Context, _ *Recording) hls.Loaded[*Recording] {
 			return in.lookUp(ctx, id)
@@ -96,10 +101,15 @@ func (in Scope) ReadHLS(ctx context.Context, id, secret, name string) (HLSFile, 
 		if errors.Is(err, ErrUnavailable) && hls.Playlist(name) && time.Since(began) < firstPlaylistWait && wait.For(ctx, playlistKeep) {
 			continue
 		}
-		if s.origin.budget.Take(max(len(f.Data), leastCharge), time.Now()); err == nil && f.Sliding && r.Ended() {
+		if s.origin.budget.Take(max(len(f.Data), leastCharge), time.Now()); err != nil || !f.Sliding {
+			return f, err
+		}
+		if r.Ended() {
 			f.Data = hls.WithEnd(f.Data) // A composer that has failed has not written it.
 		}
-		return f, err
+		data, store := s.origin.warmer.Playlist(ctx, from, file, f.Data)
+		f.Data, f.Warming = data, !store
+		return f, nil
 	}
 }
 
@@ -171,7 +181,7 @@ func (s *Service) hlsFile(ctx context.Context, r *Recording, file string) ([]byt
 			l.Keep = segmentKeep
 		}
 		if l.Err == nil && hls.Sliding(name) {
-			// All players ask for a new segment at once, and a cache passes their requests on until it has the first answer.
+			// Players ask for these next, and a cache passes their requests on until it has the first answer.
 			var wg sync.WaitGroup
 			for _, segment := range hls.Newest(l.Value, 2) {
 				wg.Go(func() { _, _ = s.hlsFile(ctx, r, directory+segment) })

@@ -117,6 +117,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.resume(ctx, time.Since(began))
 			s.handOver(ctx)
 			s.origin.files.Sweep()
+			s.origin.warmer.Sweep()
 		case <-s.wake:
 			s.takeOver(ctx, began)
 		case <-ctx.Done():

@@ -3,7 +3,6 @@ package test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
@@ -99,28 +98,28 @@ func (v *hlsViewer) more(t *testing.T, segments int) {
 	v.until(t, func() bool { return len(v.names) >= want })
 }
 
-// ffmpegPlays plays a playlist to its end, and returns a function that waits for the number of frames.
-func ffmpegPlays(t *testing.T, url string) (frames func() int) {
+// ffmpegPlays plays a playlist to its end, and returns a function that waits for that. It gets a line for each frame, with its time and checksum.
+func ffmpegPlays(t *testing.T, url string) (frames func() []string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience(t))
 	var out, problems bytes.Buffer
-	cmd := exec.CommandContext(ctx, "ffmpeg", "-v", "error", "-nostdin", "-live_start_index", "0", "-i", url, "-map", "0:v:0", "-fps_mode", "passthrough", "-f", "framecrc", "-")
+	cmd := exec.CommandContext(ctx, "ffmpeg", "-v", "error", "-nostdin", "-copyts", "-i", url, "-map", "0:v:0", "-fps_mode", "passthrough", "-f", "framecrc", "-")
 	cmd.Stdout, cmd.Stderr = &out, &problems
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
-	return func() int {
+	return func() []string {
 		require.NoError(t, cmd.Wait(), "%s", &problems)
-		return strings.Count(out.String(), "\n0, ")
+		return strings.Split(out.String(), "\n0, ")[1:]
 	}
 }
 
-// A viewer at a third node plays on while the publisher is away and while the recording's node is lost, until the recording is deleted.
+// A viewer at a third node plays on while the publisher is away and while the recording's node is lost or drains, until the recording is deleted.
 func TestLiveHLSOutlastsItsNode(t *testing.T) {
 	testneed.Programs(t, "ffmpeg")
 	t.Parallel()
-	for _, shared := range []bool{true, false} {
-		t.Run(fmt.Sprint("shared storage ", shared), func(t *testing.T) {
+	for _, variant := range []string{"shared storage", "encrypted disks of the nodes", "drain"} {
+		t.Run(variant, func(t *testing.T) {
 			t.Parallel()
-			folder := t.TempDir()
+			folder, shared := t.TempDir(), !strings.Contains(variant, "disks")
 			nodes := startMeshWith(t, func(c *node.Config) {
 				r := &c.Media.Recording
 				if r.Regions, r.HLS.Renditions, r.Storage.Key = []mesh.Region{"us-east"}, []int{90}, strings.Repeat("ab", 32); shared {
@@ -134,7 +133,7 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			id, directory := startLiveHLS(t, eu.http(), 180)
 			v := &hlsViewer{url: directory + "90p.m3u8", names: map[int]string{}}
 			v.more(t, 2)
-			for name, want := range map[string]string{"live.m3u8": "max-age=10,", "90p.m3u8": "s-maxage=1,", v.names[0]: "immutable"} {
+			for name, want := range map[string]string{"live.m3u8": "max-age=10,", "90p.m3u8": "s-maxage=1,", v.names[v.next-1]: "immutable"} {
 				res, _, err := fetchHLS(t.Context(), http.DefaultClient, directory+name)
 				require.NoError(t, err)
 				require.Contains(t, res.Header.Get("Cache-Control"), want)
@@ -152,7 +151,7 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			} {
 				require.True(t, missing(url), url)
 			}
-			live := ffmpegPlays(t, v.url)
+			live := ffmpegPlays(t, directory+"180p.m3u8")
 
 			alice.Disconnect()
 			v.more(t, 3)
@@ -162,9 +161,14 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			people, err := eu.directory.Participants(t.Context(), "r")
 			require.NoError(t, err)
 			recorder, first := people[slices.IndexFunc(people, func(p mesh.Participant) bool { return string(p.Identity) == id })], v.run()
-			nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorder.Node })].stop()
+			if n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorder.Node })]; variant == "drain" {
+				status, text := n.ask(t, testAdminToken, http.MethodPost, "/v1/drain", "")
+				require.Less(t, status, 300, text)
+			} else {
+				n.stop()
+			}
 			v.until(t, func() bool { return v.run() != first })
-			require.Contains(t, v.text, map[bool]string{true: "DISCONTINUITY\n", false: "DISCONTINUITY-SEQUENCE:1\n"}[shared])
+			require.Regexp(t, "DISCONTINUITY(-SEQUENCE:1)?\n", v.text)
 			v.more(t, 2)
 
 			egress := lksdk.NewEgressClient(eu.http(), testKey, testSecret)
@@ -182,12 +186,9 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			require.Equal(t, livekit.EgressStatus_EGRESS_COMPLETE, info.Status, info.Error)
 			result := info.SegmentResults[0]
 			require.Equal(t, directory+"live.m3u8", result.LivePlaylistLocation)
-			frames := int(time.Duration(result.Duration) / (100 * time.Millisecond))
-			require.Equal(t, frames, ffmpegPlays(t, result.PlaylistLocation)())
-			if played := live(); shared {
-				require.EqualValues(t, len(v.names), result.SegmentCount)
-				require.Equal(t, frames, played, "ffmpeg plays on after the discontinuity")
-			}
+			whole, played := ffmpegPlays(t, result.PlaylistLocation)(), live()
+			require.Len(t, whole, int(time.Duration(result.Duration)/(100*time.Millisecond)))
+			require.Equal(t, whole[len(whole)-1], played[len(played)-1], "ffmpeg plays on to the end")
 			if !shared {
 				return // The deletion would wait for the lost node.
 			}

@@ -112,7 +112,7 @@ func (a *audienceOfHLS) play(ctx context.Context, directory string, rendition in
 func TestAThousandPlayersBehindNginx(t *testing.T) {
 	testneed.WithoutRace(t)
 	testneed.Programs(t, "ffmpeg")
-	const players, length = 1000, 20 * time.Second
+	const players, length = 1000, 30 * time.Second
 	renditions := []string{"360p", "180p", "90p"}
 	nodes := startMeshWith(t, func(c *node.Config) {
 		c.Media.Recording.HLS.Renditions, c.Limits.RequestsPerAddress = []int{180, 90}, 2
@@ -132,9 +132,9 @@ func TestAThousandPlayersBehindNginx(t *testing.T) {
 	for i := range single {
 		wg.Go(func() { single[i].play(ctx, directory, i) })
 	}
-	for i := range players {
+	for i := range players { // The first of each rendition finds the cache empty, and the others join within three seconds.
 		wg.Go(func() {
-			if wait.For(ctx, rand.N(3*time.Second)) {
+			if i < len(renditions) || wait.For(ctx, time.Second+rand.N(3*time.Second)) {
 				crowd.play(ctx, base+at.Path, i%len(renditions))
 			}
 		})

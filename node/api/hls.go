@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"time"
 
@@ -27,7 +28,7 @@ const (
 
 // hlsReader is an optional part of Recordings.
 type hlsReader interface {
-	ReadHLS(ctx context.Context, id, secret, name string) (recording.HLSFile, error)
+	ReadHLS(ctx context.Context, from netip.Addr, id, secret, name string) (recording.HLSFile, error)
 }
 
 var _ hlsReader = recording.Scope{}
@@ -45,7 +46,7 @@ func (a *API) hlsFile(w http.ResponseWriter, r *http.Request) {
 		httpapi.JSON.Write(w, httpapi.New(http.StatusNotFound, "there is no such playlist or segment", hlsHint))
 		return
 	}
-	f, err := reader.ReadHLS(r.Context(), r.PathValue("id"), r.PathValue("secret"), r.PathValue("name"))
+	f, err := reader.ReadHLS(r.Context(), ClientAddr(r, nil), r.PathValue("id"), r.PathValue("secret"), r.PathValue("name"))
 	if err != nil {
 		refuseHLS(w, err)
 		return
@@ -54,12 +55,15 @@ func (a *API) hlsFile(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Type", storage.ContentType(r.PathValue("name")))
 	h.Set("Cache-Control", f.CacheControl)
 	h.Set("Timing-Allow-Origin", "*")
-	if f.Sliding {
+	if f.Warming {
+		h.Set("X-Accel-Expires", "0") // Only nginx reads it. CDNs collapse requests by themselves.
+	} else if f.Sliding {
 		// nginx keeps an answer to the end of the second in which it expires, so for up to two. This makes it the present one.
 		h.Set("X-Accel-Expires", "@"+strconv.FormatInt(time.Now().Unix(), 10))
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(hlsTimeout)) // A test's recorder has none.
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(f.Data))
+	f.Sent()
 }
 
 const hlsHint = "ListEgress has the URL of a recording's playlist"

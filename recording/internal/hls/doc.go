@@ -12,7 +12,7 @@
 //
 // # Entry points
 //
-// Writing: Ladder, NewVideoTrack, NewAudioTrack, Claim and its Publisher. Serving: Cache, CacheControl, Served, Newest, NextSequence, WithEnd.
+// Writing: Ladder, NewVideoTrack, NewAudioTrack, Claim and its Publisher. Serving: Cache, Warmer, CacheControl, Served, Newest, NextSequence, WithEnd.
 //
 // # Goroutines
 //

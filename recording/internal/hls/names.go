@@ -43,7 +43,7 @@ func Sliding(name string) bool {
 func CacheControl(name string) string {
 	switch {
 	case Sliding(name):
-		return "public, max-age=0, s-maxage=1, stale-while-revalidate=1, stale-if-error=30"
+		return "public, max-age=0, s-maxage=1, stale-while-revalidate=3, stale-if-error=30"
 	case Playlist(name):
 		return "public, max-age=10, stale-while-revalidate=10, stale-if-error=30"
 	}
