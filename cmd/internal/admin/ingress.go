@@ -41,7 +41,7 @@ func (o *ingressOptions) ask(ctx context.Context, method string, request map[str
 	if (key == "") != (secret == "") {
 		return cli.UsageError("set both MERIDIAN_API_KEY and MERIDIAN_API_SECRET")
 	} else if key == "" && o.Config != "" {
-		loaded, err := config.Source{File: o.Config, AsClient: true}.Read()
+		loaded, err := config.Source{File: o.Config}.Read()
 		if err != nil {
 			return err
 		}

@@ -27,6 +27,9 @@ func ListenSRT(address string) (*SRTServer, error) {
 	config := srt.DefaultConfig()
 	config.ReceiverLatency, config.PeerLatency, config.PeerIdleTimeout = srtLatency, srtLatency, silenceTimeout+time.Second
 	if at, err := net.ResolveUDPAddr("udp", address); err == nil { // The library takes no name.
+		if at.IP.Equal(net.IPv6unspecified) { // It would take that as IPv6 alone, and other listeners do not.
+			at.IP = nil
+		}
 		address = at.String()
 	}
 	listener, err := srt.Listen("srt", address, config)

@@ -53,7 +53,7 @@ locals {
 
   # The entry leads an encoder to its nearest edge. Without a host, a node gives out its own name.
   ingress = var.encoders == null ? {} : merge(
-    { for l in local.encoder_listeners : l.name => "${l.name == "srt" ? "0.0.0.0" : "[::]"}:${l.port}" }, # for SRT, [::] is IPv6 alone
+    { for l in local.encoder_listeners : l.name => "[::]:${l.port}" },
     { host = try(coalesce(var.encoders.host, try(var.entry.name, null)), null) },
   )
 }

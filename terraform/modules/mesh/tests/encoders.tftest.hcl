@@ -33,7 +33,7 @@ run "usual_ports" {
   assert {
     condition = alltrue([for text in values(output.user_data) :
       yamldecode(one([for f in yamldecode(text).write_files : f.content if f.path == "/etc/meridian/meridian.yaml"])).ingress == {
-        rtmp = "[::]:1935", rtmps = "[::]:1936", srt = "0.0.0.0:9000", host = "call.example.org"
+        rtmp = "[::]:1935", rtmps = "[::]:1936", srt = "[::]:9000", host = "call.example.org"
       }
     ]) && length(output.user_data) == 2
     error_message = "nodes and edges listen, and encoders get the entry's name"
@@ -59,7 +59,7 @@ run "own_ports_and_host" {
   }
 
   assert {
-    condition     = yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).ingress == { rtmps = "[::]:4443", srt = "0.0.0.0:443", host = "live.example.org" }
+    condition     = yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).ingress == { rtmps = "[::]:4443", srt = "[::]:443", host = "live.example.org" }
     error_message = "a closed port has no listener, and UDP may use a number that TCP has"
   }
   assert {
@@ -78,7 +78,7 @@ run "without_a_certificate_or_an_entry" {
   }
 
   assert {
-    condition     = yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).ingress == { rtmp = "[::]:1935", srt = "0.0.0.0:9000" }
+    condition     = yamldecode(output.files["eu-west-1"]["/etc/meridian/meridian.yaml"]).ingress == { rtmp = "[::]:1935", srt = "[::]:9000" }
     error_message = "RTMPS is off, and each node gives out its own name"
   }
 }
