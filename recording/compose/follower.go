@@ -51,6 +51,8 @@ func (f *follower) first(ctx context.Context) error {
 		switch plan := f.plan.Load(); {
 		case plan != nil && plan.Ended && len(plan.Files) == 0 && !plan.Attended:
 			return fmt.Errorf("%w: nobody was in the room", ErrEmpty)
+		case plan != nil && !plan.Ended && f.awaitsOwnLeg():
+			f.listed = time.Time{}
 		case plan != nil:
 			return nil
 		case !f.job.Live || f.finishing():
@@ -60,6 +62,12 @@ func (f *follower) first(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// awaitsOwnLeg reports whether FragmentedHLS is to go on at the call's present, which only the job's own leg can tell.
+func (f *follower) awaitsOwnLeg() bool {
+	own := f.legs[timeline.Leg(f.job.Leg, f.job.Node)]
+	return f.job.Leg > 1 && f.job.Fragmented() && (own == nil || len(own.events) == 0)
 }
 
 // follow publishes plans until the last. A storage that is away delays them.

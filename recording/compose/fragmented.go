@@ -6,6 +6,8 @@ import (
 	"errors"
 	"image"
 	"io"
+	"path"
+	"strings"
 	"sync"
 	"time"
 
@@ -68,6 +70,9 @@ func (o *output) fragmented(ctx context.Context) error {
 		for o.pass.moveTo(maxLength); !o.run.plan.Load().Ended && wait.For(ctx, followPoll); {
 			continue
 		}
+	}
+	if err != nil && o.PublicURL != "" { // Errors are logged, and the name of the directory opens the broadcast.
+		return &remoteError{strings.ReplaceAll(err.Error(), path.Base(o.PublicURL), "{redacted}"), err}
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
 
@@ -154,13 +155,15 @@ func TestFragmentedHLSGoesOnInTheNextLeg(t *testing.T) {
 	first.close()
 	second := newRecorder(t, job.Store, "002-b")
 	second.write("v.webm", clipOf(t, "vp9").bytes(t))
-	second.write(timeline.FileName, lines(began(7000), fileEvent(7000, "ada", timeline.Camera, "v.webm"), timeline.Event{At: 8900, Type: timeline.Alive}))
-	require.Eventually(t, func() bool {
-		text, _ := os.ReadFile(f.path(testID + "/002-b/" + timeline.FileName))
-		return strings.Contains(string(text), "8900")
-	}, testneed.Patience, 10*ms)
-	job.Leg = 2
+	late := lines(began(7000), fileEvent(7000, "ada", timeline.Camera, "v.webm"), timeline.Event{At: 8900, Type: timeline.Alive})
+	var written sync.WaitGroup
+	written.Go(func() { // as a bucket gets it, after the composer has begun
+		time.Sleep(2 * followPoll)
+		second.write(timeline.FileName, late)
+	})
+	job.Leg, job.Node = 2, "b"
 	stop := sync.OnceFunc(func() {
+		written.Wait()
 		second.write(timeline.FileName, lines(ended(9000)))
 		second.close()
 	})
@@ -180,4 +183,33 @@ func TestFragmentedHLSGoesOnInTheNextLeg(t *testing.T) {
 	require.Equal(t, 50, film.frames())
 	assert.InDelta(t, rampAt(2900*ms), film.brightness(2900*ms, 50, 20), 2)
 	assert.InDelta(t, 200, film.brightness(3*time.Second, 50, 20), 3)
+}
+
+func TestFragmentedHLSKeepsItsSecretOutOfErrors(t *testing.T) {
+	testneed.Programs(t, "ffmpeg")
+	t.Parallel()
+	f := newFixture(t)
+	f.events("001-a", began(0), timeline.Event{Type: timeline.Joined, Identity: "ada"}, ended(1000))
+	job := f.job(Output{Format: FragmentedHLS, Path: "all.m3u8", Directory: "taken/s3cret", PublicURL: "https://cdn.example.org/s3cret"})
+	require.NoError(t, os.MkdirAll(f.path("taken"), 0o700))
+	require.NoError(t, os.Symlink(t.TempDir(), f.path("taken/s3cret")))
+	_, err := Run(t.Context(), job, nil)
+	require.ErrorContains(t, err, "taken/{redacted}")
+	require.NotContains(t, err.Error(), "s3cret")
+}
+
+func TestAQuietTimelineDoesNotGrowInMemory(t *testing.T) {
+	var l legReader
+	all := []timeline.Event{began(0), {Type: timeline.Joined, Identity: "ada"}, {Type: timeline.Joined, Identity: "bob"}}
+	for at := int64(500); at < 600_000; at += 500 {
+		if all = append(all, timeline.Event{At: at, Type: timeline.Alive}); at%100_000 <= 500 {
+			all = append(all, timeline.Event{At: at, Type: timeline.Speaking, Speakers: []string{"ada", "bob"}[at%1000/500:][:1]})
+		}
+	}
+	for _, e := range all {
+		l.add(e)
+	}
+	require.Less(t, len(l.events), 80)
+	o := scene.Options{Canvas: testSize}
+	require.Equal(t, scene.Direct([][]timeline.Event{all}, o), scene.Direct([][]timeline.Event{l.events}, o))
 }
