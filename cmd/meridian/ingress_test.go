@@ -87,6 +87,21 @@ func TestIngressCommands(t *testing.T) {
 	require.Contains(t, ingress("list"), "MERIDIAN_API_SECRET")
 }
 
+func TestIngressCommandSignsWithTheKeysFileOfAConfiguration(t *testing.T) {
+	n := testnode.New(t, testnode.NewCA(t), func(*node.Config) {})
+	n.Start(t)
+	require.Eventually(t, func() bool { return len(n.NotReady()) == 0 }, testneed.Patience, 10*time.Millisecond)
+	dir := t.TempDir()
+	keys, config := filepath.Join(dir, "keys.yaml"), filepath.Join(dir, "meridian.yaml")
+	require.NoError(t, os.WriteFile(keys, []byte(testnode.Key+": "+testnode.Secret), 0o600))
+	text := fmt.Sprintf("node: {id: a, region: us-east}\ndata_dir: %s\nkeys_file: %s\nmesh: {listen: 127.0.0.1:7946, bootstrap: true}\nhttp: {listen: '%s', tls: {mode: plain}}\n",
+		dir, keys, n.Config.HTTP.Listen)
+	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
+	out, err := run("ingress", "list", "--config", config)
+	require.NoError(t, err)
+	require.Contains(t, out, "no ingresses")
+}
+
 func TestIngressNamesWhatTheNodeLacks(t *testing.T) {
 	ingress := startIngressNode(t, func(c *node.Config) { c.Projects.SealKey = "" })
 	require.Contains(t, ingress("create", "--room", "r"), "ingress.rtmp")
@@ -151,7 +166,8 @@ func TestFFmpegPublishesThroughAnIngress(t *testing.T) {
 		awaitListed(t, ingress, `encoder +inactive`)
 	})
 	t.Run("by SRT", func(t *testing.T) {
-		ingress := startIngressNode(t, func(c *node.Config) { c.Ingress.SRT = anyLoopbackPort })
+		// Terraform and the chart listen on [::], which takes IPv4 too.
+		ingress := startIngressNode(t, func(c *node.Config) { c.Ingress.SRT = netip.MustParseAddrPort("[::]:0") })
 		made := create(t, ingress)
 		push(t, fmt.Sprintf("%s?streamid=%s", made.URL, made.Key), "-c copy -f mpegts")
 		awaitListed(t, ingress, bothTracks, "--json")
