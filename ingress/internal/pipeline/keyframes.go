@@ -13,7 +13,7 @@ type keyframes struct {
 	gates rtpstream.KeyframeGates
 
 	latest   time.Duration // PTS
-	longest  time.Duration // interval; 0 before the first keyframe
+	longest  time.Duration // of the recent intervals; 0 before the first keyframe
 	noBridge bool          // one has failed since the latest keyframe
 }
 
@@ -46,7 +46,7 @@ func (v *video) remember(p picture) {
 	switch {
 	case p.key:
 		if v.longest != 0 {
-			v.longest = max(v.longest, p.pts-v.latest)
+			v.longest = max(v.longest*3/4, p.pts-v.latest) // Changes of scene make some intervals short.
 		}
 		v.latest, v.longest, v.noBridge, v.lostAt = p.pts, max(v.longest, keyframeInterval), false, 0
 		v.gop, v.gopBytes = []picture{p}, len(p.data)
