@@ -5,8 +5,9 @@
 //	                  └─ audio ─┬─ Opus, passed through; ffmpeg measures its level ─┬─▶ RTP
 //	                            └─ ffmpeg: AAC, MP3 or G.711 to Opus ───────────────┘
 //
-// The timeline removes jumps from the sender's timestamps. Every frame keeps its place on it, also through ffmpeg, and the sender reports
-// of both tracks map it to one wall clock. So receivers synchronize the tracks, however much longer one of the paths takes.
+// The timeline removes jumps from the sender's timestamps, and up to 0.2% of drift between its tracks. Every frame keeps its place on it,
+// also through ffmpeg, and the sender reports of both tracks map it to one wall clock. So receivers synchronize the tracks, however much
+// longer one of the paths takes.
 //
 // # Keyframes for new viewers
 //

@@ -118,6 +118,9 @@ func (p *pipeline) receive(r received) error {
 	if drift := p.timeline.drift(); drift != 0 {
 		p.notice("the timestamps drift by %+.0f%% from real time: the encoder or its network may be overloaded", math.Round(100*drift))
 	}
+	if slip := p.timeline.slip; (slip.target - slip.value).Abs() > slipTolerance/2 {
+		p.notice("the timestamps of audio and video drift apart, and are corrected by their arrival")
+	}
 	r.PTS, r.DTS = r.PTS+offset, r.DTS+offset
 	if r.Audio {
 		return p.audio.write(r.format, r.Frame)

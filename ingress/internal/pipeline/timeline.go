@@ -19,6 +19,7 @@ const (
 type timeline struct {
 	tracks   [2]trackTime
 	jumpedAt time.Duration
+	slip     slip
 }
 
 type trackTime struct {
@@ -34,7 +35,7 @@ func (l *timeline) place(audio bool, dts, now time.Duration) (offset, jump time.
 	if audio {
 		t, other = other, t
 	}
-	step, elapsed := dts-t.dts, now-t.arrival
+	step, elapsed, before := dts-t.dts, now-t.arrival, t.offset
 	accompanied := other.begun && now-other.arrival <= settleTime
 	switch {
 	case !t.begun && !other.begun:
@@ -52,7 +53,13 @@ func (l *timeline) place(audio bool, dts, now time.Duration) (offset, jump time.
 		t.offset = other.offset // The one that is behind moves, so that no time goes back.
 	}
 	t.transit.add(now-dts-t.offset, now, !t.begun)
+	if !t.begun || t.offset != before {
+		l.slip.restart(now)
+	}
 	t.begun, t.dts, t.arrival = true, dts, now
+	if l.slip.add(audio, now-dts-t.offset, now); audio {
+		return t.offset + l.slip.value, jump
+	}
 	return t.offset, jump
 }
 

@@ -115,6 +115,26 @@ func TestTimelineNamesDrift(t *testing.T) {
 	}
 }
 
+// A camera's audio clock is off by up to 500 ppm, which is 1.8 s in an hour.
+func TestTimelineCorrectsDriftBetweenTracks(t *testing.T) {
+	for seed := range uint64(20) {
+		random := rand.New(rand.NewPCG(seed, 2))
+		drift := float64(min(seed, 1)) * (random.Float64() - 0.5) / 1000
+		var l timeline
+		var shift [2]time.Duration
+		var now time.Duration
+		for i := range 180_000 {
+			captured, track := time.Duration(i)*20*time.Millisecond, i%2
+			dts := captured + time.Duration(float64(track)*drift*float64(captured))
+			now = max(now, captured+time.Duration(random.ExpFloat64()*float64(30*time.Millisecond)))
+			offset, _ := l.place(track == 1, dts, now)
+			if shift[track] = dts + offset - captured; i > 0 && (shift[0]-shift[1]).Abs() > 60*time.Millisecond || seed == 0 && l.slip.value != 0 {
+				t.Fatalf("seed %d: at %v the tracks are %v apart", seed, captured, shift[0]-shift[1])
+			}
+		}
+	}
+}
+
 // RFC 3550 §6.4.1: a report's two timestamps are the same instant, also after weeks.
 func TestTicksDoNotOverflow(t *testing.T) {
 	const long = 400 * 24 * time.Hour
