@@ -309,3 +309,27 @@ func TestViewersCountForTheirProject(t *testing.T) {
 		require.Contains(t, n.mayJoin(t, n.place(t, l)), "participants")
 	})
 }
+
+func TestOnlyAHostBroadcastsAMeeting(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		var audit lockedBuffer
+		n := startMeshWith(t, func(c *node.Config) { c.Audit = &audit }, "us-east")[0]
+		alice, bob := userToken(t, "alice"), userToken(t, "bob")
+		require.Eventually(t, func() bool { return n.asUser(t, "alice", "PUT", "/v1/users/me", "").ID != "" }, patience(t), 100*time.Millisecond)
+		visit := `{"link":"` + n.post(t, alice, "/v1/links", `{"admission":"users"}`).Code + `","device":"phone"}`
+		host, other := n.post(t, alice, "/v1/meeting/join", visit), n.post(t, bob, "/v1/meeting/join", visit)
+		joinWith(t, n, host.Token, "alice", personOptions{silent: true})
+		joinWith(t, n, other.Token, "bob", personOptions{silent: true})
+		l := n.makeWatchLink(t, host.Token, `{"title":"private"}`)
+		status, _ := n.ask(t, other.Token, http.MethodDelete, "/v1/broadcasts/"+l.ID, "")
+		require.Equal(t, http.StatusForbidden, status)
+		require.Len(t, n.watchLinks(t, host.Token), 1)
+
+		require.Eventually(t, func() bool { return strings.Contains(audit.String(), "broadcast.withdraw") }, patience(t), 10*time.Millisecond)
+		require.Regexp(t, `"identity":"alice[^\n]*"broadcast.create"[^\n]*`+l.ID+`[^\n]*"outcome":"ok"`, audit.String())
+		require.Regexp(t, `"identity":"bob[^\n]*"broadcast.withdraw"[^\n]*"outcome":"permission_denied"`, audit.String())
+		require.NotContains(t, audit.String(), l.Code)
+		require.NotContains(t, audit.String(), "private")
+	})
+}

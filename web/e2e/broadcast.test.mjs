@@ -95,6 +95,8 @@ describe('a broadcast', () => {
     await alice.connected()
     await press(alice.page, 'broadcast')
     await alice.control('broadcast-panel').getByText('turns end-to-end encryption off').waitFor()
+    const room = await alice.page.evaluate(() => window.__meridian.room.name)
+    await assert.rejects(asBackend(us, room, 'POST', '/v1/broadcasts', {}), /409.*encrypted end to end/)
     await alice.page.getByLabel('Title').fill('Town hall')
     await alice.control('webrtc-viewers').fill('20')
     await alice.press('Start the broadcast')

@@ -4,20 +4,30 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/db"
+	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // This file has the requests of hosts, who are known to have the right to the room.
+
+// protocol is the mesh.Protocol from which nodes know viewers.
+const protocol = 2
 
 // Create makes a link. The room need not be open.
 func (s *Service) Create(ctx context.Context, room mesh.RoomName, t Terms) (*Status, error) {
 	l, err := t.link(room, rand.Text(), time.Now())
 	if err != nil {
 		return nil, err
+	}
+	for _, m := range s.deps.Cluster.Members() {
+		if m.Protocol < protocol { // It would let in any number of viewers, and give them everybody's media.
+			return nil, httpapi.Coded(http.StatusConflict, "not_upgraded", "node "+string(m.ID)+" has a release without broadcasts", "upgrade all nodes")
+		}
 	}
 	if s.deps.Rooms.HasKeys(ctx, room) {
 		if !l.EndEncryption {
