@@ -35,7 +35,7 @@ func TestReferenceErrors(t *testing.T) {
 	explain("agents", refusals["agents"], "Status", "Message")
 	explain("close codes of agents", closeCodes(t, "node/agents", "websocket.StatusCode"), "Code")
 	explain("others", refusals["others"], "Status", "Message")
-	for _, part := range []string{"WHIP", "edges", "recordings", "operators"} { // these errors bring their own way out
+	for _, part := range []string{"WHIP", "edges", "recordings", "broadcasts", "operators"} { // these errors bring their own way out
 		for _, row := range refusals[part] {
 			assert.NotContains(t, row, "", "an error of %s has no text or no hint", part)
 		}
@@ -86,13 +86,15 @@ var refusalForms = map[string]map[string]refusalForm{
 		"Refusal": {part: "calls", columns: []int{1}},
 		"":        {part: "calls", columns: []int{2}}, // the table in refusalOf
 	},
-	"calls/api":        {"httpapi.Coded": {part: "calls", columns: []int{1}}},
-	"internal/account": {"httpapi.Coded": {part: "calls", columns: []int{1}}},
+	"node/internal/broadcast": {"httpapi.Coded": {part: "broadcasts", columns: []int{2, 3}}},
+	"calls/api":               {"httpapi.Coded": {part: "calls", columns: []int{1}}},
+	"internal/account":        {"httpapi.Coded": {part: "calls", columns: []int{1}}},
 }
 
 // partOfFile overrides the part of a form, for the files that serve a group of routes.
 var partOfFile = map[string]string{
 	"node/api/edges.go": "edges", "node/api/tokensource.go": "edges", "node/api/recordings.go": "recordings",
+	"node/api/broadcasts.go": "broadcasts",
 }
 
 // allRefusals returns the HTTP errors in the source as rows, by the part of the page.

@@ -127,7 +127,8 @@ func (p *routeProbe) has(route string) bool {
 	case http.StatusMethodNotAllowed, http.StatusNotImplemented:
 		return false
 	case http.StatusNotFound:
-		return strings.Contains(text, "no such challenge") || strings.Contains(text, "no such demo user") || strings.Contains(text, "no_invitation")
+		return strings.Contains(text, "no such challenge") || strings.Contains(text, "no such demo user") || strings.Contains(text, "no_invitation") ||
+			strings.Contains(text, "no such broadcast")
 	}
 	return true
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/testkit/testdb"
 )
 
 // Viewers come, vanish before they join, leave and return with their old tokens, while the station sees the roster only now and then.
@@ -112,7 +113,12 @@ func TestBadTermsOfABroadcastNameTheField(t *testing.T) {
 }
 
 func TestLinksToWatchAreChangedOnlyByTheirRoom(t *testing.T) {
-	engine, err := sqldb.Open(t.Context(), sqldb.Config{File: filepath.Join(t.TempDir(), "db"), Create: true})
+	t.Run("sqlite", func(t *testing.T) { changeLinks(t, sqldb.Config{File: filepath.Join(t.TempDir(), "db"), Create: true}) })
+	t.Run("postgres", func(t *testing.T) { changeLinks(t, sqldb.Config{Postgres: testdb.Postgres(t), Create: true}) })
+}
+
+func changeLinks(t *testing.T, cfg sqldb.Config) {
+	engine, err := sqldb.Open(t.Context(), cfg)
 	require.NoError(t, err)
 	defer engine.Close()
 	now := time.UnixMilli(1e12).UTC()
@@ -136,6 +142,8 @@ func TestLinksToWatchAreChangedOnlyByTheirRoom(t *testing.T) {
 	require.Equal(t, stored, do(query{ID: l.ID, Room: namesake, Change: &Change{Viewers: new(1)}}))
 	changed := do(query{ID: l.ID, Room: room, Change: &Change{Viewers: new(0)}})[0]
 	require.Equal(t, []any{"Keynote", 0, int64(2)}, []any{changed.Title, changed.Viewers, changed.Version})
+	changed = do(query{ID: l.ID, Room: room, Change: &Change{Title: new("Finale")}})[0]
+	require.Equal(t, []any{"Finale", 0}, []any{changed.Title, changed.Viewers})
 
 	for n := 2; n <= maxRoomLinks+1; n++ {
 		_, stored = add(room)

@@ -24,7 +24,7 @@ const (
 	maxViewers      = 100_000
 	maxTitle        = 200 // characters
 	maxRoomLinks    = 10
-	maxProjectLinks = 10_000
+	maxProjectLinks = 10000
 
 	codeLength = 26 // of rand.Text, which has 130 bits
 	idBytes    = 12

@@ -1,6 +1,9 @@
 // Plays a live playlist: with hls.js, which is loaded only now, or by the browser itself where there are no Media Source Extensions.
 import type { Player, Screen } from './screen'
 
+/** Bits per second, from one player to the next. Without it hls.js would start at the playlist's first rendition, which is the largest. */
+let bandwidth = 2_000_000
+
 /** Throws if the browser can do neither, or hls.js does not load. */
 export async function playHLS(url: string, screen: Screen, lost: () => void): Promise<Player> {
   const video = document.createElement('video')
@@ -33,6 +36,7 @@ async function withLibrary(url: string, video: HTMLVideoElement, lost: () => voi
     liveMaxLatencyDurationCount: 8,
     maxLiveSyncPlaybackRate: 1.1,
     backBufferLength: 10,
+    abrEwmaDefaultEstimate: bandwidth,
   })
   let wasLive = false
   hls.on(Hls.Events.LEVEL_LOADED, (_, { details }) => {
@@ -42,7 +46,10 @@ async function withLibrary(url: string, video: HTMLVideoElement, lost: () => voi
   hls.on(Hls.Events.ERROR, (_, { fatal }) => fatal && queueMicrotask(lost))
   hls.attachMedia(video)
   hls.loadSource(url)
-  return () => hls.destroy()
+  return () => {
+    bandwidth = hls.bandwidthEstimate || bandwidth
+    hls.destroy()
+  }
 }
 
 function natively(url: string, video: HTMLVideoElement, lost: () => void): () => void {
