@@ -112,9 +112,17 @@ func (v *video) beginBridge(p picture) error {
 // endBridge gives up until the next keyframe. Viewers who have got the bridge's frames cannot decode the input's before that.
 func (v *video) endBridge(why error) error {
 	v.notice("viewers wait for the next keyframe, because none can be made for them (%v): set the encoder's keyframe interval to 1 s", why)
+	if b := v.bridge; b != nil && b.active && b.held == nil {
+		v.decodable = false
+	}
+	v.noBridge = true
+	return v.dropBridge()
+}
+
+// dropBridge stops a bridge, if there is one, and sends the frames that it has held up.
+func (v *video) dropBridge() error {
 	b := cmp.Or(v.bridge, &bridge{})
 	v.stop()
-	v.decodable, v.noBridge = v.decodable && (!b.active || b.held != nil), true
 	for _, p := range b.held {
 		if err := v.track.write(0, p.pts, p.data, rtpstream.NoAudioLevel); err != nil {
 			return err

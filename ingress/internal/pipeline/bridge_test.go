@@ -13,16 +13,17 @@ import (
 
 // The test stands in for ffmpeg and the clock.
 func TestBridgeSparesTheOtherViewers(t *testing.T) {
-	c := videoClip(t, frame.H264, "160x90", 5, plainH264)
+	c := videoClip(t, frame.H264, "160x90", 5, plainH264).then(videoClip(t, frame.H264, "160x90", 1, plainH264))
 	const step, asked = time.Second / 30, 60
 	for name, ffmpeg := range map[string]struct {
 		catchUp, probe, keyframe int // frames that pass before it answers
-		takesOverAt              int // 0: never
+		keyframeAt               int // the first keyframe after the start; the input has one at 240
 	}{
 		"fast":                {5, 0, 0, asked + 6},
 		"slow to catch up":    {40, 0, 0, asked + 41 + trialProbes},
-		"slow":                {40, 6, 0, 0},
-		"stalls at the start": {5, 0, 30, 0},
+		"slow":                {40, 6, 0, 240},
+		"stalls at the start": {5, 0, 30, 240},
+		"too late":            {160, 0, 8, 240},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -37,7 +38,7 @@ func TestBridgeSparesTheOtherViewers(t *testing.T) {
 				at int
 			}
 			var answers []answer
-			tookOver := 0
+			keyframeAt := 0
 			for i, f := range c.frames {
 				if p.now = time.Duration(i) * step; i == asked {
 					v.request(rtpstream.KeyframeForJoin)
@@ -62,10 +63,10 @@ func TestBridgeSparesTheOtherViewers(t *testing.T) {
 			require.Len(t, frames, len(c.frames), "the viewers miss no frame")
 			for i := len(frames) - 1; i > 0; i-- {
 				if frames[i].key {
-					tookOver = i
+					keyframeAt = i
 				}
 			}
-			require.Equal(t, ffmpeg.takesOverAt, tookOver)
+			require.Equal(t, ffmpeg.keyframeAt, keyframeAt)
 		})
 	}
 }

@@ -102,7 +102,9 @@ func (v *video) whyTranscode(p picture) string {
 
 func (v *video) pass(p picture) error {
 	if p.key {
-		v.stop()
+		if err := v.dropBridge(); err != nil {
+			return err
+		}
 		if err := v.publishAs(p.codec, []Layer{{p.size.Width, p.size.Height, v.meter.bitrate}}); err != nil {
 			return err
 		}
