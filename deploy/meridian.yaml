@@ -165,6 +165,11 @@ recording:                   # docs/apps/recording.md; the same on all nodes
   max_duration: 12h
   keep: 0                    # a recording's files after its end, such as 30d; 0: for ever
   webhook_networks: []       # private networks in which the webhooks of an egress request, and the streams and buckets of further projects, may be
+  hls:                       # live HLS for a CDN (docs/apps/hls.md)
+    url: ""                  # the CDN's base URL; empty: that of the node which takes the request
+    origin: node             # what the CDN fetches from: node, or bucket for that of storage
+    renditions: [720, 360, 180] # heights below the size that a request asks for
+    max_mbps: 500            # what a node serves
 
 ingress:                     # encoders and cameras (docs/apps/ingress.md); a listener without an address is off
   rtmp: ""                   # such as 0.0.0.0:1935

@@ -55,7 +55,10 @@ type Config struct {
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
-	return Config{Consent: mesh.ConsentTold, Compose: ComposeOnNode, Composers: max(1, runtime.GOMAXPROCS(0)/2), MaxDuration: 12 * time.Hour}
+	return Config{
+		Consent: mesh.ConsentTold, Compose: ComposeOnNode, Composers: max(1, runtime.GOMAXPROCS(0)/2), MaxDuration: 12 * time.Hour,
+		HLS: HLSConfig{}.withDefaults(),
+	}
 }
 
 // Validate returns all problems, each with its key.

@@ -22,9 +22,6 @@ import (
 //
 // They are outside the recording's folder, so that a bucket can open them to a CDN without the sources.
 
-// HLSPath begins the paths at which nodes serve HLS for a CDN.
-const HLSPath = "/v1/hls/"
-
 const (
 	hlsFolder = ".hls"
 	// hlsProtocol is the mesh.Protocol from which nodes know compose.FragmentedHLS.
@@ -128,7 +125,7 @@ func servedByNodes(o *compose.Output) bool {
 }
 
 func (r *Recording) hlsPath(o *compose.Output) string {
-	return HLSPath + r.project().String() + strings.TrimPrefix(o.Directory, hlsFolder)
+	return "/v1/hls/" + r.project().String() + strings.TrimPrefix(o.Directory, hlsFolder)
 }
 
 // LiveHLS finds or starts the recording that makes HLS of a whole room for a CDN, and returns it with the URL of its live playlist. Without

@@ -46,6 +46,9 @@ func kindOfKey(t *testing.T, path string, of reflect.Type) (name, example string
 	}
 	kind, ok := keyKinds[of.Kind()]
 	require.True(t, ok, "add the type of %s to keyKinds", path)
+	if of == reflect.TypeFor[[]int]() {
+		return kind.name, "7777,7778"
+	}
 	return kind.name, kind.example
 }
 

@@ -128,7 +128,7 @@ func (p *routeProbe) has(route string) bool {
 		return false
 	case http.StatusNotFound:
 		return strings.Contains(text, "no such challenge") || strings.Contains(text, "no such demo user") || strings.Contains(text, "no_invitation") ||
-			strings.Contains(text, "no such broadcast")
+			strings.Contains(text, "no such broadcast") || strings.Contains(text, "no such playlist")
 	}
 	return true
 }

@@ -20,7 +20,7 @@ import (
 // not apply: package recording limits the bytes, and maxHLSRequests those that are served at once.
 
 const (
-	hlsRoute = recording.HLSPath + "{project}/{id}/{secret}/{name}"
+	hlsRoute = "/v1/hls/{project}/{id}/{secret}/{name}"
 
 	maxHLSRequests = 4096
 	hlsTimeout     = 30 * time.Second // also for sending the answer

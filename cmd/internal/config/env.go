@@ -86,6 +86,12 @@ func setFromText(v reflect.Value, text string) error {
 		}
 		v.SetInt(int64(n))
 	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Int {
+			if yaml.Unmarshal([]byte("["+strings.Trim(text, "[] ")+"]"), v.Addr().Interface()) != nil {
+				return fmt.Errorf("%q is not a list of whole numbers, such as 720,360", text)
+			}
+			return nil
+		}
 		if v.Type().Elem().Kind() != reflect.String {
 			return decodeText(v, text)
 		}

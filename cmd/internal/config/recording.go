@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -39,11 +41,11 @@ type recordingSection struct {
 	HLS             struct {
 		// The base URL of the CDN in front of live HLS, such as `https://cdn.example.org`. Default: the URL of the node that takes the request.
 		URL string `yaml:"url"`
-		// What the CDN fetches from: `node` for any node, or `bucket` for the bucket of `recording.storage`. Default: `node`.
+		// What the CDN fetches from: `node` for any node, or `bucket` for the bucket of `recording.storage`.
 		Origin string `yaml:"origin"`
 		// The heights of the renditions below the size that a request asks for. Those above three quarters of it are left out. Default: `[720, 360, 180]`.
 		Renditions []int `yaml:"renditions"`
-		// How much live HLS a node serves, in Mbit/s. Further requests get status 503. Default: 500.
+		// How much live HLS a node serves, in Mbit/s. Further requests get status 503.
 		MaxMbps int `yaml:"max_mbps"`
 	} `yaml:"hls"`
 }
@@ -65,7 +67,11 @@ func (s *recordingSection) to(c *recording.Config) {
 	if s.Compose != "" {
 		c.Compose = s.Compose
 	}
-	c.Anyone, c.HLS = s.Anyone, recording.HLSConfig(s.HLS)
+	c.Anyone, c.HLS.URL, c.HLS.Origin = s.Anyone, s.HLS.URL, cmp.Or(s.HLS.Origin, c.HLS.Origin)
+	if len(s.HLS.Renditions) > 0 {
+		c.HLS.Renditions = s.HLS.Renditions
+	}
+	c.HLS.MaxMbps = cmp.Or(s.HLS.MaxMbps, c.HLS.MaxMbps)
 	set(&c.Composers, s.Composers)
 	set((*Duration)(&c.MaxDuration), s.MaxDuration)
 	set((*Duration)(&c.Keep), s.Keep)
