@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/participant"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -85,10 +87,21 @@ func (s *Service) contest(ctx context.Context, e *entry) error {
 	s.mu.Lock()
 	holder := s.runningLocked(e.ID)
 	s.mu.Unlock()
-	if holder != nil && holder.Successor {
-		if sending, err := s.sending.Call(ctx, holder.Node, &e.ID); err == nil && *sending {
-			return errKeyInUse
+	if holder == nil || !holder.Successor {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer func() { cancel(); watching.Wait() }()
+	watching.Go(func() { // The link to a node that has just failed tells that sooner than the request.
+		for wait.For(ctx, 20*time.Millisecond) {
+			if !s.deps.Cluster.Alive(holder.Node) {
+				cancel()
+			}
 		}
+	})
+	if sending, err := s.sending.Call(ctx, holder.Node, &e.ID); err == nil && *sending {
+		return errKeyInUse
 	}
 	return nil
 }

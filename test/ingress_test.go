@@ -197,7 +197,7 @@ func TestEncoderFromItsKeyToItsEnd(t *testing.T) {
 // The killed node owns the room and leads Raft, and the encoder is back before any node has noticed the failure, or after.
 func TestEncoderIsBackAfterItsNodeWasKilled(t *testing.T) {
 	testneed.SlowWithRace(t)
-	for _, pause := range []time.Duration{0, 2 * time.Second, 8 * time.Second} {
+	for _, pause := range []time.Duration{100 * time.Millisecond, 2 * time.Second, 8 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				hooks, app := new(roomEventLog), defaultApplication
@@ -209,7 +209,7 @@ func TestEncoderIsBackAfterItsNodeWasKilled(t *testing.T) {
 				packets := app.join(t, nodes[2], "stage", "viewer", personOptions{silent: true}).counter("encoder", "video")
 				require.True(t, grows(packets.Load))
 
-				kill(t, nodes[0])
+				nodes[0].cut(t, nodes[1], nodes[2]) // The same to the others, but kill returns only seconds later.
 				if time.Sleep(pause); pause > 5*time.Second {
 					list, err := app.ingressClient(nodes[2]).ListIngress(t.Context(), new(livekit.ListIngressRequest))
 					require.NoError(t, err)
@@ -223,10 +223,39 @@ func TestEncoderIsBackAfterItsNodeWasKilled(t *testing.T) {
 				t.Log("video after", time.Since(reconnected))
 				require.Less(t, time.Since(reconnected), 2*time.Second)
 
+				kill(t, nodes[0])
 				time.Sleep(20 * time.Second)
 				require.True(t, grows(packets.Load))
 				require.NotEqual(t, before.ResourceId, app.awaitIngress(t, nodes[2], info.IngressId, ingressPublishing, "").ResourceId)
 				hooks.ingressEvents(t, "started ended started")
+			})
+		})
+	}
+}
+
+// Whichever node counts the project's participants, it may be the one that was killed, with the encoder's place. Any join then waits
+// 1.5 s for it, so an encoder that returns before even the link has noticed the failure can take 2.0 s.
+func TestEncoderOfALimitedProjectIsBackAfterAKill(t *testing.T) {
+	testneed.SlowWithRace(t)
+	for killed := range ingressRegions {
+		t.Run(string(ingressRegions[killed]), func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				nodes := startVotingRTMPMesh(t, nil)
+				lost, next, watched := nodes[killed], nodes[(killed+1)%3], nodes[(killed+2)%3]
+				shop := lost.newApplication(t, "shop", `"limits":{"participants":2,"rooms":1}`)
+				info := shop.newStreamKey(t, lost, "stage")
+				pushRTMP(t, watched, info.StreamKey)
+				time.Sleep(2 * time.Second)
+				pushRTMP(t, lost, info.StreamKey) // It has replaced a connection, so the next one asks its node.
+				packets := shop.join(t, watched, "stage", "viewer", personOptions{silent: true}).counter("encoder", "video")
+				require.True(t, grows(packets.Load))
+				lost.cut(t, next, watched)
+				time.Sleep(500 * time.Millisecond)
+				had, reconnected := packets.Load(), time.Now()
+				pushRTMP(t, next, info.StreamKey)
+				require.Eventually(t, func() bool { return packets.Load() > had }, time.Minute, 10*time.Millisecond)
+				t.Log("video after", time.Since(reconnected))
+				require.Less(t, time.Since(reconnected), 2*time.Second)
 			})
 		})
 	}
@@ -323,6 +352,9 @@ func TestEncodersKeepTheRulesOfTheirProject(t *testing.T) {
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			require.Regexp(c, `"sdk":\s*"rtmp"`, us.asOperator(t, http.MethodGet, "/v1/sessions?project=shop&room=a", ""))
 		}, patience(t), time.Second, "its timeline")
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			require.Regexp(c, `"bytes_in":\s*[1-9]\d{4}`, us.asOperator(t, http.MethodGet, "/v1/projects/shop/usage", ""))
+		}, 5*time.Minute, 5*time.Second, "its usage")
 
 		t.Log("its suspension")
 		obs = pushRTMP(t, eu, first.StreamKey)
