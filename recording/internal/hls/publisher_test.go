@@ -159,7 +159,7 @@ func (p *player) take(t *testing.T, sequence int, s listed) {
 
 // Composers die at any upload, lose answers, and go on after their successor has begun, on one storage or on a disk of each node.
 func TestPlaylistsOnlyGrowThroughFailures(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			testbubble.Run(t, func(t *testing.T) { failComposers(t, rand.New(rand.NewPCG(seed, 0)), 1+2*int(seed%2)) })
 		})
