@@ -89,6 +89,8 @@ func (l *roomEventLog) ingressEvents(t *testing.T, want string) (events []*livek
 // rtmpSender sends H.264 of 160x90 with 10 keyframes a second. Only its headers are valid.
 type rtmpSender struct {
 	frameBytes atomic.Int32
+	ahead      atomic.Int64  // the time.Duration that it adds to its timestamps
+	wider      atomic.Bool   // It sends 192x90.
 	stalled    atomic.Bool   // It sends nothing, and keeps its connection.
 	ended      chan struct{} // closed when the other side has hung up
 	close      func()
@@ -111,8 +113,12 @@ func sendRTMP(t *testing.T, conn gortmplib.Conn, socket net.Conn) *rtmpSender {
 	})
 	wg.Go(func() {
 		for at, err := time.Duration(0), w.Initialize(); err == nil; at += 100 * time.Millisecond {
-			if !s.stalled.Load() {
-				err = w.WriteH264(track, at, at, [][]byte{append([]byte{0x65}, slices.Repeat([]byte{0x88}, int(s.frameBytes.Load()))...)})
+			units := [][]byte{append([]byte{0x65}, slices.Repeat([]byte{0x88}, int(s.frameBytes.Load()))...)}
+			if s.wider.Load() {
+				units = [][]byte{slices.Concat(sps[:5], []byte{0x0c}, sps[6:]), pps, units[0]}
+			}
+			if stamp := at + time.Duration(s.ahead.Load()); !s.stalled.Load() {
+				err = w.WriteH264(track, stamp, stamp, units)
 			}
 			select {
 			case <-s.ended:

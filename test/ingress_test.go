@@ -333,6 +333,40 @@ func TestGuessingStreamKeysIsLimited(t *testing.T) {
 	})
 }
 
+func TestStateNamesWhatAnEncoderDoesWrong(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		app, nodes := defaultApplication, startRTMPMesh(t, nil, "us-east", "eu-west")
+		us, eu := nodes[0], nodes[1]
+		good, bad := app.newStreamKey(t, us, "good"), app.newStreamKey(t, us, "bad")
+		neighbour := pushRTMP(t, us, good.StreamKey)
+		packets := app.join(t, eu, "good", "viewer", personOptions{silent: true}).counter("encoder", "video")
+		require.True(t, grows(packets.Load))
+		had, began := packets.Load(), time.Now()
+		for _, fault := range []struct {
+			cause  string
+			status livekit.IngressState_Status
+			begin  func(*rtmpSender)
+		}{
+			{"the timestamps jumped by +3600 s", ingressPublishing, func(s *rtmpSender) { s.ahead.Store(int64(time.Hour)) }},
+			{"the resolution changed from 160x90 to 192x90", ingressPublishing, func(s *rtmpSender) { s.wider.Store(true) }},
+			{"no media", ingressError, func(s *rtmpSender) { s.stalled.Store(true) }},
+			{"more than 50 Mbit/s", ingressError, func(s *rtmpSender) { s.frameBytes.Store(100e6 / 8 / 10) }},
+		} {
+			obs := pushRTMP(t, us, bad.StreamKey)
+			time.Sleep(2 * time.Second)
+			require.Empty(t, app.awaitIngress(t, eu, bad.IngressId, ingressPublishing, "").Error)
+			fault.begin(obs)
+			app.awaitIngress(t, eu, bad.IngressId, fault.status, fault.cause)
+			time.Sleep(2 * time.Second)
+			require.Equal(t, fault.status == ingressPublishing, obs.connected(), fault.cause)
+			obs.close()
+			time.Sleep(2 * time.Second)
+		}
+		require.True(t, neighbour.connected())
+		require.GreaterOrEqual(t, float64(packets.Load()-had), 10*time.Since(began).Seconds()-2, "the neighbour's viewer has got each frame")
+	})
+}
+
 func TestEncodersKeepTheRulesOfTheirProject(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startRTMPMesh(t, nil, "us-east", "eu-west")

@@ -172,6 +172,12 @@ func TestFFmpegPublishesThroughAnIngress(t *testing.T) {
 		push(t, fmt.Sprintf("%s?streamid=%s", made.URL, made.Key), "-c copy -f mpegts")
 		awaitListed(t, ingress, bothTracks, "--json")
 	})
+	t.Run("with an unknown codec", func(t *testing.T) {
+		ingress := startIngressNode(t, func(c *node.Config) { c.Ingress.RTMP = anyLoopbackPort })
+		made := create(t, ingress)
+		push(t, made.URL+"/"+made.Key, "-c:v flv1 -c:a copy -f flv")
+		awaitListed(t, ingress, `unsupported codec: the video is Sorenson.*send H.264`)
+	})
 	t.Run("as a file, once", func(t *testing.T) {
 		ingress := startIngressNode(t, func(*node.Config) {})
 		files := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(film))))
