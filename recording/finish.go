@@ -196,7 +196,7 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 	task := r.Request.Job
 	task.ID, task.Store, task.Within, task.Live, task.WorkDir = r.ID, j.s.storage, folderOf(r.project()), live, j.s.workDir(r.ID)
 	task.Layout = "" // the timeline has the first one, and each change
-	task.Latest, task.Leg, task.Node = j.latestOutputs, r.Leg, string(r.Node)
+	task.Latest, task.Leg, task.Node, task.OwnDisk = j.latestOutputs, r.Leg, string(r.Node), !j.s.cfg.shared()
 	if r.project() != mesh.DefaultProject {
 		task.OnlyPublic, task.Networks = true, j.s.cfg.WebhookNetworks
 	}

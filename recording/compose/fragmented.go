@@ -54,7 +54,7 @@ func (o *output) fragmented(ctx context.Context) error {
 	}
 	var publisher *hls.Publisher
 	err := patiently(ctx, func() (err error) {
-		place := hls.Place{Store: o.store, Directory: o.Directory, Live: o.LivePlaylist, Whole: o.Path}
+		place := hls.Place{Store: o.store, OwnDisk: job.OwnDisk && o.Store == nil, Directory: o.Directory, Live: o.LivePlaylist, Whole: o.Path}
 		publisher, err = hls.Claim(ctx, place, stream, hls.Owner{Leg: max(1, job.Leg), Node: job.Node})
 		return err
 	})

@@ -96,6 +96,8 @@ type Job struct {
 	// Leg and Node are those of the recording. Of two composers of FragmentedHLS, that of the later leg publishes.
 	Leg  int    `json:"leg,omitempty"`
 	Node string `json:"node,omitempty"`
+	// OwnDisk says that the composers of other nodes have another Store.
+	OwnDisk bool `json:"own_disk,omitempty"`
 
 	// OnlyPublic keeps the TCP connections of streams to public addresses and to those in Networks.
 	OnlyPublic bool           `json:"only_public,omitempty"`

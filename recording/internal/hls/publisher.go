@@ -27,6 +27,7 @@ var ErrSuperseded = errors.New("another composer has taken over the playlists")
 // Place says where a broadcast is stored.
 type Place struct {
 	Store     *storage.Store
+	OwnDisk   bool // composers on other nodes have another Store
 	Directory string
 	// Live and Whole are the paths of copies of the multivariant playlists; "": none.
 	Live, Whole string
@@ -87,7 +88,7 @@ func (p *Publisher) Add(ctx context.Context, index int, renditions [][]*Track) e
 	}
 	next := state{Format: stateFormat, Runs: slices.Clone(p.state.Runs), Stats: map[string]measured{}}
 	if maps.Copy(next.Stats, p.state.Stats); !p.begun {
-		next.begin(p.owner.Run, p.owner.Leg, index)
+		next.begin(p.owner.Run, p.owner.Leg, index, p.place.OwnDisk)
 	}
 	r := &next.Runs[len(next.Runs)-1]
 	// Packets of audio do not end with a segment, so only the last one has another duration.

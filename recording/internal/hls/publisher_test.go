@@ -36,6 +36,7 @@ const keyframe = "\x00\x00\x00\x01\x09\x10\x00\x00\x00\x01\x67\x42\xc0\x0a\xda\x
 type disk struct {
 	*tests3.Server
 	store *storage.Store
+	own   bool // other nodes have other disks
 
 	mu      sync.Mutex
 	hook    func(r *http.Request) (arrives, answered bool)
@@ -74,7 +75,7 @@ func (d *disk) text(name string) string {
 }
 
 func (d *disk) claim(ctx context.Context, leg int) (*Publisher, error) {
-	return Claim(ctx, Place{Store: d.store, Directory: "d", Whole: "a/b c.m3u8"}, testStream, Owner{Leg: leg})
+	return Claim(ctx, Place{Store: d.store, OwnDisk: d.own, Directory: "d", Whole: "a/b c.m3u8"}, testStream, Owner{Leg: leg})
 }
 
 func addSegment(t *testing.T, p *Publisher, index int) error {
@@ -170,6 +171,7 @@ func failComposers(t *testing.T, random *rand.Rand, nodes int) {
 	disks := make([]*disk, nodes)
 	for i := range disks {
 		disks[i] = newDisk(t)
+		disks[i].own = nodes > 1
 	}
 	viewer, now, leg := &player{seen: map[int]listed{}}, 0, 0
 	var d, formerDisk *disk
@@ -219,6 +221,8 @@ func failComposers(t *testing.T, random *rand.Rand, nodes int) {
 	whole.reload(t, d, "90p-all.m3u8")
 	require.True(t, whole.ended)
 	require.Len(t, whole.seen, last.Totals().Segments)
+	require.True(t, nodes > 1 || len(viewer.seen) == len(whole.seen) && viewer.next == len(whole.seen)+legSlack*(last.state.Runs[0].Leg-1)+last.state.Runs[0].First,
+		"one storage skips no number")
 	for _, s := range viewer.seen {
 		require.True(t, nodes > 1 || strings.Contains(d.text("90p-all.m3u8"), s.name))
 	}

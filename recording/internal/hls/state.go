@@ -43,11 +43,11 @@ func (s *state) next() int {
 
 // begin adds a run whose first segment is not before next. If a leg since the last run may have published on another disk, its numbers
 // exceed any of that leg, for which Sequence ≤ First + legSlack × (Leg − 1) and Discontinuity ≤ Leg − 1 hold.
-func (s *state) begin(id string, leg, first int) {
+func (s *state) begin(id string, leg, first int, ownDisk bool) {
 	r := run{ID: id, Leg: leg, First: first, Sequence: first + legSlack*(leg-1), Discontinuity: leg - 1}
 	if n := len(s.Runs); n > 0 {
 		last := s.Runs[n-1]
-		if r.Discontinuity = max(r.Discontinuity, last.Discontinuity+1); last.Leg >= leg-1 {
+		if r.Discontinuity = max(r.Discontinuity, last.Discontinuity+1); !ownDisk || last.Leg >= leg-1 {
 			r.Sequence, r.Discontinuity = last.Sequence+last.Count, last.Discontinuity+1
 		}
 	}
