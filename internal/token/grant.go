@@ -11,7 +11,7 @@ type Grant struct {
 	// Allows recording. Without `roomJoin` it allows all methods of the Egress service, and listing, stopping and deleting at
 	// `/v1/recordings`, for all rooms. With `roomJoin` it allows `/v1/recordings`, and starting and listing recordings, for `room` only.
 	RoomRecord bool `json:"roomRecord,omitempty"`
-	// Allows moderating `room`: every method of RoomService that `roomCreate` and `roomList` do not cover, and those of AgentDispatchService.
+	// Allows moderating `room`: every method of RoomService that `roomCreate` and `roomList` do not cover, those of AgentDispatchService, and `/v1/broadcasts`.
 	RoomAdmin bool `json:"roomAdmin,omitempty"`
 	// Allows joining `room` with an SDK, by WHIP or by WHEP.
 	RoomJoin bool `json:"roomJoin,omitempty"`

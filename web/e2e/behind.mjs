@@ -10,7 +10,7 @@ const { values } = parseArgs({ options: { seconds: { type: 'string', default: '3
 const [seconds, height] = [Number(values.seconds), Number(values.height)]
 if (!(seconds >= 1) || ![180, 360, 720, 1080].includes(height)) throw new Error('--seconds must be at least 1, and --height 180, 360, 720 or 1080')
 
-const mesh = await startMesh('behind-mesh', ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'], { ownSession: true })
+const mesh = await startMesh('behind-mesh', ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'])
 let browser, encoder
 try {
   const [us, eu] = mesh.regions

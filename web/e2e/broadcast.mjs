@@ -24,13 +24,13 @@ export async function makeStreamKey(node, room) {
   return made.stream_key ?? made.streamKey
 }
 
-/** Returns a grey frame. Its first two stripes have the time and its complement, and below them is noise, which needs a real bitrate. */
+/** Returns a grey frame. Its first two stripes have the time and its complement, and the last has noise, so that it has a real bitrate. */
 function frameAt(now) {
   const frame = Buffer.alloc(columns * rows)
   const time = Math.round(now / clockMs)
   for (let i = 0; i < frame.length; i++) {
     const [stripe, bit] = [Math.floor((6 * i) / frame.length), (time >> Math.floor(((i % columns) * clockBits) / columns)) & 1]
-    frame[i] = stripe < 2 ? 255 * (bit ^ stripe) : 96 + 64 * Math.random()
+    frame[i] = stripe < 2 ? 255 * (bit ^ stripe) : stripe < 5 ? 128 : 96 + 64 * Math.random()
   }
   return frame
 }

@@ -27,7 +27,7 @@ function withoutUDP() {
 }
 
 describe('a broadcast', () => {
-  const scene = useMesh('broadcast-mesh', { args: ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'], ownSession: true })
+  const scene = useMesh('broadcast-mesh', { args: ['--regions', 'us-east,eu-west', '--delay', 'us-east:eu-west=40ms'] })
 
   scene('from OBS plays by WebRTC up to the number, and by HLS beyond it', async ({ us, eu, room, browser }) => {
     const link = await makeBroadcast(us, room, { title: 'Keynote', webrtc_viewers: 1 })
@@ -121,7 +121,7 @@ describe('a broadcast', () => {
 })
 
 describe("a broadcast whose encoder's node is killed", () => {
-  const scene = useMesh('broadcast-failover-mesh', { ownSession: true })
+  const scene = useMesh('broadcast-failover-mesh')
 
   scene('goes on in both kinds of players without a reload', async ({ us, eu, room, browser }) => {
     const [link, key] = [await makeBroadcast(us, room, { webrtc_viewers: 1 }), await makeStreamKey(us, room)]

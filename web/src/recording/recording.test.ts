@@ -132,3 +132,13 @@ it('describes recordings', () => {
   expect(measures(recording())).toEqual([])
   expect(startText(recording({ started_at: '' }))).toBe('EG_1')
 })
+
+it('tells somebody who has agreed to a recording when a broadcast begins', async () => {
+  const consent = new Consent({ consent: () => Promise.resolve() }, () => undefined)
+  const recorded = { 'meridian.recording': 'asked', 'meridian.consent': 'yes' }
+  const after = (attributes: Record<string, string>) => (consent.update(true, attributes), consent.view)
+  expect(after(recorded)?.open).toBe(false)
+  expect(after({ ...recorded, 'meridian.broadcast': 'true' })).toMatchObject({ open: true, broadcast: true })
+  await consent.answer(true)
+  expect(after({ ...recorded, 'meridian.broadcast': 'true' })?.open).toBe(false)
+})

@@ -69,13 +69,13 @@ export function BroadcastPanel({ pass, encrypted, say, onClose }: Props) {
               <input className="link-field" dir="ltr" readOnly value={url} aria-label={t('Link')} onFocus={(e) => e.target.select()} data-testid="watch-link" />
               <button type="button" className="button primary" onClick={() => void shareLink(url).then((copied) => copied && say(t('Invite link copied')))}><LinkIcon size={20} />{t('Share the link')}</button>
               <dl className="watching">
-                <div><dt>{t('In real time (WebRTC)')}</dt><dd data-testid="watching-webrtc">{t('{taken} of {places}', { taken: webrtc, places: link.webrtc_viewers })}</dd></div>
-                <div><dt>{t('Seconds behind (HLS)')}</dt><dd data-testid="watching-hls">{hls_estimated && '≈ '}{hls}</dd></div>
+                <div><dt>{t('Viewers in real time')} (WebRTC)</dt><dd data-testid="watching-webrtc">{t('{taken} of {places}', { taken: webrtc, places: link.webrtc_viewers })}</dd></div>
+                <div><dt>{t('Other viewers')} (HLS)</dt><dd data-testid="watching-hls">{hls_estimated && '≈ '}{hls}</dd></div>
               </dl>
               {link.problem && <p className="recording-note">{sentence(link.problem)}</p>}
               {link.hls_problem && <p className="recording-note">{t('Viewers beyond the number cannot watch.')} {sentence(link.hls_problem)}</p>}
-              <TermsForm key={`${link.webrtc_viewers} ${link.title}`} link={link} busy={busy} onSubmit={(terms) => void act(() => api.change(link.id, terms))} />
               <button type="button" className="button harmful" aria-disabled={busy} onClick={() => void act(() => api.withdraw(link.id), t('The link no longer works'))}>{t('End the broadcast')}</button>
+              <TermsForm key={`${link.webrtc_viewers} ${link.title}`} link={link} busy={busy} onSubmit={(terms) => void act(() => api.change(link.id, terms))} />
             </section>
           )
         })}
@@ -96,7 +96,7 @@ function TermsForm({ link, busy, onSubmit }: { link?: Terms; busy: boolean; onSu
     <form className="stack" onSubmit={submit}>
       <label className="field"><span>{t('Title')}</span><input dir="auto" maxLength={200} value={title} onChange={(e) => setTitle(e.target.value)} /></label>
       <label className="field">
-        <span>{t('Viewers in real time')}</span>
+        <span>{t('Places in real time')}</span>
         <input type="number" inputMode="numeric" required min={0} max={100_000} value={viewers} onChange={(e) => setViewers(e.target.value)} data-testid="webrtc-viewers" />
       </label>
       <p className="panel-hint">{t('Any number of others can watch a few seconds behind.')}</p>
