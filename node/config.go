@@ -272,6 +272,9 @@ func (c *Config) Validate() error {
 	if c.Ingress.RTMPS.IsValid() && !c.HTTP.TLS.On() {
 		bad("ingress.rtmps: needs the node's certificate: set http.tls.mode to acme or files, or let a proxy pass TLS on to ingress.rtmp")
 	}
+	if in := &c.Ingress; (in.RTMP.IsValid() || in.RTMPS.IsValid() || in.SRT.IsValid()) && c.Projects.SealKey == "" {
+		bad("ingress: its listeners need projects.seal_key, which encrypts stream keys: set it to the output of 'openssl rand -hex 32', the same on all nodes")
+	}
 	if c.Rooms.EmptyTimeout <= 0 || c.Rooms.DepartureTimeout <= 0 {
 		bad("rooms: empty_timeout and departure_timeout must be positive")
 	}
