@@ -82,7 +82,9 @@ func (l *listeners) url(host string) string {
 func (s *Service) serveEncoder(ctx context.Context, enc *input.Encoder) error {
 	session, err := s.Open(ctx, Encoder{Protocol: string(enc.Protocol), Key: enc.Key, Addr: enc.Remote.Addr()})
 	if err != nil {
-		s.log.Debug("encoder refused", "protocol", enc.Protocol, "addr", enc.Remote.Addr(), "err", err)
+		if s.refusals.IsNew(enc.Remote.Addr().String(), describe(err)) { // An encoder of SRT gets only a number.
+			s.log.Warn("encoder refused", "protocol", enc.Protocol, "addr", enc.Remote.Addr(), "err", describe(err))
+		}
 		return refusal{err}
 	}
 	if err = s.checkPin(session.entry); err == nil {

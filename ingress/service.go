@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/logonce"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -34,6 +35,7 @@ type Service struct {
 	store       *store
 	listeners   listeners
 	guesses     *guessLimiter
+	refusals    logonce.Problems
 	transcoders chan struct{} // has an element for each session that transcodes video
 	sending     *cluster.Method[string, bool]
 	toReview    chan struct{}

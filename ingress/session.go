@@ -84,7 +84,7 @@ func (s *Session) Request() participant.Request {
 func (e *entry) request(protocol string, addr netip.Addr) participant.Request {
 	return participant.Request{
 		Room: e.room(), Identity: mesh.Identity(e.info.GetParticipantIdentity()), Kind: "ingress",
-		Name: e.info.GetParticipantName(), Metadata: e.info.GetParticipantMetadata(), Attributes: map[string]string{"ingress.ingressID": e.ID},
+		Name: e.info.GetParticipantName(), Metadata: e.info.GetParticipantMetadata(), Attributes: map[string]string{mesh.IngressAttribute: e.ID},
 		Permission: mesh.Permission{CanPublish: true, CanUpdateMetadata: true}, Protocol: protocol, RemoteAddr: addr,
 	}
 }

@@ -200,7 +200,7 @@ func newRTMPCamera(t *testing.T) *rtmpCamera {
 				return
 			}
 			conn := &gortmplib.ServerConn{RW: socket}
-			serves := !c.off.Load() && conn.Initialize() == nil && conn.Accept() == nil
+			serves := !c.off.Load() && conn.Initialize() == nil && conn.AcceptConn() == nil
 			c.mu.Lock()
 			if c.attempts++; serves {
 				c.senders = append(c.senders, sendRTMP(t, conn, socket))

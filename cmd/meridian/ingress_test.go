@@ -81,6 +81,10 @@ func TestIngressCommands(t *testing.T) {
 	require.NotContains(t, ingress("list"), key)
 	require.Contains(t, ingress("list", id), key)
 	require.Contains(t, ingress("list", "--room", "other", "--json"), "H264_720P_30FPS_1_LAYER")
+	require.Contains(t, ingress("create", "--room", "finals"), "as encoder-2.")
+	require.Contains(t, ingress("update", id, "--enabled", "false"), "--enabled=false")
+	require.Contains(t, ingress("delete", key), "begins with IN_")
+	require.Contains(t, ingress("create", "--room", "r", "--pull", "127.0.0.1:8080/film.mp4"), "must begin with http://")
 	require.Contains(t, ingress("delete", id), "is deleted")
 	require.Equal(t, "ingress does not exist", ingress("delete", id))
 	t.Setenv("MERIDIAN_API_SECRET", strings.Repeat("x", 32))
@@ -115,6 +119,9 @@ func TestIngressNamesWhatTheNodeLacks(t *testing.T) {
 	cfg := n.Config
 	cfg.DataDir, cfg.HTTP.Listen, cfg.Mesh.Advertise, cfg.Mesh.Listen = t.TempDir(), anyLoopbackPort, cfg.Mesh.Listen, anyLoopbackPort
 	cfg.Ingress.RTMP = netip.MustParseAddrPort(taken.Addr().String())
+	require.ErrorContains(t, cfg.Validate(), "ingress: its listeners need projects.seal_key")
+	cfg.Projects.SealKey = testSealKey
+	require.NoError(t, node.DryRun(cfg), "check-config runs beside the node that has the port")
 	_, err = node.New(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	require.Regexp(t, `ingress.rtmp: .*another program`, err)
 	cfg.Ingress.RTMPS = cfg.Ingress.RTMP

@@ -12,6 +12,9 @@ const (
 	ViewerKind = "egress"
 )
 
+// IngressAttribute is the ID of a participant's ingress.
+const IngressAttribute = "ingress.ingressID"
+
 // Viewer reports whether the participant watches by a link. It gets no data, and only the sources of those who are Broadcast.
 func (p *Participant) Viewer() bool {
 	return p.Kind == ViewerKind && p.Attributes[ViewerAttribute] != ""

@@ -38,15 +38,16 @@ func (o *ingressOptions) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 // ask calls a method of livekit.Ingress.
 func (o *ingressOptions) ask(ctx context.Context, method string, request map[string]any, into any) error {
 	key, secret := os.Getenv("MERIDIAN_API_KEY"), os.Getenv("MERIDIAN_API_SECRET")
-	if (key == "") != (secret == "") {
+	switch {
+	case (key == "") != (secret == ""):
 		return cli.UsageError("set both MERIDIAN_API_KEY and MERIDIAN_API_SECRET")
-	} else if key == "" && o.Config != "" {
+	case key == "" && o.Config != "":
 		loaded, err := config.Source{File: o.Config}.Read()
 		if err != nil {
 			return err
 		}
 		key, secret = loaded.Node.Keys.SignerFor(mesh.DefaultProject, "")
-	} else if key == "" {
+	case key == "":
 		key, secret = devmesh.Key, devmesh.Secret
 	}
 	c, err := o.clientWith(request)
@@ -64,6 +65,47 @@ func (o *ingressOptions) ask(ctx context.Context, method string, request map[str
 		return refused
 	}
 	return err
+}
+
+// list returns the ingresses with a room or an ID, or all.
+func (o *ingressOptions) list(ctx context.Context, room, id string) (all []ingressInfo, _ error) {
+	for after, more := "", true; more; more = after != "" {
+		var page struct {
+			Items []ingressInfo
+			Next  struct{ Token string } `json:"next_page_token"`
+		}
+		q := map[string]any{"room_name": room, "ingress_id": id, "page_token": map[string]string{"token": after}}
+		if err := o.ask(ctx, "ListIngress", q, &page); err != nil {
+			return nil, err
+		}
+		all, after = append(all, page.Items...), page.Next.Token
+	}
+	return all, nil
+}
+
+// freeIdentity returns one that no other ingress of the room has, since two with the same would replace each other.
+func (o *ingressOptions) freeIdentity(ctx context.Context, room string) (string, error) {
+	others, err := o.list(ctx, room, "")
+	taken := map[string]bool{}
+	for i := range others {
+		taken[others[i].Identity] = true
+	}
+	identity := "encoder"
+	for n := 2; taken[identity]; n++ {
+		identity = fmt.Sprintf("encoder-%d", n)
+	}
+	return identity, err
+}
+
+// takesIngressID does not repeat the argument, which may be a stream key.
+func takesIngressID(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 2 && (args[1] == "true" || args[1] == "false"):
+		return cli.UsageError("write true or false after an equals sign, as in --enabled=false")
+	case len(args) != 1 || !strings.HasPrefix(args[0], "IN_"):
+		return cli.UsageError("%s takes the ID of one ingress, which begins with IN_: 'meridian ingress list' shows it", cmd.CommandPath())
+	}
+	return nil
 }
 
 // change calls a method that returns an ingress, and prints that.
@@ -119,10 +161,10 @@ first one in --config, else that of 'meridian dev'.`,
 }
 
 // addIngressFields defines the flags that create and update share, and returns a function that makes a request of those that are set.
-func addIngressFields(f *pflag.FlagSet, identity string) (request func() map[string]any) {
+func addIngressFields(f *pflag.FlagSet) (request func() map[string]any) {
 	texts := map[string]*string{
 		"room_name":            f.String("room", "", "the room to publish in"),
-		"participant_identity": f.String("identity", identity, "the participant's identity"),
+		"participant_identity": f.String("identity", "", "the participant's identity; a new ingress gets encoder, or encoder-2 if its room has that"),
 		"participant_name":     f.String("participant-name", "", "the participant's display name"),
 		"name":                 f.String("name", "", "a name for the list"),
 	}
@@ -152,14 +194,20 @@ func ingressCreateCommand(o *ingressOptions) *cobra.Command {
 		Example:    "  meridian ingress create --room stage\n  meridian ingress create --room lobby --identity camera --pull rtsp://192.168.1.20/stream1",
 	}
 	o.add(cmd, cobra.NoArgs)
-	request := addIngressFields(cmd.Flags(), "encoder")
+	request := addIngressFields(cmd.Flags())
 	whip := cmd.Flags().Bool("whip", false, "the encoder uses WHIP")
 	pull := cmd.Flags().String("pull", "", "URL of a camera, a stream or a file")
 	cmd.MarkFlagsMutuallyExclusive("whip", "pull")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		q := request()
-		if q["room_name"] == "" {
+		room, _ := q["room_name"].(string)
+		if room == "" {
 			return cli.UsageError("name the room with --room")
+		}
+		if q["participant_identity"] == "" {
+			if q["participant_identity"], err = o.freeIdentity(cmd.Context(), room); err != nil {
+				return err
+			}
 		}
 		if *pull == "-" {
 			*pull, _ = bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // The node refuses an empty one.
@@ -184,19 +232,11 @@ func ingressListCommand(o *ingressOptions) *cobra.Command {
 	o.add(cmd, cobra.MaximumNArgs(1))
 	room := cmd.Flags().String("room", "", "only those of this room")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		var all []ingressInfo
-		items := []json.RawMessage{}
-		for after, more := "", true; more; more = after != "" {
-			var page struct {
-				Items []ingressInfo
-				Next  struct{ Token string } `json:"next_page_token"`
-			}
-			q := map[string]any{"room_name": *room, "ingress_id": strings.Join(args, ""), "page_token": map[string]string{"token": after}}
-			if err := o.ask(cmd.Context(), "ListIngress", q, &page); err != nil {
-				return err
-			}
-			all, after = append(all, page.Items...), page.Next.Token
+		all, err := o.list(cmd.Context(), *room, strings.Join(args, ""))
+		if err != nil {
+			return err
 		}
+		items := []json.RawMessage{}
 		for i := range all {
 			items = append(items, all[i].whole)
 		}
@@ -218,8 +258,8 @@ func ingressUpdateCommand(o *ingressOptions) *cobra.Command {
 		Long:       "Any change but that of --name disconnects a running encoder. The stream key stays.",
 		Example:    "  meridian ingress update IN_7hQk2mXw9TzB --room finals\n  meridian ingress update IN_7hQk2mXw9TzB --enabled=false",
 	}
-	o.add(cmd, takesOne("the ID of one ingress, as 'meridian ingress list' shows it"))
-	request := addIngressFields(cmd.Flags(), "")
+	o.add(cmd, takesIngressID)
+	request := addIngressFields(cmd.Flags())
 	enabled := cmd.Flags().Bool("enabled", false, "false ends the stream and refuses the key; true takes it again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		q := request()
@@ -241,7 +281,7 @@ func ingressDeleteCommand(o *ingressOptions) *cobra.Command {
 			return o.change(cmd, "DeleteIngress", map[string]any{"ingress_id": args[0]}, func(t *terminalText, i *ingressInfo) { t.line("Ingress %s is deleted.", i.ID) })
 		},
 	}
-	o.add(cmd, takesOne("the ID of one ingress, as 'meridian ingress list' shows it"))
+	o.add(cmd, takesIngressID)
 	return cmd
 }
 

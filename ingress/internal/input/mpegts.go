@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/opus"
@@ -61,7 +62,8 @@ func newTS(s *stream, clock *unwrapper) *ts {
 func (d *ts) Write(p []byte) (int, error) {
 	b := p
 	if len(d.rest) > 0 {
-		b = append(d.rest, p...)
+		d.rest = append(d.rest, p...)
+		b = d.rest
 	}
 	for len(b) >= tsPacketBytes {
 		if b[0] != tsSync {
@@ -284,7 +286,7 @@ func (d *ts) audio() (err error) {
 	case d.audioCodec == frame.Opus:
 		return d.opus(at, payload)
 	case len(d.audioRest) > 0: // The time is that of the first frame that starts here.
-		joined := append(d.audioRest, payload...)
+		joined := slices.Concat(d.audioRest, payload)
 		if h, ok := parseAudioHeader(joined); ok && h.size >= len(d.audioRest) && h.size <= len(joined) {
 			_, _, err = d.s.framedAudio(d.audioEnd, joined[:h.size])
 			payload = joined[h.size:]

@@ -103,10 +103,10 @@ func parseURL(raw string) (*url.URL, error) {
 		return nil, fmt.Errorf("the URL is longer than %d bytes", maxURLBytes)
 	}
 	u, err := url.Parse(raw)
-	if err != nil {
+	if err != nil && strings.Contains(raw, "://") {
 		return nil, errors.New("the URL is malformed: percent-encode special characters, also those of a password")
 	}
-	if !slices.Contains([]string{"http", "https", "rtsp", "rtsps", "rtmp", "rtmps", "srt"}, u.Scheme) || u.Hostname() == "" {
+	if err != nil || !slices.Contains([]string{"http", "https", "rtsp", "rtsps", "rtmp", "rtmps", "srt"}, u.Scheme) || u.Hostname() == "" {
 		return nil, errors.New("the URL must begin with http://, https://, rtsp://, rtsps://, rtmp://, rtmps:// or srt://, and a host")
 	}
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {

@@ -225,5 +225,5 @@ func formatName(f format.Format) string {
 	if _, unknown := f.(*format.Generic); unknown {
 		return fmt.Sprintf("%+.40q", f.RTPMap())
 	}
-	return f.Codec()
+	return f.Codec() //nolint:staticcheck // It is for a message, and formats with a static payload type have no other name.
 }

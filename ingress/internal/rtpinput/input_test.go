@@ -43,7 +43,8 @@ func (s *sender) DemandChanged()                                  {}
 func (s *sender) write(encoding uint8, seq, number int, last bool, payload []byte) {
 	p := s.pool.GetFor(12 + len(payload))
 	defer p.Release()
-	b := append(p.Buffer()[:0], 0x80, 96)
+	b := p.Buffer()[:2]
+	b[0], b[1] = 0x80, 96
 	if last {
 		b[1] |= 0x80
 	}
