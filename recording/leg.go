@@ -140,7 +140,8 @@ func (l *leg) applyPerson(r *Recording, p *mesh.Participant) *person {
 	who := l.people[p.Identity]
 	audience := r.Request.Kind == OfRoom && (p.Helper() || !p.Permission.CanPublish)
 	if who == nil || who.name != p.Name || who.audience != audience {
-		l.add(timeline.Event{Type: timeline.Joined, Identity: string(p.Identity), Name: p.Name, Audience: audience})
+		plain := p.Name == "" && p.Kind == "ingress" && p.Attributes[mesh.IngressAttribute] != ""
+		l.add(timeline.Event{Type: timeline.Joined, Identity: string(p.Identity), Name: p.Name, Audience: audience, Plain: plain})
 	}
 	if who == nil || who.id != p.ID { // it may have returned on another device, with another clock
 		who = &person{id: p.ID, clock: track.NewClock()}

@@ -62,7 +62,9 @@ func (c *Canvas) Paint(s *scene.Scene, pictures []Picture) Picture {
 			if 2*shown.Dx() < tile.Place.Dx() { // too narrow for a name
 				shown = tile.Place
 			}
-			c.label(shown, caption(tile))
+			if !tile.Plain {
+				c.label(shown, caption(tile))
+			}
 		}
 		if tile.Speaking {
 			c.frame.surround(tile.Place, tile.Place.Inset(max(2, c.frame.Size.Y/360&^1)), theme.speaking)

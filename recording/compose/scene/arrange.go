@@ -28,7 +28,7 @@ func (d *director) scene(now time.Duration) Scene {
 	var faces, screens, sounds []candidate
 	people := d.present()
 	for _, p := range people {
-		tile := Tile{Name: cmp.Or(p.name, p.identity), Speaking: p.identity == d.speaker, Muted: d.micMuted(p)}
+		tile := Tile{Name: cmp.Or(p.name, p.identity), Speaking: p.identity == d.speaker && !p.plain, Muted: d.micMuted(p), Plain: p.plain}
 		n, shared := len(faces), len(screens)
 		for _, kind := range []timeline.Kind{timeline.Camera, timeline.Screen, timeline.Microphone, timeline.ScreenAudio} {
 			files, l := d.files(p, kind)
@@ -38,7 +38,7 @@ func (d *director) scene(now time.Duration) Scene {
 					sounds = append(sounds, candidate{Tile{File: tile.File, Muted: muted}, p})
 				case muted:
 				case kind == timeline.Screen:
-					screens = append(screens, candidate{Tile{Name: tile.Name, File: tile.File}, p})
+					screens = append(screens, candidate{Tile{Name: tile.Name, File: tile.File, Plain: p.plain}, p})
 				default:
 					faces = append(faces, candidate{tile, p})
 				}

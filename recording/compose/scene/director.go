@@ -54,6 +54,7 @@ type person struct {
 	spoke          time.Duration // when last; -1 if never
 	declined       bool
 	audience       bool
+	plain          bool
 }
 
 type gap struct {
@@ -145,6 +146,7 @@ func (d *director) apply(c cue, now time.Duration) bool {
 		d.gaps = append(d.gaps, gap{c.leg, millis(c.Until)})
 	case timeline.Joined:
 		l.present[c.Identity], d.person(c.Identity).name, d.plan.Attended = true, c.Name, true
+		d.person(c.Identity).plain = c.Plain
 		d.person(c.Identity).audience = c.Audience
 	case timeline.Left:
 		delete(l.present, c.Identity)

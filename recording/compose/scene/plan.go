@@ -26,6 +26,7 @@ type Tile struct {
 	File     File   // without a Name if there is no picture
 	Speaking bool
 	Muted    bool // the microphone is muted
+	Plain    bool // a picture is shown without a caption
 }
 
 // Scene is what is seen and heard from At until the next scene.

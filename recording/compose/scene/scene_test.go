@@ -61,6 +61,16 @@ func TestNamesStandInForPictures(t *testing.T) {
 	require.Equal(t, 8*time.Second, p.End())
 }
 
+func TestEncoderWithoutANameIsShownPlain(t *testing.T) {
+	for _, plain := range []bool{false, true} {
+		p := Direct([][]event{{
+			{Type: timeline.Joined, Identity: "encoder", Plain: plain}, joined(0, "ada"), file(0, "encoder", timeline.Camera, "v"), speaks(0, "encoder"), alive(9000),
+		}}, Options{Canvas: hd})
+		tile := p.At(8 * time.Second).Tiles[0]
+		require.Equal(t, [2]bool{plain, !plain}, [2]bool{tile.Plain, tile.Speaking})
+	}
+}
+
 func TestLegs(t *testing.T) {
 	first := func(last int64) []event {
 		return []event{file(0, "ada", timeline.Camera, "1v"), file(0, "ada", timeline.Microphone, "1a"), file(0, "bob", timeline.Microphone, "1b"), alive(last)}
