@@ -26,6 +26,7 @@ import (
 
 type watchLink struct {
 	ID, Code, URL, Title, State, Problem string
+	Playlist                             string `json:"hls_url"`
 	Watching                             struct{ WebRTC, HLS int }
 }
 
@@ -233,6 +234,41 @@ func TestBroadcastOutlastsTheLossOfANode(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPlaylistOutlastsAGapOfItsPublisher(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n, host := startBroadcastMesh(t, mesh.ConsentTold, "us-east")[0], defaultApplication.hostOf(t, "stage")
+		l := n.makeWatchLink(t, host, `{"webrtc_viewers":0}`)
+		alice := join(t, n, "stage", "alice", personOptions{})
+		n.showsViewers(t, l, `"hls_url"`)
+		before := n.watchLinks(t, host)[0].Playlist
+		alice.Disconnect()
+		n.showsViewers(t, l, `"state":"waiting"`)
+		time.Sleep(10 * time.Second)
+		join(t, n, "stage", "alice", personOptions{})
+		n.showsViewers(t, l, `"state":"live"`)
+		time.Sleep(5 * time.Second)
+		require.Equal(t, before, n.watchLinks(t, host)[0].Playlist)
+	})
+}
+
+func TestHostIsToldWhatIsWrongWithARequest(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		n, host := startBroadcastMesh(t, mesh.ConsentTold, "us-east")[0], defaultApplication.hostOf(t, "stage")
+		link := "/v1/broadcasts/" + n.makeWatchLink(t, host, `{}`).ID
+		for _, c := range [][4]string{
+			{http.MethodPost, "/v1/broadcasts", `{"room":"other"}`, `unknown field \"room`},
+			{http.MethodPost, "/v1/broadcasts", `{"webrtc_viewers":"200"}`, "webrtc_viewers cannot be a JSON string"},
+			{http.MethodPost, "/v1/broadcasts", `{"title":"x",}`, "at byte 14"},
+			{http.MethodPatch, link, `{"expires_in_s":100}`, `unknown field \"expires_in_s`},
+			{http.MethodGet, link, "", "use PATCH or DELETE"},
+		} {
+			status, body := n.ask(t, host, c[0], c[1], c[2])
+			require.Equal(t, 4, status/100, body)
+			require.Contains(t, body, c[3])
+		}
+	})
 }
 
 func homeOfLink(nodes []*testNode, l watchLink) mesh.NodeID {

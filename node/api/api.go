@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -209,8 +210,9 @@ func (a *API) withDefaults(route string, methods []string, public bool, h http.H
 			}
 		}
 		if methods != nil && !slices.Contains(methods, r.Method) {
-			header.Set("Allow", methods[0])
-			httpapi.JSON.Write(rec, httpapi.New(http.StatusMethodNotAllowed, "method not allowed", "use "+methods[0]))
+			usual := slices.DeleteFunc(slices.Clone(methods), func(m string) bool { return m == http.MethodHead })
+			header.Set("Allow", strings.Join(usual, ", "))
+			httpapi.JSON.Write(rec, httpapi.New(http.StatusMethodNotAllowed, "method not allowed", "use "+strings.Join(usual, " or ")))
 			return
 		}
 		if !checkQuery(rec, r) {

@@ -158,7 +158,7 @@ func refuseBroadcast(w http.ResponseWriter, err error) (code string) {
 
 func (a *API) createBroadcast(c *participantCall) (int, any, error) {
 	var terms broadcast.Terms
-	if err := c.decode(&terms); err != nil {
+	if _, err := decodeObject(c.Body, &terms); err != nil {
 		return 0, nil, err
 	}
 	s, err := a.deps.Broadcasts.Service.Create(c.Context(), c.room, terms)
@@ -179,7 +179,7 @@ func (a *API) listBroadcasts(c *participantCall) (int, any, error) {
 
 func (a *API) changeBroadcast(c *participantCall) (int, any, error) {
 	var change broadcast.Change
-	if err := c.decode(&change); err != nil {
+	if _, err := decodeObject(c.Body, &change); err != nil {
 		return 0, nil, err
 	}
 	s, err := a.deps.Broadcasts.Service.Change(c.Context(), c.room, c.PathValue("id"), change)
@@ -256,7 +256,7 @@ func (a *API) countViewer(w http.ResponseWriter, r *http.Request, s *broadcast.S
 	var in struct {
 		Viewer uint32 `json:"viewer"`
 	}
-	if err := (&participantCall{Request: r, response: w.Header()}).decode(&in); err != nil {
+	if _, err := decodeObject(r.Body, &in); err != nil {
 		return err
 	}
 	a.deps.Broadcasts.Service.Report(s.Link, in.Viewer)

@@ -75,8 +75,13 @@ func decodeObject(from io.Reader, into any) (o jsonObject, err error) {
 		return nil, httpapi.New(http.StatusRequestEntityTooLarge, "the request has more than 64 KiB", "send only the fields that change")
 	case len(bytes.TrimSpace(body)) == 0:
 		return jsonObject{}, nil
-	case json.Unmarshal(body, &o) != nil || o == nil:
-		return nil, httpapi.New(http.StatusBadRequest, "the body is not a JSON object", "correct the request")
+	}
+	if err = json.Unmarshal(body, &o); err != nil || o == nil {
+		hint := "correct the request"
+		if bad, ok := errors.AsType[*json.SyntaxError](err); ok {
+			hint = fmt.Sprintf("correct it at byte %d: %v", bad.Offset, bad)
+		}
+		return nil, httpapi.New(http.StatusBadRequest, "the body is not a JSON object", hint)
 	}
 	if err = userinput.FieldsOf(into).CheckJSON(http.Header{}, body); err == nil {
 		d := json.NewDecoder(bytes.NewReader(body))

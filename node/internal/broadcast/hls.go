@@ -13,8 +13,9 @@ const (
 	hlsStarting = time.Second / 2 // between two looks at the egress
 	hlsRunning  = 3 * time.Second
 	hlsTimeout  = 15 * time.Second
-	hlsLingers  = 2 * time.Minute // after the last viewer has wanted it
-	hlsPatience = 3               // failures in a row that a playlist outlasts, as when its node is replaced
+	hlsLingers  = 2 * time.Minute  // after the last viewer has wanted it
+	hlsGap      = 30 * time.Second // without anybody in the room, as while an encoder reconnects
+	hlsPatience = 3                // failures in a row that a playlist outlasts, as when its node is replaced
 )
 
 // egress is what a station knows of HLS.
@@ -28,7 +29,7 @@ func (st *station) followHLS(ctx context.Context) {
 	retries := wait.Backoff{Min: time.Second, Max: hlsTimeout}
 	for pause := time.Duration(0); wait.ForWake(ctx, pause, st.wakeHLS); {
 		st.lock.Lock()
-		e, sc, wanted := st.hls, st.scene, time.Since(st.wantedAt) < hlsLingers
+		e, sc, wanted, attended := st.hls, st.scene, time.Since(st.wantedAt) < hlsLingers, time.Since(st.attendedAt) < hlsGap
 		st.lock.Unlock()
 		pause = hlsRunning
 		asking, cancel := context.WithTimeout(st.ctx, hlsTimeout) // It outlasts ctx, so that an egress that starts can be stopped.
@@ -42,7 +43,7 @@ func (st *station) followHLS(ctx context.Context) {
 			} else if e.failures, pause = e.failures+1, retries.Next(); e.playlist == "" || e.failures > hlsPatience {
 				e.playlist, e.problem = "", err.Error()
 			}
-		case wanted && sc.people, sc.shared && e.id != "":
+		case wanted && attended, sc.shared && e.id != "":
 		case e.id == "" || st.deps.Rooms.StopHLS(asking, st.room, e.id) == nil:
 			e = egress{}
 		}

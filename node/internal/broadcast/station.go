@@ -25,14 +25,15 @@ type station struct {
 	wakeHLS chan struct{}
 	notice  Notice // nil unless the room is told; belongs to followRoom
 
-	lock     sync.Mutex
-	link     *Link // This field and those below are guarded by lock.
-	scene    scene
-	places   places
-	audience audience
-	askedAt  time.Time
-	wantedAt time.Time // when HLS was last wanted
-	hls      egress
+	lock       sync.Mutex
+	link       *Link // This field and those below are guarded by lock.
+	scene      scene
+	places     places
+	audience   audience
+	askedAt    time.Time
+	wantedAt   time.Time // when HLS was last wanted
+	attendedAt time.Time // when somebody was last in the room
+	hls        egress
 }
 
 // scene is what a roster means for a link.
@@ -82,7 +83,7 @@ func (s *Service) answer(ctx context.Context, _ mesh.NodeID, q *question) (*answ
 	if st == nil {
 		st = &station{Service: s, room: l.Room, link: l, askedAt: time.Now(), ready: make(chan struct{}), wakeHLS: make(chan struct{}, 1)}
 		if st.hls.id = q.Egress; q.Egress != "" { // Its viewers have yet to report here.
-			st.wantedAt = st.askedAt
+			st.wantedAt, st.attendedAt = st.askedAt, st.askedAt
 		}
 		if !s.goLocked(st.run) {
 			s.mu.Unlock()
@@ -222,7 +223,9 @@ func (st *station) lookIntoRoom(ctx context.Context) {
 	if sc.live && !st.scene.live {
 		wait.Wake(st.wakeHLS)
 	}
-	st.scene = sc
+	if st.scene = sc; sc.people {
+		st.attendedAt = now
+	}
 	excess := st.places.see(sc.viewers, limit, now)
 	st.audience.expire(now)
 	st.lock.Unlock()
