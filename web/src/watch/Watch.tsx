@@ -85,6 +85,7 @@ export default function Watch({ code, params: { region, clientIp } }: { code: st
       </header>
       <section className="watch-frame" ref={frame} aria-label={t('Player')}>
         <div className="watch-media" ref={media} onDoubleClick={toggleFullscreen} />
+        {live && <p className="watch-audio"><SpeakerIcon size={32} />{t('This broadcast has no video')}</p>}
         <div className={note ? 'watch-note' : 'visually-hidden'} role="status">
           {note?.icon}
           <h2>{note?.title ?? t('Live')}</h2>

@@ -89,6 +89,17 @@ it('plays on while no node answers, and follows an encoder that returns with a n
   expect([world.view?.phase, world.opened]).toEqual(['live', ['/a.m3u8', '/b.m3u8']])
 })
 
+it('says that HLS is interrupted although its empty picture plays', async () => {
+  const world = watch({ webrtc: false })
+  await pass(5)
+  world.status.state = 'waiting'
+  await pass(20)
+  expect(world.view?.phase).toBe('interrupted')
+  world.status.state = 'live'
+  await pass(5)
+  expect([world.view?.phase, world.opened]).toEqual(['live', ['/a.m3u8']])
+})
+
 it('turns to another node when that of the page fails', async () => {
   let own = true
   const api = new WatchApi('CODE', '', (url) => (own || (url as string).startsWith('https://b/') ? Promise.resolve(Response.json({ state: 'live', nodes: ['https://a', 'https://b'] })) : Promise.reject(new Error('down'))))

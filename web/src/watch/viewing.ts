@@ -144,7 +144,8 @@ export class Viewing {
   }
 
   private tick(): void {
-    if (this.current?.player.playing()) this.playedAt = Date.now()
+    // HLS goes on with an empty picture while nobody publishes.
+    if (this.current?.player.playing() && (this.current.via === 'webrtc' || this.isLive())) this.playedAt = Date.now()
     const before = this.view
     const view = { phase: this.phase(), title: typeof this.status === 'object' ? this.status.title : '', via: this.current?.via, region: this.current?.player.region }
     if (JSON.stringify(view) === JSON.stringify(before)) return
