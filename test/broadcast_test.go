@@ -214,13 +214,7 @@ func TestBroadcastOutlastsTheLossOfANode(t *testing.T) {
 				nodes := startBroadcastMesh(t, mesh.ConsentTold, "us-east", "eu-west", "ap-south")
 				nodes = []*testNode{nodes[2], nodes[1], nodes[0]} // The first by name gets the database.
 				a, b := nodes[(victim+1)%3], nodes[(victim+2)%3]
-				var l watchLink
-				for made := 0; made == 0 || victim == 1 && homeOfLink(nodes, l) != nodes[victim].cfg.ID; made++ {
-					if made > 0 {
-						_, _ = a.ask(t, defaultApplication.hostOf(t, "stage"), http.MethodDelete, "/v1/broadcasts/"+l.ID, "")
-					}
-					l = a.makeWatchLink(t, defaultApplication.hostOf(t, "stage"), `{"webrtc_viewers":2}`)
-				}
+				l := a.watchLinkAt(t, nodes, nodes[1], `{"webrtc_viewers":2}`)
 				alice := join(t, a, "stage", "alice", personOptions{})
 				first, _ := a.watch(t, l)
 				first.gets(t, alice)
@@ -269,6 +263,17 @@ func TestHostIsToldWhatIsWrongWithARequest(t *testing.T) {
 			require.Contains(t, body, c[3])
 		}
 	})
+}
+
+// watchLinkAt makes links for the room "stage" until one has the wanted home.
+func (n *testNode) watchLinkAt(t *testing.T, nodes []*testNode, home *testNode, terms string) watchLink {
+	for host := defaultApplication.hostOf(t, "stage"); ; {
+		l := n.makeWatchLink(t, host, terms)
+		if homeOfLink(nodes, l) == home.cfg.ID {
+			return l
+		}
+		_, _ = n.ask(t, host, http.MethodDelete, "/v1/broadcasts/"+l.ID, "")
+	}
 }
 
 func homeOfLink(nodes []*testNode, l watchLink) mesh.NodeID {
@@ -367,5 +372,36 @@ func TestOnlyAHostBroadcastsAMeeting(t *testing.T) {
 		require.Regexp(t, `"identity":"bob[^\n]*"broadcast.withdraw"[^\n]*"outcome":"permission_denied"`, audit.String())
 		require.NotContains(t, audit.String(), l.Code)
 		require.NotContains(t, audit.String(), "private")
+	})
+}
+
+// The link's home changes twice: when the room opens with a pin, and when the next home drains.
+func TestBroadcastMovesWithPinAndDrain(t *testing.T) {
+	testneed.SlowWithRace(t)
+	inVirtualTime(t, func(t *testing.T) {
+		nodes := startBroadcastMesh(t, mesh.ConsentTold, "us-east", "eu-west", "ap-south")
+		host, rooms := defaultApplication.hostOf(t, "stage"), defaultApplication.roomService(nodes[0])
+		l := nodes[0].watchLinkAt(t, nodes, nodes[0], `{"webrtc_viewers":3}`)
+		_, err := rooms.CreateRoom(t.Context(), &livekit.CreateRoomRequest{Name: "stage", Tags: map[string]string{mesh.PinTag: "eu-west,ap-south"}})
+		require.NoError(t, err)
+		home, other := nodes[1], nodes[2]
+		if homeOfLink(nodes[1:], l) != home.cfg.ID {
+			home, other = other, home
+		}
+		alice := join(t, other, "stage", "alice", personOptions{})
+		nodes[0].showsViewers(t, l, `"state":"live"`)
+		viewer, _ := other.watch(t, l)
+		viewer.gets(t, alice)
+		noticeIsIn := func(region mesh.Region) {
+			require.Eventually(t, func() bool {
+				p, err := rooms.GetParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: "stage", Identity: l.ID})
+				return err == nil && p.Region == string(region)
+			}, patience(t), 100*time.Millisecond, "in %s", region)
+		}
+		noticeIsIn(home.cfg.Region)
+		home.asOperator(t, http.MethodPost, "/v1/drain", "")
+		noticeIsIn(other.cfg.Region)
+		viewer.gets(t, alice)
+		require.Equal(t, 1, nodes[0].watchLinks(t, host)[0].Watching.WebRTC)
 	})
 }
