@@ -57,7 +57,7 @@ func CompareDelivery(in Input, c Calibration, prices Prices) *Delivery {
 		},
 	}
 	if slices.ContainsFunc(in.Audiences, func(a Audience) bool { return a.Encoder != nil && a.Encoder.Cores == 0 }) {
-		d.Assumed = append(d.Assumed, "the CPU of transcoding (`encoder.cores` takes what `meridian bench ingress` measures)")
+		d.Assumed = append(d.Assumed, "the CPU of transcoding, taken as that of 720p on the reference machine (`encoder.cores` takes what `meridian bench ingress` measures)")
 	}
 	return d
 }

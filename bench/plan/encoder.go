@@ -21,8 +21,8 @@ const (
 	encoderBitrate = 6e6
 	encoderFrames  = 30
 	encoderAudio   = 96e3 // bits per second of stereo Opus
-	// transcodeCores is an assumption for the reference machine: half of what LiveKit budgets.
-	transcodeCores = 1
+	// transcodeCores is what 'meridian bench ingress' measures on the reference machine, for three layers from 720p.
+	transcodeCores = 0.35
 )
 
 func (e Encoder) check(check *problems.List) {
