@@ -7,6 +7,7 @@ import (
 	"image"
 	"io"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose/broadcast"
 	"github.com/meridian-sfu/meridian/recording/compose/ffmpeg"
+	"github.com/meridian-sfu/meridian/recording/compose/scene"
 	"github.com/meridian-sfu/meridian/recording/internal/hls"
 )
 
@@ -114,7 +116,8 @@ func (o *output) publish(ctx context.Context, publisher *hls.Publisher, stream h
 		if feedings[0].Duration() == 0 {
 			return nil
 		}
-		if err := patiently(ctx, func() error { return publisher.Add(ctx, index, renditions) }); err != nil {
+		offAir := slices.ContainsFunc(o.run.plan.Load().Between(from, from+stream.Segment-1), func(s scene.Scene) bool { return s.OffAir() })
+		if err := patiently(ctx, func() error { return publisher.Add(ctx, index, renditions, offAir) }); err != nil {
 			return err
 		}
 		o.noteTotals(publisher)

@@ -77,6 +77,19 @@ func TestFragmentedHLSHasAlignedRenditions(t *testing.T) {
 	require.Contains(t, f.text("show/x/90p.m3u8"), "#EXT-X-PROGRAM-DATE-TIME:2023-11-14T22:13:20.000Z\n")
 }
 
+func TestFragmentedHLSMarksWhereNobodyPublishes(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.events("001-a", began(0))
+	f.source("001-a", 0, "ada", timeline.Microphone, "a.webm", clipOf(t, "tone"))
+	f.events("001-a", timeline.Event{At: 1500, Type: timeline.Left, Identity: "ada"})
+	f.source("001-a", 3000, "bob", timeline.Camera, "v.webm", clipOf(t, "ramp"))
+	f.events("001-a", ended(5000))
+	_, err := Run(t.Context(), f.fragmentedJob(), nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"off-air-1", "off-air-2"}, regexp.MustCompile(`off-air-\d+`).FindAllString(f.text("show/x/90p.m3u8"), -1))
+}
+
 // RFC 8216 §4.3.4.2: BANDWIDTH is the peak segment bit rate. Noise after stillness fills the encoder's buffer.
 func TestFragmentedHLSKeepsItsBandwidth(t *testing.T) {
 	t.Parallel()

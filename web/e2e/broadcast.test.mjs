@@ -87,6 +87,23 @@ describe('a broadcast', () => {
     }
   })
 
+  scene('tells HLS viewers by the playlist that its encoder is away', async ({ us, eu, room, browser }) => {
+    const [link, key] = [await makeBroadcast(us, room, { webrtc_viewers: 0 }), await makeStreamKey(us, room)]
+    let encoder = startEncoder(us, key, { height: 180, zerolatency: true })
+    try {
+      const ada = await Viewer.open(browser, eu, link.code, 'Ada')
+      await ada.plays('hls')
+      await ada.page.route('**/v1/watch/**', (route) => route.abort()) // Its last status stays "live".
+      await encoder.stop()
+      await ada.is('interrupted', 'hls')
+      assert.ok(await ada.page.evaluate(() => document.querySelector('video').readyState > HTMLMediaElement.HAVE_CURRENT_DATA), 'the filler plays')
+      encoder = startEncoder(us, key, { height: 180, zerolatency: true })
+      await ada.plays('hls')
+    } finally {
+      await encoder.stop()
+    }
+  })
+
   scene('of a meeting is started and ended by its host, and everybody in it is told', async ({ us, eu, browser }) => {
     const meeting = await makeLink(us, userToken('alice', 'Alice'), 'Town hall')
     const alice = await Device.start(browser, us, { name: 'Alice' })

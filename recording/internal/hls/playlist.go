@@ -16,6 +16,9 @@ const window = 12
 const (
 	header  = "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-INDEPENDENT-SEGMENTS\n"
 	endList = "#EXT-X-ENDLIST\n"
+	// offAirTag marks a segment by its index, start and duration. Players expose it as a cue of a metadata track.
+	offAirTag  = "#EXT-X-DATERANGE:ID=\"off-air-%d\",START-DATE=%q,DURATION=%.3f,X-MERIDIAN-OFF-AIR=\"YES\"\n"
+	dateFormat = "2006-01-02T15:04:05.000Z"
 )
 
 // multivariant lists the renditions, whose playlists are in a directory relative to this one. The whole broadcast has its measured bit rates.
@@ -49,28 +52,34 @@ func (s *state) sliding(stream *Stream, rendition string) []byte {
 		r.First, r.Sequence, r.Count = r.First+old, r.Sequence+old, r.Count-old
 		runs, room = slices.Insert(runs, 0, r), room-r.Count
 	}
-	return s.media(stream, rendition, runs, fmt.Sprintf("#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n", runs[0].Sequence, runs[0].Discontinuity))
+	return s.media(stream, rendition, runs, s.OffAir, fmt.Sprintf("#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-DISCONTINUITY-SEQUENCE:%d\n", runs[0].Sequence, runs[0].Discontinuity))
 }
 
 // whole lists all segments.
 func (s *state) whole(stream *Stream, rendition string) []byte {
-	return s.media(stream, rendition, s.Runs, "#EXT-X-PLAYLIST-TYPE:VOD\n")
+	return s.media(stream, rendition, s.Runs, nil, "#EXT-X-PLAYLIST-TYPE:VOD\n")
 }
 
-func (s *state) media(stream *Stream, rendition string, runs []run, tags string) []byte {
+func (s *state) media(stream *Stream, rendition string, runs []run, offAir []int, tags string) []byte {
+	date := func(index int) string {
+		return stream.Start.Add(time.Duration(index) * stream.Segment).UTC().Format(dateFormat)
+	}
 	b := fmt.Appendf(nil, "%s#EXT-X-TARGETDURATION:%d\n%s", header, stream.Segment/time.Second, tags)
 	for i, r := range runs {
 		if i > 0 {
 			b = append(b, "#EXT-X-DISCONTINUITY\n"...)
 		}
-		at := stream.Start.Add(time.Duration(r.First) * stream.Segment).UTC()
-		b = fmt.Appendf(b, "#EXT-X-MAP:URI=%q\n#EXT-X-PROGRAM-DATE-TIME:%s\n", initName(rendition, r.ID), at.Format("2006-01-02T15:04:05.000Z"))
+		b = fmt.Appendf(b, "#EXT-X-MAP:URI=%q\n#EXT-X-PROGRAM-DATE-TIME:%s\n", initName(rendition, r.ID), date(r.First))
 		for k := range r.Count {
 			duration := stream.Segment
 			if k == r.Count-1 {
 				duration = r.Last
 			}
-			b = fmt.Appendf(b, "#EXTINF:%.3f,\n%s\n", duration.Seconds(), segmentName(rendition, r.ID, r.First+k))
+			index := r.First + k
+			if slices.Contains(offAir, index) {
+				b = fmt.Appendf(b, offAirTag, index, date(index), duration.Seconds())
+			}
+			b = fmt.Appendf(b, "#EXTINF:%.3f,\n%s\n", duration.Seconds(), segmentName(rendition, r.ID, index))
 		}
 	}
 	if s.Ended {

@@ -78,15 +78,18 @@ func (p *Publisher) Ended() bool { return p.state.Ended }
 // Totals returns how much is published.
 func (p *Publisher) Totals() Totals { return p.state.totals(p.stream.Segment) }
 
-// Add publishes the next segment of the run, given the tracks of each rendition. It leaves out one that a predecessor has published since
-// Claim. The error may be ErrSuperseded.
-func (p *Publisher) Add(ctx context.Context, index int, renditions [][]*Track) error {
+// Add publishes the next segment of the run, given the tracks of each rendition, and whether nobody publishes in it. It leaves out one that
+// a predecessor has published since Claim. The error may be ErrSuperseded.
+func (p *Publisher) Add(ctx context.Context, index int, renditions [][]*Track, offAir bool) error {
 	if !p.begun {
 		if err := p.load(ctx); err != nil || index < p.Next() || p.Ended() {
 			return err
 		}
 	}
-	next := state{Format: stateFormat, Runs: slices.Clone(p.state.Runs), Stats: map[string]measured{}}
+	next := state{Format: stateFormat, Runs: slices.Clone(p.state.Runs), Stats: map[string]measured{}, OffAir: p.state.OffAir}
+	if offAir {
+		next.OffAir = slices.Concat(next.OffAir[max(0, len(next.OffAir)+1-window):], []int{index})
+	}
 	if maps.Copy(next.Stats, p.state.Stats); !p.begun {
 		next.begin(p.owner.Run, p.owner.Leg, index, p.place.OwnDisk)
 	}

@@ -85,14 +85,17 @@ func addSegment(t *testing.T, p *Publisher, index int) error {
 		require.NoError(t, video.Add(time.Duration(index)*time.Second, []byte(keyframe+p.owner.Run)))
 		renditions = append(renditions, []*Track{video})
 	}
-	return p.Add(t.Context(), index, renditions)
+	return p.Add(t.Context(), index, renditions, isOffAir(index))
 }
+
+// isOffAir makes short gaps, and one that is longer than a window.
+func isOffAir(index int) bool { return index%window == 3 || index >= 30 && index < 50 }
 
 // listed is a segment as a player understands it.
 type listed struct {
 	name, section, data string
 	discontinuity       int
-	at                  time.Time
+	at, offAirAt        time.Time
 }
 
 // player reloads a media playlist, and checks what RFC 8216 §6.2.1 and §6.2.2 allow to change.
@@ -124,6 +127,8 @@ func (p *player) reload(t *testing.T, d *disk, name string) {
 			require.NoError(t, new(fmp4.Init).Unmarshal(strings.NewReader(d.text(s.section))))
 		case "#EXT-X-PROGRAM-DATE-TIME":
 			s.at, _ = time.Parse(time.RFC3339, value)
+		case "#EXT-X-DATERANGE":
+			s.offAirAt, _ = time.Parse(time.RFC3339, strings.Split(value, `"`)[3])
 		case "#EXT-X-ENDLIST":
 			p.ended = true
 		default:
@@ -131,8 +136,9 @@ func (p *player) reload(t *testing.T, d *disk, name string) {
 				continue
 			}
 			s.name, s.data = tag, d.text(tag)
+			require.Equal(t, Sliding(name) && isOffAir(int(s.at.Sub(testStream.Start).Seconds())), s.offAirAt.Equal(s.at), "%s in %s", s.name, text)
 			p.take(t, sequence, s)
-			sequence, count, s.at = sequence+1, count+1, s.at.Add(time.Second)
+			sequence, count, s.at, s.offAirAt = sequence+1, count+1, s.at.Add(time.Second), time.Time{}
 		}
 	}
 	require.GreaterOrEqual(t, sequence, p.next, "no segment is taken back")
@@ -256,14 +262,17 @@ func TestASegmentCostsTheSameAfterHours(t *testing.T) {
 		require.NoError(t, addSegment(t, p, index))
 		return d.Requests() - requests, d.written - written
 	}
-	for i := range window {
+	for i := range 6 * window {
 		cost(i)
 	}
-	requests, written := cost(window)
-	p.state.Runs[0].Count = 43_200
+	requests, written := cost(6 * window)
+	p.state.Runs[0].Count = 43_200 - 2*window
+	for i := p.Next(); i < 43_200; i++ {
+		cost(i)
+	}
 	lateRequests, lateWritten := cost(43_200)
 	require.Equal(t, requests, lateRequests)
-	require.InDelta(t, written, lateWritten, 20)
+	require.InDelta(t, written, lateWritten, 20+window) // Later indexes have more digits.
 }
 
 func TestUploadsHaveCacheHeaders(t *testing.T) {

@@ -13,6 +13,8 @@ type state struct {
 	Runs   []run               `json:"runs"`
 	Stats  map[string]measured `json:"stats"` // by rendition
 	Ended  bool                `json:"ended,omitempty"`
+	// OffAir has the indexes of the latest segments in which nobody publishes, at most a window of them.
+	OffAir []int `json:"off_air,omitempty"`
 }
 
 // run is the segments of one composer, of which there is at least one.

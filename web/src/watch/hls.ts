@@ -17,12 +17,26 @@ export async function playHLS(url: string, screen: Screen, lost: () => void): Pr
       time = video.currentTime
       return video.readyState >= video.HAVE_CURRENT_DATA && (time !== before || video.paused)
     },
+    offAir: () => isOffAir(video),
     stop() {
       video.removeEventListener('ended', lost)
       release()
       video.remove()
     },
   }
+}
+
+/** Seconds before a filler at which it counts. That covers the time to the next look, and rounding between two segments. */
+const offAirLead = 0.6
+
+/** Looks for the playlist's date ranges, which hls.js and Safari turn into cues of a metadata track. */
+function isOffAir({ textTracks, currentTime }: HTMLVideoElement): boolean {
+  return [...textTracks].some((track) => {
+    if (track.kind !== 'metadata') return false
+    track.mode = 'hidden' // A disabled track has no cues.
+    return [...(track.cues ?? [])].some((cue: TextTrackCue & { value?: { key?: string } }) =>
+      cue.value?.key === 'X-MERIDIAN-OFF-AIR' && cue.startTime - offAirLead <= currentTime && currentTime < cue.endTime)
+  })
 }
 
 async function withLibrary(url: string, video: HTMLVideoElement, lost: () => void): Promise<(() => void) | undefined> {

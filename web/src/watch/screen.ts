@@ -41,6 +41,8 @@ export class Screen {
 export interface Player {
   /** Reports whether it has played since the last call. */
   playing(): boolean
+  /** Reports whether it plays a filler, because nobody publishes. */
+  offAir?(): boolean
   /** The region of its edge. */
   readonly region?: string
   stop(): void

@@ -13,14 +13,14 @@ const pass = (seconds: number) => vi.advanceTimersByTimeAsync(1000 * seconds)
 function watch(first: Partial<Status>) {
   const world = {
     status: { title: 'Keynote', state: 'live', webrtc: true, hls_url: '/a.m3u8', sample: 1, nodes: [], ...first } as Status,
-    reachable: true, connects: true, media: true, polls: 0, places: 0, reports: 0,
+    reachable: true, connects: true, media: true, offAir: false, polls: 0, places: 0, reports: 0,
     opened: [] as string[], open: 0, lose() {}, view: undefined as View | undefined,
   }
   const play = (what: string, lost: () => void) => {
     world.opened.push(what)
     world.open++
     world.lose = lost
-    return Promise.resolve({ playing: () => world.media, stop: () => void world.open-- })
+    return Promise.resolve({ playing: () => world.media, offAir: () => world.offAir, stop: () => void world.open-- })
   }
   new Viewing({
     status: () => Promise.resolve((world.polls++, world.reachable ? { ...world.status } : undefined)),
@@ -89,7 +89,20 @@ it('plays on while no node answers, and follows an encoder that returns with a n
   expect([world.view?.phase, world.opened]).toEqual(['live', ['/a.m3u8', '/b.m3u8']])
 })
 
-it('says that HLS is interrupted although its empty picture plays', async () => {
+it('says at once that HLS is interrupted where the playlist marks a filler', async () => {
+  const world = watch({ webrtc: false })
+  await pass(5)
+  const { polls } = world
+  world.offAir = true
+  await pass(0.5)
+  expect([world.view?.phase, world.polls]).toEqual(['interrupted', polls])
+  await pass(3)
+  world.offAir = false
+  await pass(0.5)
+  expect([world.view?.phase, world.opened]).toEqual(['live', ['/a.m3u8']])
+})
+
+it('says by the status that HLS is interrupted, in a browser that shows no marks', async () => {
   const world = watch({ webrtc: false })
   await pass(5)
   world.status.state = 'waiting'

@@ -144,10 +144,11 @@ export class Viewing {
   }
 
   private tick(): void {
-    // HLS goes on with an empty picture while nobody publishes.
-    if (this.current?.player.playing() && (this.current.via === 'webrtc' || this.isLive())) this.playedAt = Date.now()
+    // HLS goes on with a filler while nobody publishes. The status tells a browser that does not show the playlist's marks.
+    const offAir = this.current?.via === 'hls' && (!this.isLive() || Boolean(this.current.player.offAir?.()))
+    if (this.current?.player.playing() && !offAir) this.playedAt = Date.now()
     const before = this.view
-    const view = { phase: this.phase(), title: typeof this.status === 'object' ? this.status.title : '', via: this.current?.via, region: this.current?.player.region }
+    const view = { phase: this.phase(offAir), title: typeof this.status === 'object' ? this.status.title : '', via: this.current?.via, region: this.current?.player.region }
     if (JSON.stringify(view) === JSON.stringify(before)) return
     this.view = view
     if (view.phase !== before.phase && [view.phase, before.phase].some((p) => p === 'live')) {
@@ -157,12 +158,12 @@ export class Viewing {
     this.changed(view)
   }
 
-  private phase(): Phase {
+  private phase(offAir: boolean): Phase {
     const { status } = this
     if (status === 'wrong') return 'wrong'
     if (status?.state === 'ended') return 'ended'
     const gap = Date.now() - (this.playedAt ?? -Infinity)
-    if (this.current && gap < stallMs) return 'live'
+    if (this.current && !offAir && gap < stallMs) return 'live'
     if (gap < overMs) return 'interrupted'
     if (this.offline) return 'offline'
     if (!status) return 'loading'
