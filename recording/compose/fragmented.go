@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"image"
 	"io"
 	"path"
@@ -91,9 +92,26 @@ func (o *output) firstSegment(published int) int {
 	return max(published, int((plan.Horizon-time.Second)/o.segmentLength()))
 }
 
-// publish composes and stores the segments up to the end of the recording.
+// maxEncoderFailures is the number of failures without a segment between them that ends a broadcast.
+const maxEncoderFailures = 3
+
+// publish composes and stores the segments up to the end of the recording. After an encoder has failed, new ones go on with the next segment.
 func (o *output) publish(ctx context.Context, publisher *hls.Publisher, stream hls.Stream) error {
 	index := o.firstSegment(publisher.Next())
+	for failures := 1; ; failures++ {
+		err := o.publishFrom(ctx, publisher, stream, index)
+		if publisher.Next() > index {
+			index, failures = publisher.Next(), 1
+		}
+		if _, failed := errors.AsType[*encoderError](err); !failed || failures == maxEncoderFailures || ctx.Err() != nil {
+			return err
+		}
+		o.run.warn(hls.Live, fmt.Errorf("an encoder was started again: %w", err))
+		o.pass.renditions, o.pass.lanes = nil, map[ffmpeg.Codec]*lane{}
+	}
+}
+
+func (o *output) publishFrom(ctx context.Context, publisher *hls.Publisher, stream hls.Stream, index int) error {
 	from := time.Duration(index) * stream.Segment
 	if plan := o.run.plan.Load(); plan.Ended && index > 0 && from >= plan.Horizon {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -196,6 +197,44 @@ func TestFragmentedHLSGoesOnInTheNextLeg(t *testing.T) {
 	require.Equal(t, 50, film.frames())
 	assert.InDelta(t, rampAt(2900*ms), film.brightness(2900*ms, 50, 20), 2)
 	assert.InDelta(t, 200, film.brightness(3*time.Second, 50, 20), 3)
+}
+
+func TestFragmentedHLSOutlastsItsEncoders(t *testing.T) {
+	for name, c := range map[string]struct {
+		crashes, frames int
+		fails           bool
+	}{"after some segments": {1, 25, false}, "at the start": {maxEncoderFailures - 1, 1, false}, "always": {maxEncoderFailures, 1, true}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.events("001-a", began(0))
+			f.source("001-a", 0, "ada", timeline.Camera, "v.webm", clipOf(t, "ramp"))
+			f.source("001-a", 0, "ada", timeline.Microphone, "a.webm", clipOf(t, "tone"))
+			f.events("001-a", ended(4300))
+			folder := t.TempDir()
+			script := fmt.Sprintf(`#!%s
+case "$*" in *"-c:v libx264"*) for n in $(seq %d); do mkdir %s/$n 2>/dev/null && { head -c %[5]d | %[4]s "$@"; exit 1; }; done; esac
+exec %[4]s "$@"
+`, testneed.Program(t, "sh"), c.crashes, folder, testneed.Program(t, "ffmpeg"), c.frames*320*180*3/2)
+			require.NoError(t, os.WriteFile(filepath.Join(folder, "ffmpeg"), []byte(script), 0o700))
+			t.Setenv("PATH", folder+string(os.PathListSeparator)+os.Getenv("PATH"))
+			job := f.fragmentedJob()
+			job.Renditions = nil
+			results, err := Run(t.Context(), job, nil)
+			if c.fails {
+				require.ErrorContains(t, err, "encode h264: ffmpeg: exit status 1")
+				return
+			}
+			require.NoError(t, err)
+			require.Contains(t, strings.Join(results[0].Warnings, ""), "an encoder was started again")
+			require.NotContains(t, f.text("show/x/180p.m3u8"), "#EXT-X-DISCONTINUITY\n")
+			film := play(t, f.path("show/x/180p-all.m3u8"), true, true)
+			require.Equal(t, 43, film.frames())
+			for at := 500 * ms; at < 4*time.Second; at += time.Second {
+				assert.InDelta(t, rampAt(at), film.brightness(at, 50, 20), 2)
+			}
+			assert.Less(t, film.roughness(500*ms, 2900*ms), 0.01, "no click")
+		})
+	}
 }
 
 func TestFragmentedHLSKeepsItsSecretOutOfErrors(t *testing.T) {

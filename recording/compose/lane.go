@@ -193,6 +193,15 @@ func (l *lane) start(ctx context.Context, r *run) (err error) {
 	return err
 }
 
+// encoderError is the failure of an encoder that had started.
+type encoderError struct {
+	codec ffmpeg.Codec
+	err   error
+}
+
+func (e *encoderError) Error() string { return fmt.Sprintf("encode %s: %v", e.codec, e.err) }
+func (e *encoderError) Unwrap() error { return e.err }
+
 // distribute hands out the encoder's packets until its last. Nobody who takes them can hold it up.
 func (l *lane) distribute() error {
 	for index := l.begin; ; index++ {
@@ -201,7 +210,7 @@ func (l *lane) distribute() error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return fmt.Errorf("encode %s: %w", l.codec, err)
+			return &encoderError{l.codec, err}
 		case index < l.first:
 			continue
 		case l.log != nil:

@@ -160,7 +160,7 @@ func encode(ctx context.Context, l *lane, data []byte) error {
 	}
 	if err := l.encoder.Write(data); err != nil {
 		wait.For(ctx, stopTimeout)
-		return err
+		return &encoderError{l.codec, err}
 	}
 	return nil
 }
