@@ -30,7 +30,7 @@ var allowed = map[string][]string{
 
 	"admission": {"internal/cluster", "internal/meshnet", "internal/meshpb/admissionpb"},
 
-	"bench/bill":               {"bench/internal/browser", "bench/plan", "bench/stage", "bench/wan", "internal/testkit/testnet"},
+	"bench/bill":               {"bench/internal/browser", "bench/plan", "bench/stage", "bench/wan"},
 	"bench/calibrate":          {"bench/load", "bench/plan", "internal/apiclient"},
 	"bench/call":               {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/cellular", "internal/testkit/testnet"},
 	"bench/chaos":              {"bench/chaos/internal/sim", "bench/internal/browser", "bench/internal/machine", "bench/stage", "bench/wan", "internal/apiclient", "internal/session/verdict", "internal/testkit/testnet", "internal/testkit/tests3", "node/api"},
@@ -38,7 +38,7 @@ var allowed = map[string][]string{
 	"bench/churn":              {"bench/internal/problems", "bench/load", "internal/apiclient"},
 	"bench/failover":           {"bench/internal/problems", "cascade", "cascade/route", "cascade/upstream", "internal/meshnet", "internal/testkit/testnet"},
 	"bench/fairness":           {"bench/internal/child", "bench/internal/problems", "bench/trunk", "bench/wan", "internal/testkit/testnet"},
-	"bench/ingest":             {"bench/internal/browser", "bench/load", "bench/stage", "bench/wan", "internal/apiclient", "internal/testkit/testnet"},
+	"bench/ingest":             {"bench/internal/browser", "bench/load", "bench/stage", "internal/apiclient"},
 	"bench/internal/browser":   {"bench/stage"},
 	"bench/internal/child":     {},
 	"bench/internal/label":     {},
@@ -55,7 +55,7 @@ var allowed = map[string][]string{
 	"bench/rooms":              {"bench/internal/problems", "internal/apiclient"},
 	"bench/scenes":             {"bench/internal/browser", "bench/internal/label", "bench/internal/problems", "bench/stage", "bench/wan", "internal/testkit/testnet"},
 	"bench/soak":               {"bench/internal/problems", "cascade", "internal/meshnet", "internal/testkit/testnet"},
-	"bench/stage":              {"bench/internal/machine", "bench/wan", "internal/apiclient"},
+	"bench/stage":              {"bench/internal/machine", "bench/wan", "internal/apiclient", "internal/testkit/testnet"},
 	"bench/trunk":              {"bench/internal/child", "bench/internal/machine", "bench/internal/problems", "cascade", "internal/meshnet", "internal/testkit/testnet"},
 	"bench/wan":                {"bench/internal/machine", "internal/testkit/netns", "internal/testkit/testnet"},
 

@@ -12,10 +12,8 @@ import (
 	"github.com/meridian-sfu/meridian/bench/internal/browser"
 	"github.com/meridian-sfu/meridian/bench/load"
 	"github.com/meridian-sfu/meridian/bench/stage"
-	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
 	"github.com/meridian-sfu/meridian/internal/stats"
-	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 const (
@@ -121,15 +119,11 @@ type run struct {
 
 // Run measures all scenes that a contestant can play. After an error it returns those so far.
 func (b *Bench) Run(ctx context.Context, c Contestant, round int, progress func(string)) (t *Turn, err error) {
-	st, err := stage.Up(ctx, wan.Topology{
-		Hosts: []string{home, away, people}, Default: testnet.Link{Delay: 10 * time.Millisecond},
-		Links: []wan.Pair{wan.Both(home, away, testnet.Link{Delay: 40 * time.Millisecond})},
-	}, 0)
+	st, err := stage.TwoRegions(ctx, home, away, people)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
-	st.OwnSessions = true
 	r := &run{Bench: b, Stage: st}
 	progress("servers and browser")
 	if err := r.open(c); err != nil {

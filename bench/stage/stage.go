@@ -11,6 +11,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/bench/wan"
 	"github.com/meridian-sfu/meridian/internal/apiclient"
+	"github.com/meridian-sfu/meridian/internal/testkit/testnet"
 )
 
 // patience is the maximum time for a program to become ready.
@@ -44,6 +45,18 @@ func Up(ctx context.Context, t wan.Topology, nice int) (*Stage, error) {
 	s := &Stage{Net: network, dir: dir, nice: nice}
 	s.ctx, s.end = context.WithCancel(ctx)
 	return s, nil
+}
+
+// TwoRegions returns a stage with OwnSessions, whose regions have an RTT of 80 ms. The people's host has one of 20 ms to both.
+func TwoRegions(ctx context.Context, home, away, people string) (*Stage, error) {
+	s, err := Up(ctx, wan.Topology{
+		Hosts: []string{home, away, people}, Default: testnet.Link{Delay: 10 * time.Millisecond},
+		Links: []wan.Pair{wan.Both(home, away, testnet.Link{Delay: 40 * time.Millisecond})},
+	}, 0)
+	if err == nil {
+		s.OwnSessions = true
+	}
+	return s, err
 }
 
 // Close kills all programs and removes the hosts and the temporary files.

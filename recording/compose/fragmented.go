@@ -134,12 +134,17 @@ func (o *output) publishFrom(ctx context.Context, publisher *hls.Publisher, stre
 		if feedings[0].Duration() == 0 {
 			return nil
 		}
-		offAir := slices.ContainsFunc(o.run.plan.Load().Between(from, from+stream.Segment-1), func(s scene.Scene) bool { return s.OffAir() })
+		offAir := slices.ContainsFunc(o.run.plan.Load().Between(from, from+stream.Segment-1), isOffAir)
 		if err := patiently(ctx, func() error { return publisher.Add(ctx, index, renditions, offAir) }); err != nil {
 			return err
 		}
 		o.noteTotals(publisher)
 	}
+}
+
+// isOffAir reports whether nobody's video or audio is in a scene.
+func isOffAir(s scene.Scene) bool {
+	return len(s.Sounds) == 0 && !slices.ContainsFunc(s.Tiles, func(t scene.Tile) bool { return t.File.Name != "" })
 }
 
 // addRenditions gives the pass an encoder of video for each rendition, and one of audio for all. It returns all tracks, and those of each rendition.

@@ -43,11 +43,6 @@ func (s *Scene) Same(o *Scene) bool {
 	return s.Light == o.Light && s.Card == o.Card && slices.Equal(s.Tiles, o.Tiles) && slices.Equal(s.Sounds, o.Sounds)
 }
 
-// OffAir reports whether nobody's video or audio is in the scene.
-func (s *Scene) OffAir() bool {
-	return len(s.Sounds) == 0 && !slices.ContainsFunc(s.Tiles, func(t Tile) bool { return t.File.Name != "" })
-}
-
 // Plan is all that a timeline says so far.
 type Plan struct {
 	Scenes []Scene                  // at least one, in the order of time; the last has no end
