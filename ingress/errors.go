@@ -10,7 +10,7 @@ import (
 // The errors of the API have Twirp's codes. Those that LiveKit's server has too begin with its text, because applications search for it.
 var (
 	errNotFound    = httpapi.Coded(http.StatusNotFound, "not_found", "ingress does not exist", "")
-	errNotReusable = invalid("ingress is not reusable and cannot be modified")
+	errNotReusable = invalid("ingress is not reusable and cannot be modified: delete it to stop the pull, and create it again to change it")
 	errNoSealKey   = precondition("the mesh has no key to encrypt stream keys and URLs: set projects.seal_key to the same value on all nodes, " +
 		"for example from 'openssl rand -hex 32', and restart them")
 	errOtherKey = precondition("this node cannot decrypt the ingress: give it the projects.seal_key of the other nodes")
@@ -21,7 +21,8 @@ var (
 
 // The refusals of an encoder.
 var (
-	errWrongKey = httpapi.Coded(http.StatusUnauthorized, "unauthorized", "the stream key is wrong, or its ingress was deleted", "use the stream_key that ListIngress shows")
+	errWrongKey = httpapi.Coded(http.StatusUnauthorized, "unauthorized", "the stream key is wrong, is for another input type, or its ingress was deleted",
+		"use the stream_key that ListIngress shows, by WHIP for a WHIP_INPUT and by RTMP or SRT for an RTMP_INPUT")
 	errGuessing = httpapi.Coded(http.StatusTooManyRequests, "busy", "too many wrong stream keys came from this address", "try again in a minute")
 	errDisabled = httpapi.Coded(http.StatusForbidden, "forbidden", "the ingress is disabled", "enable it with UpdateIngress")
 	errNoRoom   = httpapi.Coded(http.StatusForbidden, "forbidden", "the ingress has no room name", "give it one with UpdateIngress")

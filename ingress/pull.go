@@ -165,10 +165,14 @@ func isLive(in frame.Input) bool {
 	return ok && source.Live()
 }
 
-// interrupted shows why a pull waits for its next attempt.
+// interrupted shows why a pull waits for its next attempt, and logs the first cause of an outage.
 func (s *Session) interrupted(cause error) {
 	s.service.mu.Lock()
 	defer s.service.mu.Unlock()
+	if s.lost.IsZero() {
+		s.lost = time.Now()
+		s.service.log.Warn("ingress source lost, pulling it again", "ingress", s.entry.ID, "room", s.entry.room(), "protocol", s.protocol, "err", describe(cause))
+	}
 	if text := describe(cause) + "; the URL is pulled again"; s.state != nil && s.state.Shown.GetError() != text {
 		s.state.Shown.Status, s.state.Shown.Error, s.state.Shown.Tracks = statusError, text, nil
 		s.putLocked()

@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/meridian-sfu/meridian/ingress/internal/input"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
+	"github.com/meridian-sfu/meridian/internal/logonce"
 )
 
 // listeners are the ports for encoders. Those that are off are nil.
@@ -51,12 +53,12 @@ func (l *listeners) close() {
 }
 
 // servers returns a function that serves each port.
-func (l *listeners) servers(secure func() *tls.Config, handle input.Handler) (all []func(context.Context) error) {
+func (l *listeners) servers(secure func() *tls.Config, handle input.Handler, refused func(*input.Encoder, error)) (all []func(context.Context) error) {
 	if l.rtmp != nil {
-		all = append(all, func(ctx context.Context) error { return input.ServeRTMP(ctx, l.rtmp, nil, handle) })
+		all = append(all, func(ctx context.Context) error { return input.ServeRTMP(ctx, l.rtmp, nil, handle, refused) })
 	}
 	if l.rtmps != nil {
-		all = append(all, func(ctx context.Context) error { return input.ServeRTMP(ctx, l.rtmps, secure(), handle) })
+		all = append(all, func(ctx context.Context) error { return input.ServeRTMP(ctx, l.rtmps, secure(), handle, refused) })
 	}
 	if l.srt != nil {
 		all = append(all, func(ctx context.Context) error { return l.srt.Serve(ctx, handle) })
@@ -82,9 +84,7 @@ func (l *listeners) url(host string) string {
 func (s *Service) serveEncoder(ctx context.Context, enc *input.Encoder) error {
 	session, err := s.Open(ctx, Encoder{Protocol: string(enc.Protocol), Key: enc.Key, Addr: enc.Remote.Addr()})
 	if err != nil {
-		if s.refusals.IsNew(enc.Remote.Addr().String(), describe(err)) { // An encoder of SRT gets only a number.
-			s.log.Warn("encoder refused", "protocol", enc.Protocol, "addr", enc.Remote.Addr(), "err", describe(err))
-		}
+		s.logRefusal(&s.refusals, enc, describe(err), err) // An encoder of SRT gets only a number.
 		return refusal{err}
 	}
 	if err = s.checkPin(session.entry); err == nil {
@@ -92,6 +92,20 @@ func (s *Service) serveEncoder(ctx context.Context, enc *input.Encoder) error {
 	}
 	session.End(err)
 	return refusal{session.cause()}
+}
+
+// refuseHandshake notes a connection that has failed before it could name a key. The details of its error are a stranger's, and so no part
+// of the cause.
+func (s *Service) refuseHandshake(enc *input.Encoder, err error) {
+	s.metrics.refused(err)
+	s.logRefusal(&s.handshakes, enc, cmp.Or(errors.Unwrap(err), err).Error(), err)
+}
+
+// logRefusal logs each cause once for an address.
+func (s *Service) logRefusal(known *logonce.Problems, enc *input.Encoder, cause string, err error) {
+	if known.IsNew(enc.Remote.Addr().String(), cause) {
+		s.log.Warn("encoder refused", "protocol", enc.Protocol, "addr", enc.Remote.Addr(), "err", describe(err))
+	}
 }
 
 // refusal is an error as an encoder gets it.

@@ -36,7 +36,8 @@ type Service struct {
 	listeners   listeners
 	guesses     *guessLimiter
 	refusals    logonce.Problems
-	transcoders chan struct{} // has an element for each session that transcodes video
+	handshakes  logonce.Problems // apart, so that port scans do not crowd out the refusals of keys
+	transcoders chan struct{}    // has an element for each session that transcodes video
 	sending     *cluster.Method[string, bool]
 	toReview    chan struct{}
 	pulls       sync.WaitGroup
@@ -84,7 +85,7 @@ func (s *Service) Run(ctx context.Context) error {
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx)) // Sessions end first, with their own cause.
 	defer stopServing()
 	var wg sync.WaitGroup
-	for _, serve := range s.listeners.servers(s.deps.TLS, s.serveEncoder) {
+	for _, serve := range s.listeners.servers(s.deps.TLS, s.serveEncoder, s.refuseHandshake) {
 		wg.Go(func() { fail(serve(serving)) })
 	}
 	wg.Go(func() { s.store.run(running) })

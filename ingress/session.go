@@ -45,6 +45,7 @@ type Session struct {
 
 	state     *state    // guarded by Service.mu; nil unless the ingress is this session's
 	contested time.Time // guarded by Service.mu; when a second encoder was last refused
+	lost      time.Time // guarded by Service.mu; since when a pull has not published, or zero
 }
 
 // mediaState is what a session receives and publishes.
@@ -126,6 +127,10 @@ func (s *Session) report(m mediaState) {
 	defer s.service.mu.Unlock()
 	if s.state == nil {
 		return
+	}
+	if !s.lost.IsZero() && len(m.Tracks) > 0 {
+		s.service.log.Info("ingress source is back", "ingress", s.entry.ID, "room", s.entry.room(), "protocol", s.protocol, "after", time.Since(s.lost).Round(time.Second))
+		s.lost = time.Time{}
 	}
 	before := s.state.Shown
 	shown := &livekit.IngressState{

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -115,7 +116,12 @@ func (ib *ingressBridge) baseURL(pin mesh.Pin) *url.URL {
 	return u
 }
 
+// tlsConfig is called once, when RTMPS starts.
 func (ib *ingressBridge) tlsConfig() *tls.Config {
+	if host := cmp.Or(ib.cfg.Ingress.Host, ib.cfg.DNS.Zone); host != "" && !ib.servers.certificate.Covers(host) {
+		ib.log.Warn("the certificate lacks the host in the URLs for RTMPS, so encoders refuse it: add that name to the certificate of http.tls, "+
+			"or set ingress.host to one that it has", "host", host)
+	}
 	c := ib.servers.certificate.TLSConfig()
 	c.NextProtos = nil
 	return c

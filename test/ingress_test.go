@@ -68,7 +68,7 @@ func TestIngressAPIWithTheSDK(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, nodes[1].http()+"/whip/v1", whip.Url)
 		require.False(t, whip.GetEnableTranscoding())
-		requireRefusedKey(t, nodes[0], whip.StreamKey, "stream key is wrong")
+		requireRefusedKey(t, nodes[0], whip.StreamKey, "stream key is wrong, is for another input type")
 		ids := func(q *livekit.ListIngressRequest) (ids []string) {
 			list, err := here.ListIngress(ctx, q)
 			require.NoError(t, err)
@@ -496,17 +496,23 @@ func TestCameraIsPulledAgain(t *testing.T) {
 		require.Equal(t, 1, camera.connections())
 		require.Same(t, nodes[0], nodeWithIngress(t, nodes...))
 		_, err = app.ingressClient(nodes[1]).UpdateIngress(t.Context(), &livekit.UpdateIngressRequest{IngressId: info.IngressId, Name: "n"})
-		require.ErrorContains(t, err, "not reusable")
+		require.ErrorContains(t, err, "not reusable and cannot be modified: delete it")
 
 		t.Log("after it has dropped, with backoff, and also if its node dies meanwhile")
 		camera.switchOff()
 		app.awaitIngress(t, nodes[1], info.IngressId, ingressError, "pulled again")
 		time.Sleep(time.Minute)
 		require.InDelta(t, 8, camera.connections(), 3)
+		require.Equal(t, 1, strings.Count(nodes[0].log.String(), "ingress source lost"))
+		require.Regexp(t, `ingress source lost.* err=.*\w`, nodes[0].log.String())
+		require.NotContains(t, nodes[0].log.String(), "ingress source is back")
+		require.NotContains(t, nodes[0].log.String(), "camera-password")
 		kill(t, nodes[0])
 		time.Sleep(10 * time.Second)
 		camera.off.Store(false)
 		app.awaitIngress(t, nodes[1], info.IngressId, ingressPublishing, "")
+		time.Sleep(3 * time.Second)
+		require.Equal(t, 1, strings.Count(nodes[1].log.String()+nodes[2].log.String(), "ingress source is back"))
 
 		t.Log("by another node, if its own drains")
 		leaves, stays := nodes[1], nodes[2]

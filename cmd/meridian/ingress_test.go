@@ -3,7 +3,9 @@ package main
 import (
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -86,7 +88,9 @@ func TestIngressCommands(t *testing.T) {
 	require.Contains(t, ingress("delete", key), "begins with IN_")
 	require.Contains(t, ingress("create", "--room", "r", "--pull", "127.0.0.1:8080/film.mp4"), "must begin with http://")
 	require.Contains(t, ingress("delete", id), "is deleted")
-	require.Equal(t, "ingress does not exist", ingress("delete", id))
+	require.Regexp(t, "^ingress does not exist: project default has no "+id+": 'meridian ingress list'", ingress("delete", id))
+	require.Regexp(t, "^ingress does not exist: .*--room", ingress("list", "stage"))
+	require.NotContains(t, ingress("list", key), key)
 	t.Setenv("MERIDIAN_API_SECRET", strings.Repeat("x", 32))
 	require.Contains(t, ingress("list"), "MERIDIAN_API_SECRET")
 }
@@ -104,6 +108,24 @@ func TestIngressCommandSignsWithTheKeysFileOfAConfiguration(t *testing.T) {
 	out, err := run("ingress", "list", "--config", config)
 	require.NoError(t, err)
 	require.Contains(t, out, "no ingresses")
+
+	t.Log("also if another key is exported, as 'meridian token' does")
+	t.Setenv("MERIDIAN_API_KEY", "exported")
+	t.Setenv("MERIDIAN_API_SECRET", strings.Repeat("x", 32))
+	_, err = run("ingress", "list", "-c", config)
+	require.NoError(t, err)
+	for grant, want := range map[string]string{"--ingress": `"items"`, "--admin": "permissions denied: the token lacks ingressAdmin"} {
+		jwt, err := run("token", grant, "-c", config)
+		require.NoError(t, err)
+		q, err := http.NewRequest(http.MethodPost, "http://"+n.Config.HTTP.Listen.String()+"/twirp/livekit.Ingress/ListIngress", strings.NewReader("{}"))
+		require.NoError(t, err)
+		q.Header = http.Header{"Authorization": {"Bearer " + strings.TrimSpace(jwt)}, "Content-Type": {"application/json"}}
+		res, err := http.DefaultClient.Do(q)
+		require.NoError(t, err)
+		body, err := io.ReadAll(res.Body)
+		require.NoError(t, errors.Join(err, res.Body.Close()))
+		require.Contains(t, string(body), want)
+	}
 }
 
 func TestIngressNamesWhatTheNodeLacks(t *testing.T) {

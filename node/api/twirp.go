@@ -45,8 +45,9 @@ var twirpStatus = map[string]int{
 }
 
 var (
-	errPermission = twirpError("unauthenticated", "permissions denied")
-	errNoBearer   = twirpError("unauthenticated", "invalid authorization header. Must start with Bearer ") // the text of LiveKit's server
+	errPermission     = twirpError("unauthenticated", "permissions denied")
+	errNoIngressAdmin = twirpError("unauthenticated", "permissions denied: the token lacks ingressAdmin")
+	errNoBearer       = twirpError("unauthenticated", "invalid authorization header. Must start with Bearer ") // the text of LiveKit's server
 )
 
 func invalidArgument(err error) error { return twirpError("invalid_argument", err.Error()) }
@@ -190,6 +191,9 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 		}
 		return nil
 	})
+	if errors.Is(err, errPermission) && r.PathValue("service") == "livekit.Ingress" { // The text of the other services is released as it is.
+		err = errNoIngressAdmin
+	}
 	return out, isJSON, err
 }
 

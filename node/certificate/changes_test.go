@@ -31,6 +31,8 @@ func TestChangedDomain(t *testing.T) {
 	d.obtain(t)
 	d.acme.Domains = []string{"us-east-1.example.com"}
 	d.newManager(t, d.challenges)
+	require.True(t, d.Covers("us-east-1.example.com"), "the one that is ordered counts")
+	require.False(t, d.Covers("call.example.org"))
 	t.Run("not ready", func(t *testing.T) { require.Contains(t, d.Problem(), "not for us-east-1.example.com") })
 	d.obtain(t)
 	require.NotNil(t, d.servedCertificate("us-east-1.example.com"))

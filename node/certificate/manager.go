@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -107,6 +108,14 @@ func (mgr *Manager) Problem() string {
 
 // Failure returns the error of the last attempt to get a certificate, or "".
 func (mgr *Manager) Failure() string { return *cmp.Or(mgr.problem.Load(), new("")) }
+
+// Covers reports whether the certificate is valid for a host. With ACME, that is the one which is ordered.
+func (mgr *Manager) Covers(host string) bool {
+	if acme := mgr.cfg.ACME; acme != nil {
+		return slices.Contains(acme.Domains, host) || (&x509.Certificate{DNSNames: acme.Domains}).VerifyHostname(host) == nil
+	}
+	return mgr.current.Load().Leaf.VerifyHostname(host) == nil
+}
 
 // lacking returns the names of ACME.Domains that a certificate is not valid for.
 func (mgr *Manager) lacking(c *tls.Certificate) []string {

@@ -27,26 +27,34 @@ import (
 const ingressTimeout = 20 * time.Second
 
 // ingressOptions are the flags that all commands about ingresses have.
-type ingressOptions struct{ outputFlags }
+type ingressOptions struct {
+	outputFlags
+	configGiven bool // Config is from the command line, and not the machine's own that was found.
+}
 
 func (o *ingressOptions) add(cmd *cobra.Command, args cobra.PositionalArgs) {
 	o.Add(cmd, "URL of any node of the mesh")
 	cmd.Flags().BoolVar(&o.asJSON, "json", false, "print JSON")
 	cmd.Args = args
+	findNode := cmd.PreRun
+	cmd.PreRun = func(cmd *cobra.Command, args []string) {
+		o.configGiven = o.Config != ""
+		findNode(cmd, args)
+	}
 }
 
-// ask calls a method of livekit.Ingress.
+// ask calls a method of livekit.Ingress. It chooses the key as 'meridian token' does, so that both act for one project.
 func (o *ingressOptions) ask(ctx context.Context, method string, request map[string]any, into any) error {
 	key, secret := os.Getenv("MERIDIAN_API_KEY"), os.Getenv("MERIDIAN_API_SECRET")
 	switch {
-	case (key == "") != (secret == ""):
-		return cli.UsageError("set both MERIDIAN_API_KEY and MERIDIAN_API_SECRET")
-	case key == "" && o.Config != "":
+	case o.configGiven || key == "" && secret == "" && o.Config != "":
 		loaded, err := config.Source{File: o.Config}.Read()
 		if err != nil {
 			return err
 		}
 		key, secret = loaded.Node.Keys.SignerFor(mesh.DefaultProject, "")
+	case (key == "") != (secret == ""):
+		return cli.UsageError("set both MERIDIAN_API_KEY and MERIDIAN_API_SECRET")
 	case key == "":
 		key, secret = devmesh.Key, devmesh.Secret
 	}
@@ -61,10 +69,20 @@ func (o *ingressOptions) ask(ctx context.Context, method string, request map[str
 	err = c.Do(ctx, http.MethodPost, "/twirp/livekit.Ingress/"+method, ingressTimeout, into)
 	if refused, ok := errors.AsType[*nodeapi.ResponseError](err); ok && refused.Status == http.StatusUnauthorized {
 		return fmt.Errorf("%s does not take the API key %q: set MERIDIAN_API_KEY and MERIDIAN_API_SECRET, or use --config on its machine (%w)", c.API.Base, key, refused)
+	} else if id, _ := request["ingress_id"].(string); ok && refused.Status == http.StatusNotFound && strings.HasPrefix(refused.Text, "ingress ") {
+		return unknownIngress(refused, id, claims.Project)
 	} else if ok {
 		return refused
 	}
 	return err
+}
+
+// unknownIngress adds the way out to the node's refusal. It repeats only an ID, since anything else may be a stream key.
+func unknownIngress(refused error, id string, in mesh.Project) error {
+	if !strings.HasPrefix(id, "IN_") {
+		return fmt.Errorf("%w: an ID begins with IN_: 'meridian ingress list' shows all, and with --room ROOM those of a room", refused)
+	}
+	return fmt.Errorf("%w: project %s has no %s: 'meridian ingress list' shows the IDs", refused, in, id)
 }
 
 // list returns the ingresses with a room or an ID, or all.
@@ -149,8 +167,8 @@ func newIngressCommand() *cobra.Command {
 		Use:        "ingress",
 		SuggestFor: []string{"ingresses", "rtmp", "srt", "obs", "stream"},
 		Short:      "Create stream keys for encoders such as OBS, pull cameras and URLs, and show their state",
-		Long: `The commands use LiveKit's Ingress API, for the project of an API key. That is the key of MERIDIAN_API_KEY and MERIDIAN_API_SECRET, else the
-first one in --config, else that of 'meridian dev'.`,
+		Long: `The commands use LiveKit's Ingress API, for the project of an API key. As for 'meridian token', that is the first key in --config, else that
+of MERIDIAN_API_KEY and MERIDIAN_API_SECRET, else that of 'meridian dev'.`,
 		Example: "  meridian ingress create --room stage\n  meridian ingress list",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -18,7 +18,7 @@ import (
 func newTokenCommand() *cobra.Command {
 	var key, secret, configFile, room, identity, userID, name, metadata, regions string
 	var ttl time.Duration
-	var admin, record, hidden, noPublish, noSubscribe, asJSON bool
+	var admin, record, ingress, hidden, noPublish, noSubscribe, asJSON bool
 	cmd := &cobra.Command{
 		Use:        "token --room ROOM --identity WHO",
 		SuggestFor: []string{"jwt", "create-token"},
@@ -80,15 +80,15 @@ The token is for the project of its key.`,
 				claims.Identity, claims.Grant.RoomJoin = mesh.Identity(identity), true
 			}
 			if userID != "" {
-				if admin || record || room != "" {
-					return cli.UsageError("--user goes without --room, --admin and --record: a user's token has no grants")
+				if admin || record || ingress || room != "" {
+					return cli.UsageError("--user goes without --room, --admin, --record and --ingress: a user's token has no grants")
 				}
 				if err := user.CheckID("--user", userID); err != nil {
 					return cli.UsageError("%w", err)
 				}
 				claims.Identity = mesh.Identity(userID)
 			}
-			if !admin && !record && claims.Identity == "" {
+			if !admin && !record && !ingress && claims.Identity == "" {
 				return cli.UsageError("use --identity and --room for a participant, --user for a user of calls, or --admin for a server token")
 			}
 			if cmd.Flags().Changed("regions") {
@@ -101,7 +101,7 @@ The token is for the project of its key.`,
 				}
 				claims.SetPin(pin)
 			}
-			claims.Grant.Hidden, claims.Grant.RoomRecord = hidden, record
+			claims.Grant.Hidden, claims.Grant.RoomRecord, claims.Grant.IngressAdmin = hidden, record, ingress
 			if noPublish {
 				claims.Grant.CanPublish = new(bool)
 			}
@@ -122,7 +122,7 @@ The token is for the project of its key.`,
 	f := cmd.Flags()
 	f.StringVar(&key, "key", "", "API key")
 	f.StringVar(&secret, "secret", "", "the key's secret")
-	f.StringVar(&configFile, "config", "", "use the first key of this node configuration")
+	f.StringVarP(&configFile, "config", "c", "", "use the first key of this node configuration")
 	f.StringVar(&room, "room", "", "room the token is for")
 	f.StringVar(&identity, "identity", "", "identity of the participant")
 	f.StringVar(&userID, "user", "", "a user of the calls API, by the application's ID")
@@ -132,6 +132,7 @@ The token is for the project of its key.`,
 	cli.DurationVar(f, &ttl, "ttl", 6*time.Hour, "how long the token is valid")
 	f.BoolVar(&admin, "admin", false, "allow the server API: list, create and moderate rooms")
 	f.BoolVar(&record, "record", false, "allow recording: of all rooms, or with --identity of the participant's own")
+	f.BoolVar(&ingress, "ingress", false, "allow managing the ingresses of all rooms, and reading their stream keys")
 	f.BoolVar(&hidden, "hidden", false, "the participant is invisible to others")
 	f.BoolVar(&noPublish, "no-publish", false, "the participant may not publish")
 	f.BoolVar(&noSubscribe, "no-subscribe", false, "the participant may not subscribe")

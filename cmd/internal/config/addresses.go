@@ -34,7 +34,7 @@ func ParseAddrPort(to *netip.AddrPort, s string, missing netip.AddrPort) error {
 		number, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil || !addr.IsValid() || port == "" && number == 0 {
-		return fmt.Errorf("%q is not an address and port: write it as 0.0.0.0:7946 or [::]:7946", s)
+		return fmt.Errorf("%q is not an address and port: write it as 0.0.0.0:%d or [::]:%[2]d", s, missing.Port())
 	}
 	*to = netip.AddrPortFrom(addr, uint16(number))
 	return nil

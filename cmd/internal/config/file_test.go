@@ -41,6 +41,7 @@ func TestConfigErrors(t *testing.T) {
 		"empty":           {"", "the file is empty"},
 		"bad duration":    {"mesh:\n  linger: soon\n", `"soon" is not a duration`},
 		"bad address":     {"mesh:\n  listen: here\n", `mesh.listen: "here" is not an address and port`},
+		"usual port":      {"ingress:\n  rtmp: here\n", "write it as 0.0.0.0:1935 or [::]:1935"},
 		"no yaml":         {"mesh: [", "did not find"},
 		"missing things":  {"log:\n  level: info\n", "node.id"},
 		"unknown region":  {"node:\n  id: a\n  region: atlantis\n", "say where region \"atlantis\" is"},

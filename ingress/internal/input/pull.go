@@ -116,7 +116,9 @@ func parseURL(raw string) (*url.URL, error) {
 	case "srt":
 		_, err = streamurl.SRTConfig(u)
 	case "rtsp", "rtsps":
-		if u.Fragment != "" && (u.Scheme == "rtsp" || fingerprint(u) == nil) {
+		if u.Scheme == "rtsps" && strings.HasPrefix(u.Fragment, "sha256=") && fingerprint(u) == nil {
+			err = errors.New("the fingerprint after #sha256= must have 64 hexadecimal digits: 'openssl x509 -noout -fingerprint -sha256' prints it")
+		} else if u.Fragment != "" && (u.Scheme == "rtsp" || fingerprint(u) == nil) {
 			err = errors.New("only an RTSPS URL may have a #, followed by sha256= and the fingerprint of the certificate: write any other as %23")
 		}
 	case "rtmp", "rtmps":

@@ -217,17 +217,18 @@ func TestCameraCannotLeadIntoTheNodesNetwork(t *testing.T) {
 
 func TestBadURLIsRefusedWithoutItsSecrets(t *testing.T) {
 	for u, problem := range map[string]string{
-		"":                                   "must begin with",
-		"file:///s3cret":                     "must begin with",
-		"/s3cret.mp4":                        "must begin with",
-		"concat:s3cret":                      "must begin with",
-		"udp://outside.test:1/s3cret":        "must begin with",
-		"http:///s3cret":                     "must begin with",
-		"http://outside.test:70000/s3cret":   "port",
-		"rtsp://admin:s3cret#@outside.test/": "percent-encode",
-		"rtsps://outside.test/#s3cret":       "sha256=",
-		"rtmp://u:s3cret@outside.test/a":     "application/name",
-		"srt://outside.test:1?mode=listener": "be caller",
+		"":                                        "must begin with",
+		"file:///s3cret":                          "must begin with",
+		"/s3cret.mp4":                             "must begin with",
+		"concat:s3cret":                           "must begin with",
+		"udp://outside.test:1/s3cret":             "must begin with",
+		"http:///s3cret":                          "must begin with",
+		"http://outside.test:70000/s3cret":        "port",
+		"rtsp://admin:s3cret#@outside.test/":      "percent-encode",
+		"rtsps://outside.test/#s3cret":            "sha256=",
+		"rtsps://outside.test/s3cret#sha256=abcd": "64 hexadecimal digits",
+		"rtmp://u:s3cret@outside.test/a":          "application/name",
+		"srt://outside.test:1?mode=listener":      "be caller",
 		"http://outside.test/" + strings.Repeat("s3cret", 1000): "longer than",
 	} {
 		err := CheckURL(t.Context(), u, guarded)

@@ -31,7 +31,7 @@ import (
 func listenRTMP(t *testing.T, config *tls.Config, handle Handler) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	background(t, func(ctx context.Context) error { return ServeRTMP(ctx, l, config, handle) })
+	background(t, func(ctx context.Context) error { return ServeRTMP(ctx, l, config, handle, func(*Encoder, error) {}) })
 	return l.Addr().String()
 }
 
@@ -157,7 +157,7 @@ type fakeEncoder struct {
 
 func virtualRTMP(t *testing.T, handle Handler) *pipeListener {
 	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
-	background(t, func(ctx context.Context) error { return ServeRTMP(ctx, l, nil, handle) })
+	background(t, func(ctx context.Context) error { return ServeRTMP(ctx, l, nil, handle, func(*Encoder, error) {}) })
 	return l
 }
 

@@ -22,7 +22,8 @@ import (
 const lingerTime = 500 * time.Millisecond
 
 // ServeRTMP serves encoders until ctx ends, by RTMPS if config is set. It closes the listener, and returns after the last handler.
-func ServeRTMP(ctx context.Context, l net.Listener, config *tls.Config, handle Handler) error {
+// refused gets the connections that fail at TLS, on their own goroutines. Its error has the way out, and is or wraps a constant one.
+func ServeRTMP(ctx context.Context, l net.Listener, config *tls.Config, handle Handler, refused func(*Encoder, error)) error {
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -50,19 +51,21 @@ func ServeRTMP(ctx context.Context, l net.Listener, config *tls.Config, handle H
 			defer e.place.leave()
 			defer func() { _ = conn.Close() }()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			if config == nil {
-				serveRTMP(ctx, conn, e, handle)
-				return
+			if config != nil {
+				e.Protocol = RTMPS
 			}
-			e.Protocol = RTMPS
-			serveRTMP(ctx, tls.Server(conn, config), e, handle)
+			_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+			if opened, err := greet(ctx, conn, config); err == nil {
+				serveRTMP(ctx, opened, e, handle)
+			} else if !errors.Is(err, errNoGreeting) {
+				refused(e, err)
+			}
 		})
 	}
 }
 
 func serveRTMP(ctx context.Context, conn net.Conn, e *Encoder, handle Handler) {
 	c := newRTMPConn(conn)
-	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if contain(func() (err error) { e.Key, err = c.awaitPublish(); return err }) != nil {
 		return
 	}

@@ -4,7 +4,6 @@ package testnode
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/meshnet"
+	"github.com/meridian-sfu/meridian/internal/testkit/testlog"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
@@ -63,11 +63,12 @@ func NewCA(t *testing.T) *meshnet.CA {
 	return ca
 }
 
-// Node is a node with its configuration and metrics.
+// Node is a node with its configuration, metrics and log.
 type Node struct {
 	*node.Node
 	Config   node.Config
 	Registry *prometheus.Registry
+	Log      testlog.Log
 }
 
 // New creates a node on free ports. It bootstraps a mesh, unless change gives it seeds.
@@ -89,7 +90,7 @@ func New(t *testing.T, ca *meshnet.CA, change func(*node.Config)) *Node {
 			require.NoError(t, os.WriteFile(name, text, 0o600))
 		}
 		n := &Node{Config: cfg, Registry: prometheus.NewRegistry()}
-		n.Node, err = node.New(cfg, slog.New(slog.DiscardHandler), n.Registry)
+		n.Node, err = node.New(cfg, n.Log.Logger(), n.Registry)
 		if errors.Is(err, syscall.EADDRINUSE) && attempt < 100 {
 			continue // another process took the port first
 		}
