@@ -112,7 +112,7 @@ func (f *follower) update(ctx context.Context) error {
 		return nil
 	}
 	plan := scene.Direct(legs, scene.Options{
-		Canvas: image.Pt(f.job.Width, f.job.Height), Layout: f.job.Layout, FixedLayout: f.job.FixedLayout, From: f.position() - 2*stretch,
+		Canvas: image.Pt(f.job.Width, f.job.Height), Layout: f.job.Layout, FixedLayout: f.job.FixedLayout, From: f.position() - 2*stretch, Live: f.job.Live,
 	})
 	if last {
 		plan.Horizon, plan.Ended = plan.End(), true

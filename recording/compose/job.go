@@ -298,7 +298,7 @@ func (o Output) validate() error {
 		case !validPath(o.Directory):
 			return errors.New("directory: it is not a path within the storage")
 		case o.SegmentSeconds < 0 || o.SegmentSeconds > maxFragmentSeconds:
-			return fmt.Errorf("segment_seconds: %d is not between 1 and %d, as fragmented MP4 needs", o.SegmentSeconds, maxFragmentSeconds)
+			return fmt.Errorf("segment_duration: %d is not between 1 and %d seconds, as fragmented MP4 needs", o.SegmentSeconds, maxFragmentSeconds)
 		case o.Suffix != "":
 			return errors.New("suffix: segments of fragmented MP4 are numbered")
 		}
@@ -312,7 +312,7 @@ func (o Output) validate() error {
 	}
 	switch {
 	case o.SegmentSeconds < 0 || o.SegmentSeconds > 60:
-		return fmt.Errorf("segment_seconds: %d is not between 1 and 60", o.SegmentSeconds)
+		return fmt.Errorf("segment_duration: %d is not between 1 and 60 seconds", o.SegmentSeconds)
 	case o.ImageSeconds < 0 || o.ImageSeconds > 86400:
 		return fmt.Errorf("capture_interval: %d is not between 1 and 86400 seconds", o.ImageSeconds)
 	case slices.ContainsFunc([]int{o.ImageWidth, o.ImageHeight}, func(n int) bool { return n != 0 && (n < 16 || n > 3840) }):

@@ -10,6 +10,8 @@ import { Device, isAccessible } from './users.mjs'
 
 /** After this time OBS connects again. */
 const obsRetryMs = 2000
+/** After this time a room that everybody has left closes. */
+const departureMs = 20_000
 
 const loadedHLSjs = (viewer) => viewer.requests.some((r) => /\/assets\/hls-.*\.js$/.test(r.url()))
 const loads = (viewer) => viewer.requests.filter((r) => r.isNavigationRequest()).length
@@ -87,7 +89,7 @@ describe('a broadcast', () => {
     }
   })
 
-  scene('tells HLS viewers by the playlist that its encoder is away', async ({ us, eu, room, browser }) => {
+  scene('tells HLS viewers by the playlist that its encoder is away, and ends with its room', async ({ us, eu, room, browser }) => {
     const [link, key] = [await makeBroadcast(us, room, { webrtc_viewers: 0 }), await makeStreamKey(us, room)]
     let encoder = startEncoder(us, key, { height: 180, zerolatency: true })
     try {
@@ -99,6 +101,12 @@ describe('a broadcast', () => {
       assert.ok(await ada.page.evaluate(() => document.querySelector('video').readyState > HTMLMediaElement.HAVE_CURRENT_DATA), 'the filler plays')
       encoder = startEncoder(us, key, { height: 180, zerolatency: true })
       await ada.plays('hls')
+
+      await encoder.stop()
+      const playlist = ada.requests.findLast((r) => r.url().endsWith('.m3u8')).url()
+      await sleep(departureMs)
+      await until('the playlist ends with the room', async () => (await (await fetch(playlist)).text()).includes('#EXT-X-ENDLIST'))
+      await until('the whole broadcast can be replayed', async () => (await fetch(new URL('index.m3u8', playlist))).ok)
     } finally {
       await encoder.stop()
     }

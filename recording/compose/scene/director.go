@@ -32,6 +32,7 @@ type Options struct {
 	Layout      string        // at the start; "": that of the first leg
 	FixedLayout bool          // Layout events are ignored
 	From        time.Duration // scenes before this time are not needed
+	Live        bool          // what lies after a backdated end may have been shown, and stays
 }
 
 // leg is the state of the room as one node saw it.
@@ -74,6 +75,7 @@ type director struct {
 	legs   []leg
 	people map[string]*person
 	gaps   []gap
+	end    time.Duration // of an Ended event that is backdated by more than endSlack; 0: none
 
 	speakers []string // of the latest Speaking event
 	speaker  string
@@ -102,6 +104,9 @@ func Direct(legs [][]timeline.Event, o Options) *Plan {
 	}
 	if len(d.plan.Scenes) == 0 {
 		d.add(d.scene(0))
+	}
+	if d.end > 0 && !o.Live {
+		d.plan.Horizon = d.end
 	}
 	return d.plan
 }
@@ -174,7 +179,12 @@ func (d *director) apply(c cue, now time.Duration) bool {
 		}
 		return d.crowded
 	case timeline.Ended:
-		d.plan.Ended = d.plan.Ended || now >= d.plan.Horizon-endSlack
+		// It is dated when the last participant left, which may be long before the room closed. Only the latest leg is believed in that.
+		if now >= d.plan.Horizon-endSlack {
+			d.plan.Ended = true
+		} else if c.leg == len(d.legs)-1 && l.last >= d.plan.Horizon-endSlack {
+			d.plan.Ended, d.end = true, max(now, time.Millisecond)
+		}
 		return false
 	case legExpired:
 		l.expired = true

@@ -197,3 +197,15 @@ func TestAudienceHasNoTiles(t *testing.T) {
 		require.Equal(t, want, told(p, at), at)
 	}
 }
+
+func TestEndIsBackdatedToTheLastDeparture(t *testing.T) {
+	leg := []event{file(0, "ada", timeline.Camera, "v"), {At: 6000, Type: timeline.Left, Identity: "ada"}, alive(26000), {At: 6000, Type: timeline.Ended}}
+	for live, end := range map[bool]time.Duration{false: 6 * time.Second, true: 26 * time.Second} {
+		p := Direct([][]event{leg}, Options{Canvas: hd, Live: live})
+		require.True(t, p.Ended)
+		require.Equal(t, end, p.End())
+	}
+	successor := []event{file(7000, "ada", timeline.Camera, "2v"), alive(26000)}
+	require.False(t, Direct([][]event{leg, successor}, Options{Canvas: hd}).Ended, "a leg that was cut off ends nothing")
+	require.False(t, Direct([][]event{append(successor, alive(40000)), leg}, Options{Canvas: hd}).Ended, "another leg goes on for longer")
+}
