@@ -31,6 +31,7 @@ export class Screen {
     } catch (err) {
       if ((err as Error).name !== 'NotAllowedError') return // Its source has been replaced.
       if (!this.muted) return this.setMuted(true)
+      if (media.tagName !== 'VIDEO') return // Chromium starts no muted audio by itself, which nobody misses.
       this.blocked = true
       this.changed()
     }
