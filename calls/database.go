@@ -21,6 +21,8 @@ const (
 	ringTimeout = time.Second // a ring waits no longer for the database
 	// visitTimeout is for the other requests that a device waits for. Far from the database, they may first have to open a connection.
 	visitTimeout = 3 * time.Second
+	// idleProbe is the time without a request after which PostgreSQL is asked, so that its loss shows although nobody calls.
+	idleProbe = 30 * time.Second
 )
 
 // database sends the requests of all projects' calls to the mesh's database. It is their circuit breaker too.
@@ -34,7 +36,8 @@ type database struct {
 	failures prometheus.Counter
 
 	mu                sync.Mutex
-	readErr, writeErr error // guarded by mu; latest failure of a read and of a write, nil after a success
+	readErr, writeErr error     // guarded by mu; latest failure of a read and of a write, nil after a success
+	notedAt           time.Time // guarded by mu; of the latest outcome
 }
 
 func newDatabase(meshDB *db.DB, root *tenant) *database {
@@ -88,10 +91,12 @@ func (d *database) try(ctx context.Context, r *store.Request) (*store.Response, 
 // restarted, so that a problem shows before the first call.
 func (d *database) probe(ctx context.Context) {
 	d.mu.Lock()
-	read, write := d.readErr != nil, d.writeErr != nil
+	read, write, idle := d.readErr != nil, d.writeErr != nil, time.Since(d.notedAt) > idleProbe
 	d.mu.Unlock()
 	if !read && d.Unverified() {
 		_, _ = d.do(ctx, new(store.Request))
+	} else if !read && idle && d.IsPostgres() {
+		_, _ = d.do(ctx, &store.Request{Users: []string{""}})
 	}
 	if read {
 		_, _ = d.within(ctx, ringTimeout, &store.Request{Users: []string{""}}) // within notes the outcome
@@ -139,6 +144,7 @@ func (d *database) note(write bool, err error) {
 		d.readErr = err
 	}
 	is := errors.Join(d.readErr, d.writeErr)
+	d.notedAt = time.Now()
 	d.mu.Unlock()
 	if err != nil {
 		d.failures.Inc()

@@ -69,6 +69,38 @@ func TestDatabaseOnAnotherContinent(t *testing.T) {
 	})
 }
 
+func TestIdleNodesNoticeThatPostgresIsLost(t *testing.T) {
+	database := testdb.Postgres(t)
+	require.NoError(t, calls.NewDatabase(t.Context(), calls.Config{Database: database}, "a", t.TempDir()))
+	testbubble.Run(t, func(t *testing.T) {
+		var down atomic.Bool
+		m := newClusterDialling(t, func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := new(testdb.Distance).Dial(ctx, network, address)
+			return cutOff{conn, &down}, err
+		}, func(c *calls.Config) { c.Database = database })
+		for _, lost := range []bool{false, true, false} {
+			down.Store(lost)
+			time.Sleep(time.Minute)
+			for _, n := range m.all() {
+				require.Equal(t, lost, n.Database().Problem != "")
+			}
+		}
+	})
+}
+
+// cutOff is a connection whose writes fail while down is set.
+type cutOff struct {
+	net.Conn
+	down *atomic.Bool
+}
+
+func (c cutOff) Write(b []byte) (int, error) {
+	if c.down.Load() {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
 // lateFormat is a connection to PostgreSQL that may deliver the database's format two seconds late.
 type lateFormat struct {
 	net.Conn
