@@ -95,12 +95,20 @@ func (br *broadcastRooms) Remove(ctx context.Context, room mesh.RoomName, who me
 }
 
 // StartHLS implements broadcast.Rooms.
-func (br *broadcastRooms) StartHLS(ctx context.Context, room mesh.RoomName) (egress, playlist string, err error) {
+func (br *broadcastRooms) StartHLS(ctx context.Context, room mesh.RoomName) (broadcast.HLS, error) {
 	r, playlist, err := br.recordings.In(room.Project()).LiveHLS(ctx, room)
 	if r.State != recording.Active {
-		playlist = ""
+		return broadcast.HLS{Egress: r.ID}, err
 	}
-	return r.ID, playlist, err
+	return broadcast.HLS{Egress: r.ID, Playlist: playlist, Problem: r.Details}, err
+}
+
+// HLSFailure implements broadcast.Rooms.
+func (br *broadcastRooms) HLSFailure(ctx context.Context, room mesh.RoomName, egress string) string {
+	if r, err := br.recordings.In(room.Project()).Find(ctx, egress); err == nil && r.State != recording.Aborted {
+		return r.Error
+	}
+	return ""
 }
 
 // StopHLS implements broadcast.Rooms.

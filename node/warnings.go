@@ -18,28 +18,30 @@ import (
 	"github.com/meridian-sfu/meridian/node/internal/publicaddr"
 	"github.com/meridian-sfu/meridian/node/internal/registry"
 	"github.com/meridian-sfu/meridian/node/warnings"
+	"github.com/meridian-sfu/meridian/recording"
 )
 
 // diagnostics collects the warnings of all components.
 type diagnostics struct {
-	cfg       *Config
-	registry  *registry.Registry
-	gossip    *gossip.Gossip
-	ownership *ownership.Ownership
-	admission *admission.CertManager
-	calls     *calls.Service
-	sessions  *journal.Journal
-	geo       *geo.File
-	servers   *clientServers
-	finder    *publicaddr.Finder
-	health    *health.Monitor
-	proxies   *warnings.Proxies
-	regions   *seenRegions
-	reloader  *keyReloader
-	configs   *configReloader
-	backups   *backup.Scheduler
-	timelines *timelineStore
-	ingresses *ingress.Service
+	cfg        *Config
+	registry   *registry.Registry
+	gossip     *gossip.Gossip
+	ownership  *ownership.Ownership
+	admission  *admission.CertManager
+	calls      *calls.Service
+	sessions   *journal.Journal
+	geo        *geo.File
+	servers    *clientServers
+	finder     *publicaddr.Finder
+	health     *health.Monitor
+	proxies    *warnings.Proxies
+	regions    *seenRegions
+	reloader   *keyReloader
+	configs    *configReloader
+	backups    *backup.Scheduler
+	timelines  *timelineStore
+	ingresses  *ingress.Service
+	recordings *recording.Service
 }
 
 // findWarnings returns the current problems that need an operator.
@@ -86,6 +88,9 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 	if text, urgent := dg.backups.Warning(now); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Backup, Text: text, Urgent: urgent})
 	}
+	if text := dg.recordings.Problem(now); text != "" {
+		list = append(list, warnings.Warning{About: warnings.Storage, Text: text})
+	}
 	if text := dg.geo.Problem(); text != "" {
 		list = append(list, warnings.Warning{About: warnings.Geo, Text: text})
 	}
@@ -93,7 +98,7 @@ func (dg *diagnostics) findWarnings(now time.Time) (list []warnings.Warning) {
 		list = append(list, warnings.Warning{About: warnings.Proxy, Text: text})
 	}
 	if db := dg.calls.Database(); db.Problem != "" {
-		text := fmt.Sprintf("the calls database is not available, and %d calls wait for it; users who are not connected do not ring: %s", db.Waiting, db.Problem)
+		text := fmt.Sprintf("the calls database is not available, and %d calls wait for it; users who are not connected do not ring, and links cannot be made: %s", db.Waiting, db.Problem)
 		list = append(list, warnings.Warning{About: warnings.CallsDatabase, Text: text, Urgent: true})
 	} else if host, _ := dg.gossip.Lookup(db.Node); host.Ephemeral {
 		text := fmt.Sprintf("the calls database is on the ephemeral node %s, and ends with it: restore a backup on a fixed node, or move to PostgreSQL", db.Node)

@@ -179,6 +179,9 @@ func (j *job) prepare(ctx context.Context, r *Recording) error {
 	errs := make([]error, len(r.Request.Job.Outputs)+1)
 	wg.Go(func() {
 		err := j.share.store.Check(ctx)
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			j.s.problem.note(err)
+		}
 		if err == nil {
 			err = j.claimPaths(ctx)
 		}

@@ -44,6 +44,7 @@ type Service struct {
 	composers chan struct{}         // has an element for each recording that is composed after its end
 	reads     chan struct{}         // has an element for each piece of a file that another node is asked for
 	origin    origin
+	problem   storageProblem
 	wg        sync.WaitGroup
 
 	mu       sync.Mutex

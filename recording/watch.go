@@ -114,7 +114,9 @@ func (w *watch) write(ctx context.Context, r *Recording, scene *Scene, flush boo
 	if err = w.composer.failure(); err != nil {
 		return err
 	}
-	users, details := w.leg.usersBeside(r.Users), problemText(w.leg.upload.Problem())
+	problem := w.leg.upload.Problem()
+	w.s.problem.note(problem)
+	users, details := w.leg.usersBeside(r.Users), problemText(problem)
 	warning := cmp.Or(r.Warning, w.leg.warning)
 	if users != nil || details != r.Details || warning != r.Warning || time.Since(r.UpdatedAt) > reportInterval {
 		w.update(func(r *Recording) {

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,14 +21,17 @@ import (
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
+	"github.com/meridian-sfu/meridian/internal/testkit/tests3"
 	"github.com/meridian-sfu/meridian/internal/token"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/recording"
+	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
 type watchLink struct {
 	ID, Code, URL, Title, State, Problem string
 	Playlist                             string `json:"hls_url"`
+	HLSProblem                           string `json:"hls_problem"`
 	Watching                             struct{ WebRTC, HLS int }
 }
 
@@ -245,6 +250,60 @@ func TestPlaylistOutlastsAGapOfItsPublisher(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		require.Equal(t, before, n.watchLinks(t, host)[0].Playlist)
 	})
+}
+
+func TestHostAndOperatorLearnThatHLSHasNoStorage(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		bucket := &fickleBucket{Server: tests3.New()}
+		bucket.status.Store(http.StatusNotFound)
+		n := startProjectMesh(t, func(c *node.Config) {
+			r := &c.Media.Recording
+			r.Compose, r.Consent, r.Anyone = recording.ComposeOnWorker, mesh.ConsentTold, true
+			r.Storage.S3 = storage.S3Config{
+				Endpoint: tests3.Endpoint, Region: tests3.Region, Bucket: tests3.Bucket, AccessKey: tests3.AccessKey, Secret: tests3.Secret, PathStyle: true, Transport: bucket,
+			}
+		}, "us-east")[0]
+		host := defaultApplication.hostOf(t, "stage")
+		l := n.makeWatchLink(t, host, `{"webrtc_viewers":0}`)
+		join(t, n, "stage", "alice", personOptions{})
+		n.showsViewers(t, l, `"hls_unavailable":true`)
+		for range 30 {
+			time.Sleep(time.Second)
+			require.Contains(t, n.watchLinks(t, host)[0].HLSProblem, "bucket")
+			n.showsViewers(t, l, `"hls_unavailable":true`)
+		}
+		var list struct{ Items []struct{} }
+		recorder := defaultApplication.sign(t, token.Claims{Grant: token.Grant{RoomRecord: true}})
+		require.NoError(t, n.apiClient(recorder).Call(t.Context(), http.MethodPost, "/twirp/livekit.Egress/ListEgress", "{}", &list))
+		require.Less(t, len(list.Items), 10, "attempts back off")
+		_, ready := n.ask(t, "", http.MethodGet, "/readyz", "")
+		require.Contains(t, ready, "recording.storage")
+
+		for _, status := range []int32{0, http.StatusServiceUnavailable, 0} {
+			bucket.status.Store(status)
+			require.Eventually(t, func() bool {
+				n.showsViewers(t, l, `"live"`)
+				now := n.watchLinks(t, host)[0]
+				return now.Playlist != "" && (now.HLSProblem == "") == (status == 0)
+			}, 3*time.Minute, time.Second, "the bucket answers %d", status)
+		}
+	})
+}
+
+// fickleBucket answers all requests with status, unless that is 0.
+type fickleBucket struct {
+	*tests3.Server
+	status atomic.Int32
+}
+
+func (b *fickleBucket) RoundTrip(r *http.Request) (*http.Response, error) {
+	status := int(b.status.Load())
+	if status == 0 {
+		return b.Server.RoundTrip(r)
+	}
+	w := httptest.NewRecorder()
+	http.Error(w, "<Error><Code>"+map[int]string{http.StatusNotFound: "NoSuchBucket", http.StatusServiceUnavailable: "SlowDown"}[status]+"</Code></Error>", status)
+	return w.Result(), nil
 }
 
 func TestHostIsToldWhatIsWrongWithARequest(t *testing.T) {

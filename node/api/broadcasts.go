@@ -226,7 +226,7 @@ func (a *API) forViewer(do func(http.ResponseWriter, *http.Request, *broadcast.S
 }
 
 func (a *API) showToViewer(w http.ResponseWriter, _ *http.Request, s *broadcast.Status) error {
-	out := watchJSON{Title: s.Link.Title, State: s.State, WebRTC: s.Free, HLSURL: s.Playlist, NoHLS: s.HLSProblem != "", Sample: s.Sample}
+	out := watchJSON{Title: s.Link.Title, State: s.State, WebRTC: s.Free, HLSURL: s.Playlist, NoHLS: s.HLSProblem != "" && s.Playlist == "", Sample: s.Sample}
 	for _, u := range a.deps.Broadcasts.URLs() {
 		out.Nodes = append(out.Nodes, httpURL(u))
 	}

@@ -31,11 +31,12 @@ const (
 	APIKeys           = "api_keys"
 	Configuration     = "configuration"
 	Backup            = "backup"
+	Storage           = "recording_storage"
 )
 
 var subjects = []string{
 	MeshCertificate, ClientCertificate, Disk, Clock, Geo, Proxy, CallsDatabase, Health, Release, PublicAddress, Timelines, Projects, Raft,
-	Quorum, APIKeys, Configuration, Backup,
+	Quorum, APIKeys, Configuration, Backup, Storage,
 }
 
 const (

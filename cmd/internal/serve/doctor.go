@@ -23,6 +23,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/node"
 	"github.com/meridian-sfu/meridian/node/api"
+	"github.com/meridian-sfu/meridian/recording/storage"
 )
 
 // doctorTime limits the duration of all checks together.
@@ -38,7 +39,7 @@ func newDoctorCommand() *cobra.Command {
 		Short:      "Check what clients will encounter at this node, before the first call",
 		Long: `Runs the checks of 'meridian check-config', then checks the network: the addresses offered to clients, whether other nodes can reach
 them, the node's URL and its mesh port, whether DNS points here, whether clients will accept the certificate, the path MTU to other
-nodes, and whether the clocks agree. Run it on the node's machine, as the same user as the node.
+nodes, whether the clocks agree, and whether recording.storage takes a file. Run it on the node's machine, as the same user as the node.
 
 A running node is asked to check itself, at its port on this machine, with http.admin_token. If the node is stopped, its ports are opened
 for some seconds. Only mesh.seeds, media.stun_servers, the other nodes and the host names in the configuration are contacted.
@@ -136,6 +137,8 @@ func examineNode(ctx context.Context, from config.Source, adminToken string) []a
 		n.dns(ctx, &cfg, offered)
 		names <- n
 	}()
+	stored := make(chan checkup, 1)
+	go func() { stored <- examineStorage(ctx, cfg.Media.Recording.Storage) }()
 	var outside []api.Finding
 	if running {
 		outside = askRunning(ctx, &cfg, adminToken)
@@ -151,6 +154,23 @@ func examineNode(ctx context.Context, from config.Source, adminToken string) []a
 		r = append(r, f)
 	}
 	r.certificates(ctx, &cfg, running)
+	return append(r, <-stored...)
+}
+
+// examineStorage writes, reads and deletes a file in the storage of recordings, if one is configured. Calls work without it.
+func examineStorage(ctx context.Context, cfg storage.Config) (r checkup) {
+	if cfg.Folder == "" && cfg.S3.Bucket == "" {
+		return nil
+	}
+	store, err := storage.Open(cfg)
+	if err == nil {
+		err = store.Check(ctx)
+	}
+	if err != nil {
+		r.say("storage", api.FindingWarning, "recordings and HLS will not work: %s", err)
+	} else {
+		r.say("storage", api.FindingOK, "recordings can be stored in %s", store.Location(""))
+	}
 	return r
 }
 

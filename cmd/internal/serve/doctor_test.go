@@ -111,3 +111,18 @@ func TestDoctorClock(t *testing.T) {
 		})
 	}
 }
+
+func TestDoctorTriesTheStorageOfRecordings(t *testing.T) {
+	bucket := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<Error><Code>NoSuchBucket</Code></Error>", http.StatusNotFound)
+	}))
+	defer bucket.Close()
+	for storage, want := range map[string]api.Finding{
+		"{folder: '" + t.TempDir() + "'}": {Check: "storage", State: api.FindingOK, Text: "can be stored"},
+		"{s3: {bucket: typo, region: us-east-1, endpoint: '" + bucket.URL + "', path_style: true, access_key: a, secret: b}}": {
+			Check: "storage", State: api.FindingWarning, Text: "typo",
+		},
+	} {
+		requireFindings(t, stoppedNode(t, testCA(t), "ws://127.0.0.1:7880", nil, "recording: {storage: "+storage+"}"), want)
+	}
+}

@@ -1,6 +1,7 @@
 package broadcast
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,6 +14,7 @@ const (
 	hlsStarting = time.Second / 2 // between two looks at the egress
 	hlsRunning  = 3 * time.Second
 	hlsTimeout  = 15 * time.Second
+	hlsRetry    = time.Minute      // at most, between two egresses that fail
 	hlsLingers  = 2 * time.Minute  // after the last viewer has wanted it
 	hlsGap      = 30 * time.Second // without anybody in the room, as while an encoder reconnects
 	hlsPatience = 3                // failures in a row that a playlist outlasts, as when its node is replaced
@@ -21,12 +23,13 @@ const (
 // egress is what a station knows of HLS.
 type egress struct {
 	id, playlist, problem string
-	failures              int
+	failures              int    // to ask for it, in a row
+	failed                string // why its predecessor has failed, until it has proven to work
 }
 
 // followHLS keeps the egress running while it is wanted. It waits through a gap in the media, so that players keep their playlist.
 func (st *station) followHLS(ctx context.Context) {
-	retries := wait.Backoff{Min: time.Second, Max: hlsTimeout}
+	retries := wait.Backoff{Min: time.Second, Max: hlsRetry}
 	for pause := time.Duration(0); wait.ForWake(ctx, pause, st.wakeHLS); {
 		st.lock.Lock()
 		e, sc, wanted, attended := st.hls, st.scene, time.Since(st.wantedAt) < hlsLingers, time.Since(st.attendedAt) < hlsGap
@@ -35,14 +38,7 @@ func (st *station) followHLS(ctx context.Context) {
 		asking, cancel := context.WithTimeout(st.ctx, hlsTimeout) // It outlasts ctx, so that an egress that starts can be stopped.
 		switch {
 		case wanted && sc.told && sc.live:
-			if id, playlist, err := st.deps.Rooms.StartHLS(asking, st.room); err == nil {
-				if e = (egress{id: id, playlist: playlist}); playlist == "" {
-					pause = hlsStarting
-				}
-				retries.Reset()
-			} else if e.failures, pause = e.failures+1, retries.Next(); e.playlist == "" || e.failures > hlsPatience {
-				e.playlist, e.problem = "", err.Error()
-			}
+			e, pause = st.startHLS(asking, e, &retries)
 		case wanted && attended, sc.shared && e.id != "":
 		case e.id == "" || st.deps.Rooms.StopHLS(asking, st.room, e.id) == nil:
 			e = egress{}
@@ -52,6 +48,34 @@ func (st *station) followHLS(ctx context.Context) {
 		st.hls = e
 		st.lock.Unlock()
 	}
+}
+
+// startHLS returns what follows a state of the egress, and when to look again.
+func (st *station) startHLS(ctx context.Context, before egress, retries *wait.Backoff) (_ egress, pause time.Duration) {
+	now, err := st.deps.Rooms.StartHLS(ctx, st.room)
+	if err != nil {
+		if before.failures++; before.playlist == "" || before.failures > hlsPatience {
+			before.playlist, before.problem = "", err.Error()
+		}
+		return before, retries.Next()
+	}
+	e := egress{id: now.Egress, playlist: now.Playlist, failed: before.failed}
+	if pause = hlsRunning; e.playlist == "" {
+		pause = hlsStarting
+	}
+	switch {
+	case before.id != "" && before.id != e.id: // An egress starts before it finds out that it cannot work.
+		if e.failed = st.deps.Rooms.HLSFailure(ctx, st.room, before.id); e.failed != "" {
+			pause = retries.Next()
+		}
+	case before.playlist != "":
+		e.failed = ""
+		retries.Reset()
+	}
+	if e.problem = now.Problem; e.playlist == "" {
+		e.problem = cmp.Or(e.problem, e.failed)
+	}
+	return e, pause
 }
 
 // endHLS tries until the egress has stopped, since whoever has its URL can watch until then. Other links of the room start one with a new URL.

@@ -25,10 +25,19 @@ type Rooms interface {
 	Announce(context.Context, mesh.RoomName, mesh.Identity) (Notice, error)
 	// Remove takes a participant out of a room.
 	Remove(context.Context, mesh.RoomName, mesh.Identity)
-	// StartHLS finds or starts the live egress of a room, which all its links share. The playlist is empty until it has media.
-	StartHLS(context.Context, mesh.RoomName) (egress, playlist string, err error)
+	// StartHLS finds or starts the live egress of a room, which all its links share.
+	StartHLS(context.Context, mesh.RoomName) (HLS, error)
+	// HLSFailure returns why an egress has failed, or "".
+	HLSFailure(ctx context.Context, room mesh.RoomName, egress string) string
 	// StopHLS stops an egress, unless it has ended.
 	StopHLS(ctx context.Context, room mesh.RoomName, egress string) error
+}
+
+// HLS is a live egress.
+type HLS struct {
+	Egress   string
+	Playlist string // empty until it has media
+	Problem  string // why its playlist stands still
 }
 
 // Notice is the participant that tells a room of its broadcast.
