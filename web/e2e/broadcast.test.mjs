@@ -112,6 +112,20 @@ describe('a broadcast', () => {
     }
   })
 
+  scene('plays although the download of its player has failed', async ({ us, eu, room, browser }) => {
+    const link = await makeBroadcast(us, room, { webrtc_viewers: 0 })
+    const ada = await Viewer.open(browser, eu, link.code, 'Ada')
+    await ada.is('waiting')
+    await ada.page.route('**/assets/hls-*.js', (route) => route.abort(), { times: 1 })
+    const encoder = startEncoder(us, await makeStreamKey(us, room), { height: 180, zerolatency: true })
+    try {
+      await ada.is('full')
+      await ada.plays('hls')
+    } finally {
+      await encoder.stop()
+    }
+  })
+
   scene('of a meeting is started and ended by its host, and everybody in it is told', async ({ us, eu, browser }) => {
     const meeting = await makeLink(us, userToken('alice', 'Alice'), 'Town hall')
     const alice = await Device.start(browser, us, { name: 'Alice' })

@@ -6,6 +6,7 @@ import type { Params } from '../params'
 import { AlertIcon, BroadcastIcon, ClockIcon, ExpandIcon, Logo, PlayIcon, ShrinkIcon, SpeakerIcon, SpeakerOffIcon } from '../ui/icons'
 import { WatchApi } from './api'
 import { playHLS } from './hls'
+import { useReloadForScripts } from './reload'
 import { Screen } from './screen'
 import { type Phase, type View, Viewing } from './viewing'
 import '../styles/watch.css'
@@ -48,6 +49,8 @@ export default function Watch({ code, params: { region, clientIp } }: { code: st
     setScreen(screen)
     return () => viewing.stop()
   }, [code, region, clientIp])
+
+  useReloadForScripts(!view.via)
 
   const title = view.title || t('Broadcast')
   useEffect(() => {
