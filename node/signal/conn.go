@@ -97,7 +97,13 @@ func (c *Conn) Close(code CloseCode, reason string) { c.closeBecause(code, reaso
 // Done returns a channel that is closed when the connection is given up. Messages still in the queue are lost then.
 func (c *Conn) Done() <-chan struct{} { return c.ctx.Done() }
 
-func (c *Conn) closeBecause(code CloseCode, reason string, cause error) {
+// shutDown tells the client to reconnect, and closes the connection in the same step. Some clients reply with a leave, which must not reach the session.
+func (c *Conn) shutDown() {
+	c.closeBecause(CloseGoingAway, "server shutdown", ErrShutdown, outgoing{msg: leaveRequest(LeaveServerShutdown, ActionReconnect)})
+}
+
+// closeBecause is Close with a cause, and with last messages, which do not count towards the queue's limits.
+func (c *Conn) closeBecause(code CloseCode, reason string, cause error, last ...outgoing) {
 	if len(reason) > 123 {
 		reason = reason[:123]
 	}
@@ -107,6 +113,7 @@ func (c *Conn) closeBecause(code CloseCode, reason string, cause error) {
 		return
 	}
 	c.closing, c.code, c.reason, c.cause = true, code, reason, cause
+	c.queue = append(c.queue, last...)
 	c.timer = time.AfterFunc(c.cfg.CloseTimeout, c.cancel)
 	c.mu.Unlock()
 	wait.Wake(c.wake)

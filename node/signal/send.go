@@ -267,11 +267,15 @@ func addTrackRequest(a *AddTrack) *livekit.AddTrackRequest {
 
 // SendLeave tells the client to leave, and what to do afterwards. Call Close afterwards.
 func (c *Conn) SendLeave(reason LeaveReason, action LeaveAction) {
-	c.send(&livekit.SignalResponse{Message: &livekit.SignalResponse_Leave{Leave: &livekit.LeaveRequest{
+	c.send(leaveRequest(reason, action))
+}
+
+func leaveRequest(reason LeaveReason, action LeaveAction) *livekit.SignalResponse {
+	return &livekit.SignalResponse{Message: &livekit.SignalResponse_Leave{Leave: &livekit.LeaveRequest{
 		CanReconnect: action != ActionDisconnect, // clients before protocol 13 read only this field
 		Reason:       livekit.DisconnectReason(reason),
 		Action:       livekit.LeaveRequest_Action(action),
-	}}})
+	}}}
 }
 
 func sdp(d SessionDescription, midToTrack map[string]string) *livekit.SessionDescription {

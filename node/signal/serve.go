@@ -139,8 +139,7 @@ func (s *Server) add(c *Conn) {
 	draining := s.draining
 	s.mu.Unlock()
 	if draining { // the shutdown began after the join; a leave may be the first message to a client
-		c.SendLeave(LeaveServerShutdown, ActionReconnect)
-		c.closeBecause(CloseGoingAway, "server shutdown", ErrShutdown)
+		c.shutDown()
 	}
 }
 

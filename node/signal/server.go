@@ -65,8 +65,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.mu.Unlock()
 	s.cancel()
 	for _, c := range conns {
-		c.SendLeave(LeaveServerShutdown, ActionReconnect)
-		c.closeBecause(CloseGoingAway, "server shutdown", ErrShutdown)
+		c.shutDown()
 	}
 	gone := make(chan struct{})
 	go func() { s.active.Wait(); close(gone) }()
