@@ -69,9 +69,11 @@ func TestPipelineDecidesFromTheStream(t *testing.T) {
 		in := newEncoder(videoClip(t, c.video, "160x96", 1, c.encoder), audioClip(t, c.audio))
 		r := start(t, in, c.options)
 		r.awaitMore(mesh.Video, periodFrames)
-		r.await("a beep with its level", func() bool {
+		// Opus that passes through does not wait for ffmpeg, whose first level may be that of a beep or of a pause.
+		r.await("the levels of a beep and of a pause", func() bool {
 			packets := r.latest(mesh.Audio).layers[0]
-			return slices.ContainsFunc(packets[min(30, len(packets)):], func(p seen) bool { return p.level < 15 })
+			return slices.ContainsFunc(packets[min(30, len(packets)):], func(p seen) bool { return p.level < 15 }) &&
+				slices.ContainsFunc(packets, func(p seen) bool { return p.level > 60 && p.level <= silence })
 		})
 		require.Equal(t, c.reason != "", r.places.Load() == 1)
 		require.NoError(t, r.end(in))
@@ -81,7 +83,6 @@ func TestPipelineDecidesFromTheStream(t *testing.T) {
 		require.EqualValues(t, c.out, video.source.MIMEType)
 		require.Equal(t, []videoheader.Size{size(160, 96)}, video.sizes(t, 0))
 		requireInStep(t, video.videoOrigins(t, video.layers[0]), audio.audioOrigins(t))
-		require.True(t, slices.ContainsFunc(audio.layers[0], func(p seen) bool { return p.level > 60 && p.level <= silence }), "the level of a pause")
 		require.Equal(t, video.source.StreamName, audio.source.StreamName)
 
 		s := r.state
