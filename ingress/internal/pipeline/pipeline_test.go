@@ -141,15 +141,32 @@ func TestPassedFramesWaitForNothing(t *testing.T) {
 
 func TestLayersFollowTheResolution(t *testing.T) {
 	t.Parallel()
-	in := newEncoder(videoClip(t, frame.H264, "160x90", 2, plainH264).then(videoClip(t, frame.H264, "96x128", 1, plainH264)))
+	in, upright := newEncoder(videoClip(t, frame.H264, "160x90", 2, plainH264)), videoClip(t, frame.H264, "96x128", 2, plainH264)
+	// A new size replaces ffmpeg, so each size lasts until it has been seen, however slow the machine is.
+	var turn atomic.Bool
+	turned := false
+	in.change = func(f *frame.Frame, _ time.Duration) bool {
+		i := (in.sent[0] - 1) % len(upright.frames)
+		if turned = turned || i == 0 && turn.Load(); turned {
+			f.Units = slices.Clone(upright.frames[i].Units)
+		}
+		return true
+	}
 	r := start(t, in, Options{Video: VideoOptions{FrameRate: 15, Layers: []Layer{{80, 46, 0}, {640, 360, 0}, {40, 24, 0}}}})
+	awaitSizes := func(n int) {
+		for layer := range 3 {
+			r.await("a size in each layer", func() bool { return len(r.latest(mesh.Video).sizes(t, layer)) >= n })
+		}
+	}
+	awaitSizes(1)
+	turn.Store(true)
 	r.awaitNotice("the resolution changed from 160x90 to 96x128")
-	r.await("both sizes", func() bool { w := r.latest(mesh.Video); return len(w.layers[2]) > 0 && len(w.sizes(t, 2)) > 1 })
+	awaitSizes(2)
 	require.NoError(t, r.end(in))
 	require.Len(t, r.tracks, 1)
 	w := r.tracks[0]
 	for layer, want := range [][]videoheader.Size{{size(40, 22), size(24, 32)}, {size(80, 44), size(46, 60)}, {size(160, 90), size(96, 128)}} {
-		require.Subset(t, want, w.sizes(t, layer))
+		require.Equal(t, want, w.sizes(t, layer))
 		require.Equal(t, want[0], size(w.source.Encodings[layer].Width, w.source.Encodings[layer].Height))
 		frames := w.layers[layer]
 		requireInStep(t, w.videoOrigins(t, frames))
