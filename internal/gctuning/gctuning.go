@@ -16,7 +16,6 @@ package gctuning
 import (
 	"context"
 	"os"
-	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -114,7 +113,6 @@ func Run(ctx context.Context) {
 			debug.SetMemoryLimit(most)
 		}
 		if g.percent == percentIdle { // otherwise the next clients to join can use the memory
-			runtime.GC() // the contents of sync.Pools are freed by the second collection
 			debug.FreeOSMemory()
 		}
 	}
