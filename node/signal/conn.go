@@ -47,12 +47,14 @@ type Conn struct {
 	ws  *websocket.Conn
 	raw *socket // under ws; closing it is the only way to interrupt a close handshake
 
-	pingInterval time.Duration // of the client
-	patient      atomic.Bool   // the client was given Config.PatientPingTimeout
-	pingsTwice   atomic.Bool   // the client is patient and sends ping_req, so the answer to its ping waits for that to its ping_req
-	text         atomic.Bool   // the client's last frame was text, so it is answered in JSON
-	lastReceived atomic.Int64  // when the last frame came from the client, in Unix nanoseconds
-	loss         lossDetector  // owned by the reader
+	pingInterval time.Duration      // of the client
+	patient      atomic.Bool        // the client was given Config.PatientPingTimeout
+	pingsTwice   atomic.Bool        // the client is patient and sends ping_req, so the answer to its ping waits for that to its ping_req
+	text         atomic.Bool        // the client's last frame was text, so it is answered in JSON
+	lastReceived atomic.Int64       // when the last frame came from the client, in Unix nanoseconds
+	loss         lossDetector       // owned by the reader
+	short        [64]byte           // owned by the reader; memory for a message such as a ping
+	pong         [maxPongBytes]byte // owned by the writer
 	guard        *lossGuard
 	pace         pace
 	regions      regionScreen
@@ -158,7 +160,11 @@ func (c *Conn) wait() error {
 }
 
 func (c *Conn) send(msg *livekit.SignalResponse) {
-	c.enqueue(outgoing{msg: msg, size: proto.Size(msg)})
+	size := maxPongBytes
+	if msg.GetPong() == 0 && msg.GetPongResp() == nil { // see pong.go
+		size = proto.Size(msg)
+	}
+	c.enqueue(outgoing{msg: msg, size: size})
 }
 
 // enqueue queues a message. If the queue is full, the connection is ended.
@@ -265,13 +271,20 @@ func (c *Conn) writeFailed(err error) {
 func (c *Conn) writeMessage(o outgoing, more bool) error {
 	c.raw.more.Store(more)
 	_ = c.raw.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)) // fails only on a closed socket, as the write will
-	if err := c.encodeAndWrite(o); err != nil {
+	var err error
+	frame, kind := appendPong(c.pong[:0], o.msg)
+	if kind != "" && !c.text.Load() {
+		err = c.raw.writeShortFrame(frame)
+	} else {
+		kind, err = kindOf(o.msg.ProtoReflect(), responseOneof), c.encodeAndWrite(o)
+	}
+	if err != nil {
 		return err
 	}
 	if !more {
 		_ = c.raw.SetWriteDeadline(time.Time{}) // the library's control frames have their own timeouts
 	}
-	c.m.out[kindOf(o.msg.ProtoReflect(), responseOneof)].Inc()
+	c.m.out[kind].Inc()
 	return nil
 }
 

@@ -45,10 +45,13 @@ func store(b []byte) (blocks []byte) {
 	return blocks
 }
 
+// finalBinary is the first byte of a frame that has a whole binary message.
+const finalBinary = 0x82
+
 // binaryFrame returns a server's frame whose payload is head followed by tail (RFC 6455 §5.2). tail is not copied.
 func binaryFrame(compressed bool, head, tail []byte) net.Buffers {
-	const final, rsv1, opBinary = 0x80, 0x40, 2
-	b := append(make([]byte, 0, 10+len(head)), final|opBinary)
+	const rsv1 = 0x40
+	b := append(make([]byte, 0, 10+len(head)), finalBinary)
 	if compressed {
 		b[0] |= rsv1
 	}

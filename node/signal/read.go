@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/coder/websocket"
@@ -61,6 +62,7 @@ func (c *Conn) readLoop(s Session) {
 // client would see a connection reset instead of the reason.
 var errTooBig = errors.New("signal: message is too large")
 
+// readFrame returns the next message, which is valid until the next call.
 func (c *Conn) readFrame() (frame []byte, text bool, err error) {
 	c.touch()
 	typ, r, err := c.ws.Reader(context.Background()) // keepalive closes the socket when c.ctx ends; watching that here would cost time for each message
@@ -68,14 +70,17 @@ func (c *Conn) readFrame() (frame []byte, text bool, err error) {
 		return nil, false, err
 	}
 	c.touch()
-	frame, err = io.ReadAll(io.LimitReader(r, c.cfg.MaxMessageBytes+1))
-	if err != nil {
-		return nil, false, err
+	for frame = c.short[:0]; ; frame = slices.Grow(frame, 1) {
+		n, err := r.Read(frame[len(frame):min(int64(cap(frame)), c.cfg.MaxMessageBytes+1)])
+		switch frame = frame[:len(frame)+n]; {
+		case int64(len(frame)) > c.cfg.MaxMessageBytes:
+			return nil, false, errTooBig
+		case err == io.EOF: //nolint:errorlint // a wrapped one is the end of the connection
+			return frame, typ == websocket.MessageText, nil
+		case err != nil:
+			return nil, false, err
+		}
 	}
-	if int64(len(frame)) > c.cfg.MaxMessageBytes {
-		return nil, false, errTooBig
-	}
-	return frame, typ == websocket.MessageText, nil
 }
 
 func (c *Conn) readFailed(err error) {

@@ -61,6 +61,21 @@ func newSocket(conn net.Conn) *socket { return &socket{Conn: conn, turn: make(ch
 func (s *socket) Write(b []byte) (int, error) {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
+	return s.writeInTurn(b)
+}
+
+// writeShortFrame is writeFrame for a frame that may wait for the next one.
+func (s *socket) writeShortFrame(frame []byte) error {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	if s.written.closed {
+		return net.ErrClosed
+	}
+	_, err := s.writeInTurn(frame)
+	return err
+}
+
+func (s *socket) writeInTurn(b []byte) (int, error) {
 	if len(s.held) > 0 && len(s.held)+len(b) > signalBuffer {
 		if err := s.flush(); err != nil {
 			return 0, err

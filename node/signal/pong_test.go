@@ -1,0 +1,38 @@
+package signal
+
+import (
+	"math"
+	"testing"
+
+	"github.com/livekit/protocol/livekit"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+)
+
+// A pong's frame has what the libraries would have written, whatever timestamp a client sends.
+func FuzzPong(f *testing.F) {
+	for _, v := range []int64{0, 1, 127, 128, 1_800_000_000_000, -1, math.MinInt64, math.MaxInt64} {
+		f.Add(v, int64(1_800_000_000_000))
+		f.Add(v, v)
+	}
+	f.Fuzz(func(t *testing.T, theirs, ours int64) {
+		for _, msg := range []*livekit.SignalResponse{
+			{Message: &livekit.SignalResponse_Pong{Pong: ours}},
+			{Message: &livekit.SignalResponse_PongResp{PongResp: &livekit.Pong{LastPingTimestamp: theirs, Timestamp: ours}}},
+		} {
+			frame, kind := appendPong(nil, msg)
+			require.Equal(t, kindOf(msg.ProtoReflect(), responseOneof), kind)
+			require.LessOrEqual(t, len(frame), maxPongBytes)
+			require.Equal(t, binaryFrame(false, frame[2:], nil)[0], frame)
+			var got livekit.SignalResponse
+			require.NoError(t, proto.Unmarshal(frame[2:], &got))
+			require.True(t, proto.Equal(msg, &got), "%v", &got)
+		}
+	})
+}
+
+func TestOtherMessagesAreNoPongs(t *testing.T) {
+	frame, kind := appendPong(nil, leaveRequest(LeaveServerShutdown, ActionReconnect))
+	require.Empty(t, frame)
+	require.Empty(t, kind)
+}
