@@ -23,6 +23,9 @@ func workingSetKey(packet []byte) uint32 {
 func (s *Socket) workingSets(runs []udpbatch.Run) (sets [udpbatch.ReadRuns]prefetch.List) {
 	var conns [udpbatch.ReadRuns]*Conn
 	for i := range runs {
+		s.byClient.prefetchPlace(addressPair{runs[i].At, runs[i].From})
+	}
+	for i := range runs {
 		s.byClient.prefetch(addressPair{runs[i].At, runs[i].From})
 	}
 	for i := range runs {

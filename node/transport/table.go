@@ -8,8 +8,8 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/prefetch"
 )
 
-// tableShards is the number of parts of a table. A change copies one part: some ten entries with 10,000 clients.
-const tableShards = 1024
+// tableShards is the number of parts of a table. A change copies one part: two or three entries with 10,000 clients.
+const tableShards = 4096
 
 // tableKey is a key of a table.
 type tableKey interface {
@@ -24,7 +24,7 @@ type table[K tableKey, V comparable] struct {
 	shards [tableShards]atomic.Pointer[shard[K, V]] // replaced, never modified; nil without entries
 }
 
-// shard is a part of a table. With up to a thousand clients most have a single entry. It is kept outside the map, where a look-up
+// shard is a part of a table. With up to a few thousand clients most have a single entry. It is kept outside the map, where a look-up
 // would wait for memory three more times.
 type shard[K tableKey, V comparable] struct {
 	key    K
@@ -35,6 +35,9 @@ type shard[K tableKey, V comparable] struct {
 func (t *table[K, V]) shardOf(k K) *atomic.Pointer[shard[K, V]] {
 	return &t.shards[k.hash()%tableShards]
 }
+
+// prefetchPlace loads what prefetch reads.
+func (t *table[K, V]) prefetchPlace(k K) { prefetch.Of(t.shardOf(k)).Fetch() }
 
 // prefetch loads what get reads first.
 func (t *table[K, V]) prefetch(k K) { prefetch.Of(t.shardOf(k).Load()).Fetch() }
