@@ -24,6 +24,7 @@ import (
 type bandwidth struct {
 	twcc      atomic.Bool   // the client receives video, and packets get transport-wide sequence numbers where negotiated
 	remb      atomic.Bool   // the client sends REMB instead
+	tickAt    atomic.Int64  // when tick is due; written with mu held
 	pace      atomic.Int64  // bits per second of the pacer; 0 is no pacing
 	probing   atomic.Bool   // a probe is in progress
 	lossy     atomic.Bool   // the client has sent a NACK for video (lossypath.go)
@@ -97,8 +98,10 @@ func (w *bandwidth) init(m *metrics, c clock, wake func()) {
 	w.clock, w.wake, w.metrics, w.nextNumber = c, wake, m, 1
 }
 
-// needsTick reports whether tick has something to do, such as to begin a probe.
-func (w *bandwidth) needsTick() bool { return w.usesTWCC() || w.remb.Load() }
+// needsTick reports whether tick is due and has something to do, such as to begin a probe.
+func (w *bandwidth) needsTick(now time.Duration) bool {
+	return now >= time.Duration(w.tickAt.Load()) && (w.usesTWCC() || w.remb.Load())
+}
 
 // usesTWCC reports whether packets get transport-wide sequence numbers.
 func (w *bandwidth) usesTWCC() bool { return w != nil && w.twcc.Load() }
@@ -213,7 +216,7 @@ func (w *bandwidth) paceLocked(now time.Duration) {
 	w.pace.Store(int64(pace))
 }
 
-// bandwidthTick is the time between two ticks of the estimator.
+// bandwidthTick is the longest time without a tick of the estimator. Each feedback brings one.
 const bandwidthTick = 50 * time.Millisecond
 
 // Feedback is limited to an average of one message each reportCost, with bursts of 500. Clients send 10 to 100 a
@@ -258,7 +261,7 @@ func (w *bandwidth) takeFeedback(raw []byte) bool {
 		w.reports = true
 		w.remb.Store(true)
 	}
-	news := w.updateLocked(now)
+	news := w.tickLocked(now) // while the estimator is in the cache
 	w.mu.Unlock()
 	if news {
 		w.wake()
@@ -285,10 +288,15 @@ func (w *bandwidth) skipUsedNumbersLocked(raw []byte, now time.Duration) bool {
 }
 
 // tick lets time pass for the estimator, and reports whether the downlink must divide the bandwidth again. It must be
-// called every 25 to 100 ms.
+// called within 50 ms once needsTick is true.
 func (w *bandwidth) tick(now time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.tickLocked(now)
+}
+
+func (w *bandwidth) tickLocked(now time.Duration) bool {
+	w.tickAt.Store(int64(now + bandwidthTick))
 	if w.estimator == nil {
 		return false
 	}

@@ -24,11 +24,10 @@ type Downlink struct {
 	worker    *worker
 	queue     rtpstream.Queue[queuedPacket]
 
-	scheduled   atomic.Bool   // it is in the worker's ready list
-	kicked      atomic.Bool   // control must run now
-	queuedSince atomic.Int32  // packets queued since the worker last served it
-	sentBytes   atomic.Uint64 // see Traffic
-	bandwidth   bandwidth
+	scheduled atomic.Bool   // it is in the worker's ready list
+	kicked    atomic.Bool   // control must run now
+	sentBytes atomic.Uint64 // see Traffic
+	bandwidth bandwidth
 
 	notifyEndpoint func()       // see NewDownlink
 	backlogBytes   atomic.Int64 // bytes in the backlogs of all senders
@@ -49,19 +48,18 @@ type Downlink struct {
 	}
 
 	// Owned by the worker.
-	nextControl       time.Duration // when to run control
-	roundAt           time.Duration // start of the latest round that served it
-	division          divisionState
-	pacer             pacer
-	keyBytes          int           // see keyframeTime
-	padWaitSince      time.Duration // since when a probe waits for the end of a picture; 0 if it does not
-	backlogged        []*Sender     // senders with a backlog
-	nextBandwidthTick time.Duration // when to call bandwidth.tick
-	videoFrom         time.Duration // no video is sent before; see standstill.go
-	scoutAt           time.Duration // see admitsAudio
-	standstills       uint8         // of the node; see flush.go
-	inDelayedList     bool          // it is in the worker's delayed list
-	sending           sendMemory    // see prefetch.go
+	nextControl   time.Duration // when to run control
+	roundAt       time.Duration // start of the latest round that served it
+	division      divisionState
+	pacer         pacer
+	keyBytes      int           // see keyframeTime
+	padWaitSince  time.Duration // since when a probe waits for the end of a picture; 0 if it does not
+	backlogged    []*Sender     // senders with a backlog
+	videoFrom     time.Duration // no video is sent before; see standstill.go
+	scoutAt       time.Duration // see admitsAudio
+	standstills   uint8         // of the node; see flush.go
+	inDelayedList bool          // it is in the worker's delayed list
+	sending       sendMemory    // see prefetch.go
 
 	ceiling ceiling
 }
@@ -78,6 +76,7 @@ type scratch struct {
 	division divisionBuffer
 	nacked   []nackedPacket
 	items    []queuedPacket
+	behind   []*Downlink // the rest of the round; see prefetchRound
 }
 
 // NewDownlink returns the downlink of a client, which begins with Start. notify is called without blocking when the demand for
@@ -94,12 +93,13 @@ func (g *Downlink) Start() { g.worker.add(g) }
 
 // push queues a packet for a sender and retains it. It never blocks.
 func (g *Downlink) push(s *Sender, p *rtpstream.Packet) {
-	if old, evicted := g.queue.Put(queuedPacket{s, p.Retain()}); evicted {
+	old, evicted, queued := g.queue.Put(queuedPacket{s, p.Retain()})
+	if evicted {
 		old.packet.Release()
 		g.forwarder.metrics.drops[dropSlow].Inc()
 	}
 	g.worker.schedule(g)
-	if g.queuedSince.Add(1) == int32(g.forwarder.cfg.EgressPackets/4) {
+	if queued == g.forwarder.cfg.EgressPackets/4 {
 		g.worker.flush()
 	}
 }
@@ -202,13 +202,13 @@ func (g *Downlink) serve(now time.Duration, buf *scratch, delayed bool) (more, r
 	if g.ended {
 		return false, false
 	}
+	g.prefetchSealing()
 	g.advancePacer(now)
 	g.creditPacer(now)
 	g.answerNACKs(now, buf)
 	if delayed {
 		g.sendDelayed(now, buf)
 	}
-	g.queuedSince.Store(0)
 	buf.items = g.queue.Take(buf.items[:0], g.forwarder.cfg.EgressPackets)
 	for _, it := range buf.items {
 		g.sendOrHold(it, now, buf)
@@ -218,6 +218,7 @@ func (g *Downlink) serve(now time.Duration, buf *scratch, delayed bool) (more, r
 	if g.kicked.Swap(false) || now >= g.nextControl {
 		g.nextControl = now + g.control(now, buf)
 	}
+	prefetchRound(buf.behind, 0)
 	buf.out.seal() // keep the packets of a client together
 	return more, g.hasDelayed()
 }
@@ -257,11 +258,8 @@ func (g *Downlink) sendDelayed(now time.Duration, buf *scratch) {
 
 // isDue reports whether the worker must run control.
 func (g *Downlink) isDue(now time.Duration) bool {
-	if now >= g.nextBandwidthTick && g.bandwidth.needsTick() {
-		g.nextBandwidthTick = now + bandwidthTick
-		if g.bandwidth.tick(now) {
-			g.nextControl = now
-		}
+	if g.bandwidth.needsTick(now) && g.bandwidth.tick(now) {
+		g.nextControl = now
 	}
 	return now >= g.nextControl
 }

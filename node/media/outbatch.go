@@ -77,23 +77,29 @@ func (b *outBatch) open(o *Writer) {
 	b.to = o
 }
 
-// stage adds the packet that was appended to plain from s.head on. open must have made room for it.
-func (b *outBatch) stage(s staged) {
-	s.end = len(b.plain)
-	b.plain = b.plain[:s.end+maxPadding]
-	b.staged[b.n] = s
+// begin returns the record of the packet that is appended to plain next. open must have made room for it.
+func (b *outBatch) begin(ssrc uint32, index uint64) *staged {
+	s := &b.staged[b.n]
+	*s = staged{}
+	s.head, s.ssrc, s.index = len(b.plain), ssrc, index
+	return s
+}
+
+// stage ends the packet that begin has begun.
+func (b *outBatch) stage() {
+	b.staged[b.n].end = len(b.plain)
+	b.plain = b.plain[:len(b.plain)+maxPadding]
 	b.n++
 }
 
-// rewrite stages a packet with its outgoing header, and returns the length of its payload.
-func (b *outBatch) rewrite(to *Binding, p *rtpstream.Packet, w rtpstream.Rewritten, marker bool, s staged) int {
-	s.head = len(b.plain)
+// rewrite stages a packet with its outgoing header, and returns its record.
+func (b *outBatch) rewrite(to *Binding, p *rtpstream.Packet, w rtpstream.Rewritten, marker bool) *staged {
+	s := b.begin(to.SSRC, sealIndex(w))
 	b.plain, s.twccOffset = to.appendHeader(b.plain, p, w, marker, b.to.bandwidth.usesTWCC())
 	s.payload = len(b.plain)
 	b.plain = to.appendPayload(b.plain, p, w)
-	n := len(b.plain) - s.payload
-	b.stage(s)
-	return n
+	b.stage()
+	return s
 }
 
 // count adds a staged RTP packet to the metrics.

@@ -189,7 +189,8 @@ func appendPadding(b []byte, n int) []byte {
 // pad stages a packet of padding and returns its size. It has room for a transport-wide number if number, the ID of
 // that extension, is not 0.
 func (b *outBatch) pad(number uint8, p paddingPacket) int {
-	s := staged{head: len(b.plain), ssrc: p.ssrc, index: p.index, padding: p.bytes, log: p.log, expected: p.expected}
+	s := b.begin(p.ssrc, p.index)
+	s.padding, s.log, s.expected = p.bytes, p.log, p.expected
 	b.plain = append(b.plain, 0xa0, p.payloadType)
 	b.plain = binary.BigEndian.AppendUint16(b.plain, uint16(p.index))
 	b.plain = binary.BigEndian.AppendUint32(b.plain, p.ts)
@@ -202,7 +203,6 @@ func (b *outBatch) pad(number uint8, p paddingPacket) int {
 	}
 	s.payload = len(b.plain)
 	b.plain = appendPadding(b.plain, int(p.bytes))
-	size := len(b.plain) - s.head
-	b.stage(s)
-	return size
+	b.stage()
+	return s.size()
 }

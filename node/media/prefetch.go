@@ -39,14 +39,19 @@ func (in *Uplink) listReports(n uint64) {
 		return
 	}
 	w := &in.down.bandwidth
-	l := append(make(prefetch.List, 0, 8), prefetch.Between(&in.forwarder, &in.reports), prefetch.Of(w), w.estimatorMemory())
+	estimator, _ := w.estimatorMemory()
+	l := append(make(prefetch.List, 0, 8), prefetch.Between(&in.forwarder, &in.reports), prefetch.Of(w), estimator)
 	in.workingSets.Set(transport.ReportsKey, in.rtcpOpener.Load().AppendWorkingSet(l))
 }
 
-func (w *bandwidth) estimatorMemory() prefetch.Region {
+// estimatorMemory returns the memory of the estimator, and the part of it that sending touches.
+func (w *bandwidth) estimatorMemory() (all, sending prefetch.Region) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return prefetch.Of(w.estimator)
+	if w.estimator == nil {
+		return all, sending
+	}
+	return prefetch.Of(w.estimator), w.estimator.SendMemory()
 }
 
 // prefetchUnreported loads the records of the packets that the next feedback will be about.
@@ -61,17 +66,18 @@ func (w *bandwidth) prefetchUnreported() {
 // WorkingSet implements rtpstream.Prefetchable.
 func (s *Sender) WorkingSet() rtpstream.SinkMemory {
 	g := s.down
-	return rtpstream.SinkMemory{prefetch.Of(&s.down), prefetch.Between(&g.forwarder, &g.queuedSince), g.queue.WorkingSet()}
+	return rtpstream.SinkMemory{prefetch.Of(&s.down), prefetch.Between(&g.forwarder, &g.scheduled), g.queue.WorkingSet()}
 }
 
 // sendMemory is what sending to a client touches besides its downlink and senders.
-type sendMemory struct{ writer, keys, estimator prefetch.Region }
+type sendMemory struct{ writer, keys, estimator, history prefetch.Region }
 
 // listSending updates the sendMemory of a client.
 func (g *Downlink) listSending() {
 	if p := g.senders.Load(); p != nil && len(*p) > 0 {
 		if o := (*p)[0].writer.Load(); o != nil {
-			g.sending = sendMemory{prefetch.Of(o), o.rtpSealer.Keys(), g.bandwidth.estimatorMemory()}
+			g.sending.writer, g.sending.keys = prefetch.Between(&o.rtpSealer, &o.firstDestination), o.rtpSealer.Keys()
+			g.sending.estimator, g.sending.history = g.bandwidth.estimatorMemory()
 		}
 	}
 }
@@ -79,16 +85,18 @@ func (g *Downlink) listSending() {
 // roundAhead is how many clients ahead a round begins to load.
 const roundAhead = 3
 
-// prefetchRound loads the clients behind list[i] in three steps, each of which reads what the one before has loaded. A round begins
-// with i = −roundAhead.
+// prefetchRound loads list[i] and the clients behind it in three steps, each of which reads what the one before has loaded.
+//
+// A processor waits for only so many lines at once, and stalls at the next. So a client's memory is loaded in two portions: this one while
+// the client before it is encrypted, and that of prefetchSealing while its own packets are rewritten.
 func prefetchRound(list []*Downlink, i int) {
-	if g := at(list, i+roundAhead); g != nil {
+	if g := at(list, i+roundAhead-1); g != nil {
 		prefetch.Of(g).Fetch()
 	}
-	if g := at(list, i+2); g != nil {
+	if g := at(list, i+1); g != nil {
 		g.queue.WorkingSet().Fetch()
 	}
-	if g := at(list, i+1); g != nil {
+	if g := at(list, i); g != nil {
 		g.prefetchSending()
 	}
 }
@@ -100,30 +108,42 @@ func (g *Downlink) prefetchSending() {
 	for _, it := range g.queue.Peek(first[:0], len(first)) {
 		if it.sender != s {
 			s = it.sender
-			s.prefetchForward()
+			forwardFields.Fetch(s)
 		}
 	}
-	prefetch.List{g.sending.writer, g.sending.keys}.Fetch()
-	if g.bandwidth.usesTWCC() {
-		prefetch.List{g.sending.estimator, g.bandwidth.nextRecord}.Fetch()
-	}
+	g.sending.writer.Fetch()
 }
 
-// prefetchForward loads the fields that forward touches.
-func (s *Sender) prefetchForward() {
-	l := [...]prefetch.Region{
+// prefetchSealing loads what numbering and encrypting the client's packets need.
+func (g *Downlink) prefetchSealing() {
+	if g.bandwidth.usesTWCC() {
+		prefetch.List{g.sending.history, g.bandwidth.nextRecord}.Fetch()
+	}
+	g.sending.keys.Fetch()
+}
+
+// forwardFields are those that forward touches.
+var forwardFields = prefetch.FieldsOf(func(s *Sender) prefetch.List {
+	return prefetch.List{
 		prefetch.Between(&s.down, &s.media), s.rewriter.WorkingSet(), prefetch.Of(&s.choice.Seen), prefetch.Of(&s.choice.gate),
 		prefetch.Between(&s.replays.newer, &s.pictureEnd), prefetch.Of(&s.report), prefetch.Between(&s.total.Packets, &s.sentAt),
 	}
-	prefetch.List(l[:]).Fetch()
-}
+})
 
-// prefetchControl loads the clients behind list[i] for isDue and control, in two steps.
+// dueFields are those that isDue reads of a client that is not due.
+var dueFields = prefetch.FieldsOf(func(g *Downlink) prefetch.List {
+	return prefetch.List{prefetch.Between(&g.bandwidth.twcc, &g.bandwidth.tickAt), prefetch.Of(&g.nextControl)}
+})
+
+// prefetchControl loads the clients behind list[i] for isDue and control, in three steps.
 func prefetchControl(list []*Downlink, i int, now time.Duration) {
 	if g := at(list, i+8); g != nil {
-		prefetch.List{prefetch.Of(&g.bandwidth), prefetch.Of(&g.nextControl), prefetch.Of(&g.nextBandwidthTick), prefetch.Of(&g.sending)}.Fetch()
+		dueFields.Fetch(g)
 	}
-	if g := at(list, i+3); g != nil && now >= g.nextBandwidthTick && g.bandwidth.needsTick() {
+	if g := at(list, i+5); g != nil && (now >= g.nextControl || g.bandwidth.needsTick(now)) {
+		prefetch.Of(g).Fetch()
+	}
+	if g := at(list, i+2); g != nil && (now >= g.nextControl || g.bandwidth.needsTick(now)) {
 		prefetch.List{g.sending.estimator, g.bandwidth.nextRecord}.Fetch()
 	}
 }

@@ -167,23 +167,22 @@ func (s *Sender) stageRetransmission(to *outBatch, b *Binding, p *rtpstream.Pack
 			s.sealed.log = &sealLog{}
 			return false
 		}
-		index := sealIndex(w)
-		x, ok := s.sealed.log.find(index)
+		original, ok := s.sealed.log.find(sealIndex(w))
 		if ok {
-			to.rewrite(b, p, w, marker, staged{ssrc: b.SSRC, index: index, log: s.sealed.log, expected: x})
+			x := to.rewrite(b, p, w, marker)
+			x.log, x.expected = s.sealed.log, original
 		}
 		return ok
 	}
 	again := *b
 	again.SSRC, again.PayloadType = b.RTXSSRC, b.RTXPayloadType
-	at := len(to.plain)
-	var number int
-	to.plain, number = again.appendHeader(to.plain, p, w, marker, to.to.bandwidth.usesTWCC())
-	binary.BigEndian.PutUint16(to.plain[at+2:], uint16(s.rtxIndex))
-	payload := len(to.plain)
+	x := to.begin(b.RTXSSRC, s.rtxIndex)
+	to.plain, x.twccOffset = again.appendHeader(to.plain, p, w, marker, to.to.bandwidth.usesTWCC())
+	binary.BigEndian.PutUint16(to.plain[x.head+2:], uint16(s.rtxIndex))
+	x.payload = len(to.plain)
 	to.plain = binary.BigEndian.AppendUint16(to.plain, sequenceNumber)
 	to.plain = w.AppendPayload(to.plain, p)
-	to.stage(staged{head: at, payload: payload, ssrc: b.RTXSSRC, index: s.rtxIndex, twccOffset: number})
+	to.stage()
 	s.rtxIndex++
 	return true
 }

@@ -28,20 +28,19 @@ func (in *Uplink) takeRTCP(sealed []byte, now time.Duration) {
 		in.forwarder.metrics.drops[dropUnwanted].Inc()
 		return
 	}
-	drops := in.forwarder.metrics.drops
 	in.down.bandwidth.prefetchUnreported()
 	switch plain, err := o.Open(sealed, now); {
 	case err == nil:
 		in.listReports(in.reports.Add(1))
 		if !in.takeCompound(plain, now) {
-			drops[dropMalformed].Inc()
+			in.forwarder.metrics.drops[dropMalformed].Inc()
 		}
 	case errors.Is(err, srtp.ErrReplayed):
-		drops[dropReplayed].Inc()
+		in.forwarder.metrics.drops[dropReplayed].Inc()
 	case errors.Is(err, srtp.ErrForged):
-		drops[dropForged].Inc()
+		in.forwarder.metrics.drops[dropForged].Inc()
 	default:
-		drops[dropMalformed].Inc()
+		in.forwarder.metrics.drops[dropMalformed].Inc()
 	}
 }
 

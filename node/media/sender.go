@@ -44,7 +44,7 @@ type Sender struct {
 	choice   selection          // guarded by mu; layer choice
 	replays  replayState        // guarded by mu; replay of the past
 
-	// Retransmissions and padding need these fields, which are guarded by mu. prefetchForward relies on their order.
+	// Retransmissions and padding need these fields, which are guarded by mu. forwardFields relies on their order.
 	sealed       sealedStream
 	nackBudget   nackBudget
 	rtxIndex     uint64        // The next RTX packet gets this index, whose lower 16 bits are its sequence number.
@@ -386,11 +386,12 @@ func (s *Sender) noteSeenLocked(p *rtpstream.Packet, now time.Duration) (padding
 
 // stage rewrites a packet into the batch and returns the length of its payload, or −1 if its index was sealed before.
 func (s *Sender) stage(to *outBatch, b *Binding, p *rtpstream.Packet, w rtpstream.Rewritten, marker bool) int {
-	index := sealIndex(w)
-	if b.SSRC != s.sealed.ssrc || w.ExtSeq < 1<<16 || !s.sealed.Take(index) {
+	if b.SSRC != s.sealed.ssrc || w.ExtSeq < 1<<16 || !s.sealed.Take(sealIndex(w)) {
 		return -1
 	}
-	return to.rewrite(b, p, w, marker, staged{ssrc: b.SSRC, index: index, log: s.sealed.log})
+	x := to.rewrite(b, p, w, marker)
+	x.log = s.sealed.log
+	return x.end - x.payload
 }
 
 // tick does everything that is due, and reports whether it should run again soon. Only the downlink's worker calls it.

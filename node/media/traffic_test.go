@@ -42,8 +42,9 @@ func TestTrafficHasWhatIsWrittenToTheClient(t *testing.T) {
 	send := func(index uint64) {
 		out := x.buf.out
 		out.open(w)
+		out.begin(1, index).payload = 12
 		out.plain = append(out.plain, make([]byte, 12+100)...)
-		out.stage(staged{payload: 12, ssrc: 1, index: index})
+		out.stage()
 		out.flush()
 	}
 	send(1) // It has no destination yet.

@@ -32,7 +32,7 @@ const mergeWithin = 2 * gather.Longest
 // the shortest interval they need, which keeps the delay small.
 const controlInterval = quickTick / 5
 
-// checkEarly is how early a round may do that check, and checkLate how much longer the ticker then waits for a round to do the next
+// checkEarly is how early a round may do that check, and checkLate how much longer the timer then waits for a round to do the next
 // one. So a worker that forwards media needs no other wake-up for it.
 const (
 	checkEarly = transport.MaxGather / 2
@@ -195,23 +195,24 @@ func (w *worker) run(ctx context.Context) {
 	buf := &scratch{out: newOutBatch(w.forwarder.metrics, w.number)}
 	pause := time.NewTimer(gatherBusy)
 	defer pause.Stop()
-	look := time.NewTicker(controlInterval)
-	defer look.Stop()
+	look := time.NewTimer(controlInterval)
+	defer func() { look.Stop() }()
 	defer w.delayedTimer.Stop()
 	defer w.lossyTimer.Stop()
 	var list []*Downlink
 	var uplinks []*Uplink
 	var began, ended time.Duration // of the latest round
 	var lookedAt time.Duration
-	resting := false // there are no clients, and the ticker is stopped
+	resting := false // there are no clients, and the timer is stopped
 	check := func(next time.Duration) {
 		var clients, publishers int
 		lookedAt = w.forwarder.Now()
-		look.Reset(next)
+		look.Stop()
+		look = time.NewTimer(next) // after a Reset, the runtime would visit the timers of all clients (runtime/time.go, timers.adjust)
 		list, clients = w.controlDue(list, buf)
 		uplinks, publishers = w.sendFeedback(uplinks, false, buf)
 		if resting = clients+publishers == 0; resting {
-			look.Stop() // an idle node does not wake up; memberAdded restarts the ticker
+			look.Stop() // an idle node does not wake up; memberAdded restarts the timer
 			w.ranAt = 0
 		}
 		w.forwarder.stalls.note(w.forwarder.Now(), !resting)
@@ -316,12 +317,12 @@ func (w *worker) round(now time.Duration, list []*Downlink, buf *scratch) []*Dow
 	list, w.ready = w.ready, list[:0]
 	w.anyReady.Store(false)
 	w.mu.Unlock()
-	for i := -roundAhead; i < 0; i++ {
+	for i := 1 - roundAhead; i <= 0; i++ {
 		prefetchRound(list, i)
 	}
 	again := 0
 	for i, g := range list {
-		prefetchRound(list, i)
+		buf.behind = list[i+1:]
 		if now-g.roundAt < mergeWithin {
 			again++
 		}

@@ -1,9 +1,10 @@
 #include "textflag.h"
 
-// func fetch(regions *Region, n int)
-TEXT ·fetch(SB), NOSPLIT, $0-16
+// func fetch(regions *Region, n int, base uintptr)
+TEXT ·fetch(SB), NOSPLIT, $0-24
 	MOVQ regions+0(FP), SI
 	MOVQ n+8(FP), CX
+	MOVQ base+16(FP), DX
 
 region:
 	DECQ CX
@@ -11,6 +12,8 @@ region:
 	MOVQ (SI), AX  // start
 	MOVQ 8(SI), BX // end
 	ADDQ $16, SI
+	ADDQ DX, AX
+	ADDQ DX, BX
 	ANDQ $~63, AX
 
 line:

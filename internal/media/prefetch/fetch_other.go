@@ -2,4 +2,4 @@
 
 package prefetch
 
-func fetch(*Region, int) {}
+func fetch(*Region, int, uintptr) {}

@@ -9,7 +9,8 @@
 // # Entry points
 //
 //   - [Of], [Slice], [Between] and [Behind] return a [Region] of memory; [Region.Fetch] loads it.
-//   - [List] has the regions that one job touches, its working set; [Table] has those of several jobs.
+//   - [List] has the regions that one job touches, its working set; [Table] has those of several jobs, and [Fields] the same
+//     parts of any value of a type.
 //
 // # References
 //
@@ -55,10 +56,29 @@ func Behind(v any) Region {
 }
 
 // Fetch begins to load the region, and returns at once.
-func (r Region) Fetch() { fetch(&r, 1) }
+func (r Region) Fetch() { fetch(&r, 1, 0) }
 
 // List has the regions that one job touches.
 type List []Region
 
 // Fetch begins to load all regions, and returns at once.
-func (l List) Fetch() { fetch(unsafe.SliceData(l), len(l)) }
+func (l List) Fetch() { fetch(unsafe.SliceData(l), len(l), 0) }
+
+// Fields has the parts of any T that one job touches. Taking the address of a field would wait for the memory of the T, because Go checks
+// the pointer by reading from it.
+type Fields[T any] struct{ offsets List }
+
+// FieldsOf returns the parts that list finds within a T.
+func FieldsOf[T any](list func(*T) List) Fields[T] {
+	sample := reflect.New(reflect.TypeFor[T]()).Interface().(*T) // on the heap: a stack may move
+	offsets, start := list(sample), Of(sample).start
+	for i, r := range offsets {
+		offsets[i] = Region{r.start - start, r.end - start}
+	}
+	return Fields[T]{offsets}
+}
+
+// Fetch begins to load the parts of *p, and returns at once.
+func (f Fields[T]) Fetch(p *T) {
+	fetch(unsafe.SliceData(f.offsets), len(f.offsets), uintptr(unsafe.Pointer(p)))
+}

@@ -74,3 +74,10 @@ func TestTableCopiesOnlyChanges(t *testing.T) {
 	table.Set(7, listOf(1))
 	require.Same(t, stored, table.entries.Load())
 }
+
+func TestFieldsAreOffsets(t *testing.T) {
+	f := FieldsOf(func(r *record) List { return List{Between(&r.b, &r.c), Slice(r.rest[100:])} })
+	require.Equal(t, List{{8, 16}, {116, 216}}, f.offsets)
+	f.Fetch(&all[2])
+	f.Fetch(nil) // It reads nothing.
+}

@@ -56,7 +56,7 @@ func (c *Cache) noteUpcomingLocked(p *Packet) {
 
 // WorkingSet returns the memory of the elements while the queue is short.
 func (q *Queue[T]) WorkingSet() prefetch.Region {
-	return prefetch.Slice(q.ring.small[:min(len(q.ring.small), ringBegins/4)])
+	return prefetch.Slice(q.ring.small[:min(len(q.ring.small), ringBegins/2)])
 }
 
 // WorkingSet returns the memory that a packet in order touches.

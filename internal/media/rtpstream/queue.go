@@ -26,32 +26,27 @@ func NewQueue[T any](capacity int) *Queue[T] {
 // Push appends v. If the queue was full, it returns the oldest element and evicted = true. After Close it returns v itself as
 // evicted.
 func (q *Queue[T]) Push(v T) (old T, evicted bool) {
-	old, evicted, first := q.put(v)
-	if first {
+	old, evicted, n := q.Put(v)
+	if n == 1 && !evicted {
 		q.signal()
 	}
 	return old, evicted
 }
 
-// Put is Push without signalling Wake, for readers that are woken in another way.
-func (q *Queue[T]) Put(v T) (old T, evicted bool) {
-	old, evicted, _ = q.put(v)
-	return old, evicted
-}
-
-func (q *Queue[T]) put(v T) (old T, evicted, first bool) {
+// Put is Push without signalling Wake, for readers that are woken in another way. n is the new length, or 0 after Close.
+func (q *Queue[T]) Put(v T) (old T, evicted bool, n int) {
 	q.mu.Lock()
 	if q.closed {
 		q.mu.Unlock()
-		return v, true, false
+		return v, true, 0
 	}
-	first = q.ring.Len() == 0
 	if q.ring.Full() {
 		old, evicted = q.ring.Pop(), true
 	}
 	q.ring.Push(v)
+	n = q.ring.Len()
 	q.mu.Unlock()
-	return old, evicted, first
+	return old, evicted, n
 }
 
 func (q *Queue[T]) signal() {

@@ -42,19 +42,22 @@ func TestQueue(t *testing.T) {
 // Put does not signal Wake.
 func TestQueuePutSignalsNobody(t *testing.T) {
 	q := NewQueue[int](1)
-	_, evicted := q.Put(1)
+	_, evicted, n := q.Put(1)
+	require.Equal(t, 1, n)
 	require.False(t, evicted)
 	select {
 	case <-q.Wake():
 		t.Fatal("signalled")
 	default:
 	}
-	old, evicted := q.Put(2)
+	old, evicted, n := q.Put(2)
+	require.Equal(t, 1, n)
 	require.True(t, evicted)
 	require.Equal(t, 1, old)
 	require.Equal(t, []int{2}, q.Take(nil, 9))
 	q.Close()
-	back, evicted := q.Put(3)
+	back, evicted, n := q.Put(3)
+	require.Zero(t, n)
 	require.True(t, evicted)
 	require.Equal(t, 3, back)
 }

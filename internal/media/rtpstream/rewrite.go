@@ -296,13 +296,13 @@ func (r *Rewriter) advance(p *Packet) Rewritten {
 		r.delay(p)
 	}
 	r.highestIn = p.ExtSeq
-	w := r.mapped(p, r.head.m)
+	w := r.mapped(p, &r.head.m)
 	if r.last.lead = r.last.highest() - w.Timestamp; !r.started || r.last.lead > maxReorderSeconds*r.cfg.ClockRate {
 		r.last.lead = 0
 	}
 	r.started = true
 	r.last.stream, r.last.arrival = p.Stream, p.Arrival
-	if w.m.replayed { // its timestamp is about that of the newest replayed packet
+	if r.head.m.replayed { // its timestamp is about that of the newest replayed packet
 		r.last.arrival = r.replay.lastArrival
 	}
 	r.last.extSeq, r.last.ts, r.last.captured = w.ExtSeq, w.Timestamp, p.Timestamp
@@ -319,7 +319,7 @@ func (r *Rewriter) advance(p *Packet) Rewritten {
 }
 
 // note stores the VP8 counters that were sent.
-func (r *Rewriter) note(p *Packet, m mapping) {
+func (r *Rewriter) note(p *Packet, m payloadOffsets) {
 	if p.vp8.has&hasPictureID != 0 {
 		r.last.seenPID = p.vp8.pid
 		r.last.pid = (p.vp8.pid + m.pid) & pictureIDMask
@@ -332,9 +332,10 @@ func (r *Rewriter) note(p *Packet, m mapping) {
 	}
 }
 
-func (r *Rewriter) mapped(p *Packet, m mapping) Rewritten {
+func (r *Rewriter) mapped(p *Packet, m *mapping) Rewritten {
+	ts := m.ts
 	if m.replayed {
-		m.ts = r.replay.offsetOf(p.ExtSeq)
+		ts = r.replay.offsetOf(p.ExtSeq)
 	}
-	return Rewritten{ExtSeq: p.ExtSeq + m.seq, Timestamp: p.Timestamp + m.ts, m: m, vp8: r.cfg.VP8}
+	return Rewritten{ExtSeq: p.ExtSeq + m.seq, Timestamp: p.Timestamp + ts, m: payloadOffsets{m.pid, m.tl0, m.key}, vp8: r.cfg.VP8}
 }

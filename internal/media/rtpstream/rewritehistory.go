@@ -65,7 +65,7 @@ func (r *Rewriter) late(p *Packet) (Rewritten, bool) {
 	for i := range r.currentRuns {
 		x := r.run(i)
 		if x.m.encoding != paddingOnly && x.from <= p.ExtSeq {
-			w := r.mapped(p, x.m)
+			w := r.mapped(p, &x.m)
 			// Otherwise it was left out, or is older than the history.
 			return w, w.ExtSeq < next && r.last.extSeq-w.ExtSeq < uint64(r.cfg.History)
 		}
@@ -108,5 +108,5 @@ func (r *Rewriter) Again(sequenceNumber uint16, p *Packet) (Rewritten, bool) {
 	if !ok || m.encoding != p.Stream.Encoding || out-m.seq != p.ExtSeq {
 		return Rewritten{}, false
 	}
-	return r.mapped(p, m), true
+	return r.mapped(p, &m), true
 }

@@ -5,11 +5,19 @@ import (
 )
 
 // Rewritten holds the header fields that change when a packet is forwarded. The other fields stay, or belong to the connection.
+//
+// It has at most four fields, as have its parts, so that the compiler keeps it in registers.
 type Rewritten struct {
 	ExtSeq    uint64 // the low 16 bits are the sequence number
 	Timestamp uint32
-	m         mapping
+	m         payloadOffsets
 	vp8       bool
+}
+
+// payloadOffsets is the part of a mapping that applies to the counters in a packet's descriptor.
+type payloadOffsets struct {
+	pid      uint16
+	tl0, key uint8
 }
 
 // SequenceNumber returns the outgoing sequence number.

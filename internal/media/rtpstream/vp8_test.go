@@ -94,7 +94,7 @@ func TestVP8DescriptorsGoOut(t *testing.T) {
 					d.KeyIndex = (d.KeyIndex + m.key) & keyIndexMask
 				}
 				want := append(d.Append([]byte("head")), rest...)
-				require.Equal(t, want, Rewritten{m: m, vp8: true}.AppendPayload([]byte("head"), p), "%x", raw)
+				require.Equal(t, want, Rewritten{m: payloadOffsets{m.pid, m.tl0, m.key}, vp8: true}.AppendPayload([]byte("head"), p), "%x", raw)
 				p.Release()
 			}
 		}

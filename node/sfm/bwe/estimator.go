@@ -10,22 +10,26 @@ import (
 // Estimator estimates the bandwidth to one client. It is not safe for concurrent use. All times are of one monotonic
 // clock with any origin.
 type Estimator struct {
-	cfg  Config
+	// These fields are read for each packet that is sent, and are adjacent for the cache.
+	cfg            Config
+	remb           remb
+	history        history
+	newestReceived uint64  // newest packet that arrived
+	estimate       float64 // bits per second of IP packets, as headers matter for small packets
+	seenFull       bool    // congestion was seen at about the estimate
+	hasFeedback    bool    // transport-wide feedback has arrived
+
 	wish float64 // rate of everything the client wants, in UDP payload
 	need float64 // see Need
-	remb remb
 
-	history        history
 	clock          clock
 	base           baseDelay
-	newestReceived uint64        // newest packet that arrived
 	feedbackAt     time.Duration // when the latest feedback arrived
 	feedbackGap    time.Duration // mean time between two messages
 	unanswered     time.Duration // for which the client was heard while feedback was overdue
 	heardAt        time.Duration // see Heard
 	resentAt       time.Duration // see Resent
 	feedbackNumber uint8         // of the latest feedback
-	hasFeedback    bool          // transport-wide feedback has arrived
 	rtt            time.Duration
 	view           view
 	viewAt         time.Duration // when view was computed
@@ -33,9 +37,7 @@ type Estimator struct {
 	queueNoise     time.Duration // variation of the minimum delay between feedback messages; low for a queue that grows evenly
 	latestQueues   [2]time.Duration
 
-	estimate      float64 // bits per second of IP packets, as headers matter for small packets
 	payloadShare  float64 // recent share of UDP payload in these packets
-	seenFull      bool    // congestion was seen at about the estimate
 	silenceFactor float64 // share of the estimate that remains without feedback
 	settledBefore uint64  // no feedback is awaited for packets before this one
 	bursts        bursts
@@ -270,7 +272,7 @@ func (e *Estimator) Wish(b Bitrate, now time.Duration) {
 // rises to it quickly.
 func (e *Estimator) Need(b Bitrate) { e.need = float64(b) }
 
-// Tick handles timeouts. Call it every 25 to 100 ms, even if nothing is sent.
+// Tick handles timeouts. Call it at least every 100 ms, even if nothing is sent.
 func (e *Estimator) Tick(now time.Duration) {
 	e.expireREMB(now)
 	e.probe.tick(now, e.rtt)

@@ -120,6 +120,9 @@ func (h *history) memory(from uint64, n int) prefetch.Region {
 	return prefetch.Slice(h.ring[i:min(i+n, len(h.ring))])
 }
 
+// SendMemory returns the fields that Sent and Unproven touch outside a probe.
+func (e *Estimator) SendMemory() prefetch.Region { return prefetch.Between(&e.cfg, &e.hasFeedback) }
+
 // NextRecords returns the memory of the latest packet, which Tick reads, and of about as many next ones as a picture has.
 func (e *Estimator) NextRecords() prefetch.Region { return e.history.memory(e.history.next-1, 10) }
 
