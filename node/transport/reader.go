@@ -27,6 +27,14 @@ const (
 // it, as that is cheaper at high rates.
 const manyRuns = 4
 
+// A packet of burstBytes that has arrived within burstGap before it was read is probably followed by the rest of its frame. The reader then
+// reads again, maxRereads times at most, because a frame that leaves in two rounds costs a further message for each viewer.
+const (
+	burstBytes = 600
+	burstGap   = 100 * time.Microsecond
+	maxRereads = 4
+)
+
 // bufferPerPacket is the size of a socket's buffer, in bytes, for each packet that may gather there because of a longer window. It
 // is about twice what Linux charges for a packet, and allows 96 with the traditional net.core.rmem_max of 208 KiB.
 const bufferPerPacket = 4400
@@ -148,7 +156,7 @@ func (r *reader) takeAll() (runs int, first time.Duration, err error) {
 			}
 		}()
 	}
-	for {
+	for rereads := 0; ; {
 		n, err := r.Take()
 		if err != nil {
 			return runs, first, err
@@ -163,6 +171,7 @@ func (r *reader) takeAll() (runs int, first time.Duration, err error) {
 		}
 		sets := r.socket.workingSets(r.runs[:n])
 		sets[0].Fetch()
+		inBurst := false
 		for i, run := range r.runs[:n] {
 			if i+1 < n {
 				sets[i+1].Fetch()
@@ -171,13 +180,18 @@ func (r *reader) takeAll() (runs int, first time.Duration, err error) {
 			if !run.Came.IsZero() { // the wall clock may have been set
 				came -= min(max(wall.Sub(run.Came), 0), now-r.lookedAt)
 			}
+			inBurst = inBurst || len(run.Data) >= burstBytes && !run.Came.IsZero() && now-came < burstGap
 			r.packets += (len(run.Data) + run.Segment - 1) / run.Segment
 			r.socket.receive(run, came)
 			if first == 0 && r.flusher.HasReady() {
 				first = came
 			}
 		}
-		if runs += n; !r.More() {
+		switch runs += n; {
+		case r.More():
+		case inBurst && first > 0 && rereads < maxRereads:
+			rereads++
+		default:
 			r.lookedAt = now
 			return runs, first, nil
 		}

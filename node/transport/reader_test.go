@@ -155,3 +155,38 @@ func TestReportsDoNotWidenTheWindow(t *testing.T) {
 		require.Equal(t, forwards, p.Window.Extra(now) > 0)
 	}
 }
+
+// trickle is a socket in which each read finds one more packet, which has just arrived or is older.
+type trickle struct {
+	packetReader
+	bytes, reads int
+	age          time.Duration
+}
+
+func (s *trickle) Take() (int, error) { s.reads++; return 1, nil }
+func (s *trickle) More() bool         { return false }
+
+func (s *trickle) Run(int) udpbatch.Run {
+	return udpbatch.Run{Data: make([]byte, s.bytes), Segment: s.bytes, Came: time.Now().Add(-s.age)}
+}
+
+// The rest of a frame that is arriving leaves in the same round, but no sender keeps the reader from flushing.
+func TestReaderFollowsABurstForAWhile(t *testing.T) {
+	for name, c := range map[string]struct {
+		from     trickle
+		forwards bool
+		reads    int
+	}{
+		"video that is arriving": {trickle{bytes: 1200}, true, 1 + maxRereads},
+		"video that has waited":  {trickle{bytes: 1200, age: time.Minute}, true, 1},
+		"audio":                  {trickle{bytes: 160}, true, 1},
+		"video without viewers":  {trickle{bytes: 1200}, false, 1},
+	} {
+		r := reader{packetReader: &c.from, socket: newTestSocket(t), stamped: true, flusher: &Flusher{
+			Now: func() time.Duration { return time.Second }, HasReady: func() bool { return c.forwards },
+		}}
+		_, _, err := r.takeAll()
+		require.NoError(t, err)
+		require.Equal(t, c.reads, c.from.reads, name)
+	}
+}
