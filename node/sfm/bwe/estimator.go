@@ -102,7 +102,7 @@ func (e *Estimator) Feedback(raw []byte, now time.Duration) error {
 
 // calmInterval is how often the latest packets are measured on a calm path. Browsers send feedback every 50 ms, and each measurement reads
 // the packets of at least half a second.
-const calmInterval = 180 * time.Millisecond
+const calmInterval = 380 * time.Millisecond
 
 // isCalm reports whether the path carried everything that the client wants without a queue or loss, so that only a change of the path could
 // change the estimate.
