@@ -17,6 +17,10 @@ const (
 	idleTick  = 500 * time.Millisecond
 )
 
+// roundPatience is how long an idle tick waits for the next round of a client that gets media. Its state is in the cache then, and its
+// reports share a system call with the media.
+const roundPatience = 40 * time.Millisecond
+
 // Downlink writes everything that is sent to one client: media, sender reports, keyframe requests. Packets wait in a
 // bounded queue, so a slow client affects only itself. One worker serves it.
 type Downlink struct {
@@ -49,6 +53,8 @@ type Downlink struct {
 
 	// Owned by the worker.
 	nextControl   time.Duration // when to run control
+	controlBy     time.Duration // when at the latest, if no round comes
+	nextConsent   time.Duration // see checkConsent
 	roundAt       time.Duration // start of the latest round that served it
 	division      divisionState
 	pacer         pacer
@@ -216,7 +222,11 @@ func (g *Downlink) serve(now time.Duration, buf *scratch, delayed bool) (more, r
 	more = len(buf.items) == g.forwarder.cfg.EgressPackets
 	clear(buf.items)
 	if g.kicked.Swap(false) || now >= g.nextControl {
-		g.nextControl = now + g.control(now, buf)
+		next := g.control(now, buf)
+		g.nextControl, g.controlBy = now+next, now+next
+		if next == idleTick && now-g.roundAt < roundPatience {
+			g.controlBy += roundPatience
+		}
 	}
 	prefetchRound(buf.behind, 0)
 	buf.out.seal() // keep the packets of a client together
@@ -259,9 +269,9 @@ func (g *Downlink) sendDelayed(now time.Duration, buf *scratch) {
 // isDue reports whether the worker must run control.
 func (g *Downlink) isDue(now time.Duration) bool {
 	if g.bandwidth.needsTick(now) && g.bandwidth.tick(now) {
-		g.nextControl = now
+		g.nextControl, g.controlBy = now, now
 	}
-	return now >= g.nextControl
+	return now >= g.controlBy
 }
 
 // control divides the bandwidth and calls every sender's and receiver's tick. It returns the time until it must run
@@ -269,6 +279,7 @@ func (g *Downlink) isDue(now time.Duration) bool {
 func (g *Downlink) control(now time.Duration, buf *scratch) time.Duration {
 	next := idleTick
 	g.prefetchSenders()
+	g.checkConsent(now, buf.out)
 	g.listSending()
 	g.updateRedundancy(now)
 	g.divide(now, &buf.division)

@@ -20,6 +20,7 @@ import (
 type Config struct {
 	KeyframeInterval, KeyframeJoinInterval time.Duration
 	EgressPackets                          int
+	ConsentInterval                        time.Duration // between the checks of Uplink.RenewConsent; 0 is none
 }
 
 // Forwarder forwards the media of all clients of a node. It is safe for concurrent use.

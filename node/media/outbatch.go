@@ -220,6 +220,27 @@ func (b *outBatch) sealTCP(path *transport.Destination) {
 	}
 }
 
+// makeRoom makes room for a message of so many bytes, and returns where in sealed it begins.
+func (b *outBatch) makeRoom(bytes int) (start int) {
+	if b.full || cap(b.sealed)-len(b.sealed) < bytes {
+		b.write()
+	}
+	return len(b.sealed)
+}
+
+// sendAlone sends the packet at the end of sealed as a message of its own.
+func (b *outBatch) sendAlone(path *transport.Destination, start int) {
+	data := b.sealed[start:]
+	if path.Socket != nil {
+		b.addMessage(path, data, len(data))
+		return
+	}
+	if err := path.WriteTCP(data); err != nil {
+		b.metrics.drops[dropWrite].Inc()
+	}
+	b.sealed = b.sealed[:start]
+}
+
 // addMessage adds a message that consists of packets of size bytes. The last packet may be shorter.
 func (b *outBatch) addMessage(path *transport.Destination, data []byte, size int) {
 	i := 0

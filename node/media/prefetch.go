@@ -132,7 +132,7 @@ var forwardFields = prefetch.FieldsOf(func(s *Sender) prefetch.List {
 
 // dueFields are those that isDue reads of a client that is not due.
 var dueFields = prefetch.FieldsOf(func(g *Downlink) prefetch.List {
-	return prefetch.List{prefetch.Between(&g.bandwidth.twcc, &g.bandwidth.tickAt), prefetch.Of(&g.nextControl)}
+	return prefetch.List{prefetch.Between(&g.bandwidth.twcc, &g.bandwidth.tickAt), prefetch.Of(&g.controlBy)}
 })
 
 // prefetchControl loads the clients behind list[i] for isDue and control, in three steps.
@@ -140,10 +140,10 @@ func prefetchControl(list []*Downlink, i int, now time.Duration) {
 	if g := at(list, i+8); g != nil {
 		dueFields.Fetch(g)
 	}
-	if g := at(list, i+5); g != nil && (now >= g.nextControl || g.bandwidth.needsTick(now)) {
+	if g := at(list, i+5); g != nil && (now >= g.controlBy || g.bandwidth.needsTick(now)) {
 		prefetch.Of(g).Fetch()
 	}
-	if g := at(list, i+2); g != nil && (now >= g.nextControl || g.bandwidth.needsTick(now)) {
+	if g := at(list, i+2); g != nil && (now >= g.controlBy || g.bandwidth.needsTick(now)) {
 		prefetch.List{g.sending.estimator, g.bandwidth.nextRecord}.Fetch()
 	}
 }

@@ -84,18 +84,7 @@ func (b *outBatch) sealRTCP() {
 		b.metrics.drops[dropWrite].Inc()
 		return
 	}
-	if b.full || cap(b.sealed)-len(b.sealed) < len(plain)+srtp.RTCPBytes {
-		b.write()
-	}
-	start := len(b.sealed)
+	start := b.makeRoom(len(plain) + srtp.RTCPBytes)
 	b.sealed = b.to.rtcpSealer.AppendRTCP(b.sealed, plain, &b.scratch, b.to.rtcpIndex.Add(1))
-	data := b.sealed[start:]
-	if path.Socket != nil {
-		b.addMessage(path, data, len(data))
-		return
-	}
-	if err := path.WriteTCP(data); err != nil {
-		b.metrics.drops[dropWrite].Inc()
-	}
-	b.sealed = b.sealed[:start]
+	b.sendAlone(path, start)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/media/srtp"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/media/loss"
+	"github.com/meridian-sfu/meridian/node/transport"
 )
 
 // Bounds on the state of one client.
@@ -62,6 +63,8 @@ type Uplink struct {
 	watched bool      // guarded by mu; the worker checks for overdue packets, see noteGap
 
 	policer policer // guarded by mu
+
+	consent *transport.Conn // see RenewConsent; may be nil
 }
 
 // inStream is one SSRC of the client.

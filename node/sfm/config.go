@@ -45,7 +45,7 @@ type Config struct {
 	ICEDisconnectedTimeout time.Duration
 	// ICEFailedTimeout is the further silence after which it counts as failed. Default 15 s.
 	ICEFailedTimeout time.Duration
-	// ICEKeepalive is how often a connection is checked. Default 2 s.
+	// ICEKeepalive is how often a connection is checked, to within half a second. Default 2 s.
 	ICEKeepalive time.Duration
 	// KeyframeInterval is the average time between the keyframe requests that a source gets for lost pictures. Bursts
 	// of four are allowed. Default 1 s.

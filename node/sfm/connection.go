@@ -42,6 +42,7 @@ func (e *Endpoint) connect(t Target, from api) (*connection, error) {
 	c.transport = transport.NewConn(c, func() { e.post(func() { e.updateDestination(c) }) })
 	c.transport.Heard = func() { e.hearing.hear(time.Now(), e.sfm.Stalled()) }
 	c.up.ListWorkingSets(&c.transport.WorkingSets)
+	c.up.RenewConsent(c.transport)
 	from.settings.SetRemoteIPFilter(e.mayCheck)
 	from.onlyTCP = e.cfg.OnlyTCP
 	if e.cfg.Resumed != nil && t == Publisher { // on the subscriber connection the node is the controlling agent
@@ -308,6 +309,12 @@ func (e *Endpoint) updateDestination(c *connection) {
 func (e *Endpoint) sendTo(c *connection, d transport.Destination) {
 	if c == e.primary() {
 		e.hearing.useAddress(cmp.Or(d.To.Addr(), d.TCPTo.AddrPort().Addr()).Unmap(), time.Now())
+	}
+	ours, noOurs := c.ice.GetLocalParameters()
+	if theirs, err := c.ice.GetRemoteParameters(); err == nil && noOurs == nil {
+		c.transport.UseCredentials(transport.Credentials{
+			LocalName: ours.UsernameFragment, LocalPassword: ours.Password, RemoteName: theirs.UsernameFragment, RemotePassword: theirs.Password,
+		})
 	}
 	before := c.writer.Destination.Load()
 	if c.writer.SetDestination(d); before != nil && (before.To != d.To || before.TCPTo.AddrPort() != d.TCPTo.AddrPort()) {

@@ -4,7 +4,7 @@
 //	client ─ offers, answers, candidates ─▶ Endpoint ─ Pion: ICE, DTLS, SCTP ─▶ keys, SSRCs, payload types ─▶ package media
 //	client ═══════════════════════ packets ═════════════════════▶ package transport ═══ RTP and RTCP ═══════════▶ package media
 //
-// Pion does ICE, the DTLS handshake and data channels, and sees no RTP or RTCP. The keys come from the handshake
+// Pion does ICE, the DTLS handshake and data channels, and sees no RTP or RTCP, and few checks of consent. The keys come from the handshake
 // (srtpkeyexporter.go).
 //
 // # Entry points

@@ -34,8 +34,20 @@ type pathMeter struct {
 	client         netip.Addr
 	rtts           [pathChecks]time.Duration
 	measured       int
-	answers        uint64 // Pion's count at the latest measurement
-	received, lost int64  // the client's audio packets before it had this address
+	answers        answerCount // at the latest measurement
+	received, lost int64       // the client's audio packets before it had this address
+}
+
+// answerCount changes with each check that is answered.
+type answerCount struct{ consent, pion uint64 }
+
+// roundTrip returns the RTT of the latest check on the selected path, or 0. The first are Pion's, which has selected the path by them.
+func (c *connection) roundTrip() (time.Duration, answerCount) {
+	if rtt, answers := c.transport.RoundTrip(); rtt > 0 {
+		return rtt, answerCount{consent: answers}
+	}
+	checks, _ := c.ice.GetSelectedCandidatePairStats()
+	return time.Duration(checks.CurrentRoundTripTime * float64(time.Second)), answerCount{pion: checks.ResponsesReceived}
 }
 
 // MeasurePath brings Path up to date soon. Stats does so, too.
@@ -56,8 +68,8 @@ func (e *Endpoint) measurePath(stats *EndpointStats) {
 		return
 	}
 	pair := c.pair
-	checks, ok := c.ice.GetSelectedCandidatePairStats()
-	if pair == nil || !ok || checks.CurrentRoundTripTime <= 0 {
+	rtt, answers := c.roundTrip()
+	if pair == nil || rtt <= 0 {
 		return
 	}
 	client, _ := netip.ParseAddr(pair.Remote.Address) // It stays invalid for a name.
@@ -69,9 +81,9 @@ func (e *Endpoint) measurePath(stats *EndpointStats) {
 	if client != m.client {
 		*m = pathMeter{client: client, received: received, lost: lost}
 	}
-	if m.measured == 0 || checks.ResponsesReceived != m.answers {
-		m.rtts[m.measured%pathChecks] = time.Duration(checks.CurrentRoundTripTime * float64(time.Second))
-		m.measured, m.answers = m.measured+1, checks.ResponsesReceived
+	if m.measured == 0 || answers != m.answers {
+		m.rtts[m.measured%pathChecks] = rtt
+		m.measured, m.answers = m.measured+1, answers
 	}
 	p := PathStats{
 		Latest: m.rtts[(m.measured-1)%pathChecks],

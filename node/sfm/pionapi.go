@@ -79,7 +79,7 @@ func newSettings(cfg Config, s *transport.Sockets, factory logging.LoggerFactory
 	e.DisableActiveTCP(true)
 	e.SetIncludeLoopbackCandidate(true) // if it is in the offered addresses
 	e.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
-	e.SetICETimeouts(cfg.ICEDisconnectedTimeout, cfg.ICEFailedTimeout, cfg.ICEKeepalive)
+	e.SetICETimeouts(cfg.ICEDisconnectedTimeout, cfg.ICEFailedTimeout, 0) // packages media and transport renew consent
 	e.SetPrflxAcceptanceMinWait(betterPathWait)
 	e.SetSrflxAcceptanceMinWait(betterPathWait)
 	e.SetRelayAcceptanceMinWait(betterPathWait)

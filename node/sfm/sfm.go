@@ -63,6 +63,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*SFM, error) 
 		cfg: cfg, log: log, sockets: sockets, apis: apis, endpoints: map[*Endpoint]struct{}{},
 		media: media.NewForwarder(media.Config{
 			KeyframeInterval: cfg.KeyframeInterval, KeyframeJoinInterval: cfg.KeyframeJoinInterval, EgressPackets: cfg.EgressPackets,
+			ConsentInterval: cfg.ICEKeepalive,
 		}, reg),
 	}
 	s.metrics = newMetrics(reg, s.media)

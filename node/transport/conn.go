@@ -38,6 +38,7 @@ type Conn struct {
 	onPathChange func()
 	filter       atomic.Pointer[Filter]
 	awaitsCheck  atomic.Bool
+	consent      *consent // a pointer, because Conn is loaded for each packet
 
 	mu        sync.Mutex
 	keptPaths []Path // guarded by mu; where the client was before an ICE restart
@@ -47,7 +48,7 @@ type Conn struct {
 // NewConn returns the transport of a connection. onPathChange is called when the client's packets arrive at another
 // local address.
 func NewConn(r Receiver, onPathChange func()) *Conn {
-	return &Conn{receiver: r, receiverMemory: prefetch.Behind(r), onPathChange: onPathChange}
+	return &Conn{receiver: r, receiverMemory: prefetch.Behind(r), onPathChange: onPathChange, consent: new(consent)}
 }
 
 // heardShift divides the time into steps of about a quarter of a second.
@@ -58,6 +59,17 @@ func (c *Conn) noteArrival(latest *atomic.Int64, now time.Duration) {
 	if before := latest.Swap(int64(now)); before>>heardShift != int64(now)>>heardShift && c.Heard != nil {
 		c.Heard()
 	}
+}
+
+// receive passes a packet to the Receiver. It returns false if the packet is for Pion, and may have changed it then.
+func (c *Conn) receive(b []byte, now time.Duration) bool {
+	if c.receiver.Receive(b, now) {
+		return true
+	}
+	if isAnswer(b) {
+		c.consent.takeAnswer(b, now)
+	}
+	return false
 }
 
 // SetFilter lets all that Pion sends from now on pass through f.
@@ -114,5 +126,6 @@ func (c *Conn) Close() {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
+	c.consent.end()
 	c.ReleasePaths()
 }

@@ -11,7 +11,7 @@
 //   - Destination is where a client's packets go. Socket.Write sends batches there.
 //
 // Media arrives at any of the machine's addresses and leaves from the same one (icesessions.go). While a client restarts ICE, its
-// media continues on the old path (heldpath.go).
+// media continues on the old path (heldpath.go). Consent to a selected path is renewed without waking Pion for each packet (consent.go).
 //
 // # Goroutines
 //
@@ -26,5 +26,5 @@
 //
 // # References
 //
-//   - RFC 7983 (demultiplexing on one port), RFC 8445 and 6544 (ICE), RFC 8489 (STUN)
+//   - RFC 7983 (demultiplexing on one port), RFC 8445 and 6544 (ICE), RFC 8489 (STUN), RFC 7675 (consent)
 package transport

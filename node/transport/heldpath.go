@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"errors"
+	"net/netip"
 	"os"
 	"time"
 
@@ -100,13 +101,6 @@ func (s *Socket) answerHeldCheck(b []byte, between addressPair) []byte {
 	if time.Now().After(p.until) {
 		return nil
 	}
-	m, err := stun.Build(
-		stun.NewTransactionIDSetter(check.TransactionID), stun.BindingSuccess,
-		&stun.XORMappedAddress{IP: s.local(between.local).AsSlice(), Port: s.port()},
-		stun.NewShortTermIntegrity(p.password), stun.Fingerprint,
-	)
-	if err != nil {
-		return nil
-	}
-	return m.Raw
+	ours := netip.AddrPortFrom(s.local(between.local), uint16(s.port())) // #nosec G115 -- a port
+	return success(check.TransactionID, ours, stun.NewShortTermIntegrity(p.password))
 }

@@ -137,7 +137,8 @@ func (s *Socket) receive(run udpbatch.Run, now time.Duration) {
 	}
 	for b := run.Next(); b != nil; b = run.Next() {
 		switch {
-		case r.to != nil && r.to.receiver.Receive(b, now):
+		case r.to != nil && r.to.receive(b, now):
+		case r.conn != nil && isCheck(b) && s.answerRepeated(b, r, between, now):
 		case r.conn != nil:
 			r.conn.push(b, Path{s, between})
 		case stun.IsMessage(b): // unknown addresses are added when ICE answers
@@ -152,6 +153,19 @@ func (s *Socket) receive(run udpbatch.Run, now time.Duration) {
 			}
 		}
 	}
+}
+
+// answerRepeated answers a check that Pion need not see, and reports whether it has. Pion gets the check if the socket is busy.
+func (s *Socket) answerRepeated(check []byte, r route, between addressPair, now time.Duration) bool {
+	answer := r.to.consent.answer(check, r.conn, Path{s, between}, now)
+	if answer == nil {
+		return false
+	}
+	if len(s.Writers) == 0 {
+		_, err := s.send(answer, between)
+		return err == nil
+	}
+	return s.Writer(int(between.client.Port())).WriteIfFree(udpbatch.Message{To: between.client, From: between.local, Data: answer})
 }
 
 // connForCheck returns the connection for a client's connectivity check at a local address, by the user name in it (RFC

@@ -154,6 +154,7 @@ const maxTCPReplies = 16
 
 // WriteTo passes Pion's packets through the Filter.
 func (c *tcpConn) WriteTo(b []byte, to net.Addr) (n int, err error) {
+	c.mux.to.consent.pionSends(b)
 	filter := c.mux.to.filter.Load()
 	if filter == nil {
 		return c.PacketConn.WriteTo(b, to)
@@ -191,7 +192,7 @@ func (c *tcpConn) ReadFrom(b []byte) (int, net.Addr, error) {
 			return n, from, err
 		}
 		to, now := c.mux.to, c.mux.now()
-		if to.noteArrival(&to.lastTCPAt, now); !to.receiver.Receive(b[:n], now) {
+		if to.noteArrival(&to.lastTCPAt, now); !to.receive(b[:n], now) {
 			return n, from, nil
 		}
 	}

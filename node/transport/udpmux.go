@@ -155,6 +155,7 @@ func (c *muxConn) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	if moved && c.to.onPathChange != nil {
 		c.to.onPathChange()
 	}
+	c.to.consent.pionSends(b)
 	if c.to.withholds(b, p) {
 		return len(b), nil
 	}

@@ -64,6 +64,12 @@ func (w *PlainWriter) Segments() bool { return false }
 // SetSegments has no effect.
 func (w *PlainWriter) SetSegments(bool) {}
 
+// WriteIfFree sends a message, and reports whether the connection has accepted it. Unlike that of Linux, it blocks if the connection does.
+func (w *PlainWriter) WriteIfFree(m Message) bool {
+	_, err := w.Write([]Message{m}, 0)
+	return err == nil
+}
+
 // Write sends messages and returns how many packets the connection accepted. The error is that of the first lost packet. The connection
 // selects the source address, and Write blocks if the connection does.
 func (w *PlainWriter) Write(ms []Message, _ time.Duration) (sent int, err error) {

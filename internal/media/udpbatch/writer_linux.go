@@ -107,6 +107,20 @@ func (w *Writer) sendmmsg(fd uintptr) bool {
 func (w *Writer) Write(ms []Message, patience time.Duration) (sent int, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.writeLocked(ms, patience)
+}
+
+// WriteIfFree sends a message unless it would have to wait, for room or for another write. It reports whether the socket has accepted it.
+func (w *Writer) WriteIfFree(m Message) bool {
+	if !w.mu.TryLock() {
+		return false
+	}
+	defer w.mu.Unlock()
+	_, err := w.writeLocked([]Message{m}, 0)
+	return err == nil
+}
+
+func (w *Writer) writeLocked(ms []Message, patience time.Duration) (sent int, err error) {
 	whole := -1 // message that must be sent without segmentation
 	var at cursor
 	lost := func(e error) {
