@@ -8,8 +8,8 @@
 // so neither reports nor clients whose packets are far apart count as load (mergeWithin). Packets of other nodes are read at once and
 // gather at the workers, because a link would take their wait for a queue on its path.
 //
-// All runs of packets are read before a reader rests, else packets are lost. Clients' packets come to sockets that Go's poller does
-// not know, because the poller wakes a thread for each packet.
+// All runs of packets are read before a reader rests, else packets are lost. So is the rest of a frame that is just arriving.
+// Clients' packets come to sockets that Go's poller does not know, because the poller wakes a thread for each packet.
 //
 // Each worker has a socket of its own in the group that shares the address, because writes to one socket take turns in Go. A
 // client has one worker, so its packets stay in order. While a socket's buffer is full its worker waits, 50 ms at most, and

@@ -3,7 +3,8 @@
 // # Pion negotiates only
 //
 // Pion takes several times the processor time of a forwarded packet, and a system call for each. So a node seals and opens RTP
-// and RTCP itself, and Pion keeps the handshake, ICE and data channels.
+// and RTCP itself, and Pion keeps the handshake, ICE and data channels. Once ICE has selected a path, the node also renews the
+// consent to it (node/transport/consent.go).
 //
 //   - Keys come from the master secret that Pion logs for each connection (RFC 5705) and from the ServerHello. Pion negotiates DTLS
 //     1.2 only, and settings limit it to cipher suites and SRTP profiles that are known here. A client without keys has failed.
@@ -50,8 +51,8 @@
 //
 //   - A source without simulcast or layers that does not fit is paused whole. Of two equal sources the one subscribed to first
 //     comes first. Playout delay and synchronous streams hold for later subscriptions only.
-//   - ICE consent checks are Pion's: 6 % of the processor time of 200 watching clients, and half of the garbage. A client that
-//     loses a third of its packets may count as disconnected for a moment.
+//   - Each of Pion's ICE agents wakes every 2 s for its timeouts, at a time of its own, and no setting stops that: some 4 % of the
+//     processor time of 200 watching clients. A client that loses a third of its packets may count as disconnected for a moment.
 //   - A client has 23 goroutines, nearly all Pion's (80 kB), 50 kB in buffers of Pion's readers and a connection for ICE-TCP that
 //     it hardly uses. Packets from other nodes take the largest buffer.
 //   - The old path is held for UDP alone, and only where the client restarts ICE. A subscriber connection that this node restarts

@@ -11,7 +11,7 @@ import (
 )
 
 // This file renews a connection's consent (RFC 7675) once Pion has selected its path. Each check through Pion wakes several goroutines and makes
-// garbage, which would be a tenth of what a viewer costs. Pion still decides all: the node's checks are copies of its latest one, only requests that
+// garbage, which would add a twentieth to what a viewer costs. Pion still decides all: the node's checks are copies of its latest one, only requests that
 // it has just granted are answered in its place, and it hears of each response, so that its timeouts end a connection that stays silent.
 
 // MaxCheckBytes bounds a check. RFC 8839 §5.4 allows 256 bytes for each half of its user name.

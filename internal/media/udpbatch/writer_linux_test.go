@@ -95,3 +95,22 @@ func TestWriterWaitsForFullSocket(t *testing.T) {
 		}
 	})
 }
+
+func TestWriteIfFreeWaitsForNothing(t *testing.T) {
+	from, x := socket(t, "127.0.0.1:0"), socket(t, "127.0.0.1:0")
+	w, err := NewWriter(from)
+	require.NoError(t, err)
+	w.mu.Lock()
+	require.False(t, w.WriteIfFree(Message{To: at(x), Data: []byte{1}}), "during another write")
+	w.mu.Unlock()
+
+	send := w.send
+	w.send = func(uintptr) bool {
+		w.took, w.errno = 0, unix.EAGAIN
+		return true
+	}
+	require.False(t, w.WriteIfFree(Message{To: at(x), Data: []byte{2}}), "a full socket")
+	w.send = send
+	require.True(t, w.WriteIfFree(Message{To: at(x), Data: []byte{3}}))
+	arrive(t, x, 3, 1)
+}
