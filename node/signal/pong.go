@@ -16,16 +16,16 @@ const maxPongBytes = 2 + 3 + 2*11
 func appendPong(b []byte, msg *livekit.SignalResponse) (frame []byte, kind protoreflect.Name) {
 	const pong, pongResp, lastPingTimestamp, timestamp = 18, 20, 1, 2 // field numbers
 	start := len(b)
-	frame = append(b, finalBinary, 0)
+	b = append(b, finalBinary, 0)
 	switch m := msg.GetMessage().(type) {
 	case *livekit.SignalResponse_Pong:
-		frame, kind = appendInt(frame, pong, m.Pong), "pong"
+		frame, kind = appendInt(b, pong, m.Pong), "pong"
 	case *livekit.SignalResponse_PongResp:
 		var memory [maxPongBytes]byte
 		fields := appendInt(appendInt(memory[:0], lastPingTimestamp, m.PongResp.GetLastPingTimestamp()), timestamp, m.PongResp.GetTimestamp())
-		frame, kind = protowire.AppendBytes(protowire.AppendTag(frame, pongResp, protowire.BytesType), fields), "pong_resp"
+		frame, kind = protowire.AppendBytes(protowire.AppendTag(b, pongResp, protowire.BytesType), fields), "pong_resp"
 	default:
-		return b, ""
+		return b[:start], ""
 	}
 	frame[start+1] = byte(len(frame) - start - 2) // #nosec G115 -- below maxPongBytes
 	return frame, kind

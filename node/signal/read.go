@@ -75,7 +75,7 @@ func (c *Conn) readFrame() (frame []byte, text bool, err error) {
 		switch frame = frame[:len(frame)+n]; {
 		case int64(len(frame)) > c.cfg.MaxMessageBytes:
 			return nil, false, errTooBig
-		case err == io.EOF: //nolint:errorlint // a wrapped one is the end of the connection
+		case err == io.EOF: // a wrapped one is the end of the connection
 			return frame, typ == websocket.MessageText, nil
 		case err != nil:
 			return nil, false, err
