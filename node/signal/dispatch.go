@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/livekit/protocol/livekit"
 
@@ -14,13 +15,17 @@ import (
 
 var jsonDecoder = protojson.UnmarshalOptions{DiscardUnknown: true}
 
-// decodeRequest decodes a frame from a client.
-func decodeRequest(frame []byte, text bool) (*livekit.SignalRequest, error) {
-	req := new(livekit.SignalRequest)
+// decodeRequest decodes a frame from a client, and returns its kind as kindOf does.
+func decodeRequest(frame []byte, text bool) (*livekit.SignalRequest, protoreflect.Name, error) {
+	unmarshal := proto.Unmarshal
 	if text {
-		return req, jsonDecoder.Unmarshal(frame, req)
+		unmarshal = jsonDecoder.Unmarshal
+	} else if req, kind := decodePing(frame); kind != "" {
+		return req, kind, nil
 	}
-	return req, proto.Unmarshal(frame, req)
+	req := new(livekit.SignalRequest)
+	err := unmarshal(frame, req)
+	return req, kindOf(req.ProtoReflect(), requestOneof), err
 }
 
 // replier is the part of Conn that dispatch uses.

@@ -102,11 +102,10 @@ func FuzzSignalRequest(f *testing.F) {
 	}
 	f.Add([]byte(`{"offer":null,"mute":{"sid":"x"}}`), true)
 	f.Fuzz(func(t *testing.T, frame []byte, text bool) {
-		req, err := decodeRequest(frame, text)
+		req, _, err := decodeRequest(frame, text)
 		if err != nil {
 			return
 		}
-		kindOf(req.ProtoReflect(), requestOneof)
 		out := &sink{}
 		_, _ = dispatch(req, &sources{t: t}, out, func() time.Time { return time.Unix(0, 0) })
 		require.LessOrEqual(t, out.n, 1)

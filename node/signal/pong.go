@@ -6,8 +6,38 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// This file builds the frames of pongs, which are nearly all that a client in a call is sent. They come so rarely that the code of the libraries
-// for Protobuf and WebSocket has left the cache, and running it would cost as much as the system call.
+// This file decodes pings and builds the frames of pongs, which are nearly all the signalling of a client in a call. They come so rarely that the
+// code of the libraries for Protobuf and WebSocket has left the cache, and running it would cost as much as the system call.
+
+// decodePing decodes a ping in the form in which SDKs send it, and returns its kind. For anything else the kind is empty.
+func decodePing(b []byte) (req *livekit.SignalRequest, kind protoreflect.Name) {
+	const ping, pingReq, timestamp, rtt = 14, 16, 1, 2 // field numbers
+	if v, rest := cutInt(b, ping); len(b) > 0 && len(rest) == 0 {
+		return &livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: v}}, "ping"
+	}
+	field, typ, n := protowire.ConsumeTag(b)
+	if field != pingReq || typ != protowire.BytesType {
+		return nil, ""
+	}
+	fields, m := protowire.ConsumeBytes(b[n:])
+	p := new(livekit.Ping)
+	p.Timestamp, fields = cutInt(fields, timestamp)
+	p.Rtt, fields = cutInt(fields, rtt)
+	if n+m != len(b) || len(fields) > 0 {
+		return nil, ""
+	}
+	return &livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: p}}, "ping_req"
+}
+
+// cutInt returns the value of a field at the beginning of b and what follows it, or 0 and b.
+func cutInt(b []byte, field protowire.Number) (v int64, rest []byte) {
+	if got, typ, n := protowire.ConsumeTag(b); got == field && typ == protowire.VarintType {
+		if v, m := protowire.ConsumeVarint(b[n:]); m > 0 {
+			return int64(v), b[n+m:] // #nosec G115 -- the encoding of int64
+		}
+	}
+	return 0, b
+}
 
 // maxPongBytes is the size of the longest frame: its header, a tag and a length, and two fields.
 const maxPongBytes = 2 + 3 + 2*11

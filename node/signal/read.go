@@ -33,13 +33,13 @@ func (c *Conn) readLoop(s Session) {
 		}
 		c.await(len(frame))
 		c.text.Store(text)
-		req, err := decodeRequest(frame, text)
+		req, kind, err := decodeRequest(frame, text)
 		if err != nil {
 			c.m.malformed.WithLabelValues(malformedDecode).Inc()
 			c.closeBecause(CloseInvalidPayload, "message cannot be decoded", ErrMalformed)
 			return
 		}
-		c.m.in[kindOf(req.ProtoReflect(), requestOneof)].Inc()
+		c.m.in[kind].Inc()
 		c.observePing(req)
 		leaves, err := dispatch(req, s, c, time.Now)
 		if err != nil {
