@@ -49,7 +49,7 @@ type Conn struct {
 
 	pingInterval time.Duration      // of the client
 	patient      atomic.Bool        // the client was given Config.PatientPingTimeout
-	pingsTwice   atomic.Bool        // the client is patient and sends ping_req, so the answer to its ping waits for that to its ping_req
+	pingsTwice   atomic.Bool        // the client sends ping_req, and the answer to its ping may wait for that to its ping_req
 	text         atomic.Bool        // the client's last frame was text, so it is answered in JSON
 	lastReceived atomic.Int64       // when the last frame came from the client, in Unix nanoseconds
 	loss         lossDetector       // owned by the reader

@@ -493,21 +493,49 @@ func TestPatientClientNeedsFewPongs(t *testing.T) {
 	require.InDelta(t, 30, pongs(true, 3500*time.Millisecond), 10)
 }
 
-// SDKs send each ping in both forms. A patient client gets the two answers together.
-func TestPatientClientGetsBothPongsAtOnce(t *testing.T) {
+// SDKs send each ping in both forms. A client gets the two answers together, unless it times the first.
+func TestBothPongsLeaveAtOnce(t *testing.T) {
+	for _, client := range []struct {
+		sdk               string
+		patient, together bool
+	}{{"swift", true, true}, {"js", false, true}, {"swift", false, false}} {
+		testbubble.Run(t, func(t *testing.T) {
+			f := newFixture(t, func(c *Config) { c.PatientPingTimeout, c.RarePingInterval = 2*c.QuietInterval, 3*time.Second })
+			c := f.dial(t, "/rtc", queryV0(t, "sdk", client.sdk))
+			conn := f.session(t).conn(t)
+			c.recv()
+			conn.SendJoin(JoinResponse{Patient: client.patient})
+			c.recv()
+			for round := range 3 {
+				synctest.Wait() // a writer that is still awake would take the pong along
+				c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: 1}})
+				time.Sleep(100 * time.Millisecond)
+				waits := f.metric(t, "messages_total", "out", "pong") == float64(round)
+				require.Equal(t, client.together && round > 0, waits, "%+v, round %d", client, round)
+				c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: &livekit.Ping{Timestamp: 1}}})
+				require.NotZero(t, c.recv().GetPong())
+				require.NotNil(t, c.recv().GetPongResp())
+			}
+		})
+	}
+}
+
+// A browser whose ping_req is held up by packet loss still hears from the node after each QuietInterval.
+func TestLatePingReqCausesNoSilence(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
-		f := newFixture(t, func(c *Config) { c.PatientPingTimeout = 2 * c.QuietInterval })
-		c, _, conn := f.join(t)
-		conn.SendJoin(JoinResponse{Patient: true})
+		d := DefaultConfig()
+		f := newFixture(t, func(c *Config) { c.QuietInterval, c.LossyInterval = d.QuietInterval, d.LossyInterval })
+		c := f.dial(t, "/rtc", queryV0(t, "sdk", "js"))
 		c.recv()
-		for range 3 {
-			synctest.Wait() // a writer that is still awake would take the pong along
-			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: 1}})
-			time.Sleep(100 * time.Millisecond)
-			require.EqualValues(t, max(1, f.metric(t, "messages_total", "out", "pong_resp")), f.metric(t, "messages_total", "out", "pong"), "only the first is sent alone")
+		for after := time.Duration(0); after < d.QuietInterval; after += 70 * time.Millisecond {
 			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: &livekit.Ping{Timestamp: 1}}})
+			for c.recv().GetPongResp() == nil { //nolint:revive // skips the pongs
+			}
+			heard := time.Now()
+			time.Sleep(after)
+			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_Ping{Ping: 1}})
 			require.NotZero(t, c.recv().GetPong())
-			require.NotNil(t, c.recv().GetPongResp())
+			require.LessOrEqual(t, time.Since(heard), d.QuietInterval)
 		}
 	})
 }

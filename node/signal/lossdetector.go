@@ -74,7 +74,7 @@ func (c *Conn) observePing(req *livekit.SignalRequest) {
 	switch m := req.GetMessage().(type) {
 	case *livekit.SignalRequest_Ping:
 	case *livekit.SignalRequest_PingReq:
-		c.pingsTwice.Store(c.patient.Load())
+		c.pingsTwice.Store(c.patient.Load() || c.pingInterval > c.cfg.ClientPingInterval) // others time the answer to each ping
 		rtt = time.Duration(min(max(m.PingReq.GetRtt(), 0), 60_000)) * time.Millisecond
 	default:
 		return
