@@ -25,7 +25,8 @@
 // sixth of the processor time. What a packet newly touches belongs in those lists; leaving it out costs time and nothing else. In a
 // profile of 'perf record -C' it shows as a single line of source with half a percent or more.
 //
-// The node does not ask for huge pages: in small rooms they save up to a tenth of the time and take a tenth more memory.
+// The node does not ask for huge pages: in small rooms they save up to a tenth of the time and take a tenth more memory. MADV_COLLAPSE of
+// only the heap's dense ranges takes less, but holds up packets for 10 ms at each range where a hypervisor must first provide the memory.
 //
 // # Keyframes
 //
