@@ -529,7 +529,7 @@ func TestLatePingReqCausesNoSilence(t *testing.T) {
 		c.recv()
 		for after := time.Duration(0); after < d.QuietInterval; after += 70 * time.Millisecond {
 			c.send(&livekit.SignalRequest{Message: &livekit.SignalRequest_PingReq{PingReq: &livekit.Ping{Timestamp: 1}}})
-			for c.recv().GetPongResp() == nil { //nolint:revive // skips the pongs
+			for c.recv().GetPongResp() == nil { // skips the pongs
 			}
 			heard := time.Now()
 			time.Sleep(after)
