@@ -5,11 +5,12 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/media/prefetch"
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/transport"
 )
 
 // This file loads the memory of the next client while the present one is served (doc_design.go, "Memory is cold"). Nothing here
-// changes what is sent.
+// changes what is sent. Go checks a pointer by reading from it, so the first field of a struct is listed along with later ones.
 
 // workingSetPackets is the number of packets after which their working set is listed again.
 const workingSetPackets = 64
@@ -26,7 +27,11 @@ func (in *Uplink) listStream(s *inStream) {
 	l := append(make(prefetch.List, 0, 48),
 		prefetch.Between(&in.forwarder, &in.latest), prefetch.Between(&in.ids, &in.feedback), prefetch.Of(o), o.Keys(),
 		prefetch.Slice(in.streams), prefetch.Of(s), prefetch.Of(in.feedback.twcc),
-		prefetch.Of(&r.Source.Kind), prefetch.Of(&r.Source.ClockRate), prefetch.Between(&r.levelID, &r.nackResponseTime))
+		prefetch.Of(&r.Source.Kind), prefetch.Of(&r.Source.ClockRate), prefetch.Between(&r.levelID, &r.nackResponseTime),
+		prefetch.Of(&in.down.forwarder), prefetch.Of(&in.down.bandwidth.heardAt), prefetch.Of(&in.down.ceiling.publisher))
+	if r.Source.Kind == mesh.Video {
+		l = append(l, prefetch.Of(&r.mu), prefetch.Between(&r.demanded, &r.pictures))
+	}
 	for _, other := range in.streams[:min(len(in.streams), rtpstream.MaxEncodings+1)] {
 		l = append(l, prefetch.Of(&other.ssrc))
 	}
@@ -40,7 +45,7 @@ func (in *Uplink) listReports(n uint64) {
 	}
 	w := &in.down.bandwidth
 	estimator, _ := w.estimatorMemory()
-	l := append(make(prefetch.List, 0, 8), prefetch.Between(&in.forwarder, &in.reports), prefetch.Of(w), estimator)
+	l := append(make(prefetch.List, 0, 8), prefetch.Between(&in.forwarder, &in.reports), prefetch.Of(&in.down.forwarder), prefetch.Of(w), estimator)
 	in.workingSets.Set(transport.ReportsKey, in.rtcpOpener.Load().AppendWorkingSet(l))
 }
 
