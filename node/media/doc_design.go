@@ -10,6 +10,8 @@
 //
 // All runs of packets are read before a reader rests, else packets are lost. So is the rest of a frame that is just arriving.
 // Clients' packets come to sockets that Go's poller does not know, because the poller wakes a thread for each packet.
+// Reports share those sockets with media. A socket of their own, read every 5 ms, would save 4 % at most with one camera, and
+// cost every other load a further system call for each read.
 //
 // Each worker has a socket of its own in the group that shares the address, because writes to one socket take turns in Go. A
 // client has one worker, so its packets stay in order. While a socket's buffer is full its worker waits, 50 ms at most, and
