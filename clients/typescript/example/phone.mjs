@@ -1,9 +1,8 @@
 // A phone in the terminal: node phone.mjs URL TOKEN [USER]. It rings USER, and answers every call.
 import { Phone } from '@meridian/client'
-import { WebSocket } from 'ws' // Node.js 20 has none of its own.
 
 const [urls, token, callee] = process.argv.slice(2)
-const phone = new Phone({ urls, token, WebSocket })
+const phone = new Phone({ urls, token })
 
 let answered
 phone.subscribe(({ status, call }) => {

@@ -33,7 +33,7 @@ export interface PhoneOptions {
   region?: string
   /** 'required' hangs up rather than send unencrypted. 'off' is for an app whose SDK cannot encrypt. Default: 'auto'. */
   encryption?: 'auto' | 'required' | 'off'
-  /** For a platform without a global WebSocket, such as Node.js 20. */
+  /** For a platform without a global WebSocket. */
   WebSocket?: SocketClass
 }
 

@@ -1,7 +1,6 @@
 // Lets the runner of clients/scenarios use the library. Its README has the protocol.
 import { createInterface } from 'node:readline'
 import { ApiError, PasskeySignIn, Phone, ProviderTokens, readInvitation, readPush } from '@meridian/client'
-import { WebSocket } from 'ws'
 
 const phones = new Map()
 const storages = new Map()
@@ -22,7 +21,7 @@ async function create({ phone: name, urls, storage: storageName, tokens, tokenHa
     await source.signIn(provider)
     token = source.token
   }
-  const options = { urls, storage, token, user, region, encryption, WebSocket }
+  const options = { urls, storage, token, user, region, encryption }
   if (!deviceName) return open(name, options)
   const ask = (options) => new Promise((resolve) => {
     accounts.get(name).answer = resolve

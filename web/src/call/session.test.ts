@@ -44,8 +44,10 @@ describe('a session', () => {
   })
 
   it('does not blame the microphone when the user shares no screen after all', async () => {
-    vi.spyOn(session.room.localParticipant, 'createScreenTracks').mockRejectedValue(denied)
+    const getDisplayMedia = vi.fn().mockRejectedValue(denied)
+    vi.stubGlobal('navigator', { userAgent: '', mediaDevices: { getDisplayMedia } })
     await session.toggleScreen()
+    expect(getDisplayMedia).toHaveBeenCalledOnce()
     expect(await titles()).toEqual([])
   })
 

@@ -1,0 +1,1 @@
+export{t as default}from"./Call-D677s1YI.js";

@@ -1,0 +1,1 @@
+import{t}from"./rolldown-runtime-Dl_DZoUm.js";var e=t(((t,e)=>{e.exports={}}));export default e();
