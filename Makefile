@@ -15,12 +15,12 @@ export GOFLAGS := $(strip $(filter-out $(SHARED),$(GOFLAGS)) $(SHARED))
 export GOLANGCI_LINT_CACHE := $(TOOLS)/lint-cache$(subst /,-,$(CURDIR))
 export BUF_CACHE_DIR := $(TOOLS)/buf-cache
 
-GOLANGCI  := golangci-lint-v2.12.2
+GOLANGCI  := golangci-lint-v2.16.0
 GOFUMPT   := gofumpt-v0.12.0
-BUF       := buf-v1.75.0
+BUF       := buf-v1.76.0
 PROTOCGO  := protoc-gen-go-v1.36.12
 GOTESTSUM := gotestsum-v1.13.0
-NFPM      := nfpm-v2.48.0
+NFPM      := nfpm-v2.49.2
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
@@ -250,18 +250,18 @@ tools: $(TOOLS)/$(GOLANGCI) $(TOOLS)/$(GOFUMPT) $(TOOLS)/$(BUF) $(TOOLS)/$(PROTO
 $(TOOLS)/$(PEER):
 	scripts/install-tool $@ github.com/livekit/livekit-server/cmd/server@v1.13.3
 $(TOOLS)/$(GOLANGCI):
-	scripts/install-lint $@ 2.12.2
+	scripts/install-tool $@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 $(TOOLS)/$(GOFUMPT):
 	scripts/install-tool $@ mvdan.cc/gofumpt@v0.12.0
 $(TOOLS)/$(BUF):
-	scripts/install-buf $@ 1.75.0
+	scripts/install-buf $@ 1.76.0
 $(TOOLS)/$(PROTOCGO):
 	scripts/install-tool $@ google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 $(TOOLS)/$(GOTESTSUM):
 	scripts/install-tool $@ gotest.tools/gotestsum@v1.13.0
 
 $(TOOLS)/$(NFPM):
-	scripts/install-tool $@ github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+	scripts/install-tool $@ github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 
 $(TOOLS)/$(TFDOCS):
 	scripts/install-module-tool $@ terraform/tools/terraform-docs github.com/terraform-docs/terraform-docs

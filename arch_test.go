@@ -303,8 +303,6 @@ var exclusive = map[string][]string{
 	"go.yaml.in/yaml": {"cmd/internal/bench", "cmd/internal/config", "cmd/internal/config/livekitconfig", "cmd/internal/devmesh", "cmd/internal/plan", "internal/userinput"},
 	// the Go project's own rate limiter
 	"golang.org/x/time": {"internal/ratelimit"},
-	// Go's encoding/json/v2 as a module: decodes a call in 5 µs instead of 12
-	"github.com/go-json-experiment/": {"bench/rings", "calls", "calls/call", "calls/internal/wal", "internal/cluster"},
 	// a cache of a fixed size; Raft's libraries use it too
 	"github.com/hashicorp/golang-lru": {"calls/auth", "calls/push"},
 	// checks algorithms strictly

@@ -1,14 +1,13 @@
 package calls
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/meridian-sfu/meridian/calls/call"
 )

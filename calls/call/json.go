@@ -1,10 +1,9 @@
 package call
 
 import (
+	"encoding/json/jsontext"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // AppendFields appends the call's JSON without its braces, so that the caller can add fields. A ring encodes its call nine times, and reflection

@@ -1,10 +1,10 @@
 package cluster
 
 import (
+	"encoding/json/v2"
 	"fmt"
 
-	"github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
+	jsonv1 "encoding/json"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 )

@@ -66,7 +66,7 @@ func Surge() {
 // Run adjusts the garbage collection of this process to the load of a node, until ctx ends. The environment variables
 // GOGC and GOMEMLIMIT take precedence.
 func Run(ctx context.Context) {
-	_, _ = memlimit.SetGoMemLimitWithOpts(memlimit.WithRatio(memoryShare), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+	_, _ = memlimit.Set(memlimit.WithRatio(memoryShare), memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
 	if os.Getenv("GOGC") != "" {
 		return
 	}

@@ -8,7 +8,6 @@ import (
 
 // For reports whether d has passed before ctx ended.
 func For(ctx context.Context, d time.Duration) bool {
-	// A timer that is due runs in the goroutine that selects on it. When two do so at once in virtual time, the race detector of Go 1.26 can crash.
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
