@@ -50,10 +50,8 @@ func FuzzSRTControlPacket(f *testing.F) {
 	require.NoError(f, p.MarshalCIF(hello))
 	f.Add(p.Data())
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		for _, cif := range []packet.CIF{&packet.CIFACK{}, &packet.CIFNAK{}, &packet.CIFKeyMaterialExtension{}, &packet.CIFHandshakeExtension{}} {
+		for _, cif := range []packet.CIF{&packet.CIFHandshake{}, &packet.CIFACK{}, &packet.CIFNAK{}, &packet.CIFKeyMaterialExtension{}, &packet.CIFHandshakeExtension{}} {
 			cif.Unmarshal(b[:len(b):len(b)])
 		}
-		whole := len(b) &^ 3 // as the relay lets it pass
-		new(packet.CIFHandshake).Unmarshal(b[:whole:whole])
 	})
 }

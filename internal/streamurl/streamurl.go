@@ -2,11 +2,11 @@
 //
 // # Entry points
 //
-// Redact, Scrub · SplitRTMP · SRTConfig, DialSRT, CloseSRT.
+// Redact, Scrub · SplitRTMP · SRTConfig, DialSRT.
 //
 // # Goroutines
 //
-// Those of datarhei/gosrt, and two that relay its packets, from DialSRT until CloseSRT.
+// Those of datarhei/gosrt, from DialSRT until the connection is closed.
 package streamurl
 
 import (

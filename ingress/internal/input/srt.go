@@ -133,7 +133,7 @@ func (p *puller) srt(s *stream) error {
 	if err != nil {
 		return p.explain(err)
 	}
-	defer streamurl.CloseSRT(conn)
+	defer func() { _ = conn.Close() }()
 	s.closeWith(conn)
 	return demuxSRT(s, conn)
 }

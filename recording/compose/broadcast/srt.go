@@ -43,7 +43,7 @@ func dialSRT(ctx context.Context, u *url.URL, s Stream, _ Packet) (connection, e
 	c := &srtConnection{conn: conn, buffer: bufio.NewWriterSize(conn, int(config.PayloadSize))}
 	c.linger = min(time.Duration(stats.Instantaneous.MsSendTsbPdDelay)*time.Millisecond, streamurl.MaxSRTLatency) + 500*time.Millisecond // #nosec G115 -- 16 bits on the wire
 	if c.mux, err = MPEGTS(c.buffer, s); err != nil {
-		streamurl.CloseSRT(conn)
+		_ = conn.Close()
 		return nil, err
 	}
 	return c, nil
@@ -64,5 +64,5 @@ func (c *srtConnection) write(p Packet) error {
 // close waits for the listener's latency first: a listener drops what it has not played when the connection ends.
 func (c *srtConnection) close() {
 	time.Sleep(c.linger)
-	streamurl.CloseSRT(c.conn)
+	_ = c.conn.Close()
 }
