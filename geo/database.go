@@ -78,8 +78,7 @@ func Open(path string) (*Database, error) {
 
 func open(data []byte, path string) (*Database, error) {
 	reader, err := geoip2.OpenBytes(data)
-	var unknown geoip2.UnknownDatabaseTypeError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[geoip2.UnknownDatabaseTypeError](err); ok {
 		return nil, wrongType(path, unknown.DatabaseType)
 	}
 	if err != nil {

@@ -58,7 +58,7 @@ func TestDataBeforeChannelOpens(t *testing.T) {
 		const room = "cameras"
 		bob := joinForData(t, n, room, "bob")
 		dora := joinForData(t, n, room, "dora")
-		camera := enterForData(t, n, "camera", token.Grant{RoomJoin: true, Room: room, CanSubscribe: ptr(false)}, true)
+		camera := enterForData(t, n, "camera", token.Grant{RoomJoin: true, Room: room, CanSubscribe: new(false)}, true)
 		late := enterForData(t, n, "late", token.Grant{RoomJoin: true, Room: room}, true)
 		const messages = 1500
 		var sent []string
@@ -166,7 +166,7 @@ func TestStreamsAndCallsCrossRegions(t *testing.T) {
 		file := make([]byte, chunks*15000)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(file)
 		send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamHeader{StreamHeader: &livekit.DataStream_Header{
-			StreamId: "s", Topic: "file", TotalLength: ptr(uint64(len(file))), ContentHeader: &livekit.DataStream_Header_ByteHeader{ByteHeader: &livekit.DataStream_ByteHeader{Name: "x"}},
+			StreamId: "s", Topic: "file", TotalLength: new(uint64(len(file))), ContentHeader: &livekit.DataStream_Header_ByteHeader{ByteHeader: &livekit.DataStream_ByteHeader{Name: "x"}},
 		}}})
 		for i := range chunks {
 			send(alice, chandra, &livekit.DataPacket{Value: &livekit.DataPacket_StreamChunk{StreamChunk: &livekit.DataStream_Chunk{

@@ -81,7 +81,7 @@ func TestMatrix(t *testing.T) {
 		alice, bob := matrixName("@alice:home.test", "PHONE", "1"), matrixName("@bob:other.test", "LAPTOP", "2")
 		carol := "@carol:home.test:TABLET" // the form of the older route, /sfu/get
 		tokenOf := func(identity string) string {
-			grant := &auth.VideoGrant{RoomJoin: true, Room: room, CanPublish: ptr(true), CanSubscribe: ptr(true), CanUpdateOwnMetadata: ptr(true)}
+			grant := &auth.VideoGrant{RoomJoin: true, Room: room, CanPublish: new(true), CanSubscribe: new(true), CanUpdateOwnMetadata: new(true)}
 			jwt, err := auth.NewAccessToken(testKey, testSecret).SetVideoGrant(grant).SetIdentity(identity).SetValidFor(time.Hour).ToJWT()
 			require.NoError(t, err)
 			return jwt

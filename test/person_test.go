@@ -43,7 +43,7 @@ type personOptions struct {
 func join(t *testing.T, n *testNode, room, name string, o personOptions) *person {
 	t.Helper()
 	jwt, err := token.Mint(testKey, testSecret, token.Claims{
-		Identity: mesh.Identity(name), Name: name, Grant: token.Grant{RoomJoin: true, Room: room, CanUpdateOwnMetadata: ptr(true), CanPublish: ptr(!o.listen)},
+		Identity: mesh.Identity(name), Name: name, Grant: token.Grant{RoomJoin: true, Room: room, CanUpdateOwnMetadata: new(true), CanPublish: new(!o.listen)},
 	}, time.Hour, time.Now())
 	require.NoError(t, err)
 	return joinWith(t, n, jwt, name, o)
@@ -105,8 +105,6 @@ func joinWith(t *testing.T, n *testNode, jwt, name string, o personOptions) *per
 	return p
 }
 
-func ptr[T any](v T) *T { return &v }
-
 // publish sends 10 frames of two packets and 50 audio packets a second until the person leaves.
 func (p *person) publish(t *testing.T) {
 	t.Helper()
@@ -146,7 +144,7 @@ func (p *person) send(t *testing.T, track *lksdk.LocalTrack, every time.Duration
 			case <-tick.C:
 				var options *lksdk.SampleWriteOptions
 				if level != nil && level.Load() > 0 {
-					options = &lksdk.SampleWriteOptions{AudioLevel: ptr(uint8(level.Load() - 1))}
+					options = &lksdk.SampleWriteOptions{AudioLevel: new(uint8(level.Load() - 1))}
 				}
 				_ = track.WriteSample(media.Sample{Data: frame(i), Duration: every}, options)
 			}

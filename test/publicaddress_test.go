@@ -207,7 +207,7 @@ func TestPublicAddressDespiteALie(t *testing.T) {
 		m.start("eu-west", testnet.NAT{Public: publicIP(2)})
 		m.await(publicIP(1), publicIP(2))
 		n := m.start("ap-south", testnet.NAT{Public: publicIP(3)}, withSTUN(liar), func(cfg *node.Config) {
-			cfg.HTTP.ClientURL, cfg.TURN.Enabled = fmt.Sprint("ws://{public}:", cfg.HTTP.Listen.Port()), ptr(true)
+			cfg.HTTP.ClientURL, cfg.TURN.Enabled = fmt.Sprint("ws://{public}:", cfg.HTTP.Listen.Port()), new(true)
 		})
 		jwt, err := token.Mint(testKey, testSecret, token.Claims{Identity: "alice", Grant: token.Grant{RoomJoin: true, Room: "standup"}}, time.Hour, time.Now())
 		require.NoError(t, err)

@@ -430,7 +430,7 @@ func TestWHIPIngressTranscodes(t *testing.T) {
 	w.choose(t, livekit.VideoQuality_HIGH, 100)
 	require.Zero(t, guest.counter("encoder", webrtc.MimeTypeH264).Load(), "the input is withheld from the room")
 
-	_, err := s.api.UpdateIngress(t.Context(), &livekit.UpdateIngressRequest{IngressId: s.info.IngressId, Enabled: ptr(false)})
+	_, err := s.api.UpdateIngress(t.Context(), &livekit.UpdateIngressRequest{IngressId: s.info.IngressId, Enabled: new(false)})
 	require.NoError(t, err)
 	s.awaitState(t, livekit.IngressState_ENDPOINT_INACTIVE, "")
 	awaitNoEncoder(t, guest)

@@ -91,7 +91,7 @@ func (in Input) Validate(prices Prices) error {
 	check.Require(len(in.Calls) > 0 || len(in.Audiences) > 0 || in.Rings.Devices+in.Rings.PerHour > 0, "calls_per_hour: none; there is nothing to plan for")
 	for _, pair := range slices.Sorted(maps.Keys(in.Calls)) {
 		check.Require(valid(in.Calls[pair]), "calls_per_hour.%s must not be negative", pair)
-		for _, name := range strings.Split(pair, "/") {
+		for name := range strings.SplitSeq(pair, "/") {
 			_, known := in.Regions[name]
 			check.Require(known, "calls_per_hour.%s: %q is not among the regions (%s)", pair, name, strings.Join(slices.Sorted(maps.Keys(in.Regions)), ", "))
 		}

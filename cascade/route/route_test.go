@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -43,12 +44,8 @@ func TestBest(t *testing.T) {
 	}
 	with := func(change links) links {
 		all := links{}
-		for k, v := range direct {
-			all[k] = v
-		}
-		for k, v := range change {
-			all[k] = v
-		}
+		maps.Copy(all, direct)
+		maps.Copy(all, change)
 		return all
 	}
 	for name, tc := range map[string]struct {

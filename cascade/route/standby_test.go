@@ -1,6 +1,7 @@
 package route
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -19,12 +20,8 @@ func TestStandby(t *testing.T) {
 	direct := NextHop{From: "us1", Kind: Direct, Cost: 80 * ms}
 	spare := func(q Query, first, current NextHop, change links, names ...string) (NextHop, bool) {
 		all := links{}
-		for k, v := range known {
-			all[k] = v
-		}
-		for k, v := range change {
-			all[k] = v
-		}
+		maps.Copy(all, known)
+		maps.Copy(all, change)
 		return NewSnapshot(nodes(names...), all.get).Standby(q, first, current)
 	}
 

@@ -20,9 +20,8 @@ func diagnose(t *testing.T, n *testhosts.Node, env ...string) (map[string]api.Fi
 	cmd := n.Host.Meridian(t.Context(), "doctor", n.Config(), "--json")
 	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.Output()
-	var exit *exec.ExitError
 	code := 0
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code = exit.ExitCode()
 	} else {
 		require.NoError(t, err)

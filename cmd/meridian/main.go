@@ -26,8 +26,7 @@ func main() {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "meridian: %v\n", err)
-	var exit *cli.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
 		os.Exit(exit.Code) //nolint:gocritic // stop was called above
 	}
 	os.Exit(1)

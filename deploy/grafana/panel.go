@@ -1,5 +1,7 @@
 package main
 
+import "maps"
+
 const boardWidth = 24 // columns of Grafana's grid
 
 type board struct {
@@ -115,8 +117,6 @@ func (p panel) model(id, x, y int) map[string]any {
 		}
 		m["options"] = map[string]any{"tooltip": map[string]any{"mode": "multi", "sort": "desc"}, "legend": map[string]any{"displayMode": "list", "placement": "bottom"}}
 	}
-	for k, v := range p.extra {
-		m[k] = v
-	}
+	maps.Copy(m, p.extra)
 	return m
 }

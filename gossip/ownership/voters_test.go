@@ -18,7 +18,7 @@ import (
 func parseMesh(t *testing.T, words string) choice {
 	t.Helper()
 	c := choice{self: "a", replaceAfter: time.Minute}
-	for _, w := range strings.Fields(words) {
+	for w := range strings.FieldsSeq(words) {
 		name, flags, _ := strings.Cut(w, ":")
 		id, region, ok := strings.Cut(name, "@")
 		require.True(t, ok, w)

@@ -1,6 +1,7 @@
 package meshnet
 
 import (
+	"maps"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -91,9 +92,7 @@ func (r *registry) Collect(ch chan<- prometheus.Metric) {
 	sums := make(map[ALPN]carried)
 	r.mu.Lock()
 	direct := r.direct
-	for a, s := range r.ended {
-		sums[a] = s
-	}
+	maps.Copy(sums, r.ended)
 	for c := range r.live {
 		s := c.qc.ConnectionStats() // atomic loads only
 		sum := sums[c.alpn]

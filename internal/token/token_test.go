@@ -22,14 +22,12 @@ var (
 	now  = time.Unix(1_800_000_000, 0)
 )
 
-func ptr[T any](v T) *T { return &v }
-
 func TestMintVerifyRoundTrip(t *testing.T) {
 	in := Claims{
 		Identity: "alice", Name: "Alice", Metadata: "m", Attributes: map[string]string{"a": "b"}, Kind: "agent",
 		KindDetails: []string{"cloud_agent"},
 		Grant: Grant{
-			RoomJoin: true, Room: "r", CanPublish: ptr(true), CanSubscribe: ptr(false),
+			RoomJoin: true, Room: "r", CanPublish: new(true), CanSubscribe: new(false),
 			CanPublishSources: []string{"camera", "screen_share_audio"}, Hidden: true,
 		},
 		SIP: json.RawMessage(`{"admin":true}`), RoomConfig: json.RawMessage(`{"emptyTimeout":3}`), RoomPreset: "p", SHA256: "x",
@@ -141,9 +139,9 @@ func TestMintRefuses(t *testing.T) {
 func TestPermissionDefaults(t *testing.T) {
 	p := (&Claims{}).Permission()
 	require.Equal(t, mesh.Permission{CanSubscribe: true, CanPublish: true, CanPublishData: true}, p)
-	p = (&Claims{Grant: Grant{CanPublish: ptr(false)}}).Permission()
+	p = (&Claims{Grant: Grant{CanPublish: new(false)}}).Permission()
 	require.Equal(t, mesh.Permission{CanSubscribe: true}, p)
-	p = (&Claims{Grant: Grant{CanPublish: ptr(false), CanPublishData: ptr(true), CanUpdateOwnMetadata: ptr(true), CanSubscribeMetrics: ptr(true)}}).Permission()
+	p = (&Claims{Grant: Grant{CanPublish: new(false), CanPublishData: new(true), CanUpdateOwnMetadata: new(true), CanSubscribeMetrics: new(true)}}).Permission()
 	require.Equal(t, mesh.Permission{CanSubscribe: true, CanPublishData: true, CanUpdateMetadata: true, CanSubscribeMetrics: true}, p)
 	p = (&Claims{Grant: Grant{CanPublishSources: []string{"hologram"}}}).Permission()
 	require.False(t, p.CanPublish)

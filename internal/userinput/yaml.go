@@ -47,9 +47,9 @@ func Keys(t reflect.Type) (paths []string) {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
-	for i := range t.NumField() {
-		name := t.Field(i).Tag.Get("yaml")
-		if below := Keys(t.Field(i).Type); below != nil {
+	for field := range t.Fields() {
+		name := field.Tag.Get("yaml")
+		if below := Keys(field.Type); below != nil {
 			for _, path := range below {
 				paths = append(paths, name+"."+path)
 			}

@@ -137,8 +137,7 @@ func (a *Agents) serve(node context.Context, w *worker) {
 		go w.keepalive(ctx)
 		err = a.listen(ctx, w)
 	}
-	var refused *refusal
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*refusal](err); ok {
 		a.m.refused.WithLabelValues(refused.reason).Inc()
 		a.log.Warn("agent worker refused", "worker", w.id, "agent", w.group.agent, "address", w.addr.String(), "err", refused.text)
 		_ = w.ws.Close(refused.code, refused.text)

@@ -47,8 +47,7 @@ func (a *API) tokenSource(w http.ResponseWriter, r *http.Request) {
 	raw, hasToken := token.Bearer(r)
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTokenRequest))
 	if err != nil {
-		var tooLarge *http.MaxBytesError
-		if errors.As(err, &tooLarge) {
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			a.refuse(w, httpapi.New(http.StatusRequestEntityTooLarge, "the request is too large", "keep it under 64 KiB"))
 		} else {
 			a.refuse(w, httpapi.New(http.StatusBadRequest, "the request is incomplete", "send it again"))

@@ -3,6 +3,7 @@ package localroom
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -269,9 +270,7 @@ func (s *Session) settle() {
 	s.arrival.settled = true
 	s.record.Node, s.record.Region = s.room.rooms.cfg.Node, s.room.rooms.cfg.Region
 	attributes := map[string]string{}
-	for k, v := range s.record.Attributes {
-		attributes[k] = v
-	}
+	maps.Copy(attributes, s.record.Attributes)
 	attributes[regionAttribute] = s.regionAttribute()
 	s.record.Attributes = attributes
 	s.publish()

@@ -2,6 +2,7 @@ package room
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -26,9 +27,7 @@ func TestSpeakers(t *testing.T) {
 		for n := range strings.SplitSeq(names, "") {
 			out[n] = level
 		}
-		for n, l := range extra {
-			out[n] = l
-		}
+		maps.Copy(out, extra)
 		return out
 	}
 	for name, tc := range map[string]struct {

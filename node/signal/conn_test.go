@@ -245,7 +245,7 @@ func TestSlowClient(t *testing.T) {
 		go func() { // never blocks, whatever the client does
 			defer close(done)
 			big := strings.Repeat("x", 1<<20)
-			for i := 0; i < 1000; i++ {
+			for range 1000 {
 				select {
 				case <-conn.Done():
 					return

@@ -33,11 +33,11 @@ func TestStampData(t *testing.T) {
 	t.Run("overwrites the sender and keeps the rest", func(t *testing.T) {
 		m, p := stamp(t, &livekit.DataPacket{
 			ParticipantIdentity: "mallory", ParticipantSid: "PA_9", Kind: livekit.DataPacket_LOSSY, Sequence: 7,
-			Value: user(&livekit.UserPacket{ParticipantIdentity: "mallory", ParticipantSid: "PA_9", Payload: []byte("hi"), Topic: proto.String("t"), Nonce: []byte{1}}),
+			Value: user(&livekit.UserPacket{ParticipantIdentity: "mallory", ParticipantSid: "PA_9", Payload: []byte("hi"), Topic: new("t"), Nonce: []byte{1}}),
 		}, true, dataSender)
 		require.True(t, proto.Equal(&livekit.DataPacket{
 			ParticipantIdentity: "alice", ParticipantSid: "PA_1", Kind: livekit.DataPacket_RELIABLE, Sequence: 7,
-			Value: user(&livekit.UserPacket{ParticipantIdentity: "alice", ParticipantSid: "PA_1", Payload: []byte("hi"), Topic: proto.String("t"), Nonce: []byte{1}}),
+			Value: user(&livekit.UserPacket{ParticipantIdentity: "alice", ParticipantSid: "PA_1", Payload: []byte("hi"), Topic: new("t"), Nonce: []byte{1}}),
 		}, p))
 		require.Equal(t, mesh.ParticipantID("PA_1"), m.Sender)
 		require.True(t, m.Reliable)
@@ -141,7 +141,7 @@ func TestServerData(t *testing.T) {
 	require.NoError(t, proto.Unmarshal(m.Payload, p))
 	require.True(t, proto.Equal(&livekit.DataPacket{
 		Kind: livekit.DataPacket_LOSSY, DestinationIdentities: []string{"b", "a"},
-		Value: &livekit.DataPacket_User{User: &livekit.UserPacket{Payload: []byte("hi"), Topic: proto.String("topic"), DestinationIdentities: []string{"b", "a"}, Nonce: []byte{9}}},
+		Value: &livekit.DataPacket_User{User: &livekit.UserPacket{Payload: []byte("hi"), Topic: new("topic"), DestinationIdentities: []string{"b", "a"}, Nonce: []byte{9}}},
 	}, p))
 	_, err = ServerData(make([]byte, MaxDataBytes), "", true, nil, nil)
 	require.ErrorIs(t, err, ErrDataTooLarge)

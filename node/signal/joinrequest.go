@@ -137,7 +137,7 @@ func (j *JoinRequest) fromQuery(q url.Values) error {
 		DeviceModel: q.Get("device_model"), Browser: q.Get("browser"), BrowserVersion: q.Get("browser_version"),
 		Network: q.Get("network"), ClientProtocol: int32(number("client_protocol")),
 	}
-	for _, name := range strings.Split(q.Get("capabilities"), ",") {
+	for name := range strings.SplitSeq(q.Get("capabilities"), ",") {
 		if capability, ok := livekit.ClientInfo_Capability_value[strings.TrimSpace(name)]; ok {
 			j.Client.addCapability(capability)
 		}

@@ -229,8 +229,7 @@ func (w *Webhooks) send(ctx context.Context, client *http.Client, p mesh.Project
 		if errors.Is(err, errSelf) {
 			return resultSelf, errSelf
 		}
-		var wrapped *url.Error
-		if errors.As(err, &wrapped) { // its text has the URL
+		if wrapped, ok := errors.AsType[*url.Error](err); ok { // its text has the URL
 			err = wrapped.Err
 		}
 		return resultSilent, fmt.Errorf("no answer: %w", err)

@@ -75,7 +75,7 @@ func killInside(namespace string) {
 			return
 		}
 		var alive bool
-		for _, field := range strings.Fields(string(out)) {
+		for field := range strings.FieldsSeq(string(out)) {
 			pid, err := strconv.Atoi(field)
 			if err != nil || pid == os.Getpid() { // a thread of this process is in the namespace right now (Do)
 				continue

@@ -51,8 +51,8 @@ func fill(rng *rand.Rand, v reflect.Value) {
 			v.Set(reflect.ValueOf(time.Unix(0, rng.Int64N(1<<60)).UTC()))
 			return
 		}
-		for i := range v.NumField() {
-			fill(rng, v.Field(i))
+		for _, field := range v.Fields() {
+			fill(rng, field)
 		}
 	default:
 		panic("cannot fill " + v.Type().String())

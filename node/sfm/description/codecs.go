@@ -81,7 +81,7 @@ func SameFormat(mime, ours, theirs string) bool {
 }
 
 func packetizationMode(fmtp string) int {
-	for _, parameter := range strings.Split(fmtp, ";") {
+	for parameter := range strings.SplitSeq(fmtp, ";") {
 		if key, value, _ := strings.Cut(strings.TrimSpace(parameter), "="); key == "packetization-mode" {
 			n, _ := strconv.Atoi(value) // an invalid value counts as the default, 0
 			return n

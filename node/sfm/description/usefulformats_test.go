@@ -43,7 +43,7 @@ func TestUselessFormats(t *testing.T) {
 		"redundancy made of video": {"96 VP8/90000 |118 red/90000 |119 rtx/90000 apt=118", "96"},
 	} {
 		m := &sdp.MediaDescription{MediaName: sdp.MediaName{Media: "video"}}
-		for _, f := range strings.Split(tc.offered, "|") {
+		for f := range strings.SplitSeq(tc.offered, "|") {
 			f := strings.SplitN(f, " ", 3)
 			m.MediaName.Formats = append(m.MediaName.Formats, f[0])
 			m.Attributes = append(m.Attributes, sdp.Attribute{Key: "rtpmap", Value: f[0] + " " + f[1]}, sdp.Attribute{Key: "fmtp", Value: f[0] + " " + f[2]})
