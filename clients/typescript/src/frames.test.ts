@@ -6,7 +6,7 @@ import { FrameEncryption } from './frames.js'
 
 interface Message {
   kind: string
-  data: { participantIdentity: string; enabled?: boolean; trackId?: string; step?: number }
+  data: { participantIdentity: string; enabled?: boolean; local?: boolean; encrypted?: boolean; previousTrackId?: string; trackId?: string; step?: number }
 }
 
 const base = { users: [], newDevices: [], keys: [{ index: 1, passphrase: 'one' }], sendWith: 1, plain: false }
@@ -71,6 +71,37 @@ it('neither sends nor plays in clear because a node says so, but when the state 
   expect(now()).toEqual([false, false, true, [false]])
   frames.update(on)
   expect(now()).toEqual([true, true, false, [true]])
+})
+
+it('marks only its own state as local', () => {
+  const { frames, worker, got } = setUp()
+  frames.update(off)
+  worker.postMessage({ kind: 'enable', data: { participantIdentity: 'bob', enabled: false } })
+  const marks = got.filter(({ kind }) => kind === 'enable').map(({ data }) => `${data.participantIdentity} ${data.local}`)
+  expect(new Set(marks)).toEqual(new Set(['alice true', 'bob false']))
+})
+
+it.each(['decode', 'updateCodec', 'setEncrypted'])('plays a track in clear only while the state allows it, whatever %s says', (kind) => {
+  const { frames, worker, got } = setUp()
+  const decrypts = () => ['clear', 'sealed'].map((id) => got.filter(({ data }) => data.trackId === id).at(-1)?.data.encrypted)
+  frames.update(on)
+  for (const trackId of ['clear', 'sealed']) worker.postMessage({ kind, data: { participantIdentity: 'bob', trackId, encrypted: trackId === 'sealed' } })
+  expect(decrypts()).toEqual([true, true])
+  frames.update(off)
+  expect(decrypts()).toEqual([false, true])
+  frames.update(on)
+  expect(decrypts()).toEqual([true, true])
+})
+
+it('does not revive the cryptor of a track that has ended or got another ID', () => {
+  const { frames, worker, got } = setUp()
+  const bob = { participantIdentity: 'bob', encrypted: false }
+  frames.update(on)
+  for (const trackId of ['ended', 'reused']) worker.postMessage({ kind: 'decode', data: { ...bob, trackId } })
+  worker.postMessage({ kind: 'removeTransform', data: { participantIdentity: 'bob', trackId: 'ended' } })
+  worker.postMessage({ kind: 'updateCodec', data: { ...bob, trackId: 'new', previousTrackId: 'reused' } })
+  frames.update(off)
+  expect(got.filter(({ kind }) => kind === 'setEncrypted').map(({ data }) => data.trackId)).toEqual(['new'])
 })
 
 it('keeps encrypting when a node renames the participant, or gives a received track the ID of a sent one', () => {

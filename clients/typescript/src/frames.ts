@@ -2,6 +2,8 @@
 //
 // The SDK's worker sends a frame in clear unless it was told to encrypt for the participant of its track, and plays a frame that is not encrypted
 // if a node has announced the track as such (src/e2ee/E2eeManager.ts, src/e2ee/worker/FrameCryptor.ts). So this module also stands between the two.
+// Older workers keep that state for each participant ('enable'). Newer ones keep one for all that is sent ('enable' with local), and one for each
+// received track (encrypted). Each ignores the other's messages.
 import {
   BaseKeyProvider, createKeyMaterialFromBuffer, createKeyMaterialFromString, Encryption_Type, KeyProviderEvent, type LocalParticipant, type RemoteParticipant,
   type Room, RoomEvent, type RoomOptions, type Track,
@@ -16,7 +18,7 @@ const reportGapMs = 1500
 /** The part of the messages to and from the worker that matters here. The worker returns 'enable' as it came, after all that came before. */
 interface Message {
   kind: string
-  data: { enabled?: boolean; participantIdentity?: string; trackId?: string; previousTrackId?: string; step?: number }
+  data: { enabled?: boolean; local?: boolean; encrypted?: boolean; participantIdentity?: string; trackId?: string; previousTrackId?: string; step?: number }
 }
 
 /** What the SDK has on the local participant, but leaves out of its types. */
@@ -66,6 +68,8 @@ export class FrameEncryption {
   private republishing = 0
   /** Whether a node has announced the tracks of each participant as encrypted. */
   private readonly announced = new Map<string, boolean>()
+  /** The same for each received track, by its ID. */
+  private readonly received = new Map<string, { participantIdentity?: string; encrypted: boolean }>()
   private readonly ownTracks = new Set<string>()
   private readonly failures = new WeakMap<RemoteParticipant, { since: number; last: number }>()
   private waiting: (() => void)[] = []
@@ -115,7 +119,7 @@ export class FrameEncryption {
     if (state.sendWith !== undefined) this.firstKeyed = Math.min(this.firstKeyed, this.step)
     if (this.room) {
       if (state.plain !== was.plain) this.markTracks()
-      if (this.hearsPlain !== heardPlain) for (const identity of this.announced.keys()) this.enable(identity)
+      if (this.hearsPlain !== heardPlain) this.markReceived()
       this.install()
     }
     this.notify()
@@ -191,13 +195,26 @@ export class FrameEncryption {
     }
     // A node chooses the IDs of received tracks. The cryptor of an own track must be neither removed nor given another ID.
     const changes = kind === 'removeTransform' ? data.trackId : data.previousTrackId
-    if (changes === undefined || !this.ownTracks.has(changes)) this.post(message, transfer)
+    if (changes !== undefined) {
+      if (this.ownTracks.has(changes)) return
+      this.received.delete(changes)
+    }
+    const { participantIdentity, trackId = '', encrypted } = data
+    if (encrypted === undefined) return this.post(message, transfer)
+    this.received.set(trackId, { participantIdentity, encrypted })
+    this.post({ kind, data: { ...data, encrypted: encrypted || !this.hearsPlain } }, transfer)
+  }
+
+  /** Tells the worker anew what it may play without decrypting. */
+  private markReceived(): void {
+    for (const identity of this.announced.keys()) this.enable(identity)
+    for (const [trackId, track] of this.received) this.pass({ kind: 'setEncrypted', data: { ...track, trackId } })
   }
 
   private enable(participantIdentity: string, step?: number): void {
     const own = participantIdentity === this.room?.localParticipant.identity
     const clear = own ? this.state.plain : this.hearsPlain && this.announced.get(participantIdentity) === false
-    this.post({ kind: 'enable', data: { enabled: !clear, participantIdentity, step } })
+    this.post({ kind: 'enable', data: { enabled: !clear, local: own, participantIdentity, step } })
   }
 
   private hear(event: MessageEvent<Message>): void {
