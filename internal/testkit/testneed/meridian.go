@@ -70,8 +70,8 @@ func statSources() (string, error) {
 }
 
 func goCommand(args ...string) (string, error) {
-	cmd := exec.CommandContext(context.Background(), "go", args...) // #nosec G204 -- constants
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")                 // as in 'make build', so that the packages are compiled once
+	cmd := exec.CommandContext(context.Background(), "go", args...)  // #nosec G204 -- constants
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=") // as in 'make build', so that the packages are compiled once
 	var problems strings.Builder
 	cmd.Stderr = &problems
 	out, err := cmd.Output()
