@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,7 +126,6 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	var unknown *pflag.NotExistError
 	var invalid *pflag.InvalidValueError
-	var number *strconv.NumError
 	switch {
 	case errors.As(err, &unknown) && mistypedCommand(cmd):
 		return unexpected(cmd, cmd.Flags().Arg(0))
@@ -139,21 +139,24 @@ func flagError(cmd *cobra.Command, err error) error {
 		if near := userinput.Nearest(unknown.GetSpecifiedName(), names); near != "" {
 			err = fmt.Errorf("%w: did you mean --%s?", err, near)
 		}
-	case errors.As(err, &invalid) && errors.As(err, &number):
-		err = numberError(invalid.GetFlag(), invalid.GetValue(), number)
+	case errors.As(err, &invalid) && numberType.MatchString(invalid.GetFlag().Value.Type()):
+		err = numberError(invalid.GetFlag(), invalid.GetValue())
 	case errors.As(err, &invalid):
 		err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, invalid.Unwrap())
 	}
 	return UsageError("%w\nsee '%s --help'", err, cmd.CommandPath())
 }
 
+var numberType = regexp.MustCompile(`^(bool|u?int\d*|float\d+)$`)
+
 // numberError explains why the text of a numeric or boolean flag was refused. The flag's usage has its unit and range.
-func numberError(flag *pflag.Flag, text string, cause *strconv.NumError) error {
+func numberError(flag *pflag.Flag, text string) error {
+	_, notWhole := strconv.ParseInt(text, 0, 64)
 	_, notDecimal := strconv.ParseFloat(text, 64)
 	switch {
 	case flag.Value.Type() == "bool":
 		return fmt.Errorf("--%s: %q is not true or false", flag.Name, text)
-	case errors.Is(cause, strconv.ErrRange):
+	case notWhole == nil, errors.Is(notWhole, strconv.ErrRange), errors.Is(notDecimal, strconv.ErrRange):
 		return fmt.Errorf("--%s: %s is out of range (%s)", flag.Name, text, flag.Usage)
 	case notDecimal == nil:
 		return fmt.Errorf("--%s: %q is not a whole number: write it with digits only (%s)", flag.Name, text, flag.Usage)
