@@ -49,7 +49,11 @@ func (a *API) add(o types.Object) {
 
 // name returns the name of an object in a listing: "bench/plan.Cost", "net/netip.Addr".
 func (a *API) name(o types.Object) string {
-	return strings.TrimPrefix(o.Pkg().Path(), a.module+"/") + "." + o.Name()
+	name := strings.TrimPrefix(o.Pkg().Path(), a.module+"/") + "." + o.Name()
+	if name == "encoding/json/jsontext.Value" { // the same type, which listings know by its alias
+		return "encoding/json.RawMessage"
+	}
+	return name
 }
 
 // Listing returns the API as text, sorted by name.

@@ -6,7 +6,7 @@
 //	bench/plan.Make func(bench/plan.Input, bench/plan.Calibration, bench/plan.Prices) bench/plan.Plan
 //	bench/plan.Plan type struct
 //		field Cost bench/plan.Cost              a composite literal can name it
-//		promoted field Total float64            only a selector can
+//		promoted field Total float64            only a selector is sure to
 //		method WriteTable(io.Writer) error      "pointer method" if only the pointer has it
 //	node/signal.Joiner type interface
 //		comparable

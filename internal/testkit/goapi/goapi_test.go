@@ -100,8 +100,8 @@ func TestBreaksAreFound(t *testing.T) {
 		"type of a field": {
 			"type T struct{ X int }", "type T struct{ X uint }", "var _ int = p.T{}.X", "p.T: field X int: now field X uint",
 		},
-		"field moved into an embedded struct": {
-			"type T struct{ X int }", "type T struct{ e }; type e struct{ X int }", "var _ = p.T{X: 1}",
+		"field moved behind an embedded pointer": {
+			"type T struct{ X int }", "type T struct{ *e }; type e struct{ X int }", "var _ = p.T{X: 1}",
 			"p.T: field X int: now promoted field X int",
 		},
 		"promoted field removed": {
