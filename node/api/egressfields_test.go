@@ -30,7 +30,7 @@ const refusedEgressFields = `
 	MediaSource.videos MediaSource.data EncodedFileOutput.file_type=MCAP FileOutput.file_type=MCAP
 	EncodingOptions.depth EncodingOptions.audio_quality
 	RoomCompositeEgressRequest.preset=PASSTHROUGH ParticipantEgressRequest.preset=PASSTHROUGH TrackCompositeEgressRequest.preset=PASSTHROUGH
-	AutoParticipantEgress.preset=PASSTHROUGH
+	AutoParticipantEgress.preset=PASSTHROUGH RoomEgress.room_egress RoomEgress.participant_egress RoomEgress.track_egress
 	S3Upload.assume_role_arn S3Upload.assume_role_external_id S3Upload.proxy .gcp .azure .aliOSS`
 
 // impliedEgressFields may change nothing, because the request is served so without them.
@@ -65,6 +65,8 @@ var leastEgressMessages = map[protoreflect.Name][]string{
 	"UpdateStreamRequest":         {`{"egress_id":"EG_1"}`},
 	"AutoParticipantEgress":       {`{"file_outputs":[{"filepath":"first"}]}`},
 	"AutoTrackEgress":             {`{"filepath":"first"}`},
+	"ParticipantEgressConfig":     {`{"outputs":[{"file":{"filepath":"first"}}]}`},
+	"TrackEgressConfig":           {`{"outputs":[{"file":{"filepath":"first"}}]}`},
 	"EncodedFileOutput":           {`{"filepath":"second"}`},
 	"FileOutput":                  {`{"filepath":"third"}`},
 	"SegmentedFileOutput":         {`{"playlist_name":"list"}`},

@@ -114,6 +114,14 @@ func sourceRequest(m *livekit.TrackEgressRequest) (recording.Request, error) {
 
 // roomEgress returns the recordings that a room is to have from its start.
 func roomEgress(room mesh.RoomName, m *livekit.RoomEgress) (all []recording.Request, err error) {
+	switch {
+	case !isEmptyMessage(m.GetRoomEgress().ProtoReflect()):
+		return nil, unsupportedField("egress.room_egress", "Meridian records a room from its start by egress.room")
+	case !isEmptyMessage(m.GetParticipantEgress().ProtoReflect()):
+		return nil, unsupportedField("egress.participant_egress", "Meridian records each participant by egress.participant")
+	case !isEmptyMessage(m.GetTrackEgress().ProtoReflect()):
+		return nil, unsupportedField("egress.track_egress", "Meridian records each track by egress.tracks")
+	}
 	add := func(field string, q recording.Request, problem error) {
 		q.Room = room
 		if problem == nil {

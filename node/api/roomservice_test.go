@@ -289,8 +289,8 @@ func TestEveryRequestFieldIsHandled(t *testing.T) {
 		"CreateRoomRequest": "replay_enabled room_preset",
 	}
 	ignored := map[string]string{
-		"CreateRoomRequest":     "node_id tags",             // see checkCreateRoom
-		"ParticipantPermission": "can_manage_agent_session", // agents have no sessions that others manage
+		"CreateRoomRequest":     "node_id tags",                                        // see checkCreateRoom
+		"ParticipantPermission": "can_manage_agent_session can_receive_sensitive_data", // nobody manages an agent's session, and no data has a class
 	}
 	for _, m := range []proto.Message{
 		&livekit.CreateRoomRequest{}, &livekit.ListRoomsRequest{}, &livekit.DeleteRoomRequest{}, &livekit.ListParticipantsRequest{},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/livekit/protocol/livekit"
 
@@ -91,6 +92,9 @@ const maxDeploymentBytes = 64
 func checkDeployment(name string) error {
 	if len(name) > maxDeploymentBytes {
 		return fmt.Errorf("deployment has %d bytes, at most %d are allowed", len(name), maxDeploymentBytes)
+	}
+	if !utf8.ValidString(name) {
+		return fmt.Errorf("deployment %q is not UTF-8", name)
 	}
 	if i := strings.IndexFunc(name, func(r rune) bool { return r <= ' ' || r == '_' || r == unicode.MaxASCII }); i >= 0 {
 		return fmt.Errorf("deployment contains %q: use no underscores, spaces or control characters", name[i])
