@@ -94,6 +94,12 @@ func TestDamagedLogIsNamed(t *testing.T) {
 	path := filepath.Join(dir, "raft.db")
 	whole, err := os.ReadFile(path)
 	require.NoError(t, err)
+	// bbolt grows its file ahead of the pages that it uses.
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
+	require.NoError(t, err)
+	require.NoError(t, db.View(func(tx *bbolt.Tx) error { whole = whole[:tx.Size()]; return nil }))
+	require.NoError(t, db.Close())
+	require.NoError(t, os.WriteFile(path, whole, 0o600))
 	require.NoError(t, startFrom(t, dir, "a"), "an intact file opens")
 
 	refused := 0
