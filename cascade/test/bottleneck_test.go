@@ -569,7 +569,7 @@ func TestWindowsLimit(t *testing.T) {
 		}
 	})
 	require.Less(t, dropped.Load(), uint64(800*runs), "of 8000 each: a tenth")
-	require.Greater(t, video.Load(), uint64(6e6*runs), "bits of video a second")
+	require.Greater(t, video.Load(), uint64(4.5e6*runs), "bits of video a second: a run gives 6.7 ± 1.0 million")
 }
 
 // windowsLimit returns what happens after the windows have shrunk: how many packets are dropped because they have waited too long, and the bit rate of video.
