@@ -170,7 +170,7 @@ func TestDataAddressedByParticipantID(t *testing.T) {
 		alice, bob, chandra := joinForData(t, nodes[0], "psst", "alice"), joinForData(t, nodes[0], "psst", "bob"), joinForData(t, nodes[1], "psst", "chandra")
 		alice.eventually("both are here", func() bool { return alice.people["bob"] != nil && alice.people["chandra"] != nil })
 		send := func(text string, to ...string) {
-			b, err := proto.Marshal(&livekit.DataPacket{Value: &livekit.DataPacket_User{User: &livekit.UserPacket{Payload: []byte(text), DestinationSids: to}}})
+			b, err := proto.Marshal(&livekit.DataPacket{Value: &livekit.DataPacket_User{User: &livekit.UserPacket{Payload: []byte(text), DestinationSids: to}}}) //nolint:staticcheck // sent by older clients
 			require.NoError(t, err)
 			require.NoError(t, alice.up["_reliable"].Send(b))
 		}

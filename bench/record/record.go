@@ -116,7 +116,7 @@ func Kill(ctx context.Context, m Mesh, c Calls) (Loss, error) {
 	case err := <-ended:
 		return Loss{}, err
 	}
-	defer func() { cancel(); <-ended }()
+	defer func() { cancel(); <-ended }() //nolint:errcheck // it only waits for the end
 	ids, err := m.Record(ctx, sc)
 	if err != nil {
 		return Loss{}, err

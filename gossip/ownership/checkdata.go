@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -35,7 +36,7 @@ func CheckData(dir string, self mesh.NodeID) error {
 		return nil // an empty file, with which a node starts from scratch
 	}
 	lock, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: 50 * time.Millisecond, ReadOnly: true})
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return ErrInUse
 	} else if err != nil {
 		return s.explain(path, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -109,13 +110,13 @@ func (s *store) checkLog(log *slog.Logger) error {
 
 // damaged reports whether bbolt rejected a file because of its contents.
 func damaged(err error) bool {
-	return !errors.Is(err, bbolt.ErrTimeout) && !errors.As(err, new(syscall.Errno))
+	return !errors.Is(err, bolterrors.ErrTimeout) && !errors.As(err, new(syscall.Errno))
 }
 
 // explain turns a disk error into one that tells the operator what to do.
 func (s *store) explain(path string, err error) error {
 	switch {
-	case errors.Is(err, bbolt.ErrTimeout):
+	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("ownership: data folder %s is in use by another process: stop it or give this node a folder of its own", s.dir)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fmt.Errorf("ownership: the disk of %s is full: free some space, then start the node again (%w)", path, err)

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
@@ -216,19 +217,19 @@ func TestDataFolderThatCannotBeUsed(t *testing.T) {
 func TestDiskErrorsAreExplained(t *testing.T) {
 	s := &store{dir: "/data"}
 	for cause, want := range map[error]string{
-		syscall.ENOSPC:   "is full: free some space",
-		syscall.EDQUOT:   "is full: free some space",
-		syscall.EACCES:   "to the user that runs the node",
-		syscall.EROFS:    "read-only file system",
-		syscall.EIO:      "input/output error",
-		bbolt.ErrTimeout: "in use by another process",
+		syscall.ENOSPC:        "is full: free some space",
+		syscall.EDQUOT:        "is full: free some space",
+		syscall.EACCES:        "to the user that runs the node",
+		syscall.EROFS:         "read-only file system",
+		syscall.EIO:           "input/output error",
+		bolterrors.ErrTimeout: "in use by another process",
 	} {
 		err := s.explain("/data/raft.db", fmt.Errorf("wrapped: %w", &os.PathError{Op: "open", Path: "/data/raft.db", Err: cause}))
 		require.ErrorContains(t, err, want)
 		require.ErrorContains(t, err, "/data")
 		require.NotContains(t, err.Error(), "anew", "%v", cause)
 	}
-	require.ErrorContains(t, s.explain("/data/raft.db", bbolt.ErrChecksum), "damaged: move /data/raft.db away")
+	require.ErrorContains(t, s.explain("/data/raft.db", bolterrors.ErrChecksum), "damaged: move /data/raft.db away")
 }
 
 // Files written by bbolt are accepted, whatever their shape.

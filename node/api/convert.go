@@ -29,7 +29,7 @@ func participantProto(p *mesh.Participant) *livekit.ParticipantInfo {
 		Permission: &livekit.ParticipantPermission{
 			CanSubscribe: p.Permission.CanSubscribe, CanPublish: p.Permission.CanPublish, CanPublishData: p.Permission.CanPublishData,
 			CanUpdateMetadata: p.Permission.CanUpdateMetadata, CanSubscribeMetrics: p.Permission.CanSubscribeMetrics,
-			Hidden: p.Permission.Hidden, Recorder: p.Permission.Recorder, Agent: p.Permission.Agent, // read by older server SDKs
+			Hidden: p.Permission.Hidden, Recorder: p.Permission.Recorder, Agent: p.Permission.Agent, //nolint:staticcheck // read by older server SDKs
 		},
 	}
 	for _, t := range p.Permission.CanPublishSources {
@@ -49,10 +49,10 @@ func trackProto(s *mesh.Source) *livekit.TrackInfo {
 		Sid: string(s.ID), Name: s.Name, Muted: s.Muted, Width: s.Width, Height: s.Height,
 		Type:      livekit.TrackType_AUDIO,
 		Source:    livekit.TrackSource(s.Type), // same numbers
-		Simulcast: len(s.Encodings) > 1,        // read by older server SDKs
+		Simulcast: len(s.Encodings) > 1,        //nolint:staticcheck // read by older server SDKs
 		MimeType:  s.MIMEType, Mid: s.MID, Stream: s.StreamName,
 		Encryption: livekit.Encryption_Type(s.Encryption),                        // same numbers
-		Stereo:     s.Stereo, DisableDtx: s.DisableDTX, DisableRed: s.DisableRED, // read by older server SDKs
+		Stereo:     s.Stereo, DisableDtx: s.DisableDTX, DisableRed: s.DisableRED, //nolint:staticcheck // read by older server SDKs
 	}
 	if s.RED != 0 {
 		out.MimeType = "audio/red"
@@ -99,11 +99,11 @@ func dataPacket(m *livekit.SendDataRequest, to []mesh.Identity) *livekit.DataPac
 		ids[i] = string(id)
 	}
 	return &livekit.DataPacket{
-		Kind:                  m.Kind, // read by older clients
+		Kind:                  m.Kind, //nolint:staticcheck // read by older clients
 		DestinationIdentities: ids,
 		Value: &livekit.DataPacket_User{User: &livekit.UserPacket{
 			Payload: m.Data, Topic: m.Topic, Nonce: m.Nonce,
-			DestinationIdentities: ids, // read by older clients
+			DestinationIdentities: ids, //nolint:staticcheck // read by older clients
 		}},
 	}
 }

@@ -60,7 +60,7 @@ func participantPermission(p *mesh.Permission) *livekit.ParticipantPermission {
 	out := &livekit.ParticipantPermission{
 		CanSubscribe: p.CanSubscribe, CanPublish: p.CanPublish, CanPublishData: p.CanPublishData,
 		CanUpdateMetadata: p.CanUpdateMetadata, CanSubscribeMetrics: p.CanSubscribeMetrics,
-		Hidden: p.Hidden, Recorder: p.Recorder, Agent: p.Agent,
+		Hidden: p.Hidden, Recorder: p.Recorder, Agent: p.Agent, //nolint:staticcheck // read by older clients
 	}
 	for _, t := range p.CanPublishSources {
 		out.CanPublishSources = append(out.CanPublishSources, livekit.TrackSource(t))

@@ -35,7 +35,7 @@ func (e *RPCError) Error() string { return e.Message }
 // has it.
 func RPCRequest(id, method, payload string, timeout time.Duration) ([]byte, error) {
 	return proto.Marshal(&livekit.DataPacket{
-		Kind: livekit.DataPacket_RELIABLE, ParticipantIdentity: id,
+		Kind: livekit.DataPacket_RELIABLE, ParticipantIdentity: id, //nolint:staticcheck // read by older clients
 		Value: &livekit.DataPacket_RpcRequest{RpcRequest: &livekit.RpcRequest{
 			Id: id, Method: method, Payload: payload, ResponseTimeoutMs: uint32(timeout.Milliseconds()), Version: 1, // #nosec G115 -- minutes at most
 		}},

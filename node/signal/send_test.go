@@ -77,7 +77,7 @@ func TestResponses(t *testing.T) {
 				{ParticipantSid: "PA_1", TrackSid: "TR_VC1", State: livekit.StreamState_PAUSED},
 			}}}},
 			{Message: &livekit.SignalResponse_SubscribedQualityUpdate{SubscribedQualityUpdate: &livekit.SubscribedQualityUpdate{
-				TrackSid: "TR_VC1", SubscribedQualities: subscribedQualities([3]bool{true, true, false}),
+				TrackSid: "TR_VC1", SubscribedQualities: subscribedQualities([3]bool{true, true, false}), //nolint:staticcheck // read by older clients
 				SubscribedCodecs: []*livekit.SubscribedCodec{{Codec: "vp8", Qualities: []*livekit.SubscribedQuality{
 					{Quality: livekit.VideoQuality_LOW, Enabled: true},
 					{Quality: livekit.VideoQuality_MEDIUM, Enabled: true},

@@ -88,7 +88,7 @@ func (d *folder) put(ctx context.Context, name string, r io.Reader, _ int64, _ s
 	_, err := io.Copy(in, r)
 	if err != nil {
 		_ = in.CloseWithError(errors.New("the content could not be read"))
-		<-result
+		<-result //nolint:errcheck // it only waits for the end
 		return err
 	}
 	_ = in.Close()
@@ -260,7 +260,7 @@ func (d *folder) detached(ctx context.Context, f func() error) error {
 	case <-ctx.Done():
 	}
 	select {
-	case <-result:
+	case <-result: //nolint:errcheck // it only waits for the end
 	case <-time.After(hangsAfter):
 	}
 	return ctx.Err()
