@@ -18,10 +18,10 @@ class Frame {
 }
 
 function setUp() {
-  const [onBroken, model] = [vi.fn(), vi.fn()]
+  const [onBroken, model] = [vi.fn(), vi.fn((): object[] | void => [{ getAsWebGLTexture() {} }])]
   const transformer = new Transformer('', onBroken)
   transformer.canvas = {} as OffscreenCanvas
-  const segmentForVideo = (_frame: unknown, _time: number, done: (result: object) => void) => done({ close() {}, of: model() })
+  const segmentForVideo = (_frame: unknown, _time: number, done: (result: object) => void) => done({ close() {}, confidenceMasks: model() })
   transformer.imageSegmenter = { segmentForVideo, close() {} } as unknown as ImageSegmenter
   /** Returns the sources of the frames that come out for one of the camera. */
   const pass = async () => {
@@ -59,9 +59,15 @@ it('sends nothing while the model fails, and then reports it once', async () => 
   for (let i = 1; i <= 40; i++) expect([await pass(), onBroken.mock.calls.length]).toEqual([[], i < 30 ? 0 : 1])
 })
 
+it('withholds a frame for which the model has no mask', async () => {
+  const { model, pass } = setUp()
+  model.mockReturnValueOnce(undefined)
+  expect([await pass(), await pass()]).toEqual([[], ['canvas']])
+})
+
 it.each([[40, ['canvas']], [200, []]])('after a frame that took %d ms, makes %j of the next', async (ms, next) => {
   const { model, pass } = setUp()
-  model.mockImplementationOnce(() => vi.advanceTimersByTime(ms))
+  model.mockImplementationOnce(() => void vi.advanceTimersByTime(ms))
   await pass()
   expect(await pass()).toEqual(next)
   vi.advanceTimersByTime(ms)

@@ -46,11 +46,11 @@ export class Transformer extends BackgroundTransformer {
     this.gl.setBlurRadius(blurRadius)
     this.imageSegmenter = await ImageSegmenter.createFromOptions({ wasmLoaderPath, wasmBinaryPath: this.wasmBinaryPath }, {
       baseOptions: { modelAssetPath, delegate: delegateFor(this.canvas as OffscreenCanvas) },
-      canvas: this.canvas, runningMode: 'VIDEO', outputCategoryMask: true, outputConfidenceMasks: false,
+      canvas: this.canvas, runningMode: 'VIDEO', outputCategoryMask: false, outputConfidenceMasks: true,
     })
   }
 
-  /** The library passes a frame on unblurred if it is the first, if it comes during a restart, or if the model fails. Those are withheld. */
+  /** The library passes a frame on unblurred if it is the first, if it comes during a restart, or if the model gives no mask. Those are withheld. */
   override async transform(frame: VideoFrame, controller: TransformStreamDefaultController<VideoFrame>): Promise<void> {
     const began = performance.now()
     if (began < this.restUntil) return frame.close()
@@ -58,7 +58,7 @@ export class Transformer extends BackgroundTransformer {
     this.segmentationResults = undefined
     this.withheld++
     const enqueue = (result: VideoFrame) => {
-      if (result === frame || !this.segmentationResults) return result.close()
+      if (result === frame || !this.segmentationResults?.confidenceMasks?.length) return result.close()
       this.withheld = 0
       controller.enqueue(result)
     }

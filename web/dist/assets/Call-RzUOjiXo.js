@@ -1,0 +1,1 @@
+export{t as default}from"./Call-Di2wP16X.js";
