@@ -20,7 +20,7 @@ GOFUMPT   := gofumpt-v0.12.0
 BUF       := buf-v1.76.0
 PROTOCGO  := protoc-gen-go-v1.36.12
 GOTESTSUM := gotestsum-v1.13.0
-NFPM      := nfpm-v2.49.2
+NFPM      := nfpm-v2.48.0
 TFDOCS    := terraform-docs-v0.20.0
 PEER      := livekit-server-v1.13.3
 
@@ -261,7 +261,7 @@ $(TOOLS)/$(GOTESTSUM):
 	scripts/install-tool $@ gotest.tools/gotestsum@v1.13.0
 
 $(TOOLS)/$(NFPM):
-	scripts/install-tool $@ github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+	scripts/install-tool $@ github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 
 $(TOOLS)/$(TFDOCS):
 	scripts/install-module-tool $@ terraform/tools/terraform-docs github.com/terraform-docs/terraform-docs
