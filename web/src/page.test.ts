@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EdgeError } from './edges'
 import { cleanRoom, hue, initials, newIdentity, randomRoom } from './names'
 import { inviteLink, parseParams } from './params'
@@ -14,8 +14,19 @@ describe('params', () => {
   it('has defaults and limits', () => {
     expect(parseParams('')).toEqual({ room: undefined, name: undefined, region: undefined, clientIp: undefined, token: undefined, key: undefined, autojoin: false, guest: false, fromProvider: false, singlePeerConnection: undefined, video: 720, codec: undefined })
     expect(parseParams('?codec=VP9').codec).toBe('vp9')
-    expect(parseParams('?codec=theora').codec).toBeUndefined()
     expect(parseParams(`?name=${'x'.repeat(10_000)}`).name).toHaveLength(64)
+  })
+  it('warns of a value that it does not know, and takes the default', () => {
+    const warn = vi.spyOn(console, 'warn').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    parseParams('?codec=VP9&video=720&pc=')
+    expect(warn).not.toHaveBeenCalled()
+    expect(parseParams('?codec=h.264&video=1080&pc=both')).toEqual(parseParams(''))
+    expect(warn.mock.calls.flat()).toEqual([
+      'Meridian ignores pc="both" in this link: use one of single, dual.',
+      'Meridian ignores video="1080" in this link: use one of 360, 540, 720.',
+      'Meridian ignores codec="h.264" in this link: use one of vp8, vp9, av1, h264.',
+    ])
   })
   it.each(['Standup', ' Team  Sync ', 'Zoë/🎈', 'a&b=c#d+e', 'x'.repeat(200)])('keeps the room name %j unchanged, also in invite links', (room) => {
     expect(parseParams(`?room=${encodeURIComponent(room)}`).room).toBe(room)

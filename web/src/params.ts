@@ -41,8 +41,14 @@ export function parseParams(search: string, hash = ''): Params {
   const q = new URLSearchParams(search)
   const secret = new URLSearchParams(hash.replace(/^#/, ''))
   const text = (key: string, max = 64) => q.get(key)?.trim().slice(0, max) || undefined
-  const pc = q.get('pc')
-  const video = Number(q.get('video'))
+  // A link with a wrong value still opens its call: whoever follows it cannot correct it.
+  const oneOf = <T extends string | number>(key: string, values: readonly T[]) => {
+    const given = text(key)
+    const value = values.find((v) => v === (typeof v === 'number' ? Number(given) : given?.toLowerCase()))
+    if (given && value === undefined) console.warn(`Meridian ignores ${key}=${JSON.stringify(given)} in this link: use one of ${values.join(', ')}.`)
+    return value
+  }
+  const pc = oneOf('pc', ['single', 'dual'])
   return {
     room: q.get('room') || undefined,
     name: text('name'),
@@ -58,9 +64,9 @@ export function parseParams(search: string, hash = ''): Params {
     userToken: secret.get('user')?.trim() || undefined,
     fromProvider: q.has('state') && (q.has('code') || q.has('error')),
     autojoin: q.get('autojoin') === '1',
-    singlePeerConnection: pc === 'single' ? true : pc === 'dual' ? false : undefined,
-    video: video === 360 || video === 540 ? video : 720,
-    codec: codecs.find((c) => c === q.get('codec')?.toLowerCase()),
+    singlePeerConnection: pc && pc === 'single',
+    video: oneOf('video', [360, 540, 720] as const) ?? 720,
+    codec: oneOf('codec', codecs),
   }
 }
 

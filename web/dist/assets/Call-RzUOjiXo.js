@@ -1,1 +1,0 @@
-export{t as default}from"./Call-Di2wP16X.js";
