@@ -88,6 +88,23 @@ func TestCodecsUnderTheClientsNumbers(t *testing.T) {
 	})
 }
 
+// A browser that publishes a track again gives it another name in its offer than in its announcement.
+func TestRenamedTrackGetsItsAnnouncedCodec(t *testing.T) {
+	modes(t, func(t *testing.T, single bool) {
+		alice := newClient(t, newSFM(t, nil), "PA_alice", single, nil)
+		for _, mime := range []string{webrtc.MimeTypeVP8, webrtc.MimeTypeVP9, webrtc.MimeTypeH265} {
+			v := cam(mime[len("video/"):])
+			v.MIMEType = mime
+			alice.ep.Expect(v)
+			renamed := v
+			renamed.ClientID += "-again"
+			alice.publish(renamed)
+			require.Equal(t, mime, alice.source(v).Source.MIMEType)
+		}
+		alice.noFailures()
+	})
+}
+
 // A source whose codec the client does not support is reported, and the client gets the others.
 func TestCodecRefused(t *testing.T) {
 	modes(t, func(t *testing.T, single bool) {

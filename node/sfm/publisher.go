@@ -1,6 +1,7 @@
 package sfm
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
@@ -119,26 +120,38 @@ func (e *Endpoint) replaces(r *publication, s description.Section) bool {
 	})
 }
 
-// matchSources assigns announced sources to m-lines: by track name, or else the first announced source of the same
-// kind, because some clients rename their tracks.
+// pairs yields m-lines with the announced source of each: by track name, or else the first announced source of the
+// same kind, because some clients rename their tracks, and browsers rename one that they publish again.
+func pairs(open []description.Section, expected []mesh.Source) iter.Seq2[description.Section, mesh.Source] {
+	return func(yield func(description.Section, mesh.Source) bool) {
+		open, expected := slices.Clone(open), slices.Clone(expected)
+		for _, byName := range []bool{true, false} {
+			for i := 0; i < len(open); i++ {
+				s := open[i]
+				j := slices.IndexFunc(expected, func(o mesh.Source) bool {
+					return o.Kind == s.Kind() && (!byName || o.ClientID != "" && o.ClientID == s.Track)
+				})
+				if j < 0 {
+					continue
+				}
+				if !yield(s, expected[j]) {
+					return
+				}
+				open, expected = slices.Delete(open, i, i+1), slices.Delete(expected, j, j+1)
+				i--
+			}
+		}
+	}
+}
+
+// matchSources publishes the announced sources that have an answered m-line.
 func (e *Endpoint) matchSources() {
 	p := e.publishing
-	for _, byName := range []bool{true, false} {
-		for i := 0; i < len(p.open); i++ {
-			s := p.open[i]
-			j := slices.IndexFunc(p.expected, func(o mesh.Source) bool {
-				return o.Kind == s.Kind() && (!byName || o.ClientID != "" && o.ClientID == s.Track)
-			})
-			n, ok := p.answer[s.MID]
-			if j < 0 || !ok {
-				continue
-			}
-			src := p.expected[j]
-			p.expected = slices.Delete(p.expected, j, j+1)
-			p.open = slices.Delete(p.open, i, i+1)
-			i--
-			e.publish(src, n, s.Track)
-		}
+	answered := slices.DeleteFunc(slices.Clone(p.open), func(s description.Section) bool { _, ok := p.answer[s.MID]; return !ok })
+	for s, src := range pairs(answered, p.expected) {
+		p.expected = slices.DeleteFunc(p.expected, func(o mesh.Source) bool { return o.ID == src.ID })
+		p.open = slices.DeleteFunc(p.open, func(o description.Section) bool { return o.MID == s.MID })
+		e.publish(src, p.answer[s.MID], s.Track)
 	}
 }
 
@@ -211,23 +224,23 @@ func (e *Endpoint) removeReceiver(r *publication) {
 // sendingSources returns the sources of a kind that the client sends or is about to send, by MID. The answer depends on
 // their parameters.
 func (e *Endpoint) sendingSources(sections []description.Section, kind mesh.MediaKind) map[string]mesh.Source {
-	out := map[string]mesh.Source{}
+	p, out := e.publishing, map[string]mesh.Source{}
+	var open []description.Section
 	for _, s := range sections {
 		if s.Kind() != kind || !s.Sends() {
 			continue
 		}
-		if r := e.publishing.byMID[s.MID]; r != nil {
+		if r := p.byMID[s.MID]; r != nil && !e.replaces(r, s) {
 			out[s.MID] = r.Source
-			continue
+		} else if name, retired := p.retired[s.MID]; !s.Rejected && (!retired || name != s.Track) {
+			open = append(open, s)
 		}
-		for _, x := range e.publishing.expected {
-			if x.ClientID == s.Track {
-				if x.MIMEType == "" && kind == mesh.Audio { // clients announce no codec unless there are two
-					x.MIMEType = s.Codec
-				}
-				out[s.MID] = x
-			}
+	}
+	for s, src := range pairs(open, p.expected) {
+		if src.MIMEType == "" && kind == mesh.Audio { // clients announce no codec unless there are two
+			src.MIMEType = s.Codec
 		}
+		out[s.MID] = src
 	}
 	return out
 }

@@ -2,6 +2,7 @@
 // (L3T3_KEY): a browser with a small element receives the lower ones, and more when the element grows.
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { asPhone, chooses } from './devices.mjs'
 import { allMeet, until } from './people.mjs'
 import { useMesh } from './scene.mjs'
@@ -79,7 +80,7 @@ async function followsSize(person, other, codec) {
 describe('codecs', () => {
   const scene = useMesh('codecs-mesh')
 
-  scene('the page chooses vp9 as simulcast, also encrypted, and vp8 when a phone joins', async ({ us, eu, join }) => {
+  scene('the page chooses vp9 as simulcast, also encrypted, and vp8 while a phone is there', async ({ us, eu, join }) => {
     const key = 'a key of this test'
     const [ada, grace] = await Promise.all([join(us, 'Ada', { ...chooses(), key, viewport: small }), join(eu, 'Grace', { ...chooses(), key, viewport: small })])
     await allMeet([ada, grace])
@@ -87,6 +88,9 @@ describe('codecs', () => {
     await followsSize(grace, ada, 'vp9')
     const linus = await join(eu, 'Linus', { ...asPhone, key, viewport: small })
     for (const [person, other] of [[linus, ada], [grace, ada], [ada, grace], [ada, linus]]) await seesIn(person, other, 'vp8')
+    await linus.page.evaluate(() => window.__meridian.room.disconnect())
+    await sleep(30_000) // Cameras wait that long with a better codec.
+    for (const [person, other] of [[grace, ada], [ada, grace]]) await seesIn(person, other, 'vp9')
   })
 
   scene('the page chooses vp8 for a device that claims vp9 and decodes none', async ({ us, eu, join }) => {
