@@ -153,8 +153,8 @@ func (ut *userTable) tellStateLocked(st *userState, nodes ...mesh.NodeID) {
 	}
 }
 
-// reviewCallLocked follows a change of a user's call. The first home corrects a call's node that lacks a device or a block of the user, because
-// these came after its query.
+// reviewCallLocked follows a change of a user's call. The first home corrects a call's node that lacks a device or a restriction of the user,
+// because these came after its query.
 func (ut *userTable) reviewCallLocked(p *person, e *entry) {
 	ut.presence.showPresenceLocked(p)
 	if len(p.followers) > 0 {
@@ -168,7 +168,7 @@ func (ut *userTable) reviewCallLocked(p *person, e *entry) {
 		blocks := i.User == p.id && p.user.Blocks(i.By) || i.By == p.id && p.user.Blocks(i.User)
 		return blocks && i.State == call.Ringing && !slices.Contains(e.version.Blocked, i.User)
 	})
-	if (lacksDevice || lacksBlock) && ut.home(p.id) == ut.self {
+	if (lacksDevice || lacksBlock || forbidsDirect(p.user, &e.record.Call)) && ut.home(p.id) == ut.self {
 		ut.tellStateLocked(ut.stateLocked(p.id), e.node())
 	}
 }
@@ -220,9 +220,17 @@ func (ut *userTable) informCallsLocked(st *userState) {
 	for e := range ut.reachingLocked(st.ID) {
 		if e.node() == ut.self {
 			e.learn(st)
-			ut.replicas.reviseLocked(e)
+			ut.reconsiderLocked(e, st.ID)
 		}
 	}
+}
+
+// reconsiderLocked applies what this node has learnt of a user to a call that it decides.
+func (ut *userTable) reconsiderLocked(e *entry, id string) {
+	if forbidsDirect(e.known[id].user, &e.record.Call) {
+		ut.replicas.decider.changeLocked(e, func(next *changing) { next.ForbidDirect(ut.clock.Now()) })
+	}
+	ut.replicas.reviseLocked(e)
 }
 
 // passChange keeps a user's new settings, and waits until the nodes that decide by them have them too.

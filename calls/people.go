@@ -160,7 +160,7 @@ func (ut *userTable) takeUserLocked(from mesh.NodeID, u *user.User) {
 	for e := range ut.board.liveOf[u.ID] {
 		if e.node() == ut.self {
 			e.learnSettings(u)
-			ut.replicas.reviseLocked(e)
+			ut.reconsiderLocked(e, u.ID)
 		}
 	}
 	p := ut.people[u.ID]

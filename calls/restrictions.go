@@ -97,6 +97,17 @@ func (po *policy) blocks(id string, u *user.User, other string) denylist.Answer 
 	return denylist.Allowed
 }
 
+// forbidsDirect reports whether a call may still go direct against a user's settings. A block counts only once both have accepted, so that a
+// caller cannot tell it during a ring. u may be nil.
+func forbidsDirect(u *user.User, c *call.Call) bool {
+	if u == nil || !c.Direct || c.State == call.Ended {
+		return false
+	}
+	own := c.Of(u.ID)
+	blocked := func(i call.Invitation) bool { return i.State == call.Accepted && u.Blocks(i.User) }
+	return own != nil && (!u.Direct || own.State == call.Accepted && slices.ContainsFunc(c.Invitations, blocked))
+}
+
 // undisturbed reports whether a user has the status "do not disturb".
 func (po *policy) undisturbed(st *userState) bool {
 	if st.User != nil {

@@ -196,6 +196,14 @@ func (c *Call) Leave(user string, cause Cause, guests int, now time.Time) error 
 	return nil
 }
 
+// ForbidDirect keeps the call on the mesh from now on.
+func (c *Call) ForbidDirect(now time.Time) {
+	if c.Direct && c.State != Ended {
+		c.Direct = false
+		c.note(now)
+	}
+}
+
 // Expire ends the rings whose time is over.
 func (c *Call) Expire(guests int, now time.Time) {
 	if c.stopRings(Missed, now, func(i *Invitation) bool { return !now.Before(i.RingsUntil) }) {

@@ -1,6 +1,7 @@
 package test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/coder/websocket"
@@ -63,6 +64,42 @@ func TestDirectNeedsBothAndTheMesh(t *testing.T) {
 		c := m.start("c", m.c.dir).as("dora")
 		eventually(t, "c is back", func() bool { return c.do("PUT", "/v1/users/me", "").status == 200 })
 		require.False(t, c.call("first").Direct)
+	})
+}
+
+func TestRunningCallStopsBeingDirect(t *testing.T) {
+	for _, change := range []string{`{"direct":false}`, `{"blocked":["OTHER"]}`} {
+		for who, other := range map[string]string{"alice": "bob", "bob": "alice"} {
+			t.Run(who+change, func(t *testing.T) {
+				inBothMeshes(t, func(t *testing.T) {
+					m := newCluster(t)
+					alice, bob := m.a.as("alice"), m.b.as("bob")
+					devices := []*device{alice.connect("phone"), bob.connect("phone")}
+					started := alice.call("bob")
+					m.join(started.ParticipantToken)
+					m.join(bob.act(started.ID, "accept").ParticipantToken)
+					elsewhere := m.c.as(who)
+					elsewhere.ok("PUT", "/v1/users/me", `{"blocked":["eve"]}`)
+					require.True(t, alice.get(started.ID).Direct)
+
+					elsewhere.ok("PUT", "/v1/users/me", strings.Replace(change, "OTHER", other, 1))
+					for _, d := range devices {
+						require.Equal(t, call.Active, d.until(func(c *call.Call) bool { return !c.Direct }).Call.State)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestBlockDuringARingIsNotShownByDirect(t *testing.T) {
+	inBothMeshes(t, func(t *testing.T) {
+		m := newCluster(t)
+		alice, bob := m.a.as("alice"), m.b.as("bob")
+		bob.connect("phone")
+		started := alice.call("bob")
+		bob.block("alice")
+		require.True(t, alice.get(started.ID).Direct)
 	})
 }
 
