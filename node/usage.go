@@ -109,6 +109,9 @@ func countRoom(state *room.Room, self mesh.NodeID, since, now time.Time) (r usag
 		if !p.JoinedAt.Before(since) && p.JoinedAt.Before(now) {
 			r.Joined++
 		}
+		if p.Attributes[mesh.DirectAttribute] != "" {
+			r.Direct++
+		}
 		for _, source := range p.Sources {
 			switch {
 			case source.Muted:

@@ -16,6 +16,7 @@ type Sums struct {
 	Joins     float64            `json:"joins,omitempty"`
 	Cameras   float64            `json:"camera_seconds,omitempty"`
 	Recorded  float64            `json:"recorded_seconds,omitempty"`
+	Direct    float64            `json:"direct_seconds,omitempty"`
 	Sizes     map[int]float64    `json:"seconds_by_size,omitempty"`    // by the number of people in the room
 	Regions   map[string]float64 `json:"seconds_by_regions,omitempty"` // by the room's sorted regions: "eu-west/us-east"
 	Countries map[string]float64 `json:"seconds_by_country,omitempty"` // of all clients that have a known one
@@ -59,7 +60,7 @@ func (c Counters) since(before Counters) Counters {
 }
 
 func (s *Sums) fields() []*float64 {
-	return append(s.Counters.fields(), &s.Seats, &s.Joins, &s.Cameras, &s.Recorded, &s.Events, &s.EventSeconds, &s.RecordedEvents,
+	return append(s.Counters.fields(), &s.Seats, &s.Joins, &s.Cameras, &s.Recorded, &s.Direct, &s.Events, &s.EventSeconds, &s.RecordedEvents,
 		&s.Viewers, &s.StageMicrophones, &s.StageCameras, &s.Devices)
 }
 
@@ -102,6 +103,7 @@ type Room struct {
 	// These are on this node.
 	Here, Joined         int // Joined came after the sample before
 	SendersHere          int
+	Direct               int // get their media on a direct path
 	Microphones, Cameras int // those that are on
 }
 
@@ -137,6 +139,7 @@ func (s *Sample) AddRoom(r *Room, again bool) {
 	if !r.IsAudience() {
 		here := float64(r.Here) * seconds
 		sums.Joins, sums.Cameras, sums.Recorded = sums.Joins+float64(r.Joined), sums.Cameras+float64(r.Cameras)*seconds, sums.Recorded+recorded*here
+		sums.Direct += float64(r.Direct) * seconds
 		add(&sums.Sizes, rounded(r.People), here)
 		add(&sums.Regions, strings.Join(r.Regions, "/"), here)
 		return

@@ -9,6 +9,22 @@ import (
 // wireBytes is what a packet has on the wire beyond its RTP: the tag of SRTP, UDP and IPv4.
 const wireBytes = 16 + 8 + 20
 
+// fitDirect sets the direct share with which the plan's calls of two are direct for as much of their time as the mesh's are.
+func (w week) fitDirect(in *plan.Input) {
+	seconds := w.all.Sizes[1] + w.all.Sizes[2]
+	if w.all.Direct == 0 || seconds == 0 {
+		return
+	}
+	pairs := *in
+	pairs.Sizes, pairs.Audiences = map[int]float64{2: 1}, nil
+	all, _ := pairs.ToClients()
+	in.Direct = solve(0, 1, w.all.Direct/seconds, func(share float64) float64 {
+		pairs.Direct = share
+		rest, _ := pairs.ToClients()
+		return 1 - rest.Packets/all.Packets
+	})
+}
+
 // fitMedia changes the default media so that the plan sends clients as much sound and picture as the mesh has. The mesh does not know
 // the clients' screens, so the tiles stay, and the encodings keep their proportions.
 func (w week) fitMedia(in *plan.Input) {

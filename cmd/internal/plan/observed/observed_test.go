@@ -75,6 +75,35 @@ func TestScenarioOfAWeek(t *testing.T) {
 	require.InEpsilon(t, 80+200, plan.Make(in, plan.DefaultCalibration(), prices(t)).Regions[0].Load.Clients, 0.01)
 }
 
+// Direct calls lower the traffic of a scenario by their share, and not by its bitrates.
+func TestScenarioHasTheDirectShare(t *testing.T) {
+	scenario := func(direct int) plan.Input {
+		h, seconds := usage.NewHistory(), usage.Interval.Seconds()
+		for now := noon.Add(-time.Hour); now.Before(noon); now = now.Add(usage.Interval) {
+			var s usage.Sample
+			for i := range 10 {
+				r := usage.Room{People: 2, Senders: 2, Here: 2, Cameras: 2, Regions: []string{"eu"}}
+				if i < direct {
+					r.Direct = 2
+				}
+				s.AddRoom(&r, false)
+			}
+			served := float64(20-2*direct) * seconds
+			s.Level.Participants, s.Sums.Seats, s.Sums.Joins = 20, 20*seconds, 20*seconds/500
+			s.Sums.Counters = usage.Counters{AudioPackets: 25 * served, AudioBytes: 2500 * served, VideoPackets: 150 * served, VideoBytes: 150_000 * served}
+			h.Add(now, s, s.Level)
+		}
+		in, _, err := Scenario(usage.Report{Time: noon, Nodes: []usage.Node{dublin()}, Regions: map[string]usage.History{"eu": h}}, prices(t))
+		require.NoError(t, err)
+		require.NoError(t, in.Validate(prices(t)))
+		return in
+	}
+	without, with := scenario(0), scenario(7)
+	require.Zero(t, without.Direct)
+	require.InDelta(t, 0.707, with.Direct, 0.001, "each call spends 5 of its 500 s on the mesh first")
+	require.InEpsilon(t, without.Media.Encodings[0].Bitrate, with.Media.Encodings[0].Bitrate, 0.05)
+}
+
 // grown returns a mesh of one node whose daily peak was f(days from now), and half of that at weekends.
 func grown(days int, f func(day float64) float64) usage.Report {
 	h := usage.NewHistory()

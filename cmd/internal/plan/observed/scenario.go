@@ -91,7 +91,10 @@ func Scenario(r usage.Report, prices plan.Prices) (in plan.Input, notes []string
 	w.addDay(&in)
 	w.addAudience(&in)
 	w.addPeople(&in)
-	w.fitMedia(&in)
+	w.fitDirect(&in)
+	if w.fitMedia(&in); w.all.VideoPackets > 0 {
+		notes = append(notes, "Its bitrates are the measured ones. They include the codecs and bitrate ceilings in use, so those cannot save again.")
+	}
 	return in, append(notes, w.addServices(&in, r)...), nil
 }
 
