@@ -89,7 +89,9 @@ func decodeObject(from io.Reader, into any) (o jsonObject, err error) {
 		err = d.Decode(into)
 	}
 	if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
-		err = fmt.Errorf("%s cannot be a JSON %.40s", wrong.Field, wrong.Value)
+		if err = fmt.Errorf("%s cannot be a JSON %.40s", wrong.Field, wrong.Value); wrong.Type.Kind() == reflect.Int {
+			err = fmt.Errorf("%w: it must be a whole number", err)
+		}
 	}
 	if err != nil {
 		return nil, httpapi.New(http.StatusBadRequest, fmt.Sprintf("%.200s", strings.TrimPrefix(err.Error(), "json: ")), "correct the request")

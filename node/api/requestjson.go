@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -32,6 +33,9 @@ func decodeJSON(body []byte, m proto.Message) error {
 	}
 	return protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxNesting}.Unmarshal(body, m)
 }
+
+// jsonProblem matches the place and the field in an error of protojson, without the value, which may be a secret.
+var jsonProblem = regexp.MustCompile(`\(line \d+:\d+\)(: invalid value for \w+ field \w+)?`)
 
 const maxNesting = 100 // levels of nested messages in a request
 

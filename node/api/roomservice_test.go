@@ -376,6 +376,7 @@ func TestTwirpErrors(t *testing.T) {
 		"admin of nothing":   {"POST", service + "ListParticipants", "application/json", bearerOf(token.Grant{RoomAdmin: true}), `{}`, nil, "unauthenticated", 401},
 		"joiner":             {"POST", service + "SendData", "application/json", bearerOf(token.Grant{RoomJoin: true, Room: "r"}), `{"room":"r"}`, nil, "unauthenticated", 401},
 		"malformed JSON":     {"POST", service + "ListRooms", "application/json", admin, "{", nil, "malformed", 400},
+		"number as a tag":    {"POST", service + "CreateRoom", "application/json", admin, `{"name":"r","tags":{"a":500}}`, nil, "malformed", 400},
 		"malformed protobuf": {"POST", service + "ListRooms", "application/protobuf", admin, "\xff\xff", nil, "malformed", 400},
 		"too large":          {"POST", service + "ListRooms", "application/json", admin, strings.Repeat(" ", maxTwirpRequest+1), nil, "malformed", 400},
 		"no room name":       {"POST", service + "CreateRoom", "application/json", admin, "{}", nil, "invalid_argument", 400},
@@ -408,6 +409,9 @@ func TestTwirpErrors(t *testing.T) {
 			var e struct{ Code, Msg string }
 			got.decode(t, &e)
 			require.Equal(t, tc.code, e.Code)
+			if name == "number as a tag" {
+				require.Equal(t, "the request could not be decoded (line 1:25): invalid value for string field value", e.Msg)
+			}
 			require.NotEmpty(t, e.Msg)
 			require.NotContains(t, got.body, "secret")
 		})

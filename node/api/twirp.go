@@ -7,6 +7,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -184,7 +185,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 		if refused := (*httpapi.Error)(nil); errors.As(err, &refused) {
 			return refused
 		} else if err != nil {
-			return twirpError("malformed", "the request could not be decoded")
+			return twirpError("malformed", strings.TrimSpace("the request could not be decoded "+jsonProblem.FindString(err.Error())))
 		}
 		if do.describe != nil {
 			entry.Object, entry.Change = do.describe(m)
