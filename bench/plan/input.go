@@ -112,7 +112,7 @@ func (in Input) Validate(prices Prices) error {
 	check.Require(in.Utilisation > 0 && in.Utilisation <= 1, "utilisation must be above 0 and at most 1, not %g", in.Utilisation)
 	check.Require(share(in.Relayed), "relayed_share must be 0 to 1, not %g", in.Relayed)
 	check.Require(share(in.Direct), "direct_share must be 0 to 1, or a percentage such as 70%%, not %g", in.Direct)
-	check.Require(in.LinkLoss >= 0 && in.LinkLoss <= maxLinkLoss, "link_loss must be 0 to %g, such as 2%%, not %g", maxLinkLoss, in.LinkLoss)
+	check.Require(in.LinkLoss >= 0 && in.LinkLoss <= maxLinkLoss, "link_loss must be 0 to %g%%, such as 2%%, not %.4g%%", 100*maxLinkLoss, 100*in.LinkLoss)
 	_, known := in.Regions[in.StorageRegion]
 	check.Require(known || in.StorageRegion == "", "storage_region: %q is not among the regions (%s)", in.StorageRegion, names(in.Regions))
 	errs := []error{check.Err(), in.Media.Validate(), in.Rings.validate(), in.Recording.validate(in.records()), in.HLS.validate(in.UsesCDN(), prices)}

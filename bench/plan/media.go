@@ -83,8 +83,8 @@ func (m Media) Validate() error {
 	check.Require(valid(m.Speaking), "speaking must not be negative")
 	check.Require(len(m.Tiles) > 0, "tiles: at least one is needed")
 	check.Require(m.Codec == "" || codecRates[m.Codec] > 0, "codec must be %s, not %q", strings.Join(slices.Sorted(maps.Keys(codecRates)), ", "), m.Codec)
-	check.Require(checkCeiling(m.SubscriberKbit), "subscriber_kbit must be from %d to %d, or 0 for none, not %.0f", mesh.MinCeiling, mesh.MaxCeiling, m.SubscriberKbit)
-	check.Require(checkCeiling(m.PublisherKbit), "publisher_kbit must be from %d to %d, or 0 for none, not %.0f", mesh.MinCeiling, mesh.MaxCeiling, m.PublisherKbit)
+	check.Require(checkCeiling(m.SubscriberKbit), "subscriber_kbit must be from %d to %d, or 0 for none, not %g", mesh.MinCeiling, mesh.MaxCeiling, m.SubscriberKbit)
+	check.Require(checkCeiling(m.PublisherKbit), "publisher_kbit must be from %d to %d, or 0 for none, not %g", mesh.MinCeiling, mesh.MaxCeiling, m.PublisherKbit)
 	return check.Err()
 }
 

@@ -3,6 +3,8 @@ package plan
 import (
 	"maps"
 	"slices"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // Plan is the number of nodes per region, their cost, and the resources that reach their limits first.
@@ -117,7 +119,7 @@ const (
 
 // Make creates the plan of a mesh. The input must be valid.
 func Make(in Input, c Calibration, prices Prices) Plan {
-	var notes []string
+	notes := mesh.CeilingWarnings("", in.Media.SubscriberKbit, in.Media.PublisherKbit)
 	if in.hasServices() {
 		var note string
 		if c, note = c.WithServices(); note != "" {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 )
 
@@ -46,7 +47,7 @@ func Savings(in Input, c Calibration, prices Prices) (list []Saving) {
 	try("media: {all_encodings: false}", "the apps turn dynacast on", func(in *Input) { in.Media.Everything = false })
 	try("link_loss: 0", "paths between regions without packet loss need no FEC", func(in *Input) { in.LinkLoss = 0 })
 	try("recording: {composed_share: 0}", "recordings stay separate tracks", func(in *Input) { in.Recording.Composed = 0 })
-	days := in.Recording.KeepDays / 2
+	days := math.Ceil(in.Recording.KeepDays / 2)
 	try(fmt.Sprintf("recording: {keep_days: %g}", days), "recordings are deleted sooner", func(in *Input) { in.Recording.KeepDays = days })
 	if in.Redundancy == "region" {
 		try("redundancy: node", "the others may be overloaded if a region fails at peak", func(in *Input) { in.Redundancy = "node" })

@@ -83,6 +83,14 @@ func TestNoSavingTakesVideoAway(t *testing.T) {
 	}
 }
 
+func TestPlanSaysThatACeilingTakesVideoAway(t *testing.T) {
+	caveats := func(change string) []string {
+		return Make(readScenario(t, "family-calls", change), DefaultCalibration(), DefaultPrices()).Caveats
+	}
+	require.Empty(t, caveats("media: {subscriber_kbit: 150}"))
+	require.Equal(t, []string{"With subscriber_kbit at 100, calls have only audio: video needs about 150 kbit/s or more."}, caveats("media: {subscriber_kbit: 100}"))
+}
+
 func TestDottedKeySaysHowToWriteIt(t *testing.T) {
 	in := DefaultInput()
 	require.ErrorContains(t, userinput.DecodeYAML([]byte("media.codec: vp9"), &in, ""), `write "codec:" indented on a line below "media:"`)

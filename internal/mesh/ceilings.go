@@ -22,6 +22,8 @@ const (
 
 	// MinCeiling has room for one microphone at the SDKs' default of 48 kbit/s, with the headers of its packets.
 	MinCeiling = 64
+	// videoCeiling is about the least that has room for video beside that microphone.
+	videoCeiling = 150
 	// MaxCeiling is more than any client takes.
 	MaxCeiling = 1_000_000
 )
@@ -43,6 +45,18 @@ func CheckCeiling(kbit int64) error {
 		return fmt.Errorf("must be from %d kbit/s, which audio needs, to %d, or 0 for no ceiling", MinCeiling, MaxCeiling)
 	}
 	return nil
+}
+
+// CeilingWarnings returns a sentence for each ceiling that has no room for video. prefix is that of their keys.
+func CeilingWarnings(prefix string, subscriberKbit, publisherKbit float64) (warnings []string) {
+	warn := func(key string, kbit float64) {
+		if kbit > 0 && kbit < videoCeiling {
+			warnings = append(warnings, fmt.Sprintf("With %s at %g, calls have only audio: video needs about %d kbit/s or more.", prefix+key, kbit, videoCeiling))
+		}
+	}
+	warn("subscriber_kbit", subscriberKbit)
+	warn("publisher_kbit", publisherKbit)
+	return warnings
 }
 
 // parseCeiling reads a ceiling. "0" gives MaxCeiling, so that it replaces an earlier ceiling.

@@ -128,6 +128,9 @@ func (a *API) projectInfo(p *project.Project) *ProjectInfo {
 	if a.deps.ProjectWarnings != nil && !p.State.Gone() {
 		info.Warnings = a.deps.ProjectWarnings(&p.Settings)
 	}
+	if !p.State.Gone() {
+		info.Warnings = append(info.Warnings, mesh.CeilingWarnings("limits.", float64(p.Limits.SubscriberKbit), float64(p.Limits.PublisherKbit))...)
+	}
 	return info
 }
 

@@ -185,6 +185,12 @@ func TestPatchOfAProject(t *testing.T) {
 	require.Len(t, got.Keys, 1)
 }
 
+func TestProjectWarnsOfACeilingWithoutVideo(t *testing.T) {
+	p := newProjectsAPI(t, nil)
+	require.Contains(t, p.want(http.StatusOK, adminToken, `PATCH /v1/projects/shop {"limits":{"publisher_kbit":100}}`), "With limits.publisher_kbit at 100, calls have only audio")
+	require.NotContains(t, p.want(http.StatusOK, adminToken, `PATCH /v1/projects/shop {"limits":{"publisher_kbit":150}}`), "warnings")
+}
+
 func TestProjectsRefuseBadInput(t *testing.T) {
 	p := newProjectsAPI(t, nil)
 	before := p.manager.Current()
@@ -197,7 +203,7 @@ func TestProjectsRefuseBadInput(t *testing.T) {
 		`PATCH /v1/projects/shop {"limits":{"romos":1}}`:                   `did you mean \"limits.rooms\"`,
 		`PATCH /v1/projects/shop {"limits":{"minutes":null}}`:              `unknown field \"minutes\"`,
 		`PATCH /v1/projects/shop {"admin_token":"private"}`:                `unknown field \"admin_token\"`,
-		`PATCH /v1/projects/shop {"limits":{"rooms":1.5}}`:                 "limits.rooms cannot be a JSON number 1.5",
+		`PATCH /v1/projects/shop {"limits":{"rooms":1.5}}`:                 "limits.rooms cannot be a JSON number 1.5: it must be a whole number",
 		`PATCH /v1/projects/shop {"settings":{"push":{"apns":"private"}}}`: "settings.push.apns cannot be a JSON string",
 		`PATCH /v1/projects/shop {"state":"deleting"}`:                     "neither active nor suspended",
 		`PATCH /v1/projects/shop {"state":null}`:                           "neither active nor suspended",

@@ -31,7 +31,7 @@ export const limitGroups: Group[] = [{
   ],
 }, {
   title: 'Bitrate ceilings',
-  hint: 'For each participant, at least 64. An empty field means no ceiling.',
+  hint: 'For each participant, at least 64, and about 150 for video. An empty field means no ceiling.',
   fields: [
     { path: 'limits.subscriber_kbit', label: 'Receiving, kbit/s', kind: 'whole' },
     { path: 'limits.publisher_kbit', label: 'Sending, kbit/s', kind: 'whole' },
