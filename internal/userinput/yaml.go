@@ -224,7 +224,11 @@ func (c *checker) pairs(n *yaml.Node, path string, ok func(key, value *yaml.Node
 			continue
 		}
 		if first := lines[key.Value]; first != 0 && key.Value != "<<" {
-			c.bad(key, "", fmt.Errorf("%s is already defined on line %d: remove one", join(path, key.Value), first))
+			way := "remove one"
+			if value.Kind == yaml.MappingNode {
+				way = "move these keys there"
+			}
+			c.bad(key, "", fmt.Errorf("%s is already defined on line %d: %s", join(path, key.Value), first, way))
 			continue
 		}
 		if i > 0 && n.Style == yaml.FlowStyle && value.Tag == "!!null" && grouped.MatchString("1,"+key.Value) {

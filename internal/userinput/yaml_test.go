@@ -94,6 +94,7 @@ func TestDecodeYAMLErrors(t *testing.T) {
 		"wrong section":      {"port: 1", `did you mean "listen.port"?`},
 		"no such key":        {"frobnicate: 1", "(the manual lists all keys)"},
 		"key twice":          {"name: a\nshare: 1\nname: b", "line 3: name is already defined on line 1"},
+		"section twice":      {"listen: {port: 1}\nlisten: {open: true}", "listen is already defined on line 1: move these keys there"},
 		"no space":           {"name:a\n", "a space is missing after a colon"},
 		"no space, and more": {"listen:\n  port:1\n  open: true\n", "line 2: a space is missing after the colon"},
 		"colon in text":      {"name: a: b\n", "must be in quotes"},
