@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +35,17 @@ func CheckPorts(ctx context.Context, nodes []*Node) error {
 	return nil
 }
 
+// environment returns that of the nodes, and names the variables that it leaves out: one such as MERIDIAN_MESH_LISTEN cannot apply to all nodes.
+func environment(environ []string, stderr io.Writer) []string {
+	kept := config.WithoutOverrides(environ)
+	for _, variable := range environ {
+		if name, _, _ := strings.Cut(variable, "="); !slices.Contains(kept, variable) {
+			_, _ = fmt.Fprintf(stderr, "meridian dev ignores %s, because it configures its nodes itself: use 'meridian serve' for other settings\n", name)
+		}
+	}
+	return kept
+}
+
 // Run starts the nodes with their files in dir, prints a line of JSON once all are ready, and stops them when ctx ends.
 func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Duration, dir, logLevel string, stdout, stderr io.Writer) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -44,6 +56,7 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 		return err
 	}
 	out := &osprocess.LineWriter{To: stderr}
+	env := environment(os.Environ(), stderr)
 	defer stopAll(nodes)
 	for _, n := range nodes {
 		name, err := WriteNode(dir, ca, n, nodes, delay, logLevel)
@@ -51,7 +64,7 @@ func Run(ctx context.Context, nodes []*Node, delay map[[2]mesh.Region]time.Durat
 			return err
 		}
 		cmd := exec.CommandContext(context.WithoutCancel(ctx), cli.Executable(), "serve", "--config", name, "--tethered") // ended by stopAll, in an orderly way
-		cmd.Env = config.WithoutOverrides(os.Environ())                                                                   // a variable such as MERIDIAN_MESH_LISTEN cannot apply to all nodes
+		cmd.Env = env
 		cmd.Stderr = out.Prefixed("[" + string(n.ID) + "] ")
 		cmd.SysProcAttr = osprocess.OwnGroup() // only this process receives Ctrl-C, and then stops the nodes in an orderly way
 		if n.child, err = osprocess.Start("node "+string(n.ID), cmd, nil); err != nil {
