@@ -76,6 +76,10 @@ describe('the bitrate of VP9', () => {
 })
 
 describe("a camera's codec", () => {
+  it('is refused if the app misspells it', async () => {
+    await expect(call({ choice: { codec: 'VP9' as 'vp9' } })).rejects.toThrow('codec must be one of av1, vp9, h264, vp8, not "VP9"')
+  })
+
   it('falls back at once for a weaker device, and returns 30 s after it has left', async () => {
     const { room, sent, join } = await call()
     join('laptop', 'vp9,vp8')

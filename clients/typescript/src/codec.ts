@@ -3,7 +3,7 @@
 // Each device announces what it decodes in an attribute, which docs/apps/codecs.md describes. A change of the codec publishes the camera anew.
 /** @ts-ignore The SDK is optional, and this comment stays in the package's declarations. */
 import type { LocalTrack, LocalTrackPublication, Participant, Room, Track, TrackPublishOptions } from 'livekit-client'
-import { type CameraCodec, type Capabilities, capabilities, optionsFor } from './capabilities.js'
+import { type CameraCodec, type Capabilities, capabilities, codecs, optionsFor } from './capabilities.js'
 import { republish, takesLayeredSimulcast } from './sdk.js'
 import { clock } from './silence.js'
 
@@ -61,6 +61,7 @@ export class CodecChoice {
 
   /** Make it before the room publishes its camera. A videoCodec in the options of publishTrack or setCameraEnabled wins. */
   constructor(private readonly room: Room, private readonly options: CodecOptions = {}) {
+    if (options.codec && !codecs.includes(options.codec)) throw new TypeError(`codec must be one of ${codecs.join(', ')}, not ${JSON.stringify(options.codec)}`)
     const asking = capabilities().then((can) => {
       ;[this.can, this.asked] = [can, true]
       this.review()
