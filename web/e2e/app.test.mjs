@@ -61,6 +61,8 @@ describe('the app on a phone', () => {
 
   scene('returns to a call after a reload, and keeps details with the recording', async () => {
     const [alice, bob] = await Promise.all([start('Alice'), start('Bob')])
+    const megabytes = async (where) => Number.parseFloat(await where.getByText(/^[\d.]+ MB$/).textContent())
+    let used
     // A node waits ten seconds for a page. On a machine that is too busy for that, the call ends rightly, and the test calls again.
     for (let returned = false; !returned; ) {
       await alice.press('Call Bob')
@@ -70,6 +72,9 @@ describe('the app on a phone', () => {
       await press(bob.page, 'camera')
       await sends(bob, true, false)
       await bob.seesAndHears(alice, { video: false }) // Chromium can crash if a page is left before its tracks play: see endWorker.
+      await press(bob.page, 'info')
+      used = await until('the call has taken data', async () => (await megabytes(bob.control('data-used'))) >= 0.5 && megabytes(bob.control('data-used')))
+      await back(bob)
       const began = performance.now()
       await bob.page.reload()
       await bob.page.locator('[data-testid=call][data-phase=connected], [data-testid=home][data-connected=true]:visible').waitFor()
@@ -77,6 +82,9 @@ describe('the app on a phone', () => {
       assert.ok(returned || performance.now() - began >= 10_000, 'the page has lost the call')
     }
     await sends(bob, true, false)
+    await press(bob.page, 'info')
+    assert.ok(await megabytes(bob.control('data-used')) >= used, 'the reload has lost the data so far')
+    await back(bob)
     await press(bob.page, 'mic')
     await press(bob.page, 'camera')
     await sends(bob, false, true)
@@ -97,11 +105,14 @@ describe('the app on a phone', () => {
 
     await bob.page.goto('about:blank') // A page that is left for good ends the call.
     await alice.isHome()
+    await alice.page.reload()
+    await alice.isHome()
     await alice.press(/^Recent/)
     await alice.control('recent').getByRole('button', { name: /^Bob/ }).first().click()
     const details = alice.control('call-details')
     await details.getByText(/In the call for \d+:\d\d/).waitFor()
     await details.getByText('Voice call').waitFor()
+    assert.ok(await megabytes(details) > 0)
     const video = await fetch(await details.getByRole('link', { name: /^Download the recording/ }).getAttribute('href'))
     assert.equal(video.headers.get('Content-Type'), 'video/mp4')
     await video.body.cancel()

@@ -11,7 +11,7 @@ const directLabel = (s: Snapshot) => (s.lock?.status === 'on' ? t('Direct, encry
 
 export function InfoPanel({ session, snapshot: s, onClose }: { session: Session; snapshot: Snapshot; onClose(): void }) {
   const [rtt, setRtt] = useState<number>()
-  const [bytes, setBytes] = useState(0)
+  const [bytes, setBytes] = useState(session.data.bytes)
   useEffect(() => {
     let unmounted = false
     const update = async () => {

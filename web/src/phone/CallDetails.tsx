@@ -9,8 +9,9 @@ import { Recordings } from '../recording/recordings'
 import { Avatar } from '../ui/Avatar'
 import { CameraIcon, PhoneIcon } from '../ui/icons'
 import { Sheet } from '../ui/Sheet'
+import { dataOf } from './dataused'
 import { clock, dateAndTime, messageOf, nameOf, othersOf, outcomeOf, secondsIn, titleOf, toCallBack } from './describe'
-import { dataOf, home } from './line'
+import { home } from './line'
 import type { Phone } from './phone'
 
 /** By the mean opinion score. The limits are those of ITU-T G.109 for "satisfied" and "many users dissatisfied". */
@@ -34,7 +35,7 @@ export function CallDetails({ phone, call, onClose }: { phone: Phone; call: Call
   const others = othersOf(call, user)
   const seconds = secondsIn(call, invitationOf(call, user))
   const outageSeconds = Math.round((more.quality?.outage_ms ?? 0) / 1000)
-  const bytes = dataOf(call.id)
+  const bytes = dataOf(user, call.id)
   const back = toCallBack(call, user)
   const footer = back[0] && (
     <div className="picker-actions">
@@ -49,7 +50,7 @@ export function CallDetails({ phone, call, onClose }: { phone: Phone; call: Call
           <div><dt>{call.video ? t('Video call') : t('Voice call')}</dt><dd>{outcomeOf(call, user)}</dd></div>
           <div><dt>{t('When')}</dt><dd>{dateAndTime(call.started_at)}</dd></div>
           {seconds !== undefined && <div><dt>{t('Length')}</dt><dd>{clock(seconds)}</dd></div>}
-          {bytes !== undefined && <div><dt>{t('Data used')}</dt><dd>{dataText(bytes)}</dd></div>}
+          {bytes !== undefined && <div><dt>{t('Data used on this device')}</dt><dd>{dataText(bytes)}</dd></div>}
           {more.quality && call.outcome !== 'failed' && <div><dt>{t('Quality')}</dt><dd>{qualityText(more.quality.mos)}</dd></div>}
           {outageSeconds > 0 && <div><dt>{t('Time without connection')}</dt><dd>{clock(outageSeconds)}</dd></div>}
         </dl>

@@ -1,5 +1,6 @@
 // Who is signed in. The browser keeps all accounts of each project; the parameter 'app' says which one a window uses.
 import { scoped } from '../project'
+import { forgetData } from './dataused'
 
 export interface Account {
   user: string
@@ -55,6 +56,7 @@ export function saveAccount(fields: Omit<Account, 'device'> & { device?: string 
 
 export function forgetAccount(user: string): void {
   store(load().filter((a) => a.user !== user))
+  forgetData(user)
   try {
     localStorage.removeItem(scoped(`meridian.recorded.${user}`)) // The page of release 0.2 kept a call's token there.
   } catch {

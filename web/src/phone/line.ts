@@ -7,6 +7,7 @@ import { t } from '../i18n'
 import { loadPrefs } from '../prefs'
 import type { Problem } from '../problems'
 import { libraryStorage } from '../project'
+import { dataOf, keepData } from './dataused'
 import { tabStorage } from './tab'
 
 export type MediaOptions = Pick<JoinRequest, 'video' | 'codec' | 'key' | 'singlePeerConnection'>
@@ -36,8 +37,6 @@ export function phoneOptions({ key }: MediaOptions): PhoneOptions {
 const reasonWithinMs = 2000
 const wantedKey = 'meridian.wanted'
 const chatKey = 'meridian.chat'
-const dataKey = 'meridian.data'
-const maxKeptData = 100
 
 export const grantOf = ({ url, token, edges, network }: Connection): Grant => ({ server_url: url, participant_token: token, edges: edges as Edge[], network })
 
@@ -190,6 +189,7 @@ export class Line {
     const name = record.invitations.find((i) => i.user === identity)?.name || identity
     const { camera, microphone } = loadPrefs()
     const session = new this.sessions({ ...this.options, ...wanted(), room: record.room, identity, name, edges: [], camera, microphone, encryption, grant, chat: chatOf(record.id) })
+    session.data.bytes = dataOf(identity, record.id) ?? 0 // The call may have been here before a reload or a move.
     const bound: Bound = (this.bound = { id: record.id, session, entered, encryption, connect })
     session.subscribe(() => this.sessionChanged(bound))
     void (entered ? session.start() : session.prepare(record.video))
@@ -216,17 +216,12 @@ export class Line {
     const measured = bound.session.quality.result()
     if (measured) void this.client.api.reportQuality(bound.id, measured).catch(() => undefined)
     const { bytes } = bound.session.data
-    if (bound.entered && bytes > 0) tabStorage.setItem(dataKey, JSON.stringify([[bound.id, bytes + (dataOf(bound.id) ?? 0)], ...keptData()].slice(0, maxKeptData)))
+    if (bound.entered && bytes > 0) keepData(bound.session.req.identity, bound.id, bytes)
     bound.session.leave()
   }
 }
 
 const wanted = (): Wanted => ({ cameraOn: false, microphoneOn: false, ...(JSON.parse(tabStorage.getItem(wantedKey) ?? '{}') as Partial<Wanted>) })
-
-const keptData = () => JSON.parse(tabStorage.getItem(dataKey) ?? '[]') as [call: string, bytes: number][]
-
-/** Returns the bytes that a call took in this tab. */
-export const dataOf = (call: string) => keptData().find(([id]) => id === call)?.[1]
 
 /** Returns what this tab has seen of a call's chat, before a reload or a lost connection. */
 function chatOf(id: string): ChatEntry[] {
