@@ -26,7 +26,7 @@ func WriteComparison(w io.Writer, rows []Row) error {
 			c.cost("%.1f", func(r *Result) *float64 { return r.CPUPerPacket }),
 			c.overFloor(),
 			c.cost("%.0f", func(r *Result) *float64 {
-				if r.RSSPerSubscriber == nil {
+				if r.RSSPerSubscriber == nil || *r.RSSPerSubscriber < 0 { // A server that has shrunk has freed what it took before.
 					return nil
 				}
 				return new(float64(*r.RSSPerSubscriber) / 1000)

@@ -14,7 +14,7 @@ func TestComparison(t *testing.T) {
 	require.NoError(t, WriteComparison(&b, []Row{
 		{"video-1-meridian", with(2, 300_000)},
 		{"video-1-peer", with(10, 1_200_000)},
-		{"video-2-meridian", with(4, 300_000)},
+		{"video-2-meridian", with(4, -70_000)},
 		{"video-2-peer", with(14, 1_200_000)},
 		{"video-1-floor", with(1, 1)},
 		{"video-2-floor", with(3, 1)},
