@@ -9,7 +9,7 @@ import type { Session, Snapshot } from './session'
 describe('the label of the direct path', () => {
   const label = (status?: 'on' | 'partial') => {
     const snapshot = { direct: true, tiles: [], lock: status && { status } } as unknown as Snapshot
-    return /<dt>Path<\/dt><dd>(.*?)<\/dd>/.exec(renderToStaticMarkup(createElement(InfoPanel, { session: {} as Session, snapshot, onClose() {} })))?.[1]
+    return /<dt>Path<\/dt><dd>(.*?)<\/dd>/.exec(renderToStaticMarkup(createElement(InfoPanel, { session: { data: { bytes: 0 } } as Session, snapshot, onClose() {} })))?.[1]
   }
   it('promises no encryption while a node can decode the microphone', () => {
     expect(label()).toBe('Direct, but the servers can still hear and see the call')
