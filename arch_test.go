@@ -182,7 +182,6 @@ var allowed = map[string][]string{
 	"internal/streamurl":                  {},
 	"internal/testkit/cellular":           {"internal/testkit/testnet"},
 	"internal/testkit/clustertest":        {"internal/cluster", "internal/meshnet", "internal/testkit/testbubble", "internal/testkit/testnet"},
-	"internal/testkit/goapi":              {},
 	"internal/testkit/netns":              {},
 	"internal/testkit/reference":          {},
 	"internal/testkit/testacme":           {},

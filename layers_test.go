@@ -89,3 +89,10 @@ func TestDirectoriesImportOneWay(t *testing.T) {
 		}
 	}
 }
+
+func readText(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	require.NoError(t, err)
+	return string(text)
+}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meridian-sfu/meridian/internal/testkit/goapi"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 )
 
@@ -24,7 +23,7 @@ var qualifiedIn = []string{
 // which would skip the project on the way in, and show it on the way out.
 func TestRoomNamesAreNotConverted(t *testing.T) {
 	testneed.WithoutRace(t)
-	source, err := goapi.LoadSource(t.Context(), ".", facing...)
+	source, err := loadSource(t.Context(), ".", facing...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,6 +50,9 @@ type answers struct {
 	JoinToken admission.Token `json:"join_token"`
 	Epoch     uint64          `json:"epoch"`   // the highest of a room
 	Project   *projectKeys    `json:"project"` // nil for a release without projects and backups
+	// Accounts and Links are nil for a release before 0.4.
+	Accounts *accountSecrets `json:"accounts"`
+	Links    *linkSecrets    `json:"links"`
 	// Found has the answer to each question.
 	Found map[string]any `json:"found"`
 }
@@ -91,6 +94,7 @@ func (c client) backend(request, body string) map[string]any {
 		require.NoError(c.t, json.Unmarshal([]byte(body), &about))
 	}
 	grant := token.Grant{RoomCreate: true, RoomList: true, RoomRecord: true, RoomAdmin: true, Room: about.Room}
+	grant.IngressAdmin = true
 	var answer map[string]any
 	require.NoError(c.t, json.Unmarshal(c.must(request, c.mint(token.Claims{Grant: grant}, time.Now()), body), &answer))
 	return answer
@@ -169,6 +173,10 @@ func (c client) ask(hooks *receiver, a answers) map[string]any {
 	found["download"] = c.download("standup")
 	if a.Project != nil {
 		c.askProject(a, found)
+	}
+	if a.Accounts != nil {
+		c.askAccounts(*a.Accounts, found)
+		c.askLinks(*a.Links, found)
 	}
 
 	c.awaitDelivery()

@@ -3,7 +3,8 @@
 // testdata/release/stored, at the root of the repository, was written by the binary of the last release, and each
 // testdata/release/earlier/*/stored by that of an earlier one:
 //
-//	data/         the data folder of a node, with the calls database, a project, usage, timelines and recordings
+//	data/         the data folder of a node, with the calls database, a project, usage, timelines, recordings,
+//	              accounts, links, ingresses and HLS
 //	encrypted/    a recording that is encrypted at rest
 //	backup.tar    a backup of that node
 //	answers.json  what that program read in them after a restart

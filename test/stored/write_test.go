@@ -84,6 +84,9 @@ recording: {storage: {folder: encrypted, key: %q}}`, freeAddress(t), firstMesh, 
 	p.record(second, "board")
 	stopSecond()
 	makeCalls(first, a.Receiver)
+	a.Accounts = makeAccounts(first)
+	a.Links = makeLinks(first)
+	a.Links.Playlist = p.recordHLS(first, "keynote")
 	await(t, "a snapshot", func() bool {
 		found, _ := filepath.Glob(filepath.Join(p.dir, "data", "ownership", "snapshots", "*[0-9]", "meta.json")) // the pattern is valid
 		return len(found) > 0
@@ -131,13 +134,24 @@ func makeRoom(c client) {
 
 // record records a camera and a microphone for some seconds, and closes their room.
 func (p program) record(c client, room string) {
+	p.recordTo(c, room, `"file_outputs":[{"filepath":"{room_name}.mp4"}]`)
+}
+
+// recordHLS records a room as HLS for a CDN, and returns the path of its whole playlist.
+func (p program) recordHLS(c client, room string) string {
+	p.recordTo(c, room, `"segment_outputs":[{"protocol":2}]`)
+	info := c.twirp("Egress/ListEgress", `{"room_name":"`+room+`"}`)["items"].([]any)[0].(map[string]any)
+	return strings.TrimPrefix(info["segment_results"].([]any)[0].(map[string]any)["playlist_location"].(string), c.url)
+}
+
+func (p program) recordTo(c client, room, output string) {
 	c.twirp("RoomService/CreateRoom", `{"name":"`+room+`"}`)
 	stop := p.start("bench", "load", "--url", "ws"+strings.TrimPrefix(c.url, "http"), "--key", c.key.Key, "--secret", c.key.Secret, "--room", room,
 		"--publishers", "1", "--subscribers", "0", "--media", "both", "--encodings", "1", "--rate", "100k", "--audio-rate", "24k", "--duration", "10m")
 	await(p.t, "two sources", func() bool {
 		return strings.Count(indent(p.t, c.twirp("RoomService/ListParticipants", `{"room":"`+room+`"}`)), `"TR_`) >= 2
 	})
-	id := c.twirp("Egress/StartRoomCompositeEgress", `{"room_name":"`+room+`","layout":"speaker","file_outputs":[{"filepath":"{room_name}.mp4"}],
+	id := c.twirp("Egress/StartRoomCompositeEgress", `{"room_name":"`+room+`","layout":"speaker",`+output+`,
 		"advanced":{"width":160,"height":90,"framerate":10,"video_bitrate":50,"audio_bitrate":24}}`)["egress_id"]
 	has := func(status string) func() bool {
 		return func() bool {
@@ -202,6 +216,15 @@ func requireComplete(t *testing.T, a answers) {
 		"project's egress":     {"sale", "EGRESS_COMPLETE"},
 		"usage":                {"shop", "us-east"},
 		"timeline":             {"standup", "samples", "events"},
+		"accounts":             {"dora", "laptop", "erin", "invited_until"},
+		"operators":            {"olga", "support"},
+		"sign-ins":             {`"refresh of laptop": 200`, `"refresh of phone": 403`, `"token of phone": 403`, `"passkey": 201`},
+		"invitation":           {"Erin"},
+		"photo":                {"SHA-256"},
+		"meeting link":         {"Planning", "bob"},
+		"broadcast link":       {"Keynote", "waiting"},
+		"ingresses":            {"stream_key", "studio", "whip"},
+		"hls":                  {".m3u8", ".m4s"},
 		"recording":            recording,
 		"encrypted recording":  recording,
 	} {
@@ -272,6 +295,7 @@ keys: {%s: %s}
 http: {listen: %s, open_status: true, admin_token: `+adminToken+`, tls: {mode: plain}}
 media: {udp_port: %s, tcp_port: 0, addresses: [127.0.0.1], include_loopback: true}
 projects: {seal_key: `+sealKey+`}
+auth: {passkeys: {url: "`+passkeysPage+`"}}
 log: {level: warn}
 audit: {file: %[1]s.audit}
 calls: {push: {hosts: ["http://%[7]s"]}}%s

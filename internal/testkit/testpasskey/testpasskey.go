@@ -54,8 +54,19 @@ var encode = base64.RawURLEncoding.EncodeToString
 
 // Create makes a passkey for the JSON of creation options, and returns its answer. It panics if that is no JSON.
 func Create(origin string, creation []byte) (*Passkey, json.RawMessage) {
+	return FromSeed(rand.Text(), origin).Register(creation)
+}
+
+// FromSeed returns the passkey whose ID and key follow from a seed. It lacks RP and Handle until it is registered.
+func FromSeed(seed, origin string) *Passkey {
+	id, key := sha256.Sum256([]byte("id "+seed)), sha256.Sum256([]byte("key "+seed))
+	return &Passkey{Origin: origin, id: id[:], key: must(ecdsa.ParseRawPrivateKey(elliptic.P256(), key[:]))}
+}
+
+// Register is Create for a passkey of FromSeed.
+func (p *Passkey) Register(creation []byte) (*Passkey, json.RawMessage) {
 	o := parse(creation)
-	p := &Passkey{Origin: origin, RP: o.RP.ID, Handle: o.User.ID, id: []byte(rand.Text()), key: must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))}
+	p.RP, p.Handle = o.RP.ID, o.User.ID
 	point := must(p.key.PublicKey.Bytes())
 	// CBOR of {kty: EC2, alg: ES256, crv: P-256, x, y} (RFC 9053 §7.1.1), and of an attestation of the format "none".
 	key := slices.Concat([]byte("\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20"), point[1:33], []byte("\x22\x58\x20"), point[33:])
