@@ -88,6 +88,7 @@ type Log struct {
 	unauthenticated *ratelimit.Limiter // limits the lines of unauthenticated callers
 
 	recent  recent
+	backlog backlog
 	logged  logonce.Latest
 	missing int // used by Run only: number of lost lines not reported yet
 
@@ -144,26 +145,33 @@ func (l *Log) Run(ctx context.Context) error {
 		select {
 		case w := <-l.queue:
 			l.next(w)
+		case <-l.backlog.retry:
+			l.flush()
+			l.tellMissing()
 		case <-ctx.Done():
-			for {
-				select {
-				case w := <-l.queue:
-					l.next(w)
-				default:
-					l.mu.Lock()
-					l.missing += l.lost
-					l.lost = 0
-					l.mu.Unlock()
-					l.tellMissing()
-					return nil
-				}
-			}
+			l.finish()
+			return nil
 		}
 	}
 }
 
+// finish writes what is queued. What the destination still does not take goes to the node's own log.
+func (l *Log) finish() {
+	for len(l.queue) > 0 {
+		l.next(<-l.queue)
+	}
+	l.mu.Lock()
+	l.missing += l.lost
+	l.lost = 0
+	l.mu.Unlock()
+	l.flush()
+	l.tellMissing()
+	l.abandonBacklog()
+}
+
 func (l *Log) next(w waiting) {
 	if w.erasure != nil {
+		l.backlog.erase(w.erasure)
 		l.erase(w.erasure)
 		return
 	}
@@ -198,27 +206,30 @@ func Visible(b []byte) []byte {
 	return out
 }
 
+// write reports false if the line is lost, because too many wait for the destination.
 func (l *Log) write(at time.Time, e Entry) bool {
+	if l.backlog.full(e.Actor == "") {
+		return false
+	}
 	line := Line{
 		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node, Project: e.Project,
 		Actor: short(e.Actor), Identity: short(e.Identity), Address: short(e.Address), Action: short(e.Action),
 		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request), Values: e.Values,
 	}
-	b, err := json.Marshal(line)
+	text := line.encode()
+	l.recent.add(line, len(text))
+	if l.backlog.add(text); l.backlog.retry == nil {
+		l.flush()
+	}
+	return true
+}
+
+func (l *Line) encode() []byte {
+	b, err := json.Marshal(l)
 	if err != nil {
 		panic("audit: " + err.Error()) // cannot happen: strings, and values that came from JSON, can always be encoded
 	}
-	b = append(Visible(b), '\n')
-	l.recent.add(line, len(b))
-	n, err := l.to.Write(b)
-	if l.logged.IsNew(err) {
-		l.log.Error("the audit log could not be written", "err", err)
-	}
-	if n < len(b) {
-		return false
-	}
-	l.metrics.lines.Inc()
-	return true
+	return append(Visible(b), '\n')
 }
 
 // short truncates a value at the start of a character.

@@ -22,5 +22,6 @@
 //
 // A value has at most 256 bytes. At most 1024 lines are queued; more are dropped, as are lines of unauthenticated callers beyond
 // ten a second. Dropped lines are counted and reported in a line of their own (audit.lost).
+// Up to 8 MiB of lines wait for a destination that fails, such as a full disk ([Log.Problem]).
 // The latest 4 MiB of lines are kept in memory, and after a start read from the end of the file.
 package audit

@@ -11,6 +11,7 @@ import (
 type logFile struct {
 	name string
 	file *os.File
+	torn bool // the file ends in the middle of a line
 }
 
 // Destination returns the destination of the audit log: the named file, or the node's log. The file may be rotated by other programs.
@@ -33,12 +34,28 @@ func (f *logFile) open() error {
 	if f.file != nil {
 		_ = f.file.Close()
 	}
-	f.file = file
+	f.file, f.torn = file, endsWithinLine(f.name)
 	return nil
 }
 
-// Write implements io.Writer. If a rotated file cannot be reopened, it writes to the old one and returns an error along with the
-// full length.
+// endsWithinLine reports whether a file's last line is torn, as after a power failure.
+func endsWithinLine(name string) bool {
+	info, err := os.Stat(name)
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return false
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	var last [1]byte
+	_, err = file.ReadAt(last[:], info.Size()-1)
+	return err == nil && last[0] != '\n'
+}
+
+// Write appends a whole line or nothing. If a rotated file cannot be reopened, it writes to the old one and
+// returns an error along with the full length.
 func (f *logFile) Write(b []byte) (int, error) {
 	var stale error
 	if f.moved() {
@@ -46,11 +63,25 @@ func (f *logFile) Write(b []byte) (int, error) {
 			stale = fmt.Errorf("audit.file: still writing to the file that was rotated: %w", err)
 		}
 	}
-	n, err := f.file.Write(b)
-	if err != nil {
-		return n, fmt.Errorf("audit.file: %w", err)
+	text := b
+	if f.torn {
+		text = append([]byte{'\n'}, b...)
 	}
-	return n, stale
+	n, err := f.file.Write(text)
+	if err != nil {
+		if n > 0 && !f.takeBack(n) {
+			f.torn = text[n-1] != '\n'
+		}
+		return 0, fmt.Errorf("audit.file: %w", err)
+	}
+	f.torn = false
+	return len(b), stale
+}
+
+// takeBack cuts off the last n bytes. That fails for a pipe, and for a file with the append-only attribute.
+func (f *logFile) takeBack(n int) bool {
+	info, err := f.file.Stat()
+	return err == nil && f.file.Truncate(info.Size()-int64(n)) == nil
 }
 
 func (f *logFile) moved() bool {

@@ -45,3 +45,19 @@ func TestFileIsRotated(t *testing.T) {
 	_, err = Destination(filepath.Join(name, "none", "audit.log"), nil)
 	require.ErrorContains(t, err, "audit.file")
 }
+
+// A power failure can leave a torn line.
+func TestNextLineDoesNotContinueATornOne(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "audit.log")
+	require.NoError(t, os.WriteFile(name, []byte("1\n{\"ti"), 0o600))
+	w, err := Destination(name, nil)
+	require.NoError(t, err)
+	for _, line := range []string{"2\n", "3\n"} {
+		n, err := w.Write([]byte(line))
+		require.NoError(t, err)
+		require.Len(t, line, n)
+	}
+	got, err := os.ReadFile(name)
+	require.NoError(t, err)
+	require.Equal(t, "1\n{\"ti\n2\n3\n", string(got))
+}
