@@ -74,13 +74,14 @@ func (a *API) withdrawKey(c *projectChange) error {
 }
 
 func (a *API) replaceAdminToken(c *projectChange) error {
-	if _, err := c.decode(&struct{}{}); err != nil {
+	var asked precondition
+	if _, err := c.decode(&asked); err != nil {
 		return err
 	}
 	raw := newAdminToken(c.id)
 	_, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
 		p.AdminToken = project.HashToken(raw)
-		return nil
+		return asked.check(p)
 	})
 	if err != nil {
 		return err

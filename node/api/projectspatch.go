@@ -33,7 +33,65 @@ type editable struct {
 	State    project.State    `json:"state"`
 	Limits   project.Limits   `json:"limits"`
 	Settings project.Settings `json:"settings"`
-	Version  *uint64          `json:"version,omitempty"` // precondition: the patch applies only to this version
+}
+
+// projectPatch is the body of PATCH /v1/projects/{id}.
+type projectPatch struct {
+	editable
+	precondition
+
+	// These change single receivers, so that two writers keep each other's.
+	AddWebhooks    []project.Webhook `json:"add_webhooks"`
+	RemoveWebhooks []project.Webhook `json:"remove_webhooks"`
+}
+
+// precondition lets a change apply only to the version of a project that its sender has read.
+type precondition struct {
+	Version *uint64 `json:"version"`
+}
+
+func (c precondition) check(p *project.Project) error {
+	if c.Version != nil && *c.Version != p.Version {
+		return httpapi.New(http.StatusConflict, "the project was changed after it was read", "nothing was changed; look at it, and try again")
+	}
+	return nil
+}
+
+// changeWebhooks returns a list without the receivers that the patch removes, and with those that it adds.
+func (pp *projectPatch) changeWebhooks(hooks []project.Webhook) ([]project.Webhook, error) {
+	for _, hook := range pp.RemoveWebhooks {
+		i := slices.IndexFunc(hooks, func(h project.Webhook) bool {
+			return h.URL == hook.URL && (hook.Key == "" || h.Key == hook.Key)
+		})
+		if exact := slices.Index(hooks, hook); exact >= 0 { // A URL may be listed with several keys.
+			i = exact
+		}
+		if i < 0 {
+			return nil, httpapi.New(http.StatusConflict, "the project lacks a receiver that is to be removed or replaced",
+				"nothing was changed; somebody may have changed it meanwhile, so look at the project, and try again")
+		}
+		hooks = slices.Delete(hooks, i, i+1)
+	}
+	for _, hook := range pp.AddWebhooks {
+		if !slices.Contains(hooks, hook) {
+			hooks = append(hooks, hook)
+		}
+	}
+	if len(hooks) == 0 {
+		return nil, nil
+	}
+	return hooks, nil
+}
+
+// zeroWarnings explains each limit that a request sets to 0, because its sender may have meant to allow nothing.
+func zeroWarnings(request jsonObject) (warnings []string) {
+	for path, value := range changedFields(nil, request, "") {
+		if path = strings.ToLower(path); value.New == 0.0 && strings.HasPrefix(path, "limits.") {
+			warnings = append(warnings, path+": 0 means no limit, and does not forbid anything: the lowest limit is above 0")
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
 }
 
 func (e editable) object() (o jsonObject) {
@@ -100,7 +158,7 @@ func decodeObject(from io.Reader, into any) (o jsonObject, err error) {
 }
 
 func (a *API) patchProject(c *projectChange) error {
-	var asked editable
+	var asked projectPatch
 	patch, err := c.decode(&asked)
 	if err != nil {
 		return err
@@ -108,10 +166,10 @@ func (a *API) patchProject(c *projectChange) error {
 	c.describe(changedFields(nil, patch, ""), asked.State)
 	var values audit.Values
 	p, err := a.deps.Manager.Change(c.Context(), c.id, func(p *project.Project) error {
-		if asked.Version != nil && *asked.Version != p.Version {
-			return httpapi.New(http.StatusConflict, "the project was changed after it was read", "nothing was changed; look at it, and try again")
+		if err := asked.check(p); err != nil {
+			return err
 		}
-		before := editable{p.Name, p.State, p.Limits, p.Settings, asked.Version}
+		before := editable{p.Name, p.State, p.Limits, p.Settings}
 		var after editable
 		text, err := json.Marshal(mergePatch(before.object(), patch))
 		if err == nil {
@@ -122,6 +180,9 @@ func (a *API) patchProject(c *projectChange) error {
 		}
 		if after.State != project.Active && after.State != project.Suspended {
 			return httpapi.New(http.StatusBadRequest, "state is neither active nor suspended", "write one of them; DELETE /v1/projects/{id} deletes a project")
+		}
+		if after.Settings.Webhooks, err = asked.changeWebhooks(after.Settings.Webhooks); err != nil {
+			return err
 		}
 		keepSecrets(&after.Settings, &before.Settings)
 		c.describe(changedFields(before.object(), after.object(), ""), after.State)
@@ -135,7 +196,9 @@ func (a *API) patchProject(c *projectChange) error {
 	if len(values) > 0 { // A refused request is logged without them, since a secret may have been put into the wrong field.
 		c.entry.Values = &values
 	}
-	httpapi.WriteJSON(c.response, http.StatusOK, ProjectAnswer{Project: a.projectInfo(p)})
+	info := a.projectInfo(p)
+	info.Warnings = append(info.Warnings, zeroWarnings(patch)...)
+	httpapi.WriteJSON(c.response, http.StatusOK, ProjectAnswer{Project: info})
 	return nil
 }
 
