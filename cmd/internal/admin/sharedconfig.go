@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -48,9 +47,11 @@ This shared configuration has the keys of a meridian.yaml. A node's own file and
 	const effect = "Each node checks the new version first. Then it applies what can change while it runs, and names what needs a restart. This needs a quorum."
 	add(&cobra.Command{
 		Use: "show", Short: "Print the shared configuration, with its secrets", Args: cobra.NoArgs,
-		Long: "Prints this node's copy. That of a stopped node may be out of date.", Example: "  sudo meridian config show",
+		Long: `Prints this node's copy. That of a stopped node may be out of date. The first line is a comment that names the version, so
+that 'config apply' does not undo what somebody else changes meanwhile.`,
+		Example: "  sudo meridian config show",
 	}, func(cmd *cobra.Command, cfg *node.Config) error {
-		_, err := cmd.OutOrStdout().Write(cfg.Shared.Document.Text)
+		_, err := cmd.OutOrStdout().Write(cfg.Shared.Document.Draft())
 		return err
 	})
 	add(&cobra.Command{
@@ -70,7 +71,7 @@ func editShared(cmd *cobra.Command, cfg *node.Config) error {
 		return err
 	}
 	draft := filepath.Join(dir, "shared.yaml")
-	if err = cli.WriteNew(draft, cfg.Shared.Document.Text, 0o600); err == nil {
+	if err = cli.WriteNew(draft, cfg.Shared.Document.Draft(), 0o600); err == nil {
 		// An editor has its own use for Ctrl-C.
 		cmd.SetContext(context.WithoutCancel(cmd.Context()))
 		editor := exec.CommandContext(cmd.Context(), "sh", "-c", `${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}} "$0"`, draft)
@@ -101,9 +102,12 @@ func applyShared(cmd *cobra.Command, cfg *node.Config, file string) error {
 		return err
 	}
 	before := cfg.Shared.Document
-	if text = userinput.Text(text); bytes.Equal(text, before.Text) {
+	if text = userinput.Text(text); before.Equal(text) {
 		cmd.Println("There is no change.")
 		return nil
+	}
+	if err := before.CheckDraft(text); err != nil {
+		return cli.UsageError("%w\nnothing has changed", err)
 	}
 	next, err := sharedconfig.Seal(cfg.Shared.Key, before.Version+1, text)
 	if err == nil {
