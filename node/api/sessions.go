@@ -76,6 +76,7 @@ func (a *API) listSessions(w http.ResponseWriter, r *http.Request, in mesh.Proje
 	list, err := a.sessions.List(r.Context(), in, q, filter)
 	if err == nil {
 		list.NotStored = a.notStored(in)
+		noteFound(r, len(list.Sessions))
 	}
 	a.writeSessions(w, list, err)
 }
@@ -107,6 +108,7 @@ func (a *API) reportRoom(w http.ResponseWriter, r *http.Request, in mesh.Project
 	room, err := a.sessions.Room(r.Context(), in, q, at, time.Now().UTC().Truncate(time.Millisecond))
 	if err == nil {
 		room.NotStored = a.notStored(in)
+		noteFound(r, len(room.Sessions))
 	}
 	a.writeSessions(w, room, err)
 }
@@ -149,6 +151,7 @@ func (a *API) showSession(w http.ResponseWriter, r *http.Request, in mesh.Projec
 	detail, err := a.sessions.Session(r.Context(), in, mesh.ParticipantID(id), q.Period)
 	if err == nil {
 		detail.Project = string(in)
+		noteFound(r, 1)
 	}
 	a.writeSessions(w, detail, err)
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
@@ -30,19 +31,37 @@ func (a *API) isNewRead(e *audit.Entry, question ...string) bool {
 	return a.sessionReads.Allow(key, 1, time.Now())
 }
 
-// auditedSessions guards a route that shows people's sessions, and logs its requests.
+// foundKey is the key in a request's context of a *bool, which says that the request has found sessions.
+type foundKey struct{}
+
+// noteFound lets the audit log name the room, call or session of a request.
+func noteFound(r *http.Request, sessions int) {
+	if found, ok := r.Context().Value(foundKey{}).(*bool); ok {
+		*found = sessions > 0
+	}
+}
+
+// auditedSessions guards a route that shows people's sessions, and logs its requests. A text that finds nothing is
+// left out: the console tries what was typed as a user, a room and a call, so it may be a person's name.
 func (a *API) auditedSessions(h projectHandler) http.HandlerFunc {
-	return a.auditedTo(func(r *http.Request, e audit.Entry) {
+	audited := a.auditedTo(func(r *http.Request, e audit.Entry) {
+		if found, ok := r.Context().Value(foundKey{}).(*bool); !ok || !*found {
+			e.Object = "mesh"
+		}
 		c, name := a.sessionReader(r)
 		e.Actor, e.Project = c.actor, c.project
 		if id, err := mesh.ParseProject(name); err == nil && c.sees(id) {
 			e.Project = id
 		}
 		params := r.URL.Query()
-		if a.isNewRead(&e, name, r.URL.Path, params.Get("room"), params.Get("call"), params.Get("user"), params.Get("search")) {
+		if a.isNewRead(&e, name, e.Object, r.URL.Path,
+			params.Get("room"), params.Get("call"), params.Get("user"), params.Get("search")) {
 			a.deps.Audit(e)
 		}
 	}, auditSessions, a.requireSessionAccess(h))
+	return func(w http.ResponseWriter, r *http.Request) {
+		audited(w, r.WithContext(context.WithValue(r.Context(), foundKey{}, new(bool))))
+	}
 }
 
 // auditSessions names the session, room or call that is read. Like the line of an export, it names no user.
