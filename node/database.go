@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -33,7 +34,10 @@ func (c *Config) NewCallsDatabase(ctx context.Context) error {
 
 func (n *Node) buildDatabase(prometheus.Registerer) error {
 	raft := &databaseRaft{group: n.ownership, members: n.gossip.Members}
-	n.db = db.New(n.cfg.database(), db.Deps{Cluster: n.cluster, Raft: raft, Joined: n.readiness.joinedMesh, ClockBehind: n.members.clockBehind}, n.log)
+	n.db = db.New(n.cfg.database(), db.Deps{
+		Cluster: n.cluster, Raft: raft, Joined: n.readiness.joinedMesh, ClockBehind: n.members.clockBehind,
+		ErasedAt: func(p mesh.Project, user string) time.Time { return n.calls.Tombstones().ErasedAt(p, user) },
+	}, n.log)
 	return nil
 }
 

@@ -45,6 +45,9 @@ type Deps struct {
 	Joined      func() bool          // whether the node has been part of its mesh since it started
 	ClockBehind func() time.Duration // see cluster.Clock; may be nil
 
+	// ErasedAt returns when a user was last erased, or the zero time. Earlier sessions are not stored. May be nil.
+	ErasedAt func(p mesh.Project, user string) time.Time
+
 	Dial func(ctx context.Context, network, address string) (net.Conn, error) // to PostgreSQL; nil for the system's network
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
@@ -68,6 +69,12 @@ func (d *DB) timelinesOn(ctx context.Context, node mesh.NodeID, r *session.Reque
 }
 
 func (d *DB) serveTimelines(ctx context.Context, r *session.Request) (*session.Response, error) {
+	if d.deps.ErasedAt != nil && slices.ContainsFunc(r.Write, d.isErased) { // Its node has missed the erasure.
+		r = new(*r)
+		if r.Write = slices.DeleteFunc(slices.Clone(r.Write), d.isErased); len(r.Write) == 0 {
+			return new(session.Response), nil
+		}
+	}
 	if len(r.Write) > 0 && !d.IsPostgres() {
 		// Timelines must not take the space that Raft, recordings and calls need.
 		if err := disk.CheckRoom(d.cfg.Dir, 0); err != nil {
@@ -85,4 +92,15 @@ func (d *DB) serveTimelines(ctx context.Context, r *session.Request) (*session.R
 		return nil, err
 	}
 	return sqldb.Scope{Engine: engine, Project: r.Project}.Timelines(ctx, r)
+}
+
+// isErased reports whether the person of a leg was erased after it began.
+func (d *DB) isErased(p session.Part) bool {
+	people := []string{p.User, string(p.Identity)}
+	if i := strings.LastIndex(string(p.Identity), "#"); i >= 0 && p.Call != "" && p.User == "" { // a device in a call
+		people = append(people, string(p.Identity[:i]))
+	}
+	return slices.ContainsFunc(people, func(id string) bool {
+		return id != "" && p.Began.Before(d.deps.ErasedAt(p.Room.Project(), id))
+	})
 }
