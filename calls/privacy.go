@@ -70,7 +70,7 @@ type Erasure struct {
 	// Webhooks counts the events that name the user and still wait for their receivers.
 	Webhooks int           `json:"webhook_events_waiting"`
 	Nodes    []mesh.NodeID `json:"nodes"`
-	// Unreached may still have the user in memory or in their audit log. Erasing the user again reaches them.
+	// Unreached are down, cut off or have failed. Each finishes the erasure by itself, from the tombstone.
 	Unreached []mesh.NodeID `json:"nodes_not_reached"`
 }
 
@@ -91,7 +91,11 @@ func (s *Service) Erase(ctx context.Context, id string) (*Erasure, error) {
 	receipt := &Erasure{ID: mesh.NewID("ER_"), User: id, Recordings: []string{}, Nodes: []mesh.NodeID{}, Unreached: []mesh.NodeID{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, node := range s.cluster.MemberIDs() {
+	members, down := s.cluster.Roster()
+	for _, d := range down {
+		receipt.Unreached = append(receipt.Unreached, d.Node)
+	}
+	for _, node := range members {
 		wg.Go(func() {
 			a, err := s.eraser.forgetOn(ctx, node, id)
 			mu.Lock()

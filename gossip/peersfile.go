@@ -35,6 +35,11 @@ type Peer struct {
 
 	Ephemeral bool `json:"ephemeral,omitempty"` // its disk ends with it
 	Issuer    bool `json:"issuer,omitempty"`    // it signs certificates of other nodes
+
+	// The place of the node, for the console's map. A file of release 0.4 lacks it.
+	Region    mesh.Region `json:"region,omitempty"`
+	Latitude  float64     `json:"latitude,omitempty"`
+	Longitude float64     `json:"longitude,omitempty"`
 }
 
 // peersFile is the format of Config.PeersFile. Later releases may add fields.
@@ -126,6 +131,7 @@ func (g *Gossip) noteMemberLocked(n mesh.NodeInfo, joined bool) {
 	now := time.Now()
 	old, known := g.peers[n.ID]
 	p := Peer{Node: n.ID, Address: n.MeshAddr, Joined: old.Joined, Seen: now, Ephemeral: n.Ephemeral, Issuer: n.Issuer}
+	p.Region, p.Latitude, p.Longitude = n.Region, n.Latitude, n.Longitude
 	if joined {
 		p.Joined = now
 	}

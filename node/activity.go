@@ -54,23 +54,20 @@ func (ar *activityReporter) own(id mesh.Project) *api.Activity {
 }
 
 // ofProject is api.Deps.Activity.
-func (ar *activityReporter) ofProject(ctx context.Context, id mesh.Project) ([]api.Activity, []api.Missing) {
-	return answersOf(ar.projects.CallAll(ctx, ar.cluster.MemberIDs(), &id))
+func (ar *activityReporter) ofProject(ctx context.Context, id mesh.Project) ([]api.Activity, []mesh.Missing) {
+	return answersOf(ar.projects.Gather(ctx, &id))
 }
 
 // auditLines is api.Deps.ReadAudit.
-func (ar *activityReporter) auditLines(ctx context.Context, q audit.Query) ([]audit.Line, []api.Missing) {
-	parts, missing := answersOf(ar.lines.CallAll(ctx, ar.cluster.MemberIDs(), &q))
+func (ar *activityReporter) auditLines(ctx context.Context, q audit.Query) ([]audit.Line, []mesh.Missing) {
+	parts, missing := answersOf(ar.lines.Gather(ctx, &q))
 	return slices.Concat(parts...), missing
 }
 
-func answersOf[A any](results []cluster.Result[A]) (answers []A, missing []api.Missing) {
-	for _, r := range results {
-		if r.Err != nil {
-			missing = append(missing, api.Missing{Node: r.Node, Problem: surveyProblem(r.Err)})
-		} else {
-			answers = append(answers, *r.Answer)
-		}
+func answersOf[A any](answered []cluster.Result[A], missing []mesh.Missing) ([]A, []mesh.Missing) {
+	answers := make([]A, len(answered))
+	for i, r := range answered {
+		answers[i] = *r.Answer
 	}
 	return answers, missing
 }

@@ -16,6 +16,7 @@ func (n *Node) buildCluster(incarnation uint64, reg prometheus.Registerer) {
 	services := meshnet.Services{Network: n.mesh}
 	n.cluster = cluster.New(cluster.Deps{
 		Net: services, Metrics: reg, Incarnation: incarnation, Members: n.gossip.Members, Doubt: n.mesh.Doubt,
+		Absent:  n.members.absentNodes,
 		Link:    func(id mesh.NodeID) (up, known bool) { return n.cascade.Alive(id) },
 		Answers: func() map[mesh.NodeID]time.Time { return n.cascade.Answers() },
 		Keep:    func(id mesh.NodeID) func() { return n.cascade.Keep(id) },

@@ -64,7 +64,7 @@ func (mb *meterBridge) projectUsage(ctx context.Context, id *mesh.Project, first
 	if err != nil {
 		return api.ProjectUsage{}, err
 	}
-	out := api.ProjectUsage{Complete: report.Complete}
+	out := api.ProjectUsage{Complete: len(report.Missing) == 0, Missing: report.Missing}
 	for _, r := range report.Rows {
 		out.Usage = append(out.Usage, api.UsageRow{
 			Project: r.Project, Day: r.Day, Region: r.Region, ParticipantMinutes: api.Minutes(r.ConnectedMs), BytesIn: r.BytesIn, BytesOut: r.BytesOut,

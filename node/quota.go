@@ -152,7 +152,7 @@ func (pq *projectQuotas) projectBytes() map[mesh.Project]quota.Bytes {
 }
 
 // projectNow is api.Deps.ProjectNow.
-func (pq *projectQuotas) projectNow(ctx context.Context, id mesh.Project) (api.ProjectNow, error) {
-	t, err := pq.quota.Now(ctx, id)
-	return api.ProjectNow(t), err
+func (pq *projectQuotas) projectNow(ctx context.Context, id mesh.Project) (api.ProjectNow, []mesh.Missing, error) {
+	t, missing := pq.quota.Now(ctx, id)
+	return api.ProjectNow(t), missing, ctx.Err()
 }

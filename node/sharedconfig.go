@@ -49,7 +49,6 @@ type sharedFollower struct {
 	configs   *configReloader
 	ownership *ownership.Ownership
 	cluster   *cluster.Cluster
-	reporter  *statusReporter
 
 	check, tell *cluster.Method[[]byte, api.SharedResult]
 	followed    atomic.Bool // the node has compared its copy with Raft
@@ -61,7 +60,7 @@ type sharedFollower struct {
 }
 
 func (n *Node) wireSharedConfig() {
-	n.shared = sharedFollower{cfg: &n.cfg, log: n.log, settings: &n.settings, configs: &n.configs, ownership: n.ownership, cluster: n.cluster, reporter: &n.reporter}
+	n.shared = sharedFollower{cfg: &n.cfg, log: n.log, settings: &n.settings, configs: &n.configs, ownership: n.ownership, cluster: n.cluster}
 	service := n.cluster.Service("config", cluster.Limits{RequestBytes: 2 * ownership.MaxRecordBytes, AnswerBytes: 2 * ownership.MaxRecordBytes, Parallel: 8})
 	method := func(name string, answer func([]byte) api.SharedResult) *cluster.Method[[]byte, api.SharedResult] {
 		return cluster.NewMethod(service, name, sharedTimeout/2, func(_ context.Context, _ mesh.NodeID, sealed *[]byte) (*api.SharedResult, error) {
@@ -204,17 +203,16 @@ func (sf *sharedFollower) change(ctx context.Context, sealed []byte) (*api.Share
 
 func (sf *sharedFollower) askAll(ctx context.Context, m *cluster.Method[[]byte, api.SharedResult], own func([]byte) api.SharedResult, sealed []byte) []api.SharedResult {
 	all := []api.SharedResult{own(sealed)}
-	others := slices.DeleteFunc(slices.Clone(sf.cluster.MemberIDs()), func(id mesh.NodeID) bool { return id == sf.cfg.ID })
+	members, down := sf.cluster.Roster()
+	others := slices.DeleteFunc(members, func(id mesh.NodeID) bool { return id == sf.cfg.ID })
 	for _, r := range m.CallAll(ctx, others, &sealed) {
 		if r.Err != nil {
 			r.Answer = &api.SharedResult{Reloaded: api.Reloaded{Node: r.Node}, Unreachable: true}
 		}
 		all = append(all, *r.Answer)
 	}
-	for _, d := range sf.reporter.redundancy().Missing {
-		if !slices.Contains(others, d.Node) {
-			all = append(all, api.SharedResult{Reloaded: api.Reloaded{Node: d.Node}, Unreachable: true})
-		}
+	for _, d := range down {
+		all = append(all, api.SharedResult{Reloaded: api.Reloaded{Node: d.Node}, Unreachable: true})
 	}
 	return all
 }

@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/usage"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/localroom"
@@ -56,28 +53,25 @@ func (sr *statusReporter) meshView(ctx context.Context, room mesh.RoomName) (api
 	m := api.Mesh{Node: sr.cfg.ID, Time: time.Now(), Ownership: sr.ownershipStatus(), Nodes: sr.nodeStatuses(), Views: make([]api.NodeAnswer, 0, len(answers))}
 	shared := map[mesh.NodeID]sharedDigests{}
 	for _, a := range answers {
-		out := api.NodeAnswer{Node: a.Node}
-		if a.Err == nil {
-			out.View, shared[a.Node], a.Err = readView(a.View)
+		out := api.NodeAnswer{Node: a.Node, Problem: a.Problem}
+		if a.Problem == "" {
+			if out.View, shared[a.Node], err = readView(a.View); err != nil {
+				out.Problem = err.Error()
+			}
 		}
-		out.Problem = surveyProblem(a.Err)
 		m.Views = append(m.Views, out)
 	}
-	m.Drift = findDrift(shared)
+	m.Drift, m.Missing = findDrift(shared), sr.missingNodes()
 	return m, nil
 }
 
-// surveyProblem says why the answer of a node is missing. It is empty without an error.
-func surveyProblem(err error) string {
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, cluster.ErrUnknown):
-		return "not supported by its release"
-	case errors.Is(err, meshnet.ErrTimeout), errors.Is(err, cluster.ErrDown):
-		return "no answer in time"
+// missingNodes returns the nodes that 'meridian status' calls missing, with their places.
+func (sr *statusReporter) missingNodes() (all []api.MissingNode) {
+	for _, d := range sr.redundancy().Missing {
+		p, _ := sr.gossip.Remembered(d.Node)
+		all = append(all, api.MissingNode{NodeDuties: d, Region: p.Region, Latitude: p.Latitude, Longitude: p.Longitude})
 	}
-	return err.Error()
+	return all
 }
 
 // readView decodes the view of another node.
@@ -165,11 +159,13 @@ func (sr *statusReporter) meshUsage(ctx context.Context) (any, error) {
 	}
 	report := usage.Report{Time: time.Now()}
 	for _, a := range answers {
-		if m, ok := sr.gossip.Lookup(a.Node); ok { // Otherwise it has left.
+		if m, ok := sr.gossip.Lookup(a.Node); ok {
 			report.Add(usage.Node{
 				ID: string(m.ID), Zone: m.Zone, Version: m.Version, Latitude: m.Latitude, Longitude: m.Longitude, Draining: m.Draining,
-				Capacity: m.Load.Capacity, Problem: surveyProblem(a.Err), Machine: usage.Machine{Region: string(m.Region)},
+				Capacity: m.Load.Capacity, Problem: a.Problem, Machine: usage.Machine{Region: string(m.Region)},
 			}, a.View)
+		} else {
+			report.Missing = append(report.Missing, mesh.Missing{Node: a.Node, Problem: cmp.Or(a.Problem, "it has just left")})
 		}
 	}
 	return report, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -44,6 +45,27 @@ func (s *Service) List(ctx context.Context, q Query) []Recording {
 	return list
 }
 
+// Gather is List, and also names the nodes whose recordings the list may lack.
+func (s *Service) Gather(ctx context.Context, q Query) ([]Recording, []mesh.Missing) {
+	if q.ID == "" && q.Room == "" {
+		answered, missing := s.methods.list.Gather(ctx, &q)
+		list, _ := merge(answered)
+		return list, missing
+	}
+	list := s.List(ctx, q)
+	if q.ID != "" && len(list) > 0 {
+		return list, nil
+	}
+	_, down := s.cluster.Roster()
+	return list, down
+}
+
+// Gather is Service.Gather for the project.
+func (in Scope) Gather(ctx context.Context, q Query) ([]Recording, []mesh.Missing) {
+	q.Project = in.project
+	return in.s.Gather(ctx, q)
+}
+
 // holders returns the nodes that know the recordings of a query.
 func (s *Service) holders(ctx context.Context, q *Query) []mesh.NodeID {
 	var nodes []mesh.NodeID
@@ -71,10 +93,15 @@ func (s *Service) listAt(ctx context.Context, nodes []mesh.NodeID, q *Query) []R
 
 // collect is listAt, and also returns the IDs that any of the nodes knows to be deleted.
 func (s *Service) collect(ctx context.Context, nodes []mesh.NodeID, q *Query) (_ []Recording, deleted map[string]bool) {
+	return merge(s.methods.list.CallAll(ctx, nodes, q))
+}
+
+// merge returns the latest state of each recording in the answers of some nodes, and the IDs of the deleted ones.
+func merge(results []cluster.Result[listing]) (_ []Recording, deleted map[string]bool) {
 	deleted = map[string]bool{}
 	latest := map[string]Recording{}
 	hasNone := map[mesh.NodeID]bool{}
-	for _, result := range s.methods.list.CallAll(ctx, nodes, q) {
+	for _, result := range results {
 		if result.Err != nil {
 			continue
 		}

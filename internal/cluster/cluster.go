@@ -32,6 +32,8 @@ type Deps struct {
 	Net         Network
 	Incarnation uint64                 // number from NewIncarnation that gossip tells the others
 	Members     func() []mesh.NodeInfo // returns the nodes that gossip lists, with or without this one
+	// Absent returns the former members that are expected back, and when each was last seen. May be nil.
+	Absent func() map[mesh.NodeID]time.Time
 
 	// Link returns the state of the media link to a node. Answers returns, for each link that is or was up, when its latest probe was answered.
 	Link    func(mesh.NodeID) (up, known bool)

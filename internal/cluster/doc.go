@@ -6,6 +6,7 @@
 //	Feed       messages in order to another node, reliable or lossy   feed.go
 //	           OrderedMethod: a request that does not overtake them   feed_method.go
 //	Method     a request and its answer · Stream: both ways at once   method.go, stream.go
+//	           Gather: asks all nodes, and names those that it lacks   gather.go
 //	ConnMethod a stream of bytes, as a net.Conn                       conn.go
 //	Observers  at which address a few other nodes see this one        observers.go
 //	Live       who is there                                           members.go

@@ -1,12 +1,31 @@
 package usage
 
-import "time"
+import (
+	"time"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
 
 // Report is the answer of GET /v1/usage.
 type Report struct {
 	Time    time.Time          `json:"time"`
 	Nodes   []Node             `json:"nodes"`   // all members of the mesh
 	Regions map[string]History `json:"regions"` // merged from the nodes that have answered
+
+	Missing []mesh.Missing `json:"missing,omitempty"` // nodes that are down, and so not among Nodes
+}
+
+// Lacking returns the nodes whose histories the report lacks. Those that are down have only an ID and a problem.
+func (r *Report) Lacking() (nodes []Node) {
+	for _, n := range r.Nodes {
+		if n.Problem != "" {
+			nodes = append(nodes, n)
+		}
+	}
+	for _, m := range r.Missing {
+		nodes = append(nodes, Node{ID: string(m.Node), Problem: m.Problem})
+	}
+	return nodes
 }
 
 // Node is a member of the mesh.

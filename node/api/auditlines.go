@@ -12,17 +12,11 @@ import (
 
 // This file serves the latest lines of all nodes' audit logs.
 
-// Missing is a node whose part an answer lacks.
-type Missing struct {
-	Node    mesh.NodeID `json:"node"`
-	Problem string      `json:"problem"`
-}
-
 // auditPage is the answer of GET /v1/audit.
 type auditPage struct {
-	Lines   []audit.Line `json:"lines"`          // newest first
-	Next    string       `json:"next,omitempty"` // the parameter before for the next page
-	Missing []Missing    `json:"missing,omitempty"`
+	Lines   []audit.Line   `json:"lines"`          // newest first
+	Next    string         `json:"next,omitempty"` // the parameter before for the next page
+	Missing []mesh.Missing `json:"missing,omitempty"`
 }
 
 func (a *API) readAudit(c *consoleRequest) (any, error) {

@@ -36,8 +36,8 @@ type Deps struct {
 	Projects *project.Table
 	// Manager changes the projects. Nil: they cannot be listed or changed by HTTP.
 	Manager project.Manager
-	// ProjectNow returns what a project uses in the whole mesh. Nil: answers lack it.
-	ProjectNow func(context.Context, mesh.Project) (ProjectNow, error)
+	// ProjectNow returns what a project uses in the whole mesh, and the nodes that it lacks. Nil: answers lack it.
+	ProjectNow func(context.Context, mesh.Project) (ProjectNow, []mesh.Missing, error)
 	// ProjectWarnings returns what is valid in a project's settings, but will hardly do what is meant. Nil: answers have no warnings.
 	ProjectWarnings func(*project.Settings) []string
 	// SessionsNotStored returns why a project with these settings gets no timelines, or nothing if it does. Nil: answers give no reason.
@@ -83,9 +83,9 @@ type Deps struct {
 	// Audit logs a requested change. It must not block. Nil: no audit log.
 	Audit func(audit.Entry)
 	// ReadAudit asks every node for the latest lines of its audit log. Nil: /v1/audit is not served.
-	ReadAudit func(context.Context, audit.Query) ([]audit.Line, []Missing)
+	ReadAudit func(context.Context, audit.Query) ([]audit.Line, []mesh.Missing)
 	// Activity asks every node what it has lately done for a project. Nil: that is not served.
-	Activity func(context.Context, mesh.Project) ([]Activity, []Missing)
+	Activity func(context.Context, mesh.Project) ([]Activity, []mesh.Missing)
 	// Broadcasts serves the links to watch rooms. Nil: there are none.
 	Broadcasts *Broadcasts
 	// Operators lets named operators sign in. Nil: there are none.

@@ -15,9 +15,19 @@ type Mesh struct {
 	Time      time.Time       `json:"time"`
 	Ownership OwnershipStatus `json:"ownership"`
 	Nodes     []NodeStatus    `json:"nodes"` // as known by gossip on that node
-	Views     []NodeAnswer    `json:"views"` // one for each node
+	Views     []NodeAnswer    `json:"views"` // one for each node, also for a fixed one that is down
+
+	Missing []MissingNode `json:"missing,omitempty"` // as in Redundancy; they are not among Nodes
 
 	Drift []Drift `json:"drift,omitempty"` // among the nodes whose release reports it
+}
+
+// MissingNode is a node that has left the mesh, and where it was. Its place is known only with a region.
+type MissingNode struct {
+	NodeDuties
+	Region    mesh.Region `json:"region,omitempty"`
+	Latitude  float64     `json:"latitude"`
+	Longitude float64     `json:"longitude"`
 }
 
 // Drift is a key of the configuration that has to be the same on all nodes, and is not.

@@ -86,8 +86,8 @@ func newConsoleAPI(t *testing.T) *consoleAPI {
 			return user, time.Now().Add(-map[string]time.Duration{"old": time.Hour}[age]), nil
 		},
 	}}
-	deps.ReadAudit = func(context.Context, audit.Query) ([]audit.Line, []Missing) {
-		return []audit.Line{{Time: "1", Node: "a"}, {Time: "3", Node: "a"}, {Time: "2", Node: "b"}}, []Missing{{"c", "no answer in time"}}
+	deps.ReadAudit = func(context.Context, audit.Query) ([]audit.Line, []mesh.Missing) {
+		return []audit.Line{{Time: "1", Node: "a"}, {Time: "3", Node: "a"}, {Time: "2", Node: "b"}}, []mesh.Missing{{Node: "c", Problem: "no answer in time"}}
 	}
 	deps.Sessions = func(context.Context, *session.Request) (*session.Response, error) { return nil, session.ErrOff }
 	var err error

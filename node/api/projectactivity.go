@@ -27,7 +27,7 @@ type Activity struct {
 	KeysUsed   map[string]time.Time `json:"keys_used"`  // when a token of each API key was last accepted, to the minute
 	Deliveries []Delivery           `json:"deliveries"` // newest first
 	Waiting    int                  `json:"waiting"`    // webhook events that are not delivered yet
-	Missing    []Missing            `json:"missing,omitempty"`
+	Missing    []mesh.Missing       `json:"missing,omitempty"`
 }
 
 // Delivery is the latest attempt to deliver a webhook event.

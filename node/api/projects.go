@@ -48,6 +48,9 @@ type ProjectAnswer struct {
 	Now        *ProjectNow  `json:"now,omitempty"` // absent if the node cannot tell
 	Key        *ProjectKey  `json:"key,omitempty"`
 	AdminToken string       `json:"admin_token,omitempty"`
+
+	// Missing has the nodes that Now lacks. For a deleted project, it has those that may still have its data.
+	Missing []mesh.Missing `json:"missing,omitempty"`
 }
 
 // ProjectNow is what a project uses at this moment in the whole mesh.
@@ -91,8 +94,9 @@ func (a *API) listProjects(w http.ResponseWriter, r *http.Request) {
 func (a *API) showProject(w http.ResponseWriter, r *http.Request, id mesh.Project) {
 	p := a.deps.Projects.Current().Of(id)
 	answer := ProjectAnswer{Project: a.projectInfo(p)}
-	if a.deps.ProjectNow != nil && !p.State.Gone() {
-		if now, err := a.deps.ProjectNow(r.Context(), id); err == nil {
+	if a.deps.ProjectNow != nil {
+		now, missing, err := a.deps.ProjectNow(r.Context(), id)
+		if answer.Missing = missing; err == nil && !p.State.Gone() {
 			answer.Now = &now
 		}
 	}
@@ -149,7 +153,8 @@ func (a *API) createProject(c *projectChange) error {
 		Limits   project.Limits   `json:"limits"`
 		Settings project.Settings `json:"settings"`
 	}
-	if _, err := c.decode(&asked); err != nil {
+	request, err := c.decode(&asked)
+	if err != nil {
 		return err
 	}
 	id, err := mesh.ParseProject(asked.ID)
@@ -165,7 +170,9 @@ func (a *API) createProject(c *projectChange) error {
 		return err
 	}
 	c.entry.Change = audit.Key(key.ID)
-	httpapi.WriteJSON(c.response, http.StatusCreated, ProjectAnswer{Project: a.projectInfo(p), Key: &ProjectKey{Key: key}, AdminToken: adminToken})
+	info := a.projectInfo(p)
+	info.Warnings = append(info.Warnings, zeroWarnings(request)...)
+	httpapi.WriteJSON(c.response, http.StatusCreated, ProjectAnswer{Project: info, Key: &ProjectKey{Key: key}, AdminToken: adminToken})
 	return nil
 }
 

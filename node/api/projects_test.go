@@ -329,9 +329,9 @@ func TestWhatAnAdministratorMayDo(t *testing.T) {
 func TestWhatAProjectUsesNow(t *testing.T) {
 	p := newProjectsAPI(t, nil)
 	var err error
-	p.api.deps.ProjectNow = func(_ context.Context, id mesh.Project) (ProjectNow, error) {
+	p.api.deps.ProjectNow = func(_ context.Context, id mesh.Project) (ProjectNow, []mesh.Missing, error) {
 		require.Equal(t, mesh.Project("shop"), id)
-		return ProjectNow{Participants: 2, Rooms: 1, Mbit: 0.5}, err
+		return ProjectNow{Participants: 2, Rooms: 1, Mbit: 0.5}, nil, err
 	}
 	require.Contains(t, p.want(http.StatusOK, shopToken, "GET /v1/projects/shop"), `"now":{"participants":2,"rooms":1,"recordings":0,"mbit":0.5}`)
 	err = ErrUnavailable
@@ -407,7 +407,7 @@ func TestSessionsOfAProject(t *testing.T) {
 	} {
 		p.asked = nil
 		require.Contains(t, p.want(http.StatusOK, c.bearer, "GET /v1/sessions/report?room=r"+c.query), `"room":"r"`)
-		require.Equal(t, strings.Join([]string{c.want.String(), c.actor, audit.SessionRead, "room/r,,ok"}, ","), p.lastLine())
+		require.Equal(t, strings.Join([]string{c.want.String(), c.actor, audit.SessionRead, "mesh,,ok"}, ","), p.lastLine())
 		require.Equal(t, c.want.Room("r"), p.asked[0].Find.Room)
 		for _, target := range []string{"?", "?bad=true&search=a", "/overview?"} {
 			p.send(c.bearer, "GET /v1/sessions"+target+c.query)

@@ -21,6 +21,8 @@ const (
 	maxUsageDays = 366
 	// usageCompleteHeader has ProjectUsage.Complete, for which CSV has no place.
 	usageCompleteHeader = "Meridian-Usage-Complete"
+	// missingHeader names each node of ProjectUsage.Missing.
+	missingHeader = "Meridian-Missing-Nodes"
 )
 
 // ErrUsageOff means that the mesh has no database for usage, and needs none.
@@ -33,6 +35,8 @@ type ProjectUsage struct {
 	// Complete says that every node has stored what it had counted a second before the request. Otherwise the figures may still grow.
 	Complete bool       `json:"complete"`
 	Usage    []UsageRow `json:"usage"` // sorted by day, project and region
+
+	Missing []mesh.Missing `json:"missing,omitempty"` // the nodes because of which it is not complete
 }
 
 // UsageRow is what a project has used in a region on a day of UTC.
@@ -97,6 +101,9 @@ func (a *API) showUsage(w http.ResponseWriter, r *http.Request, id *mesh.Project
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8; header=present")
 	w.Header().Set("Content-Disposition", `attachment; filename="usage-`+u.From+`-`+u.To+`.csv"`)
 	w.Header().Set(usageCompleteHeader, strconv.FormatBool(u.Complete))
+	for _, m := range u.Missing {
+		w.Header().Add(missingHeader, string(m.Node))
+	}
 	_ = u.WriteCSV(w) // It fails only if the client is gone.
 }
 

@@ -1,16 +1,16 @@
 package survey
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
 )
 
@@ -51,11 +51,11 @@ type Deps struct {
 	Members func() []mesh.NodeID
 }
 
-// Answer contains the view of one node, or the error if there is none.
+// Answer contains the view of one node, or the reason why there is none.
 type Answer struct {
-	Node mesh.NodeID
-	View []byte
-	Err  error
+	Node    mesh.NodeID
+	View    []byte
+	Problem string
 }
 
 // Survey queries other nodes and answers their queries. It is safe for concurrent use.
@@ -94,7 +94,7 @@ func New(cfg Config, deps Deps, log *slog.Logger) *Survey {
 	return s
 }
 
-// Ask returns the views of all nodes including this one, sorted by node. Nodes that did not answer in time have an error instead. room may
+// Ask returns the views of all nodes including this one, sorted by node. Nodes that are down or silent have a problem instead. room may
 // be empty. The result is shared, so it must not be changed. Ask fails only if ctx ends.
 func (s *Survey) Ask(ctx context.Context, room mesh.RoomName) ([]Answer, error) {
 	return s.ask(ctx, question{s.view, room})
@@ -145,12 +145,14 @@ func (s *Survey) findOrStart(what question, now time.Time) (q *query, started bo
 }
 
 func (s *Survey) queryAll(ctx context.Context, what question) (answers []Answer) {
-	for _, r := range what.method.CallAll(ctx, s.deps.Cluster.MemberIDs(), &pb.Question{Room: string(what.room)}) {
-		if errors.Is(r.Err, context.DeadlineExceeded) {
-			r.Err = fmt.Errorf("survey: ask %s: %w", r.Node, meshnet.ErrTimeout)
-		}
-		answers = append(answers, Answer{r.Node, r.Answer.GetView(), r.Err})
+	answered, missing := what.method.Gather(ctx, &pb.Question{Room: string(what.room)})
+	for _, r := range answered {
+		answers = append(answers, Answer{Node: r.Node, View: r.Answer.GetView()})
 	}
+	for _, m := range missing {
+		answers = append(answers, Answer{Node: m.Node, Problem: m.Problem})
+	}
+	slices.SortFunc(answers, func(a, b Answer) int { return cmp.Compare(a.Node, b.Node) })
 	return answers
 }
 

@@ -15,7 +15,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/surveypb"
 	"github.com/meridian-sfu/meridian/internal/testkit/clustertest"
 	"github.com/meridian-sfu/meridian/internal/testkit/testbubble"
@@ -66,10 +65,9 @@ func TestAsk(t *testing.T) {
 			require.Len(t, got, 5)
 			require.Equal(t, Answer{Node: "a", View: []byte("a in r")}, got[0])
 			require.Equal(t, Answer{Node: "b", View: []byte("b in r")}, got[1])
-			require.EqualValues(t, "deaf", got[2].Node)
-			require.ErrorIs(t, got[2].Err, meshnet.ErrTimeout)
-			require.ErrorIs(t, got[3].Err, cluster.ErrDown)
-			require.ErrorIs(t, got[4].Err, cluster.ErrLimit)
+			require.Equal(t, Answer{Node: "deaf", Problem: "no answer in time"}, got[2])
+			require.Equal(t, Answer{Node: "gone", Problem: "no answer in time"}, got[3])
+			require.Contains(t, got[4].Problem, cluster.ErrLimit.Error())
 		}
 		require.Equal(t, DefaultConfig().Timeout, time.Since(began))
 		require.EqualValues(t, 3, views.Load())
@@ -132,6 +130,6 @@ func TestSurveyWithoutACluster(t *testing.T) {
 		got, err := a.Ask(t.Context(), "")
 		require.NoError(t, err)
 		require.Equal(t, []Answer{{Node: "a", View: []byte("a")}, {Node: "b", View: []byte("b")}}, got[:2])
-		require.ErrorIs(t, got[2].Err, cluster.ErrDown)
+		require.NotEmpty(t, got[2].Problem)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"time"
 
@@ -29,7 +30,7 @@ func (o *projectsOptions) ask(ctx context.Context, method, path string, body, in
 		return err
 	}
 	err = c.Do(ctx, method, "/v1/projects"+path, reportTime, into)
-	if answer, ok := into.(*api.ProjectAnswer); ok && err == nil && *answer == (api.ProjectAnswer{}) {
+	if answer, ok := into.(*api.ProjectAnswer); ok && err == nil && reflect.ValueOf(*answer).IsZero() {
 		return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the server at %s is not a Meridian node", c.API.Base)}
 	}
 	var refused *nodeapi.ResponseError
@@ -279,7 +280,7 @@ The nodes go on if the command is interrupted. The exit code is 1 if they have n
 					return err
 				}
 			}
-			return o.print(cmd, &answer, func(t *terminalText) { t.line("Project %s is %s.", args[0], stateText(answer.Project.State)) })
+			return o.print(cmd, &answer, func(t *terminalText) { t.project(&answer) })
 		},
 	}
 	o.add(cmd, takesProject)

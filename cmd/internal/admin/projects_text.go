@@ -25,16 +25,22 @@ func (t *terminalText) projects(all []api.ProjectInfo) {
 	}
 	t.table(rows)
 	t.line("")
-	t.line("From PARTICIPANTS on these are limits; - is none. 'meridian projects show ID' has what a project uses.")
+	t.line("From PARTICIPANTS on these are limits; - is no limit. 'meridian projects show ID' has what a project uses.")
 }
 
 func (t *terminalText) project(a *api.ProjectAnswer) {
 	p, l := a.Project, a.Project.Limits
 	t.line("Project %s is %s.", projectTitle(p), stateText(p.State))
 	if p.State.Gone() {
+		if len(a.Missing) > 0 {
+			t.line("These nodes may still have its data, and delete it when they return: %s.", missingText(a.Missing))
+		}
 		return
 	}
 	t.projectWarnings(p)
+	if len(a.Missing) > 0 {
+		t.line("Warning: the column NOW lacks these nodes: %s.", missingText(a.Missing))
+	}
 	rows := [][]string{
 		{"", "LIMIT"},
 		{"Participants", limitCell(l.Participants)},

@@ -1,7 +1,8 @@
 package admin
 
 import (
-	"errors"
+	"cmp"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -49,7 +50,8 @@ If a node has not stored its latest counts, the command prints what there is, an
 				err = o.print(cmd, &u, func(t *terminalText) { t.usage(&u) })
 			}
 			if err == nil && !u.Complete {
-				return errors.New("a node has not stored its latest counts, so these figures may still grow: 'meridian status' shows the nodes")
+				return fmt.Errorf("a node has not stored its latest counts, so these figures may still grow: %s",
+					cmp.Or(missingText(u.Missing), "'meridian status' shows the nodes"))
 			}
 			return err
 		},

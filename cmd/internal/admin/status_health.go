@@ -22,6 +22,7 @@ func (s *meshStatus) addOthers(m *api.Mesh) {
 	for _, v := range m.Views {
 		switch {
 		case v.Node == s.Node:
+		case slices.ContainsFunc(m.Missing, func(d api.MissingNode) bool { return d.Node == v.Node }): // has its own line
 		case v.View == nil:
 			s.OtherWarnings[v.Node] = []string{"settings and warnings not known: " + v.Problem}
 		case len(v.View.Warnings) > 0:
@@ -94,4 +95,13 @@ func joinNodes(ids []mesh.NodeID) string {
 		names[i] = string(id)
 	}
 	return strings.Join(names, " ")
+}
+
+// missingText names the nodes that an answer lacks, each with the reason.
+func missingText(missing []mesh.Missing) string {
+	parts := make([]string, len(missing))
+	for i, m := range missing {
+		parts[i] = fmt.Sprintf("%s (%s)", m.Node, m.Problem)
+	}
+	return visibleLines(strings.Join(parts, ", "))
 }

@@ -161,7 +161,7 @@ func TestNeighbourWritesWhatAKilledNodeHasCounted(t *testing.T) {
 		w.away.Store(false)
 		report, err := b.Report(t.Context(), nil, time.Now(), time.Now())
 		require.NoError(t, err)
-		require.False(t, report.Complete)
+		require.Equal(t, []mesh.Missing{{Node: "a", Problem: "no answer in time"}}, report.Missing)
 		require.Equal(t, 17*time.Second, w.stored()[firstDay])
 	})
 }
@@ -210,7 +210,7 @@ func TestReportHasWhatAllNodesHaveJustCounted(t *testing.T) {
 		for before := range daysOfAll + 1 { // The day is at each place of a request, and in a second one.
 			report, err := a.Report(t.Context(), nil, time.Now().AddDate(0, 0, -before), time.Now().AddDate(0, 0, 10))
 			require.NoError(t, err)
-			require.True(t, report.Complete)
+			require.Empty(t, report.Missing)
 			require.Len(t, report.Rows, 2)
 			require.Equal(t, sqldb.Used{ConnectedMs: 2300, Pushes: 1}, report.Rows[0].Plus(report.Rows[1].Used))
 		}

@@ -3,10 +3,8 @@ package meter
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
@@ -24,15 +22,15 @@ const (
 // Report is what projects have used.
 type Report struct {
 	Rows []sqldb.UsageRow // one for each day, project and region with any use, in that order
-	// Complete says that every member of the mesh has stored what it had counted a second before the request.
-	Complete bool
+	// Missing has the nodes that may not have stored what they had counted a second before the request.
+	Missing []mesh.Missing
 }
 
 // flushes lets the requests of one second share a flush of all nodes.
 type flushes struct {
-	mu       wait.Mutex // held during a flush
-	began    time.Time  // guarded by mu
-	complete bool       // guarded by mu
+	mu      wait.Mutex     // held during a flush
+	began   time.Time      // guarded by mu
+	missing []mesh.Missing // guarded by mu; replaced, never changed
 }
 
 // Report returns the usage of a project, or of all if that is nil, from the day of first to that of last. Errors: ErrOff, and those of the database.
@@ -40,7 +38,12 @@ func (m *Meter) Report(ctx context.Context, p *mesh.Project, first, last time.Ti
 	if !m.stores() {
 		return nil, ErrOff
 	}
-	report, days := &Report{Complete: m.flushAll(ctx)}, daysOfOne
+	report, days := new(Report), daysOfOne
+	for _, node := range m.flushAll(ctx) {
+		if node.LastSeen.IsZero() || dayOf(node.LastSeen) >= dayOf(first) { // Otherwise it has counted nothing since.
+			report.Missing = append(report.Missing, node)
+		}
+	}
 	if p == nil {
 		days = daysOfAll
 	}
@@ -55,17 +58,16 @@ func (m *Meter) Report(ctx context.Context, p *mesh.Project, first, last time.Ti
 	return report, nil
 }
 
-// flushAll reports whether all members have flushed. It takes at most two flushes, which do not end with ctx, because others share them.
-func (m *Meter) flushAll(ctx context.Context) bool {
+// flushAll returns the nodes that have not flushed. It takes at most two flushes, which do not end with ctx, because others share them.
+func (m *Meter) flushAll(ctx context.Context) []mesh.Missing {
 	f, asked := &m.flushes, time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if asked.Sub(f.began) >= countInterval {
 		f.began = time.Now()
-		results := m.flushing.CallAll(context.WithoutCancel(ctx), m.deps.Cluster.MemberIDs(), new(struct{}))
-		f.complete = !slices.ContainsFunc(results, func(r cluster.Result[struct{}]) bool { return r.Err != nil })
+		_, f.missing = m.flushing.Gather(context.WithoutCancel(ctx), new(struct{}))
 	}
-	return f.complete
+	return f.missing
 }
 
 func (m *Meter) answerFlush(ctx context.Context, _ mesh.NodeID, _ *struct{}) (*struct{}, error) {

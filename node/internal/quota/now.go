@@ -23,22 +23,24 @@ type holdings struct {
 	Bits float64
 }
 
-// Now asks the live nodes what a project has, whether it has limits or not. A node that does not answer counts for nothing. It takes a second if
-// nobody has asked lately, because the nodes then have to measure the bit rate. The error is that of ctx.
-func (q *Quota) Now(ctx context.Context, id mesh.Project) (Totals, error) {
+// Now asks all nodes what a project has, whether it has limits or not, and names those that it lacks. It takes a
+// second if nobody has asked lately, because the nodes then have to measure the bit rate.
+func (q *Quota) Now(ctx context.Context, id mesh.Project) (Totals, []mesh.Missing) {
 	all, bits := newPlaces(), 0.0
-	for _, r := range q.census.CallAll(ctx, q.deps.Cluster.Live(), &id) {
-		if r.Err == nil {
-			bits += r.Answer.Bits
-			for _, k := range r.Answer.Keys {
-				all.add(k)
-			}
+	answered, missing := q.census.Gather(ctx, &id)
+	for _, r := range answered {
+		bits += r.Answer.Bits
+		for _, k := range r.Answer.Keys {
+			all.add(k)
 		}
 	}
-	return Totals{all.counts[Participant], all.counts[Room], all.counts[Recording], bits / 1e6}, ctx.Err()
+	return Totals{all.counts[Participant], all.counts[Room], all.counts[Recording], bits / 1e6}, missing
 }
 
 func (q *Quota) answerCensus(ctx context.Context, _ mesh.NodeID, id *mesh.Project) (*holdings, error) {
+	if q.deps.Projects.Current().Of(*id).State.Gone() { // There is nothing to measure.
+		return new(holdings), nil
+	}
 	q.mu.Lock()
 	readings := q.meter.readings
 	q.meter.askedAt = time.Now()

@@ -346,8 +346,8 @@ func TestNowOfAProjectWithoutLimits(t *testing.T) {
 		}
 		m.nodes[1].recordings.Store(&[]Place{{Recording, shop.Room("hall"), "1"}})
 		for range 2 {
-			now, err := m.nodes[2].Now(t.Context(), shop)
-			require.NoError(t, err)
+			now, missing := m.nodes[2].Now(t.Context(), shop)
+			require.Empty(t, missing)
 			require.InDelta(t, 8, now.Mbit, 0.01)
 			require.Equal(t, Totals{4, 1, 1, now.Mbit}, now)
 			time.Sleep(5 * time.Second)

@@ -51,12 +51,10 @@ type Region struct {
 
 // Foresee returns the forecast of a mesh. in has the machines of its regions. growth is a share in a month, or 0 for that of the history.
 func Foresee(r usage.Report, in plan.Input, costs plan.Calibration, prices plan.Prices, growth float64) Forecast {
-	f := Forecast{Utilisation: in.Utilisation}
+	f := Forecast{Utilisation: in.Utilisation, Missing: r.Lacking()}
 	nodes := map[string][]usage.Node{}
 	for _, n := range r.Nodes {
-		if nodes[n.Region] = append(nodes[n.Region], n); n.Problem != "" {
-			f.Missing = append(f.Missing, n)
-		}
+		nodes[n.Region] = append(nodes[n.Region], n)
 	}
 	for _, name := range sorted(nodes) {
 		at, h := in.Regions[name], r.Regions[name]

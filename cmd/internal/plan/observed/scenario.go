@@ -101,10 +101,12 @@ func Scenario(r usage.Report, prices plan.Prices) (in plan.Input, notes []string
 // missing names the nodes whose histories are missing.
 func missing(r usage.Report) (notes []string) {
 	byProblem := map[string][]string{}
-	for _, n := range r.Nodes {
-		if n.Problem != "" {
-			byProblem[n.Problem] = append(byProblem[n.Problem], fmt.Sprintf("%s (%s)", n.ID, n.Version))
+	for _, n := range r.Lacking() {
+		name := n.ID
+		if n.Version != "" {
+			name += " (" + n.Version + ")"
 		}
+		byProblem[n.Problem] = append(byProblem[n.Problem], name)
 	}
 	for _, problem := range sorted(byProblem) {
 		way := "Ask again, or see `meridian status`."
