@@ -67,6 +67,23 @@ describe('the mesh console', () => {
     await page.setViewportSize({ width: 1280, height: 1000 })
     process.kill(ap.pid, 'SIGKILL')
     await until('the console shows the failed node', async () => /Down|Degraded/.test(await nodes.filter({ hasText: 'ap-south-1' }).innerText()))
+
+    await until('gossip has dropped the node', async () => {
+      const status = await (await fetch(`${us.http}/v1/status`, { headers: { Authorization: `Bearer ${token}` } })).json()
+      return status.redundancy.missing.length > 0
+    })
+    await page.reload() // A page that is opened now has never seen the node.
+    await nodes.filter({ hasText: /ap-south-1.*Down/s }).waitFor()
+    await page.getByRole('heading', { name: /^3 nodes \(1 down\), 3 regions/ }).waitFor()
+    assert.match(await page.getByTestId('map').getAttribute('aria-label'), /ap-south: Down/)
+    await page.screenshot({ path: `${folder}console-node-down.png`, fullPage: true })
+    await page.evaluate(() => (location.hash = 'projects=default'))
+    for (const name of ['API keys', 'Webhook deliveries']) {
+      await page.getByRole('region', { name }).getByText('ap-south-1 (down)').waitFor()
+    }
+    await page.screenshot({ path: `${folder}console-node-down-project.png`, fullPage: true })
+    await page.getByRole('link', { name: 'Audit log' }).click()
+    await page.getByRole('region', { name: 'Audit log' }).getByText('ap-south-1 (down)').waitFor()
     await page.context().close()
   })
 })

@@ -52,6 +52,16 @@ describe('projects in the console', () => {
     await press('Yes, revoke')
     await keys.getByText(key).waitFor({ state: 'detached' })
 
+    await page.getByRole('button', { name: 'Add a receiver' }).click()
+    await page.getByRole('group', { name: 'Receiver 1' }).getByLabel('URL').fill('http://127.0.0.1:1/mine')
+    const body = '{"add_webhooks":[{"url":"http://127.0.0.1:1/theirs"}]}'
+    assert.ok((await fetch(`${us.http}/v1/projects/shop`, { method: 'PATCH', headers: { Authorization: `Bearer ${token}` }, body })).ok)
+    await press('Save settings')
+    await page.getByRole('group', { name: 'Receiver 2' }).waitFor() // Both writers' receivers are kept.
+
+    await page.getByRole('spinbutton', { name: 'Participants' }).fill('0')
+    await press('Save limits')
+    await page.getByRole('alert').getByText('0 would mean no limit').waitFor()
     await page.getByRole('spinbutton', { name: 'Participants' }).fill('50')
     await press('Save limits')
     await limit.waitFor()

@@ -115,9 +115,17 @@ function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; t
   const clients = clientPicture(mesh.nodes)
   const people = mesh.nodes.reduce((sum, n) => sum + n.people, 0)
   const trouble = [...mesh.nodes.filter((n) => n.health !== 'up').map((n) => `${n.id} ${n.why}`), ...mesh.links.filter((l) => l.health !== 'up').map((l) => `${l.a} – ${l.b}: ${l.why}`)]
-  const down = [...mesh.nodes.filter((n) => n.health === 'down').map((n) => n.id), ...mesh.links.filter((l) => l.health === 'down').map((l) => `${l.a} – ${l.b}`)]
+  const regions = new Set(mesh.nodes.map((n) => n.region).filter(Boolean))
+  const nodesDown = mesh.nodes.filter((n) => n.health === 'down')
+  const down = [...nodesDown.map((n) => n.id), ...mesh.links.filter((l) => l.health === 'down').map((l) => `${l.a} – ${l.b}`)]
   return (
     <>
+      {nodesDown.filter((n) => n.state === 'missing').map((n) => (
+        <div key={n.id} className="problem" role="note">
+          <AlertIcon />
+          <div><strong>{n.id} is down.</strong> It is {n.why}. Start it, or revoke it if it is gone for good.</div>
+        </div>
+      ))}
       {mesh.nodes.flatMap((n) => (n.view?.warnings ?? []).map((warning) => (
         <div key={`${n.id} ${warning}`} className="problem" role="note">
           <AlertIcon />
@@ -126,7 +134,7 @@ function Overview({ mesh, token, project, room, ready, onRoom }: { mesh: Mesh; t
       )))}
       <section className="console-card console-map" aria-labelledby="map-title">
         <div className="console-title">
-          <h2 id="map-title">{count(mesh.nodes.length, 'node')}, {count(new Set(mesh.nodes.map((n) => n.region)).size, 'region')}, {count(people, 'participant')}</h2>
+          <h2 id="map-title">{count(mesh.nodes.length, 'node')}{nodesDown.length > 0 && ` (${nodesDown.length} down)`}, {count(regions.size, 'region')}, {count(people, 'participant')}</h2>
           <p className="console-sum" data-trouble={trouble.length > 0}>
             {trouble.length === 0 ? 'All nodes and links are up' : `${trouble.slice(0, 2).join(' · ')}${trouble.length > 2 ? ` and ${trouble.length - 2} more` : ''}`}
           </p>

@@ -116,6 +116,17 @@ export interface Answer {
   ownership: { leader: string; term: number; voters: string[] }
   nodes: NodeStatus[]
   views: { node: string; problem?: string; view?: NodeView }[]
+  /** The nodes that have left the mesh, and are expected back. They are not among nodes. */
+  missing?: MissingNode[]
+}
+
+export interface MissingNode {
+  node: string
+  last_seen?: string
+  /** Without a region its place is not known. */
+  region?: string
+  latitude: number
+  longitude: number
 }
 
 /** The token is missing or wrong, or the node did not answer. status is that of its refusal, or 0. */

@@ -53,6 +53,16 @@ describe('the mesh', () => {
     expect(now.nodes.map((n) => [n.id, n.health, n.why])).toEqual([['a', 'up', ''], ['b', 'down', 'gone'], ['d', 'doubtful', 'no answer in time'], ['e', 'down', 'no answer in time']])
     expect(meshOf(answer([node('b')], { b: view([]) }), now).nodes.find((n) => n.id === 'b')!.health).toBe('up')
   })
+  it('shows a node as down that died before the page was opened, until it is revoked', () => {
+    const live = answer([node('a')], { a: view([link('c', { state: 'down' })]), c: 'down', old: 'down' })
+    const missing = [{ node: 'c', region: 'eu', latitude: 3, longitude: 4 }, { node: 'old', latitude: 0, longitude: 0 }]
+    const mesh = meshOf({ ...live, missing })
+    expect(mesh.nodes.map((n) => [n.id, n.health])).toEqual([['old', 'down'], ['a', 'up'], ['c', 'down']])
+    const stations = stationsOf(mesh.nodes)
+    expect(stations.map((s) => [s.region, s.latitude, s.health])).toEqual([['a', 1, 'up'], ['eu', 3, 'down']])
+    expect(linesOf(mesh, stations).map((l) => l.health)).toEqual(['down'])
+    expect(meshOf(answer([node('a')], { a: view([]) }), mesh).nodes.map((n) => n.id)).toEqual(['a'])
+  })
   it('sums rooms over nodes, with the owner of the highest epoch', () => {
     const here = { name: 'r', created_at: '', flows_out: 2, participants: 1 }
     const mesh = meshOf(answer([node('a'), node('b'), node('c')], {

@@ -1,5 +1,6 @@
 // The console's model of the mesh, computed from the nodes' reports. Pure functions without clock or network.
-import type { Answer, LinkView, NodeStatus, NodeView, RoomHere } from './answer'
+import type { Answer, LinkView, MissingNode, NodeStatus, NodeView, RoomHere } from './answer'
+import { timeText } from './format'
 
 export type Health = 'up' | 'doubtful' | 'down'
 
@@ -65,12 +66,13 @@ export interface Mesh {
 const badResidual = 0.01
 const badQueueMs = 100
 
-/** before is the previous mesh. A node that has disappeared since, without draining, is shown as down. */
+/** before is the previous mesh. An autoscaled node that has disappeared since, without draining, is shown as down too. */
 export function meshOf(answer: Answer, before?: Mesh): Mesh {
   const views = new Map(answer.views.map((v) => [v.node, v]))
   const nodes = answer.nodes.map((n) => meshNode(n, views.get(n.id)))
+  nodes.push(...(answer.missing ?? []).filter((m) => !nodes.some((n) => n.id === m.node)).map(missingNode))
   for (const old of before?.nodes ?? []) {
-    if (nodes.some((n) => n.id === old.id) || old.draining) continue
+    if (nodes.some((n) => n.id === old.id) || old.draining || old.state === 'missing') continue
     nodes.push({ ...old, health: 'down', why: 'gone', view: undefined, participants: 0, people: 0, load: 0 })
   }
   nodes.sort((x, y) => x.region.localeCompare(y.region) || x.id.localeCompare(y.id))
@@ -91,6 +93,14 @@ function meshNode(n: NodeStatus, answer?: { problem?: string; view?: NodeView })
   if (view) return { ...n, load, people: peopleOf(n, view), view, health: 'up', why: '' } // it has just answered
   const silent = answer?.problem ?? 'not queried yet'
   return { ...n, load, people: n.participants, health: n.state === 'alive' ? 'doubtful' : 'down', why: silent }
+}
+
+function missingNode({ node: id, last_seen: seen, region = '', latitude, longitude }: MissingNode): MeshNode {
+  return {
+    id, region, latitude, longitude, url: '', version: '–', state: 'missing', draining: false,
+    cpu: 0, egress_bits_per_second: 0, participants: 0, capacity: 0, load: 0, people: 0,
+    health: 'down', why: seen ? `missing since ${timeText(seen)}` : 'missing',
+  }
 }
 
 const peopleIn = (room: RoomHere) => room.participants - (room.helpers ?? 0)
@@ -171,7 +181,7 @@ export interface Station {
 
 export function stationsOf(nodes: MeshNode[]): Station[] {
   const stations = new Map<string, Station>()
-  for (const n of nodes) {
+  for (const n of nodes.filter((n) => n.region)) {
     const s = stations.get(n.region)
     if (s) s.nodes.push(n)
     else stations.set(n.region, { region: n.region, latitude: n.latitude, longitude: n.longitude, nodes: [n], health: 'up', draining: false, load: 0 })
@@ -198,7 +208,7 @@ export interface Line {
 export function linesOf(mesh: Pick<Mesh, 'nodes' | 'links'>, stations: Station[]): Line[] {
   const at = new Map(stations.flatMap((s) => s.nodes.map((n) => [n.id, s] as const)))
   const lines = new Map<string, Line>()
-  for (const l of mesh.links) {
+  for (const l of mesh.links.filter((l) => at.has(l.a) && at.has(l.b))) {
     const [from, to] = [at.get(l.a)!, at.get(l.b)!].sort((x, y) => x.region.localeCompare(y.region)) as [Station, Station]
     if (from === to) continue
     const id = `${from.region} ${to.region}`

@@ -29,7 +29,7 @@ export function NodeTable({ nodes, leader }: { nodes: MeshNode[]; leader: string
         cells: [
           <>{n.id}{n.id === leader && <em className="tag">leader</em>}{n.draining && <em className="tag warn">draining</em>}</>,
           <HealthBadge key="h" health={n.health} why={n.why} />,
-          <><meter min={0} max={1} high={0.8} value={n.cpu} aria-hidden="true" />{Math.round(n.cpu * 100)} %</>,
+          n.health === 'down' ? '–' : <><meter min={0} max={1} high={0.8} value={n.cpu} aria-hidden="true" />{Math.round(n.cpu * 100)} %</>,
           n.capacity > 0 ? `${n.people} of ${n.capacity}` : n.people,
           bits(n.egress_bits_per_second),
           n.version,

@@ -39,11 +39,14 @@ export function Operators() {
   })
   const save = (e: FormEvent<HTMLFormElement>) => {
     e.preventDefault()
-    const body = roleOf(e.currentTarget)
+    const body = { ...roleOf(e.currentTarget), was: { role: editing!.role, project: editing!.project } }
     changing.run(async (send) => {
-      await send(pathOf(editing!), { method: 'PUT', body })
-      setEditing(undefined)
-      answer.reload()
+      try {
+        await send(pathOf(editing!), { method: 'PUT', body })
+      } finally { // After a conflict the list shows the role that somebody else has given.
+        setEditing(undefined)
+        answer.reload()
+      }
     })
   }
   return (
@@ -60,7 +63,7 @@ export function Operators() {
                 <span key="a" className="row-actions">
                   <button type="button" className="button small" aria-label={`Change role of ${o.name}`} onClick={() => setEditing(o)}>Change role</button>
                   {!o.oidc && <Confirm label="Invite again" name={`Invite again: ${o.name}`} warning="Once the link is used, the earlier passkeys stop working." onConfirm={() => inviteAgain(o)} />}
-                  <Confirm label="Remove" name={`Remove ${o.name}`} warning="The person is signed out everywhere. API keys that they have made stay valid." onConfirm={() => remove(o)} />
+                  <Confirm label="Remove" name={`Remove ${o.name}`} warning="The person is signed out everywhere, and their open invitations of operators end. API keys that they have made stay valid." onConfirm={() => remove(o)} />
                 </span>,
               ],
             }))}

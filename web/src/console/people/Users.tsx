@@ -11,6 +11,7 @@ import { useReveal } from '../projects/Secrets'
 import { useChange } from '../projects/useChange'
 import { Table } from '../tables'
 import type { Account, Link } from './answers'
+import { Erasure } from './Erasure'
 import { Field, Name, SignIns, textOf } from './parts'
 
 export function Users({ project: chosen }: { project?: string }) {
@@ -75,35 +76,7 @@ export function Users({ project: chosen }: { project?: string }) {
         )}
         {changing.problem}
       </Card>
-      <Erasure query={query} onErased={answer.reload} />
+      <Erasure query={query} accounts={accounts ?? []} onErased={answer.reload} />
     </>
-  )
-}
-
-function Erasure({ query, onErased }: { query: string; onErased(): void }) {
-  const [typed, setTyped] = useState('')
-  const [receipt, setReceipt] = useState<object>()
-  const { run, problem } = useChange('The user was not erased.')
-  const id = typed.trim()
-  const erase = () => run(async (send) => {
-    setReceipt(undefined)
-    setReceipt(await send<object>(`v1/users/${encodeURIComponent(id)}${query}`, { method: 'DELETE' }))
-    onErased()
-  })
-  return (
-    <Card title="Erase a user">
-      <p className="console-hint">This erases the user’s account, profile, call history and sessions at all nodes. It works for any user of the project, with or without an account.</p>
-      <div className="edge-form">
-        <label className="login-field">
-          <span>ID of the user to erase</span>
-          <input value={typed} onChange={(e) => setTyped(e.target.value)} autoComplete="off" autoCapitalize="none" spellCheck={false} />
-        </label>
-        {!['', '.', '..'].includes(id) && <Confirm key={id} label="Erase" warning={`The data of ${asText(id)} cannot be brought back.`} onConfirm={erase} />}
-      </div>
-      {problem}
-      <div role="status">
-        {receipt && <><p className="console-hint">The mesh has answered with this receipt. It lists what could not be erased, if anything.</p><pre className="receipt">{JSON.stringify(receipt, null, 2)}</pre></>}
-      </div>
-    </Card>
   )
 }

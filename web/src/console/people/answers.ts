@@ -31,4 +31,16 @@ export interface Missing {
   problem: string
 }
 
-export const missingText = (missing: Missing[]) => missing.map((m) => `${m.node}: ${m.problem}`).join('; ')
+export const missingText = (missing: Missing[]) => `It lacks the part of ${missing.map((m) => `${m.node} (${m.problem})`).join(', ')}.`
+
+/** DELETE /v1/users/{id}. */
+export interface Receipt {
+  nodes_not_reached: string[]
+}
+
+const folded = (name: string) => name.normalize('NFC').toLowerCase().split(/\s+/).join(' ')
+
+/** Returns the accounts whose name a text is, unless it is the ID of one. */
+export function namedBy(text: string, accounts: Account[]): Account[] {
+  return accounts.some((a) => a.user === text) ? [] : accounts.filter((a) => folded(a.name) === folded(text))
+}

@@ -3,7 +3,7 @@ import { useCallback, useState } from 'react'
 import { fetchJSON } from '../answer'
 import { asText, count, timeText, visible } from '../format'
 import { Incomplete, Pending, useGated } from '../gate'
-import { missingText } from '../people/answers'
+import { missingText, type Missing } from '../people/answers'
 import { Table } from '../tables'
 import type { Polled } from '../usePoll'
 import { pathOf, type Activity, type Recording } from './answers'
@@ -58,12 +58,13 @@ function RecordingList({ id }: { id: string }) {
   const [pages, setPages] = useState([''])
   const after = pages.at(-1)!
   const answer = useGated(useCallback((token: string, signal: AbortSignal) => (
-    fetchJSON<{ recordings: Recording[]; next?: string }>(`${pathOf(id, 'recordings')}?after=${encodeURIComponent(after)}`, token, signal, fetch)
+    fetchJSON<{ recordings: Recording[]; next?: string; missing?: Missing[] }>(`${pathOf(id, 'recordings')}?after=${encodeURIComponent(after)}`, token, signal, fetch)
   ), [id, after]), Boolean)
-  const { recordings, next } = answer.value ?? {}
+  const { recordings, next, missing } = answer.value ?? {}
   return (
     <>
       <Pending answer={answer} waiting="Loading the recordings…" />
+      {missing && <Incomplete hint={missingText(missing)} />}
       {recordings && (
         <Table
           label="Recordings" empty="The project has no recordings." head={['Room', 'Started', 'Length', 'State', 'Files']}

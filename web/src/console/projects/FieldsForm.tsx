@@ -1,8 +1,9 @@
 // The fields of a project, as the operator's form and as a list for its administrator.
 import { useId, useState, type FormEvent } from 'react'
 import { visible } from '../format'
-import { pathOf, type Project, type Webhook } from './answers'
-import { entryOf, hidden, patchOf, type Edits, type Entry, type Field, type Group } from './fields'
+import type { Project, Webhook } from './answers'
+import { entryOf, hidden, isSecret, type Edits, type Entry, type Field, type Group, type Originals } from './fields'
+import { Conflict, save } from './save'
 import { useChange } from './useChange'
 
 interface Shown {
@@ -12,6 +13,7 @@ interface Shown {
 
 export function FieldsForm({ what, groups, project, onSaved }: Shown & { what: string; onSaved(project: Project): void }) {
   const [edits, setEdits] = useState<Edits>({})
+  const [originals, setOriginals] = useState<Originals>({})
   const [saves, setSaves] = useState(0)
   const { run, busy, problem } = useChange(`The ${what} were not saved.`)
   const edited = Object.values(edits).some((entry) => entry !== undefined)
@@ -19,8 +21,19 @@ export function FieldsForm({ what, groups, project, onSaved }: Shown & { what: s
     e.preventDefault()
     if (!edited) return
     run(async (send) => {
-      onSaved((await send<{ project: Project }>(pathOf(project.id), { method: 'PATCH', body: patchOf(groups, edits) })).project)
-      setEdits((now) => Object.fromEntries(Object.entries(now).filter(([path, entry]) => entry !== edits[path]))) // What was typed meanwhile stays.
+      const saved = await save(send, groups, edits, originals, project).catch((err: unknown) => {
+        if (err instanceof Conflict) {
+          onSaved(err.project)
+          setEdits((now) => ({ ...now, ...Object.fromEntries(err.fields.map((f) => [f.path, undefined])) }))
+        }
+        throw err
+      })
+      onSaved(saved)
+      // What was typed meanwhile stays, as a change of what has just been sent.
+      setEdits((now) => Object.fromEntries(Object.entries(now).filter(([path, entry]) => entry !== edits[path])))
+      const sent = groups.flatMap((g) => g.fields).filter((f) => edits[f.path] !== undefined)
+        .map((f) => [f.path, { entry: f.kind === 'webhooks' ? edits[f.path]! : entryOf(saved, f), version: saved.version }] as const)
+      setOriginals((now) => ({ ...now, ...Object.fromEntries(sent) }))
       setSaves(saves + 1)
     })
   }
@@ -33,9 +46,12 @@ export function FieldsForm({ what, groups, project, onSaved }: Shown & { what: s
           {group.fields.map((field) => {
             const stored = entryOf(project, field)
             const entry = edits[field.path] ?? stored
-            const onEdit = (next?: Entry) => setEdits((now) => ({ ...now, [field.path]: next }))
+            const onEdit = (next?: Entry) => {
+              if (edits[field.path] === undefined) setOriginals((now) => ({ ...now, [field.path]: { entry: stored, version: project.version } }))
+              setEdits((now) => ({ ...now, [field.path]: next }))
+            }
             if (typeof entry !== 'string') return <Webhooks key={field.path} webhooks={entry} project={project} onEdit={onEdit} />
-            if (field.kind === 'secret' || field.kind === 'file') return <Secret key={`${field.path} ${saves}`} field={field} entry={entry} isStored={stored === hidden} onEdit={onEdit} />
+            if (isSecret(field)) return <Secret key={`${field.path} ${saves}`} field={field} entry={entry} isStored={stored === hidden} onEdit={onEdit} />
             return (
               <label key={field.path} className="login-field">
                 <span>{field.label}</span>
@@ -48,7 +64,7 @@ export function FieldsForm({ what, groups, project, onSaved }: Shown & { what: s
       {problem}
       <div className="console-actions">
         <button type="submit" className="button primary" aria-disabled={busy}>Save {what}</button>
-        <p role="status">{busy ? 'Saving…' : edited ? 'Not saved yet.' : saves > 0 && 'Saved.'}</p>
+        <p role="status">{busy ? 'Saving…' : edited ? 'Not saved yet.' : saves > 0 && !problem && 'Saved.'}</p>
       </div>
     </form>
   )

@@ -1,7 +1,8 @@
 // A project's API keys, and the token of its administrator.
 import { useRef, type FormEvent } from 'react'
 import { asText, timeText } from '../format'
-import { useAccess } from '../gate'
+import { Incomplete, useAccess } from '../gate'
+import { missingText } from '../people/answers'
 import { Table } from '../tables'
 import { pathOf, type Activity, type Key, type Project } from './answers'
 import { useKnown } from './known'
@@ -40,6 +41,7 @@ export function Keys({ project: { id, keys }, readOnly, activity, onChanged }: P
   })
   return (
     <Card title="API keys">
+      {activity?.missing && <Incomplete hint={`A key may have been used later than this list says. ${missingText(activity.missing)}`} />}
       <Table
         label="API keys" empty="The project has no key." head={['Key', 'Name', 'Created', 'Last used', 'Action']}
         rows={keys.map((k) => ({
@@ -72,7 +74,8 @@ export function AdminToken({ project, onChanged }: Props) {
   const reveal = useReveal()
   const { run, problem } = useChange('No token was created.')
   const make = () => run(async (send) => {
-    const { admin_token: token } = await send<{ admin_token: string }>(pathOf(project.id, 'admin-token'), { method: 'POST' })
+    const body = project.admin_token ? undefined : { version: project.version } // Somebody else may have created one meanwhile.
+    const { admin_token: token } = await send<{ admin_token: string }>(pathOf(project.id, 'admin-token'), { method: 'POST', body })
     reveal({ title: 'The token is ready', token })
     if (own) access.replace(token)
     else onChanged()

@@ -3,7 +3,8 @@ import { useCallback, useEffect, useRef, useState } from 'react'
 import { AlertIcon } from '../../ui/icons'
 import { fetchJSON } from '../answer'
 import { asText, timeText } from '../format'
-import { Pending, useGated } from '../gate'
+import { Incomplete, Pending, useGated } from '../gate'
+import { missingText } from '../people/answers'
 import { hashOf, type Route } from '../route'
 import { Table } from '../tables'
 import { Deliveries, Participants, Recordings } from './Activity'
@@ -39,6 +40,7 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
   // An answer that was under way during a change is older than the result of that change.
   const polled = answer.value?.project
   const project = saved && polled && saved.version > polled.version ? saved : polled
+  const missing = answer.value?.missing
   const exists = project && !isGone(project)
   const readOnly = Boolean(own) && project?.state === 'suspended'
   const settings = settingGroups.filter((g) => id !== defaultId || !g.configured)
@@ -56,6 +58,7 @@ export function ProjectPage({ id, route }: { id: string; route: Route }) {
         {project?.state === 'suspended' && <p className="console-hint">Nobody can join, and requests with its keys are refused. Its data stays.</p>}
         {project && !exists && <p className="console-hint">{project.state === 'deleting' && 'The nodes are deleting its data. '}Only its usage stays.</p>}
         {exists && <Now project={project} now={answer.value?.now} />}
+        {missing && <Incomplete hint={exists ? missingText(missing) : `These nodes delete their part when they return: ${missing.map((m) => m.node).join(', ')}`} />}
       </section>
       {project?.state === 'active' && <Rooms id={id} inRoutes={inRoutes} />}
       {(project || answer.problem?.status === 404) && <Usage id={id} route={route} />}

@@ -1,7 +1,8 @@
 // The views of projects: the operator's list, and the page of one.
 import { useCallback, type FormEvent } from 'react'
 import { fetchJSON } from '../answer'
-import { Pending, useGated } from '../gate'
+import { Incomplete, Pending, useGated } from '../gate'
+import { missingText } from '../people/answers'
 import { go, hashOf, type Route } from '../route'
 import { Table } from '../tables'
 import type { Polled } from '../usePoll'
@@ -37,24 +38,28 @@ const isShort = (use: Map<string, unknown>) => use.size <= 20
 function ProjectTable({ projects }: { projects: Project[] }) {
   const ids = projects.map((p) => p.id).join()
   const use = useGated(useCallback(async (token: string, signal: AbortSignal) => {
-    const found = new Map<string, Detail['now']>()
+    const found = new Map<string, Detail>()
     for (const left = ids.split(','); left.length > 0;) {
-      await Promise.all(left.splice(0, atOnce).map(async (id) => found.set(id, (await fetchJSON<Detail>(pathOf(id), token, signal, fetch, patienceMs)).now)))
+      await Promise.all(left.splice(0, atOnce).map(async (id) => found.set(id, await fetchJSON<Detail>(pathOf(id), token, signal, fetch, patienceMs))))
     }
     return found
   }, [ids]), isShort)
   const joinsOf = useJoins(allId)
+  const missing = new Map([...(use.value?.values() ?? [])].flatMap((d) => d.missing ?? []).map((m) => [m.node, m]))
   return (
-    <Table
-      label="Projects" empty="" head={['Project', 'ID', 'State', ...loadLabels]}
-      rows={projects.map((p) => ({
-        key: p.id,
-        cells: [
-          <a key="p" className="console-link" href={hashOf({ projects: p.id })}><bdi>{titleOf(p)}</bdi></a>,
-          p.id, <State key="s" project={p} />, ...loadCells({ project: p, now: use.value?.get(p.id) }, joinsOf(p.id)),
-        ],
-      }))}
-    />
+    <>
+      {missing.size > 0 && <Incomplete hint={missingText([...missing.values()])} />}
+      <Table
+        label="Projects" empty="" head={['Project', 'ID', 'State', ...loadLabels]}
+        rows={projects.map((p) => ({
+          key: p.id,
+          cells: [
+            <a key="p" className="console-link" href={hashOf({ projects: p.id })}><bdi>{titleOf(p)}</bdi></a>,
+            p.id, <State key="s" project={p} />, ...loadCells({ project: p, now: use.value?.get(p.id)?.now }, joinsOf(p.id)),
+          ],
+        }))}
+      />
+    </>
   )
 }
 

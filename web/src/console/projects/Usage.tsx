@@ -4,6 +4,7 @@ import uPlot from 'uplot'
 import { download } from '../../ui/download'
 import { fetchJSON, type FileAnswer } from '../answer'
 import { Incomplete, Pending, useGated } from '../gate'
+import { missingText } from '../people/answers'
 import { draw, looksIn } from '../plot'
 import { go, type Route } from '../route'
 import { Table } from '../tables'
@@ -26,6 +27,7 @@ export function Usage({ id, route }: { id: string; route: Route }) {
     return { month, ...(await fetchJSON<Used>(usagePath(id, month), token, signal, fetch, patienceMs)) }
   }, [id, month]), mayGrow)
   const rows = answer.value?.month === month ? answer.value.usage : undefined
+  const missing = answer.value?.missing
   const { run, busy, problem } = useChange('The export failed.')
   const save = () => run(async (send) => {
     const { content, headers } = await send<FileAnswer>(`${usagePath(id, month)}&format=csv`, { asFile: true })
@@ -45,7 +47,9 @@ export function Usage({ id, route }: { id: string; route: Route }) {
     >
       <Pending answer={{ ...answer, current: Boolean(rows) }} waiting="Loading the usage…" titles={{ 409: 'Usage is not stored.', 503: 'The database is unavailable.' }} />
       {problem}
-      {rows && !answer.value?.complete && <Incomplete hint="Not every node has flushed its counters, so the figures may still grow." />}
+      {rows && !answer.value?.complete && (
+        <Incomplete hint={`Not every node has flushed its counters, so the figures may still grow. ${missing ? missingText(missing) : ''}`} />
+      )}
       {rows && (rows.length === 0 ? <p className="console-hint">No usage in this month.</p> : <Sums rows={rows} month={month} ofAll={id === allId} />)}
     </Card>
   )

@@ -48,6 +48,8 @@ export interface Detail {
   project: Project
   /** Absent if the node cannot tell. */
   now?: Omit<Limits, 'requests'>
+  /** The nodes that now lacks, or that may still have the data of a deleted project. */
+  missing?: Missing[]
 }
 
 export interface Created {
@@ -79,6 +81,7 @@ export interface Used {
   /** Every node has flushed its counters. */
   complete: boolean
   usage: UsageRow[]
+  missing?: Missing[]
 }
 
 export interface Activity {

@@ -15,6 +15,8 @@ export interface Group {
   title: string
   hint: string
   fields: Field[]
+  /** What the node takes 0 in its numbers for. The form refuses 0, which looks like "nothing". */
+  zero?: string
   /** The default project has these settings in the configuration files. */
   configured?: boolean
 }
@@ -22,6 +24,7 @@ export interface Group {
 export const limitGroups: Group[] = [{
   title: 'Mesh-wide quotas',
   hint: 'An empty field means no limit.',
+  zero: 'no limit',
   fields: [
     { path: 'limits.participants', label: 'Participants', kind: 'whole' },
     { path: 'limits.rooms', label: 'Open rooms', kind: 'whole' },
@@ -32,6 +35,7 @@ export const limitGroups: Group[] = [{
 }, {
   title: 'Bitrate ceilings',
   hint: 'For each participant, at least 64, and about 150 for video. An empty field means no ceiling.',
+  zero: 'no ceiling',
   fields: [
     { path: 'limits.subscriber_kbit', label: 'Receiving, kbit/s', kind: 'whole' },
     { path: 'limits.publisher_kbit', label: 'Sending, kbit/s', kind: 'whole' },
@@ -51,6 +55,7 @@ export const settingGroups: Group[] = [
   {
     title: 'Retention in days',
     hint: 'An empty field means the retention in the configuration files. Older data is deleted.',
+    zero: 'the retention in the configuration files',
     configured: true,
     fields: [
       { path: 'settings.keep.history_days', label: 'Calls', kind: 'whole' },
@@ -108,6 +113,11 @@ export type Entry = string | Webhook[]
 /** The entries that the operator has changed, by their paths. Only these are sent, so that a form does not undo what somebody else has changed. */
 export type Edits = Partial<Record<string, Entry>>
 
+/** What each edited field had when its editing began, and in which version of the project. */
+export type Originals = Partial<Record<string, { entry: Entry; version: number }>>
+
+export const isSecret = ({ kind }: Field) => kind === 'secret' || kind === 'file'
+
 type Tree = Record<string, unknown>
 
 export function entryOf(project: object, { path, kind }: Field): Entry {
@@ -117,22 +127,36 @@ export function entryOf(project: object, { path, kind }: Field): Entry {
 }
 
 /** Returns null for an empty entry, which removes the field. */
-function valueOf({ kind }: Field, entry: Entry): unknown {
+function valueOf({ zero }: Group, { kind, label }: Field, entry: string): unknown {
   const filled = <T extends { length: number }>(value: T) => (value.length > 0 ? value : null)
-  if (typeof entry !== 'string') return filled(entry.map(({ url, key }) => ({ url: url.trim(), key: key || undefined })))
-  if (kind === 'whole' || kind === 'number') return Number(entry) || null
   if (kind === 'list') return filled(entry.split(/[\s,]+/).filter(Boolean))
-  return filled(kind === 'text' ? entry.trim() : entry)
+  if (kind !== 'whole' && kind !== 'number') return filled(kind === 'text' ? entry.trim() : entry)
+  if (entry.trim() === '') return null
+  if (Number(entry) === 0) throw new Error(`${label}: 0 would mean ${zero}. For that, empty the field; otherwise enter a number above 0`)
+  return Number(entry)
 }
 
-export function patchOf(groups: Group[], edits: Edits): object {
+/** Returns the receivers of one list that the other lacks, or undefined for none. */
+export function onlyIn(list: Webhook[], other: Webhook[]): Webhook[] | undefined {
+  const tidy = (hooks: Webhook[]) => hooks.map(({ url, key }) => ({ url: url.trim(), key: key || undefined }))
+  const rest = tidy(list).filter((a) => !tidy(other).some((b) => a.url === b.url && a.key === b.key))
+  return rest.length > 0 ? rest : undefined
+}
+
+/** Throws for a number that is 0. */
+export function patchOf(groups: Group[], edits: Edits, originals: Originals = {}): object {
   const patch: Tree = {}
-  for (const field of groups.flatMap((g) => g.fields)) {
+  for (const group of groups) for (const field of group.fields) {
     const entry = edits[field.path]
     if (entry === undefined) continue
+    if (typeof entry !== 'string') {
+      const before = (originals[field.path]?.entry ?? []) as Webhook[]
+      Object.assign(patch, { add_webhooks: onlyIn(entry, before), remove_webhooks: onlyIn(before, entry) })
+      continue
+    }
     const names = field.path.split('.')
     const last = names.pop()!
-    names.reduce((tree, name) => (tree[name] ??= {}) as Tree, patch)[last] = valueOf(field, entry)
+    names.reduce((tree, name) => (tree[name] ??= {}) as Tree, patch)[last] = valueOf(group, field, entry)
   }
   return patch
 }

@@ -11,16 +11,28 @@ describe('the forms of a project', () => {
     const entries = [...limitGroups, ...settingGroups].flatMap((g) => g.fields).map((f) => [f.path, entryOf(project, f)] as const)
     expect(Object.fromEntries(entries.filter(([, entry]) => entry.length > 0))).toEqual({ 'limits.mbit': '2.5', 'settings.codecs': 'audio/opus, video/VP8', 'settings.push.apns.key': '(hidden)' })
   })
-  it('remove a limit that is empty or zero, and leave those alone that were not edited', () => {
-    expect(patchOf(limitGroups, { 'limits.rooms': '', 'limits.requests': '0', 'limits.mbit': '0.5' })).toEqual({ limits: { rooms: null, requests: null, mbit: 0.5 } })
+  it('remove a limit that is empty, and leave those alone that were not edited', () => {
+    expect(patchOf(limitGroups, { 'limits.rooms': '', 'limits.mbit': '0.5' })).toEqual({ limits: { rooms: null, mbit: 0.5 } })
+  })
+  const numbers = [...limitGroups, ...settingGroups].flatMap((g) => g.fields).filter((f) => ['whole', 'number'].includes(f.kind))
+  it.each(numbers)('refuse 0 for $path, and say what it would mean', ({ path, label }) => {
+    const meaning = path.startsWith('limits') ? /no (limit|ceiling)/ : /configuration files/
+    for (const part of [label, meaning]) {
+      expect(() => patchOf([...limitGroups, ...settingGroups], { [path]: '0' })).toThrow(part)
+    }
   })
   it('send a secret only if it was edited, and then unchanged', () => {
     const edits = { 'settings.oidc.issuer': ' https://a ', 'settings.oidc.client_secret': undefined, 'settings.push.apns.key': 'key\n', 'settings.push.fcm.credentials': '' }
     expect(patchOf(settingGroups, edits)).toStrictEqual({ settings: { oidc: { issuer: 'https://a' }, push: { apns: { key: 'key\n' }, fcm: { credentials: null } } } })
   })
-  it('send lists whole', () => {
-    const edits = { 'settings.regions': 'eu-west,us-east , ', 'settings.codecs': ' ', 'settings.webhooks': [{ url: 'https://a ', key: '' }] }
-    expect(JSON.stringify(patchOf(settingGroups, edits))).toBe('{"settings":{"codecs":null,"regions":["eu-west","us-east"],"webhooks":[{"url":"https://a"}]}}')
+  it('send codecs and regions whole, and of the receivers only those that have changed', () => {
+    const [kept, gone] = [{ url: 'https://kept' }, { url: 'https://gone', key: 'k' }]
+    const edits = {
+      'settings.regions': 'eu-west,us-east , ', 'settings.codecs': ' ', 'settings.webhooks': [kept, { url: 'https://a ', key: '' }],
+    }
+    expect(patchOf(settingGroups, edits, { 'settings.webhooks': { entry: [kept, gone], version: 1 } })).toEqual({
+      settings: { codecs: null, regions: ['eu-west', 'us-east'] }, add_webhooks: [{ url: 'https://a' }], remove_webhooks: [gone],
+    })
   })
 })
 
