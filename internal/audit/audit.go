@@ -136,8 +136,8 @@ func (l *Log) loseLocked(reason string) {
 
 // Run writes entries until ctx ends, and then the queued ones. It returns nil.
 func (l *Log) Run(ctx context.Context) error {
-	if f, ok := l.to.(*logFile); ok {
-		if err := l.recent.load(f.name); err != nil {
+	for _, name := range l.files() {
+		if err := l.recent.load(name); err != nil {
 			l.log.Warn("earlier lines of the audit log cannot be read, so the console lacks them", "err", err)
 		}
 	}
@@ -208,14 +208,18 @@ func Visible(b []byte) []byte {
 
 // write reports false if the line is lost, because too many wait for the destination.
 func (l *Log) write(at time.Time, e Entry) bool {
-	if l.backlog.full(e.Actor == "") {
-		return false
-	}
 	line := Line{
 		Time: at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), Msg: "audit", Node: l.node, Project: e.Project,
 		Actor: short(e.Actor), Identity: short(e.Identity), Address: short(e.Address), Action: short(e.Action),
 		Object: short(e.Object), Change: short(e.Change), Outcome: short(e.Outcome), Request: short(e.Request), Values: e.Values,
 	}
+	if l.backlog.full(e.Actor == "") {
+		if e.Action != Lost { // That one is tried again.
+			l.copyToNodeLog(&line)
+		}
+		return false
+	}
+	l.copyToNodeLog(&line)
 	text := line.encode()
 	l.recent.add(line, len(text))
 	if l.backlog.add(text); l.backlog.retry == nil {

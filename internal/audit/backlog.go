@@ -33,7 +33,7 @@ func (b *backlog) add(line []byte) {
 
 func (b *backlog) erase(e *erasure) {
 	for i, line := range b.lines {
-		if changed := withoutIdentity(line, e.project, e.identity); changed != nil {
+		if changed := edited(line, e.edit); changed != nil {
 			b.lines[i], b.bytes = changed, b.bytes-len(line)+len(changed)
 		}
 	}
@@ -60,11 +60,15 @@ func (l *Log) flush() {
 	b.failure.Store(nil)
 }
 
-// abandonBacklog moves the backlog to the node's own log.
+// abandonBacklog moves the backlog to the node's own log, without its people: no erasure reaches that.
 func (l *Log) abandonBacklog() {
 	b := &l.backlog
 	for _, line := range b.lines {
 		l.metrics.lost.WithLabelValues(lostWrite).Inc()
+		line = edited(line, func(whole *Line) bool {
+			*whole = *whole.anonymous()
+			return true
+		})
 		l.log.Error("a line is missing in the audit log", "line", string(bytes.TrimSpace(line)))
 	}
 	if len(b.lines) > 0 && l.missing > 0 {

@@ -12,7 +12,8 @@
 //
 // # Entry points
 //
-// [New], [Log.Run], [Log.Add], [Log.Erase], [Log.Recent]. Actions are the constants of this package; docs/operations/security.md explains each (verified by a test).
+// [New], [Log.Run], [Log.Add], [Log.Erase], [Log.EraseEarlier], [Log.Recent]; [Destination], [DefaultDestination].
+// Actions are the constants of this package; docs/operations/security.md explains each (verified by a test).
 //
 // # Goroutines
 //

@@ -52,8 +52,8 @@ func TestEraseALongIdentity(t *testing.T) {
 	for _, identity := range []string{id, mesh.DevicePrefix(id) + "0123456789ab"} {
 		text, err := json.Marshal(map[string]string{"msg": "audit", "identity": identity, "object": Participant("r", identity)[:maxValue]})
 		require.NoError(t, err)
-		without := string(withoutIdentity(text, "", id))
+		without := string(edited(text, func(l *Line) bool { return l.erase(id) }))
 		require.Equal(t, 2, strings.Count(without, erased), without)
-		require.Nil(t, withoutIdentity(text, "", "y"+id[1:]))
+		require.Nil(t, edited(text, func(l *Line) bool { return l.erase("y" + id[1:]) }))
 	}
 }

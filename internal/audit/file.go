@@ -12,6 +12,8 @@ type logFile struct {
 	name string
 	file *os.File
 	torn bool // the file ends in the middle of a line
+
+	nodeLog io.Writer // set only by DefaultDestination
 }
 
 // Destination returns the destination of the audit log: the named file, or the node's log. The file may be rotated by other programs.
@@ -58,8 +60,10 @@ func endsWithinLine(name string) bool {
 // returns an error along with the full length.
 func (f *logFile) Write(b []byte) (int, error) {
 	var stale error
-	if f.moved() {
-		if err := f.open(); err != nil {
+	if f.rotateIfFull(); f.moved() {
+		if err := f.open(); err != nil && f.file == nil {
+			return 0, err
+		} else if err != nil {
 			stale = fmt.Errorf("audit.file: still writing to the file that was rotated: %w", err)
 		}
 	}

@@ -129,12 +129,12 @@ func (r *recent) load(name string) error {
 	return err
 }
 
-func (r *recent) erase(project mesh.Project, identity string) {
+func (r *recent) erase(edit lineEdit) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for from, k := range r.sources {
-		for i := 0; from.project == project && i < len(k.lines); i++ {
-			k.lines[i].erase(identity)
+	for _, k := range r.sources {
+		for i := range k.lines {
+			edit(&k.lines[i].Line)
 		}
 	}
 }

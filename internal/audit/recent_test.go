@@ -48,7 +48,9 @@ func TestRecentLinesOutlastARestart(t *testing.T) {
 
 func TestErasureCoversRecentLines(t *testing.T) {
 	l := logOf(t, "", Entry{Actor: "admin", Object: User("bob"), Request: "1"}, Entry{Project: "shop", Actor: "admin", Object: User("bob"), Request: "2"})
-	l.erase(&erasure{identity: "bob", done: make(chan struct{})})
+	go func() { l.next(<-l.queue) }()
+	_, err := l.Erase(t.Context(), mesh.DefaultProject, "bob")
+	require.NoError(t, err)
 	require.Equal(t, []string{"user/bob", "user/(erased)"}, recentObjects(l, Query{Limit: 9}))
 }
 

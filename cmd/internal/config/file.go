@@ -234,7 +234,7 @@ type File struct {
 	} `yaml:"log"`
 	// The [audit log](../operations/security.md), which has a line of JSON for each administrative action.
 	Audit struct {
-		// The path of the audit log. The node opens it again after a rotation. Default: the node's log, with `"msg":"audit"`.
+		// The path of the audit log. The node opens it again after a rotation. Default: `audit.log` in `data_dir`, and the node's log, with `"msg":"audit"` and without the names of users.
 		File string `yaml:"file"`
 	} `yaml:"audit"`
 	// OpenTelemetry traces that show [what delays a join](../runbook/trace-a-join.md).
