@@ -134,7 +134,8 @@ func code(_ any, err error) string {
 func TestInvitationIsGoodForOneUse(t *testing.T) {
 	inWorld(t, func(t *testing.T, w world) {
 		ctx, withdrawn := t.Context(), w.invite(Invitee{Name: "Alice Example"})
-		c := w.invite(Invitee{Name: " alice  example "})
+		require.Equal(t, "exists", code(w.Invite(ctx, Invitee{Name: " ALICE  example "})), "she may be a namesake")
+		c := w.invite(Invitee{Name: " alice  example ", Replace: true})
 		for _, guess := range []string{"", ".", withdrawn, c[:len(c)-1], c + "a", c + "..", accountOf(c), "\x00" + c, strings.Repeat(".", 1000)} {
 			require.Equal(t, "no_invitation", code(w.Open(ctx, guess)), guess)
 		}
@@ -155,13 +156,14 @@ func TestInvitationIsGoodForOneUse(t *testing.T) {
 		late := w.invite(Invitee{Name: "Bob"})
 		time.Sleep(invitationTTL)
 		require.Equal(t, "expired", code(w.Open(ctx, late)))
+		w.invite(Invitee{Name: "Bob"})
 	})
 }
 
 func TestNameHasOneSpelling(t *testing.T) {
 	who := Invitee{Name: " Jose\u0301   Mu\u0308ller\n"}
 	require.NoError(t, who.Complete())
-	require.Equal(t, Invitee{Name: "José Müller", User: "josé-müller"}, who)
+	require.Equal(t, Invitee{Name: "José Müller", User: "josé-müller", byName: true}, who)
 }
 
 func TestFirstInvitation(t *testing.T) {

@@ -42,10 +42,23 @@ type invitation struct {
 type Invitee struct {
 	Name string `json:"name"` // may be empty for an account that exists
 	User string `json:"user"` // default: UserOf(Name)
-	// Replace allows an account that has passkeys. They are replaced when the invitation is used.
+	// Replace allows an account that has an open invitation, or passkeys. These are replaced when the new one is used.
 	Replace bool `json:"replace"`
 
 	Attributes map[string]string `json:"-"` // of an account without passkeys
+
+	byName bool // Complete has chosen User
+}
+
+// mayBeAnother reports whether the invitee may be another person than the one whose account has the same ID.
+func (i *Invitee) mayBeAnother(a *Account) bool {
+	name := UserOf(i.Name)
+	return i.byName || name != "" && name != UserOf(a.Name) && name != a.User
+}
+
+// isInvited reports whether the invitation that the account has of an operator still works.
+func (a *Account) isInvited() bool {
+	return slices.ContainsFunc(a.Invitations, func(i invitation) bool { return i.By == "" && time.Now().Before(i.ExpiresAt) })
 }
 
 // Complete gives the name one spelling, however its accents and spaces were typed, and fills in the user. It fails unless both are valid.
@@ -54,6 +67,7 @@ func (i *Invitee) Complete() error {
 		return err
 	}
 	i.Name = norm.NFC.String(strings.Join(strings.Fields(i.Name), " "))
+	i.byName = i.byName || i.User == ""
 	if i.User = cmp.Or(i.User, UserOf(i.Name)); i.User == "" {
 		return invalid("name has no letter or digit: give the name that others will see")
 	}
@@ -91,8 +105,8 @@ func (e *edit) invite(kind Kind, by string, ttl time.Duration) (invitation, stri
 	return i, e.ID + "." + secret
 }
 
-// Invite makes an invitation, which withdraws the person's earlier one. Errors: ErrExists, ErrNoAccount if there is nothing to replace, and those of
-// the Store.
+// Invite makes an invitation, which withdraws the person's earlier one. Errors: ErrExists, ErrInvited if that one may be
+// a namesake's, ErrNoAccount if there is nothing to replace, and those of the Store.
 func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 	if err := who.Complete(); err != nil {
 		return nil, err
@@ -109,10 +123,13 @@ func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 			e.Account = &Account{ID: random(), User: who.User, Name: cmp.Or(who.Name, who.User), CreatedAt: time.Now().UTC()}
 		}
 		kind := KindRecovery
-		if len(e.Passkeys) == 0 {
-			kind, e.Attributes = KindNew, who.Attributes
-		} else if !who.Replace {
+		switch {
+		case !who.Replace && len(e.Passkeys) > 0:
 			return ErrExists
+		case !who.Replace && e.isInvited() && who.mayBeAnother(e.Account):
+			return ErrInvited
+		case len(e.Passkeys) == 0:
+			kind, e.Attributes = KindNew, who.Attributes
 		}
 		i, code = e.invite(kind, "", invitationTTL)
 		return nil

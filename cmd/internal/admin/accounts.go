@@ -37,6 +37,8 @@ func (f *outputFlags) askAccounts(ctx context.Context, method, path string, body
 		return cli.UsageError("the admin token is missing or wrong: set MERIDIAN_ADMIN_TOKEN or --admin-token, or use --config on the node's machine")
 	case refused.Text == account.ErrExists.Text:
 		return cli.UsageError("%s: for a namesake choose another with --id; for the same person, who has lost all devices, add --replace", refused.Text)
+	case refused.Text == account.ErrInvited.Text:
+		return cli.UsageError("%s: for a namesake choose another with --id; to withdraw the same person's link, add --replace", refused.Text)
 	case refused.Text == api.ErrNoRole.Text:
 		return cli.UsageError("--role is missing: %s", refused.Hint)
 	default:
