@@ -58,13 +58,14 @@ func NewDatabase(ctx context.Context, c Config, self mesh.NodeID, dir string) er
 }
 
 func writes(r *store.Request) bool {
-	return r.Update != nil || r.Journal != nil || r.Erase != "" || r.Expire != nil || r.DeleteProject || r.Links.Writes() || r.Accounts.Writes()
+	return r.Update != nil || r.Journal != nil || r.Erase != "" || r.Delist != nil || r.Expire != nil ||
+		r.DeleteProject || r.Links.Writes() || r.Accounts.Writes()
 }
 
 // do executes a request.
 func (d *database) do(ctx context.Context, r *store.Request) (*store.Response, error) {
 	timeout := db.Timeout
-	if r.Erase != "" {
+	if r.Erase != "" || r.Delist != nil || r.Traces != "" {
 		timeout = db.OpenTimeout
 	}
 	return d.within(ctx, timeout, r)
@@ -176,7 +177,7 @@ func (d *database) serve(ctx context.Context, r *store.Request) (*store.Response
 // needsCheckpoint reports whether an answer has to wait for a checkpoint, because it takes a right away.
 func needsCheckpoint(r *store.Request, out *store.Response) bool {
 	return r.Update != nil && restricts(r.Update, out) || r.Erase != "" || r.Links != nil && (r.Links.Remove || r.Links.Change != nil) ||
-		r.Accounts != nil && r.Accounts.Confirm
+		r.Accounts != nil && r.Accounts.Confirm || r.Delist != nil && len(out.Users) > 0
 }
 
 // DatabaseStatus describes the database as one node sees it.

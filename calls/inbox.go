@@ -54,11 +54,12 @@ type delivery struct {
 	reviewed uint64              // guarded by mu; shared.revoked when they were last compared with the revocations
 }
 
-// Message is an event of a call, or a presence.
+// Message is an event of a call, a presence, or the settings of the device's own user.
 type Message struct {
 	Event    call.Event
 	Call     *call.Call
 	Presence *user.Presence
+	Settings *user.User
 }
 
 // Inbox has the messages for one connection of a device. All its fields but the first four are guarded by tenant.mu.
@@ -74,6 +75,7 @@ type Inbox struct {
 	unacked   map[string]time.Time // time of each event, by its ID
 	forgotten time.Time            // of the oldest event that did not fit into unacked; zero if none
 	caughtUp  bool                 // the events from the database are queued
+	version   int64                // of the user when the inbox was opened, or as last queued; 0 if unknown
 	away      bool
 	openedAt  time.Time
 	heardAt   time.Time
@@ -134,7 +136,9 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 		return nil, errManyInboxes
 	}
 	in := &Inbox{dv: dv, who: who, device: device, wake: make(chan struct{}, 1), person: p, openedAt: dv.clock.Now(), heardAt: dv.clock.Now(), visitAt: dv.clock.Now().Add(visitInterval)}
-	p.inboxes = append(p.inboxes, in)
+	if p.inboxes = append(p.inboxes, in); p.user != nil {
+		in.version = p.user.Version
+	}
 	if who.SignIn != "" {
 		dv.signedIn[in] = struct{}{}
 	}
@@ -233,6 +237,17 @@ func (dv *delivery) deliverLocked(p *person, e *entry, old *call.Record) {
 func (p *person) tell(m Message) {
 	for _, in := range p.inboxes {
 		in.tell(m)
+	}
+}
+
+// showSettingsLocked queues the user's settings for the devices that have another version, in place of any that wait.
+func (p *person) showSettingsLocked() {
+	for _, in := range p.inboxes {
+		if in.version != p.user.Version {
+			in.version = p.user.Version
+			in.queue = slices.DeleteFunc(in.queue, func(m Message) bool { return m.Settings != nil })
+			in.tell(Message{Settings: p.user})
+		}
 	}
 }
 

@@ -49,17 +49,19 @@ type LinkTerms struct {
 
 // checkRules checks and sorts the rules that a link's owner has given.
 func checkRules(r *store.LinkRules, owner string) error {
-	if err := user.CheckList("hosts", r.Hosts, store.MaxLinkHosts); err != nil {
+	const most = store.MaxLinkHosts
+	if err := cmp.Or(user.CheckList("hosts", r.Hosts, most), r.EditHosts.Check("hosts", most)); err != nil {
 		return Invalid(err)
 	}
-	if slices.ContainsFunc(r.Hosts, call.IsGuest) {
+	if slices.ContainsFunc(slices.Concat(r.Hosts, r.EditHosts.Add), call.IsGuest) {
 		return refusalOf(call.ErrGuestHost)
 	}
 	if r.Admission != "" && !slices.Contains(store.Admissions, r.Admission) {
 		return Invalid(fmt.Errorf("admission is %.32q, but must be hosts, users or anybody", r.Admission))
 	}
-	if r.Hosts != nil {
-		r.Hosts = append([]string{}, slices.DeleteFunc(user.Sorted(r.Hosts), func(id string) bool { return id == owner })...)
+	withoutOwner := user.ListEdit{Remove: []string{owner}}
+	if r.EditHosts.Add = withoutOwner.Apply(r.EditHosts.Add); r.Hosts != nil {
+		r.Hosts = withoutOwner.Apply(r.Hosts)
 	}
 	return nil
 }
@@ -168,6 +170,10 @@ func (s *Service) ChangeLink(ctx context.Context, user, id string, rules store.L
 		return nil, errNoDatabase
 	case len(found.Links) == 0 || found.Links[0].User != user:
 		return nil, notOwnLink(found.Links, user)
+	case found.Full != "":
+		return nil, errListFull(found.Full, store.MaxLinkHosts)
+	case !rules.EditHosts.HoldsIn(found.Links[0].Hosts.All()):
+		return nil, errOldLists
 	case !follows(&found.Links[0], rules):
 		return nil, errOldLinks
 	case found.Unconfirmed:

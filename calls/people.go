@@ -2,7 +2,9 @@ package calls
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -173,6 +175,7 @@ func (ut *userTable) takeUserLocked(from mesh.NodeID, u *user.User) {
 	old := p.user
 	p.user = u
 	p.closeLostLocked()
+	p.showSettingsLocked()
 	ut.presence.watchContactsLocked(p)
 	ut.presence.showPresenceLocked(p)
 	if old != nil && old.Status != u.Status && len(p.inboxes) > 0 {
@@ -186,7 +189,8 @@ func (ut *userTable) takeUserLocked(from mesh.NodeID, u *user.User) {
 
 // Update changes a user in the database, and tells the nodes that decide by the user's settings. It returns nil for a user who does not exist.
 func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, error) {
-	if err := up.Change.Check(); err != nil {
+	edits := errors.Join(up.Contacts.Check("contacts", user.MaxList), up.Blocked.Check("blocked", user.MaxList))
+	if err := errors.Join(up.Change.Check(), edits); err != nil {
 		return nil, Invalid(err)
 	}
 	if up.Push != nil {
@@ -197,6 +201,9 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 	found, err := s.db.do(ctx, &store.Request{Update: &up})
 	if err != nil {
 		return nil, errNoDatabase
+	}
+	if found.Full != "" {
+		return nil, errListFull(found.Full, user.MaxList)
 	}
 	u := s.users.announce(found.Users, up.User)
 	if u != nil && up.Push != nil && up.Seen && u.KeepsOut(up.Device, up.Issued) {
@@ -209,7 +216,19 @@ func (s *Service) Update(ctx context.Context, up store.Update) (*user.User, erro
 	if err := s.policy.commitRestrictions(ctx, &up, found); err != nil {
 		return nil, err
 	}
+	if u != nil && (!up.Contacts.HoldsIn(u.Contacts) || !up.Blocked.HoldsIn(u.Blocked)) {
+		return nil, errOldLists
+	}
 	return u, nil
+}
+
+var errOldLists = &Refusal{
+	http.StatusServiceUnavailable, "database_away",
+	"the node with the calls database is of a release that cannot add or remove single entries", "upgrade that node",
+}
+
+func errListFull(list string, most int) *Refusal {
+	return &Refusal{http.StatusBadRequest, "invalid", fmt.Sprintf("%s would have more than %d users", list, most), "remove some first"}
 }
 
 // awaitChanges waits until the homes of users have passed their settings on, so that the next ring need not read them.

@@ -27,7 +27,8 @@ type policy struct {
 // restricts reports whether an update takes a right away. Most are told by the request alone, so that one which is repeated after a failure counts too.
 func restricts(up *store.Update, out *store.Response) bool {
 	c := &up.Change
-	return out.Narrowed || up.Remove || c.Blocked != nil && len(*c.Blocked) > 0 || c.Direct != nil && !*c.Direct ||
+	return out.Narrowed || up.Remove || len(up.Blocked.Add)+len(up.Contacts.Remove) > 0 ||
+		c.Blocked != nil && len(*c.Blocked) > 0 || c.Direct != nil && !*c.Direct ||
 		c.Status != nil && *c.Status == user.DoNotDisturb || c.VisibleTo != nil && *c.VisibleTo == user.Nobody
 }
 
@@ -40,11 +41,30 @@ func (po *policy) commitRestrictions(ctx context.Context, up *store.Update, out 
 		u := &out.Users[i]
 		k := po.keyOf(u.ID)
 		e := k.Entry(u)
-		differs := (up.Change.Blocked != nil || up.Change.Status != nil) && !slices.Equal(e.Marks, po.db.deny.view().entry(k).Marks)
+		marks := up.Change.Blocked != nil || !up.Blocked.IsZero() || up.Change.Status != nil
+		differs := marks && !slices.Equal(e.Marks, po.db.deny.view().entry(k).Marks)
 		if !restricts(up, out) && !out.Widened && !differs {
 			continue
 		}
 		if po.db.deny.change(ctx, k.Shard(), u.Origin, func(shard *denylist.Shard) { shard.Put(k, e) }) != nil {
+			return errNoQuorum
+		}
+	}
+	return nil
+}
+
+// commitEntries puts the entries of many users into the deny list, with one change of each shard.
+func (po *policy) commitEntries(ctx context.Context, origin int64, entries map[denylist.Key]denylist.Entry) error {
+	shards := map[int][]denylist.Key{}
+	for k := range entries {
+		shards[k.Shard()] = append(shards[k.Shard()], k)
+	}
+	for n, keys := range shards {
+		if po.db.deny.change(ctx, n, origin, func(shard *denylist.Shard) {
+			for _, k := range keys {
+				shard.Put(k, entries[k])
+			}
+		}) != nil {
 			return errNoQuorum
 		}
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/meridian-sfu/meridian/calls"
@@ -52,11 +53,20 @@ func (a *API) inviteUser(r *request, who *account.Invitee) (*account.Link, error
 	if call.IsGuest(who.User) {
 		return nil, errGuestID
 	}
-	if !named && !who.Replace { // A namesake must not get the calls and the history of a user of the backend.
-		has, err := r.calls.Account(r.Context(), who.User)
+	if !named && !who.Replace { // A namesake must get nothing of an erased user, nor of a user of the backend.
+		fresh, err := r.calls.FreshID(r.Context(), who.User)
 		if err != nil {
 			return nil, err
 		}
+		has, err := r.calls.Account(r.Context(), fresh)
+		if err != nil {
+			return nil, err
+		}
+		if has != nil && fresh != who.User { // The name does not lead to this account, so the refusal has to.
+			return nil, httpapi.Coded(http.StatusConflict, "exists", fmt.Sprintf("somebody of this name has the ID %q", fresh),
+				errUserTaken.Hint)
+		}
+		who.User = fresh
 		if _, _, err := r.calls.Profile(r.Context(), who.User); err == nil && has == nil {
 			return nil, errUserTaken
 		} else if err != nil && httpError(err).Code != "no_user" {

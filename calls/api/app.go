@@ -83,7 +83,8 @@ func (a *API) demo(r *request) (any, error) {
 			continue
 		}
 		others := slices.DeleteFunc(a.demoUsers(), func(other string) bool { return other == id })
-		if _, err := r.calls.Update(r.context(), store.Update{User: id, Change: user.Change{Name: new(demoName(id)), Contacts: &others}}); err != nil {
+		up := store.Update{User: id, Change: user.Change{Name: new(demoName(id))}, Contacts: user.ListEdit{Add: others}}
+		if _, err := r.calls.Update(r.context(), up); err != nil {
 			return nil, err
 		}
 	}

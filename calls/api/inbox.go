@@ -43,6 +43,7 @@ type message struct {
 	Prepare   Connection     `json:"prepare,omitzero"`
 	RingsFor  int64          `json:"rings_for_ms,omitempty"` // needs no clock that agrees with the node's
 	Presence  *user.Presence `json:"presence,omitempty"`
+	Settings  *userBody      `json:"settings,omitempty"`
 }
 
 // socket is the WebSocket of one device. Only its reader is a lasting goroutine, because the garbage collector scans the stacks of all devices.
@@ -203,6 +204,9 @@ func (s *socket) send(ctx context.Context, m *message) error {
 func (s *socket) describe(m calls.Message) *message {
 	if m.Presence != nil {
 		return &message{Type: "presence", Presence: m.Presence}
+	}
+	if m.Settings != nil {
+		return &message{Type: "settings", Settings: new(describeUser(m.Settings))}
 	}
 	out := &message{Type: string(m.Event.Type), ID: m.Event.ID, At: m.Event.At, Call: m.Call.ForUser(s.user), User: m.Event.User}
 	switch own := m.Call.Of(s.user); {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
@@ -79,9 +80,20 @@ func (a *API) listLinks(r *request) (any, error) {
 }
 
 func (a *API) changeLink(r *request) (any, error) {
-	var rules store.LinkRules
-	if err := r.decode(&rules); err != nil {
+	var body struct {
+		Hosts     json.RawMessage `json:"hosts"`
+		Admission store.Admission `json:"admission"`
+	}
+	if err := r.decode(&body); err != nil {
 		return nil, err
+	}
+	hosts, edit, err := parseList("hosts", body.Hosts)
+	if err != nil {
+		return nil, err
+	}
+	rules := store.LinkRules{Admission: body.Admission, EditHosts: edit}
+	if hosts != nil {
+		rules.Hosts = *hosts
 	}
 	l, err := r.calls.ChangeLink(r.context(), r.who.User, r.PathValue("id"), rules)
 	if err != nil {

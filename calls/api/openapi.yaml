@@ -280,12 +280,16 @@ paths:
     put:
       operationId: changeLink
       summary: Change the co-hosts of a link, or who comes in without waiting
-      description: What is missing stays. People who are in the call or wait are not affected.
+      description: What is missing stays. An array replaces all co-hosts. People who are in the call or wait are not affected.
       requestBody:
         required: true
         content:
           application/json:
-            schema: { type: object, properties: { hosts: { $ref: '#/components/schemas/CoHosts' }, admission: { $ref: '#/components/schemas/Admission' } } }
+            schema:
+              type: object
+              properties:
+                hosts: { oneOf: [{ $ref: '#/components/schemas/ListEdit' }, { $ref: '#/components/schemas/CoHosts' }] }
+                admission: { $ref: '#/components/schemas/Admission' }
       responses:
         '200': { description: The link., content: { application/json: { schema: { $ref: '#/components/schemas/Link' } } } }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -445,18 +449,27 @@ paths:
     put:
       operationId: putUser
       summary: Create a user, or change the fields that are sent
+      description: An array replaces a whole list. The user's connected devices get the result in their inboxes.
       requestBody:
         content:
           application/json:
             schema:
               allOf:
-                - { $ref: '#/components/schemas/Settings' }
-                - { type: object, properties: { where: { $ref: '#/components/schemas/Where' } } }
+                - { $ref: '#/components/schemas/Preferences' }
+                - type: object
+                  properties:
+                    contacts: { $ref: '#/components/schemas/ListChange' }
+                    blocked: { $ref: '#/components/schemas/ListChange' }
+                    where: { $ref: '#/components/schemas/Where' }
       responses: *user
     delete:
       operationId: eraseUser
       summary: Erase a user
-      description: The calls stay in the history of the others, without the user's ID and name, and without their metadata. 409 while the user is in a call. An operator with the admin token names the project, which may be suspended.
+      description: >-
+        The calls stay in the history of the others, without the user's ID and name, and without their metadata. The ID
+        leaves their contacts, and their blocks unless the user asks and can come back with that ID. 409 while the user
+        is in a call. 404 for an unknown ID that is somebody's name, and to an operator for any ID of which nothing is
+        stored. An operator with the admin token names the project, which may be suspended.
       parameters: [{ $ref: '#/components/parameters/Project' }]
       responses:
         '200': { description: The receipt., content: { application/json: { schema: { $ref: '#/components/schemas/Erasure' } } } }
@@ -536,7 +549,10 @@ paths:
     post:
       operationId: invite
       summary: Invite a person to sign in with a passkey
-      description: For backends and the admin token. `user` is by default the name in lower case, with hyphens. With `replace`, its use removes the passkeys and devices of an account.
+      description: >-
+        For backends and the admin token. `user` is by default the name in lower case, with hyphens, and with a number
+        if a former user had that ID. 409 if the ID has passkeys, or an open invitation that may be a namesake's. With
+        `replace` it withdraws that invitation, and its use removes the passkeys and devices of the account.
       parameters: [{ $ref: '#/components/parameters/Project' }]
       requestBody:
         required: true
@@ -747,6 +763,12 @@ components:
     ID: { type: string, minLength: 1, maxLength: 255, description: At most 255 bytes without control characters. }
     Time: { type: string, format: date-time }
     Users: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/ID' } }
+    ListEdit:
+      type: object
+      description: Adds and removes users, and leaves the others alone. So it undoes no concurrent change.
+      additionalProperties: false
+      properties: { add: { $ref: '#/components/schemas/Users' }, remove: { $ref: '#/components/schemas/Users' } }
+    ListChange: { oneOf: [{ $ref: '#/components/schemas/ListEdit' }, { $ref: '#/components/schemas/Users' }] }
     Invitees: { type: array, minItems: 1, maxItems: 99, items: { $ref: '#/components/schemas/ID' } }
     Metadata: { type: string, maxLength: 2048, description: At most 2048 bytes of the application. All users of the call can read them. }
     Where: { type: string, maxLength: 200, description: 'The screen on which the user decided this, for the record of consents.' }
@@ -900,7 +922,7 @@ components:
       properties:
         type:
           type: string
-          enum: [ring, answered, updated, ended, missed, presence, pong]
+          enum: [ring, answered, updated, ended, missed, presence, settings, pong]
           description: '`ended`: the ring or the call is over for this user. `missed` follows it, or comes alone if the user was busy.'
         id: { type: string, description: Of an event of a call. Acknowledge it. }
         at: { $ref: '#/components/schemas/Time' }
@@ -914,6 +936,7 @@ components:
           required: [server_url, participant_token]
           properties: { server_url: { type: string }, participant_token: { type: string } }
         presence: { $ref: '#/components/schemas/Presence' }
+        settings: { $ref: '#/components/schemas/User' }
     DeviceMessage:
       type: object
       required: [type]
@@ -934,16 +957,19 @@ components:
         keys_changed_at: { $ref: '#/components/schemas/KeysChangedAt' }
     ChosenStatus: { type: string, enum: [online, away, dnd] }
     Visibility: { type: string, enum: [contacts, everyone, nobody] }
-    Settings:
+    Preferences:
       type: object
       properties:
         name: { type: string, maxLength: 128, description: A name in the user's token replaces it. }
         status: { $ref: '#/components/schemas/ChosenStatus' }
         visible_to: { $ref: '#/components/schemas/Visibility' }
-        contacts: { $ref: '#/components/schemas/Users' }
-        blocked: { $ref: '#/components/schemas/Users' }
         direct: { type: boolean, description: "The other user of a call may learn this one's addresses, for media without the mesh." }
         unlisted: { type: boolean, description: The other members and the directory do not find the user. }
+    Settings:
+      allOf:
+        - { $ref: '#/components/schemas/Preferences' }
+        - type: object
+          properties: { contacts: { $ref: '#/components/schemas/Users' }, blocked: { $ref: '#/components/schemas/Users' } }
     User:
       allOf:
         - { $ref: '#/components/schemas/Settings' }
@@ -951,6 +977,7 @@ components:
           required: [id, devices]
           properties:
             id: { type: string }
+            version: { type: integer, description: Grows with every change. Of two copies of a user keep the higher. }
             devices: { type: array, items: { $ref: '#/components/schemas/Device' } }
             photo: { $ref: '#/components/schemas/Photo' }
             keys_changed_at: { $ref: '#/components/schemas/KeysChangedAt' }

@@ -29,10 +29,12 @@ type userBody struct {
 	Name string `json:"name,omitempty"`
 	user.Settings
 	Devices []deviceBody `json:"devices"`
+	Version int64        `json:"version"` // orders responses and messages of the inbox
 }
 
 func describeUser(u *user.User) userBody {
-	body := userBody{ID: u.ID, Name: u.Name, Settings: u.Settings, Devices: make([]deviceBody, len(u.Devices))}
+	body := userBody{ID: u.ID, Name: u.Name, Settings: u.Settings, Version: u.Version}
+	body.Devices = make([]deviceBody, len(u.Devices))
 	for i, d := range u.Devices {
 		if body.Devices[i].ID = d.ID; d.Push != nil {
 			body.Devices[i].Service = d.Push.Service
@@ -90,12 +92,22 @@ func (a *API) getUser(r *request) (any, error) {
 func (a *API) putUser(r *request) (any, error) {
 	var body struct {
 		user.Change
-		Where string `json:"where"`
+		Contacts json.RawMessage `json:"contacts"`
+		Blocked  json.RawMessage `json:"blocked"`
+		Where    string          `json:"where"`
 	}
 	if err := cmp.Or(r.subject(), r.decode(&body)); err != nil {
 		return nil, err
 	}
-	u, err := a.update(r, store.Update{Change: body.Change}, body.Where)
+	up := store.Update{Change: body.Change}
+	var err error
+	if up.Change.Contacts, up.Contacts, err = parseList("contacts", body.Contacts); err != nil {
+		return nil, err
+	}
+	if up.Change.Blocked, up.Blocked, err = parseList("blocked", body.Blocked); err != nil {
+		return nil, err
+	}
+	u, err := a.update(r, up, body.Where)
 	if err != nil {
 		return nil, err
 	}
@@ -171,11 +183,32 @@ func (a *API) putPresence(r *request) (any, error) {
 	return own, err
 }
 
+var errErased = httpapi.Coded(http.StatusUnauthorized, "unauthorized", "the token's user was erased after it was issued",
+	"sign in again: a new token makes a new user")
+
+// checkErased refuses a token from before its user's erasure, which would make the user again, or act for the next one
+// with that ID. It may only repeat the erasure, as long as there is no such user.
+func (r *request) checkErased() error {
+	if r.id.Backend || !r.calls.ErasedSince(r.id.User, r.id.Issued) {
+		return nil
+	}
+	if r.Pattern != "DELETE /v1/users/{id}" {
+		return errErased
+	}
+	switch _, _, err := r.calls.Profile(r.Context(), r.id.User); {
+	case err == nil:
+		return errErased
+	case httpError(err).Code != "no_user":
+		return err
+	}
+	return nil
+}
+
 func (a *API) erase(r *request) (any, error) {
 	if err := r.subject(); err != nil {
 		return nil, err
 	}
-	receipt, err := r.calls.Erase(r.context(), r.who.User)
+	receipt, err := r.calls.Retire(r.context(), r.who, r.admin != "")
 	if err != nil {
 		a.audit(r, audit.UserErase, "", err)
 		return nil, err

@@ -19,6 +19,7 @@ type Erased struct {
 
 	Accounts int `json:"accounts,omitempty"`
 	Photos   int `json:"photos,omitempty"`
+	Lists    int `json:"lists,omitempty"` // other users whose contacts or blocks no longer name the user
 
 	Timelines      int `json:"timelines"` // one for each node on which a session was
 	TimelineBlocks int `json:"timeline_blocks"`
@@ -37,12 +38,18 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 		before := count
 		err := sc.do(ctx, sqldb.KindSweep, "", func(s *session) (err error) {
 			count = before // an earlier attempt may have counted
+			var traces []string
+			s.Texts(&traces, `SELECT id FROM users WHERE id = ? UNION ALL SELECT user_id FROM call_users WHERE user_id = ? LIMIT 1`,
+				s.Stored(id), s.Stored(id))
 			eraseLegs := s.EraseLegs(id)
 			if more, err = s.eraseFromCalls(id, &count); err != nil {
 				return err
 			}
-			if more = eraseLegs(&count.Timelines, &count.TimelineBlocks) || more; !more {
-				s.eraseUsers([]string{s.Stored(id)}, &count)
+			if more = eraseLegs(&count.Timelines, &count.TimelineBlocks) || more; more {
+				return nil
+			}
+			if s.eraseUsers([]string{s.Stored(id)}, &count); len(traces) > 0 || before != (Erased{}) {
+				s.retire(s.Stored(id))
 			}
 			return nil
 		})
@@ -56,6 +63,9 @@ func (sc scope) erase(ctx context.Context, id string, out *Response) error {
 
 func (s *session) eraseFromCalls(id string, count *Erased) (more bool, err error) {
 	var found Response
+	// The rows are locked before they are read, or the erasure of another of their users would write this one back.
+	s.Exec(`UPDATE calls SET revision = revision WHERE id IN
+		(SELECT call_id FROM call_users WHERE user_id = ? ORDER BY call_id DESC LIMIT ?)`, s.Stored(id), sqldb.RowsPerTransaction)
 	s.calls(&Query{User: id, Limit: sqldb.RowsPerTransaction}, &found)
 	if err := s.Send(); err != nil {
 		return false, err
@@ -118,6 +128,7 @@ func (s *session) expire(r *Retention, out *Response) error {
 	}
 	if len(users) > 0 {
 		s.eraseUsers(users, new(Erased))
+		s.retire(users...)
 	}
 	if !r.UsersBefore.IsZero() && !out.More {
 		s.Exec(`DELETE FROM devices WHERE `+unused.Text(), unused.Args...)

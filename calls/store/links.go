@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meridian-sfu/meridian/calls/call"
+	"github.com/meridian-sfu/meridian/calls/user"
 	"github.com/meridian-sfu/meridian/internal/db/sqldb"
 )
 
@@ -31,6 +32,8 @@ var Admissions = []Admission{AdmitHosts, AdmitUsers, AdmitAnybody}
 type LinkRules struct {
 	Hosts     []string  `json:"hosts"`
 	Admission Admission `json:"admission,omitempty"`
+	// EditHosts takes the place of Hosts. A host of release 0.4 ignores it.
+	EditHosts user.ListEdit `json:"edit_hosts,omitzero"`
 }
 
 // Link leads to the meetings of a user, or into one call.
@@ -83,6 +86,10 @@ func (s *session) links(r *LinkRequest, now time.Time, out *Response) error {
 		}
 	case r.Remove:
 		s.deleteLinks(`id = ? AND user_id = ?`, s.Stored(r.ID), s.Stored(r.User))
+	case r.Change != nil && !r.Change.EditHosts.IsZero():
+		if err := s.editHosts(r.ID, r.User, r.Change, out); err != nil {
+			return err
+		}
 	case r.Change != nil:
 		s.changeLink(r.ID, r.User, r.Change)
 	case r.Start != "":
@@ -109,7 +116,7 @@ func (s *session) addLink(l *Link, now time.Time) error {
 			VALUES (?, ?, ?, ?, ?, ?, '', ?, ?, ?)`, s.ProjectColumn(), s.Stored(l.ID), l.Code, s.Stored(l.User), l.Title, s.Stored(l.Call),
 			string(l.Request), sqldb.Millis(l.CreatedAt), sqldb.Millis(l.ExpiresAt))
 		if l.Hosts != "" || l.Admission != "" {
-			s.changeLink(l.ID, l.User, &LinkRules{l.Hosts.All(), l.Admission})
+			s.changeLink(l.ID, l.User, &LinkRules{Hosts: l.Hosts.All(), Admission: l.Admission})
 		}
 	}
 	return nil
@@ -126,6 +133,31 @@ func (s *session) changeLink(id, owner string, r *LinkRules) {
 	for _, host := range r.Hosts {
 		s.Exec(`INSERT INTO link_hosts (link_id, user_id, project) SELECT id, CAST(? AS TEXT), project`+own, s.Stored(host), id, owner)
 	}
+}
+
+// editHosts is changeLink for rules with EditHosts. It writes no other host, whom an erasure may have removed meanwhile.
+func (s *session) editHosts(id, owner string, r *LinkRules, out *Response) error {
+	var owned int
+	var hosts []string
+	link := s.Stored(id)
+	s.Count(&owned, `UPDATE links SET admission = admission WHERE id = ? AND user_id = ?`, link, s.Stored(owner)) // locks it
+	s.IDs(&hosts, `SELECT user_id FROM link_hosts WHERE link_id = ?`, link)
+	if err := s.Send(); err != nil || owned == 0 {
+		return err
+	}
+	if len(r.EditHosts.Apply(hosts)) > MaxLinkHosts {
+		out.Full = "hosts"
+		return nil
+	}
+	s.changeLink(id, owner, &LinkRules{Admission: r.Admission})
+	for _, host := range r.EditHosts.Remove {
+		s.Exec(`DELETE FROM link_hosts WHERE link_id = ? AND user_id = ?`, link, s.Stored(host))
+	}
+	for _, host := range r.EditHosts.Add {
+		s.Exec(`INSERT INTO link_hosts (link_id, user_id, project) VALUES (?, ?, ?) ON CONFLICT DO NOTHING`,
+			link, s.Stored(host), s.ProjectColumn())
+	}
+	return nil
 }
 
 // deleteLinks deletes the links that meet a condition, with their hosts.

@@ -52,7 +52,9 @@ func life(project mesh.Project) (all []Request, fills int) {
 			Visits:    []Visit{{User: "alice", Device: "phone", Seen: t0.Add(5 * day), ReadUntil: t0.Add(2 * day)}},
 		}},
 		adding("long", "carol", "", day), adding("short", "carol", "", time.Hour), adding("into", "carol", first.ID, day),
-		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{[]string{"alice", "bob"}, AdmitUsers}}},
+		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{Hosts: []string{"alice"}, Admission: AdmitUsers}}},
+		{Links: &LinkRequest{ID: "long", User: "carol", Change: &LinkRules{EditHosts: user.ListEdit{Add: []string{"bob"}}}}},
+		{Update: &Update{User: "gone"}, Erase: "gone"},
 		putting(account.Users, account.Row{ID: fmt.Sprintf("id<%s>", project), User: "alice", Version: 1, Joined: true}),
 		{Update: &Update{User: "alice", Photo: &[]byte{0xff, 0xd8, 0}}},
 		{FirstWebPushKey: fmt.Sprintf("key<%s>", project)},
@@ -64,6 +66,9 @@ func life(project mesh.Project) (all []Request, fills int) {
 		{Calls: &Query{User: "bob", Limit: 9, Qualities: true}, Links: &LinkRequest{ID: "long"}, Search: &Search{User: "alice", Words: []string{"b"}}},
 		{Calls: &Query{ID: first.ID, Qualities: true}, Search: &Search{User: "nobody", Words: []string{"a"}, Directory: true}},
 		{Members: &MemberQuery{User: "bob"}, Photo: "alice", Search: &Search{User: "carol", Words: []string{"a"}, Members: true}},
+		{Traces: "alice"},
+		{Traces: "Bob"},
+		{Traces: "gone"},
 		{Accounts: &account.Request{People: account.Users}},
 		{Accounts: &account.Request{People: account.Users, User: "alice"}},
 		{Calls: &Query{User: "alice", UnreadBy: "phone", Before: talk(9, "", "").ID, Since: t0, Limit: 9}},
@@ -88,6 +93,7 @@ func life(project mesh.Project) (all []Request, fills int) {
 			{Expire: &Retention{CallsBefore: t0.Add(2 * day), UsersBefore: t0.Add(2 * day)}, Sessions: &timeline.Request{Expire: t0.Add(2 * time.Hour)}},
 		},
 		{{Erase: "alice"}, {Update: &Update{User: "bob", Device: "new", Remove: true}}},
+		{{Delist: &Delisting{User: "alice"}}},
 	} {
 		all = slices.Concat(all, change, reads)
 	}
@@ -235,7 +241,11 @@ func TestNoIDLeadsIntoAnotherProject(t *testing.T) {
 		require.Equal(t, id, d.do(Request{Update: &Update{User: id}}).Users[0].ID)
 		require.Equal(t, &Erased{Users: 1}, d.do(Request{Erase: id}).Erased)
 	}
-	require.Equal(t, before, d.dumped())
+	shopIsUnchanged := func() {
+		d.exec(`DELETE FROM retired_ids WHERE project <> 'shop'`)
+		require.Equal(t, before, d.dumped())
+	}
+	shopIsUnchanged()
 
 	// An earlier release stored such an ID as it was.
 	d.exec(`INSERT INTO users (id, name, settings, version, seen_at, used_at) VALUES ('` + shop.Qualify("eve") + `', 'Eve', '{}', 1, 0, 0)`)
@@ -243,7 +253,7 @@ func TestNoIDLeadsIntoAnotherProject(t *testing.T) {
 	_, err := d.Do(t.Context(), &Request{Project: shop, Update: &Update{User: "eve"}})
 	require.ErrorIs(t, err, errIDTaken)
 	d.do(Request{Expire: &Retention{UsersBefore: t0}})
-	require.Equal(t, before, d.dumped())
+	shopIsUnchanged()
 }
 
 // checkOnlyDefault shows that the rows of fill are no other project's.

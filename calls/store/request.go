@@ -28,6 +28,7 @@ type Request struct {
 	Accounts *account.Request `json:"accounts,omitempty"` // → Accounts. A request with it asks for nothing else.
 	Members  *MemberQuery     `json:"members,omitempty"`  // → Members
 	Photo    string           `json:"photo,omitempty"`    // of this user → Photo
+	Traces   string           `json:"traces,omitempty"`   // of this ID → Traces
 
 	FirstWebPushKey string `json:"first_web_push_key,omitempty"` // is stored unless there is one
 	WebPushKey      bool   `json:"web_push_key,omitempty"`       // → WebPushKey
@@ -36,6 +37,7 @@ type Request struct {
 
 	Consents   string     `json:"consents,omitempty"`  // of this user → Consents
 	Erase      string     `json:"erase,omitempty"`     // this user → Erased
+	Delist     *Delisting `json:"delist,omitempty"`    // → Delisted, and Users: all that changed
 	Expire     *Retention `json:"expire,omitempty"`    // → More
 	Statistics time.Time  `json:"statistics,omitzero"` // of the calls since then → Statistics
 
@@ -63,6 +65,11 @@ type Response struct {
 	Accounts *Accounts `json:"accounts,omitempty"`
 	Members  *Members  `json:"members,omitempty"`
 	Photo    []byte    `json:"photo,omitempty"`
+	Traces   *Traces   `json:"traces,omitempty"`
+	Delisted *Delisted `json:"delisted,omitempty"`
+
+	// Full names the list that an edit would have made too long. The user or the link has then not changed.
+	Full string `json:"full,omitempty"`
 
 	Narrowed bool `json:"narrowed,omitzero"` // the Update has hidden a presence from somebody, or taken a push address away
 	Widened  bool `json:"widened,omitzero"`  // the Update has shortened a block list, or ended "do not disturb"
@@ -89,7 +96,8 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 	}
 	out, sc := new(Response), scope{sqldb.Scope{Engine: s.engine, Project: r.Project}}
 	k, user := r.kind()
-	sweeps := r.Search != nil || r.Erase != "" || r.Expire != nil || !r.Statistics.IsZero() || r.Sessions != nil || r.DeleteProject
+	sweeps := r.Search != nil || r.Erase != "" || r.Delist != nil || r.Expire != nil || !r.Statistics.IsZero() ||
+		r.Sessions != nil || r.DeleteProject
 	if k != sqldb.KindLookUp || len(r.Users) > 0 || r.Calls != nil || !sweeps {
 		if err := sc.do(ctx, k, user, func(s *session) error { return s.request(r, out) }); err != nil {
 			return nil, err
@@ -102,6 +110,11 @@ func (s *Store) Do(ctx context.Context, r *Request) (*Response, error) {
 	}
 	if r.Erase != "" {
 		if err := sc.erase(ctx, r.Erase, out); err != nil {
+			return nil, err
+		}
+	}
+	if r.Delist != nil {
+		if err := sc.delist(ctx, r.Delist, r.Now, out); err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +152,7 @@ func (r *Request) kind() (k sqldb.Kind, user string) {
 		return sqldb.KindUpdate, r.Update.User
 	case r.Links.Writes() || r.Accounts.Writes():
 		return sqldb.KindJournal, ""
-	case r.Members != nil:
+	case r.Members != nil || r.Traces != "":
 		return sqldb.KindScan, ""
 	case r.Accounts != nil || r.Photo != "" || r.Calls != nil && r.Calls.Key == "" || r.Links != nil || r.Consents != "" || r.WebPushKey:
 		return sqldb.KindRead, ""
@@ -177,6 +190,11 @@ func (s *session) request(r *Request, out *Response) error {
 	}
 	if r.Photo != "" {
 		s.photo(r.Photo, out)
+	}
+	if r.Traces != "" {
+		if err := s.traces(r.Traces, out); err != nil {
+			return err
+		}
 	}
 	if r.FirstWebPushKey != "" {
 		s.keepSecret(webPushKey, r.FirstWebPushKey)

@@ -20,6 +20,10 @@ type Update struct {
 	Change user.Change `json:"change,omitzero"`
 	Where  string      `json:"where,omitempty"` // of the consents that it implies
 
+	// Contacts and Blocked are applied after Change. A host of release 0.4 ignores them.
+	Contacts user.ListEdit `json:"contacts,omitzero"`
+	Blocked  user.ListEdit `json:"blocked,omitzero"`
+
 	Photo       *[]byte `json:"photo,omitempty"`        // a JPEG; an empty one removes the photo
 	KeysChanged bool    `json:"keys_changed,omitempty"` // all passkeys of the user are replaced
 
@@ -53,6 +57,17 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	u := &found.Users[0]
 	before, was := sqldb.Encode(u), *u
 	consents := up.Change.Apply(u)
+	if !up.Contacts.IsZero() || !up.Blocked.IsZero() {
+		u.Contacts, u.Blocked = up.Contacts.Apply(u.Contacts), up.Blocked.Apply(u.Blocked)
+	}
+	switch {
+	case len(u.Contacts) > user.MaxList:
+		out.Full = "contacts"
+		return nil
+	case len(u.Blocked) > user.MaxList:
+		out.Full = "blocked"
+		return nil
+	}
 	if up.Photo != nil {
 		s.setPhoto(u, *up.Photo)
 	}
@@ -84,8 +99,7 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 		}
 	}
 	if sqldb.Encode(u) != before || up.Push != nil || up.Remove || up.Dead != "" {
-		// With the time, a change after a restore is later than the versions that nodes have in memory.
-		s.Exec(`UPDATE users SET name = ?, settings = ?, version = ? WHERE id = ?`, u.Name, sqldb.Encode(u.Settings), max(u.Version+1, sqldb.Millis(now)), s.Stored(u.ID))
+		s.saveUser(u, now)
 	}
 	if u.Name != was.Name {
 		s.setWords(Named{s.Stored(u.ID), u.Name})
@@ -93,6 +107,14 @@ func (s *session) update(up *Update, now time.Time, out *Response) error {
 	s.record(u.ID, consents, up.Where, now)
 	s.users(append(others, u.ID), out)
 	return nil
+}
+
+// saveUser gives a user whose row is locked the next version, and writes the name and the settings. With the time, a
+// change after a restore is later than the versions that nodes have in memory.
+func (s *session) saveUser(u *user.User, now time.Time) {
+	u.Version = max(u.Version+1, sqldb.Millis(now))
+	s.Exec(`UPDATE users SET name = ?, settings = ?, version = ? WHERE id = ?`,
+		u.Name, sqldb.Encode(u.Settings), u.Version, s.Stored(u.ID))
 }
 
 // lockUser locks the row of an update's user, which no other transaction changes until this one ends. The version of a new user

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -106,13 +107,28 @@ type message struct {
 	Call           call.Call
 	Prepare        api.Connection
 	Presence       user.Presence
+	Settings       profile
+}
+
+// profile is a user as the API shows them.
+type profile struct {
+	user.Settings
+	Name    string
+	Devices []user.Device
+	Version int64
+}
+
+func (c client) profile() profile {
+	c.t.Helper()
+	return decode[profile](c.t, c.ok("GET", "/v1/users/me", "").text)
 }
 
 // device is an open inbox.
 type device struct {
 	t        *testing.T
 	conn     *websocket.Conn
-	messages chan message
+	messages chan message            // all but those of the type settings
+	settings atomic.Pointer[profile] // of the latest such message
 	closed   chan error
 	silent   bool // acknowledges nothing
 }
@@ -133,7 +149,11 @@ func (c client) connect(name string) *device {
 			}
 			var m message
 			_ = json.Unmarshal(text, &m) // an empty one fails the test
-			d.messages <- m
+			if m.Type == "settings" {
+				d.settings.Store(&m.Settings)
+			} else {
+				d.messages <- m
+			}
 		}
 	}()
 	if c.node.Database().Problem == "" {
@@ -160,6 +180,16 @@ func (d *device) next(want string) message {
 		d.t.Fatalf("no %s", want)
 		return message{}
 	}
+}
+
+// learns waits until the device has been told of its user's settings as they are now.
+func (d *device) learns(want profile) {
+	d.t.Helper()
+	eventually(d.t, "the inbox brings the settings", func() bool {
+		got := d.settings.Load()
+		return got != nil && got.Version >= want.Version
+	})
+	require.Equal(d.t, want, *d.settings.Load())
 }
 
 // quiet fails if a message is waiting. Afterwards the node has read all acknowledgements.

@@ -167,11 +167,16 @@ func (p *accessProbe) knock() string {
 	return answer.Token
 }
 
+const eraseUser = "DELETE /v1/users/{id}"
+
 // accepts sends a token to a route. Where a request would start something that lasts, it has a mistake that only an accepted one is told of.
 func (p *accessProbe) accepts(route, jwt string) bool {
 	method, pattern, _ := strings.Cut(route, " ")
 	path, contentType, body := wildcard.ReplaceAllString(pattern, "carol"), "application/json", "{}"
 	room, query := "r", url.Values{"user": {"carol"}}
+	if route == eraseUser { // An erasure would end the tokens of carol.
+		path, query = wildcard.ReplaceAllString(pattern, "erika"), url.Values{"user": {"erika"}}
+	}
 	if c, err := token.Verify(token.Keys{devmesh.Key: devmesh.Secret}, jwt, time.Now()); err == nil {
 		if room = cmp.Or(c.Grant.Room, room); call.IsGuest(string(c.Identity)) {
 			query = url.Values{"live": {"true"}}
@@ -245,12 +250,15 @@ func (p *accessProbe) table(routes []string) map[string][]bool {
 	for column, kind := range tokenKinds {
 		for n, jwt := range kind.tokens(p) {
 			for _, route := range routes {
+				if kind.name == "user" && route == eraseUser {
+					jwt = p.sign(token.Claims{Identity: "erika"})
+				}
 				if got := p.accepts(route, jwt); n == 0 {
 					accepted[route] = append(accepted[route], got)
 				} else {
 					assert.Equal(p.t, accepted[route][column], got, "%s: token %d of the kind %q differs from the first", route, n+1, kind.name)
 				}
-				if kind.name == "passkey" && route == "DELETE /v1/users/{id}" { // She has erased herself.
+				if (kind.name == "passkey" || kind.name == "user") && route == eraseUser { // She has erased herself.
 					jwt = kind.tokens(p)[0]
 				}
 			}
