@@ -82,7 +82,8 @@ export class Run {
     if (step.do) return this.#command(step)
     if (step.state) return this.until(() => matches(step.state, phone.states.at(-1)) && phone.states.at(-1))
     if (step.never) return assert.ok(!phone.states.some((state) => matches(step.never, state)), 'it had such a state')
-    if (step.message) return this.until(() => phone.messages.find((m) => m.type === step.message))
+    const message = typeof step.message === 'string' ? { type: step.message } : step.message
+    if (message) return this.until(() => phone.messages.find((m) => matches(message, m)))
     if (step.together) return Promise.all(step.together.map((s) => this.take(s)))
     if (step.agree) return this.until(() => sharedKey(step.agree.map((name) => this.phones[name].states.at(-1)), step.unlike))
     if (step.agreeEarly) return this.until(() => earlyKey(step.agreeEarly.map((name) => this.phones[name].states.at(-1))))

@@ -46,6 +46,11 @@ extension on Fields {
 
   Admission? get admission => Admission.values.asNameMap()[this['admission']];
 
+  ListEdit? edit(String name) => switch (this[name]) {
+    final Fields edit => ListEdit(add: edit.texts('add') ?? [], remove: edit.texts('remove') ?? []),
+    _ => null,
+  };
+
   List<String>? texts(String name) => switch (this[name]) {
     final String one => [one],
     final many => (many as List<Object?>?)?.cast(),
@@ -101,7 +106,15 @@ void open(Fields c, {TokenSource? token, SignedIn? signedIn}) {
       'message': {'type': type},
     });
   });
+  phone.settings.listen((user) {
+    write({
+      'phone': c['phone'],
+      'message': {'type': 'settings', 'settings': listsJson(user)},
+    });
+  });
 }
+
+Fields listsJson(User user) => {'contacts': user.contacts, 'blocked': user.blocked};
 
 /// Runs the commands that need no phone, and passes the others on.
 Future<Object?> runSignIn(Fields c) async {
@@ -223,6 +236,10 @@ Future<Object?> run(Phone phone, Fields c) async {
       );
     case 'changeLink':
       return linkJson(await phone.api.changeLink(c.text('link')!, hosts: c.texts('hosts'), admission: c.admission));
+    case 'editHosts':
+      return linkJson(await phone.api.editHosts(c.text('link')!, c.edit('edit')!));
+    case 'editLists':
+      return listsJson(await phone.api.editLists(contacts: c.edit('contacts'), blocked: c.edit('blocked')));
     case 'withdrawLink':
       await phone.api.withdrawLink(c.text('link')!);
     case 'checkLink':

@@ -24,12 +24,18 @@ public class Api internal constructor(private val mesh: Mesh) {
     /** Returns the user's settings and devices. */
     public suspend fun me(): User = mesh.request(Request("GET", "/v1/users/me"), ::userIn)
 
-    /** [where] names the screen, for the record of consents. */
+    /** A list replaces the whole list: [editLists] changes entries. [where] names the screen, for the record of consents. */
     public suspend fun changeSettings(settings: Settings, where: String? = null): User {
         val body = with(settings) {
             mapOf("name" to name, "status" to status, "visible_to" to visibleTo, "contacts" to contacts, "blocked" to blocked, "direct" to direct)
         }
         return mesh.request(Request("PUT", "/v1/users/me", body = body + ("unlisted" to settings.unlisted) + ("where" to where)), ::userIn)
+    }
+
+    /** Adds and removes contacts and blocked users in one step. What another device has changed meanwhile stays. */
+    public suspend fun editLists(contacts: ListEdit? = null, blocked: ListEdit? = null): User {
+        val body = mapOf("contacts" to contacts?.json, "blocked" to blocked?.json)
+        return mesh.request(Request("PUT", "/v1/users/me", body = body), ::userIn)
     }
 
     /** Returns all that is kept of the user, as JSON. */
@@ -112,9 +118,13 @@ public class Api internal constructor(private val mesh: Mesh) {
     /** Returns the user's links that still work, newest first. */
     public suspend fun links(): List<Link> = mesh.request(Request("GET", "/v1/links")) { it.children("links").map(::linkIn) }
 
-    /** Changes the co-hosts of a link, or who comes in without waiting. What is null stays. */
+    /** Replaces all co-hosts of a link, or changes who comes in without waiting. What is null stays. */
     public suspend fun changeLink(id: String, hosts: List<String>? = null, admission: Link.Admission? = null): Link =
         mesh.request(Request("PUT", "/v1/links/${escape(id)}", body = mapOf("hosts" to hosts, "admission" to admission)), ::linkIn)
+
+    /** Adds and removes co-hosts. What another device has changed meanwhile stays. */
+    public suspend fun editHosts(id: String, hosts: ListEdit): Link =
+        mesh.request(Request("PUT", "/v1/links/${escape(id)}", body = mapOf("hosts" to hosts.json)), ::linkIn)
 
     /** Withdraws a link, and turns away those who wait by it. */
     public suspend fun withdrawLink(id: String): Unit = mesh.request(Request("DELETE", "/v1/links/${escape(id)}")) {}

@@ -53,6 +53,9 @@ public class Phone(
     /** The messages of the inbox, as for presence and missed calls. A collector that falls 256 behind loses the oldest. */
     public val messages: SharedFlow<InboxMessage> = session.messages.asSharedFlow()
 
+    /** The user after each change that is made while the phone is online, on any device. [Api.me] has the state before. */
+    public val settings: SharedFlow<User> = session.settings.asSharedFlow()
+
     /**
      * Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in. It does not wait for the inbox,
      * and keeps trying without a network. The functions for calls and pushes start the phone themselves. It throws only if `user` is missing, and the

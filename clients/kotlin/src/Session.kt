@@ -27,6 +27,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     val api = Api(mesh)
     val state = MutableStateFlow(PhoneState())
     val messages = MutableSharedFlow<InboxMessage>(extraBufferCapacity = 256, onBufferOverflow = BufferOverflow.DROP_OLDEST)
+    val settings = MutableSharedFlow<User>(extraBufferCapacity = 1, onBufferOverflow = BufferOverflow.DROP_OLDEST)
     private val guest = installation.guest
     private val rings = Rings(mesh.scope) { endRing(it, EndReason.MISSED) }
     private val outbox = Outbox(mesh, { user }) { if (it == null) changed() else learn(it) }
@@ -407,6 +408,7 @@ internal class Session(private val mesh: Mesh, private val installation: Install
     }
 
     private fun receive(fields: Fields) {
+        settingsIn(fields)?.let(settings::tryEmit)
         val message = messageIn(fields) ?: return
         if (message is InboxMessage.OfCall) {
             learn(message.call, fields.long("rings_for_ms"))

@@ -31,8 +31,21 @@ public data class Settings(
     public enum class Visibility { CONTACTS, EVERYONE, NOBODY, UNKNOWN }
 }
 
-/** The user who is signed in. The last two fields are as in [Member]. */
-public data class User(val id: String, val settings: Settings, val devices: List<Device>, val photo: String? = null, val keysChangedAt: Instant? = null)
+/** Adds and removes users of a list, and leaves the others alone. */
+public data class ListEdit(val add: List<String> = emptyList(), val remove: List<String> = emptyList()) {
+    internal val json get() = mapOf("add" to add, "remove" to remove)
+}
+
+/** The user who is signed in. [photo] and [keysChangedAt] are as in [Member]. */
+public data class User(
+    val id: String,
+    val settings: Settings,
+    val devices: List<Device>,
+    val photo: String? = null,
+    val keysChangedAt: Instant? = null,
+    /** Grows with every change. Of two copies of the user keep the higher. */
+    val version: Long = 0,
+)
 
 /** A device of the user, with the [service] that pushes to it. */
 public data class Device(val id: String, val service: Service? = null) {
@@ -92,8 +105,15 @@ internal fun userIn(f: Fields) = User(
         f.all["direct"] as? Boolean, f.all["unlisted"] as? Boolean,
     ),
     f.children("devices").map { Device(it.required("id"), it.choice<Device.Service>("service")) },
-    f.text("photo"), f.time("keys_changed_at"),
+    f.text("photo"), f.time("keys_changed_at"), f.long("version") ?: 0,
 )
+
+/** Returns the user in a message of the inbox, or null if it has none that is complete. */
+internal fun settingsIn(message: Fields): User? = try {
+    message.child("settings")?.let(::userIn)
+} catch (_: JsonException) {
+    null
+}
 
 internal fun linkIn(f: Fields) = Link(
     f.required("id"), f.required("code"), f.text("title"), f.text("call"), f.time("created_at"), f.time("expires_at"), f.texts("hosts"),

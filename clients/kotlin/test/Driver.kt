@@ -109,6 +109,8 @@ private suspend fun perform(c: Fields): Any? {
         "history" -> phone.api.history().calls.map(::json)
         "createLink" -> json(phone.api.createLink(c.text("title"), c.text("call"), hosts = hosts, admission = c.choice<Link.Admission>("admission")))
         "changeLink" -> json(phone.api.changeLink(c.required("link"), hosts, c.choice<Link.Admission>("admission")))
+        "editHosts" -> json(phone.api.editHosts(c.required("link"), editIn(c, "edit")!!))
+        "editLists" -> listsOf(phone.api.editLists(editIn(c, "contacts"), editIn(c, "blocked")))
         "withdrawLink" -> phone.api.withdrawLink(c.required("link"))
         "checkLink" -> phone.api.checkLink(c.required("code")).run { mapOf("title" to title, "host_name" to hostName, "running" to running) }
         "account" -> phone.api.account().run {
@@ -153,7 +155,14 @@ private fun open(c: Fields, source: TokenSource?) {
     scope.launch(start = CoroutineStart.UNDISPATCHED) {
         phone.messages.collect { write("phone" to name, "message" to mapOf("type" to ((it as? InboxMessage.OfCall)?.type ?: "presence"))) }
     }
+    scope.launch(start = CoroutineStart.UNDISPATCHED) {
+        phone.settings.collect { write("phone" to name, "message" to mapOf("type" to "settings", "settings" to listsOf(it))) }
+    }
 }
+
+private fun editIn(c: Fields, name: String) = c.child(name)?.let { ListEdit(it.texts("add"), it.texts("remove")) }
+
+private fun listsOf(user: User) = mapOf("contacts" to user.settings.contacts, "blocked" to user.settings.blocked)
 
 private fun pushIn(c: Fields): Push? = c.text("payload")?.let { Push.read(it) } ?: c.child("payload")?.let { Push.read(it.all.mapKeys { (name) -> name.toString() }) }
 

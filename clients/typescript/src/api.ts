@@ -2,7 +2,10 @@
 import { ApiError } from './errors.js'
 import { Mesh } from './mesh.js'
 import { Tokens, type TokenSource } from './tokens.js'
-import type { Account, AccountLink, AppInfo, Call, Erasure, Link, LinkRules, Measured, Meeting, Member, Presence, Settings, User } from './types.js'
+import type {
+  Account, AccountLink, AppInfo, Call, Erasure, Link, LinkRules, ListEdit, Measured, Meeting, Member, Presence, Settings,
+  User,
+} from './types.js'
 
 const maxPhotoBytes = 16 << 20
 
@@ -30,9 +33,14 @@ export class Api {
     return this.mesh.request('GET', '/v1/users/me')
   }
 
-  /** where names the screen, for the record of consents. */
+  /** A list replaces the whole list: editLists changes entries. where names the screen, for the record of consents. */
   changeSettings(settings: Settings, where?: string): Promise<User> {
     return this.mesh.request('PUT', '/v1/users/me', { body: { ...settings, where } })
+  }
+
+  /** Adds and removes contacts and blocked users in one step. What another device has changed meanwhile stays. */
+  editLists(edits: { contacts?: ListEdit; blocked?: ListEdit }): Promise<User> {
+    return this.mesh.request('PUT', '/v1/users/me', { body: edits })
   }
 
   exportData(): Promise<unknown> {
@@ -118,9 +126,14 @@ export class Api {
     return (await this.mesh.request<{ links: Link[] }>('GET', '/v1/links')).links
   }
 
-  /** What is missing in rules stays. */
+  /** What is missing in rules stays. hosts replaces all co-hosts: editHosts changes some. */
   changeLink(id: string, rules: LinkRules): Promise<Link> {
     return this.mesh.request('PUT', `/v1/links/${encodeURIComponent(id)}`, { body: rules })
+  }
+
+  /** Adds and removes co-hosts. What another device has changed meanwhile stays. */
+  editHosts(id: string, hosts: ListEdit): Promise<Link> {
+    return this.mesh.request('PUT', `/v1/links/${encodeURIComponent(id)}`, { body: { hosts } })
   }
 
   async withdrawLink(id: string): Promise<void> {

@@ -563,7 +563,7 @@ export interface paths {
         get?: never;
         /**
          * Change the co-hosts of a link, or who comes in without waiting
-         * @description What is missing stays. People who are in the call or wait are not affected.
+         * @description What is missing stays. An array replaces all co-hosts. People who are in the call or wait are not affected.
          */
         put: operations["changeLink"];
         post?: never;
@@ -710,12 +710,15 @@ export interface paths {
         };
         /** A user's settings and devices */
         get: operations["getUser"];
-        /** Create a user, or change the fields that are sent */
+        /**
+         * Create a user, or change the fields that are sent
+         * @description An array replaces a whole list. The user's connected devices get the result in their inboxes.
+         */
         put: operations["putUser"];
         post?: never;
         /**
          * Erase a user
-         * @description The calls stay in the history of the others, without the user's ID and name, and without their metadata. 409 while the user is in a call. An operator with the admin token names the project, which may be suspended.
+         * @description The calls stay in the history of the others, without the user's ID and name, and without their metadata. The ID leaves their contacts, and their blocks unless the user asks and can come back with that ID. 409 while the user is in a call. 404 for an unknown ID that is somebody's name, and to an operator for any ID of which nothing is stored. An operator with the admin token names the project, which may be suspended.
          */
         delete: operations["eraseUser"];
         options?: never;
@@ -782,7 +785,7 @@ export interface paths {
         put?: never;
         /**
          * Invite a person to sign in with a passkey
-         * @description For backends and the admin token. `user` is by default the name in lower case, with hyphens. With `replace`, its use removes the passkeys and devices of an account.
+         * @description For backends and the admin token. `user` is by default the name in lower case, with hyphens, and with a number if a former user had that ID. 409 if the ID has passkeys, or an open invitation that may be a namesake's. With `replace` it withdraws that invitation, and its use removes the passkeys and devices of the account.
          */
         post: operations["invite"];
         delete?: never;
@@ -1084,6 +1087,12 @@ export interface components {
         /** Format: date-time */
         Time: string;
         Users: components["schemas"]["ID"][];
+        /** @description Adds and removes users, and leaves the others alone. So it undoes no concurrent change. */
+        ListEdit: {
+            add?: components["schemas"]["Users"];
+            remove?: components["schemas"]["Users"];
+        };
+        ListChange: components["schemas"]["ListEdit"] | components["schemas"]["Users"];
         Invitees: components["schemas"]["ID"][];
         /** @description At most 2048 bytes of the application. All users of the call can read them. */
         Metadata: string;
@@ -1268,7 +1277,7 @@ export interface components {
              * @description `ended`: the ring or the call is over for this user. `missed` follows it, or comes alone if the user was busy.
              * @enum {string}
              */
-            type: "ring" | "answered" | "updated" | "ended" | "missed" | "presence" | "pong";
+            type: "ring" | "answered" | "updated" | "ended" | "missed" | "presence" | "settings" | "pong";
             /** @description Of an event of a call. Acknowledge it. */
             id?: string;
             at?: components["schemas"]["Time"];
@@ -1285,6 +1294,7 @@ export interface components {
                 participant_token: string;
             };
             presence?: components["schemas"]["Presence"];
+            settings?: components["schemas"]["User"];
         };
         DeviceMessage: {
             /** @enum {string} */
@@ -1307,20 +1317,24 @@ export interface components {
         ChosenStatus: "online" | "away" | "dnd";
         /** @enum {string} */
         Visibility: "contacts" | "everyone" | "nobody";
-        Settings: {
+        Preferences: {
             /** @description A name in the user's token replaces it. */
             name?: string;
             status?: components["schemas"]["ChosenStatus"];
             visible_to?: components["schemas"]["Visibility"];
-            contacts?: components["schemas"]["Users"];
-            blocked?: components["schemas"]["Users"];
             /** @description The other user of a call may learn this one's addresses, for media without the mesh. */
             direct?: boolean;
             /** @description The other members and the directory do not find the user. */
             unlisted?: boolean;
         };
+        Settings: components["schemas"]["Preferences"] & {
+            contacts?: components["schemas"]["Users"];
+            blocked?: components["schemas"]["Users"];
+        };
         User: components["schemas"]["Settings"] & {
             id: string;
+            /** @description Grows with every change. Of two copies of a user keep the higher. */
+            version?: number;
             devices: components["schemas"]["Device"][];
             photo?: components["schemas"]["Photo"];
             keys_changed_at?: components["schemas"]["KeysChangedAt"];
@@ -2234,7 +2248,7 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    hosts?: components["schemas"]["CoHosts"];
+                    hosts?: components["schemas"]["ListEdit"] | components["schemas"]["CoHosts"];
                     admission?: components["schemas"]["Admission"];
                 };
             };
@@ -2561,7 +2575,9 @@ export interface operations {
         };
         requestBody?: {
             content: {
-                "application/json": components["schemas"]["Settings"] & {
+                "application/json": components["schemas"]["Preferences"] & {
+                    contacts?: components["schemas"]["ListChange"];
+                    blocked?: components["schemas"]["ListChange"];
                     where?: components["schemas"]["Where"];
                 };
             };

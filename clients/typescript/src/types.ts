@@ -12,6 +12,8 @@ export type InboxMessage = Schemas['InboxMessage']
 export type Invitation = Schemas['Invitation']
 export type Link = Schemas['Link']
 export type LinkRules = Pick<Link, 'hosts' | 'admission'>
+/** Adds and removes users, and leaves the others alone. */
+export type ListEdit = Schemas['ListEdit']
 export type Measured = Schemas['Measured']
 export type Meeting = Schemas['Meeting']
 export type Member = Schemas['Member']

@@ -31,12 +31,24 @@ final class Presence {
   final DateTime? keysChangedAt;
 }
 
+/// Adds and removes users of a list, and leaves the others alone.
+final class ListEdit {
+  const ListEdit({this.add = const [], this.remove = const []});
+
+  final List<String> add;
+  final List<String> remove;
+
+  /// Returns the edit as the calls API takes it.
+  Map<String, Object?> toJson() => {'add': add, 'remove': remove};
+}
+
 /// A user's settings and devices.
 final class User {
   User.fromJson(Map<String, Object?> json) : this._(Json(json));
 
   User._(Json json)
     : id = json.text('id') ?? '',
+      version = json.integer('version') ?? 0,
       name = json.text('name'),
       status = json.choice('status', PresenceStatus.values, .unknown) ?? .online,
       visibleTo = json.choice('visible_to', VisibleTo.values, .unknown) ?? .contacts,
@@ -49,6 +61,9 @@ final class User {
       devices = json.objects('devices', (d) => (id: Json(d).text('id') ?? '', service: Json(d).text('service')));
 
   final String id;
+
+  /// Grows with every change. Of two copies of the user keep the higher.
+  final int version;
   final String? name;
   final PresenceStatus status;
   final VisibleTo visibleTo;

@@ -31,7 +31,9 @@ final class Api {
   /// Returns the user's settings and devices.
   Future<User> me() async => User.fromJson((await _mesh.request('GET', '/v1/users/me')).fields);
 
-  /// Changes the settings that are given. [where] names the screen, for the record of consents.
+  /// Changes the settings that are given. A list replaces the whole list: [editLists] changes entries.
+  ///
+  /// [where] names the screen, for the record of consents.
   Future<User> changeSettings({
     String? name,
     PresenceStatus? status,
@@ -52,6 +54,12 @@ final class Api {
       'unlisted': ?unlisted,
       'where': ?where,
     };
+    return User.fromJson((await _mesh.request('PUT', '/v1/users/me', body: body)).fields);
+  }
+
+  /// Adds and removes contacts and blocked users in one step. What another device has changed meanwhile stays.
+  Future<User> editLists({ListEdit? contacts, ListEdit? blocked}) async {
+    final body = {'contacts': ?contacts?.toJson(), 'blocked': ?blocked?.toJson()};
     return User.fromJson((await _mesh.request('PUT', '/v1/users/me', body: body)).fields);
   }
 
@@ -173,12 +181,18 @@ final class Api {
   Future<List<MeetingLink>> links() async =>
       (await _mesh.request('GET', '/v1/links')).objects('links', MeetingLink.fromJson);
 
-  /// Changes the co-hosts of a link, or who comes in without waiting. What is null stays.
+  /// Replaces all co-hosts of a link, or changes who comes in without waiting. What is null stays.
   Future<MeetingLink> changeLink(String id, {List<String>? hosts, Admission? admission}) async {
     final body = {'hosts': ?hosts, 'admission': ?admission?.name};
     return MeetingLink.fromJson(
       (await _mesh.request('PUT', '/v1/links/${Uri.encodeComponent(id)}', body: body)).fields,
     );
+  }
+
+  /// Adds and removes co-hosts. What another device has changed meanwhile stays.
+  Future<MeetingLink> editHosts(String id, ListEdit hosts) async {
+    final answer = await _mesh.request('PUT', '/v1/links/${Uri.encodeComponent(id)}', body: {'hosts': hosts.toJson()});
+    return MeetingLink.fromJson(answer.fields);
   }
 
   /// Withdraws a link, and turns away those who wait by it.

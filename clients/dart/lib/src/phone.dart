@@ -1,5 +1,6 @@
 import 'dart:async';
 
+import 'account.dart';
 import 'api.dart';
 import 'call.dart';
 import 'device.dart';
@@ -80,6 +81,7 @@ final class Phone {
   final ({String? id, CryptoPrimitives? crypto, bool strict}) _settings;
   final _changes = StreamController<PhoneState>.broadcast();
   final _messages = StreamController<InboxMessage>.broadcast();
+  final _changedUser = StreamController<User>.broadcast();
   late final _rings = Rings((call) => _endRing(call, .missed));
   late final _outbox = Outbox(_mesh, () => _user, (call) => call == null ? _show() : _learn(call));
 
@@ -116,8 +118,11 @@ final class Phone {
     listener.onCancel = _changes.stream.listen(listener.add, onDone: listener.close).cancel;
   }, isBroadcast: true);
 
-  /// Every message of the inbox, as for presence and missed calls.
+  /// The messages of the inbox, as for presence and missed calls.
   Stream<InboxMessage> get messages => _messages.stream;
+
+  /// The user after each change that is made while the phone is online, on any device. [Api.me] has the state before.
+  Stream<User> get settings => _changedUser.stream;
 
   /// Finds the nearest edge, opens the inbox and keeps it open, and returns to the call that the device was in.
   ///
@@ -131,12 +136,13 @@ final class Phone {
     if (_status != .signedOut && _status != .erased) _shutDown(.stopped);
   }
 
-  /// Stops the phone for good, and ends [states] and [messages].
+  /// Stops the phone for good, and ends [states], [messages] and [settings].
   void dispose() {
     stop();
     _started = Future.value();
     _changes.close().ignore();
     _messages.close().ignore();
+    _changedUser.close().ignore();
   }
 
   /// Hangs up, removes the device's push address, stops, and deletes the device's key. It never throws.
@@ -495,6 +501,7 @@ final class Phone {
   }
 
   void _receive(Json json) {
+    if (json.object('settings') case final user?) return _changedUser.add(User.fromJson(user.fields));
     final message = InboxMessage.fromJson(json.fields);
     if (message case CallMessage(:final call)) {
       final ms = json.integer('rings_for_ms');
