@@ -163,7 +163,7 @@ export class Line {
     if (bound && call) {
       if (call.connection) bound.connect?.(call.connection)
       if (call.encryption !== bound.encryption) bound.session.setEncryption((bound.encryption = call.encryption))
-      bound.session.allowDirect(bound.entered && call.record ? directRule(call.record, this.me, 'faster') : 'never')
+      bound.session.allowDirect(bound.entered && call.record ? directRule(call.record, this.me) : 'never')
       if (call.connection && !bound.entered && this.answering !== bound.id) {
         this.release() // Both have called at once, and the ring has become this device's call.
         return this.follow()
