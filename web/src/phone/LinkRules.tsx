@@ -1,5 +1,5 @@
 // Who hosts the meetings of a link, and who comes in without waiting.
-import type { Link, LinkRules as Rules } from '@meridian/client'
+import type { Link } from '@meridian/client'
 import { t } from '../i18n'
 import { CloseIcon } from '../ui/icons'
 import { Choice } from '../ui/options'
@@ -9,17 +9,25 @@ type Admission = NonNullable<Link['admission']>
 
 const admissions: [Admission, string][] = [['hosts', t('Only hosts')], ['users', t('Signed-in users')], ['anybody', t('Anybody')]]
 
-export function LinkRules({ link, state, onChange, onAddHosts }: { link: Link; state: PhoneState; onChange(rules: Rules): void; onAddHosts(): void }) {
+interface Props {
+  link: Link
+  state: PhoneState
+  onAdmission(admission: Admission): void
+  onAddHosts(): void
+  onRemoveHost(user: string): void
+}
+
+export function LinkRules({ link, state, onAdmission, onAddHosts, onRemoveHost }: Props) {
   const { hosts = [], admission = 'hosts' } = link
   return (
     <div className="options">
-      <Choice label={t('Who comes in without waiting')} value={admission} options={admissions} onChange={(next) => onChange({ admission: next })} />
+      <Choice label={t('Who comes in without waiting')} value={admission} options={admissions} onChange={onAdmission} />
       {hosts.map((user) => {
         const name = state.presence[user]?.name || user
         return (
           <div className="option" key={user}>
             <span><bdi>{name}</bdi><small>{t('Co-host')}</small></span>
-            <button type="button" className="icon-button" aria-label={t('Remove the co-host {name}', { name })} onClick={() => onChange({ hosts: hosts.filter((h) => h !== user) })}><CloseIcon size={18} /></button>
+            <button type="button" className="icon-button" aria-label={t('Remove the co-host {name}', { name })} onClick={() => onRemoveHost(user)}><CloseIcon size={18} /></button>
           </div>
         )
       })}

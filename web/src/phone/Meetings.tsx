@@ -1,5 +1,5 @@
 // The user's links to meetings.
-import type { Link, LinkRules as Rules } from '@meridian/client'
+import type { Link } from '@meridian/client'
 import { type FormEvent, useEffect, useState } from 'react'
 import { t } from '../i18n'
 import { CalendarForm } from '../meeting/CalendarForm'
@@ -98,12 +98,13 @@ function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; st
     onChanged()
     phone.say(t('The link works no more.'))
   })
-  const change = (rules: Rules) => phone.attempt(async () => onChanged(await phone.client.api.changeLink(link.id, rules)))
+  const { api } = phone.client
+  const change = (request: () => Promise<Link>) => phone.inTurn(async () => onChanged(await request()))
   if (planning) return <CalendarForm link={link} title={titleOf(link)} url={url} onDone={() => setPlanning(false)} />
   if (picking) {
-    const { hosts = [] } = link
+    const pick = async (add: string[]) => setPicking(!(await change(() => api.editHosts(link.id, { add }))))
     return (
-      <Picker phone={phone} state={state} except={hosts} onPick={(users) => void change({ hosts: [...hosts, ...users] }).then((done) => setPicking(!done))}>
+      <Picker phone={phone} state={state} except={link.hosts} onlyTicked onPick={(users) => void pick(users)}>
         {(disabled) => (
           <>
             <button type="button" className="button" onClick={() => setPicking(false)}>{t('Cancel')}</button>
@@ -121,7 +122,9 @@ function LinkView({ phone, state, link, onStart, onChanged }: { phone: Phone; st
         {'share' in navigator && <button type="button" className="button" onClick={() => void navigator.share({ title: titleOf(link), url }).catch((err: Error) => (err.name === 'AbortError' ? undefined : copy()))}>{t('Share')}</button>}
       </div>
       {!link.call && <button type="button" className="button" onClick={() => setPlanning(true)}>{t('Add to calendar')}</button>}
-      <LinkRules link={link} state={state} onChange={(rules) => void change(rules)} onAddHosts={() => setPicking(true)} />
+      <LinkRules link={link} state={state} onAddHosts={() => setPicking(true)}
+        onAdmission={(admission) => void change(() => api.changeLink(link.id, { admission }))}
+        onRemoveHost={(user) => void change(() => api.editHosts(link.id, { remove: [user] }))} />
       <button type="button" className="button primary" onClick={onStart}><CameraIcon size={20} />{t('Start the meeting')}</button>
       {confirming && <p className="panel-hint" role="alert">{t('Nobody can come in by this link any more, and those who wait are turned away. This cannot be undone.')}</p>}
       <button type="button" className={confirming ? 'button destructive' : 'button caution'} onClick={() => (confirming ? void withdraw() : setConfirming(true))}>

@@ -4,16 +4,14 @@ import { Avatar } from '../ui/Avatar'
 import { useBack } from '../ui/back'
 import { CameraIcon, InviteIcon, PhoneIcon } from '../ui/icons'
 import { presenceText } from './describe'
+import type { Person } from './members'
 import type { Phone, PhoneState } from './phone'
-import { type Person, useSearch } from './search'
+import { useSearch } from './search'
 import { SearchField } from './SearchField'
 
-const where = 'app: people'
 /** How many members are shown at first, and then added. */
 const step = 50
 const refreshMs = 60_000
-
-const without = (list: string[], id: string) => list.filter((other) => other !== id)
 
 export function People({ phone, state: s }: { phone: Phone; state: PhoneState }) {
   const [editing, setEditing] = useState(false)
@@ -21,7 +19,6 @@ export function People({ phone, state: s }: { phone: Phone; state: PhoneState })
   const [shown, setShown] = useState(step)
   const { people, note, settled } = useSearch(phone, s, typed)
   const contacts = s.me?.contacts ?? []
-  const blocked = s.me?.blocked ?? []
   const id = typed.trim()
   const isContact = (p: Person) => contacts.includes(p.user)
   const members = id ? [] : people.filter((p) => !isContact(p))
@@ -38,7 +35,8 @@ export function People({ phone, state: s }: { phone: Phone; state: PhoneState })
   }, [phone])
 
   const add = async (user: string) => {
-    if (await phone.change({ contacts: [...contacts, user], blocked: without(blocked, user) }, where)) setTyped('')
+    const added = await phone.editLists({ contacts: { add: [user] }, blocked: { remove: [user] } })
+    if (added) setTyped((now) => (now === typed ? '' : now)) // The user may be searching for the next one.
   }
   const row = ({ user, name }: Person) => {
     const contact = contacts.includes(user)
@@ -49,8 +47,8 @@ export function People({ phone, state: s }: { phone: Phone; state: PhoneState })
         {!contact && <button type="button" className="call-button" aria-label={t('Add {name} to your people', { name })} disabled={!s.me} onClick={() => void add(user)}><InviteIcon size={21} /></button>}
         {editing && contact ? (
           <>
-            <button type="button" className="button small" aria-label={t('Remove {name}', { name })} onClick={() => void phone.change({ contacts: without(contacts, user) }, where)}>{t('Remove')}</button>
-            <button type="button" className="button small caution" aria-label={t('Block {name}', { name })} onClick={() => void phone.change({ contacts: without(contacts, user), blocked: [...blocked, user] }, where)}>{t('Block')}</button>
+            <button type="button" className="button small" aria-label={t('Remove {name}', { name })} onClick={() => void phone.editLists({ contacts: { remove: [user] } })}>{t('Remove')}</button>
+            <button type="button" className="button small caution" aria-label={t('Block {name}', { name })} onClick={() => void phone.block(user)}>{t('Block')}</button>
           </>
         ) : (
           <>

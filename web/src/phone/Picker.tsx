@@ -2,8 +2,9 @@ import { type FormEvent, type ReactNode, useState } from 'react'
 import { t } from '../i18n'
 import { Avatar } from '../ui/Avatar'
 import { presenceText } from './describe'
+import type { Person } from './members'
 import type { Phone, PhoneState } from './phone'
-import { type Person, useSearch } from './search'
+import { useSearch } from './search'
 import { SearchField } from './SearchField'
 
 interface Props {
@@ -11,6 +12,8 @@ interface Props {
   state: PhoneState
   /** Users who are not offered. */
   except?: string[]
+  /** Only those who are ticked count. It is for a request that would take a typed name for an ID. */
+  onlyTicked?: boolean
   /** Submit buttons. onPick gets the value of the one that was used. */
   children(disabled: boolean): ReactNode
   onPick(users: string[], button: string): void
@@ -20,13 +23,13 @@ interface Props {
 const maxRows = 50
 
 /** A form for choosing users among the contacts and members, or by their name. While nobody is ticked, the text counts as IDs with commas between them. */
-export function Picker({ phone, state: s, except = [], children, onPick }: Props) {
+export function Picker({ phone, state: s, except = [], onlyTicked, children, onPick }: Props) {
   const [typed, setTyped] = useState('')
   const [ticked, setTicked] = useState<Person[]>([])
   const { people, note, settled } = useSearch(phone, s, typed)
   const has = (list: Person[], user: string) => list.some((p) => p.user === user)
   const ids = [...new Set(typed.split(',').map((id) => id.trim()))].filter(Boolean)
-  const users = ticked.length > 0 ? ticked.map((p) => p.user) : ids
+  const users = ticked.length > 0 || onlyTicked ? ticked.map((p) => p.user) : ids
   const offered = people.filter((p, n) => n < maxRows || s.me?.contacts?.includes(p.user))
   const rows = [...offered, ...ticked.filter((p) => !has(offered, p.user))].filter((p) => !except.includes(p.user))
   const unlisted = ids.filter((id) => !has(rows, id))

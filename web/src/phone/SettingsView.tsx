@@ -1,7 +1,7 @@
 import type { Settings } from '@meridian/client'
-import type { FormEvent } from 'react'
 import { isTranslated, t } from '../i18n'
 import { Choice, Switch } from '../ui/options'
+import { Blocked } from './Blocked'
 import { statusLabels } from './describe'
 import { Devices } from './Devices'
 import type { Phone, PhoneState } from './phone'
@@ -16,17 +16,12 @@ const pushHints = {
   on: t('The push service of your browser carries the ring, encrypted.'),
 }
 
-export function SettingsView({ phone, state: { me, connected } }: { phone: Phone; state: PhoneState }) {
+export function SettingsView({ phone, state }: { phone: Phone; state: PhoneState }) {
+  const { me, connected } = state
   const change = (settings: Settings) => phone.change(settings, where)
   const push = phone.pushState
   const member = Boolean(phone.account.passkey)
   const eraseQuestion = member ? t('Erase your account, history, people and passkeys? You would need a new invitation.') : t('Erase your history, people and devices? This cannot be undone.')
-  const blocked = me?.blocked ?? []
-  const block = async (e: FormEvent<HTMLFormElement>) => {
-    e.preventDefault()
-    const form = e.currentTarget
-    if (await change({ blocked: [...blocked, String(new FormData(form).get('user')).trim()] })) form.reset()
-  }
   return (
     <section aria-labelledby="settings-title">
       <div className="pane-head"><h2 id="settings-title">{t('Settings')}</h2><p>{t('Your ID: {id}', { id: phone.account.user })}</p></div>
@@ -38,20 +33,9 @@ export function SettingsView({ phone, state: { me, connected } }: { phone: Phone
             <Choice label={t('Who sees it')} value={me.visible_to} options={[['contacts', t('My people')], ['everyone', t('Everyone')], ['nobody', t('Nobody')]]} onChange={(visible_to) => void change({ visible_to })} />
             {member && <Switch label={t('List me among the members')} hint={t('The other members see your name and photo, and find you by name.')} on={!me.unlisted} onChange={(listed) => void change({ unlisted: !listed })} />}
             <Switch label={t('Ring when the app is closed')} hint={pushHints[push]} on={push === 'on'} disabled={push === 'unavailable' || push === 'blocked'} onChange={(on) => void phone.setPush(on, where)} />
-            <Switch label={t('Direct calls')} hint={t('Often faster between two people. The other one can learn your IP address.')} on={me.direct ?? false} onChange={(direct) => void change({ direct })} />
+            <Switch label={t('Direct calls')} hint={t('Only with your people. Often faster, but the other person learns your IP address.')} on={me.direct ?? false} onChange={(direct) => void change({ direct })} />
           </div>
-          <ul className="rows" aria-label={t('Blocked people')}>
-            {blocked.map((id) => (
-              <li key={id} className="row">
-                <span className="row-text"><strong><bdi>{id}</bdi></strong><small>{t('Blocked')}</small></span>
-                <button type="button" className="button small" aria-label={t('Unblock {name}', { name: id })} onClick={() => void change({ blocked: blocked.filter((other) => other !== id) })}>{t('Unblock')}</button>
-              </li>
-            ))}
-          </ul>
-          <form className="inline-form" onSubmit={(e) => void block(e)}>
-            <label className="field"><span>{t('Block a person')}</span><input name="user" placeholder={t('User ID')} autoCapitalize="none" autoComplete="off" spellCheck={false} maxLength={255} required /></label>
-            <button type="submit" className="button">{t('Block')}</button>
-          </form>
+          <Blocked phone={phone} state={state} />
         </>
       )}
       {member && <Devices phone={phone} connected={connected} />}

@@ -1,7 +1,7 @@
 import type { Call, Member, Presence, User } from '@meridian/client'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { deviceName } from '../devicename'
-import { keyChanges, profileOf } from './members'
+import { keyChanges, knownPeople, profileOf, whoIs } from './members'
 import { pageForPasskeys } from './passkeys'
 import { Photos } from './photos'
 
@@ -10,6 +10,18 @@ const me = { id: 'ada', contacts: ['bob'], devices: [] } as unknown as User
 const listing = (...members: Member[]) => new Map(members.map((m) => [m.user, m]))
 
 afterEach(() => void vi.unstubAllGlobals())
+
+describe('whom a text names', () => {
+  const members = listing({ user: 'kim-1', name: 'Alex Kim' }, { user: 'kim-2', name: 'ALEX KIM' }, { user: 'bob', name: 'Bob' })
+  const invitations = [{ user: 'ada', name: 'Ada' }, { user: 'u7', name: 'Zoë Ng' }, { user: 'g', name: 'Gil', guest: true }, { user: '' }]
+  const people = knownPeople({ me, presence: {}, members, history: [{ invitations }] as Call[] })
+
+  it.each([
+    ['zoe  NG', ['u7']], ['u7', ['u7']], ['Bob', ['bob']], ['Alex Kim', ['kim-1', 'kim-2']], ['Alex', []], ['Ada', []], ['Gil', []],
+  ])('%s: %j', (text, users) => {
+    expect(whoIs(text, people).map((p) => p.user)).toEqual(users)
+  })
+})
 
 describe('what is known of a user', () => {
   const members = listing({ user: 'bob', name: 'Bob', photo: 'old' })

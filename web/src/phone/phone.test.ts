@@ -1,4 +1,4 @@
-import type { InboxMessage, Presence } from '@meridian/client'
+import type { Call, InboxMessage, Presence, User } from '@meridian/client'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { Phone, type PhoneState } from './phone'
 
@@ -26,6 +26,7 @@ class Socket {
 
 const bob = (status: Presence['status']): Presence => ({ user: 'bob', status })
 const chandra: Presence = { user: 'chandra', status: 'offline' }
+const alice = (version: number, ...contacts: string[]): User => ({ id: 'alice', version, contacts, devices: [] })
 
 describe('the phone', () => {
   /** Gets the function that answers a request for the list of people. */
@@ -33,6 +34,9 @@ describe('the phone', () => {
   let phone: Phone
   /** How many more requests fail, by the end of their URL. */
   let failures: Record<string, number>
+  /** The changes of the user that were sent, each with the function that answers it. */
+  let changes: { body: unknown; answer(user: User): void }[]
+  let calls: Call[]
 
   /** Opens the inbox, upon which the phone asks for the list of people. Returns a function that answers, and waits until the phone has the list. */
   async function openInbox() {
@@ -55,10 +59,13 @@ describe('the phone', () => {
     vi.stubGlobal('addEventListener', () => undefined)
     vi.stubGlobal('WebSocket', Socket)
     failures = {}
-    vi.stubGlobal('fetch', async (url: string) => {
+    changes = []
+    calls = []
+    vi.stubGlobal('fetch', async (url: string, { method, body }: RequestInit) => {
+      if (method === 'PUT') return Response.json(await new Promise((answer) => changes.push({ body: JSON.parse(body as string), answer })))
       const failing = Object.keys(failures).find((end) => url.endsWith(end) && failures[end]!-- > 0)
       if (failing) return Response.json({ code: 'database_away', error: 'away' }, { status: 503 })
-      if (url.endsWith('v1/calls')) return Response.json({ calls: [], next: 'older' })
+      if (url.endsWith('v1/calls')) return Response.json({ calls, next: 'older' })
       if (url.endsWith('v1/presence')) return Response.json({ users: await new Promise((answer) => requested(answer)) })
       return Response.json({ edges: [], calls: [], devices: [] }) // serves as the list of edges, the history and the user
     })
@@ -98,8 +105,48 @@ describe('the phone', () => {
   it('asks again for people after the contacts have changed', async () => {
     failures = { 'v1/presence': 1 }
     requested = (answer) => answer([chandra])
-    expect(await phone.change({ contacts: ['chandra'] }, 'people')).toBe(true)
+    Socket.latest.deliver({ type: 'settings', settings: alice(1) })
+    Socket.latest.deliver({ type: 'settings', settings: alice(2, 'chandra') })
     expect((await until((s) => s.presence.chandra)).presence).toEqual({ chandra })
+  })
+
+  it('sends quick changes as single entries, in their order', async () => {
+    requested = (answer) => answer([])
+    const done = Promise.all([phone.editLists({ contacts: { add: ['bob'] } }), phone.block('bob')])
+    await until(() => changes[0])
+    await vi.advanceTimersByTimeAsync(700)
+    expect(changes.map((c) => c.body)).toEqual([{ contacts: { add: ['bob'] } }])
+    changes[0]!.answer(alice(1, 'bob'))
+    await until(() => changes[1])
+    expect(changes[1]!.body).toEqual({ contacts: { remove: ['bob'] }, blocked: { add: ['bob'] } })
+    changes[1]!.answer(alice(2))
+    expect(await done).toEqual([true, true])
+  })
+
+  it('keeps the change of another device that overtakes the answer to its own', async () => {
+    requested = (answer) => answer([])
+    const done = phone.editLists({ contacts: { add: ['bob'] } })
+    await until(() => changes[0])
+    Socket.latest.deliver({ type: 'settings', settings: alice(2, 'bob', 'chandra') })
+    changes[0]!.answer(alice(1, 'bob'))
+    await done
+    expect(phone.getSnapshot().me?.contacts).toEqual(['bob', 'chandra'])
+  })
+
+  it('drops an erased contact from people and history', async () => {
+    const callWith = (user: string) => ({ id: 'c', state: 'ended', invitations: [{ user }, { user: 'alice' }] }) as Call
+    calls = [callWith('chandra')]
+    requested = (answer) => answer([chandra])
+    Socket.latest.onopen!()
+    await until((s) => s.me && s.presence.chandra && s.history?.[0])
+    Socket.latest.deliver({ type: 'settings', settings: alice(1, 'chandra') })
+
+    calls = [callWith('')]
+    requested = (answer) => answer([])
+    Socket.latest.deliver({ type: 'settings', settings: alice(2) })
+    const state = await until((s) => !s.presence.chandra && s.history?.[0])
+    expect(state.history).toEqual(calls)
+    expect(JSON.stringify(state)).not.toContain('chandra')
   })
 
   it.each([[4403, /device was signed out/], [4410, /erased/]])('signs out, and connects no more, after close code %i', async (code, reason) => {

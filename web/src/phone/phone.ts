@@ -1,10 +1,11 @@
 // The app of one signed-in user: people, history and what to tell the user, as immutable snapshots for the components. Calls are the library's.
-import { type Call, type InboxMessage, type Member, Phone as Client, type Presence, type Settings, type User } from '@meridian/client'
+import { type Api, type Call, type InboxMessage, type Member, Phone as Client, type Presence, type Settings, type User } from '@meridian/client'
 import { t } from '../i18n'
 import { download } from '../ui/download'
 import { type Account, findAccount, forgetAccount } from './accounts'
 import { callerOf, endText, messageOf, nameOf } from './describe'
 import { Line, type LineState, type MediaOptions, phoneOptions, type Wanted } from './line'
+import type { Person } from './members'
 import { passkeys, passkeyTokens } from './passkeys'
 import { Photos, squareOf } from './photos'
 import { hasChosen, notify, pushState, shareToken, subscribe } from './push'
@@ -48,6 +49,10 @@ export class Phone {
   private readonly retries = new Map<Part, ReturnType<typeof setTimeout>>()
   private readonly listeners = new Set<() => void>()
   private readonly stopped = new AbortController()
+  /** The highest version of the user since the inbox has opened. A restore of the database can lower it. */
+  private version = 0
+  /** The latest change that inTurn has taken. */
+  private changing = Promise.resolve(true)
   private ringing: Call[] = []
   private lastEnd: LineState['ended']
   /** The user signs out or erases the account, which needs no notice. */
@@ -117,11 +122,21 @@ export class Phone {
 
   // ---- the user
 
-  change(settings: Settings, where: string): Promise<boolean> {
-    return this.attempt(async () => {
-      this.set({ me: await this.client.api.changeSettings(settings, where) })
-      if (settings.contacts) await this.load('presence')
-    })
+  change(settings: Omit<Settings, 'contacts' | 'blocked'>, where: string): Promise<boolean> {
+    return this.inTurn(async () => this.takeUser(await this.client.api.changeSettings(settings, where)))
+  }
+
+  editLists(edits: Parameters<Api['editLists']>[0]): Promise<boolean> {
+    return this.inTurn(async () => this.takeUser(await this.client.api.editLists(edits)))
+  }
+
+  block(user: string): Promise<boolean> {
+    return this.editLists({ contacts: { remove: [user] }, blocked: { add: [user] } })
+  }
+
+  /** Throws ApiError. */
+  async findPeople(text: string): Promise<Person[]> {
+    return /[\p{L}\p{N}]/u.test(text) ? this.client.api.findPeople(text) : []
   }
 
   /** Without a file it removes the photo. */
@@ -184,6 +199,11 @@ export class Phone {
     }
   }
 
+  /** Is attempt for a change. It waits for the earlier ones, so that the network cannot undo the user's last choice. */
+  inTurn(f: () => Promise<unknown>): Promise<boolean> {
+    return (this.changing = this.changing.then(() => this.attempt(f)))
+  }
+
   say(text: string, stays = false): void {
     this.set({ notice: { text, stays } })
   }
@@ -228,10 +248,10 @@ export class Phone {
     }
   }
 
-  private receive({ type, call, presence }: InboxMessage): void {
+  private receive({ type, call, presence, settings }: InboxMessage): void {
+    if (settings) this.takeUser(settings)
     if (presence) this.set({ presence: { ...this.state.presence, [presence.user]: presence } })
     if (presence) for (const since of this.presenceSince) since.push(presence)
-    if (presence?.user === this.account.user) void this.load('user') // changed on another device
     if (!call) return
     this.remember(call)
     if (type === 'missed' && document.hidden) this.notify('missed', call)
@@ -249,6 +269,7 @@ export class Phone {
   // ---- loading
 
   private async refresh(): Promise<void> {
+    this.version = 0
     await Promise.all([this.load('user'), this.load('presence'), this.load('history'), this.account.passkey && this.load('members')])
     if (this.pushState === 'on') await subscribe(this.client, 'app').catch(() => undefined) // browsers may change a subscription
   }
@@ -280,11 +301,35 @@ export class Phone {
       for (const member of page.users) members.set(member.user, member)
       after = page.next
     }
+    const gone = [...(this.state.members?.keys() ?? [])].filter((user) => !members.has(user))
     this.set({ members })
+    this.reloadCallsOf(gone)
   }
 
   private async loadUser(): Promise<void> {
-    this.set({ me: await this.client.api.me() })
+    this.takeUser(await this.client.api.me())
+  }
+
+  /** Takes the user from a response or from the inbox, which may overtake each other. */
+  private takeUser(me: User): void {
+    const { contacts = [], version = this.version } = me
+    if (version < this.version) return
+    const before = this.state.me?.contacts ?? contacts
+    this.version = version
+    this.set({ me })
+    const gone = before.filter((user) => !contacts.includes(user))
+    if (gone[0] || contacts.length !== before.length) void this.load('presence')
+    if (gone[0]) this.refreshMembers()
+    this.reloadCallsOf(gone)
+  }
+
+  /** Users who have left a list may have been erased. The mesh then has their calls without them. */
+  private reloadCallsOf(users: string[]): void {
+    const { history } = this.state
+    const first = history?.findIndex((c) => c.state === 'ended' && c.invitations.some((i) => users.includes(i.user))) ?? -1
+    if (first < 0) return
+    this.set({ history: history!.slice(0, first), older: undefined })
+    void this.load('history')
   }
 
   private async loadPresence(): Promise<void> {

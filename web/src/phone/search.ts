@@ -2,13 +2,8 @@
 import { useEffect, useMemo, useState } from 'react'
 import { language, t } from '../i18n'
 import { messageOf } from './describe'
-import { profileOf } from './members'
+import { type Person, plain, profileOf } from './members'
 import type { Phone, PhoneState } from './phone'
-
-export interface Person {
-  user: string
-  name: string
-}
 
 interface Result {
   /** The user's contacts that match, then the other members that do, and then those whom the mesh has found. */
@@ -21,8 +16,6 @@ interface Result {
 
 const pauseMs = 250
 
-const plain = (text: string) => text.normalize('NFKD').replace(/\p{Mn}/gu, '').toLowerCase()
-
 const { compare } = new Intl.Collator(language)
 const byName = (a: Person, b: Person) => compare(a.name, b.name)
 
@@ -32,8 +25,7 @@ export function useSearch(phone: Phone, { me, presence, members }: PhoneState, t
   useEffect(() => {
     if (!text) return
     let wanted = true
-    const ask = async () => (/[\p{L}\p{N}]/u.test(text) ? phone.client.api.findPeople(text) : [])
-    const timer = setTimeout(() => void ask().then((people) => ({ people }), (err: unknown) => ({ people: [], problem: messageOf(err) }))
+    const timer = setTimeout(() => void phone.findPeople(text).then((people) => ({ people }), (err: unknown) => ({ people: [], problem: messageOf(err) }))
       .then((result) => wanted && setAnswer({ text, ...result })), pauseMs)
     return () => {
       wanted = false
