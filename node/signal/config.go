@@ -35,13 +35,13 @@ type Config struct {
 	MaxMessageBytes int64 // largest message from a client; default 1 MiB, enough for the SDP of a large room
 	MessageRate     int   // messages read from a client a second; 0: no limit; default 0
 	MessageByteRate int   // the same in bytes; default 0
-	QueueMessages   int   // messages queued for a client; default 1024
-	QueueBytes      int   // bytes queued for a client, apart from the first message; default 4 MiB
+	QueueMessages   int   // messages queued for a client, beside the room's records; default 1024
+	QueueBytes      int   // the same in bytes; default 4 MiB
 
 	JoinTimeout     time.Duration // for Joiner.Join and Joiner.Check; default 10 s
 	PingInterval    time.Duration // between WebSocket pings to a silent client; default 10 s
 	ReadTimeout     time.Duration // without a frame from the client; default 30 s
-	WriteTimeout    time.Duration // for one message; default 10 s
+	WriteTimeout    time.Duration // for each MiB of a message; default 10 s
 	CloseTimeout    time.Duration // from Close until the socket is closed, including the time to send the queue; default 5 s
 	ShutdownTimeout time.Duration // for all connections when Run ends; default 8 s
 

@@ -66,20 +66,12 @@ type Conn struct {
 	wg           sync.WaitGroup
 
 	mu      sync.Mutex
-	queue   []outgoing // guarded by mu; queue[head:] is waiting
-	head    int        // guarded by mu
-	queued  int        // guarded by mu; bytes in queue[head:]
-	closing bool       // guarded by mu
-	code    CloseCode  // guarded by mu
-	reason  string     // guarded by mu
-	cause   error      // guarded by mu; nil if the session closed the connection
+	queue   sendQueue // guarded by mu
+	closing bool      // guarded by mu
+	code    CloseCode // guarded by mu
+	reason  string    // guarded by mu
+	cause   error     // guarded by mu; nil if the session closed the connection
 	timer   *time.Timer
-}
-
-type outgoing struct {
-	msg    *livekit.SignalResponse
-	shared *sharedMessage // nil if no other client gets the message or a part of it
-	size   int
 }
 
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
@@ -115,7 +107,9 @@ func (c *Conn) closeBecause(code CloseCode, reason string, cause error, last ...
 		return
 	}
 	c.closing, c.code, c.reason, c.cause = true, code, reason, cause
-	c.queue = append(c.queue, last...)
+	for _, o := range last {
+		c.queue.push(o)
+	}
 	c.timer = time.AfterFunc(c.cfg.CloseTimeout, c.cancel)
 	c.mu.Unlock()
 	wait.Wake(c.wake)
@@ -128,7 +122,7 @@ func (c *Conn) abort(cause error) bool {
 	if first {
 		c.closing, c.cause = true, cause
 	}
-	c.queue, c.head, c.queued = nil, 0, 0
+	c.queue = sendQueue{}
 	c.mu.Unlock()
 	c.cancel()
 	return first
@@ -174,20 +168,13 @@ func (c *Conn) enqueue(o outgoing) {
 		c.mu.Unlock()
 		return
 	}
-	waiting := len(c.queue) - c.head
-	if waiting >= c.cfg.QueueMessages || (waiting > 0 && c.queued+o.size > c.cfg.QueueBytes) {
-		c.mu.Unlock()
+	c.queue.push(o)
+	fits := c.queue.fit(c.cfg)
+	c.mu.Unlock()
+	if !fits {
 		c.abortSlow(closeQueue, nil)
 		return
 	}
-	if c.head > 0 && len(c.queue) == cap(c.queue) { // reuse the space at the front before growing
-		n := copy(c.queue, c.queue[c.head:])
-		clear(c.queue[n:])
-		c.queue, c.head = c.queue[:n], 0
-	}
-	c.queue = append(c.queue, o)
-	c.queued += o.size
-	c.mu.Unlock()
 	if o.msg.GetPong() == 0 || !c.pingsTwice.Load() { // both answers then share a write
 		wait.Wake(c.wake)
 	}
@@ -197,15 +184,8 @@ func (c *Conn) enqueue(o outgoing) {
 func (c *Conn) next() (o outgoing, more, closing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.head == len(c.queue) {
-		c.queue, c.head = c.queue[:0], 0
-		return o, false, c.closing
-	}
-	o = c.queue[c.head]
-	c.queue[c.head] = outgoing{}
-	c.head++
-	c.queued -= o.size
-	return o, c.head < len(c.queue), false
+	o, more = c.queue.pop()
+	return o, more, o.msg == nil && c.closing
 }
 
 // writeLoop writes the queued messages, and unsolicited pongs while there are none. If nothing is received from the client any more, the
@@ -267,10 +247,11 @@ func (c *Conn) writeFailed(err error) {
 	c.abortSlow(closeWrite, err)
 }
 
-// writeMessage writes a message within Config.WriteTimeout. With more, it may wait in the socket for the next one.
+// writeMessage writes a message within Config.WriteTimeout for each MiB. With more, it may wait in the socket for the next one.
 func (c *Conn) writeMessage(o outgoing, more bool) error {
 	c.raw.more.Store(more)
-	_ = c.raw.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)) // fails only on a closed socket, as the write will
+	timeout := c.cfg.WriteTimeout * time.Duration(1+o.size>>20)
+	_ = c.raw.SetWriteDeadline(time.Now().Add(timeout)) // fails only on a closed socket, as the write will
 	var err error
 	frame, kind := appendPong(c.pong[:0], o.msg)
 	if kind != "" && !c.text.Load() {

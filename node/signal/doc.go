@@ -29,8 +29,8 @@
 //
 // Messages from clients are limited by Config.MaxMessageBytes, join requests by MaxJoinRequestBytes after decompression, data messages by
 // MaxDataBytes, names and metadata by the limits of package mesh. Messages to clients of 512 bytes and more are compressed if the client
-// supports it (RFC 7692). The queue to a client is limited by Config.QueueMessages and Config.QueueBytes; if it overflows, the connection is
-// closed. Invalid messages close the connection with a reason and one of these codes: 1007 if a message cannot be decoded, 1008 if it exceeds
+// supports it (RFC 7692). The queue to a client is limited by Config.QueueMessages and Config.QueueBytes, beside one copy of the room's records (queue.go);
+// if it overflows, the connection is closed. Invalid messages close the connection with a reason and one of these codes: 1007 if a message cannot be decoded, 1008 if it exceeds
 // a limit, 1009 if it is too large.
 //
 // # References

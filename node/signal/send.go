@@ -13,23 +13,29 @@ import (
 // maxUpdateBytes is the size above which a participant update is split. A single participant may be larger.
 const maxUpdateBytes = 128 << 10
 
-// SendJoin sends the JoinResponse. It must be the first message to a client that joined.
+// maxRosterBytes limits the records in a JoinResponse, so that it stays below the 16 MiB of a frame that the Rust SDK's
+// WebSocket library (tungstenite) accepts.
+const maxRosterBytes = 12 << 20
+
+// SendJoin sends the JoinResponse, and then the records that do not fit into it. It must be the first message to a
+// client that joined.
 func (c *Conn) SendJoin(r JoinResponse) {
 	info := c.cfg.serverInfo()
 	c.regions.pass([]mesh.Participant{r.Participant}) // notes whether it rings
 	c.patient.Store(r.Patient && c.cfg.PatientPingTimeout > c.pingInterval+c.cfg.QuietInterval)
 	var roster *sharedMessage
 	if r.Roster != nil {
-		if c.regions.active() {
+		if c.regions.active() || r.Roster.message().size > maxRosterBytes {
 			r.Others = r.Roster.records
 		} else {
 			r.Others, roster = nil, r.Roster.message()
 		}
 	}
+	others, later := cutRecords(participantInfos(c.regions.pass(r.Others)), maxRosterBytes)
 	msg := &livekit.SignalResponse{Message: &livekit.SignalResponse_Join{Join: &livekit.JoinResponse{
 		Room:                 c.cfg.room(&r.Room, r.Counts),
 		Participant:          participantInfo(&c.publishable.narrow(r.Participant)[0]),
-		OtherParticipants:    participantInfos(c.regions.pass(r.Others)),
+		OtherParticipants:    others,
 		ServerVersion:        info.Version,
 		IceServers:           iceServers(r.ICEServers),
 		SubscriberPrimary:    r.SubscriberPrimary,
@@ -47,6 +53,9 @@ func (c *Conn) SendJoin(r JoinResponse) {
 		o.size += roster.size
 	}
 	c.enqueue(o)
+	for _, msg := range updatesOf(later) {
+		c.send(msg)
+	}
 }
 
 // SendReconnect sends the ReconnectResponse. It must be the first message to a client that resumed; an update with all participants follows.
@@ -64,25 +73,30 @@ func (c *Conn) SendUpdate(ps []mesh.Participant) {
 	}
 }
 
-func updates(ps []mesh.Participant) (out []*livekit.SignalResponse) {
-	var batch []*livekit.ParticipantInfo
-	size := 0
-	flush := func() {
-		if len(batch) > 0 {
-			out = append(out, &livekit.SignalResponse{Message: &livekit.SignalResponse_Update{Update: &livekit.ParticipantUpdate{Participants: batch}}})
-		}
-		batch, size = nil, 0
+func updates(ps []mesh.Participant) []*livekit.SignalResponse { return updatesOf(participantInfos(ps)) }
+
+func updatesOf(records []*livekit.ParticipantInfo) (out []*livekit.SignalResponse) {
+	for len(records) > 0 {
+		var batch []*livekit.ParticipantInfo
+		batch, records = cutRecords(records, maxUpdateBytes)
+		out = append(out, participantUpdate(batch))
 	}
-	for i := range ps {
-		info := participantInfo(&ps[i])
-		n := proto.Size(info)
-		if size+n > maxUpdateBytes {
-			flush()
-		}
-		batch, size = append(batch, info), size+n
-	}
-	flush()
 	return out
+}
+
+func participantUpdate(records []*livekit.ParticipantInfo) *livekit.SignalResponse {
+	update := &livekit.ParticipantUpdate{Participants: records}
+	return &livekit.SignalResponse{Message: &livekit.SignalResponse_Update{Update: update}}
+}
+
+// cutRecords returns as many records as fit into size bytes, but at least one, and the others.
+func cutRecords(records []*livekit.ParticipantInfo, size int) (head, rest []*livekit.ParticipantInfo) {
+	for i, p := range records {
+		if size -= proto.Size(p); size < 0 && i > 0 {
+			return records[:i:i], records[i:]
+		}
+	}
+	return records, nil
 }
 
 // SendOffer sends an offer of the subscriber's peer connection.
