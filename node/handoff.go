@@ -63,7 +63,7 @@ func newHandoff(cfg *Config, peers *cluster.Cluster, signalling *signalHandler, 
 		Handler:           http.HandlerFunc(h.serve),
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       10 * time.Second,
-		MaxHeaderBytes:    64 << 10,
+		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	h.conns = cluster.NewConnMethod(peers.Service("handoff", handoffLimits), "http", func(_ mesh.NodeID, c net.Conn) {

@@ -29,6 +29,10 @@ import (
 	"github.com/meridian-sfu/meridian/web"
 )
 
+// maxHeaderBytes limits the URL and the headers of a request. It is far above token.MaxTokenBytes, so that a token that
+// is too long gets a refusal with the cause: net/http hangs up on a client that is still sending its request.
+const maxHeaderBytes = 1 << 20
+
 // clientServers contains the HTTP servers for clients, their certificate, and the DNS server.
 type clientServers struct {
 	http        *http.Server
@@ -129,7 +133,7 @@ func (n *Node) buildHTTP(reg prometheus.Registerer) (err error) {
 		}),
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    64 << 10,
+		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          httpLog(n.log),
 	}
 	if n.servers.certificate != nil {
