@@ -112,6 +112,34 @@ func (f *Feed[M]) SendEncoded(peer mesh.NodeID, m Encoded[M]) bool { return f.Se
 // SendKept is SendEncoded for a message that Resync cannot replace. It stays when a full queue drops the others, and may then arrive twice. Kept
 // messages have half as much space again, of which each share may take as much as it leaves free. Beyond that the new message is dropped.
 func (f *Feed[M]) SendKept(peer mesh.NodeID, m Encoded[M], share string) bool {
+	return f.send(peer, m, queued{share: share})
+}
+
+// Mark is the place of a message in a feed. Its zero value stands for none.
+type Mark struct{ at position }
+
+// SendState is SendEncoded for a part of a snapshot, which does not count towards FeedConfig.Bytes: a state that is
+// larger than that would overflow the queue at each Resync. The caller bounds these messages, by sending no further
+// snapshot of the same state this way while the last part is Pending.
+func (f *Feed[M]) SendState(peer mesh.NodeID, m Encoded[M]) Mark {
+	if !f.send(peer, m, queued{state: true}) {
+		return Mark{}
+	}
+	o := f.outFor(peer)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return Mark{position{o.session, o.endLocked()}}
+}
+
+// Pending reports whether a message is still on its way to a peer: neither acknowledged nor dropped.
+func (f *Feed[M]) Pending(peer mesh.NodeID, m Mark) bool {
+	o := f.outFor(peer)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return m.at.session == o.session && m.at.next > o.first && o.queue.state.messages > 0
+}
+
+func (f *Feed[M]) send(peer mesh.NodeID, m Encoded[M], as queued) bool {
 	switch {
 	case m.err != nil || len(m.bytes) > f.limit:
 		f.cluster.log.Error("message to another node not sent: it is too large or has no encoding",
@@ -122,7 +150,8 @@ func (f *Feed[M]) SendKept(peer mesh.NodeID, m Encoded[M], share string) bool {
 		return false
 	}
 	f.service.sent.add(len(m.bytes))
-	return f.outFor(peer).add(queued{m.bytes, share})
+	as.bytes = m.bytes
+	return f.outFor(peer).add(as)
 }
 
 // Reply is Send for a message that the peer handles before any later acknowledgement ends its Sync,

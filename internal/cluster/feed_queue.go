@@ -6,6 +6,7 @@ import "slices"
 type queued struct {
 	bytes []byte
 	share string
+	state bool // see Feed.SendState
 }
 
 // amount is a number of messages with their size.
@@ -20,6 +21,7 @@ type feedQueue struct {
 	list    []queued          // The oldest is first.
 	written amount            // So much of the front of list is on the present stream.
 	plain   amount            // number of messages without a share, written or not
+	state   amount            // those of plain whose bytes have no limit
 	kept    amount            // number of messages with a share that are not written
 	shares  map[string]amount // kept, by share
 }
@@ -33,14 +35,23 @@ func (q *feedQueue) admits(m queued, limit amount) bool {
 
 // overflows reports whether a message without a share would exceed the limit.
 func (q *feedQueue) overflows(m queued, limit amount) bool {
-	return q.plain.messages > 0 && (q.plain.messages >= limit.messages || q.plain.bytes+len(m.bytes) > limit.bytes)
+	tooLarge := !m.state && q.plain.bytes-q.state.bytes+len(m.bytes) > limit.bytes
+	return q.plain.messages > 0 && (q.plain.messages >= limit.messages || tooLarge)
 }
 
 func (q *feedQueue) push(m queued) {
-	if q.list = append(q.list, m); m.share == "" {
-		q.plain.add(m, 1)
-	}
+	q.list = append(q.list, m)
+	q.countPlain(m, 1)
 	q.countKept(m, 1)
+}
+
+func (q *feedQueue) countPlain(m queued, sign int) {
+	if m.share == "" {
+		q.plain.add(m, sign)
+	}
+	if m.state {
+		q.state.add(m, sign)
+	}
 }
 
 func (q *feedQueue) countKept(m queued, sign int) {
@@ -86,9 +97,7 @@ func (q *feedQueue) rewind() {
 // pop removes the oldest n messages.
 func (q *feedQueue) pop(n int) {
 	for _, m := range q.list[:n] {
-		if m.share == "" {
-			q.plain.add(m, -1)
-		}
+		q.countPlain(m, -1)
 		if q.written.messages > 0 {
 			q.written.add(m, -1)
 		} else {
@@ -105,6 +114,7 @@ func (q *feedQueue) pop(n int) {
 func (q *feedQueue) dropPlain() int {
 	n := q.plain.messages
 	q.rewind()
-	q.list, q.plain = slices.DeleteFunc(q.list, func(m queued) bool { return m.share == "" }), amount{}
+	q.list = slices.DeleteFunc(q.list, func(m queued) bool { return m.share == "" })
+	q.plain, q.state = amount{}, amount{}
 	return n
 }
