@@ -19,8 +19,8 @@ func (w *Webhooks) Erase(ctx context.Context, user string) (waiting int, err err
 	return w.EraseIn(ctx, mesh.DefaultProject, user)
 }
 
-// EraseIn removes all events that wait no longer from this node's disk, and returns the number of a project's waiting events that name a user. These stay,
-// because their receivers rely on them. Copies of other nodes' events are counted there.
+// EraseIn removes all events that wait no longer from this node's disk, and returns the number of a project's waiting events that name a user. These stay
+// until they are delivered, because their receivers rely on them. Copies of other nodes' events are counted there.
 func (w *Webhooks) EraseIn(ctx context.Context, p mesh.Project, user string) (waiting int, err error) {
 	w.mu.Lock()
 	events := slices.DeleteFunc(slices.Collect(maps.Values(w.events)), func(e *event) bool {
@@ -46,6 +46,13 @@ func (w *Webhooks) EraseIn(ctx context.Context, p mesh.Project, user string) (wa
 		err = errors.New("webhook: the file of waiting events cannot be rewritten: see the node's log")
 	}
 	return waiting, err
+}
+
+// areRemoved reports whether none of some events waits any longer.
+func (w *Webhooks) areRemoved(events []*event) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !slices.ContainsFunc(events, func(e *event) bool { return !e.removed })
 }
 
 // names reports whether a string in a JSON value has a user's ID as a word of its own, as a file's name may.

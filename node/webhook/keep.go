@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -114,6 +115,7 @@ func (w *Webhooks) keepJournal(ctx context.Context) {
 	clock := time.NewTicker(syncInterval)
 	defer clock.Stop()
 	dirty := false
+	var spared []*event // by the latest erasure, because they still wait
 	for {
 		select {
 		case <-ctx.Done():
@@ -126,11 +128,17 @@ func (w *Webhooks) keepJournal(ctx context.Context) {
 			}
 			dirty = true
 		case done := <-w.rewrites:
+			w.mu.Lock()
+			spared = slices.Collect(maps.Values(w.events))
+			w.mu.Unlock()
 			done <- w.write() && w.rewrite(0)
 		case <-clock.C:
 			if dirty {
 				_ = w.journal.file.Sync() // its error would come with the next write, too
 				w.shrink()
+				if len(spared) > 0 && w.areRemoved(spared) && w.rewrite(0) {
+					spared = nil
+				}
 			}
 			dirty = false
 		}

@@ -110,11 +110,8 @@ func TestEraseCountsWaitingEventsAndRemovesDeliveredOnes(t *testing.T) {
 		h.app.set(func() { h.app.down = false })
 		time.Sleep(time.Minute)
 		require.Len(t, h.app.all(""), 3, "no event is lost")
-		waiting, err = a.Erase(t.Context(), "ada")
-		require.NoError(t, err)
-		require.Zero(t, waiting)
 		text, err := os.ReadFile(filepath.Join(a.dir, journalName))
 		require.NoError(t, err)
-		require.NotContains(t, string(text), "ada")
+		require.NotContains(t, string(text), "ada", "the erasure need not be repeated")
 	})
 }
