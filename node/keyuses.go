@@ -16,7 +16,7 @@ import (
 )
 
 // keyUsesInterval is how often keyUses writes its file, if a time has changed.
-const keyUsesInterval = 10 * time.Minute
+const keyUsesInterval = 10 * time.Second
 
 // keyUses remembers when this node has last verified a token of each API key, to the minute. It is safe for concurrent use.
 type keyUses struct {

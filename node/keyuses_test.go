@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,4 +28,16 @@ func TestTheUseOfAKeyOutlastsARestart(t *testing.T) {
 	used := after.of(func(string) bool { return true })
 	require.Len(t, used, 1)
 	require.WithinDuration(t, time.Now(), used["used"], 2*time.Minute)
+}
+
+func TestTheUseOfAKeyIsSavedBeforeACrashCanHideIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var keys keyRing
+		keys.setConfigured(token.Keys{"used": "a"})
+		uses := &keyUses{file: filepath.Join(t.TempDir(), "uses"), log: slog.New(slog.DiscardHandler), keys: &keys}
+		go func() { _ = uses.run(t.Context()) }()
+		uses.note("used")
+		time.Sleep(11 * time.Second)
+		require.FileExists(t, uses.file)
+	})
 }
