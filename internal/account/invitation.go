@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,11 +31,15 @@ const (
 	KindRecovery Kind = "recovery" // replaces all passkeys, and signs all devices out
 )
 
+// ErrOtherAttributes refuses an invitation that would change the attributes of an account.
+var ErrOtherAttributes = errors.New("account: it exists with other attributes")
+
 // invitation is stored until it is used or replaced. An account has one of its operator, and one of each sign-in.
 type invitation struct {
 	Kind      Kind      `json:"kind"`
-	Secret    string    `json:"secret"`       // its hash
-	By        string    `json:"by,omitempty"` // the sign-in that made it
+	Secret    string    `json:"secret"`            // its hash
+	By        string    `json:"by,omitempty"`      // the sign-in that made it
+	Inviter   string    `json:"inviter,omitempty"` // as in Invitee
 	ExpiresAt time.Time `json:"expires_at"`
 }
 
@@ -45,7 +50,8 @@ type Invitee struct {
 	// Replace allows an account that has an open invitation, or passkeys. These are replaced when the new one is used.
 	Replace bool `json:"replace"`
 
-	Attributes map[string]string `json:"-"` // of an account without passkeys
+	Attributes map[string]string `json:"-"` // of a new account; one that exists must have them
+	Inviter    string            `json:"-"` // names the sender for WithdrawInvitationsOf; may be empty
 
 	byName bool // Complete has chosen User
 }
@@ -98,15 +104,15 @@ func (r *Realm) link(a *Account, i invitation, code string) (*Link, error) {
 }
 
 // invite gives an account an invitation, in place of the earlier one of the same sender, and returns its code.
-func (e *edit) invite(kind Kind, by string, ttl time.Duration) (invitation, string) {
+func (e *edit) invite(i invitation, ttl time.Duration) (invitation, string) {
 	secret := random()
-	i := invitation{kind, hash(secret), by, time.Now().Add(ttl).UTC().Truncate(time.Second)}
-	e.Invitations = append(slices.DeleteFunc(e.Invitations, func(o invitation) bool { return o.By == by }), i)
+	i.Secret, i.ExpiresAt = hash(secret), time.Now().Add(ttl).UTC().Truncate(time.Second)
+	e.Invitations = append(slices.DeleteFunc(e.Invitations, func(o invitation) bool { return o.By == i.By }), i)
 	return i, e.ID + "." + secret
 }
 
 // Invite makes an invitation, which withdraws the person's earlier one. Errors: ErrExists, ErrInvited if that one may be
-// a namesake's, ErrNoAccount if there is nothing to replace, and those of the Store.
+// a namesake's, ErrOtherAttributes, ErrNoAccount if there is nothing to replace, and those of the Store.
 func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 	if err := who.Complete(); err != nil {
 		return nil, err
@@ -128,10 +134,12 @@ func (r *Realm) Invite(ctx context.Context, who Invitee) (*Link, error) {
 			return ErrExists
 		case !who.Replace && e.isInvited() && who.mayBeAnother(e.Account):
 			return ErrInvited
+		case e.version > 0 && who.Attributes != nil && !maps.Equal(e.Attributes, who.Attributes):
+			return ErrOtherAttributes
 		case len(e.Passkeys) == 0:
 			kind, e.Attributes = KindNew, who.Attributes
 		}
-		i, code = e.invite(kind, "", invitationTTL)
+		i, code = e.invite(invitation{Kind: kind, Inviter: who.Inviter}, invitationTTL)
 		return nil
 	})
 	if err != nil {
@@ -149,7 +157,7 @@ func (r *Realm) AddDevice(ctx context.Context, user, signIn string) (*Link, erro
 		if e.Account == nil || e.signIn(signIn) == nil {
 			return ErrSignedOut
 		}
-		i, code = e.invite(KindDevice, signIn, deviceLinkTTL)
+		i, code = e.invite(invitation{Kind: KindDevice, By: signIn}, deviceLinkTTL)
 		return nil
 	})
 	if err != nil {

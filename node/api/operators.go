@@ -56,8 +56,11 @@ var (
 	errNoOperator = httpapi.Coded(http.StatusNotFound, "no_operator", "no such operator", "GET /v1/operators and 'meridian operators list' show the operators")
 	errNoConsole  = httpapi.Coded(http.StatusConflict, "passkeys_off", "the mesh has no named operators", "set http.admin_token, and console.url or auth.passkeys.url, on all nodes")
 	errOtherKind  = httpapi.Coded(http.StatusConflict, "exists", "an operator with this ID exists, and signs in another way", "remove that operator first, or choose another ID")
-	errOtherRole  = httpapi.Coded(http.StatusConflict, "exists", "the operator has another role, which an invitation does not change", "leave the role out, or change it first")
-	errLastAdmin  = httpapi.Coded(http.StatusConflict, "last_administrator", "you are the last administrator who can sign in", "invite another administrator first, and let them sign in")
+	errOtherRole  = httpapi.Coded(http.StatusConflict, "exists", "an operator with this ID has another role, which an invitation does not change",
+		"for a namesake choose another ID; for the same person leave the role out, or change it first")
+	errRoleChanged = httpapi.Coded(http.StatusConflict, "changed", "somebody else has changed the operator's role meanwhile",
+		"nothing was changed; look at the operator, and try again")
+	errLastAdmin = httpapi.Coded(http.StatusConflict, "last_administrator", "you are the last administrator who can sign in", "invite another administrator first, and let them sign in")
 )
 
 // operators returns the accounts of the operators. To invite or to sign in, use openOperators.
@@ -127,8 +130,13 @@ func (a *API) inviteOperator(c *consoleRequest) (any, error) {
 	if err := a.completeInvitee(c, &who); err != nil {
 		return nil, err
 	}
+	if c.person != nil {
+		who.Inviter = string(c.person.Identity)
+	}
 	link, err := realm.Invite(c.Context(), who.Invitee)
-	if err != nil {
+	if errors.Is(err, account.ErrOtherAttributes) {
+		return nil, errOtherRole
+	} else if err != nil {
 		return nil, err
 	}
 	if who.OIDC { // Nobody gets the code, so the account gets no passkey.
@@ -141,7 +149,7 @@ func (a *API) inviteOperator(c *consoleRequest) (any, error) {
 	return InvitedOperator{describeOperator(invited, ""), link}, nil
 }
 
-// completeInvitee gives an invitee the attributes of its role. It refuses what would change the role of somebody who may be signed in.
+// completeInvitee gives an invitee the attributes of its role.
 func (a *API) completeInvitee(c *consoleRequest, who *OperatorInvitee) error {
 	var issuer string
 	if p := a.deps.Operators.Provider; who.OIDC && p == nil {
@@ -170,8 +178,6 @@ func (a *API) completeInvitee(c *consoleRequest, who *OperatorInvitee) error {
 		return httpapi.Coded(http.StatusConflict, "exists", "this person is an operator already", "change the role, or remove the operator first")
 	case who.Role == Role{}:
 		who.Role = roleOf(has.Attributes)
-	case who.Replace && who.Role != roleOf(has.Attributes):
-		return errOtherRole
 	}
 	if err := a.checkRole(who.Role); err != nil {
 		return err
@@ -187,10 +193,14 @@ func (a *API) completeInvitee(c *consoleRequest, who *OperatorInvitee) error {
 func (a *API) changeOperator(c *consoleRequest) (any, error) {
 	id := c.PathValue("id")
 	c.entry.Object = audit.Operator(id)
-	var next Role
-	if err := c.decode(&next); err != nil {
+	var asked struct {
+		Role
+		Was *Role `json:"was"` // precondition: the role that the sender has seen
+	}
+	if err := c.decode(&asked); err != nil {
 		return nil, err
 	}
+	next := asked.Role
 	if err := a.checkRole(next); err != nil {
 		return nil, err
 	}
@@ -200,25 +210,37 @@ func (a *API) changeOperator(c *consoleRequest) (any, error) {
 		}
 	}
 	changed, err := a.operators().Change(c.Context(), id, func(o *account.Account) error {
-		if roleOf(o.Attributes) != next {
+		switch has := roleOf(o.Attributes); {
+		case has == next:
+		case asked.Was != nil && has != *asked.Was:
+			return errRoleChanged
+		default:
 			o.Attributes = next.attributes(o.Attributes[issuerAttribute])
 			o.SignOutEverywhere()
 		}
 		return nil
 	})
+	if err == nil && next.Role != RoleAdministrator {
+		err = a.operators().WithdrawInvitationsOf(c.Context(), id)
+	}
 	if err != nil {
 		return nil, ofOperator(err)
 	}
 	return describeOperator(changed, ""), nil
 }
 
+// removeOperator also withdraws the person's open invitations, with which they could return under another name.
 func (a *API) removeOperator(c *consoleRequest) (any, error) {
 	id := c.PathValue("id")
 	c.entry.Object = audit.Operator(id)
 	if err := a.mayStepDown(c, id); err != nil {
 		return nil, err
 	}
-	return nil, ofOperator(a.operators().Delete(c.Context(), id))
+	err := a.operators().Delete(c.Context(), id)
+	if err == nil || errors.Is(err, account.ErrNoAccount) { // An earlier request may have failed halfway.
+		err = cmp.Or(a.operators().WithdrawInvitationsOf(c.Context(), id), err)
+	}
+	return nil, ofOperator(err)
 }
 
 func ofOperator(err error) error {
