@@ -1084,9 +1084,9 @@ components:
         erased: { type: object, description: Rows by their kind., additionalProperties: { type: integer } }
         audit_lines: { type: integer }
         recordings: { type: array, description: These still have the user., items: { type: string } }
-        webhook_events_waiting: { type: integer, description: They name the user. Erase the user again when they are delivered. }
+        webhook_events_waiting: { type: integer, description: They name the user. They are delivered all the same. }
         nodes: { type: array, items: { type: string } }
-        nodes_not_reached: { type: array, description: Erase the user again when they are back., items: { type: string } }
+        nodes_not_reached: { type: array, description: Each finishes the erasure when it is back., items: { type: string } }
     Statistics:
       type: object
       required: [since, calls, answered, answer_rate, mean_seconds, outcomes, failures, quality, database]

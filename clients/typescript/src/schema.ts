@@ -1452,10 +1452,10 @@ export interface components {
             audit_lines: number;
             /** @description These still have the user. */
             recordings: string[];
-            /** @description They name the user. Erase the user again when they are delivered. */
+            /** @description They name the user. They are delivered all the same. */
             webhook_events_waiting: number;
             nodes: string[];
-            /** @description Erase the user again when they are back. */
+            /** @description Each finishes the erasure when it is back. */
             nodes_not_reached: string[];
         };
         Statistics: {
