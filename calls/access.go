@@ -194,7 +194,7 @@ func (s *Service) Remove(ctx context.Context, room string, identity mesh.Identit
 	} else if i == nil {
 		return nil, nil
 	}
-	r, err := s.decider.decide(ctx, command{Call: id, Verb: Leave, User: i.User})
+	r, err := s.decider.decide(ctx, command{Call: id, Verb: Leave, User: i.User, Expel: true})
 	if err == nil {
 		i = cmp.Or(r.Of(i.User), i)
 	}

@@ -54,6 +54,7 @@ type command struct {
 	Prepared bool           `json:"prepared,omitempty"`
 	Move     bool           `json:"move,omitempty"`
 	Dropped  bool           `json:"dropped,omitempty"`
+	Expel    bool           `json:"expel,omitempty"` // with Leave: a backend removes the user
 	Round    uint32         `json:"round,omitempty"`
 	To       []call.Invitee `json:"to,omitempty"`
 	Sessions []session      `json:"sessions,omitempty"` // of the users in To
@@ -169,6 +170,9 @@ func (c *command) apply(to *call.Call, guests int, ringFor time.Duration, now ti
 	case Cancel:
 		return to.Cancel(c.User, guests, now)
 	case Leave:
+		if c.Expel {
+			return to.Expel(c.User, guests, now)
+		}
 		if c.Leg != "" {
 			return to.HangUp(c.User, leg, c.Dropped, guests, now)
 		}

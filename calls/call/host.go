@@ -93,6 +93,21 @@ func (c *Call) Remove(by string, users []string, guests int, now time.Time) erro
 	if slices.ContainsFunc(chosen, func(i *Invitation) bool { return i.User == by || c.belongsTo(i) }) {
 		return ErrProtected
 	}
+	c.bar(chosen, guests, now)
+	return nil
+}
+
+// Expel is Leave on behalf of a backend. In a meeting it is Remove, because the link would let the user in again.
+func (c *Call) Expel(user string, guests int, now time.Time) error {
+	i := c.Of(user)
+	if i == nil || !c.Meeting || c.State == Ended || c.belongsTo(i) {
+		return c.Leave(user, "", guests, now)
+	}
+	c.bar([]*Invitation{i}, guests, now)
+	return nil
+}
+
+func (c *Call) bar(chosen []*Invitation, guests int, now time.Time) {
 	chosen = slices.DeleteFunc(chosen, func(i *Invitation) bool { return i.Barred })
 	for _, i := range chosen {
 		switch {
@@ -108,7 +123,6 @@ func (c *Call) Remove(by string, users []string, guests int, now time.Time) erro
 	if len(chosen) > 0 {
 		c.settle("", guests, now)
 	}
-	return nil
 }
 
 // Mute notes that a host mutes those of Muted. With keep they cannot unmute.

@@ -104,6 +104,9 @@ func (c *Call) WithdrawLink(link string, now time.Time) {
 // device. It may be repeated. Errors: ErrEnded, ErrNoLink, ErrRemoved, ErrAnswered, ErrLocked, ErrCrowded, ErrFull.
 func (c *Call) Join(v Visitor, now time.Time) error {
 	i, leg, host := c.Of(v.User), Leg{v.Device, v.Leg}, c.ComesAsHost(v)
+	if IsGuest(v.User) && c.barredGuest() != nil { // Any guest may be the removed one under a new ID.
+		v.Admitted = false
+	}
 	switch {
 	case c.State == Ended:
 		return ErrEnded
@@ -122,6 +125,14 @@ func (c *Call) Join(v Visitor, now time.Time) error {
 		return nil
 	}
 	return c.joinAnew(i, v, host, now)
+}
+
+// barredGuest returns the first guest who was removed, or nil.
+func (c *Call) barredGuest() *Invitation {
+	if n := slices.IndexFunc(c.Invitations, func(i Invitation) bool { return i.Guest && i.Barred }); n >= 0 {
+		return &c.Invitations[n]
+	}
+	return nil
 }
 
 // ComesAsHost reports whether a link makes a visitor a host. Who has made a link into a running call counts only while they are one.
@@ -223,14 +234,16 @@ func (c *Call) newPlace() *Invitation {
 }
 
 // freePlace returns the invitation that a newcomer gets, or nil. In a large record it is that of the visitor who has been gone longest. Signed-in
-// users keep theirs if they took part or are barred. The round of a place goes on counting, so the IDs of its events stay unique.
+// users keep theirs if they took part or are barred, and so does one barred guest, who stands for all. The round of a place
+// goes on counting, so the IDs of its events stay unique.
 func (c *Call) freePlace() (oldest *Invitation) {
 	if len(c.Invitations) < KeptInvitations {
 		return c.newPlace()
 	}
+	barred := c.barredGuest()
 	for n := range len(c.Invitations) - 1 {
 		i := &c.Invitations[n]
-		stays := i.Link == "" || i.In() || i.State == Waiting || !i.Guest && (i.State == Accepted || i.Barred)
+		stays := i == barred || i.Link == "" || i.In() || i.State == Waiting || !i.Guest && (i.State == Accepted || i.Barred)
 		if !stays && (oldest == nil || i.goneAt().Before(oldest.goneAt())) {
 			oldest = i
 		}

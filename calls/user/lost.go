@@ -5,20 +5,35 @@ import (
 	"time"
 )
 
+// maxLost limits the devices that are remembered singly.
+const maxLost = 100
+
+// AnyDevice is the ID of the LostDevice that stands for all devices.
+const AnyDevice = ""
+
 // LostDevice is a device that was signed out from elsewhere.
 type LostDevice struct {
 	ID string    `json:"id"`
 	At time.Time `json:"at"`
 }
 
-// Lose signs a device out. The latest MaxDevices are remembered.
+// Lose signs a device out. In a full list, the oldest sign-out becomes one of all devices, so that it still holds.
 func (u *User) Lose(device string, now time.Time) {
-	others := slices.DeleteFunc(slices.Clone(u.Lost), func(d LostDevice) bool { return d.ID == device })
-	others = append(others, LostDevice{device, now})
-	u.Lost = others[max(0, len(others)-MaxDevices):]
+	lost := slices.DeleteFunc(slices.Clone(u.Lost), func(d LostDevice) bool { return d.ID == device })
+	lost = append(lost, LostDevice{device, now})
+	for len(lost) > maxLost {
+		if lost[0].At.After(lost[1].At) { // The clocks of nodes differ.
+			lost[1].At = lost[0].At
+		}
+		lost = lost[1:]
+		lost[0].ID = AnyDevice
+	}
+	u.Lost = lost
 }
 
 // KeepsOut reports whether a device was signed out after its token was issued. issued is zero if the token does not say when.
 func (u *User) KeepsOut(device string, issued time.Time) bool {
-	return slices.ContainsFunc(u.Lost, func(d LostDevice) bool { return d.ID == device && !issued.After(d.At) })
+	return slices.ContainsFunc(u.Lost, func(d LostDevice) bool {
+		return (d.ID == device || d.ID == AnyDevice) && !issued.After(d.At)
+	})
 }

@@ -89,6 +89,11 @@ func (k Key) Entry(u *user.User) Entry {
 // Forbids reports whether the user forbids anything.
 func (e Entry) Forbids() bool { return e.Opaque || len(e.Marks) > 0 }
 
+// SignsOut reports whether the entry of a key has the mark of a device, or that of all devices.
+func (e Entry) SignsOut(k Key, device string) bool {
+	return slices.Contains(e.Marks, k.Device(device)) || slices.Contains(e.Marks, k.Device(user.AnyDevice))
+}
+
 // Answer is what the list says of a mark.
 type Answer int
 
