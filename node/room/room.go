@@ -33,6 +33,8 @@ type Room struct {
 
 	index
 
+	consentRequired bool // by one of the recorders
+
 	gatherAbove int // participants; 0: nothing is gathered
 	gathered    gathered
 	revision    uint64 // grows with each announcement

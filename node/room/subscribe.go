@@ -82,7 +82,7 @@ func (r *Room) reconcileSource(c *changes, sub, pub *member, id mesh.SourceID) {
 	sub.served = sub.served || sub.record.Permission.CanSubscribe
 	wanted := sub.wants(id) && (sub.record.Permission.CanSubscribe || sub.record.Ringing() && !sub.served) && !pub.record.Permission.Hidden &&
 		(!sub.record.Viewer() || pub.record.Broadcast())
-	allowed := pub.allows(sub.record.Identity, id)
+	allowed := pub.allows(sub.record.Identity, id) && !r.withholds(sub, pub)
 	if sub.subscriptions[id] && (!wanted || !allowed) {
 		c.detach(sub, id)
 	}
@@ -145,6 +145,7 @@ func (c *changes) announceAll(to []mesh.ParticipantID, ps []mesh.Participant) {
 
 // finish ends an operation, and returns its effects.
 func (r *Room) finish(c *changes) []Effect {
+	r.followConsentPolicy(c)
 	for _, sub := range c.freed {
 		r.startPostponed(c, sub)
 	}
