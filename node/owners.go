@@ -123,6 +123,13 @@ func (o owners) Deleted(id mesh.RoomID) bool {
 	return strings.Contains(o.table.Record(key).Data, tombstone)
 }
 
+// Tombstones implements directory.Arbiter. Each version of a record adds one.
+func (o owners) Tombstones(id mesh.RoomID) (added, dropped uint64) {
+	key, _ := tombstoneOf(id)
+	added = o.table.Record(key).Version
+	return added, added - min(added, tombstonesPerRecord)
+}
+
 func tombstoneOf(id mesh.RoomID) (key, tombstone string) {
 	sum := sha256.Sum256([]byte(id))
 	return "deleted/" + strconv.Itoa(int(sum[tombstoneBytes])%tombstoneRecords), string(sum[:tombstoneBytes])

@@ -19,6 +19,7 @@ type claim struct {
 	released    Ownership // the latest entry that was deleted; frames of its owner may still arrive
 	deleting    uint64    // epoch of an entry that this node was deleting when the room opened anew; it is not followed. Constant
 	tookPart    bool      // this node has owned the room, or got its owner's snapshot
+	tombstones  uint64    // latest number of Arbiter.Tombstones while the entry was there
 	early       []early   // see fencing.go
 
 	calling    bool      // a call is in progress
@@ -112,6 +113,7 @@ func (r *room) follow(o Ownership) {
 	adopted, won := !r.claim.known && !r.wantsOwner(), r.claim.won(o)
 	was, meta := r.currentRole(), r.mergeEntry(o)
 	r.claim.owner, r.claim.known, r.claim.missing = o, true, false
+	r.claim.tombstones, _ = r.d.arbiter.Tombstones(o.ID)
 	r.claim.backoff.Reset()
 	r.claim.nextCallAt = time.Time{}
 	r.search = search{}
@@ -213,7 +215,11 @@ func (r *room) leaveEntry() {
 
 // verify reads the ownership table in case a change was missed. If two checks in a row do not find the entry, it counts as deleted.
 func (c *claim) verify() {
+	tombstones, _ := c.room.d.arbiter.Tombstones(c.owner.ID) // before the entry, which outlasts its own tombstone
 	o, ok := c.room.d.deps.Owners.Lookup(c.room.name)
+	if ok && o.ID == c.owner.ID {
+		c.tombstones = tombstones
+	}
 	switch {
 	case ok:
 		c.missing = false

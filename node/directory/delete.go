@@ -14,7 +14,7 @@ import (
 // until it succeeds, and the node of the request does the same, so that its answer does not depend on the owner's survival.
 //
 // The tombstone is for a node that was cut off, and finds the entry gone. Without one the room has timed out, and the node's participants go on in a
-// new room.
+// new room. If the list has dropped tombstones that the node has never seen, the room counts as deleted.
 
 // tableLag is how far the table of a node that is in touch may be behind.
 const tableLag = 2 * time.Second
@@ -112,7 +112,11 @@ func (r *room) deletingEpoch() uint64 {
 // endIfDeleted ends a room whose entry is gone if it has a tombstone, and reports whether it has done so. A join that has just found the outdated
 // entry, and never reached its owner, counts as the first of a new room.
 func (r *room) endIfDeleted() bool {
-	if !r.claim.tookPart && time.Since(r.opened) < tableLag || !r.d.arbiter.Deleted(r.claim.owner.ID) {
+	if !r.claim.tookPart && time.Since(r.opened) < tableLag {
+		return false
+	}
+	id := r.claim.owner.ID
+	if _, dropped := r.d.arbiter.Tombstones(id); dropped <= r.claim.tombstones && !r.d.arbiter.Deleted(id) {
 		return false
 	}
 	if r.currentRole() == RoleOwner {
@@ -133,3 +137,4 @@ func (t ownersWithoutTombstones) Current(ctx context.Context, room mesh.RoomName
 func (ownersWithoutTombstones) CaughtUp() bool                                 { return true }
 func (ownersWithoutTombstones) MarkDeleted(context.Context, mesh.RoomID) error { return nil }
 func (ownersWithoutTombstones) Deleted(mesh.RoomID) bool                       { return false }
+func (ownersWithoutTombstones) Tombstones(mesh.RoomID) (added, dropped uint64) { return 0, 0 }

@@ -89,6 +89,9 @@ type Arbiter interface {
 	MarkDeleted(ctx context.Context, id mesh.RoomID) error
 	// Deleted reports whether a room has a tombstone. It is at least as up to date as Lookup, and must not block.
 	Deleted(id mesh.RoomID) bool
+	// Tombstones numbers those in the list that a room's would go to: the latest that was added, and the latest that was
+	// dropped to make room. It must not block.
+	Tombstones(id mesh.RoomID) (added, dropped uint64)
 }
 
 // Handler receives the changes that other nodes make to rooms. It is called from one goroutine per room, in order, without a lock. It may use

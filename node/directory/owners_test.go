@@ -161,6 +161,8 @@ func (n *node) Deleted(id mesh.RoomID) bool {
 	return ok
 }
 
+func (*node) Tombstones(mesh.RoomID) (added, dropped uint64) { return 0, 0 }
+
 func (n *node) CaughtUp() bool {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
