@@ -59,6 +59,9 @@ func (a *Agents) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	case !claims.Grant.Agent:
 		deny(http.StatusUnauthorized, refusedToken, "permissions denied: the token lacks agent")
 		return
+	case claims.Grant.RoomJoin || claims.Grant.Room != "": // A worker gets tokens for any room.
+		deny(http.StatusUnauthorized, refusedToken, "permissions denied: a worker's token has neither room nor roomJoin")
+		return
 	case !a.deps.Accepts():
 		deny(http.StatusServiceUnavailable, refusedDraining, "this node is shutting down: connect to another one")
 		return
