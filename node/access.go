@@ -23,14 +23,15 @@ import (
 // resume and takeover, WHIP, WHEP and every request of a participant come to allows. That refuses a token if its project is not active, if
 // the state of its call forbids the use, if it is a viewer's without a place, or if its bearer has chosen the identity of somebody else.
 
-// holderTimeout limits the wait for the participants of a room. After it a guest is let in, because rooms work without their owner.
-const holderTimeout = time.Second
+// holderTimeout limits the wait for the participants of a room. After it a guest who has chosen an identity is refused.
+const holderTimeout = 2 * time.Second
 
 // catchUpTimeout limits the wait for the revocations on a node that has just started.
 const catchUpTimeout = 2 * time.Second
 
 var (
 	errIdentityTaken = errors.New("somebody else in the room has this identity: choose another one")
+	errHolderUnknown = errors.New("this node cannot tell now whether somebody in the room has this identity: try again")
 	errOnlyWatches   = errors.New("the token is a viewer's, who may only watch")
 	errCatchingUp    = errors.New("this node has not reached a quorum since it started, so it cannot tell whether the token is revoked: try again, or use another node")
 )
@@ -41,7 +42,7 @@ func (n *Node) buildRevocation() (err error) {
 	n.revocations, err = revocation.New(rc, revocation.Deps{
 		Cluster: n.cluster, Table: records{n.ownership},
 		Changed: func() {
-			n.rooms.RemoveRevoked(n.access.tokenRevoked) // this node may have been away when the participant was removed
+			n.rooms.RevocationsChanged() // this node may have been away when the participant was removed
 			n.calls.RevocationsChanged()
 		},
 	}, n.log)
@@ -64,7 +65,25 @@ func (ap *accessPolicy) tokenRevoked(c *token.Claims) bool {
 	if c.SignIn != "" && (signInRevocations{ap.revocations}).Revoked(c.Project, c.SignIn) {
 		return true
 	}
-	return c.Identity != "" && c.Grant.Room != "" && ap.revocations.Revoked(c.Room(), c.Identity, c.NotBefore)
+	return c.Identity != "" && c.Grant.Room != "" && ap.revocations.Refuses(c.Room(), c.Identity, c.Date())
+}
+
+// denied returns the permissions that the server API has taken from a token's bearer since it was issued.
+func (ap *accessPolicy) denied(c *token.Claims) mesh.Denial {
+	if c.Identity == "" || c.Grant.Room == "" {
+		return 0
+	}
+	return ap.revocations.Denied(c.Room(), c.Identity, c.Date())
+}
+
+// remaining is api.Deps.Remaining. Somebody who was removed from a room cannot move anybody there, such as themselves.
+func (ap *accessPolicy) remaining(c *token.Claims) *token.Claims {
+	c = c.Without(ap.denied(c))
+	if to := c.Grant.DestinationRoom; to != "" && c.Identity != "" && ap.revocations.Refuses(c.Project.Room(to), c.Identity, c.Date()) {
+		c = c.Clone()
+		c.Grant.DestinationRoom = ""
+	}
+	return c
 }
 
 // checkRevocation refuses a token that is revoked, or may be. It asks again, because the caller may have asked before the node had caught up.
@@ -97,7 +116,7 @@ func undecided(err error) bool {
 	if e, ok := errors.AsType[*httpapi.Error](err); ok && e.Code == "unavailable" {
 		return true
 	}
-	return errors.Is(err, calls.ErrUnknown) || errors.Is(err, errCatchingUp)
+	return errors.Is(err, calls.ErrUnknown) || errors.Is(err, errCatchingUp) || errors.Is(err, errHolderUnknown)
 }
 
 // allows returns why the bearer of a token may not do something in its room as an identity. resumes is true if the bearer continues the session for
@@ -126,17 +145,22 @@ func (ap *accessPolicy) allows(ctx context.Context, c *token.Claims, identity me
 	if room := c.Room(); use == token.Join || use == token.Route && ap.directory.Knows(room) && ap.pins.pinOf(room).Allows(ap.cfg.Region) {
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
-		if holder, err := findParticipant(ctx, ap.directory, room, identity); err == nil && holder.Attributes[mesh.GuestAttribute] != c.Guest {
+		switch holder, err := ap.directory.Holder(ctx, room, identity); {
+		case errors.Is(err, directory.ErrNoParticipant):
+		case err != nil:
+			return errHolderUnknown
+		case holder.Attributes[mesh.GuestAttribute] != c.Guest:
 			return errIdentityTaken
 		}
 	}
 	return nil
 }
 
-// allowJoin returns the refusal of a client whose token does not hold.
-func (ap *accessPolicy) allowJoin(ctx context.Context, req signal.JoinRequest) error {
+// allowJoin returns the refusal of a client whose token does not hold, and takes from the request what the token has lost.
+func (ap *accessPolicy) allowJoin(ctx context.Context, req *signal.JoinRequest) error {
 	switch err := ap.allows(ctx, req.Claims, req.Identity, token.Join, req.Reconnect && req.Claims.Participant == req.ParticipantID); {
 	case err == nil:
+		req.Deny(ap.denied(req.Claims))
 		return nil
 	case undecided(err):
 		return &signal.RefusedError{Status: http.StatusServiceUnavailable, Text: "not admitted yet: " + err.Error()}

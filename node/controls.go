@@ -3,17 +3,13 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/node/api"
 	"github.com/meridian-sfu/meridian/node/directory"
-	"github.com/meridian-sfu/meridian/node/revocation"
 )
 
 var _ api.Controls = (*roomsAPI)(nil)
@@ -49,46 +45,6 @@ func refuseForwarded(p *mesh.Participant) error {
 		}
 	}
 	return nil
-}
-
-// RevokeTokens implements api.Controls. A user of a call leaves that first, so that the user gets no new token. Then the tokens are revoked, so
-// that the participant cannot return.
-func (ra *roomsAPI) RevokeTokens(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
-	identities, undecided := ra.callBridge.remove(ctx, room, id)
-	identities = append(identities, id)
-	slices.Sort(identities)
-	var all errgroup.Group
-	for _, identity := range slices.Compact(identities) {
-		all.Go(func() error { return ra.revokeIdentity(ctx, room, identity, before) })
-	}
-	err := all.Wait()
-	if err == nil && undecided != nil {
-		return api.Fail(api.ErrUnavailable, "the tokens are revoked, but the user is still part of the call: "+undecided.Error()+": repeat the request")
-	}
-	return err
-}
-
-func (ra *roomsAPI) revokeIdentity(ctx context.Context, room mesh.RoomName, id mesh.Identity, before time.Time) error {
-	result := make(chan error, 1)
-	go func() { result <- ra.revocations.Revoke(ctx, room, id, before) }() // The removal must not wait for a quorum.
-	err := ra.RemoveParticipant(ctx, room, id)
-	revoked := <-result
-	if errors.Is(err, api.ErrNotFound) {
-		err = nil // the participant has left, perhaps because its node already knows of the revocation
-	}
-	var missing *revocation.UnconfirmedError
-	switch {
-	case errors.As(revoked, &missing):
-		return api.Fail(api.ErrUnavailable, fmt.Sprintf(
-			"the tokens are revoked, but these nodes have not confirmed it and may accept them until they can be reached: %s: repeat the request", join(missing.Nodes)))
-	case errors.Is(revoked, revocation.ErrNotCommitted):
-		return api.Fail(api.ErrUnavailable, "reachable nodes refuse the tokens, but no quorum has committed the revocation, so it may be lost: repeat the request")
-	case errors.Is(revoked, revocation.ErrFull):
-		return api.Fail(api.ErrConflict, revoked.Error())
-	case revoked != nil:
-		return revoked
-	}
-	return err
 }
 
 // PerformRPC implements api.Controls.

@@ -135,7 +135,7 @@ func (j *joinAttempt) check(ctx context.Context, step joinStep) (err error) {
 	case stepPin:
 		return a.redirector.keepInside(ctx, req)
 	case stepToken:
-		return a.access.allowJoin(ctx, *req)
+		return a.access.allowJoin(ctx, req)
 	case stepDrain:
 		return j.checkDrain(ctx)
 	case stepCapacity:

@@ -81,6 +81,7 @@ func (n *Node) buildMedia(reg prometheus.Registerer) (err error) {
 		Directory: n.directory, Upstreams: n.upstreams, Media: n.sfm, KeepLink: n.cascade.Keep, Keys: n.keys.current, Left: n.turn.Revoke,
 		ICEServers: func(p mesh.ParticipantID, apiKey string) []signal.ICEServer { return iceServers(n.turn, p, apiKey) },
 		Seated:     n.quotas.holdParticipant, Expels: n.access.expels, Silences: n.access.silences, Measured: n.callBridge.measured,
+		Revoked: n.access.tokenRevoked, Denied: n.access.denied,
 		Outcome: n.health.Outcome, Learn: n.edges.learn, Cluster: n.cluster, Steady: n.cascade.Steady,
 		Way: n.meshObserver.way, CPUTime: n.cfg.cpuTimeEach, Timeline: n.timelines.open, Noted: n.callBridge.noteEvent,
 		Suspended: n.access.suspended, Replaced: n.access.replaced, Ceilings: n.quotas.ceilings,

@@ -281,6 +281,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	deps := api.Deps{
 		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: resealingManager{n.registry, n.ingresses}, Admit: n.quotas.admitRequest,
 		Revoked: n.keyUses.noting(n.access.tokenRevoked), Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
+		Remaining: n.access.remaining,
 		ProjectNow: n.quotas.projectNow, ProjectWarnings: n.diagnostics.projectWarnings, Edges: n.edges.rank,
 		Ready: n.NotReady, Rollout: n.cfg.rollout, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,

@@ -33,15 +33,12 @@ func (a *admitter) Enter(ctx context.Context, r participant.Request, p participa
 
 // joinRequestOf returns the request that an access token for the participant would give.
 func joinRequestOf(r participant.Request) signal.JoinRequest {
-	req := signal.JoinRequest{
+	return signal.JoinRequest{
 		Room: r.Room, Identity: r.Identity, Metadata: r.Metadata, Attributes: r.Attributes, Permission: r.Permission, AutoSubscribe: r.AutoSubscribe,
 		RemoteAddr: r.RemoteAddr, Client: signal.ClientInfo{SDK: r.Protocol},
 		Claims: &token.Claims{
 			Project: r.Room.Project(), Identity: r.Identity, Name: r.Name, Kind: r.Kind, Grant: token.Grant{RoomJoin: true, Room: r.Room.Local()},
+			NotBefore: time.Now(), // Each connection is like a new token, which an earlier revocation does not cover.
 		},
 	}
-	if r.Kind == "ingress" { // Each connection is like a new token, which an earlier revocation does not cover.
-		req.Claims.NotBefore = time.Now()
-	}
-	return req
 }

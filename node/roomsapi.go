@@ -214,15 +214,6 @@ func findParticipant(ctx context.Context, dir *directory.Directory, room mesh.Ro
 	return mesh.Participant{}, api.ErrNoParticipant
 }
 
-// RemoveParticipant implements api.Rooms.
-func (ra *roomsAPI) RemoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) error {
-	err := ra.directory.Moderate(ctx, room, id, directory.Evict{Reason: directory.ReasonRemoved})
-	if errors.Is(err, directory.ErrNoRoom) && !ra.cluster.Quorum() { // Callers take "not found" for done.
-		return api.Fail(api.ErrUnavailable, "this node has no quorum, and the room may be open on nodes that it cannot reach: repeat the request")
-	}
-	return apiError(err)
-}
-
 // UpdateParticipant implements api.Rooms. It returns the record as it will be after the participant's node has applied the change.
 func (ra *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, u api.ParticipantUpdate) (mesh.Participant, error) {
 	p, err := ra.GetParticipant(ctx, room, id)
@@ -232,8 +223,9 @@ func (ra *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, i
 	if err != nil {
 		return p, err
 	}
+	before := p
 	p = p.Clone()
-	change := directory.Change{Attributes: u.Attributes, Permission: u.Permission}
+	change := directory.Change{Attributes: u.Attributes}
 	if u.Name != "" {
 		change.Name, p.Name = &u.Name, u.Name
 	}
@@ -241,7 +233,8 @@ func (ra *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, i
 		change.Metadata, p.Metadata = &u.Metadata, u.Metadata
 	}
 	if u.Permission != nil {
-		p.Permission = *u.Permission
+		p.Permission = p.Permission.Updated(*u.Permission) // also here, for a node of release 0.4
+		change.Permission = new(p.Permission)
 	}
 	for k, v := range u.Attributes {
 		if p.Attributes == nil {
@@ -253,7 +246,7 @@ func (ra *roomsAPI) UpdateParticipant(ctx context.Context, room mesh.RoomName, i
 			p.Attributes[k] = v
 		}
 	}
-	return p, apiError(ra.directory.Moderate(ctx, room, id, change))
+	return p, ra.change(ctx, room, &before, change)
 }
 
 // errRemoteUnmute protects participants: the server API must not open a microphone or camera without their consent.

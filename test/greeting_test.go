@@ -126,7 +126,7 @@ func TestTokenSummonsItsAgent(t *testing.T) {
 	testneed.SlowWithRace(t)
 	inVirtualTime(t, func(t *testing.T) {
 		nodes := startMesh(t, "us-east", "eu-west")
-		ws, _, err := websocket.Dial(t.Context(), nodes[0].url+"/agent?access_token="+mintFor(t, "", token.Claims{Identity: "worker", Grant: token.Grant{Agent: true}}), nil)
+		ws, _, err := websocket.Dial(t.Context(), nodes[0].url+"/agent?access_token="+backendClock(0).mint(t, "worker", token.Grant{Agent: true}), nil)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = ws.CloseNow() })
 		say := func(m *livekit.WorkerMessage) {

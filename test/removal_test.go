@@ -23,7 +23,7 @@ func TestResumeLearnsWhyItsSessionEnded(t *testing.T) {
 		service := lksdk.NewRoomServiceClient(nodes[1].http(), testKey, testSecret)
 		for reason, end := range map[livekit.DisconnectReason]func(room string) error{
 			livekit.DisconnectReason_PARTICIPANT_REMOVED: func(room string) error {
-				_, err := service.RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: room, Identity: "alice"})
+				_, err := service.RemoveParticipant(t.Context(), &livekit.RoomParticipantIdentity{Room: room, Identity: "alice", RevokeTokenTs: 1}) // revokes nothing
 				return err
 			},
 			livekit.DisconnectReason_ROOM_DELETED: func(room string) error {

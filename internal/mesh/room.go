@@ -156,6 +156,7 @@ type Participant struct {
 	Backups          []Backup      // of its own sources, while other participants need them
 	BackupsWanted    []SourceID    // sources that it cannot decode, but whose second codec it may be able to
 	Profile          uint64        // hash of the values in its token for Name, Metadata and Attributes, set once these have changed; 0 before
+	Token            TokenDate     // of the token that it joined with
 
 	// Subscribers restricts who may subscribe to this participant's sources. Nil allows everyone.
 	Subscribers *SubscriberACL

@@ -41,9 +41,10 @@ type Claims struct {
 	SignIn string // in all tokens of a device that has signed in with a passkey: that sign-in, with which they end
 	Device string // in its access token: the only device ID that it may use
 
-	profile uint64 // Profile of the token this one was derived from, or 0
+	profile     uint64 // Profile of the token this one was derived from, or 0
+	firstExpiry int64  // of a token without NotBefore, or of the one that it was derived from; Unix seconds
 
-	NotBefore time.Time // zero if absent
+	NotBefore time.Time // "nbf", else "iat"; zero if absent
 	Expires   time.Time
 	SHA256    string // base64 of the digest of a signed body; empty if there is none
 }
@@ -55,6 +56,24 @@ func (c *Claims) Clone() *Claims {
 	d.KindDetails = slices.Clone(c.KindDetails)
 	d.Grant.CanPublishSources = slices.Clone(c.Grant.CanPublishSources)
 	return &d
+}
+
+// Date returns what revocations go by.
+func (c *Claims) Date() mesh.TokenDate {
+	if c.NotBefore.IsZero() {
+		return mesh.TokenDate{Expiry: c.firstExpiry}
+	}
+	return mesh.TokenDate{Start: c.NotBefore.Unix()}
+}
+
+// Without returns the claims less some permissions. It does not modify c.
+func (c *Claims) Without(d mesh.Denial) *Claims {
+	if d == 0 {
+		return c
+	}
+	less := c.Clone()
+	less.Permit(c.Permission().Without(d))
+	return less
 }
 
 // MinRenewal is how long a participant's next token lasts at least, so that a client whose first token was short can reconnect. LiveKit's server

@@ -42,7 +42,8 @@ type Grant struct {
 	Hidden bool `json:"hidden,omitempty"`
 	// Marks the participant as a recorder, so that the others are told that the room is recorded. It does not count towards the room's limit.
 	Recorder bool `json:"recorder,omitempty"`
-	// Allows connecting to `/agent` as a worker of LiveKit's Agents framework. A participant with it counts as an agent.
+	// Without `room` and `roomJoin` it allows connecting to `/agent` as a worker of LiveKit's Agents framework, which can
+	// get a token for any room of its project. A participant with it counts as an agent.
 	Agent bool `json:"agent,omitempty"`
 }
 

@@ -62,6 +62,8 @@ type wire struct {
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// A hash of the name, metadata and attributes in the participant's first token.
 	Profile uint64 `json:"meridianProfile,omitempty,string"`
+	// The expiry of the participant's first token, if that does not say when it was issued. Revocations go by it.
+	FirstExpiry int64 `json:"meridianFirstExpiry,omitempty"`
 	// The ID of the participant, by which another node continues the session.
 	Participant string `json:"meridianParticipant,omitempty"`
 	// How often the client has joined again as this participant.
@@ -210,6 +212,7 @@ func MintUntil(key, secret string, c Claims, end, now time.Time) (string, error)
 		SHA256:           c.SHA256,
 		Metadata:         c.Metadata,
 		Profile:          c.profile,
+		FirstExpiry:      c.Date().Expiry,
 		Participant:      string(c.Participant),
 		Rejoins:          c.Rejoins,
 		Version:          c.Version,
@@ -267,11 +270,18 @@ func (w *wire) claims() *Claims {
 	if w.Video != nil {
 		c.Grant = *w.Video
 	}
-	if w.NotBefore != nil {
-		c.NotBefore = w.NotBefore.Time
-	}
 	if w.ExpiresAt != nil {
 		c.Expires = w.ExpiresAt.Time
+	}
+	switch {
+	case w.NotBefore != nil && w.NotBefore.Unix() > 0: // Some SDKs set it to 0.
+		c.NotBefore = w.NotBefore.Time
+	case w.FirstExpiry != 0:
+		c.firstExpiry = w.FirstExpiry
+	case w.IssuedAt != nil && w.IssuedAt.Unix() > 0:
+		c.NotBefore = w.IssuedAt.Time
+	default:
+		c.firstExpiry = c.Expires.Unix()
 	}
 	return c
 }

@@ -84,10 +84,15 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 // verify returns the claims of an access token that is valid now.
 func (a *API) verify(raw string) (*token.Claims, error) {
 	claims, err := token.Verify(a.deps.Keys(), raw, time.Now())
-	if err == nil && a.deps.Revoked(claims) {
+	switch {
+	case err != nil:
+		return nil, err
+	case a.deps.Revoked(claims):
 		return nil, token.ErrRevoked
+	case a.deps.Remaining != nil:
+		return a.deps.Remaining(claims), nil
 	}
-	return claims, err
+	return claims, nil
 }
 
 // Paths returns the paths at which to mount Handler. It serves everything below a path that ends in a slash.

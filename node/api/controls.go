@@ -71,8 +71,18 @@ func auditSubscriptions(m *livekit.UpdateSubscriptionsRequest) (object, change s
 // for good.
 const maxAhead = 24 * time.Hour
 
-// revokeTokens executes a RemoveParticipant with revoke_token_ts. LiveKit's protocol says that the field defaults to the present. Its open server, like
-// earlier releases of this one, revokes nothing then, and applications let removed participants return. So only a value has an effect.
+// RevokeNothing is the revoke_token_ts with which RemoveParticipant only disconnects.
+const RevokeNothing = 1
+
+type signedKey struct{}
+
+// RequestSigned returns when the token of a request to the server API was issued, by its issuer's clock, or the zero time.
+func RequestSigned(ctx context.Context) time.Time {
+	at, _ := ctx.Value(signedKey{}).(time.Time)
+	return at
+}
+
+// revokeTokens executes a RemoveParticipant with revoke_token_ts.
 func revokeTokens(ctx context.Context, rooms Rooms, room mesh.RoomName, id mesh.Identity, ts int64) (*livekit.RemoveParticipantResponse, error) {
 	c, err := controls(rooms)
 	if err != nil {

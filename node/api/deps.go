@@ -52,6 +52,8 @@ type Deps struct {
 	Gate *overload.Gate
 	// Revoked reports whether a token was revoked. Nil: none was.
 	Revoked func(*token.Claims) bool
+	// Remaining returns a token's claims less the grants that were taken from it. Nil: all remain.
+	Remaining func(*token.Claims) *token.Claims
 	// Allows returns why a participant's token does not hold for a use now. The error wraps ErrUnavailable if that may change. Nil: all hold.
 	Allows func(context.Context, *token.Claims, token.Use) error
 	// Allow returns an error for the client if its address has asked for edges or tokens too often. Nil: there is no limit.
@@ -184,6 +186,7 @@ type Rooms interface {
 
 	ListParticipants(ctx context.Context, room mesh.RoomName) ([]mesh.Participant, error)
 	GetParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) (mesh.Participant, error)
+	// RemoveParticipant disconnects a participant, and revokes the tokens that were issued until now.
 	RemoveParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity) error
 	UpdateParticipant(ctx context.Context, room mesh.RoomName, id mesh.Identity, u ParticipantUpdate) (mesh.Participant, error)
 	MuteSource(ctx context.Context, room mesh.RoomName, id mesh.Identity, source mesh.SourceID, muted bool) (mesh.Source, error)

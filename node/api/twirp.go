@@ -171,7 +171,8 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 	if !implemented || a.deps.Rooms == nil {
 		return nil, false, errUnimplemented
 	}
-	out, err = do.serve(a.withSigner(r.Context(), claims), a.deps.Rooms, claims, func(m proto.Message) error {
+	ctx := context.WithValue(a.withSigner(r.Context(), claims), signedKey{}, claims.NotBefore)
+	out, err = do.serve(ctx, a.deps.Rooms, claims, func(m proto.Message) error {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTwirpRequest))
 		if err != nil {
 			return twirpError("malformed", "the request is incomplete or larger than 2 MiB")

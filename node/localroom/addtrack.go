@@ -44,6 +44,9 @@ func (s *Session) addTrack(a signal.AddTrack) {
 	case !s.record.Permission.MayPublish(a.Type):
 		refuse(signal.RequestNotAllowed, "this participant may not publish sources of this type")
 		return
+	case a.SourceID == "" && !a.Type.Fits(a.Kind): // A second codec has the kind of the first.
+		refuse(signal.RequestNotAllowed, "the track's kind does not fit its source")
+		return
 	case s.silenced && a.Kind == mesh.Audio:
 		refuse(signal.RequestNotAllowed, "a host keeps this participant muted")
 		return

@@ -219,6 +219,7 @@ func (s *Session) join(c *signal.Conn) {
 		s.joinTrace.entered()
 	})
 	s.entering = false
+	r.post(s.followRevocations)
 	r.rooms.metrics.joins.Inc()
 	s.log.Info("participant joined", "sdk", s.req.Client.SDK, "single_pc", s.req.SinglePC, "protocol", s.req.Client.Protocol)
 }

@@ -58,6 +58,9 @@ type Deps struct {
 	Seated func(mesh.RoomName, mesh.Identity) (left func())
 	// Expels is called every second for each participant, and reports whether its token has ceased to hold. It must not block or keep req. It may be nil.
 	Expels func(req *signal.JoinRequest) (signal.LeaveReason, bool)
+	// Revoked reports whether a token is revoked, and Denied what was taken from it. Neither may block. Both may be nil.
+	Revoked func(*token.Claims) bool
+	Denied  func(*token.Claims) mesh.Denial
 	// Replaced reports whether another device of a participant's user has taken its place. It must not block or keep req. It may be nil.
 	Replaced func(req *signal.JoinRequest) bool
 	// Suspended reports whether a project is suspended or deleted. It must not block. It may be nil.
@@ -180,19 +183,6 @@ func (g *Registry) Find(name mesh.RoomName) *Room {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.rooms[name]
-}
-
-// RemoveRevoked removes the participants whose token is revoked.
-func (g *Registry) RemoveRevoked(revoked func(*token.Claims) bool) {
-	for _, r := range g.All() {
-		r.post(func() {
-			for _, s := range r.sessions {
-				if revoked(s.req.Claims) {
-					s.leave(signal.LeaveParticipantRemoved)
-				}
-			}
-		})
-	}
 }
 
 // All returns the rooms sorted by name, so that a paced sweep visits each room at a steady interval.

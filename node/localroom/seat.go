@@ -58,7 +58,7 @@ func newSeat(r *Room, req signal.JoinRequest, who participant.Participant) *seat
 			ID: mesh.ParticipantID(mesh.NewID("PA_")), Identity: req.Identity, Kind: cmp.Or(req.Claims.Kind, "standard"), State: mesh.StateActive,
 			Name: req.Claims.Name, Metadata: req.Metadata, Attributes: map[string]string{}, Permission: req.Permission,
 			JoinedAt: time.Now(), Version: 1, Node: r.rooms.cfg.Node, Region: r.rooms.cfg.Region,
-			ClientProtocol: req.Client.ClientProtocol, Capabilities: req.Client.Capabilities,
+			ClientProtocol: req.Client.ClientProtocol, Capabilities: req.Client.Capabilities, Token: req.Claims.Date(),
 		},
 	}
 	maps.Copy(s.record.Attributes, req.Attributes)
@@ -231,10 +231,11 @@ func (s *seat) command(c directory.Command) {
 func (s *seat) change(c directory.Change) {
 	s.changeProfile(c)
 	var ended []mesh.SourceID
-	if p := c.Permission; p != nil {
+	if c.Permission != nil {
+		p := s.record.Permission.Updated(*c.Permission)
 		s.req.Claims = s.req.Claims.Clone()
-		s.req.Claims.Permit(*p)
-		ended = s.permit(*p, false)
+		s.req.Claims.Permit(p)
+		ended = s.permit(p, false)
 	}
 	s.announceChange(ended)
 }

@@ -23,7 +23,8 @@ func (r *Room) sendToRoom(id mesh.ParticipantID, to mesh.Room) (out directory.Ou
 			return
 		}
 		claims := s.nextClaims()
-		claims.Grant.Room, claims.Grant.DestinationRoom, claims.Grant.RoomAdmin = to.Name.Local(), "", false // the participant was an admin of this room only
+		g := &claims.Grant
+		g.Room, g.DestinationRoom, g.RoomAdmin, g.RoomRecord = to.Name.Local(), "", false, false // for this room only
 		now := time.Now()
 		end := claims.Renew(now)
 		claims.RoomConfig, claims.User, claims.NotBefore = nil, "", now

@@ -125,12 +125,15 @@ func (g *Registry) takeOver(r *Room, req signal.JoinRequest, record mesh.Partici
 	s := newSession()
 	s.bind(newSeat(r, req, client{s}))
 	s.record = record
+	if req.Denied != 0 { // The change may not have reached the former node.
+		s.permit(record.Permission.Without(req.Denied), false)
+	}
 	s.comesFrom(&record)
 	s.record.FirstNode = cmp.Or(record.FirstNode, record.Node)
 	s.timeline.moved = true
 	s.record.Version += directory.MoveVersions
 	s.arrival = &arrival{at: time.Now(), joins: !req.Reconnect, missing: map[mesh.SourceID]time.Time{}}
-	for _, source := range record.Sources {
+	for _, source := range s.record.Sources {
 		s.arrival.missing[source.ID] = s.arrival.at
 	}
 	s.record.Backups, s.record.BackupsWanted = nil, nil // the client publishes them again if somebody needs them
@@ -176,6 +179,7 @@ func (s *Session) arrive(c *signal.Conn) {
 		s.announced.pending[source.ClientID] = source
 	}
 	s.holdData()
+	r.post(s.followRevocations)
 	r.rooms.metrics.resumes.WithLabelValues(resumedMoved).Inc()
 	s.log.Info("participant resumes from another node")
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
-	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
@@ -18,6 +17,11 @@ import (
 //
 // Tokens whose validity began before the time are revoked. Numbers are big-endian. In any project but the default one, the project's tag replaces
 // the last 6 octets of the hash.
+//
+// Records of other scopes hash a prefix too, so a release that does not know the scope passes them on without effect.
+// A denial has more in place of the time, in such an order that the latest is the highest:
+//
+//	| 0 | 1 | Unix time, 36 bits | number of the change, 16 bits | mesh.Denial, 10 bits |
 const recordBytes = 24
 
 // key stands for a participant of a room.
@@ -47,8 +51,30 @@ type record struct {
 
 var errRecords = errors.New("revocation: the list does not consist of whole records")
 
-func keyOf(room mesh.RoomName, who mesh.Identity) key {
-	b := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(room)+len(who)), uint32(len(room))) // #nosec G115 -- names are short
+// project returns the tag of the key's project, which is zero for the default one.
+func (k key) project() tag {
+	if t, ok := k.tag(); ok {
+		return t
+	}
+	return tag{}
+}
+
+// scope says what a record does to a participant's tokens.
+type scope string
+
+const (
+	allTokens     scope = ""         // revokes those with an earlier start, or none
+	datedTokens   scope = "\xffdate" // revokes those with an earlier start
+	undatedTokens scope = "\xffends" // revokes those without a start that expire earlier
+	datedDenial   scope = "\xffdeny" // takes permissions from those with an earlier start
+	undatedDenial scope = "\xffless" // takes permissions from those without a start that expire earlier
+)
+
+func keyOf(room mesh.RoomName, who mesh.Identity) key { return allTokens.key(room, who) }
+
+func (s scope) key(room mesh.RoomName, who mesh.Identity) key {
+	b := append(make([]byte, 0, 128), s...)
+	b = binary.BigEndian.AppendUint32(b, uint32(len(room))) // #nosec G115 -- names are short
 	sum := sha256.Sum256(append(append(b, room...), who...))
 	k := key(sum[:16])
 	if p := room.Project(); p != mesh.DefaultProject {
@@ -58,7 +84,28 @@ func keyOf(room mesh.RoomName, who mesh.Identity) key {
 	return k
 }
 
-func (r record) expired(now time.Time) bool { return now.Sub(time.Unix(r.before, 0)) > Kept }
+// The layout of a denial.
+const (
+	denialFlag      = 1 << 62
+	denialTimeShift = 16 + mesh.DenialBits
+	maxDenialTime   = 1 << 35
+)
+
+// denialRecord returns the record that follows one whose value is old, or 0. Its time does not go back.
+func denialRecord(k key, old, before int64, d mesh.Denial) record {
+	next := (old>>mesh.DenialBits + 1) << mesh.DenialBits
+	return record{k, max(next, denialFlag|min(before, maxDenialTime)<<denialTimeShift) | int64(d)}
+}
+
+// time returns the record's Unix time.
+func (r record) time() int64 {
+	if r.before >= denialFlag {
+		return (r.before - denialFlag) >> denialTimeShift
+	}
+	return r.before
+}
+
+func (r record) denial() mesh.Denial { return mesh.Denial(r.before & (1<<mesh.DenialBits - 1)) } // #nosec G115 -- 10 bits
 
 func appendRecord(b []byte, r record) []byte {
 	return binary.BigEndian.AppendUint64(append(b, r.key[:]...), uint64(r.before)) // #nosec G115 -- the same bits

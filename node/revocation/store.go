@@ -16,14 +16,12 @@ import (
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
-// Limits of the list.
-const (
-	Max  = 1_000_000
-	Kept = 366 * 24 * time.Hour // after the time of a revocation; tokens that live longer are valid again
-)
+// Max is the largest number of records in the list.
+const Max = 1_000_000
 
 // ErrFull is returned by Revoke if there are Max revocations, or the project has its share of them.
-var ErrFull = fmt.Errorf("revocation: %d participants have revoked tokens, and this is the limit", Max)
+var ErrFull = fmt.Errorf("revocation: %d participants have revoked tokens, and this is the limit: "+
+	"withdraw the API key that has signed the token", Max)
 
 // ErrNotCommitted is wrapped by the error of Revoke if the table has not taken a revocation. The nodes that were reached enforce it, and commit
 // it later.
@@ -120,8 +118,8 @@ func New(cfg Config, deps Deps, log *slog.Logger) (*Store, error) {
 // CaughtUp is closed when this node knows all revocations from before its start. Until then Revoked can miss some.
 func (s *Store) CaughtUp() <-chan struct{} { return s.caughtUp }
 
-// Revoked reports whether the tokens of a participant whose validity began at that time are revoked. A token without such a time counts as older
-// than every revocation.
+// Revoked reports whether Revoke has covered a token whose validity began at that time. A token without such a time counts as older
+// than every revocation. For a participant's token use Refuses, which knows all kinds of record.
 func (s *Store) Revoked(room mesh.RoomName, who mesh.Identity, notBefore time.Time) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -135,9 +133,18 @@ func (s *Store) Revoked(room mesh.RoomName, who mesh.Identity, notBefore time.Ti
 // Revoke revokes the tokens of a participant whose validity began before the given time. It returns nil when that is committed and all members
 // enforce it, and an *UnconfirmedError if some are silent or did not confirm it within Config.Timeout. Other errors: ErrFull, ErrNotCommitted.
 func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identity, before time.Time) error {
-	news := []record{{keyOf(room, who), before.Unix()}}
-	if room.Project() != mesh.DefaultProject && s.exceedsShare(news[0].key) {
-		return shareError{}
+	return s.publish(ctx, record{keyOf(room, who), before.Unix()})
+}
+
+// publish adds records of one project to the lists of all nodes. Errors: as Revoke.
+func (s *Store) publish(ctx context.Context, news ...record) error {
+	if s.checkRoom(news) != nil {
+		floors := s.floorsFor(news[0].key.project(), time.Now())
+		_ = s.add(floors) // A floor always fits, and a disk that fails is reported below.
+		if err := s.checkRoom(news); err != nil {
+			return err
+		}
+		news = append(floors, news...)
 	}
 	var missing []mesh.NodeID
 	if err := s.add(news); errors.Is(err, ErrFull) {
@@ -149,7 +156,7 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	committed := make(chan error, 1)
-	go func() { committed <- s.commit(ctx, news) }()
+	go func() { committed <- s.commitAll(ctx, news) }()
 	others := slices.DeleteFunc(s.cluster.MemberIDs(), func(id mesh.NodeID) bool { return id == s.cluster.Self() })
 	for _, r := range s.tell(ctx, others, news) {
 		s.log.Warn("revocation not confirmed", "node", string(r.Node), "err", r.Err)
@@ -164,13 +171,26 @@ func (s *Store) Revoke(ctx context.Context, room mesh.RoomName, who mesh.Identit
 	return nil
 }
 
-// exceedsShare reports whether a key is new, and its project has as many revocations as there are places left. So it leaves half to the others.
-func (s *Store) exceedsShare(k key) bool {
+// checkRoom returns an ErrFull unless there are places for records of one project. A project besides the default one
+// gets no place once it has as many as are left, so it leaves half to the others.
+func (s *Store) checkRoom(list []record) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	_, known := s.before[k]
-	t, _ := k.tag()
-	return !known && s.tagged[t] >= Max-len(s.before)
+	needed := 0
+	for _, r := range list {
+		if _, known := s.before[r.key]; !known {
+			needed++
+		}
+	}
+	switch free := Max - len(s.before); {
+	case needed == 0:
+		return nil
+	case needed > free:
+		return ErrFull
+	case s.tagged[list[0].key.project()] >= free:
+		return shareError{}
+	}
+	return nil
 }
 
 // count notes that a key is added (1) or removed (-1). The caller holds mu.
@@ -217,17 +237,28 @@ func (s *Store) save(news []record) (err error) {
 
 // take adds revocations to the list in memory, and returns those that are new.
 func (s *Store) take(list []record) (news []record, err error) {
-	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if news, _ = s.takeLocked(list, true); len(news) > 0 { // first, because they make room
+		s.dropCoveredLocked()
+	}
+	others, err := s.takeLocked(list, false)
+	return append(news, others...), err
+}
+
+// takeLocked takes either the floors of a list, or the other records.
+func (s *Store) takeLocked(list []record, floors bool) (news []record, err error) {
 	for _, r := range list {
+		if r.key.isFloor() != floors {
+			continue
+		}
 		before, known := s.before[r.key]
 		switch {
-		case r.expired(now) || known && before >= r.before:
+		case known && before >= r.before || s.coveredLocked(r):
 			continue
 		case known:
 			s.digests[r.key[0]] -= record{r.key, before}.digest()
-		case len(s.before) >= Max:
+		case len(s.before) >= Max && !floors:
 			err = ErrFull
 			continue
 		default:
@@ -258,20 +289,6 @@ func (s *Store) list(wanted func(group int, digest uint64) bool) (out []record) 
 	return out
 }
 
-// expire forgets the revocations that have expired.
-func (s *Store) expire(now time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for k, before := range s.before {
-		if r := (record{k, before}); r.expired(now) {
-			delete(s.before, k)
-			delete(s.uncommitted, k)
-			s.count(k, -1)
-			s.digests[k[0]] -= r.digest()
-		}
-	}
-}
-
 // Run keeps the list, the table and the file alike until ctx ends.
 func (s *Store) Run(ctx context.Context) error {
 	var running sync.WaitGroup
@@ -286,11 +303,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	s.fetchFromPartner(ctx) // Nodes of release 0.3 put nothing into the table.
 	close(s.caughtUp)
-	for expireAt := time.Now(); ; {
-		if now := time.Now(); now.After(expireAt) {
-			s.expire(now)
-			expireAt = now.Add(24 * time.Hour)
-		}
+	for {
 		_ = s.add(nil) // writes what the disk has refused; logged when it happened
 		if s.commitRest(ctx); !wait.For(ctx, s.cfg.Interval) {
 			return nil

@@ -153,7 +153,7 @@ func TestRevocationsReachEveryNode(t *testing.T) {
 	})
 }
 
-// Revocations survive a restart of all nodes, and are forgotten after a year.
+// Revocations survive a restart of all nodes.
 func TestRevocationsAreKept(t *testing.T) {
 	withCluster(t, func(c *stores) {
 		issued := time.Now()
@@ -177,11 +177,10 @@ func TestRevocationsAreKept(t *testing.T) {
 		a.stop()
 		a = c.start("a")
 		require.True(t, a.Revoked("r", "bob", issued))
-		a.expire(time.Now().Add(Kept))
-		require.Len(t, a.before, 2)
-		a.expire(time.Now().Add(Kept + time.Hour))
-		require.Empty(t, a.before)
-		require.Zero(t, a.digests)
+		longAgo := issued.AddDate(-3, 0, 0)
+		require.NoError(t, a.Revoke(c.t.Context(), "r", "carol", longAgo))
+		a.stop()
+		require.True(t, c.start("a").Revoked("r", "carol", longAgo.Add(-time.Second)), "a token that lasts for years")
 	})
 }
 
@@ -337,7 +336,5 @@ func TestOneProjectCannotTakeAllPlaces(t *testing.T) {
 			require.NoError(c.t, a.Revoke(c.t.Context(), room, "further", now))
 			require.True(c.t, a.Revoked(room, "further", time.Time{}))
 		}
-		a.expire(now.Add(Kept + time.Hour))
-		require.Empty(c.t, a.tagged)
 	})
 }

@@ -33,7 +33,7 @@ func (k key) shard() string {
 	return shardPrefix + strconv.Itoa(int(binary.LittleEndian.Uint16(k[:]))%shards)
 }
 
-// commit adds revocations of one shard to the table, and drops those there that have expired.
+// commit adds revocations of one shard to the table, and drops those there that a floor replaces.
 func (s *Store) commit(ctx context.Context, news []record) error {
 	if s.deps.Table == nil {
 		return nil
@@ -42,8 +42,12 @@ func (s *Store) commit(ctx context.Context, news []record) error {
 	defer cancel()
 	err := s.deps.Table.Update(ctx, news[0].key.shard(), func(value string) (string, error) {
 		list, err := parseRecords([]byte(value))
-		now := time.Now()
-		list = slices.DeleteFunc(append(list, news...), func(r record) bool { return r.expired(now) })
+		s.mu.RLock()
+		list = slices.DeleteFunc(append(list, news...), func(r record) bool {
+			_, tableLacksFloor := s.uncommitted[floorKey(r.key.project())]
+			return !tableLacksFloor && s.coveredLocked(r)
+		})
+		s.mu.RUnlock()
 		slices.SortFunc(list, func(a, b record) int {
 			return cmp.Or(bytes.Compare(a.key[:], b.key[:]), cmp.Compare(b.before, a.before))
 		})
@@ -57,19 +61,33 @@ func (s *Store) commit(ctx context.Context, news []record) error {
 
 // commitRest commits the revocations that the table lacks: those that were made without a quorum or by an earlier release, or restored from a backup.
 func (s *Store) commitRest(ctx context.Context) {
-	byShard := map[string][]record{}
+	var rest []record
 	s.mu.RLock()
 	for k, before := range s.uncommitted {
-		shard := k.shard()
-		byShard[shard] = append(byShard[shard], record{k, before})
+		rest = append(rest, record{k, before})
 	}
 	s.mu.RUnlock()
-	for _, news := range byShard {
-		if err := s.commit(ctx, news); err != nil {
-			s.log.Debug("revocations not committed", "err", err)
-			return
+	if err := s.commitAll(ctx, rest); err != nil {
+		s.log.Debug("revocations not committed", "err", err)
+	}
+}
+
+// commitAll commits records of any shards. Floors go first, because they make room.
+func (s *Store) commitAll(ctx context.Context, list []record) error {
+	for _, floors := range []bool{true, false} {
+		byShard := map[string][]record{}
+		for _, r := range list {
+			if r.key.isFloor() == floors {
+				byShard[r.key.shard()] = append(byShard[r.key.shard()], r)
+			}
+		}
+		for _, news := range byShard {
+			if err := s.commit(ctx, news); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }
 
 func (s *Store) noteCommitted(list []record) {

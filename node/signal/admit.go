@@ -1,6 +1,7 @@
 package signal
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -17,6 +18,11 @@ const minProtocol = 9
 // stayParameter is the query parameter by which a client says that it has chosen this node's region, and does not want to move to a nearer one.
 const stayParameter = "meridian_stay"
 
+var (
+	errRevoked        = unauthorized(token.ErrRevoked.Error())
+	errRevokedUndated = unauthorized(token.ErrRevoked.Error() + ": it does not say when it was issued: set nbf in new tokens")
+)
+
 func unauthorized(text string) error { return &RefusedError{http.StatusUnauthorized, text} }
 func badRequest(text string) error   { return &RefusedError{http.StatusBadRequest, text} }
 
@@ -28,6 +34,9 @@ func (s *Server) admit(r *http.Request, rt route) (JoinRequest, error) {
 	}
 	j := JoinRequest{Claims: claims, RemoteAddr: s.cfg.ClientAddr(r)}
 	q := r.URL.Query()
+	if q.Get("publish") != "" { // It would make any number of participants of one token.
+		return j, badRequest("the parameter publish is not supported: give each connection a token with its own identity")
+	}
 	claims.Stays = claims.Stays || q.Get(stayParameter) == "1"
 	switch wrapped := q.Get("join_request"); {
 	case wrapped != "":
@@ -38,7 +47,6 @@ func (s *Server) admit(r *http.Request, rt route) (JoinRequest, error) {
 		if err != nil {
 			return j, badRequest("join_request: " + err.Error())
 		}
-		j.PublishSuffix = q.Get("publish")
 	case rt.v1:
 		return j, badRequest("join_request is required")
 	default:
@@ -50,7 +58,7 @@ func (s *Server) admit(r *http.Request, rt route) (JoinRequest, error) {
 		}
 	}
 	j.Client.fillFromUserAgent(r.UserAgent())
-	return j, j.validate()
+	return j, cmp.Or(s.checkRevocation(claims), j.validate())
 }
 
 // Admit checks the access token of a client that joins without this package's protocol, as by WHIP. The error is a *RefusedError.
@@ -62,7 +70,7 @@ func (s *Server) Admit(r *http.Request) (JoinRequest, error) {
 	j := JoinRequest{Claims: claims, RemoteAddr: s.cfg.ClientAddr(r)}
 	j.Client.Protocol = minProtocol
 	j.Client.fillFromUserAgent(r.UserAgent())
-	return j, j.validate()
+	return j, cmp.Or(s.checkRevocation(claims), j.validate())
 }
 
 func (s *Server) authenticate(r *http.Request) (*token.Claims, error) {
@@ -71,9 +79,6 @@ func (s *Server) authenticate(r *http.Request) (*token.Claims, error) {
 		return nil, unauthorized("permissions denied: no access token")
 	}
 	claims, err := token.Verify(s.keys(), raw, time.Now())
-	if err == nil && s.cfg.Revoked != nil && s.cfg.Revoked(claims) {
-		err = token.ErrRevoked
-	}
 	if err != nil {
 		return nil, unauthorized(err.Error())
 	}
@@ -81,6 +86,25 @@ func (s *Server) authenticate(r *http.Request) (*token.Claims, error) {
 		return nil, unauthorized("permissions denied: no permissions to access the room: the token lacks roomJoin")
 	}
 	return claims, nil
+}
+
+func (s *Server) checkRevocation(c *token.Claims) error {
+	switch {
+	case s.cfg.Revoked == nil || !s.cfg.Revoked(c):
+		return nil
+	case c.NotBefore.IsZero():
+		return errRevokedUndated
+	}
+	return errRevoked
+}
+
+// Deny takes permissions from the request and its claims.
+func (j *JoinRequest) Deny(d mesh.Denial) {
+	before := j.Permission
+	j.Denied, j.Claims, j.Permission = d, j.Claims.Without(d), j.Permission.Without(d)
+	if before.CanUpdateMetadata && !j.Permission.CanUpdateMetadata {
+		j.applyClientProfile()
+	}
 }
 
 // validate checks names and limits, and derives the identity, permissions and profile from the token and the request.
@@ -108,10 +132,6 @@ func (j *JoinRequest) validate() error {
 	}
 	j.Identity = j.Claims.Identity
 	j.Permission = j.Claims.Permission()
-	if j.PublishSuffix != "" {
-		j.Identity += mesh.Identity("#" + j.PublishSuffix)
-		j.Permission.CanSubscribe = false
-	}
 	if _, err = mesh.ParseIdentity(string(j.Identity)); err != nil {
 		return badRequest(err.Error())
 	}

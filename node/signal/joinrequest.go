@@ -130,7 +130,6 @@ func (j *JoinRequest) fromQuery(q url.Values) error {
 	j.SubscriberAllowPause, j.AutoSubscribeData = optional("subscriber_allow_pause"), optional("auto_subscribe_data_track")
 	j.Reconnect, j.ReconnectReason = on("reconnect"), int32(number("reconnect_reason"))
 	j.ParticipantID = mesh.ParticipantID(q.Get("sid"))
-	j.PublishSuffix = q.Get("publish")
 
 	j.Client = ClientInfo{
 		SDK: q.Get("sdk"), Version: q.Get("version"), Protocol: number("protocol"), OS: q.Get("os"), OSVersion: q.Get("os_version"),

@@ -58,6 +58,11 @@ func (s *Server) serveJoin(w http.ResponseWriter, r *http.Request, rt route) (ot
 	}
 	defer s.active.Done()
 	req, err := s.admit(r, rt)
+	if req.Reconnect && (errors.Is(err, errRevoked) || errors.Is(err, errRevokedUndated)) {
+		// The client may have missed its removal, and only a leave message tells it the reason.
+		s.attach(w, r, &req, ResumeAndDisconnect(LeaveParticipantRemoved))
+		return nil
+	}
 	if err != nil {
 		s.m.joins.WithLabelValues(resultOf(err, joinBadRequest)).Inc()
 		return s.refuse(w, err)

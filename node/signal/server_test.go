@@ -304,7 +304,7 @@ func TestGoSDKGetsTimeToSetItsOffer(t *testing.T) {
 	})
 }
 
-func TestResumeAndPublishSuffix(t *testing.T) {
+func TestResumeRequest(t *testing.T) {
 	testbubble.Run(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.joiner.session = func(JoinRequest) Session { return RefuseWithLeave(LeaveStateMismatch, ActionReconnect) }
@@ -318,13 +318,6 @@ func TestResumeAndPublishSuffix(t *testing.T) {
 		require.True(t, r.Reconnect)
 		require.EqualValues(t, 2, r.ReconnectReason)
 		require.Equal(t, mesh.ParticipantID("PA_old"), r.ParticipantID)
-
-		c = f.dial(t, "/rtc", queryV0(t, "publish", "screen"))
-		require.NotNil(t, c.recv().GetLeave())
-		r = f.joiner.last()
-		require.Equal(t, mesh.Identity("alice#screen"), r.Identity)
-		require.False(t, r.Permission.CanSubscribe)
-		require.True(t, r.Permission.CanPublish)
 	})
 }
 

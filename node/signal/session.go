@@ -89,8 +89,9 @@ const ReconnectSignalLost = 1
 type JoinRequest struct {
 	Claims     *token.Claims // not nil
 	Room       mesh.RoomName
-	Identity   mesh.Identity   // including PublishSuffix
-	Permission mesh.Permission // Claims.Permission, without CanSubscribe for a publish-only connection
+	Identity   mesh.Identity
+	Permission mesh.Permission // Claims.Permission, or less for a client that only publishes or only watches
+	Denied     mesh.Denial     // taken from Claims and Permission by Deny
 	RemoteAddr netip.Addr      // the client's address from Config.ClientAddr; may be invalid
 	RoomConfig mesh.Room       // settings for the room in case this join opens it; the node sets defaults for zero fields
 	// RoomMustExist is set by the node for a join that may not open its room.
@@ -119,8 +120,6 @@ type JoinRequest struct {
 	AddTracks []AddTrack
 	Offer     *SessionDescription
 	SyncState *SyncState // for information only; clients send it again as a message
-
-	PublishSuffix string // set for a second, publish-only connection of the same user
 }
 
 // ClientInfo holds a client's statements about itself. Strings have at most maxClientInfoBytes and are otherwise unchecked.

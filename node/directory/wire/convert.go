@@ -34,7 +34,7 @@ func EncodeParticipant(p mesh.Participant) *pb.Participant {
 		w.Backups = append(w.Backups, &pb.Backup{Of: string(p.Backups[i].Of), ForAll: p.Backups[i].ForAll, Source: sourceToWire(&p.Backups[i].Source)})
 	}
 	w.BackupsWanted = Convert[string](p.BackupsWanted)
-	w.Profile = p.Profile
+	w.Profile, w.TokenStart, w.TokenExpiry = p.Profile, p.Token.Start, p.Token.Expiry
 	if p.Subscribers != nil {
 		w.Subscribers = &pb.SubscriberACL{Identities: make(map[string]*pb.SourceList, len(p.Subscribers.Identities))}
 		for identity, sources := range p.Subscribers.Identities {
@@ -52,7 +52,7 @@ func DecodeParticipant(w *pb.Participant) mesh.Participant {
 		Permission: DecodePermission(w.GetPermission()), JoinedAt: timeFromWire(w.GetJoinedAt()), Version: w.GetVersion(),
 		Node: mesh.NodeID(w.GetNode()), FirstNode: mesh.NodeID(w.GetFirstNode()), Region: mesh.Region(w.GetRegion()), ClientProtocol: w.GetClientProtocol(),
 		Capabilities: w.GetCapabilities(), Publisher: w.GetPublisher(), DisconnectReason: w.GetDisconnectReason(),
-		Profile: w.GetProfile(),
+		Profile: w.GetProfile(), Token: mesh.TokenDate{Start: w.GetTokenStart(), Expiry: w.GetTokenExpiry()},
 	}
 	p.Quality = mesh.Quality{Level: uint8(min(w.GetQuality().GetLevel(), math.MaxUint8)), Score: w.GetQuality().GetScore()}
 	for _, s := range w.GetSources() {

@@ -1,0 +1,61 @@
+package revocation
+
+import (
+	"encoding/binary"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meridian-sfu/meridian/internal/mesh"
+)
+
+func TestLatestDenialHolds(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		a, b := c.startWithTable("a", true), c.startWithTable("b", true)
+		now := time.Now().Unix()
+		old, later := mesh.TokenDate{Start: now}, mesh.TokenDate{Start: now + 1}
+		require.NoError(t, a.Deny(c.t.Context(), "r", "alice", Cutoff{}, 3))
+		require.Empty(t, a.before, "nothing to give back")
+		require.NoError(t, a.Deny(c.t.Context(), "r", "alice", Cutoff{Start: now + 1}, 7))
+		require.NoError(t, b.Deny(c.t.Context(), "r", "alice", Cutoff{}, 1), "in the same second, at another node")
+		a.stop()
+		for _, n := range []*node{b, c.startWithTable("late", true)} {
+			require.EqualValues(t, 1, n.Denied("r", "alice", old))
+			require.EqualValues(t, 1, n.Denied("r", "alice", mesh.TokenDate{Expiry: now + 60}), "a token that hides its age")
+			require.Zero(t, n.Denied("r", "alice", later))
+			require.Zero(t, n.Denied("r", "bob", old))
+			require.False(t, n.Refuses("r", "alice", old))
+		}
+	})
+}
+
+func TestFullListForgetsNothing(t *testing.T) {
+	withCluster(t, func(c *stores) {
+		a, b, now := c.startWithTable("a", true), c.startWithTable("b", true), time.Now()
+		shop, radio := mesh.Project("shop").Room("r"), mesh.Project("radio").Room("r")
+		daysAgo := func(n int) mesh.TokenDate { return mesh.TokenDate{Start: now.AddDate(0, 0, -n).Unix()} }
+		for _, room := range []mesh.RoomName{shop, radio} {
+			require.NoError(t, a.Remove(c.t.Context(), room, "old", Cutoff{Start: daysAgo(40).Start}))
+		}
+		require.NoError(t, a.Remove(c.t.Context(), shop, "recent", Cutoff{Start: daysAgo(10).Start}))
+		list := make([]record, Max/2)
+		for i := range list {
+			list[i] = record{keyOf(shop, ""), daysAgo(50).Start}
+			binary.BigEndian.PutUint32(list[i].key[:], uint32(i))
+		}
+		_, err := a.take(list)
+		require.NoError(t, err)
+
+		require.NoError(t, a.Remove(c.t.Context(), shop, "new", Cutoff{Start: now.Unix() + 1}))
+		for _, n := range []*node{a, b, c.startWithTable("late", true)} {
+			require.Len(t, n.list(nil), 4)
+			require.True(t, n.Refuses(shop, "old", daysAgo(41)))
+			require.True(t, n.Refuses(shop, "recent", daysAgo(11)))
+			require.True(t, n.Refuses(shop, "new", daysAgo(0)))
+			require.False(t, n.Refuses(shop, "other", daysAgo(39)))
+			require.False(t, n.Refuses(radio, "other", daysAgo(400)), "another project")
+			require.True(t, n.Refuses(radio, "old", daysAgo(41)))
+		}
+	})
+}
