@@ -50,8 +50,8 @@ func serveProjects(t *testing.T) *projectsNode {
 			who := session.Who{Session: "PA_A", Room: r.Project.Room("standup"), Identity: mesh.Identity("of-" + r.Project.String())}
 			return &session.Response{Parts: []session.Part{legOf(who, meetingBegan, time.Minute, false)}}, nil
 		},
-		ProjectNow: func(context.Context, mesh.Project) (api.ProjectNow, error) {
-			return api.ProjectNow{Participants: 7}, nil
+		ProjectNow: func(context.Context, mesh.Project) (api.ProjectNow, []mesh.Missing, error) {
+			return api.ProjectNow{Participants: 7}, nil, nil
 		},
 		ProjectWarnings: func(s *project.Settings) []string {
 			if slices.Contains(s.Regions, "nowhere") {
