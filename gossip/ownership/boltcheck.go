@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"io"
 	"os"
+	"slices"
 )
 
 // A bbolt file consists of pages of equal size. The first two are meta pages, which are written alternately; the valid one with the
@@ -29,67 +31,103 @@ const (
 	boltBranch      = 0x01
 	boltLeaf        = 0x02
 	boltBucketValue = 0x01
+	boltMaxPage     = 1 << 16
 )
 
-// boltFile is a bbolt file in memory being checked.
+// The buckets of raft-boltdb.
+const (
+	logsBucket = "logs" // entries in MessagePack, by their index in big-endian order
+	confBucket = "conf" // the stable store
+)
+
+// boltFile reads a bbolt file page by page, and checks what it reads. bbolt itself maps the whole file into memory,
+// checks pages only when it uses them, and then panics, in part in goroutines where the panic cannot be recovered.
 type boltFile struct {
-	data []byte
-	size uint64              // page size
-	end  uint64              // number of pages; page IDs must be lower
-	seen map[uint64]struct{} // pages found so far
+	file  io.ReaderAt
+	moved *movedPages // pages that are no longer in the file; may be nil
+	size  uint64      // page size
+	end   uint64      // number of pages; page IDs must be lower
+	root  uint64
+	sum   uint64 // checksum of the meta page, which tells this state of the file from others
+
+	used    []bool   // by page ID, the pages that the latest walk has found
+	buffers [][]byte // one for each level of the tree
+	depth   int
 }
 
-// checkBolt checks the bbolt file data and returns an error if it is damaged. bbolt itself checks pages only when it uses them, and
-// then panics, in part in goroutines where the panic cannot be recovered.
-func checkBolt(data []byte) error {
-	if len(data) < boltHeader+boltMetaBytes {
-		return fmt.Errorf("the file is truncated: only %d bytes", len(data))
-	}
-	f := &boltFile{data: data, size: uint64(os.Getpagesize()), seen: make(map[uint64]struct{})}
-	root, err := f.meta()
+// boltLeafPage is a leaf of a bucket. Its slices are valid only during the call that gets it.
+type boltLeafPage struct {
+	bucket       string
+	id           uint64 // 0 for an inline page
+	page         []byte // with its overflow pages
+	keys, values [][]byte
+}
+
+// openBolt reads the meta pages of a bbolt file.
+func openBolt(file *os.File) (*boltFile, error) {
+	info, err := file.Stat()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if want := f.end * f.size; uint64(len(data)) < want {
-		return fmt.Errorf("the file is truncated: %d of %d bytes", len(data), want)
+	head := make([]byte, min(info.Size(), 2*boltMaxPage))
+	if _, err := file.ReadAt(head, 0); err != nil {
+		return nil, err
 	}
-	return f.tree(root, nil, nil)
+	if len(head) < boltHeader+boltMetaBytes {
+		return nil, fmt.Errorf("the file is truncated: only %d bytes", len(head))
+	}
+	f := &boltFile{file: file, size: uint64(os.Getpagesize())}
+	if err := f.meta(head); err != nil {
+		return nil, err
+	}
+	if want := f.end * f.size; uint64(info.Size()) < want {
+		return nil, fmt.Errorf("the file is truncated: %d of %d bytes", info.Size(), want)
+	}
+	return f, nil
 }
 
-// meta reads the valid meta page and returns the root of the tree.
-func (f *boltFile) meta() (root uint64, err error) {
-	first := f.metaAt(0)
+// walk passes the leaves of all buckets to visit, in the order of their keys. It returns an error if the file is
+// damaged.
+func (f *boltFile) walk(visit func(boltLeafPage) error) error {
+	f.used = make([]bool, f.end)
+	return f.tree("", f.root, nil, nil, visit)
+}
+
+// meta reads the valid meta page from the beginning of the file.
+func (f *boltFile) meta(head []byte) error {
+	first := metaAt(head, 0)
 	if first != nil {
 		f.size = uint64(binary.LittleEndian.Uint32(first[8:]))
 	}
-	m := f.metaAt(f.size)
+	m := metaAt(head, f.size)
 	txid := func(m []byte) uint64 { return binary.LittleEndian.Uint64(m[48:]) }
 	if m == nil || first != nil && txid(first) > txid(m) {
 		m = first
 	}
-	switch {
+	switch version := binary.LittleEndian.Uint32(head[boltHeader+4:]); {
 	case m != nil:
-	case binary.LittleEndian.Uint32(f.data[boltHeader:]) == boltMagic && binary.LittleEndian.Uint32(f.data[boltHeader+4:]) > boltVersion:
-		return 0, fmt.Errorf("%w: bbolt format %d", errVersion, binary.LittleEndian.Uint32(f.data[boltHeader+4:]))
+	case binary.LittleEndian.Uint32(head[boltHeader:]) == boltMagic && version > boltVersion:
+		return fmt.Errorf("%w: bbolt format %d", errVersion, version)
 	default:
-		return 0, errors.New("both of its meta pages are damaged")
+		return errors.New("both of its meta pages are damaged")
 	}
-	if size := uint64(binary.LittleEndian.Uint32(m[8:])); size != f.size || size < 1<<9 || size > 1<<16 {
-		return 0, fmt.Errorf("invalid page size %d", size)
+	if size := uint64(binary.LittleEndian.Uint32(m[8:])); size != f.size || size < 1<<9 || size > boltMaxPage {
+		return fmt.Errorf("invalid page size %d", size)
 	}
 	f.end = binary.LittleEndian.Uint64(m[40:])
 	if f.end > 1<<40 {
-		return 0, fmt.Errorf("invalid number of pages %d", f.end)
+		return fmt.Errorf("invalid number of pages %d", f.end)
 	}
-	return binary.LittleEndian.Uint64(m[16:]), nil
+	f.root, f.sum = binary.LittleEndian.Uint64(m[16:]), binary.LittleEndian.Uint64(m[boltMetaBytes-8:])
+	return nil
 }
 
 // metaAt returns the meta page at the given offset without its header, or nil if it is damaged.
-func (f *boltFile) metaAt(at uint64) []byte {
-	if at+boltHeader+boltMetaBytes > uint64(len(f.data)) {
+func metaAt(head []byte, at uint64) []byte {
+	if at+boltHeader+boltMetaBytes > uint64(len(head)) {
 		return nil
 	}
-	m := f.data[at+boltHeader:][:boltMetaBytes]
+	m := head[at+boltHeader:][:boltMetaBytes]
 	sum := fnv.New64a()
 	_, _ = sum.Write(m[:boltMetaBytes-8]) // it never fails
 	if binary.LittleEndian.Uint32(m) != boltMagic || binary.LittleEndian.Uint32(m[4:]) != boltVersion ||
@@ -99,30 +137,55 @@ func (f *boltFile) metaAt(at uint64) []byte {
 	return m
 }
 
-// tree checks a page and all pages below it. Keys must be at least low and less than high; nil means no bound.
-func (f *boltFile) tree(id uint64, low, high []byte) error {
+// tree walks a page and all pages below it. Keys must be at least low and less than high; nil means no bound.
+func (f *boltFile) tree(bucket string, id uint64, low, high []byte, visit func(boltLeafPage) error) error {
 	if id < 2 || id >= f.end {
 		return fmt.Errorf("page %d does not exist, but is referred to", id)
 	}
-	page := f.data[id*f.size:]
-	overflow := uint64(binary.LittleEndian.Uint32(page[12:]))
-	if got := binary.LittleEndian.Uint64(page); got != id || id+overflow >= f.end {
-		return fmt.Errorf("page %d has a wrong header", id)
+	page, err := f.read(id)
+	if err != nil {
+		return err
 	}
-	for i := id; i <= id+overflow; i++ {
-		if _, twice := f.seen[i]; twice {
+	for i := id; i < id+uint64(len(page))/f.size; i++ {
+		if f.used[i] {
 			return fmt.Errorf("page %d is referred to twice", i)
 		}
-		f.seen[i] = struct{}{}
+		f.used[i] = true
 	}
-	if err := f.page(page[:(overflow+1)*f.size], low, high); err != nil {
+	f.depth++
+	defer func() { f.depth-- }()
+	if err := f.page(boltLeafPage{bucket: bucket, id: id, page: page}, low, high, visit); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	return nil
 }
 
-// page checks the elements of a page or of an inline page.
-func (f *boltFile) page(page, low, high []byte) error {
+// read returns a page with its overflow pages, in the buffer of the present level.
+func (f *boltFile) read(id uint64) ([]byte, error) {
+	var from io.Reader = io.NewSectionReader(f.file, int64(id*f.size), int64((f.end-id)*f.size))
+	if f.moved.has(id) {
+		from = f.moved.open(id)
+	}
+	if f.depth == len(f.buffers) {
+		f.buffers = append(f.buffers, make([]byte, f.size))
+	}
+	page := f.buffers[f.depth][:f.size]
+	if _, err := io.ReadFull(from, page); err != nil {
+		return nil, err
+	}
+	overflow := uint64(binary.LittleEndian.Uint32(page[12:]))
+	if got := binary.LittleEndian.Uint64(page); got != id || id+overflow >= f.end {
+		return nil, fmt.Errorf("page %d has a wrong header", id)
+	}
+	page = slices.Grow(page, int(overflow*f.size))[:(overflow+1)*f.size]
+	f.buffers[f.depth] = page
+	_, err := io.ReadFull(from, page[f.size:])
+	return page, err
+}
+
+// page walks the elements of a page or of an inline page.
+func (f *boltFile) page(p boltLeafPage, low, high []byte, visit func(boltLeafPage) error) error {
+	page := p.page
 	flags, count := binary.LittleEndian.Uint16(page[8:]), int(binary.LittleEndian.Uint16(page[10:]))
 	if flags != boltLeaf && (flags != boltBranch || count == 0) || boltHeader+count*boltElement > len(page) {
 		return errors.New("wrong header")
@@ -150,7 +213,7 @@ func (f *boltFile) page(page, low, high []byte) error {
 		}
 		keys, values = append(keys, key), append(values, e[pos+keySize:][:valueSize])
 		if flags == boltLeaf {
-			if err := f.value(binary.LittleEndian.Uint32(e), values[i]); err != nil {
+			if err := f.value(binary.LittleEndian.Uint32(e), key, values[i], visit); err != nil {
 				return fmt.Errorf("element %d: %w", i, err)
 			}
 		}
@@ -160,15 +223,19 @@ func (f *boltFile) page(page, low, high []byte) error {
 		if i+1 < len(keys) {
 			next = keys[i+1]
 		}
-		if err := f.tree(id, keys[i], next); err != nil {
+		if err := f.tree(p.bucket, id, keys[i], next, visit); err != nil {
 			return err
 		}
+	}
+	if flags == boltLeaf && p.bucket != "" {
+		p.keys, p.values = keys, values
+		return visit(p)
 	}
 	return nil
 }
 
-// value checks a leaf's value, which may be a bucket.
-func (f *boltFile) value(flags uint32, v []byte) error {
+// value walks a leaf's value if that is a bucket.
+func (f *boltFile) value(flags uint32, key, v []byte, visit func(boltLeafPage) error) error {
 	switch {
 	case flags == 0:
 		return nil
@@ -176,10 +243,10 @@ func (f *boltFile) value(flags uint32, v []byte) error {
 		return errors.New("wrong kind of value")
 	}
 	if root := binary.LittleEndian.Uint64(v); root != 0 {
-		return f.tree(root, nil, nil)
+		return f.tree(string(key), root, nil, nil, visit)
 	}
 	if len(v) < boltBucket+boltHeader || binary.LittleEndian.Uint16(v[boltBucket+8:]) != boltLeaf {
 		return errors.New("wrong inline bucket")
 	}
-	return f.page(v[boltBucket:], nil, nil)
+	return f.page(boltLeafPage{bucket: string(key), page: v[boltBucket:]}, nil, nil, visit)
 }

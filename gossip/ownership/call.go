@@ -1,6 +1,7 @@
 package ownership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,6 +114,11 @@ func (o *Ownership) call(ctx context.Context, c command) (answer, error) {
 	case <-ctx.Done():
 		return answer{}, fmt.Errorf("%w: %w", ErrNoLeader, ctx.Err())
 	}
+	leave, err := o.enter(ctx, c)
+	if err != nil {
+		return answer{}, fmt.Errorf("%w: %w", ErrNoLeader, err)
+	}
+	defer leave()
 	var last error
 	var hint mesh.NodeID
 	unsure := false // an earlier attempt may have been executed although its answer was lost
@@ -132,6 +138,9 @@ func (o *Ownership) call(ctx context.Context, c command) (answer, error) {
 			}
 			unsure = unsure || a.code == ownershippb.Code_CODE_UNAVAILABLE
 			done, err := conclude(c, a)
+			if errors.Is(err, ErrTableFull) && c.room != "" {
+				return a, cmp.Or(o.checkSpace(c), errNoSpace)
+			}
 			if done {
 				// A room opened by an earlier attempt of this call does not count as existing.
 				mine := unsure && a.entry.Owner == c.node && a.entry.ID == c.id && a.entry.previousEpoch == 0

@@ -40,7 +40,8 @@ type Config struct {
 	// StatusInterval is the interval at which a node checks its own role and sends a heartbeat to its watchers. A watcher that
 	// receives nothing for six intervals switches to another voter. Default 250 ms.
 	StatusInterval time.Duration
-	// SnapshotThreshold is the number of log entries after which a snapshot is written. Default 4096.
+	// SnapshotThreshold is the number of log entries after which a snapshot is written even if they are small, at most
+	// every two minutes. No more entries than that are kept from before a snapshot. Default 4096.
 	SnapshotThreshold uint64
 }
 

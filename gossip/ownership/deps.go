@@ -27,6 +27,9 @@ type Deps struct {
 	Awaits func() string
 	// Dismissed reports whether an operator has removed a node from the mesh for good. It must not block. Nil means none.
 	Dismissed func(mesh.NodeID) bool
+	// MultiTenant reports whether the mesh has projects besides the default one, which then has to leave them space. It
+	// must not block. Nil means no.
+	MultiTenant func() bool
 	// Trace records what the leader does for other nodes' joins. Nil records nothing.
 	Trace *trace.Tracer
 }

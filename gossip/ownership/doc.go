@@ -21,6 +21,18 @@
 // stops first has its seat passed on (handover.go). One whose log is empty or a copy has no vote until it has caught up, and a removed one
 // drops its log (recovery.go). One with a full disk watches a voter until it is replaced (writes.go).
 //
+// # Disk and memory
+//
+// Both follow the live data, at any rate of writes. The compactor takes snapshots and trims the log by bytes, replaces a file that has
+// become too long, and holds entries back while it lags, on followers too (compactor.go). A start reads the log page by page, and
+// compacts a large one before Raft runs, even on a full disk (offline.go).
+//
+// # Projects
+//
+// The leader queues commands by project and kind, and gives each queue the same bytes (fairqueue.go). It refuses a command by which a
+// project would exceed its share of the table (usage.go). Records have no project: their queues are by the first part of the key, and their
+// writers limit what one project stores.
+//
 // # Founding a group, and meeting another
 //
 // A group's ID is stored in the data folder before any other state and starts every Raft stream, so that two groups never mix. A node
@@ -47,10 +59,11 @@
 //	clusterLoop  1  group ID, founding, other groups, metrics; every StatusInterval; asks up to 30 nodes at once when a group is in doubt
 //	catchUpLoop  1  commits a barrier after the start; ends recovery, notices removal; every StatusInterval
 //	screenLoop   1  passes requests to Raft, except those for the vote of a recovering node
+//	compactor    1  snapshots, trims and shrinks the log; woken by each command
 //	voterLoop    1  Raft configuration, on the leader; every VoterInterval, and when a voter stops
 //	warmLoop     1  connections between voters; every VoterInterval, one more goroutine per voter while it dials
 //	succession   1  reports a silent leader, and stands for election if it is the successor; one more goroutine per report
-//	proposeLoop  1  reads proposals, writes the log
+//	proposeLoop  1  takes proposals from the fair queue, writes the log
 //	commitLoop   1  reads futures in log order, answers
 //	spreadLoop   1  informs followers of the latest commit at once
 //	pipeline     n  on the leader, one per follower; ends when Raft closes it
@@ -61,10 +74,11 @@
 //
 // # Units and limits
 //
-//   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room, 256 MiB in total, 32 MiB for each project but the default one.
+//   - 200,000 rooms. Names are limited by package mesh. Settings: 516 KiB per room. Those above 2 KiB have 256 MiB in total, and
+//     32 MiB for each project but the default one. Whole entries have 320 MiB and 64 MiB.
 //   - 4096 records of 64 KiB each.
 //   - 20,000 uses of join tokens, forgotten a day after the token expired.
-//   - Requests and frames are little larger than the settings of one room. A watcher that is 1024 changes behind receives the whole
+//   - Requests and frames are little larger than the settings of one room. A watcher that is 1024 changes or 8 MiB more than the table behind receives the whole
 //     table again.
 //   - A lost leader is replaced after Config.SuccessionAfter and one and a half to two round trips (succession.go). If a second voter
 //     has just failed, Raft's own election takes one to three seconds.

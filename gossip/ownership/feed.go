@@ -6,8 +6,11 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
-// maxQueuedChanges is how many changes a subscriber may be behind before it gets the whole table instead.
-const maxQueuedChanges = 1024
+// A subscriber that is further behind gets the whole table instead.
+const (
+	maxQueuedChanges = 1024
+	maxQueuedBytes   = 8 << 20 // more than the table has
+)
 
 // change is one change of the table. One without a room or a record only advances the index.
 type change struct {
@@ -31,6 +34,7 @@ type batch struct {
 type subscription struct {
 	fsm   *fsm
 	queue []change // guarded by fsm.mu
+	bytes int      // guarded by fsm.mu; of the settings and records in queue
 	lost  bool     // guarded by fsm.mu; the queue overflowed or the table was replaced
 	wake  chan struct{}
 }
@@ -54,16 +58,17 @@ func (s *subscription) pushLocked(c change) {
 	switch {
 	case s.lost:
 		return
-	case len(s.queue) == maxQueuedChanges:
+	case len(s.queue) == maxQueuedChanges, s.bytes > maxQueuedBytes+s.fsm.usage.bytes():
 		s.loseLocked()
 		return
 	}
 	s.queue = append(s.queue, c)
+	s.bytes += len(c.entry.Settings) + len(c.record.Data)
 	s.signal()
 }
 
 func (s *subscription) loseLocked() {
-	s.lost, s.queue = true, nil
+	s.lost, s.queue, s.bytes = true, nil, 0
 	s.signal()
 }
 
@@ -87,6 +92,6 @@ func (s *subscription) take() (b batch, ok bool) {
 		return batch{}, false
 	}
 	b = batch{changes: s.queue, index: s.queue[len(s.queue)-1].index}
-	s.queue = nil
+	s.queue, s.bytes = nil, 0
 	return b, true
 }

@@ -6,21 +6,29 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // fsm is the table as a Raft state machine. Raft's FSM goroutine calls Apply and Restore; subscribers read from other goroutines.
 type fsm struct {
-	mu    sync.Mutex
-	table *table                     // guarded by mu
-	subs  map[*subscription]struct{} // guarded by mu
+	mu      sync.Mutex
+	table   *table                     // guarded by mu
+	usage   usage                      // guarded by mu; of table
+	growing usage                      // guarded by mu; what the commands in flight on this leader will add
+	subs    map[*subscription]struct{} // guarded by mu
 
 	undecodable func(err error) // called for log entries that this release cannot read; must not block
+	applied     chan struct{}   // signalled after each change of the table
 }
 
-var _ raft.FSM = (*fsm)(nil)
+var _ raft.ConfigurationStore = (*fsm)(nil)
 
 func newFSM(undecodable func(error)) *fsm {
-	return &fsm{table: newTable(), subs: make(map[*subscription]struct{}), undecodable: undecodable}
+	return &fsm{
+		table: newTable(), subs: make(map[*subscription]struct{}),
+		undecodable: undecodable, applied: make(chan struct{}, 1),
+	}
 }
 
 // Apply implements raft.FSM. It returns a result.
@@ -29,9 +37,17 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if err != nil {
 		f.undecodable(err)
 	}
+	return f.apply(l.Index, c) // an unreadable command is the zero command, which is invalid and changes nothing
+}
+
+func (f *fsm) apply(index uint64, c command) result {
+	defer wait.Wake(f.applied)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	r := f.table.apply(l.Index, c) // an unreadable command is the zero command, which is invalid and changes nothing
+	entry, record := f.table.entries[c.room], f.table.records[c.record.Key]
+	r := f.table.apply(index, c)
+	f.usage.replace(entry, f.table.entries[c.room])
+	f.usage.records += f.table.records[c.record.Key].size() - record.size()
 	news := change{index: r.index}
 	if r.changed {
 		news = change{entry: r.entry, room: c.room, removed: r.removed, record: c.record, index: r.index}
@@ -41,6 +57,10 @@ func (f *fsm) Apply(l *raft.Log) any {
 	}
 	return r
 }
+
+// StoreConfiguration implements raft.ConfigurationStore. Without it Raft takes no snapshot between a change of the
+// configuration and the next command.
+func (f *fsm) StoreConfiguration(uint64, raft.Configuration) {}
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
@@ -60,7 +80,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.table = t
+	f.table, f.usage = t, usageOf(t)
 	for s := range f.subs {
 		s.loseLocked()
 	}
@@ -73,6 +93,13 @@ func (f *fsm) lookup(c command) (Entry, bool) {
 	defer f.mu.Unlock()
 	e, ok := f.table.entries[c.room]
 	return e, ok
+}
+
+// liveBytes returns about the size that a snapshot would have.
+func (f *fsm) liveBytes() int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return int64(f.usage.bytes())
 }
 
 // index returns the Raft index of the last command applied.

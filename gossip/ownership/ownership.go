@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 const (
@@ -36,13 +38,15 @@ type Ownership struct {
 	layer     *streamLayer
 	progress  *progress
 	committed chan committing // carries the commands of this instance
+	queue     *fairQueue
 
 	view      *view
 	silences  silences
-	proposals chan proposal
-	news      chan struct{} // signalled when followers have not been informed of the latest commit
-	slots     chan struct{} // one per open service stream
-	begun     chan struct{} // closed when Raft runs
+	calls     wait.Slots[flow]   // to the leader
+	updates   wait.Slots[string] // by the record's key
+	news      chan struct{}      // signalled when followers have not been informed of the latest commit
+	slots     chan struct{}      // one per open service stream
+	begun     chan struct{}      // closed when Raft runs
 	beginOnce sync.Once
 
 	remembered remembered // as last stored; belongs to clusterLoop
@@ -94,7 +98,6 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*O
 	o := &Ownership{
 		cfg: cfg, deps: deps, log: log, m: m, self: deps.Net.NodeID(),
 		view:      newView(),
-		proposals: make(chan proposal),
 		news:      make(chan struct{}, 1),
 		slots:     make(chan struct{}, maxServiceStreams),
 		begun:     make(chan struct{}),
@@ -122,7 +125,7 @@ func (o *Ownership) load() error {
 	defer o.mu.Unlock()
 	o.store, o.member.bound = st, st.cluster
 	o.setClusterLocked(cmp.Or(st.cluster, o.member.joins))
-	o.committed, o.progress = make(chan committing, maxInFlight), o.newProgress()
+	o.committed, o.queue, o.progress = make(chan committing, maxInFlight), newFairQueue(), o.newProgress()
 	o.fsm = newFSM(func(err error) {
 		o.m.undecodable.Inc()
 		o.log.Error("ignored a log entry of an unsupported release", "err", err)
@@ -207,16 +210,18 @@ func (o *Ownership) live(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("ownership: start raft from %s: %w", o.store.dir, err),
 			o.layer.Close(), transport.Close())
 	}
+	compactor := o.newCompactor(r)
 	o.mu.Lock()
 	o.raft, o.ctx, o.stopping, o.member.joins, o.member.leaving = r, loops, false, "", false
 	for _, loop := range []func(context.Context){o.view.dispatch, o.sourceLoop, o.voterLoop, o.warmLoop} {
 		o.wg.Go(func() { loop(loops) })
 	}
 	o.wg.Go(func() { o.successionLoop(loops, transport) })
-	o.wg.Go(func() { screened.screenLoop(loops, r) })
+	o.wg.Go(func() { screened.screenLoop(loops, r, compactor) })
 	// Raft answers commands only while it runs.
 	var writers sync.WaitGroup
-	for _, loop := range []func(context.Context){o.proposeLoop, o.commitLoop, o.spreadLoop} {
+	writers.Go(func() { o.proposeLoop(loops, r, compactor) })
+	for _, loop := range []func(context.Context){o.commitLoop, o.spreadLoop, compactor.run} {
 		writers.Go(func() { loop(loops) })
 	}
 	for _, loop := range []func(context.Context, *raft.Raft) error{o.clusterLoop, o.catchUpLoop} {
@@ -274,8 +279,8 @@ func (o *Ownership) raftConfig() *raft.Config {
 	c.LeaderLeaseTimeout = o.cfg.LeaderLeaseTimeout
 	c.CommitTimeout = o.cfg.CommitTimeout
 	c.BatchApplyCh = true // combines log entries that arrive during a disk write into the next write
-	c.SnapshotThreshold = o.cfg.SnapshotThreshold
-	c.TrailingLogs = o.cfg.SnapshotThreshold
+	// Raft counts entries, whatever their size. The compactor takes the snapshots and trims the log in its place.
+	c.SnapshotInterval, c.TrailingLogs = never, math.MaxUint64
 	c.ShutdownOnRemove = false // a removed voter continues as a watcher and may be chosen again
 	c.Logger = newHCLog(o.log)
 	return c

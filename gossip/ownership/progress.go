@@ -3,6 +3,7 @@ package ownership
 import (
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -58,6 +59,21 @@ func (c *progress) advances(node mesh.NodeID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Since(c.advanced[node]) < stageTimeout
+}
+
+// slowest returns the lowest index among the nodes that are taking entries or a snapshot.
+func (c *progress) slowest() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	index := uint64(math.MaxUint64)
+	for _, contacts := range []map[mesh.NodeID]time.Time{c.current, c.advanced} {
+		for node, at := range contacts {
+			if time.Since(at) < lastContactThreshold {
+				index = min(index, c.had[node])
+			}
+		}
+	}
+	return index
 }
 
 func (c *progress) advance(node mesh.NodeID) {

@@ -12,21 +12,30 @@ import (
 )
 
 const (
-	maxInFlight    = 256 // commands in the log that are not committed yet
+	// maxInFlight limits the commands in the log that are not committed yet. commitBound depends on it.
+	maxInFlight    = 256
 	enqueueTimeout = time.Second
 	barrierTimeout = 2 * time.Second
+
+	// Large commands wait while so many bytes of them are not committed, because a small one cannot overtake those.
+	maxLargeInFlight = 2 << 20
+	// While a server is more than maxLagBytes behind, large commands get laggingRate bytes a second, so that it catches up.
+	maxLagBytes = 4 << 20
+	laggingRate = 1 << 20
 )
 
 // proposal is a command to be written to the log.
 type proposal struct {
 	cmd       command
-	requester mesh.NodeID   // verified by its certificate
-	reply     chan<- answer // capacity 1
+	requester mesh.NodeID     // verified by its certificate
+	reply     chan<- answer   // capacity 1
+	abandoned <-chan struct{} // closed when nobody waits for the reply
 }
 
 // committing is a command in the log that waits for a majority.
 type committing struct {
 	cmd    command
+	growth load // reserved for its project
 	future raft.ApplyFuture
 	reply  chan<- answer
 }
@@ -55,14 +64,13 @@ func (o *Ownership) submit(ctx context.Context, requester mesh.NodeID, c command
 	if r.State() != raft.Leader || o.isFounding() {
 		return answer{code: ownershippb.Code_CODE_NOT_LEADER, leader: o.group(r).leader}, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, o.cfg.RequestTimeout) // Then the requester repeats it.
+	defer cancel()
 	reply := make(chan answer, 1)
-	select {
-	case o.proposals <- proposal{cmd: c, requester: requester, reply: reply}:
-	case <-ctx.Done():
-		return answer{}, ctx.Err()
-	case <-loops.Done():
-		return answer{}, o.ended()
-	}
+	o.mu.Lock()
+	queue := o.queue
+	o.mu.Unlock()
+	queue.push(proposal{cmd: c, requester: requester, reply: reply, abandoned: ctx.Done()})
 	select {
 	case a := <-reply:
 		return a, nil
@@ -81,35 +89,59 @@ func (o *Ownership) ended() error {
 	return errGivesWay
 }
 
-// proposeLoop writes commands to the log one by one, without waiting for their commits.
-func (o *Ownership) proposeLoop(ctx context.Context) {
-	r, _, err := o.running()
-	if err != nil {
-		return
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case p := <-o.proposals:
-			if p.cmd.kind == opReassign && !o.mayReassign(r, p) {
-				o.m.commands.WithLabelValues(p.cmd.kind.String(), resultOwnerAlive).Inc()
-				entry, _ := o.fsm.lookup(p.cmd)
-				p.reply <- answer{code: ownershippb.Code_CODE_OWNER_ALIVE, entry: entry}
-				continue
-			}
-			b, err := encodeCommand(p.cmd)
-			if err != nil {
-				p.reply <- answer{code: ownershippb.Code_CODE_INVALID}
-				continue
+// proposeLoop writes commands to the log one by one, without waiting for their commits. It stops while compaction lags.
+func (o *Ownership) proposeLoop(ctx context.Context, r *raft.Raft, c *compactor) {
+	var paced time.Time // until when the latest large command has used up laggingRate
+	for c.awaitRoom(ctx, 0) {
+		held := time.Now().Before(paced) && o.store.bolt.bytesBetween(o.progress.slowest(), r.LastIndex()) > maxLagBytes
+		p, ok := o.queue.pop(!held)
+		if !ok {
+			var retry <-chan time.Time
+			if held {
+				retry = time.After(holdPoll)
 			}
 			select {
-			case o.committed <- committing{cmd: p.cmd, future: r.Apply(b, enqueueTimeout), reply: p.reply}:
+			case <-o.queue.changed:
+			case <-retry:
 			case <-ctx.Done():
-				return
 			}
+			continue
+		}
+		entry, ok := o.propose(r, p)
+		if !ok {
+			continue
+		}
+		if p.cmd.large() {
+			paced = time.Now().Add(time.Duration(p.cmd.size()) * time.Second / laggingRate)
+		}
+		select {
+		case o.committed <- entry:
+		case <-ctx.Done():
 		}
 	}
+}
+
+// propose passes a command to Raft, or answers it with a refusal and returns false.
+func (o *Ownership) propose(r *raft.Raft, p proposal) (committing, bool) {
+	refuse := func(result string, a answer) (committing, bool) {
+		o.m.commands.WithLabelValues(p.cmd.kind.String(), result).Inc()
+		p.reply <- a
+		return committing{}, false
+	}
+	if p.cmd.kind == opReassign && !o.mayReassign(r, p) {
+		entry, _ := o.fsm.lookup(p.cmd)
+		return refuse(resultOwnerAlive, answer{code: ownershippb.Code_CODE_OWNER_ALIVE, entry: entry})
+	}
+	b, err := encodeCommand(p.cmd)
+	if err != nil {
+		return refuse(outcomeInvalid.String(), answer{code: ownershippb.Code_CODE_INVALID})
+	}
+	growth, err := o.fsm.reserve(p.cmd, o.multiTenant())
+	if err != nil {
+		return refuse(outcomeFull.String(), answer{code: ownershippb.Code_CODE_TABLE_FULL})
+	}
+	o.queue.begin(p.cmd)
+	return committing{cmd: p.cmd, growth: growth, future: r.Apply(b, enqueueTimeout), reply: p.reply}, true
 }
 
 // mayReassign reports whether a room may be taken from its owner: the owner itself asks, or this leader considers it gone. The
@@ -137,7 +169,10 @@ func (o *Ownership) commitLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case c := <-o.committed:
-			c.reply <- o.finish(c) // returns when Raft commits, loses its lease or shuts down
+			a := o.finish(c) // returns when Raft commits, loses its lease or shuts down
+			o.fsm.unreserve(c.cmd, c.growth)
+			o.queue.end(c.cmd)
+			c.reply <- a
 			o.spread()
 		}
 	}

@@ -49,6 +49,27 @@ func (o *Ownership) Put(ctx context.Context, r Record) error {
 	return err
 }
 
+// Update stores what change makes of a record's data, and calls it again if another node was first. It returns the
+// errors of change and of Put. The updates of one node take turns, so that none of many loses for ever.
+// Two nodes that make the same data of the same version both succeed.
+func (o *Ownership) Update(ctx context.Context, key string, change func(data string) (string, error)) error {
+	release, err := o.updates.Take(ctx, key, 1, 1)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoLeader, err)
+	}
+	defer release()
+	for {
+		old := o.Record(key)
+		data, err := change(old.Data)
+		if err != nil || data == old.Data {
+			return err
+		}
+		if err := o.Put(ctx, Record{Key: key, Version: old.Version + 1, Data: data}); !errors.Is(err, ErrStaleVersion) {
+			return err
+		}
+	}
+}
+
 // Records returns the records known to this node, sorted by key, and a channel that is closed when they change or the node catches up.
 // known is false until the node has got a group's table. When that group gives way to another, the records are those of the other.
 func (o *Ownership) Records() (all []Record, known bool, changed <-chan struct{}) {
@@ -71,6 +92,8 @@ func (r Record) validate() error {
 	}
 	return nil
 }
+
+func (r Record) size() int { return len(r.Key) + len(r.Data) }
 
 func (r Record) toProto() *ownershippb.Record {
 	return &ownershippb.Record{Key: r.Key, Version: r.Version, Data: []byte(r.Data)}

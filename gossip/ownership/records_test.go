@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protodelim"
 
@@ -94,5 +96,22 @@ func TestRecordsReachWatchersAndOutliveTheLog(t *testing.T) {
 		require.NotEqual(t, cluster, requireOneGroup(t, a, b))
 		requireRecords(t, a, two, other)
 		require.ErrorIs(t, a.Put(ctx10(t), one), ErrStaleVersion)
+	})
+}
+
+// One project deletes or revokes as fast as it may, and its entries share a record with those of another.
+func TestUpdatesOfOneNodeTakeTurns(t *testing.T) {
+	inFleet(t, "follower", "abc", func(t *testing.T, f *fleet) {
+		const updates = 100
+		n, before := f.up["b"], f.up["b"].Status().Applied
+		var writers sync.WaitGroup
+		for range updates {
+			writers.Go(func() {
+				assert.NoError(t, n.Update(t.Context(), "list", func(data string) (string, error) { return data + "x", nil }))
+			})
+		}
+		writers.Wait()
+		require.Len(t, n.Record("list").Data, updates)
+		require.LessOrEqual(t, n.Status().Applied-before, uint64(2*updates+1), "each has a command and a barrier")
 	})
 }

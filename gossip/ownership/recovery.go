@@ -3,11 +3,11 @@ package ownership
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -35,23 +35,30 @@ var (
 	errRemoved = errors.New("ownership: this node no longer votes")
 )
 
-// loadRecovering finds out whether an existing log is complete. One of an earlier release, which has no mark, counts as that.
+// loadRecovering finds out whether the log is complete. One of an earlier release, which has no mark, counts as that.
 func (s *store) loadRecovering() error {
-	mark, err := s.get(completeKey)
-	if err == nil && mark == "" {
-		_ = s.setRecovering(false) // on a full disk, the next start marks it
+	if !s.hasState {
+		s.recovering.Store(true)
+		return nil
 	}
-	s.recovering.Store(mark != "" && mark != fileID(filepath.Join(s.dir, logFile)))
+	mark, err := s.bolt.Get(completeKey)
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		_ = s.setRecovering(false) // on a full disk, the next start marks it
+		return nil
+	}
+	s.recovering.Store(string(mark) != fileID(s.bolt.path))
 	return err
 }
 
 func (s *store) setRecovering(recovering bool) error {
-	path, mark := filepath.Join(s.dir, logFile), incomplete
-	if !recovering {
-		mark = fileID(path)
-	}
-	if err := s.guarded.Set(completeKey, []byte(mark)); err != nil {
-		return s.explain(path, err)
+	err := s.guarded.write(func() error { // The file is not replaced meanwhile.
+		if recovering {
+			return s.bolt.Set(completeKey, []byte(incomplete))
+		}
+		return s.bolt.Set(completeKey, []byte(fileID(s.bolt.path)))
+	})
+	if err != nil {
+		return s.explain(s.bolt.path, err)
 	}
 	s.recovering.Store(recovering)
 	return nil
@@ -124,20 +131,30 @@ func (o *Ownership) confirmRemoval(ctx context.Context) bool {
 func (t raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
 // screenLoop passes the requests of other nodes to Raft, except those of elections while this node is recovering.
-func (t raftTransport) screenLoop(ctx context.Context, r *raft.Raft) {
+// Entries and snapshots go through the compactor.
+func (t raftTransport) screenLoop(ctx context.Context, r *raft.Raft, c *compactor) {
+	pass := func(rpc raft.RPC) {
+		select {
+		case t.requests <- rpc:
+		case <-ctx.Done():
+		}
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case rpc := <-t.NetworkTransport.Consumer():
-			if t.store.recovering.Load() && abstain(rpc) {
-				continue
-			}
-			t.vouch(r, rpc)
-			select {
-			case t.requests <- rpc:
-			case <-ctx.Done():
-				return
+			switch req := rpc.Command.(type) {
+			case *raft.AppendEntriesRequest:
+				c.admitEntries(ctx, req)
+				pass(rpc)
+			case *raft.InstallSnapshotRequest:
+				c.install(ctx, rpc, req, pass)
+			default:
+				if !t.store.recovering.Load() || !abstain(rpc) {
+					t.vouch(r, rpc)
+					pass(rpc)
+				}
 			}
 		}
 	}

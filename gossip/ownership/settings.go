@@ -16,7 +16,7 @@ import (
 const MaxSettingsBytes = 516 << 10
 
 const (
-	maxAllSettings = 256 << 20 // bytes of all rooms' long settings; beyond that, rooms are opened without
+	maxAllSettings = 256 << 20 // bytes of all rooms' long settings; see usage.go
 	maxOfProject   = 32 << 20  // the same for each project but the default one
 	shortSettings  = 2 << 10   // A snapshot stores longer settings outside of its entries.
 )
@@ -54,6 +54,7 @@ func (t *table) describe(c command, current Entry) result {
 }
 
 // reserveSettings replaces a room's settings in the total size and returns them, or "" if the total or the project's part would be exceeded.
+// A leader refuses such commands, but one of release 0.4 does not.
 func (t *table) reserveSettings(room mesh.RoomName, settings, before string) string {
 	in, size := room.Project(), counted(settings)
 	t.countSettings(in, -counted(before))

@@ -7,22 +7,21 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/meridian-sfu/meridian/internal/disk"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 const (
-	snapshotsKept = 2
-	logCacheSize  = 512         // log entries kept in memory for followers that are slightly behind
-	lockTimeout   = time.Second // how long to wait for another process to release the folder, as in a quick restart
+	logCacheSize = 512         // log entries kept in memory for followers that are slightly behind
+	lockTimeout  = time.Second // how long to wait for another process to release the folder, as in a quick restart
 
 	logFile      = "raft.db"
 	snapshotsDir = "snapshots" // name used by raft.FileSnapshotStore
@@ -41,12 +40,13 @@ const remedy = "move %s away, the node then joins the mesh anew"
 type store struct {
 	dir       string
 	self      mesh.NodeID
-	bolt      *raftboltdb.BoltStore // may be closed twice
-	guarded   *guardedStore         // bolt, as Raft writes to it
+	bolt      *boltLog      // may be closed twice
+	guarded   *guardedStore // bolt, as Raft writes to it
 	logs      raft.LogStore
-	snapshots raft.SnapshotStore
-	hasState  bool   // Raft has run in this folder before
-	cluster   string // ID of the group the state belongs to; empty without state
+	snapshots *snapshotStore
+	snapshot  raft.SnapshotMeta // the latest when the store was opened; zero if there was none
+	hasState  bool              // Raft has run in this folder before
+	cluster   string            // ID of the group the state belongs to; empty without state
 
 	recovering atomic.Bool // see recovery.go
 }
@@ -57,55 +57,71 @@ func openStore(dir string, self mesh.NodeID, log *slog.Logger) (*store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, s.explain(dir, err)
 	}
-	if err := s.checkLog(log); err != nil {
-		return nil, err
-	}
 	path := filepath.Join(dir, logFile)
-	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path:        path,
-		BoltOptions: &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, NoFreelistSync: true},
-	})
-	if err != nil {
-		return nil, s.explain(path, err)
+	// An operator who has removed the log wants this node to join again.
+	if old, _ := filepath.Glob(filepath.Join(dir, snapshotsDir, "*-*-*")); len(old) > 0 && isEmpty(path) {
+		log.Warn("moving snapshots without a log aside; the node joins again", "file", path)
+		if err := s.putAside(snapshotsDir); err != nil {
+			return nil, err
+		}
 	}
-	s.bolt, s.guarded = bolt, &guardedStore{LogStore: bolt, StableStore: bolt, truncated: make(chan struct{})}
-	if err := s.load(log); err != nil {
-		_ = bolt.Close() // the first error is more informative
+	var err error
+	if s.snapshots, err = openSnapshots(dir, log); err != nil {
+		return nil, s.explain(filepath.Join(dir, snapshotsDir), err)
+	}
+	if s.bolt, err = s.openLog(log); err != nil {
 		return nil, err
+	}
+	s.guarded = &guardedStore{LogStore: s.bolt, StableStore: s.bolt, truncated: make(chan struct{})}
+	s.logs, err = raft.NewLogCache(logCacheSize, s.guarded)
+	if err = errors.Join(err, s.loadRecovering()); err != nil {
+		_ = s.bolt.Close() // the first error is more informative
+		return nil, s.explain(path, err)
 	}
 	return s, nil
 }
 
-// checkLog checks the log's file before bbolt uses it. Snapshots without a log are moved aside: an operator who removed the log
-// wants this node to join again.
-func (s *store) checkLog(log *slog.Logger) error {
-	path := filepath.Join(s.dir, logFile)
+// isEmpty reports whether a file is missing or has no content.
+func isEmpty(path string) bool {
 	info, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		if old, _ := filepath.Glob(filepath.Join(s.dir, snapshotsDir, "*-*-*")); len(old) == 0 {
-			return nil
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
+}
+
+// openLog checks the log and the snapshots, compacts the log if it is large, and only then lets bbolt use it.
+func (s *store) openLog(log *slog.Logger) (*boltLog, error) {
+	path := filepath.Join(s.dir, logFile)
+	found, id := &logScan{}, ""
+	if !isEmpty(path) {
+		var err error
+		id = fileID(path)
+		if found, err = s.inspect(lockTimeout); err != nil {
+			return nil, err
 		}
-		log.Warn("moving snapshots without a log aside; the node joins again", "file", path)
-		return s.putAside(snapshotsDir)
+		compacted, err := s.compactOffline(found, log)
+		if compacted != nil || err != nil {
+			return compacted, err
+		}
+	}
+	db, err := openBoltStore(path)
+	if err == nil && id != "" && id != fileID(path) { // another process has replaced the file that was locked
+		err = errors.Join(bolterrors.ErrTimeout, db.Close())
 	}
 	if err != nil {
-		return s.explain(path, err)
+		return nil, s.explain(path, err)
 	}
-	// Opened read-only, bbolt locks the file and checks only its first two pages.
-	lock, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, ReadOnly: true})
-	if err == nil {
-		defer func() { _ = lock.Close() }() // was only read
-	} else if !damaged(err) {
-		return s.explain(path, err)
+	s.removeLeftovers()
+	return &boltLog{path: path, db: db, sizes: found.sizes}, nil
+}
+
+// removeLeftovers removes what a crash or a full disk has left beside a complete log. The folder must be locked.
+func (s *store) removeLeftovers() {
+	s.snapshots.tidy()
+	files, _ := os.ReadDir(s.dir)
+	for _, f := range files {
+		if f.Name() == logFile+disk.DraftExt || strings.HasPrefix(f.Name(), movedPrefix) {
+			_ = os.Remove(filepath.Join(s.dir, f.Name())) // The next start tries again.
+		}
 	}
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return s.explain(path, err)
-	}
-	if err := checkBolt(data); err != nil {
-		return s.unusable(path, err)
-	}
-	return nil
 }
 
 // damaged reports whether bbolt rejected a file because of its contents.
@@ -136,128 +152,13 @@ func (s *store) unusable(path string, err error) error {
 	return fmt.Errorf("ownership: %s is damaged: "+remedy+" (%w)", path, path, err)
 }
 
-// load reads which node and group the folder belongs to, and checks everything that Raft will read.
-func (s *store) load(log *slog.Logger) error {
-	path := filepath.Join(s.dir, logFile)
-	var err error
-	if s.logs, err = raft.NewLogCache(logCacheSize, s.guarded); err != nil {
-		return s.explain(path, err)
-	}
-	if s.snapshots, err = raft.NewFileSnapshotStoreWithLogger(s.dir, snapshotsKept, newHCLog(log)); err != nil {
-		return s.explain(filepath.Join(s.dir, snapshotsDir), err)
-	}
-	if s.hasState, err = raft.HasExistingState(s.logs, s.bolt, s.snapshots); err != nil {
-		return s.explain(path, err)
-	}
-	if !s.hasState {
-		s.recovering.Store(true)
-		return nil
-	}
-	id, err := s.get(clusterKey)
-	if err != nil {
-		return s.explain(path, err)
-	}
-	if id == "" {
-		return s.unusable(path, errors.New("the group of its log is missing"))
-	}
-	owner, err := s.get(nodeKey) // missing in folders of earlier releases
-	if err != nil {
-		return s.explain(path, err)
-	}
-	if owner != "" && owner != string(s.self) {
-		return fmt.Errorf("ownership: data folder %s belongs to node %s, this is %s: correct node.id, give each node a folder of its own, or "+remedy,
-			s.dir, owner, s.self, s.dir)
-	}
-	s.cluster = id
-	index, err := s.checkSnapshots()
-	if err != nil {
-		return err
-	}
-	if err := s.checkEntries(index); err != nil {
-		return s.unusable(path, err)
-	}
-	if err := s.loadRecovering(); err != nil {
-		return s.explain(path, err)
-	}
-	return nil
-}
-
-// get returns a value that Meridian stores beside the log, or "" if it is missing.
-func (s *store) get(key []byte) (string, error) {
-	v, err := s.bolt.Get(key)
-	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return "", nil
-	}
-	return string(v), err
-}
-
-// checkSnapshots returns the last log entry covered by a valid snapshot, or 0 if there are no snapshots.
-func (s *store) checkSnapshots() (index uint64, err error) {
-	list, err := s.snapshots.List() // newest first, the order in which Raft tries them
-	if err != nil {
-		return 0, s.explain(filepath.Join(s.dir, snapshotsDir), err)
-	}
-	for _, m := range list {
-		if err = s.checkSnapshot(m.ID); err == nil {
-			return m.Index, nil
-		}
-	}
-	if err != nil {
-		return 0, s.unusable(filepath.Join(s.dir, snapshotsDir, list[0].ID), err)
-	}
-	return 0, nil
-}
-
-func (s *store) checkSnapshot(id string) error {
-	_, r, err := s.snapshots.Open(id) // also verifies the checksum
-	if err != nil {
-		return err
-	}
-	defer func() { _ = r.Close() }() // was only read
-	_, err = readSnapshot(r)
-	return err
-}
-
-// checkEntries reads the log entries after index, where a snapshot ends, as Raft will do. Raft panics if one is missing.
-func (s *store) checkEntries(index uint64) (err error) {
-	defer func() {
-		if p := recover(); p != nil { // go-msgpack and raft.DecodeConfiguration panic on unexpected bytes
-			err = fmt.Errorf("an entry cannot be read: %v", p)
-		}
-	}()
-	first, err := s.bolt.FirstIndex()
-	if err != nil {
-		return err
-	}
-	last, err := s.bolt.LastIndex()
-	if err != nil {
-		return err
-	}
-	if last > 0 && first > index+1 {
-		return fmt.Errorf("its log starts at entry %d, and no valid snapshot in %s covers the entries before", first, filepath.Join(s.dir, snapshotsDir))
-	}
-	for i := max(first, index+1); i <= last; i++ { // earlier entries are kept for followers and may have gaps
-		var l raft.Log
-		if err := s.bolt.GetLog(i, &l); err != nil {
-			return fmt.Errorf("entry %d: %w", i, err)
-		}
-		if l.Index != i || l.Type > raft.LogConfiguration {
-			return fmt.Errorf("entry %d is invalid", i)
-		}
-		if l.Type == raft.LogConfiguration {
-			raft.DecodeConfiguration(l.Data)
-		}
-	}
-	return nil
-}
-
 // setCluster stores the group's ID in the folder, before any state of the group.
 func (s *store) setCluster(id string) error {
 	if err := s.setRecovering(true); err != nil {
 		return err
 	}
 	for _, kv := range [][2][]byte{{clusterKey, []byte(id)}, {nodeKey, []byte(s.self)}} {
-		if err := s.bolt.Set(kv[0], kv[1]); err != nil {
+		if err := s.guarded.Set(kv[0], kv[1]); err != nil {
 			return s.explain(filepath.Join(s.dir, logFile), err)
 		}
 	}

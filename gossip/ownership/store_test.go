@@ -50,7 +50,7 @@ func TestDataFolder(t *testing.T) {
 	require.NoError(t, o.Close())
 }
 
-// usedFolder returns the data folder of node a, the only member of its group, with a log and two snapshots.
+// usedFolder returns the data folder of node a, the only member of its group, with a log and a snapshot.
 func usedFolder(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -60,13 +60,9 @@ func usedFolder(t *testing.T) string {
 			_, _, err := a.Claim(ctx10(t), mesh.RoomName(fmt.Sprintf("room-%d", i%50)), "RM_x", "a", time.Now(), "")
 			require.NoError(t, err)
 		}
-		r, _, err := a.running()
+		time.Sleep(2 * smallLogAfter)
+		_, _, err := a.Claim(ctx10(t), "more", "RM_x", "a", time.Now(), "")
 		require.NoError(t, err)
-		for range 2 {
-			require.NoError(t, r.Snapshot().Error())
-			_, _, err = a.Claim(ctx10(t), "more", "RM_x", "a", time.Now(), "")
-			require.NoError(t, err)
-		}
 		a.stop(t)
 	})
 	return filepath.Join(dir, "a")
@@ -148,7 +144,7 @@ func TestDataFolderThatCannotBeUsed(t *testing.T) {
 	used := usedFolder(t)
 	snapshots, err := filepath.Glob(filepath.Join(used, "snapshots", "*"))
 	require.NoError(t, err)
-	require.Len(t, snapshots, 2)
+	require.Len(t, snapshots, 1)
 	fresh := func(t *testing.T) string {
 		t.Helper()
 		dir := t.TempDir()
@@ -165,11 +161,6 @@ func TestDataFolderThatCannotBeUsed(t *testing.T) {
 		}
 	}
 
-	t.Run("one snapshot of two is damaged", func(t *testing.T) {
-		dir := fresh(t)
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "snapshots", filepath.Base(snapshots[1]), "state.bin"), nil, 0o600))
-		require.NoError(t, startFrom(t, dir, "a"), "the older snapshot and the log are complete")
-	})
 	t.Run("snapshots are damaged", func(t *testing.T) {
 		dir := fresh(t)
 		damage(t, dir, "state.bin", func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
@@ -261,9 +252,12 @@ func TestIntactBoltFilesPass(t *testing.T) {
 			}
 		}
 		require.NoError(t, s.Set([]byte("k"), make([]byte, rng.IntN(20))))
-		data, err := os.ReadFile(path)
+		file, err := os.Open(path)
 		require.NoError(t, err)
-		require.NoError(t, checkBolt(data))
+		pages, err := openBolt(file)
+		require.NoError(t, err)
+		require.NoError(t, pages.walk(func(boltLeafPage) error { return nil }))
+		require.NoError(t, file.Close())
 	}
 	require.NoError(t, s.Close())
 }

@@ -18,6 +18,7 @@ type view struct {
 	index    uint64                    // guarded by mu; Raft index of the latest update
 	epoch    uint64                    // guarded by mu; the highest epoch seen
 	entries  map[mesh.RoomName]Entry   // guarded by mu
+	usage    usage                     // guarded by mu; of entries
 	changed  chan struct{}             // guarded by mu; closed and replaced at every change
 	watchers []*watcher                // guarded by mu
 	claimed  map[mesh.RoomName]claimed // guarded by mu; entries claimed by this node that the view does not contain yet
@@ -122,6 +123,7 @@ func (v *view) apply(cluster string, b batch) (epochs int) {
 }
 
 func (v *view) setLocked(e Entry) (epochs int) {
+	v.usage.replace(v.entries[e.Room], e)
 	v.entries[e.Room] = e
 	if e.Epoch > v.epoch {
 		v.epoch, epochs = e.Epoch, 1
@@ -131,6 +133,7 @@ func (v *view) setLocked(e Entry) (epochs int) {
 }
 
 func (v *view) removeLocked(room mesh.RoomName) {
+	v.usage.replace(v.entries[room], Entry{})
 	delete(v.entries, room)
 	v.touchLocked(room)
 }

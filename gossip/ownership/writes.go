@@ -26,6 +26,7 @@ type guardedStore struct {
 	raft.StableStore
 	failure   atomic.Pointer[writeFailure] // nil unless the latest entries were not stored
 	truncated chan struct{}                // closed when errTruncated applies
+	overfull  func() error                 // refuses entries while the log cannot be compacted; guarded by mu; may be nil
 
 	mu    sync.Mutex   // held during a write
 	term  uint64       // guarded by mu; waits to be stored unless 0
@@ -46,7 +47,14 @@ func (s *guardedStore) StoreLogs(logs []*raft.Log) error {
 	if s.isTruncated() { // These entries could leave a gap.
 		return errTruncated
 	}
-	err := s.write(func() error { return s.LogStore.StoreLogs(logs) })
+	err := s.write(func() error {
+		if s.overfull != nil {
+			if err := s.overfull(); err != nil {
+				return err
+			}
+		}
+		return s.LogStore.StoreLogs(logs)
+	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
