@@ -71,7 +71,8 @@ func (n *Node) buildOwnership(reg prometheus.Registerer) (err error) {
 			n.gossip.UpdateSelf(func(self *mesh.NodeInfo) { self.RaftCluster = id })
 		},
 		Awaits: n.members.awaitedNodes, Dismissed: n.members.revoked,
-		Trace: n.trace,
+		MultiTenant: func() bool { return len(n.projects.Current().All()) > 1 },
+		Trace:       n.trace,
 	}, n.log, reg)
 	if err != nil {
 		return err

@@ -23,6 +23,7 @@ type owners struct {
 var (
 	_ directory.Owners        = owners{}
 	_ directory.SettingsStore = owners{}
+	_ directory.SpaceChecker  = owners{}
 	_ directory.Arbiter       = owners{}
 )
 
@@ -75,6 +76,11 @@ func (o owners) Describe(ctx context.Context, room mesh.RoomName, epoch uint64, 
 	return o.table.Describe(ctx, room, epoch, settings)
 }
 
+// CheckSpace implements directory.SpaceChecker.
+func (o owners) CheckSpace(room mesh.RoomName, settings string) error {
+	return o.table.CheckSpace(room, settings)
+}
+
 // Release implements directory.Owners.
 func (o owners) Release(ctx context.Context, room mesh.RoomName, epoch uint64) error {
 	return o.table.Release(ctx, room, epoch)
@@ -105,7 +111,7 @@ func (o owners) CaughtUp() bool { return o.table.CaughtUp() }
 // MarkDeleted implements directory.Arbiter.
 func (o owners) MarkDeleted(ctx context.Context, id mesh.RoomID) error {
 	key, tombstone := tombstoneOf(id)
-	err := records{o.table}.Update(ctx, key, func(data string) (string, error) {
+	err := o.table.Update(ctx, key, func(data string) (string, error) {
 		if !strings.Contains(data, tombstone) {
 			data += tombstone
 		}
@@ -141,23 +147,13 @@ type records struct{ table recordTable }
 // recordTable is what records needs of an *ownership.Ownership.
 type recordTable interface {
 	CaughtUp() bool
-	Put(ctx context.Context, r ownership.Record) error
-	Record(key string) ownership.Record
+	Update(ctx context.Context, key string, change func(string) (string, error)) error
 	Records() (all []ownership.Record, known bool, changed <-chan struct{})
 }
 
 // Update implements revocation.Table.
 func (r records) Update(ctx context.Context, key string, change func(string) (string, error)) error {
-	for {
-		old := r.table.Record(key)
-		data, err := change(old.Data)
-		if err != nil || data == old.Data {
-			return err
-		}
-		if err := r.table.Put(ctx, ownership.Record{Key: key, Version: old.Version + 1, Data: data}); !errors.Is(err, ownership.ErrStaleVersion) {
-			return err
-		}
-	}
+	return r.table.Update(ctx, key, change)
 }
 
 // Read implements revocation.Table.

@@ -46,10 +46,7 @@ func (r *room) tickProvisional(now time.Time) {
 
 // try requests the ownership of the room for this node, in the background.
 func (c *claim) try(now time.Time) {
-	c.room.mu.Lock()
-	visited := c.room.roster.PeopleHere()
-	c.room.mu.Unlock()
-	id, created, settings := c.proposed, c.room.meta.CreatedAt, encodeSettings(c.room.meta, visited)
+	id, created, settings := c.proposed, c.room.meta.CreatedAt, c.room.claimedSettings()
 	c.ask(now, func(ctx context.Context) (Ownership, error) {
 		return c.room.d.settingsStore.ClaimWith(ctx, c.room.name, id, created, settings)
 	})

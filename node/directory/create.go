@@ -14,7 +14,7 @@ import (
 
 // Create opens a room without joining it, and returns when the room and its settings are committed. If the room is open already, for example because a
 // participant has joined it, the settings in meta that are not zero are applied. It returns the record with the current settings. Errors:
-// ErrInvalid, ErrUnavailable, and ErrPinned if the room is open with a pin that does not satisfy the one in meta.
+// ErrInvalid, ErrUnavailable, a *project.Refusal for want of space, and ErrPinned if the room is open with a pin that does not satisfy the one in meta.
 func (d *Directory) Create(ctx context.Context, meta mesh.Room) (mesh.Room, error) {
 	m, err := d.create(ctx, meta)
 	if err == nil {
@@ -56,9 +56,16 @@ func (d *Directory) create(ctx context.Context, meta mesh.Room) (mesh.Room, erro
 			a, err := d.createInside(ctx, meta)
 			if err != nil || a.status == pb.Status_STATUS_OK {
 				return a.room, err
+			} else if a.status == pb.Status_STATUS_FULL {
+				return mesh.Room{}, noSpace(a.outcome.Text)
 			}
 			wait.For(ctx, retryInterval)
 			continue
+		}
+		if _, owned := d.deps.Owners.Lookup(meta.Name); !owned {
+			if err := d.checkSpace(meta, false); err != nil {
+				return mesh.Room{}, noSpace(err.Error())
+			}
 		}
 		r, _ := d.enterRoomFor(nil, meta.Name, meta, toCreate)
 		if r == nil {
@@ -66,6 +73,8 @@ func (d *Directory) create(ctx context.Context, meta mesh.Room) (mesh.Room, erro
 		}
 		if a := r.create(ctx, meta); a.status == pb.Status_STATUS_OK {
 			return a.room, nil
+		} else if a.status == pb.Status_STATUS_FULL {
+			return mesh.Room{}, noSpace(a.outcome.Text)
 		}
 		wait.For(ctx, findInterval) // The room has just ended, or another node owns it.
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	pb "github.com/meridian-sfu/meridian/internal/meshpb/directorypb"
 	"github.com/meridian-sfu/meridian/internal/trace"
+	"github.com/meridian-sfu/meridian/internal/wait"
 )
 
 // Errors of the server API.
@@ -43,6 +44,7 @@ type Directory struct {
 	started       chan struct{} // closed when Run begins
 	problems      logonce.Problems
 	visits        atomic.Int64 // kept by all rooms; see visits.go
+	writes        wait.Slots[writeLane]
 
 	frames    *cluster.Feed[pb.Frame]
 	lossy     *cluster.Feed[pb.Frame]
@@ -53,6 +55,7 @@ type Directory struct {
 	ctx     context.Context // guarded by mu; nil unless Run is running
 	wg      sync.WaitGroup  // Add only under mu and while ctx is set
 	rooms   map[mesh.RoomName]*room
+	roomsOf map[mesh.Project]int       // guarded by mu; how many of rooms
 	closed  map[mesh.RoomName]func()   // guarded by mu; from Deps.Opened
 	entries entries                    // guarded by mu
 	heard   map[mesh.RoomName]heardPin // guarded by mu
@@ -69,7 +72,8 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*D
 	}
 	d := &Directory{
 		cfg: cfg, deps: deps, log: log, metrics: newMetrics(reg), began: time.Now(), started: make(chan struct{}),
-		rooms: make(map[mesh.RoomName]*room), entries: newEntries(), heard: make(map[mesh.RoomName]heardPin), closed: make(map[mesh.RoomName]func()),
+		roomsOf: make(map[mesh.Project]int),
+		rooms:   make(map[mesh.RoomName]*room), entries: newEntries(), heard: make(map[mesh.RoomName]heardPin), closed: make(map[mesh.RoomName]func()),
 	}
 	d.cluster, d.alive = clusterOf(deps, log)
 	d.self = d.cluster.Self()
@@ -159,11 +163,14 @@ func (d *Directory) enterRoomFor(join *trace.Span, name mesh.RoomName, meta mesh
 		if why == toJoin || why == toJoinExisting {
 			limit *= 2 // so that empty rooms cannot prevent a join
 		}
-		if len(d.rooms) >= limit {
+		if !d.hasRoomFor(name.Project(), limit) {
 			return nil, mesh.Room{}
 		}
 		if r == nil && d.deps.Opened != nil {
 			d.closed[name] = d.deps.Opened(name)
+		}
+		if r == nil {
+			d.roomsOf[name.Project()]++
 		}
 		former := r
 		r = newRoom(d, name, meta)
@@ -197,6 +204,9 @@ func (d *Directory) forget(r *room, must bool) bool {
 		return false
 	}
 	delete(d.rooms, r.name)
+	if d.roomsOf[r.name.Project()]--; d.roomsOf[r.name.Project()] == 0 {
+		delete(d.roomsOf, r.name.Project())
+	}
 	if closed := d.closed[r.name]; closed != nil {
 		delete(d.closed, r.name)
 		closed()

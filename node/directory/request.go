@@ -52,6 +52,8 @@ func (d *Directory) call(ctx context.Context, name mesh.RoomName, req *pb.Reques
 			return answer{}, ErrNoParticipant
 		case a.status == pb.Status_STATUS_INVALID:
 			return answer{}, ErrInvalid
+		case a.status == pb.Status_STATUS_FULL && changesSettings(req):
+			return answer{}, noSpace(a.outcome.Text)
 		}
 		if wait.For(ctx, retryInterval); ctx.Err() != nil {
 			return answer{}, fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(ctx))
@@ -103,6 +105,13 @@ func (d *Directory) timeoutFor(req *pb.Request) time.Duration {
 func (d *Directory) callPeer(ctx context.Context, node mesh.NodeID, name mesh.RoomName, req *pb.Request, timeout time.Duration) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if changesSettings(req) {
+		release, err := d.awaitTurn(ctx, node, name, req)
+		if err != nil {
+			return notOwner, nil
+		}
+		defer release()
+	}
 	w, err := d.requests.Call(ctx, node, &pb.Request{Room: string(name), Ask: req.GetAsk()})
 	switch {
 	case errors.Is(err, cluster.ErrLimit):

@@ -191,8 +191,15 @@ func (r *room) compareSaved(o Ownership) {
 // configure applies a CreateRoom request to an open room. Only the settings in the request change. A repeated request changes nothing,
 // even if the metadata was updated in between.
 func (r *room) configure(asked mesh.Room) {
+	if meta := r.configured(asked); meta != r.meta {
+		r.setMeta(meta)
+	}
+}
+
+// configured returns the record that configure would set.
+func (r *room) configured(asked mesh.Room) mesh.Room {
 	if !r.meta.Regions.Within(asked.Regions) { // Create refuses the request.
-		return
+		return r.meta
 	}
 	meta := r.meta
 	take := func(to *time.Duration, d time.Duration) {
@@ -219,8 +226,8 @@ func (r *room) configure(asked mesh.Room) {
 	}
 	if meta != r.meta {
 		meta.Version++
-		r.setMeta(meta)
 	}
+	return meta
 }
 
 func hashOf(s string) uint64 {

@@ -47,7 +47,7 @@ func (d *Directory) write(ctx context.Context, name mesh.RoomName, req *pb.Reque
 	}
 }
 
-// checkKept returns an error if the table has committed a room without its settings, as it does with long ones when it is full.
+// checkKept returns an error if the table has committed a room without its settings, as a leader of release 0.4 does when it is full.
 func (d *Directory) checkKept(ctx context.Context, m mesh.Room) error {
 	if _, keeps := d.deps.Owners.(SettingsStore); !keeps || len(encodeSettings(m, true)) <= maxPinnedSettings {
 		return nil
@@ -83,17 +83,18 @@ func (r *room) commit(ctx context.Context, req *pb.Request) answer {
 
 // applyWrites applies the new writes, and drops those for which nobody waits any more.
 func (r *room) applyWrites() {
+	ready := len(r.saved.writes) > 0 && r.undoUnsaved()
 	r.saved.writes = slices.DeleteFunc(r.saved.writes, func(w *pendingWrite) bool {
 		select {
 		case <-w.abandoned:
 			return true
 		default:
 		}
-		if w.req == nil || r.sequencer.behind {
+		if w.req == nil || r.sequencer.behind || !ready {
 			return false
 		}
 		before := r.meta
-		if w.result = r.perform(w.req); w.result.status != pb.Status_STATUS_OK {
+		if w.result = r.performWrite(w.req); w.result.status != pb.Status_STATUS_OK {
 			w.done <- w.result
 			return true
 		}
