@@ -74,6 +74,7 @@ func (ra *roomsAPI) ListRooms(ctx context.Context, names []mesh.RoomName) ([]api
 	out := make([]api.RoomInfo, len(figures))
 	for i, f := range figures {
 		out[i] = api.RoomInfo{Room: f.Room, Participants: f.Participants, Publishers: f.Publishers, Recording: recorded[f.Room.Name]}
+		out[i].Unanswered = f.Unanswered
 	}
 	return out, ctx.Err()
 }

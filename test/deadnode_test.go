@@ -92,6 +92,19 @@ func TestGatheredAnswersNameTheNodeThatTheyLack(t *testing.T) {
 	})
 }
 
+func TestListOfRoomsNamesAnOwnerThatDoesNotAnswer(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		configs := auditedMachines(t)
+		a, b, c := runReady(t, configs[0]), runReady(t, configs[1]), runReady(t, configs[2])
+		requireOneMesh(t, 3, a, b, c) // Each node owns a room.
+		const rooms = "/v1/projects/default/rooms"
+		require.NotContains(t, a.asOperator(t, http.MethodGet, rooms, ""), "missing")
+		kill(t, b, c) // Without a quorum their rooms get no other owner.
+		time.Sleep(15 * time.Second)
+		require.Regexp(t, `"missing":\[\{"node":"[bc]".*"node":"[bc]"`, a.asOperator(t, http.MethodGet, rooms, ""))
+	})
+}
+
 func TestPartitionedNodeDoesNotWriteBackTheTimelineOfAnErasedUser(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		configs := auditedMachines(t)

@@ -239,6 +239,7 @@ type RoomInfo struct {
 	Participants uint32
 	Publishers   uint32
 	Recording    bool // a recording of it runs
+	Unanswered   bool // Its owner has not answered a list, so the figures may be too low.
 }
 
 // CreateRoom holds the settings for a room. Zero values take the node's defaults.

@@ -111,14 +111,21 @@ func (a *API) listProjectRooms(w http.ResponseWriter, r *http.Request, id mesh.P
 		return
 	}
 	rooms := []projectRoom{}
+	var missing []mesh.Missing
 	for _, info := range all {
+		if owner := (mesh.Missing{Node: info.Owner, Problem: "no answer in time"}); info.Unanswered && !slices.Contains(missing, owner) {
+			missing = append(missing, owner)
+		}
 		rooms = append(rooms, projectRoom{
 			Name: info.Name.Local(), Participants: info.Participants, Publishers: info.Publishers, Created: info.CreatedAt.UTC(),
 			Regions: orEmpty(info.Regions.Regions()), Recording: info.Recording,
 		})
 	}
 	slices.SortFunc(rooms, func(a, b projectRoom) int { return cmp.Compare(a.Name, b.Name) })
-	httpapi.WriteJSON(w, http.StatusOK, map[string][]projectRoom{"rooms": rooms})
+	httpapi.WriteJSON(w, http.StatusOK, struct {
+		Rooms   []projectRoom  `json:"rooms"`
+		Missing []mesh.Missing `json:"missing,omitempty"` // owners of rooms, whose figures may be too low
+	}{rooms, missing})
 }
 
 func (a *API) projectInfo(p *project.Project) *ProjectInfo {

@@ -34,7 +34,7 @@ export function Participants({ id, room }: { id: string; room: string }) {
             key: p.identity,
             cells: [
               <bdi key="i">{asText(p.identity)}</bdi>, <bdi key="n">{p.name ? asText(p.name) : '–'}</bdi>, p.region,
-              <Confirm key="r" label="Remove" name={`Remove ${p.identity}`} warning="They are disconnected, and can join again while their token is valid." onConfirm={() => remove(p.identity)} />,
+              <Confirm key="r" label="Remove" name={`Remove ${p.identity}`} warning="They are disconnected, and need a new token to join again." onConfirm={() => remove(p.identity)} />,
             ],
           }))}
         />

@@ -4,7 +4,7 @@ import { AlertIcon } from '../../ui/icons'
 import { fetchJSON } from '../answer'
 import { asText, timeText } from '../format'
 import { Incomplete, Pending, useGated } from '../gate'
-import { missingText } from '../people/answers'
+import { missingText, type Missing } from '../people/answers'
 import { hashOf, type Route } from '../route'
 import { Table } from '../tables'
 import { Deliveries, Participants, Recordings } from './Activity'
@@ -91,7 +91,7 @@ const firstRooms = 20
 
 /** inRoutes is the project as the routes of the other views name it. */
 function Rooms({ id, inRoutes }: { id: string; inRoutes?: string }) {
-  const answer = useGated(useCallback((token: string, signal: AbortSignal) => fetchJSON<{ rooms: Room[] }>(pathOf(id, 'rooms'), token, signal, fetch, patienceMs), [id]), always)
+  const answer = useGated(useCallback((token: string, signal: AbortSignal) => fetchJSON<{ rooms: Room[]; missing?: Missing[] }>(pathOf(id, 'rooms'), token, signal, fetch, patienceMs), [id]), always)
   const [all, setAll] = useState(false)
   const [open, setOpen] = useState<string>()
   const rooms = answer.value?.rooms.toSorted((a, b) => b.participants - a.participants)
@@ -99,6 +99,7 @@ function Rooms({ id, inRoutes }: { id: string; inRoutes?: string }) {
     <>
       <Card title="Open rooms">
         <Pending answer={{ ...answer, current: Boolean(rooms) }} waiting="Querying the mesh…" />
+        {answer.value?.missing && <Incomplete hint={missingText(answer.value.missing)} />}
         {rooms && (
           <Table
             label="Open rooms" empty="No room is open." head={['Room', 'Participants', 'Publishers', 'Pinned to', 'Opened', 'Action']}
