@@ -80,8 +80,8 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
     return () => removeEventListener('keydown', listener)
   }, [])
 
-  const recorded = Boolean(s.recording)
   const broadcast = Boolean(s.recording?.broadcast)
+  const recorded = Boolean(broadcast ? s.recording?.recorded : s.recording)
   const was = useRef({ recorded, broadcast })
   useEffect(() => {
     if (was.current.broadcast && !broadcast) say(t('The broadcast has ended'))
@@ -199,7 +199,7 @@ export default function Call({ session, onEnded, phone, meeting: given }: Props)
             <RecordingPanel view={s.recording} consent={consent} recordings={s.mayRecord ? list : undefined} encrypted={s.lock?.passphrase ? 'passphrase' : s.lock && s.lock.status !== 'off' ? 'keys' : undefined} onRefuse={refuse} onClose={close} />
           )}
           {panel === 'broadcast' && (
-            <BroadcastPanel pass={session.recording.currentPass} encrypted={s.lock?.passphrase ? 'passphrase' : meeting && s.lock ? 'keys' : undefined} say={say} onClose={close} />
+            <BroadcastPanel pass={session.recording.currentPass} mayRecord={s.mayRecord} encrypted={s.lock?.passphrase ? 'passphrase' : meeting && s.lock ? 'keys' : undefined} say={say} onClose={close} />
           )}
           {panel === 'invite' && phone?.invitePanel?.(close)}
           {panel === 'link' && meeting && <LinkPanel meeting={meeting} say={say} onClose={close} />}

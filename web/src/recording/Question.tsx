@@ -8,6 +8,7 @@ export function Sign({ view, onClick }: { view: ConsentView; onClick(): void }) 
     <button type="button" className="pill recording-sign" onClick={onClick} title={t("Show the recording's settings")} data-included={view.included} data-testid="recording-sign">
       <i className="recording-dot" />
       {view.broadcast ? (view.included ? t('Live') : t('Others are live')) : view.included ? t('Recording') : t('Recording others')}
+      {view.recorded && ` · ${view.included ? t('Recording') : t('Recording others')}`}
     </button>
   )
 }
@@ -21,7 +22,7 @@ const wording = {
 }
 
 /** It is not modal, so that the user can mute first. */
-export function Question({ view: { policy = 'told', broadcast, problem }, consent, onRefuse }: { view: ConsentView; consent: Consent; onRefuse(): void }) {
+export function Question({ view: { policy = 'told', broadcast, recorded, problem }, consent, onRefuse }: { view: ConsentView; consent: Consent; onRefuse(): void }) {
   const card = useRef<HTMLDivElement>(null)
   // The card takes the focus and not a button, so that a key meant for something else gives no answer. A user who is typing keeps it.
   useEffect(() => {
@@ -32,10 +33,11 @@ export function Question({ view: { policy = 'told', broadcast, problem }, consen
     }
   }, [])
   const { text, yes, no } = wording[policy]
+  const title = [broadcast && t('This call is being broadcast'), (recorded ?? !broadcast) && t('This call is being recorded')].filter(Boolean).join(' · ')
   return (
     <div className="banner question" ref={card} tabIndex={-1} role="alertdialog" aria-labelledby="question-title" aria-describedby="question-text" data-policy={policy} data-testid="recording-question">
       <div className="question-words">
-        <strong id="question-title"><i className="recording-dot" />{broadcast ? t('This call is being broadcast') : t('This call is being recorded')}</strong>
+        <strong id="question-title"><i className="recording-dot" />{title}</strong>
         <p id="question-text">{broadcast && `${broadcastText} `}{text}</p>
         {problem && <p className="recording-error" role="alert">{t('Your answer did not arrive.')} {problem}</p>}
       </div>

@@ -89,6 +89,7 @@ function Row({ recording: r, playing, onPlay, onDelete }: RowProps) {
       </div>
       {r.state === 'ending' && <progress value={r.progress ?? 0} aria-label={t('Making the video')} />}
       {needsKey(r) ? <p className="panel-hint">{t('It opens only with the passphrase of the call, by this command:')} <code dir="ltr">meridian compose {r.id} --key …</code></p> : r.error && <p className="recording-error">{sentence(r.error)}</p>}
+      {r.warning && !r.error && <p className="panel-hint">{sentence(r.warning)}</p>}
       {confirming && (
         <div className="recording-confirm" role="group" aria-label={t('Delete it for everybody?')}>
           <span>{t('Delete it for everybody?')}</span>

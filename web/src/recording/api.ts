@@ -14,6 +14,8 @@ export interface Recording {
   /** From 0 to 1, in state 'ending'. */
   progress?: number
   error?: string
+  /** What it lacks without having failed. */
+  warning?: string
   /** Of the video. It is signed, and may differ in each answer. */
   url?: string
   files?: { path: string }[]

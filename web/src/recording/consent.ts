@@ -9,6 +9,8 @@ export interface ConsentView {
   policy?: Policy
   /** Set while viewers can watch the call. The same answer holds for them and for a recording. */
   broadcast?: true
+  /** Set while a call that is broadcast is recorded as well. */
+  recorded?: true
   /** The recording has this participant's picture and sound. */
   included: boolean
   /** The notice or the question is shown. */
@@ -25,6 +27,8 @@ export class Consent {
   private acknowledged = false
   /** Somebody who has agreed to a recording is told again when a broadcast begins. */
   private knowsOfBroadcast = false
+  /** And somebody who knows of a broadcast is told when a recording begins. */
+  private knowsOfRecording = false
   private problem?: string
 
   constructor(
@@ -36,7 +40,7 @@ export class Consent {
   update(recording: boolean, attributes: Readonly<Record<string, string>>): void {
     if (!recording) {
       this.view = this.problem = undefined
-      this.acknowledged = this.refused = this.knowsOfBroadcast = false
+      this.acknowledged = this.refused = this.knowsOfBroadcast = this.knowsOfRecording = false
       return
     }
     const policy = policies.find((p) => p === attributes['meridian.recording'])
@@ -44,10 +48,15 @@ export class Consent {
     if (answer) this.refused = answer === 'no'
     const broadcast = attributes['meridian.broadcast'] ? true : undefined
     if (!broadcast) this.knowsOfBroadcast = false
-    const pending = (answer !== 'yes' && !(policy === 'told' && this.acknowledged)) || (broadcast === true && !this.knowsOfBroadcast)
+    const recorded = attributes['meridian.recorded'] === 'true' ? true : undefined
+    const onlyBroadcast = attributes['meridian.recorded'] === 'false'
+    if (onlyBroadcast) this.knowsOfRecording = false
+    const news = (broadcast === true && !this.knowsOfBroadcast) || (recorded === true && !this.knowsOfRecording)
+    const pending = (answer !== 'yes' && !(policy === 'told' && this.acknowledged)) || news
     this.view = {
       policy,
       broadcast,
+      recorded,
       included: answer === 'yes' || (answer !== 'no' && policy !== 'asked' && policy !== 'required'),
       open: policy !== undefined && pending && (answer !== 'no' || policy === 'required'),
       problem: this.problem,
@@ -57,16 +66,21 @@ export class Consent {
   /** Closes the notice of the policy 'told'. */
   acknowledge(): void {
     this.acknowledged = true
-    this.knowsOfBroadcast = Boolean(this.view?.broadcast)
+    this.noteSeen()
     this.changed()
   }
 
   /** It never rejects. */
   async answer(consent: boolean): Promise<void> {
     this.refused = !consent
-    this.knowsOfBroadcast = Boolean(this.view?.broadcast)
+    this.noteSeen()
     this.problem = await this.api.consent(consent).then(() => undefined, (err: RecordingError) => err.message)
     this.changed()
+  }
+
+  private noteSeen(): void {
+    this.knowsOfBroadcast = Boolean(this.view?.broadcast)
+    this.knowsOfRecording = Boolean(this.view?.recorded)
   }
 
   /** Repeats a refusal on a new connection, whose node may not know it. A yes is never given without the user. */

@@ -142,3 +142,18 @@ it('tells somebody who has agreed to a recording when a broadcast begins', async
   await consent.answer(true)
   expect(after({ ...recorded, 'meridian.broadcast': 'true' })?.open).toBe(false)
 })
+
+it.each(['told', 'asked'])('tells somebody who knows of a broadcast of each recording, under the policy %s', async (policy) => {
+  const consent = new Consent({ consent: () => Promise.resolve() }, () => undefined)
+  const live = { 'meridian.recording': policy, 'meridian.broadcast': 'true', ...(policy === 'asked' && { 'meridian.consent': 'yes' }) }
+  const after = (recorded: string) => (consent.update(true, { ...live, 'meridian.recorded': recorded }), consent.view)
+  const close = async () => (policy === 'told' ? consent.acknowledge() : consent.answer(true))
+  after('false')
+  await close()
+  for (let round = 0; round < 2; round++) {
+    expect(after('false')?.open).toBe(false)
+    expect(after('true')).toMatchObject({ open: true, broadcast: true, recorded: true })
+    await close()
+    expect(after('true')?.open).toBe(false)
+  }
+})

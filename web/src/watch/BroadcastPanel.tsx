@@ -1,30 +1,34 @@
 // A host's panel: the link to watch, its number of WebRTC viewers, and who watches how.
-import { type FormEvent, useCallback, useEffect, useMemo, useRef, useState } from 'react'
+import { type FormEvent, type ReactNode, useCallback, useEffect, useMemo, useRef, useState } from 'react'
 import { sentence } from '../edges'
 import { t } from '../i18n'
 import type { Pass } from '../recording/api'
 import { BroadcastIcon, LinkIcon, LockIcon } from '../ui/icons'
+import { Switch } from '../ui/options'
 import { shareLink } from '../ui/share'
 import { Sheet } from '../ui/Sheet'
-import { type Broadcast, BroadcastApi, encryptedText, type Terms, watchLink } from './hosting'
+import { type Broadcast, BroadcastApi, changedTerms, encryptedText, type Terms, watchLink } from './hosting'
 import '../styles/watch.css'
 
 const pollMs = 2000
+const defaults: Terms = { title: '', webrtc_viewers: 100 }
 
 interface Props {
   pass(): Pass | undefined
   /** What the call is encrypted with, if it is or could be. */
   encrypted?: 'passphrase' | 'keys'
+  mayRecord: boolean
   say(text: string): void
   onClose(): void
 }
 
-export function BroadcastPanel({ pass, encrypted, say, onClose }: Props) {
+export function BroadcastPanel({ pass, encrypted, mayRecord, say, onClose }: Props) {
   const api = useMemo(() => new BroadcastApi(pass), [pass])
   const [links, setLinks] = useState<Broadcast[]>()
   const [stale, setStale] = useState<string>()
   const [problem, setProblem] = useState<string>()
   const [busy, setBusy] = useState(false)
+  const [record, setRecord] = useState(false)
   const requests = useRef(0)
 
   const refresh = useCallback(async () => {
@@ -45,11 +49,13 @@ export function BroadcastPanel({ pass, encrypted, say, onClose }: Props) {
   }, [refresh])
 
   const act = async (request: () => Promise<void>, done?: string) => {
-    if (busy) return
+    if (busy) return false
     setBusy(true)
-    setProblem(await request().then(() => void (done && say(done)), (err: Error) => err.message))
+    const failure = await request().then(() => void (done && say(done)), (err: Error) => err.message)
+    setProblem(failure)
     await refresh()
     setBusy(false)
+    return failure === undefined
   }
 
   return (
@@ -60,7 +66,15 @@ export function BroadcastPanel({ pass, encrypted, say, onClose }: Props) {
         {links?.length === 0 && encrypted && (
           <p className="recording-note"><LockIcon size={18} />{encrypted === 'keys' ? t('A broadcast turns end-to-end encryption off for as long as it runs.') : encryptedText()}</p>
         )}
-        {links?.length === 0 && encrypted !== 'passphrase' && <TermsForm busy={busy} onSubmit={(terms) => void act(() => api.create(terms, encrypted === 'keys'))} />}
+        {links?.length === 0 && encrypted !== 'passphrase' && (
+          <TermsForm busy={busy} onSubmit={(terms) => act(() => api.create({ ...defaults, ...terms }, encrypted === 'keys', record))}>
+            {mayRecord && (
+              <div className="options">
+                <Switch label={t('Keep a recording')} hint={t('Otherwise nothing of the broadcast is kept.')} on={record} onChange={setRecord} />
+              </div>
+            )}
+          </TermsForm>
+        )}
         {links?.map((link) => {
           const url = watchLink(location.href, link.code)
           const { webrtc, hls, hls_estimated } = link.watching
@@ -74,8 +88,9 @@ export function BroadcastPanel({ pass, encrypted, say, onClose }: Props) {
               </dl>
               {link.problem && <p className="recording-note">{sentence(link.problem)}</p>}
               {link.hls_problem && <p className="recording-note">{t('Viewers beyond the number cannot watch.')} {sentence(link.hls_problem)}</p>}
+              {link.recording_problem && <p className="recording-note">{t('The recording did not start')}. {sentence(link.recording_problem)}</p>}
               <button type="button" className="button harmful" aria-disabled={busy} onClick={() => void act(() => api.withdraw(link.id), t('The link no longer works'))}>{t('End the broadcast')}</button>
-              <TermsForm key={`${link.webrtc_viewers} ${link.title}`} link={link} busy={busy} onSubmit={(terms) => void act(() => api.change(link.id, terms))} />
+              <TermsForm link={link} busy={busy} onSubmit={(terms) => act(() => api.change(link.id, terms))} />
             </section>
           )
         })}
@@ -85,23 +100,41 @@ export function BroadcastPanel({ pass, encrypted, say, onClose }: Props) {
   )
 }
 
-function TermsForm({ link, busy, onSubmit }: { link?: Terms; busy: boolean; onSubmit(terms: Terms): void }) {
-  const [title, setTitle] = useState(link?.title ?? '')
-  const [viewers, setViewers] = useState(String(link?.webrtc_viewers ?? 100))
-  const submit = (e: FormEvent) => {
+interface FormProps {
+  link?: Terms
+  busy: boolean
+  /** Shown above the button. */
+  children?: ReactNode
+  /** Gets what differs from the link, or from the defaults. It resolves to whether that was saved. */
+  onSubmit(changed: Partial<Terms>): Promise<boolean>
+}
+
+/** A field that the user has not edited follows the link, which another host may change. */
+function TermsForm({ link, busy, children, onSubmit }: FormProps) {
+  const [title, setTitle] = useState<string>()
+  const [viewers, setViewers] = useState<string>()
+  const shown = link ?? defaults
+  const changed = changedTerms(shown, {
+    ...(title !== undefined && { title: title.trim() }),
+    ...(viewers !== undefined && { webrtc_viewers: Number(viewers) }),
+  })
+  const submit = async (e: FormEvent) => {
     e.preventDefault()
-    onSubmit({ title: title.trim(), webrtc_viewers: Number(viewers) })
+    if (!(await onSubmit(changed))) return
+    setTitle((now) => (now === title ? undefined : now))
+    setViewers((now) => (now === viewers ? undefined : now))
   }
   return (
-    <form className="stack" onSubmit={submit}>
-      <label className="field"><span>{t('Title')}</span><input dir="auto" maxLength={200} value={title} onChange={(e) => setTitle(e.target.value)} /></label>
+    <form className="stack" onSubmit={(e) => void submit(e)}>
+      <label className="field"><span>{t('Title')}</span><input dir="auto" maxLength={200} value={title ?? shown.title} onChange={(e) => setTitle(e.target.value)} /></label>
       <label className="field">
         <span>{t('Places in real time')}</span>
-        <input type="number" inputMode="numeric" required min={0} max={100_000} value={viewers} onChange={(e) => setViewers(e.target.value)} data-testid="webrtc-viewers" />
+        <input type="number" inputMode="numeric" required min={0} max={100_000} value={viewers ?? shown.webrtc_viewers} onChange={(e) => setViewers(e.target.value)} data-testid="webrtc-viewers" />
       </label>
       <p className="panel-hint">{t('Any number of others can watch a few seconds behind.')}</p>
+      {children}
       {!link ? <button className="button primary" aria-disabled={busy}><BroadcastIcon size={20} />{t('Start the broadcast')}</button>
-        : (title !== link.title || Number(viewers) !== link.webrtc_viewers) && <button className="button" aria-disabled={busy}>{t('Save')}</button>}
+        : Object.keys(changed).length > 0 && <button className="button" aria-disabled={busy}>{t('Save')}</button>}
     </form>
   )
 }

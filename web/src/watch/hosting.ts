@@ -7,12 +7,20 @@ export interface Broadcast {
   code: string
   title: string
   webrtc_viewers: number
+  record?: boolean
+  recording_problem?: string
   problem?: string
   hls_problem?: string
   watching: { webrtc: number; hls: number; hls_estimated?: boolean }
 }
 
 export type Terms = Pick<Broadcast, 'title' | 'webrtc_viewers'>
+
+/** Returns the terms that differ from a link's. Only they are sent, so that another host's change of the others stays. */
+export function changedTerms(link: Terms, edited: Partial<Terms>): Partial<Terms> {
+  const { title, webrtc_viewers } = { ...link, ...edited }
+  return { ...(title !== link.title && { title }), ...(webrtc_viewers !== link.webrtc_viewers && { webrtc_viewers }) }
+}
 
 /** All methods throw RecordingError. */
 export class BroadcastApi {
@@ -22,11 +30,11 @@ export class BroadcastApi {
     return ((await (await this.request('GET', '')).json()) as { broadcasts: Broadcast[] }).broadcasts
   }
 
-  async create(terms: Terms, endEncryption: boolean): Promise<void> {
-    await this.request('POST', '', { ...terms, end_encryption: endEncryption })
+  async create(terms: Terms, endEncryption: boolean, record: boolean): Promise<void> {
+    await this.request('POST', '', { ...terms, end_encryption: endEncryption, ...(record && { record }) })
   }
 
-  async change(id: string, terms: Terms): Promise<void> {
+  async change(id: string, terms: Partial<Terms>): Promise<void> {
     await this.request('PATCH', `/${id}`, terms)
   }
 
