@@ -111,8 +111,23 @@ func (br *broadcastRooms) HLSFailure(ctx context.Context, room mesh.RoomName, eg
 	return ""
 }
 
-// StopHLS implements broadcast.Rooms.
-func (br *broadcastRooms) StopHLS(ctx context.Context, room mesh.RoomName, egress string) error {
+// RunningHLS implements broadcast.Rooms.
+func (br *broadcastRooms) RunningHLS(ctx context.Context, room mesh.RoomName) string {
+	for _, r := range br.recordings.In(room.Project()).List(ctx, recording.Query{Room: room, Open: true}) {
+		if r.Records() && r.OfLinks() {
+			return r.ID
+		}
+	}
+	return ""
+}
+
+// Record implements broadcast.Rooms.
+func (br *broadcastRooms) Record(ctx context.Context, room mesh.RoomName, link string) (string, error) {
+	return br.recordings.In(room.Project()).RecordLink(ctx, room, link)
+}
+
+// Stop implements broadcast.Rooms.
+func (br *broadcastRooms) Stop(ctx context.Context, room mesh.RoomName, egress string) error {
 	_, err := br.recordings.In(room.Project()).Stop(ctx, egress)
 	if errors.Is(err, recording.ErrState) || errors.Is(err, recording.ErrNotFound) {
 		return nil

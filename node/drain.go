@@ -22,6 +22,7 @@ import (
 	"github.com/meridian-sfu/meridian/node/directory"
 	"github.com/meridian-sfu/meridian/node/localroom"
 	"github.com/meridian-sfu/meridian/node/signal"
+	"github.com/meridian-sfu/meridian/recording"
 )
 
 // This file drains a node before it shuts down, or when an operator requests it:
@@ -53,17 +54,18 @@ const (
 
 // drainer moves the node's clients, rooms and Raft seat to other nodes.
 type drainer struct {
-	cfg       *Config
-	log       *slog.Logger
-	gossip    *gossip.Gossip
-	cluster   *cluster.Cluster
-	ownership *ownership.Ownership
-	directory *directory.Directory
-	rooms     *localroom.Registry
-	db        *db.DB
-	handoff   *handoff
-	pins      *regionPins
-	edges     *edgeSelector
+	cfg        *Config
+	log        *slog.Logger
+	gossip     *gossip.Gossip
+	cluster    *cluster.Cluster
+	ownership  *ownership.Ownership
+	directory  *directory.Directory
+	rooms      *localroom.Registry
+	db         *db.DB
+	handoff    *handoff
+	pins       *regionPins
+	edges      *edgeSelector
+	recordings *recording.Service
 
 	active   atomic.Bool // the node is draining
 	mu       sync.Mutex
@@ -146,7 +148,7 @@ func (d *drainer) beforeStop() {
 	defer d.handOverSeat(time.Now().Add(seatTimeout))
 	for {
 		s := d.status()
-		if s.Empty() && !d.rooms.HandingOver() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
+		if s.Empty() && !d.rooms.HandingOver() && !d.recordings.HandingOver() || s.Refuges == 0 || !time.Now().Before(s.Deadline) {
 			if d.cfg.Ephemeral && s.Refuges > 0 {
 				time.Sleep(announceTime - time.Since(s.Since))
 			}

@@ -47,6 +47,11 @@ func (mb *meterBridge) readTallies() map[mesh.Project]meter.Reading {
 		r.Recordings, r.Recorded = t.Started, t.Recorded
 		all[p] = r
 	}
+	for p, sent := range mb.recordings.Sent() {
+		r := all[p]
+		r.BytesOut += sent.HLS + sent.Downloads
+		all[p] = r
+	}
 	return all
 }
 

@@ -281,7 +281,7 @@ func (n *Node) buildServers(reg prometheus.Registerer) (err error) {
 	deps := api.Deps{
 		Gate: n.gate, Keys: n.keys.current, Projects: n.projects, Manager: resealingManager{n.registry, n.ingresses}, Admit: n.quotas.admitRequest,
 		Revoked: n.keyUses.noting(n.access.tokenRevoked), Allows: n.access.allowRequest, AllowIn: limits.NewRequests(n.cfg.Limits).AllowIn,
-		Remaining: n.access.remaining,
+		Remaining:  n.access.remaining,
 		ProjectNow: n.quotas.projectNow, ProjectWarnings: n.diagnostics.projectWarnings, Edges: n.edges.rank,
 		Ready: n.NotReady, Rollout: n.cfg.rollout, Warnings: n.warnings.PublicTexts, Status: n.reporter.status, Mesh: n.reporter.meshView,
 		Usage: n.reporter.meshUsage, ProjectUsage: n.meterBridge.projectUsage, Rooms: &n.roomsAPI, Gatherer: gatherer,
@@ -327,7 +327,7 @@ func (n *Node) wireAdmission() {
 func (n *Node) wireOperations() {
 	n.drain = drainer{
 		cfg: &n.cfg, log: n.log, gossip: n.gossip, cluster: n.cluster, ownership: n.ownership, directory: n.directory, rooms: n.rooms,
-		db: n.db, handoff: n.handoff, pins: &n.pins, edges: &n.edges,
+		db: n.db, handoff: n.handoff, pins: &n.pins, edges: &n.edges, recordings: n.recordings,
 	}
 	n.mover = edgeMover{cfg: &n.cfg, log: n.log, rooms: n.rooms, moves: n.moves, draining: &n.drain.active, pins: &n.pins, edges: &n.edges}
 	n.loadReporter = loadReporter{

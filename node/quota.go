@@ -32,7 +32,10 @@ const (
 func (n *Node) buildQuota(reg prometheus.Registerer) error {
 	n.quota = quota.New(quota.Deps{
 		Cluster: n.cluster, Projects: n.projects, Present: n.quotas.isPresent, Recordings: n.quotas.recordingPlaces, Bytes: n.quotas.projectBytes,
-		Subscribers: func(f func(mesh.Project, int64, int64) int64) { n.sfm.SetCeilings(f) },
+		Subscribers: func(f func(mesh.Project, int64, int64) int64) {
+			n.sfm.SetCeilings(f)
+			n.recordings.SetCeilings(f)
+		},
 	}, reg)
 	return nil
 }
@@ -147,6 +150,9 @@ func (pq *projectQuotas) projectBytes() map[mesh.Project]quota.Bytes {
 	bytes := map[mesh.Project]quota.Bytes{}
 	for id, t := range pq.rooms.Tally() {
 		bytes[id] = quota.Bytes{In: t.BytesIn, Out: t.BytesOut}
+	}
+	for id, sent := range pq.recordings.Sent() {
+		bytes[id] = quota.Bytes{In: bytes[id].In, Out: bytes[id].Out + sent.HLS}
 	}
 	return bytes
 }

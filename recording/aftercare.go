@@ -71,7 +71,7 @@ func (s *Service) unfinished() (unannounced []*Recording, left map[mesh.NodeID][
 			s.announced[r.ID], unannounced = time.Now(), append(unannounced, r)
 		case s.ended[r.ID] != nil && time.Since(at) >= announcedAfter:
 			next := *r
-			next.Announcing, next.Version = false, r.Version+1
+			next.Announcing, next.Request.Webhooks, next.Version = false, nil, r.Version+1
 			s.ended[r.ID] = &next
 			s.records.Put(&next)
 		}

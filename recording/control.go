@@ -139,7 +139,7 @@ func (s *Service) control(ctx context.Context, id string, change func(*job, *Rec
 	case r == nil:
 		return nil, fail(ErrNotFound, "egress %.80q does not exist", id)
 	case !r.Records():
-		return r, fail(ErrState, "recording %s is %s, and cannot be changed", r.ID, r.State)
+		return r, r.unchangeable()
 	case j != nil:
 		if r, problem = change(j, r); r != nil || problem != nil {
 			if j.wake(); problem == nil {
@@ -149,6 +149,10 @@ func (s *Service) control(ctx context.Context, id string, change func(*job, *Rec
 		}
 	}
 	return nil, moving(id)
+}
+
+func (r *Recording) unchangeable() *failure {
+	return fail(ErrState, "recording %s is %s, and cannot be changed", r.ID, r.State)
 }
 
 func moving(id string) *failure {

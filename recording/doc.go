@@ -24,7 +24,10 @@
 //
 // An output claims its path in the operator's storage before it is written (claim.go). Only the holder of the claim serves or deletes the files there.
 //
-// HLS for a CDN has a directory with a secret name (hls.go), which every node serves from a short-lived cache (origin.go).
+// HLS for a CDN has a directory with a secret name (hls.go), which every node serves from a short-lived cache (origin.go),
+// within the limits of the node and the project (outflow.go). That of links to watch keeps only its live window (link.go).
+//
+// The last node collects the earlier legs before it composes (legs.go), and fails a recording that lacks a part (shortfall.go).
 //
 // # Entry points
 //
@@ -33,9 +36,10 @@
 //
 // # Goroutines
 //
-//   - Run: takes over recordings of silent nodes. Beside it run expire, review, storeChanges, and those of package storage.
+//   - Run: takes over recordings of silent nodes. Beside it run expire, review, discardTransient, storeChanges, and those of package storage.
 //   - job.run, one per recording of this node: writes all files of its leg twice a second, and waits for the upload and the composer. One more
-//     waits for a live composer, one for the first commit, and one reads how far the former leg got.
+//     waits for a live composer, one for the first commit, one reads how far the former leg got,
+//     one copies the earlier legs, and one deletes the old sources of a link.
 //
 // # Units and limits
 //

@@ -157,7 +157,9 @@ func TestLostAnnouncementOfTheEndIsRepeated(t *testing.T) {
 	for _, letters := range []string{"a", "abc"} {
 		t.Run(letters, func(t *testing.T) {
 			inMeshOf(t, letters, nil, func(t *testing.T, m *testMesh) {
-				id := m.a.record(ofAda())
+				q := ofAda()
+				q.Webhooks = []Webhook{{URL: "https://receiver.invalid"}}
+				id := m.a.record(q)
 				time.Sleep(time.Second)
 				m.a.mute.Store(true)
 				m.a.end(id)
@@ -169,6 +171,7 @@ func TestLostAnnouncementOfTheEndIsRepeated(t *testing.T) {
 				}
 				time.Sleep(20 * time.Second)
 				require.Equal(t, []State{Starting, Active, Complete}, m.states())
+				m.locked(func() { require.Equal(t, q.Webhooks, m.announced[len(m.announced)-1].Request.Webhooks) })
 			})
 		})
 	}

@@ -368,6 +368,7 @@ func TestWebhooksOfARequestFollowItsRecording(t *testing.T) {
 				require.Equal(t, q.Webhooks, announced.Request.Webhooks)
 			}
 		})
+		time.Sleep(announcedAfter + 2*reviewInterval) // Until then the end may have to be announced again.
 		text, err := os.ReadFile(m.nodes[r.Node].files.name(id))
 		require.NoError(t, err)
 		require.NotContains(t, string(text), "secret")

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -48,8 +50,14 @@ func (j *job) finish(ctx context.Context) {
 	}
 	var results []compose.Result
 	var err error
-	if !r.StartedAt.IsZero() {
-		results, err = j.compose(ctx, r)
+	var lacks shortfall
+	switch {
+	case r.StartedAt.IsZero():
+	case r.Transient():
+		results, err = j.endTransient(ctx)
+	default:
+		lacks = j.collectLegs(ctx, r)
+		results, err = j.compose(ctx)
 	}
 	if ctx.Err() != nil {
 		return // the next start goes on
@@ -57,7 +65,7 @@ func (j *job) finish(ctx context.Context) {
 	if err != nil && j.s.cfg.Compose == ComposeOnWorker {
 		_ = compose.Withdraw(ctx, j.s.storage, j.id) // the job has secrets; if the storage is away, its worker removes it
 	}
-	if r = j.update(func(r *Recording) { r.conclude(results, err) }); r == nil || r.Request.Kind.rule() {
+	if r = j.update(func(r *Recording) { r.conclude(results, err, lacks) }); r == nil || r.Request.Kind.rule() {
 		return
 	}
 	j.s.metrics.ended.WithLabelValues(string(r.State)).Inc()
@@ -68,9 +76,10 @@ func (j *job) finish(ctx context.Context) {
 	}
 }
 
-// conclude sets the final state from what the composer returned.
-func (r *Recording) conclude(results []compose.Result, err error) {
+// conclude sets the final state from what the composer returned, and what its sources lack.
+func (r *Recording) conclude(results []compose.Result, err error, lacks shortfall) {
 	r.EndedAt, r.Details, r.Progress = now(), "", 0
+	r.Error, r.Warning = sentences(r.Error, lacks.lost), sentences(lacks.gaps, r.Warning)
 	if results != nil {
 		r.Results = results
 	}
@@ -94,6 +103,11 @@ func (r *Recording) conclude(results []compose.Result, err error) {
 	default:
 		r.State = Complete
 	}
+}
+
+// sentences joins the texts that are not empty.
+func sentences(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
 // causeOf names why a storage cannot be written, without what differs between attempts.
@@ -132,21 +146,15 @@ func (j *job) awaitUpload(ctx context.Context, upload *storage.Upload) {
 }
 
 // compose makes the outputs of a recording that has been uploaded, or waits for the live composer.
-func (j *job) compose(ctx context.Context, r *Recording) ([]compose.Result, error) {
-	for _, upload := range j.s.spool.Uploads(r.Folder()) { // of this node's legs before a restart
-		j.awaitUpload(ctx, upload)
-	}
-	for r.Leg > 1 && ctx.Err() == nil {
-		err := j.share.store.Salvage(ctx, r.ID)
-		if !errors.Is(err, storage.ErrUnavailable) {
-			break // the composer also reads what was not salvaged
+// That one has begun without the legs that have arrived since, so its files are made again.
+func (j *job) compose(ctx context.Context) ([]compose.Result, error) {
+	if c := j.composer; c != nil {
+		if <-c.done; c.err != nil || !j.earlier.arrived.Load() {
+			return c.results, c.err
 		}
-		j.note(problemText(err))
-		wait.For(ctx, storageRetry)
 	}
-	if j.composer != nil {
-		<-j.composer.done
-		return j.composer.results, j.composer.err
+	if _, own := j.state(); !own {
+		return nil, context.Canceled
 	}
 	if j.s.cfg.Compose == ComposeOnNode {
 		release, err := j.awaitComposer(ctx)
@@ -197,6 +205,10 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 	task.ID, task.Store, task.Within, task.Live, task.WorkDir = r.ID, j.s.storage, folderOf(r.project()), live, j.s.workDir(r.ID)
 	task.Layout = "" // the timeline has the first one, and each change
 	task.Latest, task.Leg, task.Node, task.OwnDisk = j.latestOutputs, r.Leg, string(r.Node), !j.s.cfg.shared()
+	withStreams := func(results []compose.Result) []compose.Result { return results }
+	if !live && j.composer != nil {
+		withStreams = withoutStreams(&task, j.composer.results)
+	}
 	if r.project() != mesh.DefaultProject {
 		task.OnlyPublic, task.Networks = true, j.s.cfg.WebhookNetworks
 	}
@@ -205,15 +217,41 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 		if time.Since(reported) < time.Second {
 			return
 		}
-		reported = time.Now()
+		if reported = time.Now(); r.Transient() {
+			j.leg.window.composed.Store(int64(p.Done))
+		}
 		j.update(func(r *Recording) {
-			if r.Results = p.Outputs; p.Total > 0 {
+			if r.Results = withStreams(p.Outputs); p.Total > 0 {
 				r.Progress = min(1, float64(p.Done)/float64(p.Total))
 			}
 		})
 	}
-	switch command := j.s.cfg.ComposeCommand; {
-	case j.s.cfg.Compose == ComposeOnWorker:
+	results, err := j.s.runTask(ctx, task, progress)
+	return withStreams(results), err
+}
+
+// withoutStreams leaves a task only its files. The function that it returns adds what the streams have had to its results.
+func withoutStreams(task *compose.Job, had []compose.Result) func([]compose.Result) []compose.Result {
+	outputs := slices.Clone(task.Outputs)
+	for i := range outputs {
+		if outputs[i].Format.Stream() {
+			outputs[i].RemovedAt = now()
+		}
+	}
+	task.Outputs, task.AwaitsStreams, task.Latest = outputs, false, nil
+	return func(results []compose.Result) []compose.Result {
+		for i := range min(len(results), len(had), len(outputs)) {
+			if outputs[i].Format.Stream() {
+				results[i] = had[i]
+			}
+		}
+		return results
+	}
+}
+
+func (s *Service) runTask(ctx context.Context, task compose.Job, progress func(compose.Progress)) ([]compose.Result, error) {
+	switch command := s.cfg.ComposeCommand; {
+	case s.cfg.Compose == ComposeOnWorker:
 		return compose.Submit(ctx, task, progress)
 	case len(command) > 0:
 		return compose.Exec(ctx, command, task, progress)

@@ -92,7 +92,7 @@ func (m *testMesh) locked(f func()) {
 
 func (m *testMesh) start(id mesh.NodeID, dir string) *node {
 	n := &node{mesh: m, peer: m.net.Add(id), id: id, dir: dir}
-	m.net.Describe(id, func(info *mesh.NodeInfo) { info.Region = mesh.Region(id) })
+	m.net.Describe(id, func(info *mesh.NodeInfo) { info.Region, info.Protocol = mesh.Region(id), mesh.Protocol })
 	var err error
 	n.Service, err = New(m.cfg, Deps{
 		Cluster: n.peer.Cluster, Rooms: m, Folder: filepath.Join(dir, "own"), Dir: dir, Projects: m.projects,

@@ -2,9 +2,7 @@ package recording
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
-	"errors"
 	"net/url"
 	"path"
 	"slices"
@@ -126,18 +124,4 @@ func servedByNodes(o *compose.Output) bool {
 
 func (r *Recording) hlsPath(o *compose.Output) string {
 	return "/v1/hls/" + r.project().String() + strings.TrimPrefix(o.Directory, hlsFolder)
-}
-
-// LiveHLS finds or starts the recording that makes HLS of a whole room for a CDN, and returns it with the URL of its live playlist. Without
-// HLSConfig.URL that is a path, which every node serves. Errors: those of Start, except ErrExists.
-func (in Scope) LiveHLS(ctx context.Context, room mesh.RoomName) (_ Recording, playlist string, _ error) {
-	job := compose.Job{Layout: "speaker", Outputs: []compose.Output{{Format: compose.FragmentedHLS}}}
-	r, err := in.Start(ctx, Request{Kind: OfRoom, Room: room, Job: job})
-	if err != nil && (!errors.Is(err, ErrExists) || r.ID == "") {
-		return r, "", err
-	}
-	if playlist, _ = r.Request.Job.Outputs[0].PublicPlaylists(); in.s.cfg.HLS.URL == "" {
-		playlist = r.hlsPath(&r.Request.Job.Outputs[0]) + "/" + hls.Live
-	}
-	return r, playlist, nil
 }

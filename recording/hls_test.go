@@ -34,33 +34,54 @@ func (m *testMesh) announceProtocol(protocol uint32, nodes ...mesh.NodeID) {
 	time.Sleep(time.Second)
 }
 
-// broadcast starts HLS for a CDN at node a, and returns a function that stores a file of it there, and one that reads a file at a node.
-func (m *testMesh) broadcast() (r Recording, put func(name, text string), read func(n *node, name string) (string, error)) {
-	for id := range m.nodes {
-		m.announceProtocol(mesh.Protocol, id)
-	}
-	r, _, err := m.b.In(mesh.DefaultProject).LiveHLS(m.t.Context(), "r")
+type (
+	putHLS  func(name, text string)
+	readHLS func(n *node, name string) (string, error)
+)
+
+// broadcast starts a backend's HLS for a CDN at node a. It returns functions that store a file of it there, and read one at a node.
+func (m *testMesh) broadcast() (Recording, putHLS, readHLS) {
+	return m.broadcastIn(mesh.DefaultProject)
+}
+
+func (m *testMesh) broadcastIn(p mesh.Project) (Recording, putHLS, readHLS) {
+	job := compose.Job{Width: 1280, Height: 720, Outputs: []compose.Output{{Format: compose.FragmentedHLS}}}
+	return m.withHLS(func() (Recording, error) {
+		return m.b.Start(m.t.Context(), Request{Kind: OfRoom, Room: p.Room("r"), Job: job})
+	})
+}
+
+// linkHLS is broadcast for the HLS of a link to watch.
+func (m *testMesh) linkHLS() (Recording, putHLS, readHLS) {
+	return m.withHLS(func() (Recording, error) {
+		r, _, err := m.b.In(mesh.DefaultProject).LiveHLS(m.t.Context(), "r")
+		return r, err
+	})
+}
+
+func (m *testMesh) withHLS(start func() (Recording, error)) (Recording, putHLS, readHLS) {
+	r, err := start()
 	require.NoError(m.t, err)
 	time.Sleep(time.Second)
 	directory := r.Request.Job.Outputs[0].Directory
-	put = func(name, text string) {
-		require.NoError(m.t, m.a.root.Put(m.t.Context(), directory+"/"+name, strings.NewReader(text)))
+	put := func(name, text string) {
+		require.NoError(m.t, m.a.storeOf(&r).Put(m.t.Context(), directory+"/"+name, strings.NewReader(text)))
 	}
 	return r, put, func(n *node, name string) (string, error) {
-		f, err := n.In(mesh.DefaultProject).ReadHLS(m.t.Context(), netip.Addr{}, r.ID, path.Base(directory), name)
+		f, err := n.In(r.project()).ReadHLS(m.t.Context(), netip.Addr{}, r.ID, path.Base(directory), name)
 		return string(f.Data), err
 	}
 }
 
 func TestLiveHLSIsStartedOnceAndNotBesideAnEarlierRelease(t *testing.T) {
 	inMeshOf(t, "abc", withoutComposer(func(*Config) {}), func(t *testing.T, m *testMesh) {
-		m.announceProtocol(mesh.Protocol, "a", "b")
 		m.announceProtocol(1, "c")
 		_, _, err := m.a.In(mesh.DefaultProject).LiveHLS(t.Context(), "r")
 		require.ErrorIs(t, err, ErrState)
 		require.ErrorContains(t, err, "node c has an earlier release")
 
-		r, _, _ := m.broadcast()
+		m.announceProtocol(mesh.Protocol, "c")
+		r, _, _ := m.linkHLS()
 		again, playlist, err := m.c.In(mesh.DefaultProject).LiveHLS(t.Context(), "r")
 		require.NoError(t, err)
 		require.Equal(t, r.ID, again.ID)

@@ -43,6 +43,8 @@ type job struct {
 
 	counted time.Time // guarded by s.mu; the tally has the job's time up to this
 
+	earlier earlierLegs
+
 	leg      *leg // nil until it has begun; owned by run, as are the fields below
 	composer *composer
 }
@@ -52,7 +54,7 @@ func (s *Service) startJobLocked(ctx context.Context, r *Recording) {
 		s: s, share: s.shareLocked(r.project()), id: r.ID, log: s.log.With("recording", r.ID, "room", r.Request.Room), webhooks: r.Request.Webhooks,
 		changed: make(chan struct{}, 1), named: make(chan struct{}), done: make(chan struct{}), last: r, counted: now(),
 	}
-	j.held = r.unannouncedStart()
+	j.held, j.earlier.turn = r.unannouncedStart(), wait.NewMutex()
 	ctx, cancel := context.WithCancel(ctx)
 	s.jobs[r.ID], j.share.jobs[j] = j, cancel
 	s.wg.Go(func() {
@@ -92,6 +94,9 @@ func (j *job) update(change func(*Recording)) *Recording {
 	}
 	if r.Ended() {
 		r = r.withoutSecrets()
+		if !r.Request.Kind.rule() {
+			r.Request.Webhooks = j.webhooks // until the end is announced
+		}
 		delete(s.jobs, j.id)
 		s.ended[j.id] = &r
 		if r.Announcing = !r.Request.Kind.rule(); r.Announcing {
@@ -120,17 +125,19 @@ func (j *job) save() {
 
 // stop makes the recording end at a time, and fail if err is not nil.
 func (j *job) stop(at time.Time, err error) *Recording {
-	return j.update(func(r *Recording) {
-		if err != nil {
-			r.Error = cmp.Or(r.Error, err.Error())
-		}
-		if r.Records() {
-			r.State, r.StoppedAt, r.Details = Ending, at, ""
-		}
-		if r.StoppedAt.Before(r.StartedAt) {
-			r.StoppedAt = r.StartedAt
-		}
-	})
+	return j.update(func(r *Recording) { r.stop(at, err) })
+}
+
+func (r *Recording) stop(at time.Time, err error) {
+	if err != nil {
+		r.Error = cmp.Or(r.Error, err.Error())
+	}
+	if r.Records() {
+		r.State, r.StoppedAt, r.Details = Ending, at, ""
+	}
+	if r.StoppedAt.Before(r.StartedAt) {
+		r.StoppedAt = r.StartedAt
+	}
 }
 
 func (j *job) run(ctx context.Context) {
@@ -165,6 +172,11 @@ func (j *job) prepare(ctx context.Context, r *Recording) error {
 	defer cancel()
 	if r.Leg > 1 {
 		if id, _, err := j.s.deps.Rooms.Find(ctx, r.Request.Room); errors.Is(err, ErrNotFound) || r.outlivedBy(id) {
+			if !r.Handover && !r.StartedAt.IsZero() {
+				j.update(func(r *Recording) {
+					r.Warning = "the end may be missing: the recording node failed, and the call ended"
+				})
+			}
 			j.stop(cmp.Or(r.SeenAt, now()), nil)
 		}
 		return nil
@@ -231,9 +243,14 @@ func (j *job) record(ctx context.Context) error {
 }
 
 // identity is the recorder's in the room. Legs differ in it, because they may overlap.
+// That of a transient recording has the prefix of links, so the room is told of a broadcast and no more.
 func (r *Recording) identity() mesh.Identity {
-	if r.Leg == 1 {
-		return mesh.Identity(r.ID)
+	name := r.ID
+	if r.Transient() {
+		name = mesh.BroadcastPrefix + name
 	}
-	return mesh.Identity(r.ID + "-" + r.legName())
+	if r.Leg > 1 {
+		name += "-" + r.legName()
+	}
+	return mesh.Identity(name)
 }

@@ -98,7 +98,7 @@ func (s *Service) purge(ctx context.Context, p *purge) error {
 			return err
 		}
 	}
-	if r.Request.Job.Fragmented() {
+	if r.Request.Job.Fragmented() || r.Leg > 1 && !s.cfg.shared() { // Only the last node converts the copy of a link.
 		if err := s.storeOf(r).Delete(ctx, path.Join(hlsFolder, r.ID)); err != nil {
 			return err
 		}
@@ -186,6 +186,10 @@ func (s *Service) expire(ctx context.Context) {
 				s.forget(r.ID)
 			case keep > 0 && age > keep:
 				_ = s.remove(ctx, r.ID) // it is logged, and tried again
+			case r.OfLinks() && !r.Transient():
+				if err := s.convertCopy(ctx, r); err != nil && ctx.Err() == nil {
+					s.log.Warn("copy of a broadcast not converted to MP4 yet", "recording", r.ID, "err", causeOf(err))
+				}
 			}
 		}
 		wait.For(ctx, expireInterval)

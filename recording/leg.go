@@ -27,6 +27,7 @@ type leg struct {
 	zero   time.Time // of the timeline, with a reading of this node's monotonic clock
 	upload *storage.Upload
 	gap    chan timeline.Event // gets the gap before this leg
+	window *window             // nil unless the recording is transient
 
 	file    io.WriteCloser // the timeline
 	pending []byte         // its lines since the last flush
@@ -46,6 +47,7 @@ type leg struct {
 type person struct {
 	id           mesh.ParticipantID
 	name, answer string
+	answeredBy   string
 	audience     bool
 	clock        *track.Clock
 }
@@ -66,7 +68,10 @@ func (j *job) beginLeg(ctx context.Context, r *Recording) error {
 		upload.Close()
 		return err
 	}
-	j.leg = l
+	if j.leg = l; r.Transient() {
+		l.window = new(window)
+		j.wg.Go(func() { j.trim(ctx, l, path.Join(r.ID, r.legName())) })
+	}
 	began := l.now()
 	if !r.Records() {
 		began = r.Duration()
@@ -125,7 +130,7 @@ func (l *leg) apply(r *Recording, scene *Scene) (err error) {
 	}
 	var speakers []string
 	for _, identity := range scene.Speakers {
-		if p := people[identity]; p != nil && p.Recordable(r.Policy) && r.Request.Kind != OfMedia { // its picture does not follow the speaker
+		if p := people[identity]; p != nil && r.mayTake(p) && r.Request.Kind != OfMedia { // its picture does not follow the speaker
 			speakers = append(speakers, string(identity))
 		}
 	}
@@ -151,11 +156,11 @@ func (l *leg) applyPerson(r *Recording, p *mesh.Participant) *person {
 	if len(l.users) < maxNamed {
 		l.users[p.Identity] = userOf(p)
 	}
-	if answer := answerOf(p); answer != who.answer && answer != "" {
-		who.answer = answer
+	if answer := answerOf(p); answer != "" && (answer != who.answer || answeredBy(p, r.Node) != who.answeredBy) {
+		who.answer, who.answeredBy = answer, answeredBy(p, r.Node)
 		l.add(timeline.Event{Type: timeline.Consent, Identity: string(p.Identity), Answer: answer, Policy: string(r.Policy)})
 		l.s.deps.Audit(audit.Entry{
-			Project: r.project(), Actor: "user", Identity: string(p.Identity), Action: audit.RecordingConsent,
+			Project: r.project(), Actor: who.answeredBy, Identity: string(p.Identity), Action: audit.RecordingConsent,
 			Object: audit.Recording(r.Request.Room.Local(), r.ID), Change: "policy=" + string(r.Policy) + " answer=" + answer, Outcome: audit.OK,
 		})
 	}
@@ -173,13 +178,23 @@ func answerOf(p *mesh.Participant) string {
 	return "none"
 }
 
+// answeredBy returns the actor of a participant's answer for the audit log. Without an answer it is the node that records.
+func answeredBy(p *mesh.Participant, node mesh.NodeID) string {
+	if answerOf(p) == "none" {
+		return "node:" + string(node)
+	}
+	return cmp.Or(p.Attributes[mesh.ConsentByAttribute], "user")
+}
+
+// mayTake reports whether a participant has been told of the recording, and may be in it.
+func (r *Recording) mayTake(p *mesh.Participant) bool {
+	return p.Recordable(r.Policy) && (r.Transient() || !p.OnlyBroadcast())
+}
+
 // flush writes what has arrived since the last time.
 func (l *leg) flush() (err error) {
 	for _, s := range l.sources {
-		if s.recorder != nil {
-			err = cmp.Or(err, s.recorder.Flush(l.now()))
-			l.count(s)
-		}
+		err = cmp.Or(err, l.flushSource(s))
 	}
 	select {
 	case gap := <-l.gap:

@@ -32,6 +32,8 @@ type methods struct {
 	purge    *cluster.Method[purge, outcome]
 	read     *cluster.Method[readRequest, piece]
 	hls      *cluster.Method[readRequest, piece]
+	legs     *cluster.Method[legsRequest, legFiles]
+	legFile  *cluster.Method[readRequest, piece]
 }
 
 type (
@@ -66,6 +68,8 @@ func (s *Service) newMethods(service *cluster.Service) methods {
 		purge:    newAction(service, "purge", filesTimeout, s.purgeForPeer),
 		read:     newQuestion(service, "read", filesTimeout, s.read),
 		hls:      newQuestion(service, "hls", askTimeout, s.readHLS),
+		legs:     newQuestion(service, "legs", askTimeout, s.answerLegs),
+		legFile:  newQuestion(service, "leg-file", time.Minute, s.readLegFile),
 		capacity: newQuestion(service, "capacity", briefTimeout, s.capacity),
 		recorded: newQuestion(service, "recorded", briefTimeout, s.recordedHere),
 		list:     newQuestion(service, "list", askTimeout, func(_ context.Context, q *Query) *listing { return s.known(q) }),

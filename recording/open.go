@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/meridian-sfu/meridian/internal/cluster"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -58,20 +59,27 @@ func (r *Recording) serves(o *compose.Output) bool {
 
 func (s *Service) openOf(ctx context.Context, r *Recording, name string) (storage.File, error) {
 	if r.Node != s.self && !s.cfg.shared() {
-		f := &remoteFile{fetch: func(offset int64) (*piece, error) {
-			return s.fetch(ctx, r.Node, &readRequest{r.project(), r.ID, position{name, offset}})
-		}}
-		a, err := f.fetch(0)
-		if err != nil {
-			return nil, err
-		}
-		f.piece, f.SectionReader = a.Data, io.NewSectionReader(f, 0, a.Size)
-		return f, nil
+		return s.openRemote(ctx, s.methods.read, r.Node, r, name)
 	}
 	f, problem := s.openStored(ctx, r, name)
 	if problem != nil {
 		return nil, problem
 	}
+	return f, nil
+}
+
+// openRemote opens a file of a recording at another node, which gives its pieces by a method.
+func (s *Service) openRemote(
+	ctx context.Context, m *cluster.Method[readRequest, piece], node mesh.NodeID, r *Recording, name string,
+) (storage.File, error) {
+	f := &remoteFile{fetch: func(offset int64) (*piece, error) {
+		return s.fetch(ctx, m, node, &readRequest{r.project(), r.ID, position{name, offset}})
+	}}
+	a, err := f.fetch(0)
+	if err != nil {
+		return nil, err
+	}
+	f.piece, f.SectionReader = a.Data, io.NewSectionReader(f, 0, a.Size)
 	return f, nil
 }
 
@@ -198,14 +206,16 @@ type piece struct {
 	Problem *failure `json:",omitempty"`
 }
 
-func (s *Service) fetch(ctx context.Context, node mesh.NodeID, q *readRequest) (*piece, error) {
+func (s *Service) fetch(
+	ctx context.Context, m *cluster.Method[readRequest, piece], node mesh.NodeID, q *readRequest,
+) (*piece, error) {
 	select {
 	case s.reads <- struct{}{}:
 		defer func() { <-s.reads }()
 	case <-ctx.Done():
 		return nil, fail(ErrUnavailable, "%v", ctx.Err())
 	}
-	a, err := s.methods.read.Call(ctx, node, q)
+	a, err := m.Call(ctx, node, q)
 	if err != nil {
 		return nil, unreachable(err)
 	} else if a.Problem != nil {
@@ -223,11 +233,16 @@ func (s *Service) read(ctx context.Context, q *readRequest) *piece {
 	if problem != nil {
 		return &piece{Problem: problem}
 	}
+	return pieceOf(f, q, readBytes)
+}
+
+// pieceOf answers a request with at most so many bytes of a file, and closes that.
+func pieceOf(f storage.File, q *readRequest, most int64) *piece {
 	defer func() { _ = f.Close() }()
 	var data []byte
 	_, err := f.Seek(q.Read.Offset, io.SeekStart)
 	if err == nil {
-		data, err = io.ReadAll(io.LimitReader(f, readBytes))
+		data, err = io.ReadAll(io.LimitReader(f, most))
 	}
 	if err != nil {
 		return &piece{Problem: fail(ErrUnavailable, "the storage does not give the file of recording %s", q.ID)}

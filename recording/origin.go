@@ -33,8 +33,6 @@ const (
 	cachedFileBytes      = 128 << 20
 	cachedRecordingBytes = 16 << 20
 	hlsPieceBytes        = 4 << 20
-	// leastCharge is what a request counts for HLSConfig.MaxMbps at least, in bytes. It so limits the rate of requests too.
-	leastCharge = 16 << 10
 	// lookupsPerSecond limits the questions to other nodes about recordings that this one does not know, and searchesPerSecond those of them that go to all.
 	lookupsPerSecond  = 200
 	searchesPerSecond = 5
@@ -44,7 +42,6 @@ type origin struct {
 	recordings        *hls.Cache[hlsKey, *Recording]
 	files             *hls.Cache[hlsKey, []byte]
 	warmer            *hls.Warmer
-	budget            *ratelimit.Limiter // of bytes
 	lookups, searches *ratelimit.Limiter
 }
 
@@ -54,10 +51,10 @@ type hlsKey struct {
 	id, path string
 }
 
-func newOrigin(c HLSConfig) origin {
+func newOrigin() origin {
 	return origin{
 		recordings: hls.NewCache[hlsKey, *Recording](cachedRecordingBytes), files: hls.NewCache[hlsKey, []byte](cachedFileBytes),
-		warmer: new(hls.Warmer), budget: ratelimit.New(ratelimit.PerSecond(c.withDefaults().MaxMbps*125_000, 2*time.Second)),
+		warmer:  new(hls.Warmer),
 		lookups: ratelimit.New(ratelimit.Per(lookupsPerSecond, time.Second)), searches: ratelimit.New(ratelimit.Per(searchesPerSecond, time.Second)),
 	}
 }
@@ -66,9 +63,10 @@ func newOrigin(c HLSConfig) origin {
 type HLSFile struct {
 	Data         []byte
 	CacheControl string
-	Sliding      bool   // it is a playlist that changes with each segment
-	Warming      bool   // it is such a playlist, and a cache without a lock should pass it to one player and ask again
-	Sent         func() // is to be called when Data has been sent
+	Sliding      bool               // it is a playlist that changes with each segment
+	Warming      bool               // it is such a playlist, and a cache without a lock should pass it to one player and ask again
+	Whole        bool               // it is the multivariant playlist of the whole broadcast
+	Sent         func(bytes uint64) // is to be called when so much of Data has been sent
 }
 
 var errNoHLS = fail(ErrNotFound, "there is no such playlist or segment: its recording may have been deleted")
@@ -76,12 +74,15 @@ var errNoHLS = fail(ErrNotFound, "there is no such playlist or segment: its reco
 // ReadHLS returns a file of a recording's HLS for a CDN to whoever knows the secret in its path. from is the other end of the connection.
 // Errors: ErrNotFound, ErrUnavailable, ErrLimit, a *project.Refusal.
 func (in Scope) ReadHLS(ctx context.Context, from netip.Addr, id, secret, name string) (HLSFile, error) {
-	s, f := in.s, HLSFile{CacheControl: hls.CacheControl(name), Sliding: hls.Sliding(name)}
+	s, f := in.s, HLSFile{Sliding: hls.Sliding(name), Whole: name == hls.Whole}
 	if !hls.Served(name) || !strings.HasPrefix(id, idPrefix) || len(id) > 40 {
 		return f, errNoHLS
 	}
 	file := hlsFolder + "/" + id + "/" + secret + "/" + name
-	f.Sent = func() { s.origin.warmer.Sent(from, file) }
+	f.Sent = func(bytes uint64) {
+		s.origin.warmer.Sent(from, file)
+		s.outflow.count(in.project, Sent{HLS: bytes})
+	}
 	for began := time.Now(); ; {
 		r, err := s.origin.recordings.Get(ctx, hlsKey{in.project, id, ""}, func(ctx context.Context, _ *Recording) hls.Loaded[*Recording] {
 			return in.lookUp(ctx, id)
@@ -91,17 +92,19 @@ func (in Scope) ReadHLS(ctx context.Context, from netip.Addr, id, secret, name s
 			return f, asFailure(err)
 		case !r.publishes(file):
 			return f, errNoHLS
-		case s.origin.budget.Delay(leastCharge, time.Now()) > 0:
-			return f, fail(ErrLimit, "node %s serves as much HLS as recording.hls.max_mbps allows: put a CDN in front of it, or raise that", s.self)
 		}
 		if err := s.deps.Projects.Current().Admit(in.project); err != nil {
 			return f, err
 		}
+		if err := s.admitHLS(in.project); err != nil {
+			return f, err
+		}
+		f.CacheControl = hls.CacheControl(name, r.Transient())
 		f.Data, err = s.hlsFile(ctx, r, file)
 		if errors.Is(err, ErrUnavailable) && hls.Playlist(name) && time.Since(began) < firstPlaylistWait && wait.For(ctx, playlistKeep) {
 			continue
 		}
-		if s.origin.budget.Take(max(len(f.Data), leastCharge), time.Now()); err != nil || !f.Sliding {
+		if s.outflow.charge(in.project, len(f.Data)); err != nil || !f.Sliding {
 			return f, err
 		}
 		if r.Ended() {
@@ -126,7 +129,7 @@ func (r *Recording) publishes(file string) bool {
 	directory, name := path.Split(file)
 	for i := range r.Request.Job.Outputs {
 		if o := &r.Request.Job.Outputs[i]; servedByNodes(o) && subtle.ConstantTimeCompare([]byte(o.Directory+"/"), []byte(directory)) == 1 {
-			return hls.Served(name)
+			return hls.Served(name) && !r.withholds(name)
 		}
 	}
 	return false

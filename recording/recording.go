@@ -69,10 +69,12 @@ type Recording struct {
 	Automatic   bool   `json:",omitempty"` // the room's configuration has started it
 	Claims      bool   `json:",omitempty"` // its outputs claim their paths, which those of older releases did not
 
-	Node     mesh.NodeID // which records, and alone changes the recording
-	Leg      int         // grows with each node that goes on
-	Version  uint64      // grows with each change
-	Handover bool        `json:",omitempty"` // the former node records until this one does
+	Node    mesh.NodeID // which records, and alone changes the recording
+	Leg     int         // grows with each node that goes on
+	Version uint64      // grows with each change
+	// Earlier has the node of each leg before this one. It is shorter if a node of release 0.4 has had the recording.
+	Earlier  []mesh.NodeID `json:",omitempty"`
+	Handover bool          `json:",omitempty"` // the former node records until this one does
 
 	// Announcing is set for some seconds after the end. If the node fails meanwhile, the end is announced again.
 	Announcing bool `json:",omitempty"`
@@ -88,7 +90,7 @@ type Recording struct {
 	AtLimit  bool             `json:",omitempty"`
 	Error    string           `json:",omitempty"` // why it has failed, or will
 	Details  string           `json:",omitempty"` // what it waits for, or the output that it lacks
-	Warning  string           `json:",omitempty"` // the first fault of a source
+	Warning  string           `json:",omitempty"` // what was not recorded, or the first fault of a source
 	Progress float64          `json:",omitempty"` // of composing, 0 to 1
 	Results  []compose.Result `json:",omitempty"` // by output
 

@@ -79,7 +79,12 @@ func (r *Request) live() bool {
 
 // fingerprint is the same for requests that would make the same outputs of the same sources.
 func (r *Request) fingerprint() string {
-	text, _ := json.Marshal(r) // plain data
+	q := *r
+	q.Job.Outputs = slices.Clone(q.Job.Outputs)
+	for i := range q.Job.Outputs {
+		q.Job.Outputs[i].LiveOnly = false // Links share their HLS with nodes of release 0.4, which lack the field.
+	}
+	text, _ := json.Marshal(&q) // plain data
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:16])
 }

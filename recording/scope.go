@@ -79,17 +79,17 @@ func (in Scope) Open(ctx context.Context, id string) (f storage.File, name strin
 	if err != nil {
 		return nil, "", err
 	}
-	f, err = in.s.openOf(ctx, &r, r.Playable())
+	f, err = in.s.send(ctx, &r, r.Playable())
 	return f, path.Base(r.Playable()), err
 }
 
-// OpenFile opens a file of an output in the operator's storage by its path. Errors: ErrNotFound, ErrUnavailable.
+// OpenFile opens a file of an output in the operator's storage by its path. Errors: ErrNotFound, ErrUnavailable, ErrLimit.
 func (in Scope) OpenFile(ctx context.Context, id, name string) (storage.File, error) {
 	r, err := in.findNear(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	return in.s.openOf(ctx, &r, name)
+	return in.s.send(ctx, &r, name)
 }
 
 // NeedsLinks reports whether the project's application gets files only from nodes: because the storage is each node's own disk or is encrypted,

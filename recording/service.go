@@ -44,6 +44,7 @@ type Service struct {
 	composers chan struct{}         // has an element for each recording that is composed after its end
 	reads     chan struct{}         // has an element for each piece of a file that another node is asked for
 	origin    origin
+	outflow   *outflow
 	problem   storageProblem
 	wg        sync.WaitGroup
 
@@ -59,6 +60,7 @@ type Service struct {
 
 	dirty     map[string]bool      // guarded by mu; IDs whose state on disk is behind
 	announced map[string]time.Time // guarded by mu; when this process announced the end of those that are still Announcing
+	unfetched map[string]bool      // guarded by mu; IDs that were handed over, whose successor has yet to copy the legs
 	unpurged  []*Recording         // guarded by mu; deleted ones whose files wait for Run
 }
 
@@ -71,10 +73,11 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*S
 	s := &Service{
 		cfg: cfg, deps: deps, self: c.Self(), log: log, cluster: c, members: members, wake: make(chan struct{}, 1), storage: cfg.storageIn(deps.Folder),
 		spool: storage.NewSpool(filepath.Join(deps.Dir, "spool"), log), files: listFiles{dir: filepath.Join(deps.Dir, "list")},
-		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads), origin: newOrigin(cfg.HLS),
+		composers: make(chan struct{}, cfg.Composers), reads: make(chan struct{}, maxReads), origin: newOrigin(),
 		jobs: map[string]*job{}, paused: map[string]*Recording{}, ended: map[string]*Recording{},
 		creating: map[string]*Recording{}, orphans: map[string]*Recording{}, shares: map[mesh.Project]*share{},
 		copies: listFiles{dir: filepath.Join(deps.Dir, "copies")}, dirtied: make(chan struct{}, 1), dirty: map[string]bool{}, announced: map[string]time.Time{},
+		unfetched: map[string]bool{}, outflow: newOutflow(cfg.HLS),
 	}
 	var err error
 	if s.root, err = storage.Open(s.storage); err != nil {
@@ -110,6 +113,7 @@ func (s *Service) Run(ctx context.Context) error {
 	s.mu.Unlock()
 	s.wg.Go(func() { s.expire(ctx) })
 	s.wg.Go(func() { s.review(ctx) })
+	s.wg.Go(func() { s.discardTransient(ctx) })
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	for began := time.Now(); ctx.Err() == nil; {
@@ -119,6 +123,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.handOver(ctx)
 			s.origin.files.Sweep()
 			s.origin.warmer.Sweep()
+			s.outflow.sweep(time.Now())
 		case <-s.wake:
 			s.takeOver(ctx, began)
 		case <-ctx.Done():

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/media/rtpstream"
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -16,13 +17,22 @@ const maxMalformed = 10
 
 // source is a source as the timeline has it.
 type source struct {
-	about    timeline.Event    // Identity, Source, Kind
-	media    *rtpstream.Source // nil unless it is to be recorded
-	recorder *track.Recorder   // nil unless it is
-	counted  track.Stats
-	channel  timeline.Channel
-	muted    bool
-	skipped  string // the reason that was last written
+	about   timeline.Event    // Identity, Source, Kind
+	media   *rtpstream.Source // nil unless it is to be recorded
+	config  track.Config
+	take    *take         // nil unless it is
+	former  *take         // nil unless take is about to replace it (window.go)
+	begun   bool          // take has a file
+	since   time.Duration // when that file began, or else take
+	channel timeline.Channel
+	muted   bool
+	skipped string // the reason that was last written
+}
+
+// take writes one file of a source.
+type take struct {
+	*track.Recorder
+	counted track.Stats
 }
 
 func kindOf(s *mesh.Source) timeline.Kind {
@@ -53,8 +63,8 @@ func (l *leg) applySource(r *Recording, p *mesh.Participant, info *mesh.Source, 
 		l.add(e)
 	}
 	switch {
-	case p.Recordable(r.Policy):
-	case answerOf(p) == "":
+	case r.mayTake(p):
+	case answerOf(p) == "" || p.Recordable(r.Policy):
 		l.skip(s, "the participant has not been told of the recording")
 	default:
 		l.skip(s, "the participant has not consented")
@@ -65,20 +75,54 @@ func (l *leg) applySource(r *Recording, p *mesh.Participant, info *mesh.Source, 
 	if err := l.endSource(s); err != nil || media == nil {
 		return err
 	}
-	encrypted := info.Encryption != mesh.EncryptionNone
-	recorder, err := track.New(track.Config{
-		Source: media, Encrypted: encrypted, Stereo: info.Stereo, Width: info.Width, Height: info.Height, Clock: clock,
+	s.media, s.config = media, track.Config{
+		Source: media, Encrypted: info.Encryption != mesh.EncryptionNone, Stereo: info.Stereo,
+		Width: info.Width, Height: info.Height, Clock: clock,
 		NoReplay: true, // what the node has cached is from before the participant was told
-		Create:   func(f track.FileInfo) (io.WriteCloser, error) { return l.create(s, f, encrypted) },
-	})
-	if s.media = media; err != nil {
+	}
+	if err := l.beginTake(s); err != nil {
 		l.skip(s, err.Error())
 		l.warn(s, "is not recorded: "+err.Error())
 		return nil
 	}
-	s.recorder, s.counted, s.skipped = recorder, track.Stats{}, ""
+	s.skipped = ""
 	l.users[p.Identity] = userOf(p)
 	return nil
+}
+
+// beginTake subscribes to a source for another file.
+func (l *leg) beginTake(s *source) error {
+	c := s.config
+	c.Create = func(f track.FileInfo) (io.WriteCloser, error) { return l.create(s, f) }
+	recorder, err := track.New(c)
+	if s.take, s.begun, s.since = nil, false, l.now(); err == nil {
+		s.take = &take{Recorder: recorder}
+	}
+	return err
+}
+
+// endTake ends a take, if there is one, and sets it to nil.
+func (l *leg) endTake(t **take) (err error) {
+	if *t != nil {
+		err = (*t).Close(l.now())
+		l.s.metrics.count((*t).Stats(), &(*t).counted)
+	}
+	*t = nil
+	return err
+}
+
+// flushSource writes what has arrived of a source.
+func (l *leg) flushSource(s *source) (err error) {
+	for _, t := range []*take{s.former, s.take} {
+		if t != nil {
+			err = cmp.Or(err, t.Flush(l.now()))
+			l.count(s, t)
+		}
+	}
+	if l.window != nil && s.take != nil {
+		err = cmp.Or(err, l.rotate(s))
+	}
+	return err
 }
 
 func userOf(p *mesh.Participant) string {
@@ -99,22 +143,24 @@ func (l *leg) warn(s *source, fault string) {
 	}
 }
 
-func (l *leg) count(s *source) {
-	l.s.metrics.count(s.recorder.Stats(), &s.counted)
+func (l *leg) count(s *source, t *take) {
+	l.s.metrics.count(t.Stats(), &t.counted)
 	switch {
-	case s.counted.Malformed > maxMalformed:
+	case t.counted.Malformed > maxMalformed:
 		l.warn(s, "sends frames that are not of its codec: they are left out")
-	case s.counted.Jumps > 0:
+	case t.counted.Jumps > 0:
 		l.warn(s, "has timestamps that jump: the times of arrival are used")
 	}
 }
 
 // create begins a media file.
-func (l *leg) create(s *source, f track.FileInfo, encrypted bool) (io.WriteCloser, error) {
+func (l *leg) create(s *source, f track.FileInfo) (io.WriteCloser, error) {
 	l.files++
 	e := s.about
-	e.Type, e.Codec, e.Encrypted, e.File = timeline.File, f.Codec, encrypted, fmt.Sprintf("%s-%d%s", pathElement(e.Source), l.files, f.Ext)
-	e.Channel = s.channel
+	e.Type, e.Codec, e.Encrypted, e.File = timeline.File, f.Codec, s.config.Encrypted, fmt.Sprintf("%s-%d%s", pathElement(e.Source), l.files, f.Ext)
+	if e.Channel, s.begun, s.since = s.channel, true, f.At; s.former != nil {
+		e.Lead = rotateLead.Milliseconds()
+	}
 	w, err := l.upload.Create(e.File)
 	if err != nil {
 		return nil, err
@@ -132,14 +178,17 @@ type mediaFile struct {
 
 func (f *mediaFile) Close() error {
 	f.leg.add(timeline.Event{Type: timeline.FileEnded, File: f.name})
+	if f.leg.window != nil {
+		f.leg.window.add(f.name, f.leg.now())
+	}
 	return f.WriteCloser.Close()
 }
 
-func (l *leg) endSource(s *source) (err error) {
-	if s.recorder != nil {
-		err = s.recorder.Close(l.now())
-		l.count(s)
+func (l *leg) endSource(s *source) error {
+	last := s.take
+	err := cmp.Or(l.endTake(&s.former), l.endTake(&s.take))
+	if s.media = nil; last != nil {
+		l.count(s, last)
 	}
-	s.media, s.recorder = nil, nil
 	return err
 }

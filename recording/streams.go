@@ -26,16 +26,27 @@ func (s *Service) updateStreams(ctx context.Context, q *streamsRequest) (*Record
 
 // changeStreams returns nil without a problem if the recording is no longer this job's.
 func (j *job) changeStreams(c *streamChange) (r *Recording, problem *failure) {
-	r = j.update(func(r *Recording) { problem = r.changeStreams(c) })
-	if r == nil || problem != nil {
+	// The stop is part of the same update, so that no stream is added to a recording that is about to lose it.
+	r = j.update(func(r *Recording) {
+		if !r.Records() {
+			problem = r.unchangeable()
+		} else if problem = r.changeStreams(c); problem == nil && !r.makesAny() {
+			r.stop(now(), nil)
+		}
+	})
+	if problem != nil {
 		return nil, problem
 	}
+	return r, nil
+}
+
+func (r *Recording) makesAny() bool {
 	for i := range r.Request.Job.Outputs {
 		if r.makes(i) {
-			return r, nil
+			return true
 		}
 	}
-	return j.stop(now(), nil), nil
+	return false
 }
 
 // makes reports whether an output has neither been removed nor failed.

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -123,4 +125,41 @@ func TestImagesAndTimedSegmentsAreFilesOfTheirOutput(t *testing.T) {
 func TestVideoCannotGoToAWebSocket(t *testing.T) {
 	q := Request{Kind: OfSource, Sources: []mesh.SourceID{"TR_V"}, Job: compose.Job{AudioOnly: true}}
 	require.ErrorIs(t, q.checkSources([]mesh.Participant{{Sources: []mesh.Source{{ID: "TR_V", Kind: mesh.Video}}}}), ErrInvalid)
+}
+
+// A request that has found the recording running may get its turn after another has removed the last stream.
+func TestStreamIsNotAddedToARecordingThatAnotherRequestHasStopped(t *testing.T) {
+	inMeshOf(t, "a", onWorkers, func(t *testing.T, m *testMesh) {
+		id := m.a.record(Request{Kind: OfRoom, Room: "r", Job: compose.Job{Outputs: []compose.Output{rtmp("old")}}})
+		time.Sleep(time.Second)
+		m.a.mu.Lock()
+		j := m.a.jobs[id]
+		m.a.mu.Unlock()
+		_, problem := j.changeStreams(&streamChange{Remove: []string{rtmp("old").URL}})
+		require.Nil(t, problem)
+		_, problem = j.changeStreams(&streamChange{Add: []compose.Output{rtmp("new")}})
+		require.NotNil(t, problem)
+		require.ErrorIs(t, problem, ErrState)
+	})
+}
+
+func TestTwoWritersOfARecordingKeepBothChanges(t *testing.T) {
+	inMeshOf(t, "abc", onWorkers, func(t *testing.T, m *testMesh) {
+		id := m.a.record(Request{Kind: OfRoom, Room: "r", Job: compose.Job{AwaitsStreams: true}})
+		m.net.Delay(40 * time.Millisecond)
+		var wg sync.WaitGroup
+		for _, n := range m.all() {
+			wg.Go(func() {
+				_, err := n.UpdateStreams(t.Context(), id, []compose.Output{rtmp(string(n.id))}, nil)
+				assert.NoError(t, err)
+			})
+		}
+		_, err := m.c.SetLayout(t.Context(), id, "speaker")
+		require.NoError(t, err)
+		wg.Wait()
+		crash(m.a)
+		time.Sleep(5 * time.Second)
+		job := m.b.find(id).Request.Job
+		require.Equal(t, []any{"speaker", 3}, []any{job.Layout, len(job.Outputs)})
+	})
 }

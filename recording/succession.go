@@ -120,6 +120,7 @@ func (s *Service) resume(ctx context.Context, running time.Duration) {
 
 // nextLeg returns the recording as that of a node that goes on with it.
 func (r Recording) nextLeg(node mesh.NodeID, handover bool) *Recording {
+	r.Earlier = append(slices.Clip(r.Earlier), r.Node)
 	r.Node, r.Leg, r.Handover, r.UpdatedAt = node, r.Leg+1, handover, now()
 	return &r
 }
@@ -190,6 +191,25 @@ func (s *Service) handOver(ctx context.Context) {
 			free[node]--
 		}
 		j.countUntilLocked(now())
-		s.records.Put(j.last.nextLeg(node, true))
+		next := j.last.nextLeg(node, true)
+		if next.lacksEarlierLegs(&s.cfg) && s.givesLegs(node) {
+			s.unfetched[j.id] = true
+		}
+		s.records.Put(next)
 	}
+}
+
+// HandingOver reports whether a node that drains still has something of a running recording that another node is about
+// to take: the recording itself, the overlap with the next leg, or files that are only on this node's disk.
+func (s *Service) HandingOver() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, share := range s.shares {
+		for j := range share.jobs {
+			if j.last.Records() && (s.jobs[j.id] != j || s.heir(j.last) != "") {
+				return true
+			}
+		}
+	}
+	return len(s.unfetched) > 0
 }

@@ -33,7 +33,7 @@ func (w *watch) follow(ctx context.Context, rec Recorder) (dropped bool, err err
 		if !r.Records() || !own && (w.leg == nil || time.Since(w.superseded) > overlap) {
 			break
 		}
-		scene := rec.Look(func(p *mesh.Participant, s *mesh.Source) bool { return p.Recordable(r.Policy) && r.Request.wants(p, s) })
+		scene := rec.Look(func(p *mesh.Participant, s *mesh.Source) bool { return r.mayTake(p) && r.Request.wants(p, s) })
 		if scene.Ended && !scene.Removed && !scene.Closed {
 			return true, nil
 		}
@@ -100,6 +100,9 @@ func (w *watch) write(ctx context.Context, r *Recording, scene *Scene, flush boo
 		}
 		if err = w.beginLeg(ctx, r); err != nil {
 			return err
+		}
+		if r.lacksEarlierLegs(&w.s.cfg) {
+			w.wg.Go(func() { w.fetchEarly(ctx, r) })
 		}
 		if r.Request.live() {
 			w.composeLive(ctx)

@@ -64,7 +64,7 @@ func (j *job) announceStart(ctx context.Context) {
 	})
 }
 
-// announce passes a state to the node with the receivers of its request, which the state itself lacks once it has ended. A project that
+// announce passes a state to the node with the receivers of its request as its only secrets. A project that
 // is gone is told nothing.
 func (j *job) announce(r *Recording) {
 	if j.held != nil {

@@ -160,7 +160,8 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			people, err := eu.directory.Participants(t.Context(), "r")
 			require.NoError(t, err)
 			recorder, first := people[slices.IndexFunc(people, func(p mesh.Participant) bool { return strings.HasPrefix(string(p.Identity), id) })], v.run()
-			if n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorder.Node })]; variant == "drain" {
+			n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n.cfg.ID == recorder.Node })]
+			if variant == "drain" {
 				status, text := n.ask(t, testAdminToken, http.MethodPost, "/v1/drain", "")
 				require.Less(t, status, 300, text)
 			} else {
@@ -174,6 +175,9 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			_, err = egress.StopEgress(t.Context(), &livekit.StopEgressRequest{EgressId: id})
 			require.NoError(t, err)
 			v.until(t, func() bool { return strings.HasSuffix(v.text, "#EXT-X-ENDLIST\n") })
+			if !shared {
+				runNode(t, n.cfg) // The recording waits for the segments on its disk.
+			}
 			var info *livekit.EgressInfo
 			require.Eventually(t, func() bool {
 				list, err := egress.ListEgress(t.Context(), &livekit.ListEgressRequest{EgressId: id})
@@ -188,9 +192,9 @@ func TestLiveHLSOutlastsItsNode(t *testing.T) {
 			whole, played := ffmpegPlays(t, result.PlaylistLocation)(), live()
 			require.Len(t, whole, int(time.Duration(result.Duration)/(100*time.Millisecond)))
 			require.Equal(t, whole[len(whole)-1], played[len(played)-1], "ffmpeg plays on to the end")
-			if !shared {
-				return // The deletion would wait for the lost node.
-			}
+			_, all, err := fetchHLS(t.Context(), http.DefaultClient, directory+"90p-all.m3u8")
+			require.NoError(t, err)
+			require.Contains(t, all, "90p_"+first+"_00000.m4s", "it begins before the failover")
 
 			backend, err := token.Mint(testKey, testSecret, token.Claims{Grant: token.Grant{RoomRecord: true}}, time.Hour, time.Now())
 			require.NoError(t, err)

@@ -120,7 +120,7 @@ func (d db) fillEveryTable() {
 		d.live(step)
 	}
 	require.NoError(d.t, d.engine.Do(d.t.Context(), sqldb.KindSweep, "", func(s *sqldb.Session) error {
-		s.Exec(`INSERT INTO broadcasts VALUES (?, ?, ?, 'code', '', 1, FALSE, 1, 1, 1)`, "BC_"+string(d.project), string(d.project), []byte("stage"))
+		s.Exec(`INSERT INTO broadcasts (id, project, room, code, title, webrtc_viewers, end_encryption, version, created_at, expires_at) VALUES (?, ?, ?, 'code', '', 1, FALSE, 1, 1, 1)`, "BC_"+string(d.project), string(d.project), []byte("stage"))
 		return nil
 	}))
 }

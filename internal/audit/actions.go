@@ -7,6 +7,7 @@ const (
 	RoomUpdate        = "room.update"
 	ParticipantRemove = "participant.remove"
 	ParticipantUpdate = "participant.update"
+	ParticipantRead   = "participant.read"
 	SourceMute        = "source.mute"
 	// ParticipantMove sends a participant to another room, ParticipantForward shows it there, too.
 	ParticipantMove    = "participant.move"
@@ -38,6 +39,8 @@ const (
 	ProjectDelete        = "project.delete"
 	ProjectToken         = "project.token" // the administrators of a project got a new token
 	UserExport           = "user.export"
+	UserRead             = "user.read" // a backend or an operator has read what concerns a user
+	UserAct              = "user.act"  // a backend has done something for a user that has no action of its own
 	UserErase            = "user.erase"
 	AccountInvite        = "account.invite"
 	AccountDelete        = "account.delete"
@@ -65,8 +68,10 @@ const (
 	RecordingStop        = "recording.stop"
 	RecordingDelete      = "recording.delete"
 	RecordingRead        = "recording.read"
+	RecordingDownload    = "recording.download"
 	RecordingConsent     = "recording.consent" // a participant was told of a recording, or answered
 	IngressCreate        = "ingress.create"
+	IngressRead          = "ingress.read"
 	IngressUpdate        = "ingress.update"
 	IngressDelete        = "ingress.delete"
 	BroadcastCreate      = "broadcast.create"

@@ -6,6 +6,9 @@ const (
 	BroadcastPrefix = "BC_"
 	// BroadcastAttribute is "true" beside RecordingAttribute while the room is broadcast. Only a participant's node sets it.
 	BroadcastAttribute = "meridian.broadcast"
+	// RecordedAttribute is beside BroadcastAttribute. It is "true" if the room is recorded as well, and else "false".
+	// Only a participant's node sets it, unless that has release 0.4.
+	RecordedAttribute = "meridian.recorded"
 	// ViewerAttribute is the ID of a viewer's link.
 	ViewerAttribute = "meridian.viewer"
 	// ViewerKind makes a viewer a Helper.
@@ -24,3 +27,6 @@ func (p *Participant) Viewer() bool {
 func (p *Participant) Broadcast() bool {
 	return p.Recordable(ConsentPolicy(p.Attributes[RecordingAttribute]))
 }
+
+// OnlyBroadcast reports whether the participant has been told of a broadcast, and of no recording.
+func (p *Participant) OnlyBroadcast() bool { return p.Attributes[RecordedAttribute] == "false" }

@@ -6,6 +6,8 @@ const (
 	RecordingAttribute = "meridian.recording"
 	// ConsentAttribute is the participant's answer: ConsentYes or ConsentNo.
 	ConsentAttribute = "meridian.consent"
+	// ConsentByAttribute is "key:" and the API key of the backend that has answered for the participant, if one has.
+	ConsentByAttribute = "meridian.consent_by"
 )
 
 // The values of ConsentAttribute.

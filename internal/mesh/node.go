@@ -4,7 +4,8 @@ import "net/netip"
 
 // Protocol is what nodes of this release announce. It grows when others have to know what a node can do. Release 0.3 has 0.
 // From 2, a node knows ingresses and HLS in fragmented MP4.
-const Protocol = 2
+// From 3, it copies the legs of recordings, and knows links that record.
+const Protocol = 3
 
 // NodeInfo is what a node announces about itself through gossip. Encoded, it has at most 512 bytes.
 type NodeInfo struct {

@@ -24,6 +24,9 @@ func (c *Claims) Profile() uint64 {
 	return max(1, binary.BigEndian.Uint64(sum[:]))
 }
 
+// Renewed reports whether a node has put the name, metadata and attributes into the token, by WithProfile.
+func (c *Claims) Renewed() bool { return c.profile != 0 }
+
 // WithProfile returns the claims with an updated name, metadata and attributes. Values that are too long are omitted; the node must
 // store them.
 func (c *Claims) WithProfile(name, metadata string, attributes map[string]string) Claims {

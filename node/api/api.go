@@ -34,12 +34,12 @@ type API struct {
 	routed  []string // such as "POST /v1/edge"; "* /twirp/" if the handler checks the method
 
 	sessions        *report.Reader
-	sessionReads    *ratelimit.Keyed[sessionRead] // those that the audit log has got lately
+	reads           audit.Reads
 	sessionProblems logonce.Problems
 
 	adminRequests *ratelimit.Keyed[asker]
 	consoleKey    atomic.Pointer[consoleKey]
-	hlsRequests   atomic.Int32 // being served
+	hlsRequests   hlsRequests
 }
 
 // New checks the configuration and creates the handlers. The error lists all problems of cfg, or says that reg already has the metrics of another
@@ -76,7 +76,7 @@ func New(cfg Config, deps Deps, log *slog.Logger, reg prometheus.Registerer) (*A
 	if err != nil {
 		return nil, fmt.Errorf("api: register metrics: %w", err)
 	}
-	a := &API{cfg: cfg, deps: deps, log: log, metrics: m, sessions: report.New(deps.Sessions), sessionReads: newSessionReads(), adminRequests: newAdminRequests()}
+	a := &API{cfg: cfg, deps: deps, log: log, metrics: m, sessions: report.New(deps.Sessions), reads: audit.NewReads(), adminRequests: newAdminRequests()}
 	a.handler = a.routes()
 	return a, nil
 }

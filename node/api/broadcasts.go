@@ -35,19 +35,22 @@ type Broadcasts struct {
 
 // broadcastJSON is a link for its host.
 type broadcastJSON struct {
-	ID            string          `json:"id"`
-	Room          string          `json:"room"`
-	Code          string          `json:"code"`
-	URL           string          `json:"url"`
-	Title         string          `json:"title"`
-	WebRTCViewers int             `json:"webrtc_viewers"`
-	CreatedAt     time.Time       `json:"created_at"`
-	ExpiresAt     time.Time       `json:"expires_at"`
-	State         broadcast.State `json:"state"`
-	Problem       string          `json:"problem,omitempty"`
-	HLSURL        string          `json:"hls_url,omitempty"`
-	HLSProblem    string          `json:"hls_problem,omitempty"`
-	Watching      watchingJSON    `json:"watching"`
+	ID               string          `json:"id"`
+	Room             string          `json:"room"`
+	Code             string          `json:"code"`
+	URL              string          `json:"url"`
+	Title            string          `json:"title"`
+	WebRTCViewers    int             `json:"webrtc_viewers"`
+	CreatedAt        time.Time       `json:"created_at"`
+	ExpiresAt        time.Time       `json:"expires_at"`
+	State            broadcast.State `json:"state"`
+	Problem          string          `json:"problem,omitempty"`
+	HLSURL           string          `json:"hls_url,omitempty"`
+	HLSProblem       string          `json:"hls_problem,omitempty"`
+	Record           bool            `json:"record"`
+	RecordingID      string          `json:"recording_id,omitempty"`
+	RecordingProblem string          `json:"recording_problem,omitempty"`
+	Watching         watchingJSON    `json:"watching"`
 }
 
 type watchingJSON struct {
@@ -161,6 +164,10 @@ func (a *API) createBroadcast(c *participantCall) (int, any, error) {
 	if _, err := decodeObject(c.Body, &terms); err != nil {
 		return 0, nil, err
 	}
+	if terms.Record && a.mayRecord(c) != nil {
+		return 0, nil, httpapi.Coded(http.StatusForbidden, "permission_denied", "the token does not allow recording",
+			"leave out record, or send a token that has roomRecord too")
+	}
 	s, err := a.deps.Broadcasts.Service.Create(c.Context(), c.room, terms)
 	if err != nil {
 		return 0, nil, err
@@ -202,6 +209,7 @@ func (a *API) describeBroadcast(s *broadcast.Status) *broadcastJSON {
 		ID: l.ID, Room: l.Room.Local(), Code: l.Code, URL: base + "/#watch=" + l.Code, Title: l.Title,
 		WebRTCViewers: l.Viewers, CreatedAt: l.CreatedAt, ExpiresAt: l.ExpiresAt, State: s.State, Problem: s.Problem,
 		HLSURL: playlist, HLSProblem: s.HLSProblem, Watching: watchingJSON{s.WebRTC, s.Regions, s.HLS, s.Sample > 1},
+		Record: l.Record, RecordingID: s.Recording, RecordingProblem: s.RecordingProblem,
 	}
 }
 

@@ -51,7 +51,7 @@ var egressService = map[string]method{
 	"UpdateLayout":              auditedRPC(audit.RecordingUpdate, auditEgress, mayRecordAll[*livekit.UpdateLayoutRequest], updateLayout),
 	"UpdateStream":              auditedRPC(audit.RecordingUpdate, auditEgress, mayRecordAll[*livekit.UpdateStreamRequest], updateStream),
 	"StopEgress":                auditedRPC(audit.RecordingStop, auditEgress, mayRecordAll[*livekit.StopEgressRequest], stopEgress),
-	"ListEgress":                rpc(mayRecord[*livekit.ListEgressRequest], listEgress),
+	"ListEgress":                auditedRPC(audit.RecordingRead, auditEgressList, mayRecord[*livekit.ListEgressRequest], listEgress),
 }
 
 // mayRecordAll requires roomRecord in a token that is no participant's: a participant may record its own room only.

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/netip"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/httpapi"
@@ -34,12 +37,12 @@ type hlsReader interface {
 var _ hlsReader = recording.Scope{}
 
 func (a *API) hlsFile(w http.ResponseWriter, r *http.Request) {
-	defer a.hlsRequests.Add(-1)
-	if a.hlsRequests.Add(1) > maxHLSRequests {
+	in, _ := mesh.ParseProject(r.PathValue("project"))
+	if !a.hlsRequests.begin(in) {
 		refuseHLS(w, errors.New("this node serves too many requests for HLS at once"))
 		return
 	}
-	in, _ := mesh.ParseProject(r.PathValue("project"))
+	defer a.hlsRequests.end(in)
 	all, _ := recordingsOf(a.deps.Rooms, in)
 	reader, ok := all.Recordings.(hlsReader)
 	if !ok || in.String() != r.PathValue("project") {
@@ -50,6 +53,11 @@ func (a *API) hlsFile(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		refuseHLS(w, err)
 		return
+	}
+	if f.Whole {
+		entry := a.downloadEntry(w, r)
+		entry.Project, entry.Actor = in, actorLink
+		a.audit(&entry)
 	}
 	h := w.Header()
 	h.Set("Content-Type", storage.ContentType(r.PathValue("name")))
@@ -62,8 +70,50 @@ func (a *API) hlsFile(w http.ResponseWriter, r *http.Request) {
 		h.Set("X-Accel-Expires", "@"+strconv.FormatInt(time.Now().Unix(), 10))
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(hlsTimeout)) // A test's recorder has none.
-	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(f.Data))
-	f.Sent()
+	content := &countedReader{ReadSeeker: bytes.NewReader(f.Data)}
+	http.ServeContent(w, r, "", time.Time{}, content)
+	f.Sent(content.bytes.Load())
+}
+
+// countedReader counts what is read. For several ranges http.ServeContent reads in a goroutine of its own.
+type countedReader struct {
+	io.ReadSeeker
+	bytes atomic.Uint64
+}
+
+func (r *countedReader) Read(p []byte) (int, error) {
+	n, err := r.ReadSeeker.Read(p)
+	r.bytes.Add(uint64(n)) // #nosec G115 -- not negative
+	return n, err
+}
+
+// hlsRequests counts the requests that are being served. At maxHLSRequests, a project below an equal share of them
+// is still served, so that the slow viewers of one keep out no others.
+type hlsRequests struct {
+	mu        sync.Mutex
+	all       int                  // guarded by mu
+	byProject map[mesh.Project]int // guarded by mu
+}
+
+func (q *hlsRequests) begin(p mesh.Project) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.all >= 2*maxHLSRequests || q.all >= maxHLSRequests && q.byProject[p] >= maxHLSRequests/len(q.byProject) {
+		return false
+	}
+	if q.byProject == nil {
+		q.byProject = map[mesh.Project]int{}
+	}
+	q.all, q.byProject[p] = q.all+1, q.byProject[p]+1
+	return true
+}
+
+func (q *hlsRequests) end(p mesh.Project) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.all, q.byProject[p] = q.all-1, q.byProject[p]-1; q.byProject[p] == 0 {
+		delete(q.byProject, p)
+	}
 }
 
 const hlsHint = "ListEgress has the URL of a recording's playlist"

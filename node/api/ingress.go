@@ -34,7 +34,7 @@ var ingressService = map[string]method{
 	"CreateIngress": auditedRPC(audit.IngressCreate, auditNewIngress, isIngressAdmin, withIngresses(Ingresses.Create)),
 	"UpdateIngress": auditedRPC(audit.IngressUpdate, auditIngressUpdate, isIngressAdmin, withIngresses(Ingresses.Update)),
 	"DeleteIngress": auditedRPC(audit.IngressDelete, auditIngress, isIngressAdmin, withIngresses(Ingresses.Delete)),
-	"ListIngress":   rpc(isIngressAdmin[*livekit.ListIngressRequest], withIngresses(Ingresses.List)),
+	"ListIngress":   auditedRPC(audit.IngressRead, auditIngressList, isIngressAdmin, withIngresses(Ingresses.List)),
 }
 
 func isIngressAdmin[M proto.Message](g *token.Grant, _ M) bool { return g.IngressAdmin }

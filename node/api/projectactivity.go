@@ -51,7 +51,7 @@ func (a *API) activityRoutes(handle router) {
 	}
 	handle(projectRecordingsRoute, "projects", get, false, a.answering(audit.RecordingRead, administrator, http.StatusOK, a.inProject(a.listProjectRecordings)))
 	handle(participantsRoute, "projects", []string{http.MethodGet, http.MethodHead, http.MethodDelete}, false, byMethod(map[string]http.HandlerFunc{
-		http.MethodGet:    a.answering("", administrator, http.StatusOK, a.inProject(a.listRoomParticipants)),
+		http.MethodGet:    a.answering(audit.ParticipantRead, administrator, http.StatusOK, a.inProject(a.listRoomParticipants)),
 		http.MethodDelete: a.answering(audit.ParticipantRemove, administrator, http.StatusNoContent, a.inProject(a.removeRoomParticipant)),
 	}))
 }
@@ -89,6 +89,7 @@ func (a *API) listRoomParticipants(c *consoleRequest, id mesh.Project) (any, err
 	if err != nil {
 		return nil, invalidRequest(err.Error(), "name an open room in the parameter room")
 	}
+	c.entry.Object = audit.Room(room.Local())
 	all, err := a.deps.Rooms.ListParticipants(c.Context(), room)
 	type person struct {
 		Identity mesh.Identity `json:"identity"`

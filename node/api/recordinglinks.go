@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -114,26 +115,31 @@ func (a *API) recordingFile(w http.ResponseWriter, r *http.Request) {
 		text, _ := base64.RawURLEncoding.DecodeString(pass[0]) // a wrong key fails below
 		signed, key, expires, signature = id+"/", string(text), pass[1], pass[2]
 	}
+	entry := a.downloadEntry(w, r)
 	in := token.ProjectOf(key)
 	_, secret := a.deps.Keys().SignerFor(in, key)
 	until, _ := strconv.ParseInt(expires, 10, 64)
 	all, err := recordingsOf(a.deps.Rooms, in)
 	if secret == "" || err != nil || time.Now().Unix() > until || !hmac.Equal([]byte(signature), []byte(signFile(secret, signed, expires))) {
 		httpapi.JSON.Write(w, httpapi.New(http.StatusForbidden, "the link is wrong or has expired", "GET "+recordingsPath+" has a new one"))
+		entry.Outcome = outcomeOf(http.StatusForbidden)
+		a.audit(&entry)
 		return
 	}
-	if err := a.deps.Admit(in); err != nil {
-		refuseRecordings(w, err)
-		return
-	}
+	entry.Project, entry.Actor, entry.Change = in, actorLink, "signed by "+audit.Key(key)
 	var f storage.File
-	if files, ok := all.Recordings.(recordingFiles); ok && signed != id {
+	files, hasFiles := all.Recordings.(recordingFiles)
+	switch err = a.deps.Admit(in); {
+	case err != nil:
+	case hasFiles && signed != id:
 		f, err = files.OpenFile(r.Context(), id, name)
-	} else {
+	default:
 		f, name, err = all.Open(r.Context(), id)
 	}
 	if err != nil {
-		refuseRecordings(w, err)
+		entry.Outcome = refuseRecordings(w, err)
+	}
+	if a.audit(&entry); err != nil {
 		return
 	}
 	defer func() { _ = f.Close() }()

@@ -33,7 +33,8 @@ type recordingJSON struct {
 	Progress   float64         `json:"progress,omitempty"`
 	Size       int64           `json:"size,omitempty"`
 	Error      string          `json:"error,omitempty"`
-	URL        string          `json:"url,omitempty"` // of the video
+	Warning    string          `json:"warning,omitempty"` // what it lacks without having failed
+	URL        string          `json:"url,omitempty"`     // of the video
 	Files      []fileJSON      `json:"files,omitempty"`
 }
 
@@ -50,6 +51,7 @@ type participantCall struct {
 	room       mesh.RoomName
 	recordings projectRecordings
 	response   http.Header
+	shown      bool // the answer to a participant has recordings
 }
 
 // forParticipant creates the handler of a route. action is its name in the audit log, or "". do returns the status and body of a success.
@@ -64,6 +66,9 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 			entry.Project, entry.Actor, entry.Identity = c.claims.Project, "key:"+c.claims.APIKey, string(c.claims.Identity)
 			if entry.Object = audit.Room(c.room.Local()); r.PathValue("id") != "" {
 				entry.Object = audit.Recording(c.room.Local(), r.PathValue("id"))
+			}
+			if query := r.URL.Query(); action == audit.RecordingRead && c.room == "" {
+				entry.Object = auditRecordings(query.Get("room"), query.Get("id"))
 			}
 			err = a.deps.Admit(c.claims.Project)
 		}
@@ -81,8 +86,9 @@ func (a *API) forParticipant(action string, use token.Use, do func(*participantC
 		default:
 			httpapi.WriteJSON(w, status, body)
 		}
-		if action != "" {
-			a.deps.Audit(entry)
+		// Every page asks for the list when it joins. That is a read only if the participant is shown a recording.
+		if action != "" && (action != audit.RecordingRead || c != nil && (c.room == "" || c.shown)) {
+			a.audit(&entry)
 		}
 	}
 }
@@ -124,7 +130,7 @@ func (a *API) participantCall(w http.ResponseWriter, r *http.Request, use token.
 	if err != nil {
 		return nil, err
 	}
-	return &participantCall{r, claims, room, recordings, w.Header()}, nil
+	return &participantCall{Request: r, claims: claims, room: room, recordings: recordings, response: w.Header()}, nil
 }
 
 // allows refuses a token that does not hold for a use.
@@ -177,7 +183,7 @@ func (a *API) recordings(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost {
 		a.forParticipant(audit.RecordingStart, token.Record, a.startRecording)(w, r)
 	} else {
-		a.forParticipant("", token.Review, a.listRecordings)(w, r)
+		a.forParticipant(audit.RecordingRead, token.Review, a.listRecordings)(w, r)
 	}
 }
 
@@ -213,7 +219,9 @@ func (a *API) listRecordings(c *participantCall) (int, any, error) {
 		return http.StatusOK, out, nil
 	}
 	for _, r := range all.List(c.Context(), recording.Query{Room: c.room}) {
-		out.Recordings = append(out.Recordings, a.describeRecording(c, &r))
+		if !r.Transient() {
+			out.Recordings, c.shown = append(out.Recordings, a.describeRecording(c, &r)), true
+		}
 	}
 	if err := all.CanCompose(); err != nil {
 		out.MayRecord, out.WhyNot = false, err.Error()
@@ -265,7 +273,11 @@ func (a *API) consent(c *participantCall) (int, any, error) {
 	if p.Attributes[mesh.GuestAttribute] != c.claims.Guest || c.claims.Participant != "" && c.claims.Participant != p.ID {
 		return 0, nil, twirpError("permission_denied", "the token belongs to another session than the one in the room")
 	}
-	_, err = a.deps.Rooms.UpdateParticipant(c.Context(), c.room, c.claims.Identity, ParticipantUpdate{Attributes: map[string]string{mesh.ConsentAttribute: answer}})
+	update := ParticipantUpdate{Attributes: map[string]string{mesh.ConsentAttribute: answer}}
+	if p.Attributes[mesh.ConsentByAttribute] != "" {
+		update.Attributes[mesh.ConsentByAttribute] = "" // A node of release 0.4 would keep it.
+	}
+	_, err = a.deps.Rooms.UpdateParticipant(c.Context(), c.room, c.claims.Identity, update)
 	return http.StatusNoContent, nil, err
 }
 
@@ -273,6 +285,9 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 	out := recordingJSON{
 		ID: r.ID, Room: r.Request.Room.Local(), State: r.State, StartedAt: cmp.Or(r.StartedAt, r.CreatedAt), DurationMs: r.Duration().Milliseconds(),
 		Progress: r.Progress, Error: r.Error,
+	}
+	if r.Ended() {
+		out.Warning = cmp.Or(r.Details, r.Warning)
 	}
 	for _, result := range r.Results {
 		out.Size += result.Size
@@ -285,7 +300,7 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 	for _, o := range r.Request.Job.Outputs {
 		if live, whole := o.PublicPlaylists(); live != "" && !r.Ended() {
 			out.Files = append(out.Files, fileJSON{o.LivePlaylist, live})
-		} else if live != "" && !r.StartedAt.IsZero() {
+		} else if whole != "" && !r.StartedAt.IsZero() && !r.OfLinks() {
 			out.Files = append(out.Files, fileJSON{o.Path, whole})
 		}
 	}

@@ -23,8 +23,8 @@ var roomService = map[string]method{
 	"ListRooms":           rpc(func(g *token.Grant, _ *livekit.ListRoomsRequest) bool { return g.RoomList }, listRooms),
 	"DeleteRoom":          auditedRPC(audit.RoomDelete, auditRoom, mayCreate[*livekit.DeleteRoomRequest], deleteRoom),
 	"UpdateRoomMetadata":  auditedRPC(audit.RoomUpdate, auditRoom, isAdmin[*livekit.UpdateRoomMetadataRequest], updateRoomMetadata),
-	"ListParticipants":    rpc(isAdmin[*livekit.ListParticipantsRequest], listParticipants),
-	"GetParticipant":      rpc(isAdmin[*livekit.RoomParticipantIdentity], getParticipant),
+	"ListParticipants":    auditedRPC(audit.ParticipantRead, auditRoom, isAdmin[*livekit.ListParticipantsRequest], listParticipants),
+	"GetParticipant":      auditedRPC(audit.ParticipantRead, auditParticipant, isAdmin[*livekit.RoomParticipantIdentity], getParticipant),
 	"RemoveParticipant":   auditedRPC(audit.ParticipantRemove, auditRemoval, isAdmin[*livekit.RoomParticipantIdentity], removeParticipant),
 	"UpdateParticipant":   auditedRPC(audit.ParticipantUpdate, auditUpdate, isAdmin[*livekit.UpdateParticipantRequest], updateParticipant),
 	"MutePublishedTrack":  auditedRPC(audit.SourceMute, auditMute, isAdmin[*livekit.MuteRoomTrackRequest], mutePublishedTrack),
@@ -241,6 +241,9 @@ func updateParticipant(ctx context.Context, rooms Rooms, in mesh.Project, m *liv
 	}
 	if err := checkLimits(m.Name, m.Metadata, m.Attributes); err != nil {
 		return nil, invalidArgument(err)
+	}
+	if m.Attributes[mesh.ConsentAttribute] != "" {
+		m.Attributes[mesh.ConsentByAttribute] = actorOf(ctx)
 	}
 	p, err := rooms.UpdateParticipant(ctx, room, id, ParticipantUpdate{
 		Name: m.Name, Metadata: m.Metadata, Attributes: m.Attributes, Permission: permissionFromProto(m.Permission),

@@ -180,7 +180,7 @@ func TestReadsOfSessionsAreAudited(t *testing.T) {
 		}
 		poll()
 		require.Equal(t, want, lines())
-		time.Sleep(readsRepeatAfter - time.Second)
+		time.Sleep(10*time.Minute - time.Second)
 		poll()
 		require.Empty(t, lines())
 		time.Sleep(2 * time.Second)

@@ -2,33 +2,15 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/ratelimit"
 )
-
-// The console asks the same question every few seconds. The audit log has it once in readsRepeatAfter, for each address and outcome.
-const (
-	readsRepeatAfter = 10 * time.Minute
-	maxReadsKept     = 4096
-)
-
-// sessionRead identifies a question, its asker and its outcome.
-type sessionRead [sha256.Size]byte
-
-func newSessionReads() *ratelimit.Keyed[sessionRead] {
-	return ratelimit.NewKeyed[sessionRead](ratelimit.Per(1, readsRepeatAfter), maxReadsKept)
-}
 
 // isNewRead reports whether the audit log has not lately got the same question with the same entry.
 func (a *API) isNewRead(e *audit.Entry, question ...string) bool {
-	key := sha256.Sum256(fmt.Appendf(nil, "%q %q", []string{e.Actor, e.Project.String(), e.Address, e.Action, e.Outcome}, question))
-	return a.sessionReads.Allow(key, 1, time.Now())
+	return a.reads.IsNew(e, question...)
 }
 
 // foundKey is the key in a request's context of a *bool, which says that the request has found sessions.

@@ -107,7 +107,7 @@ func (a *API) twirp(w http.ResponseWriter, r *http.Request) {
 		if entry.Outcome = audit.OK; err != nil {
 			entry.Outcome = asTwirpError(err).Code
 		}
-		a.deps.Audit(entry)
+		a.audit(&entry)
 	}
 	if err == nil {
 		var b []byte
@@ -172,6 +172,7 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, entry *audit.Entry) (
 		return nil, false, errUnimplemented
 	}
 	ctx := context.WithValue(a.withSigner(r.Context(), claims), signedKey{}, claims.NotBefore)
+	ctx = context.WithValue(ctx, actorKey{}, entry.Actor)
 	out, err = do.serve(ctx, a.deps.Rooms, claims, func(m proto.Message) error {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxTwirpRequest))
 		if err != nil {

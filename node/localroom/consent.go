@@ -2,6 +2,7 @@ package localroom
 
 import (
 	"maps"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,7 +24,8 @@ type recordingState struct {
 	active bool               // a participant on any node has the permission Recorder
 	policy mesh.ConsentPolicy // the strictest of theirs; empty if none of them is a node's own recorder
 
-	broadcast bool // one of them announces a link to watch
+	broadcast bool // one of them is that of a link to watch
+	stored    bool // one of them is not
 }
 
 // consent is what a client was told of a recording.
@@ -49,7 +51,8 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 		if policy.Strictness() > now.policy.Strictness() {
 			now.policy = policy
 		}
-		now.broadcast = now.broadcast || policy != "" && strings.HasPrefix(string(p.Identity), mesh.BroadcastPrefix)
+		ofLink := policy != "" && strings.HasPrefix(string(p.Identity), mesh.BroadcastPrefix)
+		now.broadcast, now.stored = now.broadcast || ofLink, now.stored || !ofLink
 	}
 	r.wakeRecordersFor(changed)
 	if now == r.recording {
@@ -69,7 +72,7 @@ func (r *Room) reconcileRecording(changed ...mesh.Participant) {
 	}
 }
 
-// noteRecording sets mesh.RecordingAttribute and mesh.BroadcastAttribute in the participant's record, and reports whether that changed it.
+// noteRecording sets the attributes that tell of a recording or a broadcast in the participant's record, and reports whether that changed it.
 func (s *seat) noteRecording() bool {
 	switch policy := s.room.recording.policy; {
 	case s.record.Permission.Recorder:
@@ -78,23 +81,32 @@ func (s *seat) noteRecording() bool {
 	case policy == "" || policy == s.consent.policy || s.who.Recorded(policy):
 		s.consent.policy = policy
 	}
-	broadcast := ""
+	var broadcast, recorded string
 	if s.room.recording.broadcast && s.consent.policy != "" {
-		broadcast = "true"
+		broadcast, recorded = "true", strconv.FormatBool(s.room.recording.stored)
 	}
-	if s.record.Attributes[mesh.RecordingAttribute] == string(s.consent.policy) && s.record.Attributes[mesh.BroadcastAttribute] == broadcast {
-		return false
+	notices := [...]struct{ key, value string }{
+		{mesh.RecordingAttribute, string(s.consent.policy)},
+		{mesh.BroadcastAttribute, broadcast},
+		{mesh.RecordedAttribute, recorded},
 	}
-	attributes := map[string]string{}
-	maps.Copy(attributes, s.record.Attributes)
-	if attributes[mesh.RecordingAttribute] = string(s.consent.policy); s.consent.policy == "" {
-		delete(attributes, mesh.RecordingAttribute)
+	var attributes map[string]string // nil while none differs
+	for _, n := range notices {
+		if s.record.Attributes[n.key] == n.value {
+			continue
+		}
+		if attributes == nil {
+			attributes = map[string]string{}
+			maps.Copy(attributes, s.record.Attributes)
+		}
+		if attributes[n.key] = n.value; n.value == "" {
+			delete(attributes, n.key)
+		}
 	}
-	if attributes[mesh.BroadcastAttribute] = broadcast; broadcast == "" {
-		delete(attributes, mesh.BroadcastAttribute)
+	if attributes != nil {
+		s.record.Attributes = attributes
 	}
-	s.record.Attributes = attributes
-	return true
+	return attributes != nil
 }
 
 // noteAnswer handles an answer that the participant has just given. One from an earlier visit does not remove it.
@@ -104,11 +116,45 @@ func (s *seat) noteAnswer(answer string) {
 	}
 }
 
+// markAnswerOfToken notes a backend as the author of an answer that came in its token.
+func (s *seat) markAnswerOfToken() {
+	c, attributes := s.req.Claims, s.record.Attributes
+	delete(attributes, mesh.ConsentByAttribute)
+	switch answer := attributes[mesh.ConsentAttribute]; {
+	case answer == "" || answer != c.Attributes[mesh.ConsentAttribute]: // There is none, or the client has stated it.
+	case c.Renewed() && c.Attributes[mesh.ConsentByAttribute] != "":
+		attributes[mesh.ConsentByAttribute] = c.Attributes[mesh.ConsentByAttribute]
+	case !c.Renewed() && c.Guest == "":
+		attributes[mesh.ConsentByAttribute] = "key:" + c.APIKey
+	}
+}
+
+// withAuthor returns a change of attributes in which mesh.ConsentByAttribute changes with the answer, and only with it.
+// It is cleared unless the change is trusted to name a backend.
+func withAuthor(change map[string]string, trusted bool) map[string]string {
+	answer, answers := change[mesh.ConsentAttribute]
+	by, names := change[mesh.ConsentByAttribute]
+	if !answers && !names {
+		return change
+	}
+	change = maps.Clone(change)
+	switch {
+	case !answers:
+		delete(change, mesh.ConsentByAttribute)
+	case trusted && answer != "":
+		change[mesh.ConsentByAttribute] = by
+	default:
+		change[mesh.ConsentByAttribute] = ""
+	}
+	return change
+}
+
 // dropAgreement removes a "yes" from attributes that pass from one session to the next, unless the session came with it in given. An agreement
 // belongs to the session in which it was given. A refusal stays.
 func dropAgreement(attributes, given map[string]string) {
 	if attributes[mesh.ConsentAttribute] == mesh.ConsentYes && given[mesh.ConsentAttribute] != mesh.ConsentYes {
 		delete(attributes, mesh.ConsentAttribute)
+		delete(attributes, mesh.ConsentByAttribute)
 	}
 }
 

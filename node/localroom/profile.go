@@ -55,6 +55,7 @@ func (s *seat) updateOwnProfile(c directory.Change) bool {
 	if !s.record.Permission.CanUpdateMetadata && !s.needsNoGrant(c) {
 		return false
 	}
+	c.Attributes = withAuthor(c.Attributes, false)
 	s.changeProfile(c)
 	s.publish()
 	return true
@@ -93,7 +94,7 @@ func (s *seat) changeProfile(c directory.Change) {
 	if merged == nil {
 		merged = map[string]string{}
 	}
-	for k, v := range c.Attributes {
+	for k, v := range withAuthor(c.Attributes, true) {
 		if v == "" {
 			delete(merged, k)
 		} else {
@@ -143,7 +144,7 @@ func (s *Session) applyProfile(p mesh.Participant) {
 			stated[k] = v
 		}
 	}
-	c := directory.Change{Attributes: stated}
+	c := directory.Change{Attributes: withAuthor(stated, false)}
 	if s.req.Metadata != s.req.Claims.Metadata {
 		c.Metadata = &s.req.Metadata
 	}
@@ -173,6 +174,7 @@ func (s *Session) nextClaims() token.Claims {
 	}
 	delete(attributes, mesh.RecordingAttribute)
 	delete(attributes, mesh.BroadcastAttribute)
+	delete(attributes, mesh.RecordedAttribute)
 	delete(attributes, mesh.GuestAttribute)
 	dropAgreement(attributes, s.req.Claims.Attributes)
 	claims := s.req.Claims.WithProfile(s.record.Name, s.record.Metadata, attributes)

@@ -18,6 +18,7 @@ type Broadcast struct {
 	records []mesh.Participant // of an update, which a device that rings gets without the regions
 	rings   bool               // one of them is such a device
 	convert func(*Config) []*livekit.SignalResponse
+	public  func() *Broadcast // returns what the viewers of a link get instead; nil: the same
 
 	once     sync.Once
 	messages []*sharedMessage
@@ -31,14 +32,20 @@ func BroadcastUpdate(ps []mesh.Participant) *Broadcast {
 	return &Broadcast{
 		records: ps, rings: slices.ContainsFunc(ps, func(p mesh.Participant) bool { return p.Ringing() }),
 		convert: func(*Config) []*livekit.SignalResponse { return updates(ps) },
+		public:  sync.OnceValue(func() *Broadcast { return BroadcastUpdate(publicRecords(ps)) }),
 	}
 }
 
 // BroadcastRoomUpdate is Conn.SendRoomUpdate for many clients.
 func BroadcastRoomUpdate(r mesh.Room, counts RoomCounts) *Broadcast {
-	return &Broadcast{convert: func(cfg *Config) []*livekit.SignalResponse {
+	b := &Broadcast{convert: func(cfg *Config) []*livekit.SignalResponse {
 		return []*livekit.SignalResponse{cfg.roomUpdate(&r, counts)}
 	}}
+	if public := r; r.Metadata != "" {
+		public.Metadata = ""
+		b.public = sync.OnceValue(func() *Broadcast { return BroadcastRoomUpdate(public, counts) })
+	}
+	return b
 }
 
 // BroadcastSpeakers is Conn.SendSpeakers for many clients.
@@ -53,6 +60,9 @@ func BroadcastConnectionQuality(list []ConnectionQuality) *Broadcast {
 
 // Send sends a broadcast to this client.
 func (c *Conn) Send(b *Broadcast) {
+	if c.viewer && b.public != nil {
+		b = b.public()
+	}
 	if b.records != nil && (b.rings || c.regions.active() || c.publishable.narrows(b)) {
 		c.SendUpdate(b.records)
 		return
@@ -70,13 +80,16 @@ func (c *Conn) Send(b *Broadcast) {
 // Roster is a list of participants for the JoinResponses of many clients. Like a Broadcast it is encoded and compressed once.
 type Roster struct {
 	records []mesh.Participant
+	public  func() *Roster // returns that for the viewers of a link
 
 	once   sync.Once
 	others *sharedMessage // a JoinResponse with only that list
 }
 
 // NewRoster returns a roster of records that must not be changed afterwards.
-func NewRoster(ps []mesh.Participant) *Roster { return &Roster{records: ps} }
+func NewRoster(ps []mesh.Participant) *Roster {
+	return &Roster{records: ps, public: sync.OnceValue(func() *Roster { return NewRoster(publicRecords(ps)) })}
+}
 
 func (r *Roster) message() *sharedMessage {
 	r.once.Do(func() {

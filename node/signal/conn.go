@@ -59,6 +59,7 @@ type Conn struct {
 	pace         pace
 	regions      regionScreen
 	publishable  publishable
+	viewer       bool         // the client watches by a link
 	lossyUntil   atomic.Int64 // the link counts as lossy until then, in Unix nanoseconds
 	wake         chan struct{}
 	ctx          context.Context // ends when the socket has to be closed at once
@@ -77,6 +78,7 @@ type Conn struct {
 // newConn starts the writer and the keepalive of an upgraded connection. The caller runs the reader.
 func newConn(cfg *Config, m *metrics, guard *lossGuard, ws *websocket.Conn, raw *socket, req *JoinRequest) *Conn {
 	c := &Conn{cfg: cfg, pace: newPace(cfg), m: m, guard: guard, ws: ws, raw: raw, pingInterval: cfg.pingInterval(req.Client.SDK), wake: make(chan struct{}, 1)}
+	c.viewer = req.watches()
 	c.publishable = newPublishable(req.Identity, cfg.codecs(req.Room.Project()))
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wg.Go(c.writeLoop)

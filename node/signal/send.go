@@ -20,6 +20,9 @@ const maxRosterBytes = 12 << 20
 // SendJoin sends the JoinResponse, and then the records that do not fit into it. It must be the first message to a
 // client that joined.
 func (c *Conn) SendJoin(r JoinResponse) {
+	if c.viewer {
+		r = publicJoin(r)
+	}
 	info := c.cfg.serverInfo()
 	c.regions.pass([]mesh.Participant{r.Participant}) // notes whether it rings
 	c.patient.Store(r.Patient && c.cfg.PatientPingTimeout > c.pingInterval+c.cfg.QuietInterval)
@@ -68,6 +71,9 @@ func (c *Conn) SendReconnect(r ReconnectResponse) {
 
 // SendUpdate sends changed records of participants, which may include the client's own. Long lists are split over several messages.
 func (c *Conn) SendUpdate(ps []mesh.Participant) {
+	if c.viewer {
+		ps = publicRecords(ps)
+	}
 	for _, msg := range updates(c.publishable.narrow(c.regions.pass(ps)...)) {
 		c.send(msg)
 	}
@@ -135,7 +141,12 @@ func (c *Conn) SendMute(id mesh.SourceID, muted bool) {
 }
 
 // SendRoomUpdate sends the changed record of the room.
-func (c *Conn) SendRoomUpdate(r mesh.Room, counts RoomCounts) { c.send(c.cfg.roomUpdate(&r, counts)) }
+func (c *Conn) SendRoomUpdate(r mesh.Room, counts RoomCounts) {
+	if c.viewer {
+		r.Metadata = ""
+	}
+	c.send(c.cfg.roomUpdate(&r, counts))
+}
 
 func (c *Config) roomUpdate(r *mesh.Room, counts RoomCounts) *livekit.SignalResponse {
 	return &livekit.SignalResponse{Message: &livekit.SignalResponse_RoomUpdate{RoomUpdate: &livekit.RoomUpdate{Room: c.room(r, counts)}}}

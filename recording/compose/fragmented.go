@@ -58,6 +58,7 @@ func (o *output) fragmented(ctx context.Context) error {
 	var publisher *hls.Publisher
 	err := patiently(ctx, func() (err error) {
 		place := hls.Place{Store: o.store, OwnDisk: job.OwnDisk && o.Store == nil, Directory: o.Directory, Live: o.LivePlaylist, Whole: o.Path}
+		place.LiveOnly = o.LiveOnly
 		publisher, err = hls.Claim(ctx, place, stream, hls.Owner{Leg: max(1, job.Leg), Node: job.Node})
 		return err
 	})
@@ -182,10 +183,13 @@ func (r *run) poll() time.Duration {
 }
 
 // PublicPlaylists returns the URLs of the multivariant playlists of an output with a PublicURL, or else "". The whole one exists once the
-// recording has ended.
+// recording has ended, and never with LiveOnly.
 func (o Output) PublicPlaylists() (live, whole string) {
 	if o.PublicURL == "" {
 		return "", ""
+	}
+	if o.LiveOnly {
+		return o.PublicURL + "/" + hls.Live, ""
 	}
 	return o.PublicURL + "/" + hls.Live, o.PublicURL + "/" + hls.Whole
 }

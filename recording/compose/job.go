@@ -167,6 +167,7 @@ type Output struct {
 	// Directory has the files of FragmentedHLS, and no others. Path and LivePlaylist get copies of its multivariant playlists.
 	Directory string `json:"directory,omitempty"`
 	PublicURL string `json:"public_url,omitempty"` // of Directory, for the caller
+	LiveOnly  bool   `json:"live_only,omitempty"`  // FragmentedHLS: only the latest segments are kept
 
 	Source string `json:"source,omitempty"` // Original: the ID of the source; "": the first that was recorded
 }

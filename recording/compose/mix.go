@@ -26,9 +26,9 @@ func (p *pass) mix(ctx context.Context, lanes []*lane) error {
 	}
 	block, pcm := make([]float32, 2*blockSamples), []byte(nil)
 	for position := toSamples(max(0, p.from-stretch)); ; position += blockSamples {
-		t := fromSamples(position)
+		t, chosen := fromSamples(position), p.plan.Load()
 		if len(lanes) > 0 {
-			p.chooseAudioSources(ctx, sources, p.plan.Load(), t)
+			p.chooseAudioSources(ctx, sources, chosen, t)
 		}
 		plan, err := p.reach(ctx, t)
 		if err != nil {
@@ -37,6 +37,9 @@ func (p *pass) mix(ctx context.Context, lanes []*lane) error {
 		if plan == nil {
 			closeInputs(lanes)
 			return nil
+		}
+		if plan != chosen && len(lanes) > 0 { // A file may have taken over from another meanwhile.
+			p.chooseAudioSources(ctx, sources, plan, t)
 		}
 		if p.work != nil && t%stretch == 0 {
 			data, _ := json.Marshal(mark{p.digestAt(plan, t), m}) // its numbers are finite

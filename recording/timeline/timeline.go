@@ -45,7 +45,7 @@ const (
 	Joined    Type = "joined"     // Identity, Name, Audience, Plain; repeated in each leg, and when they change
 	Left      Type = "left"       // Identity
 	Consent   Type = "consent"    // Identity, Answer, Policy
-	File      Type = "file"       // a media file begins: File, Identity, Source, Kind, Codec, Encrypted, Channel
+	File      Type = "file"       // a media file begins: File, Identity, Source, Kind, Codec, Encrypted, Channel, Lead
 	FileEnded Type = "file_ended" // File
 	Muted     Type = "muted"      // Identity, Source, Kind
 	Unmuted   Type = "unmuted"    // Identity, Source, Kind
@@ -106,6 +106,7 @@ type Event struct {
 	Codec     string  `json:"codec,omitempty"`     // media type: "video/VP8", "audio/opus"
 	Encrypted bool    `json:"encrypted,omitempty"` // the frames are encrypted end to end
 	Channel   Channel `json:"channel,omitempty"`
+	Lead      int64   `json:"lead,omitempty"` // for so long the source's former file has the same media, and is played
 
 	Until  int64  `json:"until,omitempty"`
 	Reason string `json:"reason,omitempty"`

@@ -31,10 +31,11 @@ type entry struct {
 
 // question is what a node asks a link's home.
 type question struct {
-	Link    *Link         // as the node knows it, so that a home needs no database
-	Egress  string        `json:",omitempty"` // from the latest answer, so that a new home can stop it
-	Take    mesh.Identity `json:",omitempty"` // wants a place
-	Reports []uint32      `json:",omitempty"`
+	Link      *Link         // as the node knows it, so that a home needs no database
+	Egress    string        `json:",omitempty"` // from the latest answer, so that a new home can stop it
+	Recording string        `json:",omitempty"` // likewise
+	Take      mesh.Identity `json:",omitempty"` // wants a place
+	Reports   []uint32      `json:",omitempty"`
 }
 
 type answer struct {
@@ -166,7 +167,7 @@ func (s *Service) refreshLocked(e *entry) {
 func (s *Service) ask(ctx context.Context, e *entry, q question) (*answer, error) {
 	s.mu.Lock()
 	if q.Link = e.link; e.status != nil {
-		q.Egress = e.status.Egress
+		q.Egress, q.Recording = e.status.Egress, e.status.Recording
 	}
 	s.mu.Unlock()
 	home := s.homeOf(q.Link)

@@ -12,7 +12,7 @@
 // The home enters the room as a recorder that takes no media. That tells everybody in it, under the room's consent policy, and viewers get only the
 // sources of those who may be recorded. The station gives out places for WebRTC: a place is a viewer in the room's roster, or a reservation for one
 // (places.go). HLS runs while half of the places are taken or a viewer wants it. Viewers of HLS reach a CDN and not the nodes, so a sample of them
-// reports (audience.go).
+// reports (audience.go). Nothing of HLS is kept. A link that is to keep a copy starts an ordinary recording (copy.go).
 //
 // # When nodes fail
 //
@@ -26,7 +26,8 @@
 //
 // # Goroutines
 //
-// Run, one for each link whose status is being fetched, and three for each station: they follow the room, the link and the egress.
+// Run, one for each link whose status is being fetched, and up to four for each station: they follow the room, the link,
+// HLS and the copy.
 //
 // # Units and limits
 //

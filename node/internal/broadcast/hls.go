@@ -40,7 +40,7 @@ func (st *station) followHLS(ctx context.Context) {
 		case wanted && sc.told && sc.live:
 			e, pause = st.startHLS(asking, e, &retries)
 		case wanted && attended, sc.shared && e.id != "":
-		case e.id == "" || st.deps.Rooms.StopHLS(asking, st.room, e.id) == nil:
+		case e.id == "" || st.deps.Rooms.Stop(asking, st.room, e.id) == nil:
 			e = egress{}
 		}
 		cancel()
@@ -78,20 +78,29 @@ func (st *station) startHLS(ctx context.Context, before egress, retries *wait.Ba
 	return e, pause
 }
 
-// endHLS tries until the egress has stopped, since whoever has its URL can watch until then. Other links of the room start one with a new URL.
-func (st *station) endHLS() {
+// endEgresses stops HLS and the copy. Other links of the room start HLS with a new URL.
+func (st *station) endEgresses() {
 	st.lock.Lock()
-	id := st.hls.id
+	hls, kept, alone := st.hls.id, st.copy.id, st.link.ended(time.Now()) && st.scene.people && !st.scene.shared
 	st.lock.Unlock()
 	ctx, cancel := context.WithTimeout(st.ctx, 4*hlsTimeout)
 	defer cancel()
+	if hls == "" && alone { // A station that has failed may have left it running.
+		hls = st.deps.Rooms.RunningHLS(ctx, st.room)
+	}
+	st.stopEgress(ctx, hls)
+	st.stopEgress(ctx, kept)
+}
+
+// stopEgress tries until the egress has stopped, since whoever has the URL of HLS can watch until then.
+func (st *station) stopEgress(ctx context.Context, id string) {
 	for retries := (wait.Backoff{Min: time.Second, Max: hlsTimeout}); id != ""; {
-		err := st.deps.Rooms.StopHLS(ctx, st.room, id)
+		err := st.deps.Rooms.Stop(ctx, st.room, id)
 		if err == nil {
 			return
 		}
 		if !retries.Wait(ctx) {
-			st.log.Warn("HLS of a broadcast not stopped", "room", st.room, "recording", id, "err", err)
+			st.log.Warn("egress of a broadcast not stopped", "room", st.room, "recording", id, "err", err)
 			return
 		}
 	}

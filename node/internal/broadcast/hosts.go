@@ -15,8 +15,11 @@ import (
 
 // This file has the requests of hosts, who are known to have the right to the room.
 
-// protocol is the mesh.Protocol from which nodes know viewers.
-const protocol = 2
+// The values of mesh.Protocol from which nodes know viewers, and Link.Record.
+const (
+	protocol       = 2
+	recordProtocol = 3
+)
 
 // Create makes a link. The room need not be open.
 func (s *Service) Create(ctx context.Context, room mesh.RoomName, t Terms) (*Status, error) {
@@ -27,6 +30,10 @@ func (s *Service) Create(ctx context.Context, room mesh.RoomName, t Terms) (*Sta
 	for _, m := range s.deps.Cluster.Members() {
 		if m.Protocol < protocol { // It would let in any number of viewers, and give them everybody's media.
 			return nil, httpapi.Coded(http.StatusConflict, "not_upgraded", "node "+string(m.ID)+" has a release without broadcasts", "upgrade all nodes")
+		}
+		if l.Record && m.Protocol < recordProtocol {
+			text := "node " + string(m.ID) + " has a release whose links cannot record"
+			return nil, httpapi.Coded(http.StatusConflict, "not_upgraded", text, "upgrade all nodes, or start a recording yourself")
 		}
 	}
 	if s.deps.Rooms.HasKeys(ctx, room) {

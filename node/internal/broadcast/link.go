@@ -59,6 +59,7 @@ type Link struct {
 	Title         string
 	Viewers       int  // by WebRTC, at most
 	EndEncryption bool // A call's devices may be told to stop encrypting.
+	Record        bool `json:",omitempty"` // What is broadcast is kept as a recording.
 	Version       int64
 	CreatedAt     time.Time
 	ExpiresAt     time.Time
@@ -107,13 +108,14 @@ type Terms struct {
 	Viewers       *int   `json:"webrtc_viewers"`
 	ExpiresInS    *int64 `json:"expires_in_s"`
 	EndEncryption bool   `json:"end_encryption"`
+	Record        bool   `json:"record"`
 }
 
 // link returns the link of these terms.
 func (t *Terms) link(room mesh.RoomName, code string, now time.Time) (*Link, error) {
 	l := &Link{
 		ID: idOf(code), Code: code, Room: room, Title: t.Title, Viewers: defaultViewers, EndEncryption: t.EndEncryption, Version: 1,
-		CreatedAt: now, ExpiresAt: now.Add(defaultLife),
+		CreatedAt: now, ExpiresAt: now.Add(defaultLife), Record: t.Record,
 	}
 	if t.Viewers != nil {
 		l.Viewers = *t.Viewers
@@ -146,6 +148,9 @@ type Status struct {
 	WebRTC  int                 `json:",omitempty"` // viewers in the room
 	Regions map[mesh.Region]int `json:",omitempty"` // of their edges
 	Free    bool                `json:",omitempty"` // a viewer would get a place
+
+	Recording        string `json:",omitempty"` // ID of the copy that is kept
+	RecordingProblem string `json:",omitempty"` // why it has not begun
 
 	Egress     string `json:",omitempty"` // ID
 	Playlist   string `json:",omitempty"` // a URL, or a path at any node; empty unless HLS runs

@@ -29,8 +29,12 @@ type Rooms interface {
 	StartHLS(context.Context, mesh.RoomName) (HLS, error)
 	// HLSFailure returns why an egress has failed, or "".
 	HLSFailure(ctx context.Context, room mesh.RoomName, egress string) string
-	// StopHLS stops an egress, unless it has ended.
-	StopHLS(ctx context.Context, room mesh.RoomName, egress string) error
+	// RunningHLS returns the ID of the live egress of a room, or "".
+	RunningHLS(context.Context, mesh.RoomName) string
+	// Record finds or starts the recording that keeps what a link broadcasts, and returns its ID.
+	Record(ctx context.Context, room mesh.RoomName, link string) (egress string, _ error)
+	// Stop stops an egress, unless it has ended.
+	Stop(ctx context.Context, room mesh.RoomName, egress string) error
 }
 
 // HLS is a live egress.

@@ -24,6 +24,7 @@ type station struct {
 	ready   chan struct{} // closed once it has seen the roster and the link
 	wakeHLS chan struct{}
 	notice  Notice // nil unless the room is told; belongs to followRoom
+	notices int    // how often it has been; belongs to followRoom
 
 	lock       sync.Mutex
 	link       *Link // This field and those below are guarded by lock.
@@ -34,6 +35,7 @@ type station struct {
 	wantedAt   time.Time // when HLS was last wanted
 	attendedAt time.Time // when somebody was last in the room
 	hls        egress
+	copy       keptCopy
 }
 
 // scene is what a roster means for a link.
@@ -46,7 +48,8 @@ type scene struct {
 	viewers   map[mesh.Identity]viewer
 	regions   map[mesh.Region]int
 
-	told    bool // set by the station, as is problem
+	told    bool // set by the station, as are the fields below
+	notices int
 	problem string
 }
 
@@ -82,7 +85,7 @@ func (s *Service) answer(ctx context.Context, _ mesh.NodeID, q *question) (*answ
 	st := s.stations[l.ID]
 	if st == nil {
 		st = &station{Service: s, room: l.Room, link: l, askedAt: time.Now(), ready: make(chan struct{}), wakeHLS: make(chan struct{}, 1)}
-		if st.hls.id = q.Egress; q.Egress != "" { // Its viewers have yet to report here.
+		if st.hls.id, st.copy.id = q.Egress, q.Recording; q.Egress != "" { // Its viewers have yet to report here.
 			st.wantedAt, st.attendedAt = st.askedAt, st.askedAt
 		}
 		if !s.goLocked(st.run) {
@@ -126,6 +129,7 @@ func (st *station) reply(l *Link, q *question, now time.Time) *answer {
 	a.Status = Status{
 		Link: l, State: state, Problem: st.scene.problem, WebRTC: len(st.places.present), Regions: st.scene.regions, Free: state == Live && st.places.taken < l.Viewers,
 		Egress: st.hls.id, Playlist: st.hls.playlist, HLSProblem: st.hls.problem, HLS: st.audience.size(), Sample: st.audience.sample(),
+		Recording: st.copy.id, RecordingProblem: st.copy.problem,
 	}
 	return a
 }
@@ -150,12 +154,15 @@ func (st *station) run() {
 		}
 	})
 	wg.Go(func() { st.followHLS(ctx) })
+	if st.current().Record {
+		wg.Go(func() { st.followCopy(ctx) })
+	}
 	moved := st.followRoom(ctx)
 	cancel()
 	wg.Wait()
 	l := st.current()
 	if !moved && st.ctx.Err() == nil { // A node that stops leaves the egress to the next home.
-		st.endHLS()
+		st.endEgresses()
 	}
 	if st.notice != nil {
 		st.notice.Leave()
@@ -170,13 +177,14 @@ func (st *station) run() {
 func (st *station) followRoom(ctx context.Context) (moved bool) {
 	for {
 		st.lock.Lock()
-		l, running, idle, watched := st.link, st.hls.id, time.Since(st.askedAt) > idleAfter, len(st.places.present) > 0
+		q := &question{Link: st.link, Egress: st.hls.id, Recording: st.copy.id}
+		l, idle, watched := st.link, time.Since(st.askedAt) > idleAfter, len(st.places.present) > 0
 		st.lock.Unlock()
 		if l.ended(time.Now()) && !watched || idle && st.notice == nil {
 			return false
 		}
 		if home := st.homeOf(l); home != "" && home != st.deps.Cluster.Self() {
-			if _, err := st.asks.Call(ctx, home, &question{Link: l, Egress: running}); err == nil { // Its notice has replaced this one.
+			if _, err := st.asks.Call(ctx, home, q); err == nil { // Its notice has replaced this one.
 				return true
 			}
 		}
@@ -218,7 +226,7 @@ func (st *station) lookIntoRoom(ctx context.Context) {
 	} else if err := st.tell(ctx, l, &sc); err != nil {
 		sc.problem = err.Error()
 	}
-	sc.told = st.notice != nil
+	sc.told, sc.notices = st.notice != nil, st.notices
 	st.lock.Lock()
 	if sc.live && !st.scene.live {
 		wait.Wake(st.wakeHLS)
@@ -252,6 +260,7 @@ func (st *station) tell(ctx context.Context, l *Link, sc *scene) (err error) {
 	case !keyed && sealed:
 		err = errors.New(errEncrypted.Text)
 	case st.notice == nil:
+		st.notices++
 		st.notice, err = st.deps.Rooms.Announce(ctx, st.room, mesh.Identity(l.ID))
 		return err
 	}

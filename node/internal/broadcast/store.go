@@ -92,8 +92,8 @@ func (q *query) execute(ctx context.Context, engine sqldb.Engine) ([]*Link, erro
 				return err
 			}
 			if inRoom < maxRoomLinks && inProject < maxProjectLinks {
-				s.Exec(`INSERT INTO broadcasts (`+columns+`) VALUES `+sqldb.List(10)+` ON CONFLICT (id) DO NOTHING`, l.ID, project, []byte(l.Room.Local()),
-					l.Code, l.Title, l.Viewers, l.EndEncryption, l.Version, sqldb.Millis(l.CreatedAt), sqldb.Millis(l.ExpiresAt))
+				s.Exec(`INSERT INTO broadcasts (`+columns+`) VALUES `+sqldb.List(11)+` ON CONFLICT (id) DO NOTHING`, l.ID, project, []byte(l.Room.Local()),
+					l.Code, l.Title, l.Viewers, l.EndEncryption, l.Version, sqldb.Millis(l.CreatedAt), sqldb.Millis(l.ExpiresAt), l.Record)
 			}
 		case q.Change != nil:
 			s.Exec(`UPDATE broadcasts SET title = coalesce(?, title), webrtc_viewers = coalesce(?, webrtc_viewers), version = version + 1 WHERE `+own.Text(),
@@ -113,7 +113,7 @@ func (q *query) execute(ctx context.Context, engine sqldb.Engine) ([]*Link, erro
 	return *links, nil
 }
 
-const columns = `id, project, room, code, title, webrtc_viewers, end_encryption, version, created_at, expires_at`
+const columns = `id, project, room, code, title, webrtc_viewers, end_encryption, version, created_at, expires_at, record`
 
 func read(s *sqldb.Session, where sqldb.Where, into *[]*Link) {
 	var row Link
@@ -121,7 +121,7 @@ func read(s *sqldb.Session, where sqldb.Where, into *[]*Link) {
 	var room []byte
 	var created, expires int64
 	s.Each(`SELECT `+columns+` FROM broadcasts WHERE `+where.Text()+` ORDER BY created_at DESC, id`, where.Args,
-		[]any{&row.ID, &project, &room, &row.Code, &row.Title, &row.Viewers, &row.EndEncryption, &row.Version, &created, &expires}, func() error {
+		[]any{&row.ID, &project, &room, &row.Code, &row.Title, &row.Viewers, &row.EndEncryption, &row.Version, &created, &expires, &row.Record}, func() error {
 			l := row
 			l.Room, l.CreatedAt, l.ExpiresAt = mesh.Project(project).Room(string(room)), sqldb.TimeOf(created), sqldb.TimeOf(expires)
 			*into = append(*into, &l)

@@ -14,7 +14,7 @@ var (
 	participantsMetric = describe("meridian_project_participants", "Participants of a project on this node.")
 	connectedMetric    = describe("meridian_project_participant_seconds_total", "Time that the participants of a project have spent on this node.")
 	directMetric       = describe("meridian_project_direct_seconds_total", "Part of the participants' time in which they received their media on a direct path.")
-	bytesMetric        = describe("meridian_project_bytes_total", "Bytes of SRTP received from and sent to the clients of a project.", "direction")
+	bytesMetric        = describe("meridian_project_bytes_total", "Bytes of SRTP received from and sent to the clients of a project, and of its HLS and downloads.", "direction")
 	recordingsMetric   = describe("meridian_project_recordings_total", "Recordings of a project that this node has started.")
 	recordedMetric     = describe("meridian_project_recording_seconds_total", "Time that this node has recorded for a project.")
 	pushesMetric       = describe("meridian_project_pushes_total", "Push notifications of a project that a push service has accepted from this node.")

@@ -118,6 +118,11 @@ func (d *director) cues(legs [][]timeline.Event) (cues []cue) {
 		for k := range events {
 			e := &events[k]
 			cues, l.last = append(cues, cue{e, i}), max(l.last, millis(e.At))
+			if e.Type == timeline.File && e.Lead > 0 {
+				takeover := *e
+				takeover.At = (millis(e.At) + millis(e.Lead)).Milliseconds()
+				cues[len(cues)-1].Event = &takeover
+			}
 			if e.Type == timeline.Gap { // it lies before the leg that reports it
 				cues = append(cues, cue{&timeline.Event{At: millis(e.Until).Milliseconds(), Type: gapClosed}, i})
 			} else {
@@ -163,7 +168,7 @@ func (d *director) apply(c cue, now time.Duration) bool {
 			return false
 		}
 		d.closeFiles(l, now, func(f File) bool { return f.Identity == c.Identity && f.Source == c.Source })
-		f := File{c.File, d.person(c.Identity).identity, c.Source, c.Kind, c.Encrypted, now, c.Channel}
+		f := File{c.File, d.person(c.Identity).identity, c.Source, c.Kind, c.Encrypted, now - millis(c.Lead), c.Channel}
 		l.files, d.plan.Files, l.present[c.Identity] = append(l.files, f), append(d.plan.Files, f), true
 	case timeline.FileEnded:
 		d.closeFiles(l, now, func(f File) bool { return f.Name == c.File })

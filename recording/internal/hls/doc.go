@@ -5,6 +5,7 @@
 //	720p_RUN.mp4                   an initialization section
 //	720p_RUN_00012.m4s             a segment with video and audio, numbered by its time in the recording
 //	owner.json, state.json         who writes, and what has been published; they are not served
+//	state-NODE.json                the state of a node with a disk of its own, whose segments were copied here
 //
 // A run is the work of one composer. Its random name is in those of its files, so no name ever has other bytes. A successor writes owner.json,
 // which its predecessor reads before each change of the playlists, and goes on from state.json after a discontinuity. One that lacks the state,
@@ -12,7 +13,8 @@
 //
 // # Entry points
 //
-// Writing: Ladder, NewVideoTrack, NewAudioTrack, Claim and its Publisher. Serving: Cache, Warmer, CacheControl, Served, Newest, NextSequence, WithEnd.
+// Writing: Ladder, NewVideoTrack, NewAudioTrack, Claim and its Publisher; CopyName; Join.
+// Serving: Cache, Warmer, CacheControl, Served, Newest, NextSequence, WithEnd.
 //
 // # Goroutines
 //

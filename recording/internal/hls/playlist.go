@@ -13,6 +13,10 @@ import (
 // window is the number of segments in a sliding playlist.
 const window = 12
 
+// keptSegments is the number that a LiveOnly broadcast stores. One that has left a playlist has to stay available
+// for its own duration and that of the playlist (RFC 8216 §6.2.2).
+const keptSegments = 2*window + 1
+
 const (
 	header  = "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-INDEPENDENT-SEGMENTS\n"
 	endList = "#EXT-X-ENDLIST\n"

@@ -31,6 +31,8 @@ type Place struct {
 	Directory string
 	// Live and Whole are the paths of copies of the multivariant playlists; "": none.
 	Live, Whole string
+	// LiveOnly removes the segments that have left the sliding playlists, and stores no playlists of the whole broadcast.
+	LiveOnly bool
 }
 
 // Owner orders composers as their recording orders its legs. Of two with the same Leg and Node the later to claim wins.
@@ -50,7 +52,9 @@ type Publisher struct {
 	stream Stream
 	owner  Owner
 	state  state
-	begun  bool // state has this run
+	begun  bool   // state has this run
+	total  Totals // set by End
+	swept  int    // with LiveOnly, the segments before this index are removed
 }
 
 // Claim takes a broadcast over from its former composers. The error may be ErrSuperseded.
@@ -76,7 +80,7 @@ func (p *Publisher) Next() int { return p.state.next() }
 func (p *Publisher) Ended() bool { return p.state.Ended }
 
 // Totals returns how much is published.
-func (p *Publisher) Totals() Totals { return p.state.totals(p.stream.Segment) }
+func (p *Publisher) Totals() Totals { return cmp.Or(p.total, p.state.totals(p.stream.Segment)) }
 
 // Add publishes the next segment of the run, given the tracks of each rendition, and whether nobody publishes in it. It leaves out one that
 // a predecessor has published since Claim. The error may be ErrSuperseded.
@@ -119,8 +123,32 @@ func (p *Publisher) Add(ctx context.Context, index int, renditions [][]*Track, o
 	}
 	if err == nil {
 		p.state, p.begun = next, true
+		p.sweep(ctx)
 	}
 	return err
+}
+
+// sweep removes the old segments of a LiveOnly broadcast. What it fails to remove goes with the next segment.
+func (p *Publisher) sweep(ctx context.Context) {
+	if !p.place.LiveOnly {
+		return
+	}
+	var names []string
+	newer, swept := 0, p.swept
+	for _, r := range slices.Backward(p.state.Runs) {
+		old := r.First + r.Count - max(0, keptSegments-newer)
+		// A predecessor has swept all but its latest segments.
+		for index := max(r.First, p.swept, old-keptSegments); index < old; index++ {
+			for _, rendition := range p.stream.Renditions {
+				names = append(names, path.Join(p.place.Directory, segmentName(rendition.Name, r.ID, index)))
+			}
+			swept = max(swept, index+1)
+		}
+		newer += r.Count
+	}
+	if len(names) > 0 && p.place.Store.Remove(ctx, names...) == nil {
+		p.swept = swept
+	}
 }
 
 // End closes the sliding playlists, and stores those of the whole broadcast. The error may be ErrSuperseded.
@@ -134,17 +162,22 @@ func (p *Publisher) End(ctx context.Context) error {
 	if ended.Ended = true; len(ended.Runs) == 0 {
 		return errors.New("the recording has ended before its first segment")
 	}
-	if err := p.commit(ctx, &ended); err != nil {
+	if err := p.commit(ctx, &ended); err != nil || p.place.LiveOnly {
+		return err
+	}
+	all, err := p.withOtherDisks(ctx, ended)
+	if err != nil {
 		return err
 	}
 	playlists := map[string][]byte{}
 	for _, r := range p.stream.Renditions {
-		playlists[r.Name+wholeSuffix] = ended.whole(&p.stream, r.Name)
+		playlists[r.Name+wholeSuffix] = all.whole(&p.stream, r.Name)
 	}
+	p.total = all.totals(p.stream.Segment)
 	if err := p.putAll(ctx, playlists); err != nil {
 		return err
 	}
-	return errors.Join(p.putMultivariant(ctx, &ended, Live, p.place.Live), p.putMultivariant(ctx, &ended, Whole, p.place.Whole))
+	return errors.Join(p.putMultivariant(ctx, &ended, Live, p.place.Live), p.putMultivariant(ctx, &all, Whole, p.place.Whole))
 }
 
 // load reads what predecessors have published. A first segment of this run, whose Add has failed, is left for that to add again.
@@ -193,14 +226,14 @@ func (p *Publisher) putMultivariant(ctx context.Context, s *state, name, also st
 		return err
 	}
 	directory, _ := filepath.Rel(path.Dir(also), p.place.Directory) // of two relative paths
-	return p.place.Store.PutCached(ctx, also, bytes.NewReader(s.multivariant(&p.stream, filepath.ToSlash(directory), name == Whole)), CacheControl(name))
+	return p.place.Store.PutCached(ctx, also, bytes.NewReader(s.multivariant(&p.stream, filepath.ToSlash(directory), name == Whole)), CacheControl(name, false))
 }
 
 func (p *Publisher) putAll(ctx context.Context, files map[string][]byte) error {
 	var g errgroup.Group
 	for name, data := range files {
 		g.Go(func() error {
-			return p.place.Store.PutCached(ctx, path.Join(p.place.Directory, name), bytes.NewReader(data), CacheControl(name))
+			return p.place.Store.PutCached(ctx, path.Join(p.place.Directory, name), bytes.NewReader(data), CacheControl(name, p.place.LiveOnly))
 		})
 	}
 	return g.Wait()
