@@ -198,7 +198,7 @@ func (r *room) judgeAbsence(g *gap) {
 		r.reportPersonal(f)
 		return
 	case g.back == nil:
-		if !r.hadCompany(m, g.from) || m.lastStay().reason != session.ConnectionLost && g.length() < minOutage {
+		if m.lastStay().reason != session.ConnectionLost && g.length() < minOutage {
 			return
 		}
 		f.text = name + "'s connection was lost"

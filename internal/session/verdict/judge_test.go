@@ -121,9 +121,6 @@ func TestCleanCallsGetNoVerdict(t *testing.T) {
 			bob.ends(60, session.Replaced)
 			s.join("Bob", "a", 60)
 		}, nil},
-		{"the last one closes the tab", func(s *scene, _, bob, _ *actor) {
-			s.only(bob.silent(60, 80, "").ends(80, session.ConnectionLost))
-		}, nil},
 		{"signalling resumes while media goes on", func(_ *scene, _, bob, _ *actor) {
 			bob.event(60, session.Disconnected, "").event(63, session.Reconnected, "")
 		}, nil},
@@ -150,8 +147,8 @@ func TestMissingSamplesAreNoFault(t *testing.T) {
 	for i := range room {
 		room[i].Samples, room[i].Events = room[i].Samples[4:12], nil
 	}
-	if got := verdict.Judge(room); len(got) > 0 {
-		t.Errorf("got%s", describe(got))
+	if got := verdict.Judge(room); len(got) != 1 || got[0].From.Before(second(165)) {
+		t.Errorf("want only the end, got%s", describe(got))
 	}
 }
 
