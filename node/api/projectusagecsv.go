@@ -5,13 +5,21 @@ import (
 	"io"
 	"regexp"
 	"strconv"
+
+	"github.com/meridian-sfu/meridian/internal/audit"
 )
 
 // formulaStart matches what makes a spreadsheet compute a cell. In many countries a spreadsheet also begins a cell after a semicolon.
 var formulaStart = regexp.MustCompile(`(^|[;\n])([ "]*[-=+@\t\r])`)
 
-// asText puts an apostrophe before what would be a formula.
-func asText(cell string) string { return formulaStart.ReplaceAllString(cell, "$1'$2") }
+// betweenBreaks matches all but the control characters that CSV itself copes with.
+var betweenBreaks = regexp.MustCompile(`[^\t\r\n]+`)
+
+// asText puts an apostrophe before what would be a formula, and escapes what a terminal would interpret.
+func asText(cell string) string {
+	visible := func(text string) string { return string(audit.Visible([]byte(text))) }
+	return formulaStart.ReplaceAllString(betweenBreaks.ReplaceAllStringFunc(cell, visible), "$1'$2")
+}
 
 // WriteCSV writes the rows as RFC 4180 says, under the names that they have in JSON.
 func (u *ProjectUsage) WriteCSV(w io.Writer) error {

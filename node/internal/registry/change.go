@@ -38,7 +38,7 @@ func (r *Registry) Create(ctx context.Context, p *project.Project) (*project.Pro
 		if len(others) >= maxIDs {
 			return nil, explain(ownership.ErrTableFull)
 		}
-		if len(slices.DeleteFunc(slices.Clone(others), func(o *project.Project) bool { return o.State == project.Deleted })) >= project.Max {
+		if len(slices.DeleteFunc(slices.Clone(others), func(o *project.Project) bool { return o.State.Gone() })) >= project.Max {
 			return nil, fmt.Errorf("%w: a mesh has at most %d projects: delete one first", project.ErrConflict, project.Max)
 		}
 		next := p.Clone()

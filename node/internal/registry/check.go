@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
@@ -35,11 +36,11 @@ func (r *Registry) check(before, p *project.Project) error {
 	} else if p.State != project.Active && p.State != project.Suspended {
 		list.add("state: must be active or suspended, not %.40q", p.State)
 	}
-	list.checkName("name", p.Name)
+	list.checkName("name", p.Name, before.Name)
 	if hash, err := hex.DecodeString(p.AdminToken); p.AdminToken != "" && (err != nil || len(hash) != sha256.Size) {
 		list.add("admin_token: must be the hash of a token")
 	}
-	list.checkKeys(p)
+	list.checkKeys(before, p)
 	list.checkLimits(p.Limits)
 	if !reflect.DeepEqual(before.Settings, p.Settings) {
 		list.checkSettings(p)
@@ -63,9 +64,14 @@ func (r *Registry) check(before, p *project.Project) error {
 	return nil
 }
 
-func (list *problems) checkName(field, name string) {
-	if len(name) > maxNameBytes || !utf8.ValidString(name) {
+// checkName leaves a stored name alone, so that it blocks no other change.
+func (list *problems) checkName(field, name, stored string) {
+	switch {
+	case name == stored:
+	case len(name) > maxNameBytes || !utf8.ValidString(name):
 		list.add("%s: must be at most %d bytes of UTF-8", field, maxNameBytes)
+	case strings.ContainsFunc(name, unicode.IsControl):
+		list.add("%s: must not have control characters, such as a line break or an escape", field)
 	}
 }
 
@@ -73,7 +79,7 @@ func hasKey(p *project.Project, id string) bool {
 	return slices.ContainsFunc(p.Keys, func(k project.Key) bool { return k.ID == id })
 }
 
-func (list *problems) checkKeys(p *project.Project) {
+func (list *problems) checkKeys(before, p *project.Project) {
 	seen := map[string]bool{}
 	for i, key := range p.Keys {
 		if !token.IsMade(key.ID) || token.ProjectOf(key.ID) != p.ID || seen[key.ID] {
@@ -82,7 +88,11 @@ func (list *problems) checkKeys(p *project.Project) {
 		if len(key.Secret) < token.MinSecretLength {
 			list.add("keys[%d].secret: must have at least %d bytes", i, token.MinSecretLength)
 		}
-		list.checkName(fmt.Sprintf("keys[%d].name", i), key.Name)
+		var stored string
+		if at := slices.IndexFunc(before.Keys, func(k project.Key) bool { return k.ID == key.ID }); at >= 0 {
+			stored = before.Keys[at].Name
+		}
+		list.checkName(fmt.Sprintf("keys[%d].name", i), key.Name, stored)
 		seen[key.ID] = true
 	}
 }
