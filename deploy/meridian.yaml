@@ -164,7 +164,7 @@ recording:                   # docs/apps/recording.md; the same on all nodes
   composers:                 # at once on a node, and as many with live outputs; default: half the processors
   max_duration: 12h
   keep: 0                    # a recording's files after its end, such as 30d; 0: for ever
-  webhook_networks: []       # private networks in which the webhooks of an egress request, and the streams and buckets of further projects, may be
+  webhook_networks: []       # private networks in which the webhooks of an egress request, and its streams and buckets, may be
   hls:                       # live HLS for a CDN (docs/apps/hls.md)
     url: ""                  # the CDN's base URL; empty: that of the node which takes the request
     origin: node             # what the CDN fetches from: node, or bucket for that of storage

@@ -34,7 +34,8 @@ func TestOnlyTheDefaultProjectNamesPrivateAddresses(t *testing.T) {
 			bucketAt("http://" + host + "/s3"),
 		} {
 			outputs := []compose.Output{{Format: compose.MP4}, bucketAt(""), o}
-			require.Nil(t, s.checkAddresses(t.Context(), mesh.DefaultProject, outputs))
+			local := host == "127.0.0.1" || host == "0.0.0.0" || host == "[::1]"
+			require.Equal(t, local, s.checkAddresses(t.Context(), mesh.DefaultProject, outputs) != nil, host)
 			if problem := s.checkAddresses(t.Context(), shop, outputs); allowed {
 				require.Nil(t, problem, host)
 			} else {

@@ -3,6 +3,7 @@ package test
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,7 +44,10 @@ func TestEgressStreamsWithTheSDK(t *testing.T) {
 	await := func(key string) {
 		require.Eventually(t, func() bool { _, ok := seen.Load(key); return ok }, patience(t), 50*time.Millisecond, key)
 	}
-	nodes := startMeshWith(t, func(c *node.Config) { c.Media.Recording.Storage.Folder, c.Media.Recording.Composers = folder, 2 }, "us-east", "eu-west")
+	nodes := startMeshWith(t, func(c *node.Config) {
+		c.Media.Recording.Storage.Folder, c.Media.Recording.Composers = folder, 2
+		c.Media.Recording.WebhookNetworks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	}, "us-east", "eu-west")
 	egress := lksdk.NewEgressClient(nodes[1].http(), testKey, testSecret)
 	publications, _ := join(t, nodes[0], "r", "alice", personOptions{manual: true, silent: true}).bot(t)
 

@@ -4,27 +4,25 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"syscall"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
+	"github.com/meridian-sfu/meridian/internal/dialguard"
 )
 
 var errPrivate = errors.New("the push service resolves to an address that is not public")
 
 // newClient returns a client that speaks HTTP/2 where it can and follows no redirects. With onlyPublic it connects to public addresses only.
 func newClient(config *tls.Config, onlyPublic bool) *http.Client {
-	dialer := &net.Dialer{Timeout: 5 * time.Second}
+	var guard dialguard.Guard
 	if onlyPublic {
-		dialer.Control = func(_, address string, _ syscall.RawConn) error { return checkPublic(address) }
+		guard.Check = checkPublic
 	}
 	return &http.Client{
 		Transport: &http.Transport{
-			DialContext: dialer.DialContext, TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: 5 * time.Second,
+			DialContext: guard.Dial(5 * time.Second), TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: 5 * time.Second,
 			MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Hour, // Apple asks to keep connections open
 			HTTP2: &http.HTTP2Config{SendPingTimeout: time.Minute, PingTimeout: 5 * time.Second},
 		},
@@ -33,9 +31,8 @@ func newClient(config *tls.Config, onlyPublic bool) *http.Client {
 	}
 }
 
-func checkPublic(address string) error {
-	at, err := netip.ParseAddrPort(address)
-	if err != nil || !mesh.IsPublic(mesh.PlainAddr(at.Addr())) {
+func checkPublic(to netip.AddrPort) error {
+	if !(dialguard.Policy{}).Allows(to.Addr()) {
 		return errPrivate
 	}
 	return nil

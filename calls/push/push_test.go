@@ -13,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -413,9 +414,9 @@ func TestOnlyKnownHostsAreAsked(t *testing.T) {
 		require.Equal(t, ok, err == nil, endpoint)
 	}
 	for _, host := range []string{"127.0.0.1", "10.0.0.1", "169.254.0.1", "100.64.0.1", "0.0.0.0", "[fd00::1]", "[::ffff:192.168.0.1]"} {
-		require.Error(t, checkPublic(fmt.Sprint(host, ":443")), host)
+		require.Error(t, checkPublic(netip.MustParseAddrPort(fmt.Sprint(host, ":443"))), host)
 	}
-	require.NoError(t, checkPublic("203.0.113.7:443"))
+	require.NoError(t, checkPublic(netip.MustParseAddrPort("203.0.113.7:443")))
 }
 
 func TestConfigNamesItsProblems(t *testing.T) {

@@ -38,7 +38,7 @@ func startIngressNode(t *testing.T, change func(*node.Config)) func(args ...stri
 	t.Setenv("MERIDIAN_API_KEY", testnode.Key)
 	t.Setenv("MERIDIAN_API_SECRET", testnode.Secret)
 	n := testnode.New(t, testnode.NewCA(t), func(c *node.Config) {
-		c.Projects.SealKey = testSealKey
+		c.Projects.SealKey, c.Ingress.Networks = testSealKey, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		change(c)
 	})
 	n.Start(t)

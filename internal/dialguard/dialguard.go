@@ -1,5 +1,5 @@
 // Package dialguard keeps a connection to a URL that a request has named out of the node's own network. It checks the address that is
-// dialed, after the look-up, so a redirect or a name that changes its address gains nothing. mesh.PublicOrIn is the usual rule.
+// dialed, after the look-up, so a redirect or a name that changes its address gains nothing. [Policy] is the rule.
 //
 // # Goroutines
 //

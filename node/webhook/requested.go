@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"net/url"
 	"strconv"
-	"strings"
 
+	"github.com/meridian-sfu/meridian/internal/dialguard"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
@@ -44,17 +43,16 @@ func (w *Webhooks) CheckRequestedBy(p mesh.Project, r Receiver) error {
 		return fmt.Errorf("signing_key: there is no API key %.80q: name one of the project's, or leave it out", r.Key)
 	}
 	u, _ := url.Parse(r.URL) // checked above
-	host := strings.ToLower(u.Hostname())
-	if host == "localhost" {
-		host = "127.0.0.1"
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if a, err := netip.ParseAddr(host); err == nil && !mesh.PublicOrIn(w.cfg.Networks, a) && !w.configured(p, r.URL) {
+	if w.policy().Refuses(u.Hostname()) && !w.configured(p, r.URL) {
 		return errPrivate
 	}
 	return nil
 }
+
+// policy says where the receivers that requests name may be.
+func (w *Webhooks) policy() dialguard.Policy { return dialguard.Policy{Networks: w.cfg.Networks} }
 
 // AddFor queues an event for one receiver that a request has named, as the index-th of its list. Without a key, that of the project's first receiver
 // signs. It never blocks.

@@ -40,7 +40,7 @@ func (w *Webhooks) newClient(guarded bool) *http.Client {
 			switch {
 			case w.deps.Own != nil && w.deps.Own(to):
 				return errSelf
-			case guarded && !mesh.PublicOrIn(w.cfg.Networks, to.Addr()):
+			case guarded && !w.policy().Allows(to.Addr()):
 				return errPrivate
 			}
 			return nil

@@ -16,7 +16,8 @@ type ingressSection struct {
 	// The host in the URLs that encoders get. With a name that leads to all nodes, an encoder uses its nearest edge. Default: `dns.zone`, else the
 	// host of `http.url`.
 	Host string `yaml:"host"`
-	// Private networks from which other projects than `default` may pull URLs, such as `10.20.0.0/16`. Public addresses always may be pulled.
+	// Networks from which URLs may be pulled, such as `10.20.0.0/16`. Public addresses need no entry, nor do private ones
+	// for the project `default`. Loopback and link-local addresses always need one.
 	Networks []string `yaml:"networks"`
 }
 

@@ -36,7 +36,8 @@ type recordingSection struct {
 	// How long a recording's directory and its outputs in the storage are kept after its end, at least 1h. With 0 it is kept forever.
 	Keep *Duration `yaml:"keep"`
 	// Networks in which the `webhooks` of an egress request may be, such as `10.0.0.0/8`. Public addresses and the servers in `webhooks` always may.
-	// The streams and buckets of other projects than `default` must be public, or in these networks.
+	// The streams and buckets of requests must be public, or in these networks. Those of the project `default` may also
+	// be private, but not loopback or link-local.
 	WebhookNetworks []string `yaml:"webhook_networks"`
 	HLS             struct {
 		// The base URL of the CDN in front of live HLS, such as `https://cdn.example.org`. Default: the URL of the node that takes the request.

@@ -119,6 +119,7 @@ func WriteNode(dir string, ca *meshnet.CA, n *Node, all []*Node, delay map[[2]me
 		s3.Endpoint, s3.Region, s3.Bucket, s3.AccessKey, s3.Secret = b.Endpoint, b.Region, b.Name, b.AccessKey, b.Secret
 	}
 	f.Recording.WebhookNetworks = []string{"127.0.0.0/8", "::1"} // the developer's backend is on this machine
+	f.Ingress.Networks = f.Recording.WebhookNetworks
 	f.Recording.Rooms = map[string]string{"asked-*": "asked", "required-*": "required"}
 	if n.Ingress {
 		f.Ingress.RTMP, f.Ingress.SRT = n.listen(n.Port+4), n.listen(n.Port+5)

@@ -6,8 +6,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,7 +81,7 @@ func TestURLs(t *testing.T) {
 }
 
 func TestWHIP(t *testing.T) {
-	pc, err := newPeerConnection("localhost", h264Codec)
+	pc, err := newPeerConnection("localhost", h264Codec, nil)
 	require.NoError(t, err)
 	defer pc.Close()
 	timestamps, deleted := make(chan uint32, 2), make(chan struct{})
@@ -116,7 +118,10 @@ func TestWHIP(t *testing.T) {
 	require.ErrorContains(t, err, "401 Unauthorized: unknown: Bearer {redacted}")
 
 	s.URL, s.Source = server.URL+"/whip#s3cret", frames(func(int) bool { return len(timestamps) < cap(timestamps) })
+	var asked atomic.Int32
+	s.MayReach = func(a netip.Addr) bool { asked.Add(1); return a.IsLoopback() }
 	require.NoError(t, WHIP(t.Context(), s))
+	require.Greater(t, asked.Load(), int32(2), "the offer, the deletion, and the candidates of the answer")
 	require.Equal(t, <-timestamps, <-timestamps, "100 ms are 9000 ticks")
 	<-deleted
 }

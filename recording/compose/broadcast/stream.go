@@ -47,8 +47,10 @@ type Stream struct {
 	SampleRate   int                               // of AAC, in Hz; 0: that of AACConfig
 	Redialed     func()                            // if set, is called before each attempt to connect again
 
-	// MayReach, if set, is asked before each connection, which then takes no proxy. The media of WHIP do not heed it.
+	// MayReach, if set, is asked before each connection, and for each ICE candidate of WHIP.
 	MayReach func(netip.Addr) bool
+	// MayProxy lets WHIP and WebSocket use the environment's HTTP proxy in spite of MayReach.
+	MayProxy bool
 }
 
 func (s *Stream) guard() dialguard.Guard { return dialguard.Only(s.MayReach) }
@@ -59,6 +61,9 @@ func (s *Stream) httpTransport() http.RoundTripper {
 	}
 	t := s.guard().Transport(connectTimeout)
 	t.IdleConnTimeout = time.Second // closes a connection that a refused request leaves behind
+	if s.MayProxy {
+		return s.guard().OrProxy(t, http.DefaultTransport)
+	}
 	return t
 }
 
@@ -96,6 +101,10 @@ func send(ctx context.Context, s Stream, dial dialer) error {
 			return err
 		case lost.IsZero() || out.taken >= stableAfter:
 			lost = time.Now()
+		}
+		if errors.Is(err, dialguard.ErrPrivate) {
+			return fmt.Errorf("%s: %w: ask the operator to add its network to recording.webhook_networks",
+				Redact(s.URL), dialguard.ErrPrivate)
 		}
 		if out.origin.IsZero() || time.Since(lost) >= redialTime {
 			return fmt.Errorf("%s: %s", Redact(s.URL), streamurl.Scrub(err, u))

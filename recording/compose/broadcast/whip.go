@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"sync"
@@ -68,7 +69,7 @@ func dialWHIP(ctx context.Context, u *url.URL, s Stream, first Packet) (connecti
 	c.endpoint.User, c.endpoint.Fragment, c.endpoint.RawFragment = nil, "", ""
 	video := h264Of(first)
 	var err error
-	if c.pc, err = newPeerConnection(u.Hostname(), video); err != nil {
+	if c.pc, err = newPeerConnection(u.Hostname(), video, s.MayReach); err != nil {
 		return nil, err
 	}
 	up, down := sync.OnceFunc(func() { close(c.connected) }), sync.OnceFunc(func() { close(c.lost) })
@@ -105,7 +106,9 @@ func h264Of(keyframe Packet) webrtc.RTPCodecCapability {
 	return codec
 }
 
-func newPeerConnection(host string, video webrtc.RTPCodecCapability) (*webrtc.PeerConnection, error) {
+func newPeerConnection(
+	host string, video webrtc.RTPCodecCapability, mayReach func(netip.Addr) bool,
+) (*webrtc.PeerConnection, error) {
 	var media webrtc.MediaEngine
 	var interceptors interceptor.Registry
 	err := errors.Join(
@@ -120,6 +123,12 @@ func newPeerConnection(host string, video webrtc.RTPCodecCapability) (*webrtc.Pe
 	settings := webrtc.SettingEngine{LoggerFactory: &logging.DefaultLoggerFactory{Writer: io.Discard}}
 	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	settings.SetIncludeLoopbackCandidate(host == "localhost" || net.ParseIP(host).IsLoopback())
+	if mayReach != nil {
+		settings.SetRemoteIPFilter(func(ip net.IP) bool {
+			a, ok := netip.AddrFromSlice(ip)
+			return ok && mayReach(a.Unmap())
+		})
+	}
 	api := webrtc.NewAPI(webrtc.WithMediaEngine(&media), webrtc.WithInterceptorRegistry(&interceptors), webrtc.WithSettingEngine(settings))
 	return api.NewPeerConnection(webrtc.Configuration{BundlePolicy: webrtc.BundlePolicyMaxBundle})
 }
