@@ -23,7 +23,7 @@ type Config struct {
 	RTMP, RTMPS, SRT netip.AddrPort
 	// Host is the name or address in the URLs for encoders. Default: that of the URL for clients.
 	Host string
-	// Networks are those beside the public ones from which other projects than the default one may pull. Default: none.
+	// Networks may be pulled from besides what dialguard.For allows a project. Default: none.
 	Networks []netip.Prefix
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"net"
 	"net/url"
 	"slices"
@@ -50,17 +51,7 @@ func (s *Service) Create(ctx context.Context, in mesh.Project, q *livekit.Create
 	if err := s.checkInput(ctx, in, info); err != nil {
 		return nil, err
 	}
-	e, err := s.place(in, info)
-	if err != nil {
-		return nil, err
-	}
-	err = s.store.change(ctx, shardOf(e.ID), func(sh *shard) (bool, error) {
-		if slices.ContainsFunc(sh.Entries, func(other *entry) bool { return other.ID == e.ID }) {
-			return false, nil
-		}
-		sh.Entries = append(sh.Entries, e)
-		return true, nil
-	})
+	e, err := s.add(ctx, in, info)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +154,7 @@ func (s *Service) checkInput(ctx context.Context, in mesh.Project, info *livekit
 	switch info.GetInputType() {
 	case livekit.IngressInput_URL_INPUT:
 		if err := input.CheckURL(ctx, info.GetUrl(), s.reach(in)); err != nil {
-			return invalid("invalid ingress: %v", withAdvice(in, err))
+			return invalid("invalid ingress: %v", withAdvice(err))
 		}
 	case livekit.IngressInput_RTMP_INPUT:
 		if s.listeners.url("") == "" {
@@ -171,6 +162,31 @@ func (s *Service) checkInput(ctx context.Context, in mesh.Project, info *livekit
 		}
 	}
 	return nil
+}
+
+// add stores a new ingress. If concurrent requests have filled its shard, it tries another.
+func (s *Service) add(ctx context.Context, in mesh.Project, info *livekit.IngressInfo) (*entry, error) {
+	for range shards {
+		e, err := s.place(in, info)
+		if err != nil {
+			return nil, err
+		}
+		err = s.store.change(ctx, shardOf(e.ID), func(sh *shard) (bool, error) {
+			if slices.ContainsFunc(sh.Entries, func(other *entry) bool { return other.ID == e.ID }) {
+				return false, nil
+			}
+			if !sh.hasRoom(e) {
+				return false, errStoreFull
+			}
+			sh.Entries = append(sh.Entries, e)
+			return true, nil
+		})
+		if !errors.Is(err, errStoreFull) {
+			return e, err
+		}
+		s.store.refresh()
+	}
+	return nil, errStoreFull
 }
 
 // place returns the entry of a new ingress, with an ID whose shard has room for it.
@@ -184,7 +200,7 @@ func (s *Service) place(in mesh.Project, info *livekit.IngressInfo) (*entry, err
 		}
 		info.IngressId = mesh.NewID("IN_")
 	}
-	return nil, exhausted("the mesh has as many ingresses as it can store: delete some")
+	return nil, errStoreFull
 }
 
 // checkQuota refuses a new or grown entry beyond its project's share of the store.

@@ -18,6 +18,7 @@ import (
 	"github.com/meridian-sfu/meridian/ingress/internal/frame"
 	"github.com/meridian-sfu/meridian/ingress/internal/input"
 	"github.com/meridian-sfu/meridian/internal/cluster"
+	"github.com/meridian-sfu/meridian/internal/dialguard"
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 )
@@ -38,16 +39,14 @@ const (
 	maxEndedBytesInMesh = 1 << 20
 )
 
-// reach returns the addresses from which a project may pull. The default project is the operator's own.
+// reach returns the addresses from which a project may pull.
 func (s *Service) reach(in mesh.Project) input.Options {
-	return input.Options{
-		MayReach: func(a netip.Addr) bool { return in == mesh.DefaultProject || mesh.PublicOrIn(s.cfg.Networks, a) }, Dial: s.deps.Dial,
-	}
+	return input.Options{MayReach: dialguard.For(in, s.cfg.Networks).Allows, Dial: s.deps.Dial}
 }
 
 // withAdvice adds the way out to the refusal of an address.
-func withAdvice(in mesh.Project, err error) error {
-	if errors.Is(err, input.ErrAddress) && in != mesh.DefaultProject {
+func withAdvice(err error) error {
+	if errors.Is(err, input.ErrAddress) {
 		return fmt.Errorf("%w: name another, or ask the operator to add its network to ingress.networks", err)
 	}
 	return err
@@ -125,7 +124,7 @@ func (s *Session) pull() error {
 	live, delivered := s.entry.Live, time.Now()
 	for {
 		in, err := input.Pull(s.ctx, s.entry.info.GetUrl(), service.reach(s.entry.Project))
-		if err = withAdvice(s.entry.Project, err); err == nil {
+		if err = withAdvice(err); err == nil {
 			began := time.Now()
 			if isLive(in) && !live {
 				live = true

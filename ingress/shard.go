@@ -61,6 +61,37 @@ func parseShard(data string, keys keyring) (shard, error) {
 	return sh, nil
 }
 
+// hasRoom reports whether a shard takes a new entry. Pulls that are over do not count.
+func (sh *shard) hasRoom(e *entry) bool {
+	used := e.size()
+	for _, other := range sh.Entries {
+		if other.Ended == 0 {
+			used += other.size()
+		}
+	}
+	return used <= fullShardBytes
+}
+
+// encode returns the data of a shard. While that is too long, it drops the pull that has been over the longest.
+func (sh *shard) encode() (string, error) {
+	for {
+		text, err := json.Marshal(sh)
+		if len(text) <= maxShardBytes {
+			return string(text), err
+		}
+		oldest := -1
+		for i, e := range sh.Entries {
+			if e.Ended != 0 && (oldest < 0 || e.Ended < sh.Entries[oldest].Ended) {
+				oldest = i
+			}
+		}
+		if oldest < 0 {
+			return "", errNoGrowth
+		}
+		sh.Entries = slices.Delete(sh.Entries, oldest, oldest+1)
+	}
+}
+
 func (e *entry) room() mesh.RoomName { return e.Project.Room(e.info.GetRoomName()) }
 
 func (e *entry) isPull() bool { return e.info.GetInputType() == livekit.IngressInput_URL_INPUT }

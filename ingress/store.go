@@ -3,7 +3,6 @@ package ingress
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -184,11 +183,7 @@ func (st *store) change(ctx context.Context, i int, edit func(*shard) (bool, err
 			}
 			sh.Version++
 			done.Version = sh.Version
-			text, err := json.Marshal(sh)
-			if len(text) > maxShardBytes {
-				return "", exhausted("there is no room for the ingress to grow so much: shorten its metadata, or create a new one")
-			}
-			return string(text), err
+			return sh.encode()
 		})
 	}
 	if _, refused := errors.AsType[*httpapi.Error](err); refused {
@@ -314,7 +309,7 @@ func (st *store) pulls() []*entry {
 func (st *store) hasRoom(e *entry) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return len(st.inRaft[shardOf(e.ID)])+e.size() <= fullShardBytes
+	return st.parsed[shardOf(e.ID)].hasRoom(e)
 }
 
 func (st *store) problem() string {

@@ -20,7 +20,6 @@ import (
 
 	"github.com/meridian-sfu/meridian/ingress/internal/frame"
 	"github.com/meridian-sfu/meridian/internal/dialguard"
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/ratelimit"
 	"github.com/meridian-sfu/meridian/internal/streamurl"
 )
@@ -45,7 +44,7 @@ type Options struct {
 
 func (o Options) mayReach(a netip.Addr) bool {
 	if o.MayReach == nil {
-		return mesh.PublicOrIn(nil, a)
+		return dialguard.Policy{}.Allows(a)
 	}
 	return o.MayReach(a)
 }
