@@ -33,6 +33,7 @@ const patience = 20 * time.Second // of virtual time
 type testMesh struct {
 	private bool         // The managers get no cluster.
 	quorum  func() error // is awaited before a use is counted; may be nil
+	shared  func() (string, []byte)
 
 	t   testing.TB
 	ca  *meshnet.CA
@@ -152,7 +153,7 @@ func (m *testMesh) manager(t testing.TB, cfg Config) *CertManager {
 		services := meshnet.Services{Network: net}
 		nodes = cluster.New(cluster.Deps{Net: services, Incarnation: cluster.NewIncarnation(), Members: m.list}, log)
 	}
-	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend, Remembers: func(id mesh.NodeID) bool { return id == "dead" }}, log, prometheus.NewRegistry())
+	k, err := New(cfg, Deps{Net: net, Cluster: nodes, Members: m.list, Spend: m.spend, Shared: m.shared, Remembers: func(id mesh.NodeID) bool { return id == "dead" }}, log, prometheus.NewRegistry())
 	require.NoError(t, err)
 	return k
 }

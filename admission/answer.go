@@ -118,11 +118,14 @@ func refuse(code admissionpb.Code, format string, args ...any) *admissionpb.Answ
 // admit answers a node that presents a join token. Without an issuer of its own, this node forwards the request to a member that
 // has one; that member does not forward it again.
 func (cm *CertManager) admit(ctx context.Context, w requester, req *admissionpb.Request, join *admissionpb.JoinRequest) *admissionpb.Answer {
+	issuer := cm.ownIssuer()
 	token, refused := cm.check(join)
-	if refused != nil {
+	// Only a member with the issuer can verify that one's invitations.
+	undecided := issuer == nil && token.Invitation != nil && refused.GetCode() == admissionpb.Code_CODE_FOREIGN_TOKEN
+	if refused != nil && !undecided {
 		return refused
 	}
-	if cm.ownIssuer() == nil {
+	if issuer == nil {
 		if w.member != "" {
 			return refuse(admissionpb.Code_CODE_NO_ISSUER, "%s has no issuer", cm.cfg.Node)
 		}
@@ -162,7 +165,7 @@ func (cm *CertManager) check(join *admissionpb.JoinRequest) (Token, *admissionpb
 	if _, err := mesh.ParseNodeID(join.GetNode()); err != nil {
 		return token, refuse(admissionpb.Code_CODE_INVALID, "%v", err)
 	}
-	if err := verifyToken(cm.deps.Net.Identity(), text); err != nil {
+	if err := verifyToken(cm.deps.Net.Identity(), text); err != nil && !cm.invitedByIssuer(text) {
 		return token, refuse(admissionpb.Code_CODE_FOREIGN_TOKEN, "%v", err)
 	}
 	if now := time.Now(); now.After(token.Expiry()) {

@@ -8,7 +8,7 @@
 //
 // The mesh CA stays offline. It signs three things: issuers, which some nodes have; join tokens, which admit machines; and the list
 // of revocations. Tokens and the list are lines of text with a signature, so any node may forward them. Only counting the uses of a
-// token needs a quorum.
+// token needs a quorum. An issuer may sign invitations too, and nothing else but the certificates of nodes.
 //
 // A node is revoked by name and time. This needs neither a quorum nor serial numbers, which the offline CA does not know, and a
 // token made later admits the node again. Renewal keeps the key, so only one file has to be replaced, atomically; QUIC's stateless

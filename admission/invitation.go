@@ -22,7 +22,28 @@ type Invitation struct {
 
 // Mint creates the token.
 func (i *Invitation) Mint(ca *meshnet.CA, uses int, ttl time.Duration) (string, error) {
-	return mint(ca, Token{Invitation: i, Uses: uses}, ttl)
+	return mint(ca, ca.Fingerprint(), Token{Invitation: i, Uses: uses}, ttl)
+}
+
+// MintByIssuer creates the token without the key of the mesh CA. Only members that have this very issuer accept it, so
+// that a replaced issuer is no way to its successor.
+func (i *Invitation) MintByIssuer(issuer *meshnet.Issuer, uses int, ttl time.Duration) (string, error) {
+	return mint(issuer, issuer.Root(), Token{Invitation: i, Uses: uses}, ttl)
+}
+
+// invitedByIssuer reports whether a token is an invitation of this node's issuer, which is not revoked.
+func (cm *CertManager) invitedByIssuer(text string) bool {
+	var token Token
+	issuer := cm.ownIssuer()
+	if issuer == nil || issuer.VerifyStatement(tokenKind, text, &token) != nil {
+		return false
+	}
+	if r := cm.list().list; r != nil {
+		if _, void := r.Issuers[issuer.Fingerprint().String()]; void {
+			return false
+		}
+	}
+	return token.Invitation != nil
 }
 
 // Invited is a machine that has an invitation.
@@ -32,7 +53,7 @@ type Invited struct {
 	ca   meshnet.Fingerprint
 }
 
-// wholeToken ends with a signature of Ed25519, since only such a CA has issuers.
+// wholeToken ends with a signature of 64 bytes: that of an issuer, or of a CA that can have issuers.
 var wholeToken = regexp.MustCompile(tokenKind + `\.[\w-]+\.[\w-]{86}`)
 
 // ParseInvitation finds the token in a pasted text, which may have line breaks and the rest of a command. Its errors do not quote the text.
@@ -91,6 +112,10 @@ func (i *Invited) Enroll(ctx context.Context, at Member, node mesh.NodeID, regio
 	a, err := exchangeWith(ctx, at.Addr, i.ca, joinRequest(i.text, node, region, csr))
 	if err != nil {
 		return nil, err
+	}
+	if a.GetCode() == admissionpb.Code_CODE_FOREIGN_TOKEN {
+		return nil, fmt.Errorf("node %s does not accept the join line's signature: upgrade that node if it runs an "+
+			"earlier release, or create a new line with 'meridian invite' if the intermediate CA was replaced", at.Node)
 	}
 	if err := refusal(a); err != nil {
 		return nil, errors.New(invitedWords.Replace(err.Error()))

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/meridian-sfu/meridian/internal/disk"
@@ -25,7 +26,7 @@ const (
 var ErrOtherNode = errors.New("the files belong to another node")
 
 // Obtain makes sure that the node has a certificate, before there is a network: the one in its files, else one signed by its own
-// issuer, else one requested from the mesh with its join token. If waiting can help, it retries at growing intervals until ctx
+// issuer unless it is revoked, else one requested from the mesh with its join token. If waiting can help, it retries at growing intervals until ctx
 // ends, reading the token again each time. Its error says what is wrong and what to do.
 func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 	err := cfg.Usable()
@@ -36,7 +37,7 @@ func Obtain(ctx context.Context, cfg Config, log *slog.Logger) error {
 	switch {
 	case issuerErr != nil:
 		return issuerErr
-	case issuer != nil:
+	case issuer != nil && (errors.Is(err, ErrOtherNode) || !cfg.revokedByName()):
 		return cfg.certifySelf(issuer, log)
 	case cfg.TokenFile == "" && errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("this node has no certificate (%w): create a token with 'meridian ca token' and name its file in mesh.join_token_file", err)
@@ -86,6 +87,15 @@ func (c *Config) Usable() error {
 		return nil //nolint:nilerr // the manager reports it while the node runs; other nodes have the list
 	}
 	return id.WithRevocations(r.list).Revoked()
+}
+
+// revokedByName reports whether the node's own files say that it is revoked. Its issuer must not undo that. A signature
+// would add nothing: whoever can write the list can also delete it.
+func (c *Config) revokedByName() bool {
+	text, _ := os.ReadFile(c.RevokedFile)
+	cert, _ := os.ReadFile(c.CertFile)
+	var list meshnet.Revocations
+	return meshnet.ReadStatement(revokedKind, strings.TrimSpace(string(text)), &list) == nil && list.RevokesNode(cert)
 }
 
 // certifySelf signs the certificate with this node's own issuer.

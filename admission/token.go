@@ -38,12 +38,12 @@ type Token struct {
 
 // MintToken creates a join token for a region: one line of text. It fails if uses is not 1 to MaxTokenUses or ttl is not positive.
 func MintToken(ca *meshnet.CA, region mesh.Region, uses int, ttl time.Duration) (string, error) {
-	return mint(ca, Token{Region: region, Uses: uses}, ttl)
+	return mint(ca, ca.Fingerprint(), Token{Region: region, Uses: uses}, ttl)
 }
 
 // MintDailyToken is MintToken for autoscaling: uses count for each day.
 func MintDailyToken(ca *meshnet.CA, region mesh.Region, uses int, ttl time.Duration) (string, error) {
-	return mint(ca, Token{Region: region, Uses: uses, PerDay: true}, ttl)
+	return mint(ca, ca.Fingerprint(), Token{Region: region, Uses: uses, PerDay: true}, ttl)
 }
 
 // counted returns the token against which a use counts. That of one day expires with it, so that the mesh forgets its uses.
@@ -55,16 +55,21 @@ func (t Token) counted(now time.Time) Token {
 	return t
 }
 
-func mint(ca *meshnet.CA, t Token, ttl time.Duration) (string, error) {
+// signer is the mesh CA or an issuer.
+type signer interface {
+	SignStatement(kind string, claims any) (string, error)
+}
+
+func mint(by signer, ca meshnet.Fingerprint, t Token, ttl time.Duration) (string, error) {
 	now := time.Now()
-	t.ID, t.Made, t.Expires, t.CA = strings.ToLower(rand.Text()), now.Unix(), now.Add(ttl).Unix(), ca.Fingerprint().String()
+	t.ID, t.Made, t.Expires, t.CA = strings.ToLower(rand.Text()), now.Unix(), now.Add(ttl).Unix(), ca.String()
 	if ttl <= 0 {
 		return "", fmt.Errorf("admission: a token must be valid for some time, not %s", ttl)
 	}
 	if err := t.validate(); err != nil {
 		return "", fmt.Errorf("admission: %w", err)
 	}
-	return ca.SignStatement(tokenKind, t)
+	return by.SignStatement(tokenKind, t)
 }
 
 // ParseToken parses a token without verifying its signature, for callers that do not have the mesh CA.

@@ -24,6 +24,12 @@ type Revocations struct {
 	Tokens map[string]int64 `json:"tokens,omitempty"`
 }
 
+// RevokesNode reports whether the node of a certificate is revoked by name, also if the certificate has expired.
+func (r *Revocations) RevokesNode(certPEM []byte) bool {
+	certs, _, err := splitPEM(certPEM)
+	return err == nil && len(certs) > 0 && r.check(certs[:1]) != nil
+}
+
 // check returns ErrRevoked, wrapped, if a chain is revoked. r may be nil.
 func (r *Revocations) check(chain []*x509.Certificate) error {
 	if r == nil {

@@ -28,7 +28,7 @@ Or issue each node's certificate yourself, and copy the files to it:
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	ca.AddCommand(newCAInitCommand(), newCAIssuerCommand(), newCATokenCommand(), newCARevokeCommand(), newCAIssueCommand())
+	ca.AddCommand(newCAInitCommand(), newCAImportCommand(), newCAIssuerCommand(), newCATokenCommand(), newCARevokeCommand(), newCAIssueCommand())
 	return ca
 }
 

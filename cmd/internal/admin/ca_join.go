@@ -21,7 +21,8 @@ import (
 func openCA(dir string) (*meshnet.CA, error) {
 	ca, err := meshnet.LoadCA(filepath.Join(dir, meshnet.CACertFile), filepath.Join(dir, meshnet.CAKeyFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w\nno mesh CA in %s: name its directory with --dir ('meridian init' puts it in /etc/meridian/mesh-ca), "+
+		return nil, fmt.Errorf("%w\nno mesh CA in %s: name its directory with --dir, "+
+			"write it from the root key of 'meridian init' with 'meridian ca import', "+
 			"or for a new mesh create one with 'meridian ca init --dir %s'", err, dir, dir)
 	}
 	return ca, err

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +12,6 @@ import (
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/cmd/internal/config"
 	"github.com/meridian-sfu/meridian/internal/account"
-	"github.com/meridian-sfu/meridian/internal/meshnet"
 	"github.com/meridian-sfu/meridian/internal/project"
 	"github.com/meridian-sfu/meridian/internal/sharedconfig"
 	"github.com/meridian-sfu/meridian/internal/token"
@@ -30,7 +28,7 @@ func newInitCommand() *cobra.Command {
 		Short:      "Make this machine the first node of a new mesh",
 		Long: `Creates the mesh's CA, an API key, the admin token, the seal key and this node's configuration. It prints the DNS records and ports that
 the mesh needs, the address of the console, the first invitation to the web app, and the line that joins further machines. If a check fails,
-nothing is installed.
+nothing is installed. The CA's root key is printed once and stored nowhere, so do not send the output to a log.
 
 The nodes get their TLS certificates from Let's Encrypt, whose terms you thereby accept. For a private network, a proxy in front or your own
 certificates, write the configuration by hand: docs/tutorials/two-machines.md.`,
@@ -90,7 +88,7 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 	if err != nil {
 		return err
 	}
-	caKey, err := ca.KeyPEM()
+	rootKey, err := ca.RootKey()
 	if err != nil {
 		return err
 	}
@@ -108,15 +106,11 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 	if err != nil {
 		return err
 	}
-	var d draft
-	dir := caDir(m.configFile())
-	d.mkdir(dir, 0o700)
-	d.write(filepath.Join(dir, meshnet.CAKeyFile), caKey, 0o600)
-	d.write(filepath.Join(dir, meshnet.CACertFile), ca.CertPEM(), 0o644)
-	cfg, err := m.install(cmd.Context(), &d, &admission.Credentials{Issuer: issuer, SharedKey: key, SharedConfig: doc.Sealed})
+	cfg, err := m.install(cmd.Context(), new(draft), &admission.Credentials{Issuer: issuer, SharedKey: key, SharedConfig: doc.Sealed})
 	if err != nil {
 		return err
 	}
+	cmd.Printf(rootKeyNotice, rootKey) // before the start, which takes long enough to be interrupted
 	startErr := m.start(cmd, cfg)
 	show := "sudo meridian config show"
 	if m.configFile() != config.SystemFile {
@@ -128,7 +122,7 @@ func (m *machine) found(cmd *cobra.Command, acme certificate.ACME, first string)
 		cmd.Printf("Invite others with: %s NAME\n\n", strings.Replace(show, "config show", "users invite", 1))
 	}
 	line := joinLine{uses: defaultUses, ttl: defaultTTL, systemd: m.isService()}
-	return errors.Join(line.print(cmd, ca, cfg), startErr)
+	return errors.Join(line.print(cmd, cfg, ca), startErr)
 }
 
 func newSecret() string { return strings.ToLower(rand.Text() + rand.Text()) }
@@ -153,10 +147,17 @@ const withPasskeys = `auth:
     url: %q
 `
 
+const rootKeyNotice = `
+The mesh's root key. No node keeps it, and it is shown only now: put it into your password manager.
+To revoke a node or renew the intermediate CA, give it to 'meridian ca import' on your own computer.
+  %s
+
+`
+
 const summary = `
 Console:                 https://%s/console
 URL for apps:            wss://%s
 Admin token and API key: %s
-Keep a copy of %s elsewhere. It has the mesh's CA, and the key without which no backup can be restored.
+Keep a copy of %s elsewhere. It has the key without which no backup can be restored.
 
 `

@@ -1,8 +1,8 @@
 package setup
 
 import (
-	"cmp"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +23,20 @@ const (
 	maxSeeds    = 6
 )
 
-func caDir(configFile string) string { return filepath.Join(filepath.Dir(configFile), "mesh-ca") }
+// rootCA returns the CA in dir, or else the one that 'meridian init' of release 0.4 has left beside the configuration.
+// Nodes of that release accept no other signature. It returns nil if there is neither.
+func rootCA(dir, configFile string) (*meshnet.CA, error) {
+	if dir == "" {
+		if dir = filepath.Join(filepath.Dir(configFile), "mesh-ca"); !exists(filepath.Join(dir, meshnet.CAKeyFile)) {
+			return nil, nil
+		}
+	}
+	ca, err := meshnet.LoadCA(filepath.Join(dir, meshnet.CACertFile), filepath.Join(dir, meshnet.CAKeyFile))
+	if err != nil {
+		return nil, cli.UsageError("--ca: %w", err)
+	}
+	return ca, nil
+}
 
 // joinLine describes the command that joins further machines.
 type joinLine struct {
@@ -39,8 +52,8 @@ func newInviteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Print the line that joins further machines",
-		Long: `Run this on the machine of 'meridian init', or on another node with a copy of its directory mesh-ca. Whoever has the line can join
-a machine, and gets the mesh's secrets. 'meridian ca revoke --token' withdraws it.
+		Long: `Run this on any node that is no edge: its intermediate CA signs the line. Whoever has the line can join a machine, and gets the
+mesh's secrets. 'meridian ca revoke --token' withdraws it.
 
 A joined node gets the intermediate CA, so that certificates are renewed whichever node is lost. With --edge it does not, serves no DNS,
 and votes only while there are too few other nodes. Every node can read and change the shared configuration.`,
@@ -57,18 +70,17 @@ and votes only while there are too few other nodes. Every node can read and chan
 			if c.File.Mesh.SharedKey == "" || !strings.HasPrefix(c.Node.DNS.Zone, zoneLabel) {
 				return cli.UsageError("%s is not from 'meridian init' or 'meridian join': add nodes to this mesh with 'meridian ca token'", file)
 			}
-			dir = cmp.Or(dir, caDir(file))
-			ca, err := meshnet.LoadCA(filepath.Join(dir, meshnet.CACertFile), filepath.Join(dir, meshnet.CAKeyFile))
+			ca, err := rootCA(dir, file)
 			if err != nil {
-				return cli.UsageError("%w\nthis needs the mesh's CA: run it with sudo on the machine of 'meridian init', or name a copy of its mesh-ca with --ca", err)
+				return err
 			}
 			line.systemd = c.Node.DataDir == config.SystemDataDir && hasUnit()
-			return line.print(cmd, ca, &c.Node)
+			return line.print(cmd, &c.Node, ca)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVarP(&file, "config", "c", config.SystemFile, "configuration file of this machine's node")
-	f.StringVar(&dir, "ca", "", "directory with ca.crt and ca.key (default: mesh-ca beside the configuration)")
+	f.StringVar(&dir, "ca", "", "directory with ca.crt and ca.key that signs in place of the intermediate CA (default: mesh-ca beside the configuration, if it has a key)")
 	f.IntVar(&line.uses, "uses", defaultUses, "number of machines that may join with it")
 	cli.DurationVar(f, &line.ttl, "ttl", defaultTTL, "how long it is valid")
 	f.StringSliceVar(&line.seeds, "seed", nil, "address of a running node to join through, besides this one and those of the domain")
@@ -77,7 +89,7 @@ and votes only while there are too few other nodes. Every node can read and chan
 }
 
 // print writes only the line to standard output. Its echo is a builtin of the shell, so the token is in no process list.
-func (l *joinLine) print(cmd *cobra.Command, ca *meshnet.CA, cfg *node.Config) error {
+func (l *joinLine) print(cmd *cobra.Command, cfg *node.Config, ca *meshnet.CA) error {
 	i := admission.Invitation{Domain: strings.TrimPrefix(cfg.DNS.Zone, zoneLabel), Edge: l.edge}
 	seeds := slices.Clone(l.seeds)
 	if own := cfg.Mesh.Advertise; own.IsValid() {
@@ -88,7 +100,7 @@ func (l *joinLine) print(cmd *cobra.Command, ca *meshnet.CA, cfg *node.Config) e
 			i.Seeds = append(i.Seeds, seed)
 		}
 	}
-	token, err := i.Mint(ca, l.uses, l.ttl)
+	token, err := l.mint(&i, cfg, ca)
 	if err != nil {
 		return err
 	}
@@ -99,4 +111,23 @@ func (l *joinLine) print(cmd *cobra.Command, ca *meshnet.CA, cfg *node.Config) e
 	cmd.PrintErrf("Run this on each further machine, at most %d, until %s UTC. Keep it secret.\n", l.uses, time.Now().Add(l.ttl).UTC().Format("2006-01-02 15:04"))
 	cmd.Printf("  echo %s | %s\n", token, command)
 	return nil
+}
+
+// mint signs with the node's issuer if ca is nil.
+func (l *joinLine) mint(i *admission.Invitation, cfg *node.Config, ca *meshnet.CA) (string, error) {
+	if ca != nil {
+		return i.Mint(ca, l.uses, l.ttl)
+	}
+	if cfg.Mesh.IssuerFile == "" {
+		return "", cli.UsageError("this node is an edge, and has no intermediate CA: run this on another node")
+	}
+	text, err := os.ReadFile(cfg.Mesh.IssuerFile)
+	if err != nil {
+		return "", cli.UsageError("mesh.issuer: %w", err)
+	}
+	issuer, err := meshnet.ParseIssuer(text)
+	if err != nil {
+		return "", err
+	}
+	return i.MintByIssuer(issuer, l.uses, l.ttl)
 }

@@ -1,11 +1,7 @@
 package setup
 
 import (
-	"bufio"
 	"cmp"
-	"io"
-	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +9,6 @@ import (
 	"github.com/meridian-sfu/meridian/admission"
 	"github.com/meridian-sfu/meridian/cmd/internal/cli"
 	"github.com/meridian-sfu/meridian/internal/mesh"
-	"github.com/meridian-sfu/meridian/internal/userinput"
 )
 
 func newJoinCommand() *cobra.Command {
@@ -81,23 +76,10 @@ func (m *machine) join(cmd *cobra.Command) error {
 	return nil
 }
 
-// readInvitation reads one line from a terminal, and else all.
 func readInvitation(cmd *cobra.Command) (*admission.Invited, error) {
-	in := bufio.NewReader(io.LimitReader(cmd.InOrStdin(), 64<<10))
-	read := func() ([]byte, error) { return io.ReadAll(in) }
-	if info, err := os.Stdin.Stat(); err == nil && cmd.InOrStdin() == os.Stdin && info.Mode()&fs.ModeCharDevice != 0 {
-		cmd.PrintErrln("Paste the line from 'meridian init' or 'meridian invite':")
-		read = func() ([]byte, error) { return in.ReadBytes('\n') }
+	text, err := cli.ReadPasted(cmd, "Paste the line from 'meridian init' or 'meridian invite':")
+	if err != nil {
+		return nil, err
 	}
-	pasted := make(chan []byte, 1)
-	go func() { // Ctrl-C does not end a read.
-		text, _ := read() // What is missing shows in the token.
-		pasted <- text
-	}()
-	select {
-	case text := <-pasted:
-		return admission.ParseInvitation(string(userinput.Text(text)))
-	case <-cmd.Context().Done():
-		return nil, cmd.Context().Err()
-	}
+	return admission.ParseInvitation(text)
 }

@@ -62,7 +62,7 @@ func run(ctx context.Context, program string, args ...string) error {
 	return nil
 }
 
-// giveToService lets the service own its data, and read its configuration. The CA stays root's.
+// giveToService lets the service own its data, and read its configuration.
 func (m *machine) giveToService(d *draft) error {
 	u, err := user.Lookup(serviceName)
 	if err != nil {
@@ -72,7 +72,7 @@ func (m *machine) giveToService(d *draft) error {
 	gid, _ := strconv.Atoi(u.Gid)
 	errs := []error{os.Chown(m.DataDir, uid, gid), disk.GiveToOwner(m.DataDir, m.DataDir)}
 	for _, name := range d.made {
-		if filepath.Dir(name) == m.Dir && name != caDir(m.configFile()) {
+		if filepath.Dir(name) == m.Dir {
 			errs = append(errs, os.Chown(name, 0, gid), os.Chmod(name, 0o640))
 		}
 	}

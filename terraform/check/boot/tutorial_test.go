@@ -118,7 +118,9 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 	refuses(first, "runuser -u nobody -- "+initialize, "sudo")
 	refuses(first, "MERIDIAN_HTTP_LISTEN=127.0.0.53:53 "+initialize, "nothing was installed")
 	foreign := joinLine.FindString(first.Run(program + " init --dir '/srv/another one' " + domain))
-	line := joinLine.FindString(first.Run("umask 077; " + initialize))
+	founded := first.Run("umask 077; " + initialize)
+	line, rootKey := joinLine.FindString(founded), regexp.MustCompile(`mca1\S+`).FindString(founded)
+	require.Empty(t, first.Run("find /etc/meridian /var/lib/meridian -name ca.key"))
 	refuses(first, initialize, "is a node already")
 	refuses(first, line+join, "is a node already")
 
@@ -149,7 +151,8 @@ func TestInitAndJoinWithoutAPackageRefuseBadInput(t *testing.T) {
 
 	// An old copy of the CA lifts no revocation.
 	const revoke = "meridian ca revoke --tell " + firstIP
-	require.Contains(t, first.Run("cp -a /etc/meridian/mesh-ca /root && "+revoke+" --dir /etc/meridian/mesh-ca --node lost"), "knows no node named lost")
+	first.Run("for dir in ca mesh-ca; do echo " + rootKey + " | meridian ca import --dir /root/$dir; done")
+	require.Contains(t, first.Run(revoke+" --dir /root/ca --node lost"), "knows no node named lost")
 	first.Run(revoke + " --dir /root/mesh-ca --node other")
 	refuses(second, line+" | meridian join --dir /srv/new --name lost", "revoked")
 }
