@@ -15,14 +15,18 @@ import (
 // Stores says where the node stores things, for the commands of this module that back them up and restore them.
 func (c *Config) Stores() backup.Node {
 	a := c.Admission()
-	return backup.Node{
+	n := backup.Node{
 		ID: c.ID, Region: c.Region, Release: c.Version, DataDir: c.DataDir, Renews: a.IssuerFile != "" || a.TokenFile != "",
 		Postgres: c.Calls.Database, DatabaseNode: c.Calls.DatabaseNode, Storage: c.Media.Recording.Storage, Seals: c.Projects.SealKey != "",
 		SealKey: c.Projects.SealKey, OldSealKey: c.Projects.OldSealKey,
 	}
+	if c.Shared != nil {
+		n.SharedKey = c.Shared.Key
+	}
+	return n
 }
 
-func (n *Node) buildBackups(reg prometheus.Registerer) error {
+func (n *Node) buildBackups(reg prometheus.Registerer) (err error) {
 	n.backupRooms = backupRooms{projects: n.projects, ownership: n.ownership, directory: n.directory}
 	n.backups = backup.New(n.cfg.Stores(), backup.Deps{
 		Cluster: n.cluster, Database: n.db, Absent: n.members.absentNodes, Rooms: n.backupRooms.list, Reopen: n.backupRooms.reopen,
@@ -36,8 +40,8 @@ func (n *Node) buildBackups(reg prometheus.Registerer) error {
 			return ""
 		},
 	}, n.log)
-	n.schedule = backup.NewScheduler(n.backups, n.cfg.Backup, n.cfg.Ephemeral, reg)
-	return nil
+	n.schedule, err = backup.NewScheduler(n.backups, n.cfg.Backup, n.cfg.Ephemeral, reg)
+	return err
 }
 
 // backupRooms lists the open rooms for a backup, and reopens them after a restore.

@@ -223,7 +223,9 @@ func (h *hashingReader) Read(p []byte) (n int, err error) {
 
 func newReader(from io.Reader) (*reader, error) {
 	in := bufio.NewReaderSize(from, 32<<10)
-	if begins, err := in.Peek(len(headerName)); !strings.HasPrefix(headerName, string(begins)) {
+	if begins, err := in.Peek(len(headerName)); storage.IsEncrypted(begins) {
+		return nil, ErrEncrypted
+	} else if !strings.HasPrefix(headerName, string(begins)) {
 		return nil, ErrNoBackup
 	} else if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err

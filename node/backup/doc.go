@@ -10,7 +10,7 @@
 // # Entry points
 //
 // In a node: [New], [Service.Write], [Service.Run], [NewScheduler], [CheckFinished].
-// In a command: [OpenRepository], [AddMachine], [FromDisk], [Verify], [Restore].
+// In a command: [OpenRepository], [Decrypt], [AddMachine], [FromDisk], [Verify], [Restore].
 //
 // # Goroutines
 //

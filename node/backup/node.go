@@ -38,6 +38,8 @@ type Node struct {
 	Seals bool
 	// SealKey and OldSealKey, if set, let a restore check that they decrypt the projects.
 	SealKey, OldSealKey string
+	// SharedKey is that of the shared configuration, if the node has one.
+	SharedKey string
 
 	Postgres     string         // calls.database
 	DatabaseNode mesh.NodeID    // calls.database_node

@@ -26,7 +26,10 @@ const (
 )
 
 // Repository is a directory or bucket with the scheduled backups of one mesh. It leaves other files alone.
-type Repository struct{ store *storage.Store }
+type Repository struct {
+	store  *storage.Store   // has the key for new backups
+	stores []*storage.Store // one for each key, beginning with store
+}
 
 // Stored is a checked backup in a Repository.
 type Stored struct {
@@ -35,13 +38,22 @@ type Stored struct {
 	Complete bool      `json:"complete"`
 }
 
-// OpenRepository returns the problems of a configuration, or its Repository. It does no I/O.
-func OpenRepository(c storage.Config) (*Repository, error) {
-	store, err := storage.Open(c)
-	if err != nil {
-		return nil, err
+// OpenRepository returns the problems of a configuration, or its Repository. secrets are those of Node.Secrets. It does
+// no I/O.
+func OpenRepository(c storage.Config, secrets ...string) (*Repository, error) {
+	keys := keysOf(c.Key, secrets)
+	if len(keys) == 0 {
+		keys = []string{""} // for listing, and for backups that are not encrypted
 	}
-	return &Repository{store}, nil
+	var stores []*storage.Store
+	for _, c.Key = range keys {
+		store, err := storage.Open(c)
+		if err != nil {
+			return nil, err
+		}
+		stores = append(stores, store)
+	}
+	return &Repository{stores[0], stores}, nil
 }
 
 // List returns the checked backups, the latest first.
@@ -69,7 +81,7 @@ func (r *Repository) list(ctx context.Context) (checked []Stored, unchecked []st
 
 // Get writes an archive, decrypted, and checks it as Verify does.
 func (r *Repository) Get(ctx context.Context, name string, to io.Writer, release string) (*Manifest, error) {
-	f, err := r.store.Open(ctx, name)
+	f, err := r.open(ctx, name)
 	if err != nil {
 		return nil, err
 	}

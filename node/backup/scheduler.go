@@ -50,12 +50,16 @@ type Scheduler struct {
 }
 
 // NewScheduler registers the metrics. An ephemeral node makes no backups, because it may end in the middle of one.
-func NewScheduler(service *Service, schedule Schedule, ephemeral bool, reg prometheus.Registerer) *Scheduler {
+// It fails if the node would have to store backups without a key.
+func NewScheduler(service *Service, schedule Schedule, ephemeral bool, reg prometheus.Registerer) (*Scheduler, error) {
+	if schedule.Enabled() && !ephemeral && len(keysOf(schedule.Storage.Key, service.node.Secrets())) == 0 {
+		return nil, errNoKey
+	}
 	s := &Scheduler{service, schedule, ephemeral, time.Now()}
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "meridian_backup_last_success_timestamp_seconds", Help: "When the mesh began its latest complete scheduled backup; 0 if there is none.",
 	}, func() float64 { return float64(max(0, s.state().Succeeded.Unix())) }))
-	return s
+	return s, nil
 }
 
 func (s *Scheduler) state() scheduleState {
@@ -171,7 +175,7 @@ func (s *Scheduler) attempt(ctx context.Context) {
 }
 
 func (s *Scheduler) store(ctx context.Context, name string) (complete bool, _ error) {
-	repo, err := OpenRepository(s.schedule.Storage)
+	repo, err := OpenRepository(s.schedule.Storage, s.service.node.Secrets()...)
 	if err != nil {
 		return false, err
 	}

@@ -22,7 +22,7 @@ func newBackupsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backups",
 		Short: "List the scheduled backups, or download one",
-		Long: `Reads backup.storage of a node's configuration, or of a file with only that section, and needs no running node. With --out it
+		Long: `Reads backup.storage of a node's configuration, or of a file with only that section and the key, and needs no running node. With --out it
 downloads the latest complete backup, or that of --name, decrypts it and checks it. 'meridian restore' takes that file.`,
 		Example: `  meridian backups --config /etc/meridian/meridian.yaml
   meridian backups --config /etc/meridian/meridian.yaml --out mesh.tar`,
@@ -70,7 +70,7 @@ func openRepository(configFile string) (*backup.Repository, error) {
 	c, err := readAsService(configFile)
 	if errors.Is(err, config.ErrNoSharedCopy) {
 		if err = nil; !c.Node.Backup.Enabled() {
-			err = cli.UsageError("%w, so name the storage by variables, such as MERIDIAN_BACKUP_STORAGE_FOLDER and MERIDIAN_BACKUP_STORAGE_KEY", config.ErrNoSharedCopy)
+			err = cli.UsageError("%w, so name the storage by variables, such as MERIDIAN_BACKUP_STORAGE_FOLDER, and MERIDIAN_BACKUP_STORAGE_KEY if that was set", config.ErrNoSharedCopy)
 		}
 	}
 	if err != nil && (c.File.Node.ID != "" || !c.Node.Backup.Enabled()) { // The section backup alone is enough.
@@ -84,7 +84,7 @@ func openRepository(configFile string) (*backup.Repository, error) {
 	if !c.Node.Backup.Enabled() {
 		return nil, cli.UsageError("%s schedules no backups: set backup.storage.folder or backup.storage.s3.bucket, or make one with 'meridian backup'", configFile)
 	}
-	return backup.OpenRepository(c.Node.Backup.Storage)
+	return backup.OpenRepository(c.Node.Backup.Storage, c.BackupSecrets()...)
 }
 
 func printBackups(out io.Writer, list *[]backup.Stored) error {

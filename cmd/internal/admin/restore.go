@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,7 @@ directory or bucket in recording.storage. If those have survived, or another nod
 
 The whole backup and all targets are checked before anything is changed, and nothing is overwritten. If the command is interrupted, run it
 again. A backup of SQLite can be restored into PostgreSQL, and the reverse. As root, it gives the files to the owner of the data directory.
+A scheduled backup is decrypted with the keys of --config.
 
 With --check it only reads and lists the backup, which may then be - for standard input. The exit code is then 4 for an incomplete one.`,
 		Example: `  meridian restore --check mesh.tar
@@ -95,9 +97,9 @@ func restoreNode(cmd *cobra.Command, file, configFile string, parts backup.Parts
 	if err != nil && !needsShared {
 		return err
 	}
-	f, err := os.Open(file) // #nosec G304 -- named by the user
+	f, err := openArchive(cmd.Context(), file, &c)
 	if err != nil {
-		return cli.UsageError("%w", err)
+		return err
 	}
 	defer func() { _ = f.Close() }()
 	bar := newProgressBar(cmd.ErrOrStderr())
@@ -125,9 +127,31 @@ func restoreNode(cmd *cobra.Command, file, configFile string, parts backup.Parts
 	return nil
 }
 
+type archiveFile interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// openArchive decrypts a file that is a scheduled backup as its storage has it.
+func openArchive(ctx context.Context, file string, c *config.Loaded) (archiveFile, error) {
+	f, err := os.Open(file) // #nosec G304 -- named by the user
+	if err != nil {
+		return nil, cli.UsageError("%w", err)
+	}
+	if !backup.IsEncrypted(f) {
+		return f, nil
+	}
+	_ = f.Close()
+	decrypted, err := backup.Decrypt(ctx, file, c.Node.Backup.Storage.Key, c.BackupSecrets()...)
+	if err != nil {
+		return nil, explainBackup(file, err)
+	}
+	return decrypted, nil
+}
+
 // countedFile passes what is read of a file to a writer.
 type countedFile struct {
-	file *os.File
+	file io.ReaderAt
 	to   io.Writer
 }
 
@@ -140,9 +164,10 @@ func (f countedFile) ReadAt(p []byte, offset int64) (int, error) {
 // explainBackup adds the way out to an error of an archive.
 func explainBackup(file string, err error) error {
 	switch {
+	case errors.Is(err, backup.ErrEncrypted):
+		return fmt.Errorf("%s: %w\n'meridian restore' and 'meridian backups --out FILE' take it from --config", file, err)
 	case errors.Is(err, backup.ErrNoBackup):
-		return fmt.Errorf("%s: %w: name a file that 'meridian backup' has written, after you have decrypted or unpacked it. "+
-			"'meridian backups --out FILE' decrypts a scheduled one", file, err)
+		return fmt.Errorf("%s: %w: name a file that 'meridian backup' has written, after you have decrypted or unpacked it", file, err)
 	case errors.Is(err, backup.ErrCutShort), errors.Is(err, backup.ErrDamaged):
 		return fmt.Errorf("%s: %w\ncopy the file again, or use an earlier backup", file, err)
 	case errors.Is(err, backup.ErrNewer):

@@ -10,6 +10,7 @@ type backupSection struct {
 		// The directory that gets the backups, such as `/var/backups/meridian`. It is not used if there is a bucket.
 		Folder string `yaml:"folder"`
 		// A key that encrypts the backups: 32 bytes as hex or base64. `openssl rand -hex 32` makes one. Keep a copy outside the mesh.
+		// Default: one derived from `mesh.shared_key_file`, else from `projects.seal_key`. A mesh with neither needs this.
 		Key string    `yaml:"key"`
 		S3  s3Section `yaml:"s3"`
 	} `yaml:"storage"`
@@ -26,4 +27,12 @@ func (s *backupSection) to(c *backup.Schedule) {
 	c.WithoutRecordings = s.WithoutRecordings
 	set((*Duration)(&c.Every), s.Every)
 	set(&c.Keep, s.Keep)
+}
+
+// BackupSecrets returns what the key of scheduled backups may be derived from, also if the node has lost its copy of the
+// shared configuration.
+func (c *Loaded) BackupSecrets() []string {
+	n := c.Node.Stores()
+	n.SharedKey, _ = c.File.sharedKey() // Without it, backup.ErrEncrypted names the file.
+	return n.Secrets()
 }

@@ -90,12 +90,19 @@ func (s Source) addShared(c *Loaded, data []byte) (*node.SharedConfig, error) {
 	}, nil
 }
 
-func (s Source) openShared(f *File) (key string, doc sharedconfig.Document, err error) {
+func (f *File) sharedKey() (string, error) {
 	text, err := os.ReadFile(f.Mesh.SharedKey)
 	if err != nil {
-		return "", doc, fmt.Errorf("mesh.shared_key_file: %w", err)
+		return "", fmt.Errorf("mesh.shared_key_file: %w", err)
 	}
-	key, sealed, name := strings.TrimSpace(string(userinput.Text(text))), s.Shared, filepath.Join(f.DataDir, sharedconfig.FileName)
+	return strings.TrimSpace(string(userinput.Text(text))), nil
+}
+
+func (s Source) openShared(f *File) (key string, doc sharedconfig.Document, err error) {
+	if key, err = f.sharedKey(); err != nil {
+		return "", doc, err
+	}
+	sealed, name := s.Shared, filepath.Join(f.DataDir, sharedconfig.FileName)
 	if sealed == nil {
 		sealed, err = os.ReadFile(name)
 	}

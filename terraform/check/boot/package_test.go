@@ -38,6 +38,7 @@ keys: {app: the-secret-of-the-key-in-this-test}
 mesh: {listen: '127.0.0.1:7946', bootstrap: true, create_ca: true}
 http: {listen: '127.0.0.1:7880', admin_token: the-first-admin-token}
 calls: {database_node: a}
+projects: {seal_key: the-seal-key-of-the-mesh-in-this-test}
 backup: {every: 1m, storage: {folder: /var/backups/meridian}}
 `))
 	m.Run("systemctl enable --now meridian")
