@@ -69,5 +69,6 @@ func TestStreamsOfAProjectAreChecked(t *testing.T) {
 		require.True(t, submitted(id).OnlyPublic)
 		require.Equal(t, allowedNetworks, submitted(id).Networks)
 		require.False(t, submitted(ofDefault).OnlyPublic)
+		require.True(t, submitted(ofDefault).NotLocal)
 	})
 }

@@ -46,8 +46,8 @@ type Config struct {
 	MaxDuration time.Duration
 	// Keep is how long a recording's files in Storage are kept after its end, unless its project says otherwise. Default 0: for ever.
 	Keep time.Duration
-	// WebhookNetworks are those beside the public ones in which the webhooks of requests may be, and the streams and buckets of
-	// other projects than the default one. Default: none.
+	// WebhookNetworks are those beside the public ones in which the webhooks of requests may be, and their streams and buckets
+	// (dialguard.For). Default: none.
 	WebhookNetworks []netip.Prefix
 	// HLS configures HLS for a CDN.
 	HLS HLSConfig

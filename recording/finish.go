@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/compose"
 	"github.com/meridian-sfu/meridian/recording/storage"
@@ -209,9 +208,7 @@ func (j *job) runComposer(ctx context.Context, live bool) ([]compose.Result, err
 	if !live && j.composer != nil {
 		withStreams = withoutStreams(&task, j.composer.results)
 	}
-	if r.project() != mesh.DefaultProject {
-		task.OnlyPublic, task.Networks = true, j.s.cfg.WebhookNetworks
-	}
+	task.Guard(j.s.policy(r.project()))
 	var reported time.Time
 	progress := func(p compose.Progress) {
 		if time.Since(reported) < time.Second {

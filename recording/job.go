@@ -204,7 +204,7 @@ func (j *job) prepare(ctx context.Context, r *Recording) error {
 			continue
 		}
 		wg.Go(func() {
-			store, err := storage.Open(*o.Store)
+			store, err := storage.OpenGuarded(*o.Store, j.s.policy(r.project()))
 			if err == nil {
 				if err = store.Check(ctx); err == nil && !r.Request.Kind.rule() {
 					j.checkBucket(ctx, r, i, store)

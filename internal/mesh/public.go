@@ -23,12 +23,6 @@ func IsPublic(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !slices.ContainsFunc(notPublic, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// PublicOrIn reports whether an address is public, or in one of some networks. It is the rule for what a request may make a node connect to.
-func PublicOrIn(networks []netip.Prefix, a netip.Addr) bool {
-	a = PlainAddr(a)
-	return IsPublic(a) || slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
-}
-
 // nat64 has the IPv6 addresses whose last 32 bits are the IPv4 address that they lead to (RFC 6052).
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 

@@ -99,8 +99,10 @@ type Job struct {
 	// OwnDisk says that the composers of other nodes have another Store.
 	OwnDisk bool `json:"own_disk,omitempty"`
 
-	// OnlyPublic keeps the TCP connections of streams to public addresses and to those in Networks.
+	// OnlyPublic keeps streams and the buckets of outputs to public addresses and to those in Networks. NotLocal also
+	// allows private networks. Guard sets them.
 	OnlyPublic bool           `json:"only_public,omitempty"`
+	NotLocal   bool           `json:"not_local,omitempty"`
 	Networks   []netip.Prefix `json:"networks,omitempty"`
 
 	// AwaitsStreams lets streams be added to a job that has none, or no output at all.

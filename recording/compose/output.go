@@ -69,7 +69,7 @@ func (o *output) openStore(ctx context.Context) (err error) {
 		return nil
 	}
 	if o.store = o.run.store; o.Store != nil {
-		if o.store, err = storage.Open(*o.Store); err != nil {
+		if o.store, err = o.run.job.openOutputStore(*o.Store); err != nil {
 			return err
 		}
 	}

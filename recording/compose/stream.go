@@ -3,7 +3,6 @@ package compose
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"net/url"
 	"slices"
 	"sort"
@@ -11,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/recording/compose/broadcast"
 	"github.com/meridian-sfu/meridian/recording/timeline"
 )
@@ -103,8 +101,8 @@ func (l *latestOutputs) get() []Output {
 func (o *output) stream(ctx context.Context) error {
 	s := o.run.streamOf(o.run.codecsOf(o.Output))
 	s.URL, s.Source = o.URL, merge(o.sources)
-	if o.run.job.OnlyPublic {
-		s.MayReach = func(a netip.Addr) bool { return mesh.PublicOrIn(o.run.job.Networks, a) }
+	if p, guarded := o.run.job.policy(); guarded {
+		s.MayReach, s.MayProxy = p.Allows, p.Private
 	}
 	s.Sent = func(bytes int, at time.Duration) {
 		o.update(func(r *Result) { r.Size, r.Duration = r.Size+int64(bytes), at })

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meridian-sfu/meridian/internal/dialguard"
 	"github.com/meridian-sfu/meridian/internal/testkit/testneed"
 	"github.com/meridian-sfu/meridian/internal/wait"
 	"github.com/meridian-sfu/meridian/recording/timeline"
@@ -119,9 +120,13 @@ func TestOnlyPublicKeepsAStreamToItsNetworks(t *testing.T) {
 	f.source("001-a", 0, "ada", timeline.Microphone, "a.webm", clipOf(t, "tone").between(0, time.Second))
 	f.events("001-a", ended(1000))
 	job := f.job(Output{Format: WebSocket, URL: server.URL})
-	job.AudioOnly, job.OnlyPublic = true, true
-	_, err := Run(t.Context(), job, nil)
-	require.ErrorContains(t, err, "an address that is not public")
+	job.AudioOnly = true
+	for _, private := range []bool{true, false} {
+		job.Guard(dialguard.Policy{Private: private})
+		_, err := Run(t.Context(), job, nil)
+		require.ErrorContains(t, err, "an address that is not public")
+		require.ErrorContains(t, err, "recording.webhook_networks")
+	}
 	job.Networks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 	require.Positive(t, mustRun(t, job)[0].Size)
 	<-server.closed
