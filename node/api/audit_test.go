@@ -123,13 +123,13 @@ var notAudited = map[string]string{
 	"* /twirp/{service}/{method}":          "its methods are listed separately",
 	"livekit.Egress/StartWebEgress":        "is always refused",
 	"livekit.RoomService/ListRooms":        "reads",
-	"livekit.RoomService/ListParticipants": "reads",
-	"livekit.RoomService/GetParticipant":   "reads",
+	"livekit.RoomService/ListParticipants": "reads; see TestAuditLogSaysWhoHasReadWhat",
+	"livekit.RoomService/GetParticipant":   "reads; see TestAuditLogSaysWhoHasReadWhat",
 	"livekit.RoomService/SendData":         "forwards a message, perhaps many per second",
 
 	"livekit.AgentDispatchService/ListDispatch": "reads",
-	"livekit.Ingress/ListIngress":               "reads",
-	"livekit.Egress/ListEgress":                 "reads",
+	"livekit.Ingress/ListIngress":               "reads; see TestAuditLogSaysWhoHasReadWhat",
+	"livekit.Egress/ListEgress":                 "reads; see TestAuditLogSaysWhoHasReadWhat",
 	"PUT /v1/recordings/consent":                "the recorder logs each answer, however it was given",
 	"livekit.RoomService/PerformRpc":            "calls a client, perhaps often",
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/livekit/protocol/livekit"
 
 	"github.com/meridian-sfu/meridian/internal/audit"
+	"github.com/meridian-sfu/meridian/internal/mesh"
 )
 
 // This file has the audit log's lines for those who read recordings, participants and stream keys.
@@ -63,4 +64,13 @@ func (a *API) downloadEntry(w http.ResponseWriter, r *http.Request) audit.Entry 
 	e := a.auditEntry(w, r)
 	e.Action, e.Object, e.Outcome = audit.RecordingDownload, audit.Recording("", r.PathValue("id")), audit.OK
 	return e
+}
+
+// auditStatus records that an operator has got participants from the status. Where that is open, nobody is known.
+func (a *API) auditStatus(w http.ResponseWriter, r *http.Request, in mesh.Project, object string) {
+	if actor := a.callerOf(r).actor; actor != "" {
+		e := a.auditEntry(w, r)
+		e.Project, e.Actor, e.Action, e.Object, e.Outcome = in, actor, audit.ParticipantRead, object, audit.OK
+		a.audit(&e)
+	}
 }

@@ -14,7 +14,7 @@ import (
 
 func TestAuditLogSaysWhoHasReadWhat(t *testing.T) {
 	s, rooms := newStub(), &roomsOnDisk{}
-	s.rooms = rooms
+	s.rooms, s.status.Rooms = rooms, []RoomStatus{{Name: "r", Participants: []ParticipantStatus{{Identity: "ada"}}}}
 	a, _ := newTestAPI(t, s, nil)
 	var err error
 	rooms.store, err = storage.Open(storage.Config{Folder: t.TempDir()})
@@ -33,6 +33,8 @@ func TestAuditLogSaysWhoHasReadWhat(t *testing.T) {
 		request(a, http.MethodPost, "/twirp/livekit.RoomService/ListParticipants", `{"room":"r"}`, backend)
 		request(a, http.MethodPost, "/twirp/livekit.RoomService/GetParticipant", `{"room":"r","identity":"ada"}`, backend)
 		request(a, http.MethodPost, "/twirp/livekit.Ingress/ListIngress", `{}`, backend)
+		request(a, http.MethodGet, "/v1/status", "", "Bearer "+adminToken)
+		request(a, http.MethodGet, "/debug/rooms/r", "", "Bearer "+adminToken)
 	}
 	var lines []string
 	for _, e := range s.audited {
@@ -50,5 +52,7 @@ func TestAuditLogSaysWhoHasReadWhat(t *testing.T) {
 		key + " participant.read room/r ok",
 		key + " participant.read room/r/participant/ada ok",
 		key + " ingress.read ingresses unauthenticated",
+		"admin participant.read rooms ok",
+		"admin participant.read room/r ok",
 	}, lines)
 }

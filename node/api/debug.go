@@ -2,7 +2,9 @@ package api
 
 import (
 	"net/http"
+	"slices"
 
+	"github.com/meridian-sfu/meridian/internal/audit"
 	"github.com/meridian-sfu/meridian/internal/httpapi"
 )
 
@@ -50,6 +52,9 @@ func (a *API) status(w http.ResponseWriter, r *http.Request) {
 			room.Participants[i].Reception = nil // too long for all rooms; /debug/rooms has it
 		}
 	}
+	if slices.ContainsFunc(s.Rooms, func(room RoomStatus) bool { return len(room.Participants) > 0 }) {
+		a.auditStatus(w, r, id, "rooms")
+	}
 	httpapi.WriteJSON(w, http.StatusOK, s)
 }
 
@@ -81,6 +86,7 @@ func (a *API) room(w http.ResponseWriter, r *http.Request) {
 				detail.Links = append(detail.Links, l)
 			}
 		}
+		a.auditStatus(w, r, id, audit.Room(name.Local()))
 		httpapi.WriteJSON(w, http.StatusOK, detail)
 		return
 	}
