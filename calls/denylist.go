@@ -85,6 +85,11 @@ func (l *denyList) check(k denylist.Key, m denylist.Mark) denylist.Answer {
 	return a
 }
 
+// allowsDevice reports whether the list knows that a user's device was not signed out.
+func (l *denyList) allowsDevice(k denylist.Key, device string) bool {
+	return l.check(k, k.Device(device)) == denylist.Allowed && l.check(k, k.Device(user.AnyDevice)) == denylist.Allowed
+}
+
 // change commits a change of a shard that follows from the database of an origin.
 func (l *denyList) change(ctx context.Context, shard int, origin int64, f func(*denylist.Shard)) error {
 	ctx, cancel := context.WithTimeout(ctx, db.RaftTimeout)

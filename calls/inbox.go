@@ -128,7 +128,7 @@ func (dv *delivery) connect(ctx context.Context, who Who, device string) (*Inbox
 	switch {
 	case p.keepsOut(who, device) || dv.isRevoked(who):
 		return nil, ErrSignedOut
-	case err != nil && own.User == nil && !own.absent && !who.Backend && who.SignIn == "" && dv.db.deny.check(p.key, p.key.Device(device)) != denylist.Allowed:
+	case err != nil && own.User == nil && !own.absent && !who.Backend && who.SignIn == "" && !dv.db.deny.allowsDevice(p.key, device):
 		return nil, errNoDatabase // The device may have been signed out.
 	case dv.ctx.Err() != nil || dv.suspended:
 		return nil, errUndecided

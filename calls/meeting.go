@@ -107,7 +107,16 @@ func (s *Service) CheckLink(ctx context.Context, code, network string) (m *Meeti
 	if err != nil {
 		return nil, err
 	}
-	return &Meeting{Title: l.Title, HostName: l.UserName, Running: running != "", Open: l.Admission == store.AdmitAnybody}, nil
+	open := l.Admission == store.AdmitAnybody && !s.meetings.holdsGuests(running)
+	return &Meeting{Title: l.Title, HostName: l.UserName, Running: running != "", Open: open}, nil
+}
+
+// holdsGuests is call.Call.HoldsGuests, and false for a call that does not run.
+func (lb *lobby) holdsGuests(id string) bool {
+	lb.mu.Lock()
+	defer lb.mu.Unlock()
+	e := lb.board.live[id]
+	return e != nil && e.record.HoldsGuests()
 }
 
 // ConnectGuest is Connect for a guest of a call. The error is ErrSignedOut once nodes have forgotten the call, or the call its guest.

@@ -175,7 +175,7 @@ func (po *policy) reviewSettingsLocked() {
 
 // mayBeSignedOut judges by the deny list alone, which does not say whether the device has signed in again.
 func (in *Inbox) mayBeSignedOut(e denylist.Entry) bool {
-	return !in.who.Backend && in.who.SignIn == "" && slices.Contains(e.Marks, in.person.key.Device(in.device))
+	return !in.who.Backend && in.who.SignIn == "" && e.SignsOut(in.person.key, in.device)
 }
 
 // withoutErased returns a record without the users who were erased after they were invited. Its revision stays.

@@ -383,6 +383,8 @@ func TestRemovedVisitorDoesNotWalkBackIn(t *testing.T) {
 				}
 			}
 			eu.answers(t, http.StatusForbidden, bob, "POST /v1/meeting/join", visit)
+			_, lobby := eu.ask(t, "", "POST", "/v1/meeting/check", `{"link":"`+code+`"}`)
+			assert.NotContains(t, lobby, `"open"`)
 			again := eu.post(t, "", "/v1/meeting/join", visit)
 			assert.Empty(t, again.Token, "a new guest, who has to wait")
 			us.post(t, host, "/v1/calls/"+meeting.ID+"/admit", "")

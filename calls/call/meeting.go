@@ -104,7 +104,7 @@ func (c *Call) WithdrawLink(link string, now time.Time) {
 // device. It may be repeated. Errors: ErrEnded, ErrNoLink, ErrRemoved, ErrAnswered, ErrLocked, ErrCrowded, ErrFull.
 func (c *Call) Join(v Visitor, now time.Time) error {
 	i, leg, host := c.Of(v.User), Leg{v.Device, v.Leg}, c.ComesAsHost(v)
-	if IsGuest(v.User) && c.barredGuest() != nil { // Any guest may be the removed one under a new ID.
+	if IsGuest(v.User) && c.HoldsGuests() {
 		v.Admitted = false
 	}
 	switch {
@@ -126,6 +126,9 @@ func (c *Call) Join(v Visitor, now time.Time) error {
 	}
 	return c.joinAnew(i, v, host, now)
 }
+
+// HoldsGuests reports whether guests wait for a host whatever their link says: any may be a removed one under a new ID.
+func (c *Call) HoldsGuests() bool { return c.barredGuest() != nil }
 
 // barredGuest returns the first guest who was removed, or nil.
 func (c *Call) barredGuest() *Invitation {
