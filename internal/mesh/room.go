@@ -157,6 +157,7 @@ type Participant struct {
 	BackupsWanted    []SourceID    // sources that it cannot decode, but whose second codec it may be able to
 	Profile          uint64        // hash of the values in its token for Name, Metadata and Attributes, set once these have changed; 0 before
 	Token            TokenDate     // of the token that it joined with
+	ForwardedTo      []RoomName    // further rooms that show it
 
 	// Subscribers restricts who may subscribe to this participant's sources. Nil allows everyone.
 	Subscribers *SubscriberACL
@@ -196,6 +197,7 @@ func (p Participant) Clone() Participant {
 	p.Sources = slices.Clone(p.Sources)
 	p.DataTracks = slices.Clone(p.DataTracks)
 	p.DataWanted = slices.Clone(p.DataWanted)
+	p.ForwardedTo = slices.Clone(p.ForwardedTo)
 	p.BackupsWanted = slices.Clone(p.BackupsWanted)
 	p.Backups = slices.Clone(p.Backups)
 	for i := range p.Backups {

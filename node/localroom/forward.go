@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/meridian-sfu/meridian/internal/mesh"
 	"github.com/meridian-sfu/meridian/internal/participant"
@@ -25,11 +26,20 @@ type forwarded struct {
 
 // forward shows a participant's sources in another room. It does nothing if they are there already.
 func (r *Room) forward(ctx context.Context, id mesh.ParticipantID, dest mesh.RoomName) (out directory.Outcome, here bool) {
-	f, req := &forwarded{of: id}, signal.JoinRequest{Room: dest}
+	return r.forwardAs(ctx, id, signal.JoinRequest{Room: dest})
+}
+
+// forwardAs is forward with the settings for entering the other room.
+func (r *Room) forwardAs(ctx context.Context, id mesh.ParticipantID, req signal.JoinRequest) (out directory.Outcome, here bool) {
+	f, dest := &forwarded{of: id}, req.Room
 	r.call(func() {
 		s := r.seats[id]
 		req.RoomConfig.Regions = r.state.Meta().Regions
-		if here = s != nil; here && s.shownIn[dest] == nil {
+		switch here = s != nil; {
+		case !here || s.shownIn[dest] != nil:
+		case !s.mayForwardTo(dest):
+			out = refusedTask("the participant is forwarded to too many rooms: their names may have 8 KiB together")
+		default:
 			f.original, req.Identity, req.Permission, req.Claims = s, s.record.Identity, s.record.Permission, &token.Claims{Project: dest.Project(), Kind: s.record.Kind}
 		}
 	})
@@ -57,6 +67,7 @@ func (r *Room) forward(ctx context.Context, id mesh.ParticipantID, dest mesh.Roo
 			}
 			s.shownIn[dest], shown = f, true
 			f.show(s.record.Clone())
+			s.noteForwarded(dest, true)
 		}
 	})
 	if !shown {
@@ -97,5 +108,73 @@ func (f *forwarded) Muted(id mesh.SourceID, muted bool) {
 }
 
 func (f *forwarded) Left(int32) {
-	f.original.room.post(func() { delete(f.original.shownIn, f.seat.room.name) })
+	f.original.room.post(func() {
+		delete(f.original.shownIn, f.seat.room.name)
+		f.original.noteForwarded(f.seat.room.name, false)
+	})
+}
+
+// maxForwardedBytes limits the names in a record's ForwardedTo.
+const maxForwardedBytes = 8 << 10
+
+func (s *seat) mayForwardTo(dest mesh.RoomName) bool {
+	size := len(dest)
+	for _, name := range s.record.ForwardedTo {
+		if name != dest {
+			size += len(name)
+		}
+	}
+	return size <= maxForwardedBytes
+}
+
+// noteForwarded keeps a further room in the record, by which the participant's next node continues to forward it.
+func (s *seat) noteForwarded(dest mesh.RoomName, shown bool) {
+	switch i := slices.Index(s.record.ForwardedTo, dest); {
+	case shown && i < 0:
+		s.record.ForwardedTo = append(slices.Clip(s.record.ForwardedTo), dest)
+	case !shown && i >= 0:
+		s.record.ForwardedTo = slices.Delete(slices.Clone(s.record.ForwardedTo), i, i+1)
+	default:
+		return
+	}
+	s.publish()
+}
+
+const (
+	// forwardTries is for how many seconds the former node's copy of a participant may stay in the further room.
+	forwardTries = 30
+	// unreportedFor is how long before a move a removal from that room may be missing in the record.
+	unreportedFor = 10 * time.Second
+)
+
+// resumeForwarding forwards a participant that has come from another node to the rooms in its record. It opens none of
+// them, and leaves out those from which the participant was removed meanwhile.
+func (s *Session) resumeForwarding() {
+	if s.arrival.forwarding {
+		return
+	}
+	s.arrival.forwarding = true
+	r, id := s.room, s.record.ID
+	for _, dest := range s.record.ForwardedTo {
+		as := &token.Claims{
+			Project: dest.Project(), Identity: s.record.Identity, Grant: token.Grant{Room: dest.Local()},
+			NotBefore: s.arrival.at.Add(-unreportedFor),
+		}
+		r.rooms.wg.Go(func() {
+			for range forwardTries {
+				if revoked := r.rooms.deps.Revoked; revoked != nil && revoked(as) {
+					break
+				}
+				ctx, cancel := context.WithTimeout(context.Background(), findTimeout)
+				out, here := r.forwardAs(ctx, id, signal.JoinRequest{Room: dest, RoomMustExist: true})
+				cancel()
+				if !here || out.Problem == 0 {
+					return
+				}
+				time.Sleep(time.Second)
+			}
+			s.log.Warn("participant not forwarded again after its move", "to", dest)
+			r.post(func() { s.noteForwarded(dest, s.shownIn[dest] != nil) })
+		})
+	}
 }

@@ -36,14 +36,15 @@ const (
 
 // arrival is the state of a session whose participant comes from another node.
 type arrival struct {
-	at        time.Time
-	joins     bool                        // the client has new peer connections
-	synced    bool                        // the client has stated its session, or joined
-	handover  bool                        // its former node serves it until it is connected here, or the handover fails
-	connected bool                        // its peer connection is up
-	announced bool                        // the other nodes accept its data
-	settled   bool                        // the record names this node
-	missing   map[mesh.SourceID]time.Time // sources that are not published here yet, and since when
+	at         time.Time
+	joins      bool                        // the client has new peer connections
+	synced     bool                        // the client has stated its session, or joined
+	handover   bool                        // its former node serves it until it is connected here, or the handover fails
+	connected  bool                        // its peer connection is up
+	announced  bool                        // the other nodes accept its data
+	settled    bool                        // the record names this node
+	forwarding bool                        // resumeForwarding has begun
+	missing    map[mesh.SourceID]time.Time // sources that are not published here yet, and since when
 }
 
 // Results of resuming, for the metric.
@@ -293,7 +294,13 @@ func (s *Session) tickArrival(now time.Time) {
 		}
 		s.settle()
 	}
-	if s.arrival == nil || !s.arrival.settled || now.Sub(s.arrival.at) < reclaimAfter {
+	if s.arrival == nil || !s.arrival.settled {
+		return
+	}
+	if len(s.arrival.missing) == 0 {
+		s.resumeForwarding()
+	}
+	if now.Sub(s.arrival.at) < reclaimAfter {
 		return
 	}
 	if len(s.arrival.missing) > 0 {
@@ -303,6 +310,7 @@ func (s *Session) tickArrival(now time.Time) {
 		})
 		s.publish()
 	}
+	s.resumeForwarding()
 	s.arrival = nil
 }
 

@@ -2840,6 +2840,7 @@ type Participant struct {
 	FirstNode        string                 `protobuf:"bytes,35,opt,name=first_node,json=firstNode,proto3" json:"first_node,omitempty"`             // where the session began, if it has moved since
 	TokenStart       int64                  `protobuf:"varint,36,opt,name=token_start,json=tokenStart,proto3" json:"token_start,omitempty"`         // when the token that it joined with was issued, in seconds since 1970; 0 is unknown
 	TokenExpiry      int64                  `protobuf:"varint,37,opt,name=token_expiry,json=tokenExpiry,proto3" json:"token_expiry,omitempty"`      // when that token expires, if it does not say when it was issued
+	ForwardedTo      []string               `protobuf:"bytes,38,rep,name=forwarded_to,json=forwardedTo,proto3" json:"forwarded_to,omitempty"`       // further rooms that show it, also after it has moved to another node
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3061,6 +3062,13 @@ func (x *Participant) GetTokenExpiry() int64 {
 		return x.TokenExpiry
 	}
 	return 0
+}
+
+func (x *Participant) GetForwardedTo() []string {
+	if x != nil {
+		return x.ForwardedTo
+	}
+	return nil
 }
 
 // Backup is a source in its second codec.
@@ -3995,7 +4003,7 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"\aregions\x18\x15 \x01(\tR\aregions\x12\x18\n" +
 	"\avisited\x18\x16 \x01(\bR\avisited\x12'\n" +
 	"\x0fsubscriber_kbit\x18\x17 \x01(\rR\x0esubscriberKbit\x12%\n" +
-	"\x0epublisher_kbit\x18\x18 \x01(\rR\rpublisherKbit\"\xe0\b\n" +
+	"\x0epublisher_kbit\x18\x18 \x01(\rR\rpublisherKbit\"\x83\t\n" +
 	"\vParticipant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
@@ -4032,7 +4040,8 @@ const file_meridian_directory_v1_directory_proto_rawDesc = "" +
 	"first_node\x18# \x01(\tR\tfirstNode\x12\x1f\n" +
 	"\vtoken_start\x18$ \x01(\x03R\n" +
 	"tokenStart\x12!\n" +
-	"\ftoken_expiry\x18% \x01(\x03R\vtokenExpiry\x1a=\n" +
+	"\ftoken_expiry\x18% \x01(\x03R\vtokenExpiry\x12!\n" +
+	"\fforwarded_to\x18& \x03(\tR\vforwardedTo\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"h\n" +

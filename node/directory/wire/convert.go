@@ -34,6 +34,7 @@ func EncodeParticipant(p mesh.Participant) *pb.Participant {
 		w.Backups = append(w.Backups, &pb.Backup{Of: string(p.Backups[i].Of), ForAll: p.Backups[i].ForAll, Source: sourceToWire(&p.Backups[i].Source)})
 	}
 	w.BackupsWanted = Convert[string](p.BackupsWanted)
+	w.ForwardedTo = Convert[string](p.ForwardedTo)
 	w.Profile, w.TokenStart, w.TokenExpiry = p.Profile, p.Token.Start, p.Token.Expiry
 	if p.Subscribers != nil {
 		w.Subscribers = &pb.SubscriberACL{Identities: make(map[string]*pb.SourceList, len(p.Subscribers.Identities))}
@@ -63,6 +64,7 @@ func DecodeParticipant(w *pb.Participant) mesh.Participant {
 			ID: mesh.DataTrackID(t.GetId()), Handle: uint16(t.GetHandle()), Name: t.GetName(), Encryption: mesh.Encryption(t.GetEncryption()), Format: t.GetFormat(), // #nosec G115 -- checked
 		})
 	}
+	p.ForwardedTo = Convert[mesh.RoomName](w.GetForwardedTo())
 	p.DataWanted = Convert[mesh.DataTrackID](w.GetDataWanted())
 	for _, b := range w.GetBackups() {
 		p.Backups = append(p.Backups, mesh.Backup{Of: mesh.SourceID(b.GetOf()), ForAll: b.GetForAll(), Source: sourceFromWire(b.GetSource())})
