@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -193,8 +194,15 @@ func (a *API) listForBackend(c *participantCall) (int, any, error) {
 	out := struct {
 		Recordings []recordingJSON `json:"recordings"`
 		Next       string          `json:"next,omitempty"` // the parameter after for the next page
+		Missing    []mesh.Missing  `json:"missing,omitempty"`
 	}{Recordings: []recordingJSON{}}
-	list := c.recordings.List(c.Context(), recording.Query{ID: query.Get("id"), Room: c.claims.Project.Room(query.Get("room")), After: query.Get("after")})
+	q := recording.Query{ID: query.Get("id"), Room: c.claims.Project.Room(query.Get("room")), After: query.Get("after")}
+	var list []recording.Recording
+	if g, ok := c.recordings.Recordings.(recordingGatherer); ok {
+		list, out.Missing = g.Gather(c.Context(), q)
+	} else {
+		list = c.recordings.List(c.Context(), q)
+	}
 	for i := range list {
 		out.Recordings = append(out.Recordings, a.describeRecording(c, &list[i]))
 	}
@@ -312,4 +320,9 @@ func (a *API) describeRecording(c *participantCall, r *recording.Recording) reco
 		}
 	}
 	return out
+}
+
+// recordingGatherer is a Recordings that also names the nodes whose recordings a list may lack.
+type recordingGatherer interface {
+	Gather(context.Context, recording.Query) ([]recording.Recording, []mesh.Missing)
 }
